@@ -142,9 +142,9 @@ impl RunGenerator {
         }
         if explore {
             scenario = generate(&scenario, &self.layout, seed);
+            // This includes the written steps, whose targets a generated fault may have stopped.
+            scenario.allow_ineffective_faults = true;
         }
-        let mut plan = self.plan.with_scenario(scenario)?;
-        plan.allow_ineffective_faults |= explore;
-        Ok(Cow::Owned(plan))
+        self.plan.with_scenario(scenario).map(Cow::Owned)
     }
 }

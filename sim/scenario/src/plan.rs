@@ -230,9 +230,6 @@ pub struct ScenarioPlan {
     pub workloads: Vec<WorkloadClient>,
     /// Warnings from chaos documents and about workloads.
     pub warnings: Vec<Diagnostic>,
-    /// Whether the run can pass even if its faults are ineffective. True if the faults were
-    /// generated, or if user code checks the run.
-    pub allow_ineffective_faults: bool,
     /// The property names of all test commands, including those that this run does not start.
     pub expected_commands: BTreeSet<String>,
     /// Services that may be tests, but that the stub replaces by default.
@@ -343,7 +340,6 @@ impl ScenarioPlan {
             outline: Arc::new(outline),
             workloads,
             warnings,
-            allow_ineffective_faults: false,
             permissions: programs.permissions.clone(),
             expected_commands: BTreeSet::new(),
             stubbed_tests: stubbed_tests.unwrap_or_default(),

@@ -18,7 +18,11 @@ use crate::test::here;
 
 /// A scenario step that injects a fault or recovers from one.
 #[derive(Clone, PartialEq)]
-pub struct Fault(pub(crate) ScenarioStep);
+pub struct Fault {
+    pub(crate) step: ScenarioStep,
+    /// Whether a strategy or a seed generated the fault, which therefore need not have an effect.
+    pub(crate) is_generated: bool,
+}
 
 /// One or more fault targets: service names, container names (`SERVICE-NUMBER`) or, for link
 /// faults, client names.
@@ -141,39 +145,40 @@ impl Fault {
     /// Sets the fault's start time, relative to the start of the scenario. Default: 0.
     #[must_use]
     pub fn at(mut self, at: Duration) -> Self {
-        self.0.at = at;
+        self.step.at = at;
         self
     }
 
     /// Heals the fault after this duration. Default: it is never healed.
     #[must_use]
     pub fn lasting(mut self, lasts: Duration) -> Self {
-        self.0.duration = Some(lasts);
+        self.step.duration = Some(lasts);
         self
     }
 
     /// Returns the time at which the fault ends.
     pub(crate) fn end(&self) -> Duration {
-        self.0.at + self.0.duration.unwrap_or_default()
+        self.step.at + self.step.duration.unwrap_or_default()
     }
 }
 
-/// Converts a step whose time is relative to the start of the scenario.
+/// Converts a generated step, whose time is relative to the start of the scenario.
 impl From<ScenarioStep> for Fault {
     fn from(step: ScenarioStep) -> Self {
-        Self(step)
+        Self { step, is_generated: true }
     }
 }
 
 #[track_caller]
 fn fault(act: StepAction) -> Fault {
-    Fault(ScenarioStep {
+    let step = ScenarioStep {
         line: here().line,
         at: Duration::ZERO,
         when: None,
         action: act,
         duration: None,
-    })
+    };
+    Fault { step, is_generated: false }
 }
 
 #[track_caller]
@@ -192,14 +197,14 @@ impl fmt::Debug for Fault {
 impl fmt::Display for Fault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         // Steps that only a scenario file can express have no constructor.
-        let comment = format!("/* {} */", self.0);
+        let comment = format!("/* {} */", self.step);
         let ScenarioStep {
             at,
             when: None,
             action: StepAction::Fault(fault, targets),
             duration: lasts,
             ..
-        } = &self.0
+        } = &self.step
         else {
             return f.write_str(&comment);
         };

@@ -65,9 +65,7 @@ impl Test {
             match ScenarioPlan::with(scenario, manifest, workloads, programs) {
                 Ok(made) => {
                     self.check_programs(&made, &mut problems);
-                    // Faults in code may come from a strategy. The setting applies to the whole plan.
-                    plan =
-                        Some(ScenarioPlan { allow_ineffective_faults: !faults.is_empty(), ..made });
+                    plan = Some(made);
                 }
                 Err(Diagnostics(more)) => problems.extend(more),
             }
@@ -133,17 +131,18 @@ impl Test {
         let lengths = scenario.max_phase_durations();
         let end: Duration = lengths.iter().sum();
         for (origin, fault) in faults {
-            if fault.0.at >= end || fault.end() > end {
+            scenario.allow_ineffective_faults |= fault.is_generated;
+            if fault.step.at >= end || fault.end() > end {
                 let message = format!("{fault} extends beyond the end of the scenario at {end:?}");
                 report_error(origin, message, "shorten it, or make the scenario longer");
                 continue;
             }
-            if fault.0.duration.is_some() && !fault.0.action.can_be_undone() {
+            if fault.step.duration.is_some() && !fault.step.action.can_be_undone() {
                 let message = format!("{fault}: this step does not accept a duration");
                 report_error(origin, message, "remove `lasting`");
                 continue;
             }
-            let mut step = fault.0.clone();
+            let mut step = fault.step.clone();
             for (phase, lasts) in scenario.phases.iter_mut().zip(&lengths) {
                 match step.at.checked_sub(*lasts) {
                     Some(later) => step.at = later,

@@ -189,7 +189,7 @@ impl Test {
             let mut faults = smallest.faults.clone();
             faults.remove(at);
             let located = |fault: Fault| {
-                let origin = Origin::new(self.scenario.file.clone(), fault.0.line);
+                let origin = Origin::new(self.scenario.file.clone(), fault.step.line);
                 (origin, fault)
             };
             let faults: Vec<_> = faults.into_iter().map(located).collect();

@@ -207,7 +207,7 @@ fn run_plan(
     let (scenario, cluster, reported) =
         (plan.scenario.clone(), plan.cluster.clone(), journal.clone());
     let (workloads, seed, may_miss) =
-        (plan.workloads.clone(), options.seed, plan.allow_ineffective_faults);
+        (plan.workloads.clone(), options.seed, plan.scenario.allow_ineffective_faults);
     let records_exchanges = options.records_exchanges;
     let startup_times = Arc::new(StartupTimes::new(plan));
     let times = startup_times.clone();

@@ -35,6 +35,10 @@ pub(super) struct RawScenario {
     expected: Option<ExpectedResult>,
     /// A known failure that occurs with some seeds and does not fail a sweep. Default: none.
     allow_failure: Option<Located<KnownFailure>>,
+    /// Let the run pass although its faults have no effect, find their target stopped, or never
+    /// fire. `--explore` sets this. Default: `false`, so such a run is inconclusive.
+    #[serde(default, skip_serializing_if = "usual")]
+    allow_ineffective_faults: bool,
     /// The system under test.
     system: Located<system::RawSystem>,
     /// Named variants of this scenario, selected with `--variant`. Each is merged over the file:
@@ -180,6 +184,7 @@ pub(super) fn read(
         },
         expected_failures: fails.value.0,
         allow_failure,
+        allow_ineffective_faults: form.allow_ineffective_faults,
         network,
         links,
         cpu: form.cpu,
@@ -256,6 +261,7 @@ pub(super) fn to_raw(scenario: &Scenario) -> RawScenario {
         seed: scenario.seed,
         expected: has_expected.then_some(expected),
         allow_failure: scenario.allow_failure.clone().map(Into::into),
+        allow_ineffective_faults: scenario.allow_ineffective_faults,
         system: system::to_raw(&scenario.system).into(),
         variants: OrderedMap::default(),
         network: RawLink::from_diff(&network, &link::network()).into(),

@@ -126,7 +126,7 @@ phases: [{{phase: one, for: 7s, steps: [{}]}}]",
     let programs = squall_platform_simulated::programs(programs, |_| Ok(()));
     let mut plan = ScenarioPlan::open(&path, &programs)?;
     // Half of the runs treat the steps as generated faults.
-    plan.allow_ineffective_faults = seed.is_multiple_of(2);
+    std::sync::Arc::make_mut(&mut plan.scenario).allow_ineffective_faults = seed.is_multiple_of(2);
     let options = RunOptions { seed, ..RunOptions::default() };
     let record = squall_platform_simulated::run(&plan, exec, &options, Arc::new(()))?;
     let mut events = record.events.iter().map(|timed| timed.event.to_string());

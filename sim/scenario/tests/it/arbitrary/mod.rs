@@ -86,6 +86,7 @@ pub(crate) fn scenario() -> impl Strategy<Value = Scenario> {
                         Verdict::Failed
                     },
                     expected_failures: fails,
+                    allow_ineffective_faults: allow_failure.is_some(),
                     allow_failure,
                     system,
                     network,
