@@ -53,6 +53,7 @@ use crate::layout::SystemLayout;
 use search::{FailureCause, SearchState, ShrinkSearch};
 pub use signature::{CheckFailure, FailureSignature};
 pub use size::ScenarioSize;
+pub use subset::minimize;
 pub use truncate::{ScenarioTime, ViolationTimes};
 
 /// The failure to preserve, and the search's run limit.

@@ -8,6 +8,7 @@ use std::io::Write;
 use std::time::{Duration, Instant};
 
 use squall_explore::isolated::{self, ChildLimits, ChildOutcome};
+use squall_explore::shrink::minimize;
 use squall_host::launch::chain;
 use squall_host::{Diagnostic, Diagnostics, Origin};
 use squall_record::untrusted::printable;
@@ -178,34 +179,32 @@ impl Test {
         run.record
     }
 
-    /// Shrinks a failure by removing the faults that are not needed to reproduce it.
+    /// Shrinks a failure by removing the faults that are not needed to reproduce it. The other
+    /// reductions of `squall shrink` would change parts of the test that the output does not show.
     fn shrink_faults(&self, programs: &ProgramRegistry, failed: Box<Failed>) -> Box<Failed> {
         let Some(breach) = breaches(&failed).into_iter().next() else {
             return failed;
         };
-        let began = Instant::now();
+        let (began, all) = (Instant::now(), failed.faults.clone());
         let mut smallest = failed;
-        for at in (0..smallest.faults.len()).rev() {
-            let mut faults = smallest.faults.clone();
-            faults.remove(at);
-            let located = |fault: Fault| {
-                let origin = Origin::new(self.scenario.file.clone(), fault.step.line);
-                (origin, fault)
-            };
-            let faults: Vec<_> = faults.into_iter().map(located).collect();
-            let testbed = self.testbed(programs, &faults, false);
-            let result =
-                testbed.and_then(|testbed| self.run_seed(&testbed, &faults, smallest.seed));
-            if let Err(Failure::Seed(failed)) = result
-                && breaches(&failed).contains(&breach)
-            {
-                // The command replays the run with all faults.
-                smallest = Box::new(Failed { replay: smallest.replay, ..*failed });
-            }
+        minimize(all.len(), |kept| {
             if began.elapsed() > SHRINK_TIME_MAX {
-                break;
+                return false;
             }
-        }
+            let located = |fault: &Fault| {
+                (Origin::new(self.scenario.file.clone(), fault.step.line), fault.clone())
+            };
+            let faults = Vec::from_iter(kept.iter().map(|index| located(&all[*index])));
+            let testbed = self.testbed(programs, &faults, false);
+            match testbed.and_then(|testbed| self.run_seed(&testbed, &faults, smallest.seed)) {
+                Err(Failure::Seed(failed)) if breaches(&failed).contains(&breach) => {
+                    // The command replays the run with all faults.
+                    *smallest = Failed { replay: smallest.replay.clone(), ..*failed };
+                    true
+                }
+                _ => false,
+            }
+        });
         smallest
     }
 }

@@ -3,7 +3,7 @@
 
 /// Returns a 1-minimal subset of `0..count` that satisfies the predicate: no single element can be
 /// removed. The predicate receives sorted indices and must be true for the full set.
-pub(super) fn minimize(count: usize, mut still_fails: impl FnMut(&[usize]) -> bool) -> Vec<usize> {
+pub fn minimize(count: usize, mut still_fails: impl FnMut(&[usize]) -> bool) -> Vec<usize> {
     let mut left: Vec<usize> = (0..count).collect();
     let mut parts = 2;
     // Try the empty set first: it is the best case and costs one run.
