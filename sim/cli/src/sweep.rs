@@ -167,18 +167,9 @@ fn open(args: &SweepArgs, context: &Context) -> Result<Vec<SweepScenario>, Comma
             }
             Err(error) => return Err(context.reject(&path)(error)),
         };
-        if is_table {
-            // A table includes expected failures, and prints no warnings.
-            scenarios.push(SweepScenario {
-                file,
-                selection,
-                testbed,
-                fingerprint: Fingerprint::new(),
-            });
-            continue;
-        }
         let plan = testbed.base();
-        if let Some(why) = exclusion_reason(args, &testbed, is_named) {
+        // A table includes expected failures.
+        if let Some(why) = exclusion_reason(args, &testbed, is_named || is_table) {
             let word = if is_named { "error" } else { "skipped" };
             print_stderr(format_args!("{word}: {file}: {why}"));
             is_good &= !is_named;
@@ -192,7 +183,7 @@ fn open(args: &SweepArgs, context: &Context) -> Result<Vec<SweepScenario>, Comma
             }
         }
         testbed.notes().iter().for_each(|note| print_stderr(format_args!("note: {note}")));
-        if has_cold_start(plan) {
+        if !is_table && has_cold_start(plan) {
             print_stderr(format_args!(
                 "note: every run of {file} starts its guests from scratch. Set `start: warm` under `system` to do \
                  that once and speed up the runs"

@@ -47,6 +47,11 @@ pub(super) fn run(args: &SweepArgs, format: TableFormat, context: &Context) -> C
 fn make(args: &SweepArgs, context: &Context) -> Result<(Vec<TableRow>, ResultTable), CommandExit> {
     args.seeds.map(options::bounded_seeds).transpose().map_err(bad_input)?;
     let rows = runs::run_all(args, &super::open(args, context)?)?;
+    let runs = rows.iter().flat_map(|row| &row.runs);
+    let most = runs.filter_map(|run| run.metrics.get("requests")).max();
+    if let Some(client) = args.client.as_ref().filter(|_| most == Some(&0)) {
+        return Err(bad_input(format_args!("`--client`: no run has a request from `{client}`")));
+    }
     let table =
         ResultTable::new(&rows, &args.columns).map_err(|UnknownColumns { names, known }| {
             let errors = names.iter().map(|name| {
