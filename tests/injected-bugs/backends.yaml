@@ -66,7 +66,7 @@ phases:
 
 invariants:
   - counter: {max_lag: 0s}
-  - monotonic-reads: {writes: add, reads: count}
+  - monotonic-reads: {reads: count}
   - recovers: {within: 5s}
   - balanced-after-recovery: {within: 5s}
   - no-empty-success

@@ -54,7 +54,7 @@ phases:
 
 invariants:
   - counter: {max_lag: 0s}
-  - monotonic-reads: {writes: add, reads: count}
+  - monotonic-reads: {reads: count}
   - recovers: {within: 3s}
   - balanced-after-recovery: {within: 3s}
   - no-empty-success

@@ -132,7 +132,7 @@ fn invalid_invariant_is_reported_with_file_and_line() {
             "bank/clear-settles: {clear: load}",
             "8: the client `load` does not store response bodies",
         ),
-        ("monotonic-reads: {writes: load, reads: load}", "8: the client `load` has no `value`"),
+        ("monotonic-reads: {reads: load}", "8: the client `load` has no `value`"),
     ] {
         let errors = read(entry, &invariants()).unwrap_err().to_string();
         assert!(errors.contains(&format!("x.yaml:{expected}")), "{entry}: {errors}");

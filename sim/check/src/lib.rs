@@ -11,7 +11,7 @@
 //! | `result` | the result of a check |
 //! | `run` | the run record with a cache for shared computations |
 //! | [`requirements`] | validation of the clients and phases that an invariant needs |
-//! | [`requests`], `counted` | queries and checks on client requests |
+//! | [`requests`] | queries and checks on client requests |
 //! | [`history`] | the checkers for operation histories, as invariants |
 //! | [`targets`] | matching step targets with host names |
 //! | [`workload_log`] | parsing the JSON log of a workload |
@@ -32,7 +32,6 @@ pub mod recovers;
 
 #[cfg(test)]
 mod boundary_tests;
-mod counted;
 pub mod fixtures;
 mod invariant;
 mod registry;
@@ -62,7 +61,6 @@ pub use no_failed_request::NoFailedRequest;
 pub use no_server_error::NoServerError;
 pub use recovers::Recovers;
 
-pub use counted::Counted;
 pub use invariant::{Invariant, InvariantCheck, check_invariants, check_run};
 pub use registry::InvariantRegistry;
 pub use requirements::{InvariantRequirements, ScenarioInfo, SpannedName};
@@ -82,8 +80,8 @@ pub mod prelude {
     pub use squall_units::Time;
 
     pub use crate::{
-        CheckedRun, Counted, InvariantCheck, InvariantRequirements, InvariantResult, SpannedName,
-        requests, seconds, us,
+        CheckedRun, InvariantCheck, InvariantRequirements, InvariantResult, SpannedName, requests,
+        seconds, us,
     };
 }
 

@@ -9,16 +9,26 @@
 use crate::prelude::*;
 
 /// The count that `reads` reads never decreases.
-#[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize, JsonSchema)]
-pub struct MonotonicReads(pub Counted);
+#[derive(Clone, Debug, PartialEq, Deserialize, Serialize, JsonSchema)]
+#[serde(default)]
+pub struct MonotonicReads {
+    /// The client that reads the count as its `value`. Default: `reads`.
+    pub reads: SpannedName,
+}
+
+impl Default for MonotonicReads {
+    fn default() -> Self {
+        Self { reads: "reads".into() }
+    }
+}
 
 impl InvariantCheck for MonotonicReads {
     const NAME: &str = "monotonic-reads";
 
     fn check(&self, run: &CheckedRun<'_>) -> Result<InvariantResult, String> {
-        let reads = requests::client_requests(run, &self.0.reads).filter(|read| read.is_ok());
-        let seen = reads.filter_map(|read| Some((read.ended_us(), read.value?)));
-        let mut seen: Vec<(u64, i64)> = seen.collect();
+        let reads = requests::client_requests(run, &self.reads).filter(|read| read.is_ok());
+        let reads = Vec::from_iter(reads.filter_map(|read| Some((read, read.value?))));
+        let mut seen = Vec::from_iter(reads.iter().map(|(read, value)| (read.ended_us(), *value)));
         seen.sort_unstable();
         // Replace each value with the running maximum, in response order.
         let mut most = i64::MIN;
@@ -26,15 +36,33 @@ impl InvariantCheck for MonotonicReads {
             most = most.max(*value);
             *value = most;
         }
-        Ok(requests::check_reads(run, &self.0, |read, value| {
+        let wrong = Vec::from_iter(reads.iter().filter_map(|&(read, value)| {
             let before = seen.partition_point(|(at, _)| *at <= read.sent_us);
-            let most = seen[..before].last().map_or(value, |(_, most)| *most);
-            (value < most).then(|| format!("after {most} were seen"))
-        }))
+            let most = seen[..before].last()?.1;
+            (value < most).then_some((read, value, most))
+        }));
+        let (count, total) = (wrong.len(), reads.len());
+        let last_us = reads.iter().map(|(read, _)| read.sent_us).max();
+        let fault_us = requests::faults_us(run).max();
+        Ok(match wrong.first() {
+    Some(&(read, value, most)) => InvariantResult::fail(format!(
+        "{count} of {total} reads wrong; the first, sent at {}, counts {value} after {most} were seen",
+        seconds(read.sent_us)
+    ))
+    .first_violation(read),
+    None if total == 0 => {
+        InvariantResult::inconclusive(format!("no read of {} has a value", self.reads))
+    }
+    None if last_us <= fault_us => InvariantResult::inconclusive(format!(
+        "{total} of {total} reads correct, and none since the last fault, at {}",
+        seconds(fault_us.unwrap_or_default())
+    )),
+    None => InvariantResult::pass(format!("{total} of {total} reads correct")),
+})
     }
 
     fn bind(&mut self, needs: &mut InvariantRequirements<'_>) {
-        self.0.bind(needs);
+        needs.client_with_number("reads", &self.reads);
     }
 }
 

@@ -3,7 +3,7 @@
 use squall_record::{Cause, Failure, HttpResult, RequestRecord, RunRecord};
 use squall_units::Time;
 
-use crate::{Counted, InvariantResult, seconds, us};
+use crate::{InvariantResult, seconds, us};
 
 /// Checks that no request is `bad`, and names the first one that is.
 pub fn check_requests<'a>(
@@ -75,40 +75,6 @@ pub fn client_requests<'a>(
 ) -> impl Iterator<Item = &'a RequestRecord> {
     let requests = record.requests.iter();
     requests.filter(move |request| request.client.as_str() == client)
-}
-
-/// Checks every read with `wrong`, and reports the first violation.
-pub fn check_reads(
-    record: &RunRecord,
-    counted: &Counted,
-    wrong: impl Fn(&RequestRecord, i64) -> Option<String>,
-) -> InvariantResult {
-    let (mut total, mut count, mut first, mut last_us) = (0_u64, 0_u64, None, None);
-    for read in client_requests(record, &counted.reads).filter(|read| read.is_ok()) {
-        let Some(value) = read.value else { continue };
-        total += 1;
-        last_us = last_us.max(Some(read.sent_us));
-        if let Some(why) = wrong(read, value) {
-            count += 1;
-            first.get_or_insert((read, value, why));
-        }
-    }
-    let fault_us = faults_us(record).max();
-    match first {
-        Some((read, value, why)) => InvariantResult::fail(format!(
-            "{count} of {total} reads wrong; the first, sent at {}, counts {value} {why}",
-            seconds(read.sent_us)
-        ))
-        .first_violation(read),
-        None if total == 0 => {
-            InvariantResult::inconclusive(format!("no read of {} has a value", counted.reads))
-        }
-        None if last_us <= fault_us => InvariantResult::inconclusive(format!(
-            "{total} of {total} reads correct, and none since the last fault, at {}",
-            seconds(fault_us.unwrap_or_default())
-        )),
-        None => InvariantResult::pass(format!("{total} of {total} reads correct")),
-    }
 }
 
 /// Returns the requests sent at least `within` after the last fault or heal (or after the start, if

@@ -330,22 +330,18 @@ fn invalid_scenarios_are_reported_with_a_line_number_and_a_hint() {
         (
             with("phases:\n  - {phase: p, for: 1s}\ninvariants: [monotonic-reads]\n"),
             &[
-                "8: `monotonic-reads` needs a client `writes`, but the scenario does not define that client / write `- monotonic-reads: {writes: CLIENT}`",
-                "8: `monotonic-reads` needs a client `reads`, but the scenario does not define that client / write",
+                "8: `monotonic-reads` needs a client `reads`, but the scenario does not define that client / write `- monotonic-reads: {reads: CLIENT}`",
             ],
         ),
         (
             with(
-                "phases:\n  - {phase: p, for: 1s}\ninvariants: [{monotonic-reads: {writes: lode, reads: load}}]\n",
+                "phases:\n  - {phase: p, for: 1s}\ninvariants: [{monotonic-reads: {reads: lode}}]\n",
             ),
-            &[
-                "8: the scenario has no client `lode` / did you mean `load`?",
-                "8: the client `load` has no `value` key, so it reads no number from its responses / specify where the number is",
-            ],
+            &["8: the scenario has no client `lode` / did you mean `load`?"],
         ),
         (
             with(
-                "phases:\n  - {phase: p, for: 1s}\ninvariants: [{monotonic-reads: {writes: load, reads: load}}]\n",
+                "phases:\n  - {phase: p, for: 1s}\ninvariants: [{monotonic-reads: {reads: load}}]\n",
             ),
             &[
                 "8: the client `load` has no `value` key, so it reads no number from its responses / specify where the number is",

@@ -695,19 +695,16 @@ fn count_invariant(all: Vec<String>, counting: Vec<String>) -> impl Strategy<Val
     let at_most = prop_oneof![Just(24), any::<u32>()];
     let calls = vec(select(counting.clone()), 1..3);
     (select(all), select(counting), calls, at_most, 0..4_u8).prop_map(
-        |(writes, reads, calls, at_most, kind)| {
-            let counted = Counted { writes: (&*writes).into(), reads: reads.into() };
-            match kind {
-                0 => CounterInvariant::default().into(),
-                1 => CounterInvariant { allow_duplicates: true, ..Default::default() }.into(),
-                2 => MonotonicReads(counted).into(),
-                _ => BoundedRetries {
-                    requests: writes.into(),
-                    calls: calls.into_iter().map(SpannedName::from).collect(),
-                    at_most,
-                }
-                .into(),
+        |(writes, reads, calls, at_most, kind)| match kind {
+            0 => CounterInvariant::default().into(),
+            1 => CounterInvariant { allow_duplicates: true, ..Default::default() }.into(),
+            2 => MonotonicReads { reads: reads.into() }.into(),
+            _ => BoundedRetries {
+                requests: writes.into(),
+                calls: calls.into_iter().map(SpannedName::from).collect(),
+                at_most,
             }
+            .into(),
         },
     )
 }
