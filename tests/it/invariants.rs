@@ -162,6 +162,6 @@ fn user_defined_invariant_is_parsed_checked_and_serialized() {
     assert_eq!(scenario.invariants, [MinRequests { count: 2 }.into()]);
     assert_ne!(scenario.invariants, [MinRequests { count: 3 }.into()]);
     let record = squall_check::fixtures::record(Vec::new());
-    let results = squall_check::check_invariants(&scenario.invariants, &record);
+    let results = squall_check::check_run(&scenario.invariants, CheckedRun::new(&record));
     assert_eq!((results[0].name.as_str(), results[0].passed), ("min-requests", Some(false)));
 }

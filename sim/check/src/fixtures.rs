@@ -70,15 +70,6 @@ pub fn by(at_s: u64, backend: &str) -> RequestRecord {
     RequestRecord { backend: Some(backend.into()), ..ok(at_s) }
 }
 
-/// Returns a write that is acknowledged after `after_s` seconds.
-pub fn write(at_s: u64, after_s: u64) -> RequestRecord {
-    RequestRecord { client: "writes".into(), latency_us: after_s * 1_000_000, ..ok(at_s) }
-}
-
-pub fn write_fails(at_s: u64) -> RequestRecord {
-    RequestRecord { client: "writes".into(), ..fails(at_s) }
-}
-
 pub fn read(at_s: u64, value: i64) -> RequestRecord {
     RequestRecord { client: "reads".into(), value: Some(value), ..ok(at_s) }
 }

@@ -6,7 +6,7 @@ use std::fmt::{self, Debug};
 use schemars::JsonSchema;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use squall_record::{RequestRecord, RunRecord};
+use squall_record::RequestRecord;
 use squall_yaml::{FileProblems, YamlKey, YamlNode, YamlValue};
 
 use crate::{CheckedRun, InvariantRegistry, InvariantRequirements, InvariantResult, ScenarioInfo};
@@ -77,14 +77,6 @@ impl Invariant {
         };
         YamlNode { line: 0, value }
     }
-}
-
-/// Checks each invariant against a run record.
-pub fn check_invariants(
-    invariants: &[Invariant],
-    record: &RunRecord,
-) -> Vec<squall_record::Invariant> {
-    check_run(invariants, CheckedRun::new(record))
 }
 
 /// Checks each invariant against a run.

@@ -61,11 +61,12 @@ pub use no_failed_request::NoFailedRequest;
 pub use no_server_error::NoServerError;
 pub use recovers::Recovers;
 
-pub use invariant::{Invariant, InvariantCheck, check_invariants, check_run};
+pub use invariant::{Invariant, InvariantCheck, check_run};
 pub use registry::InvariantRegistry;
 pub use requirements::{InvariantRequirements, ScenarioInfo, SpannedName};
 pub use result::InvariantResult;
 pub use run::CheckedRun;
+pub use squall_history::seconds;
 
 /// Common imports for implementing an invariant.
 pub mod prelude {
@@ -88,11 +89,6 @@ pub mod prelude {
 /// Converts a time to microseconds, the unit of a run record.
 pub fn us(time: Time) -> u64 {
     u64::try_from(time.0.as_micros()).unwrap_or(u64::MAX)
-}
-
-/// Formats microseconds as `1.500 s`.
-pub fn seconds(us: u64) -> String {
-    format!("{}.{:03} s", us / 1_000_000, us / 1000 % 1000)
 }
 
 /// Adds the generic invariants to `registry`.

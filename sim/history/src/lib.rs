@@ -25,3 +25,4 @@ mod violations;
 pub use finding::{Anomaly, Finding, Limits};
 pub use history::{Entry, History};
 pub use select::check_functions;
+pub use text::seconds;

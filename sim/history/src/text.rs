@@ -33,6 +33,6 @@ pub(crate) fn read_error(entries: &[Entry<'_>], from_us: u64) -> String {
 }
 
 /// Formats microseconds as `1.500 s`.
-pub(crate) fn seconds(us: u64) -> String {
+pub fn seconds(us: u64) -> String {
     format!("{}.{:03} s", us / 1_000_000, us / 1000 % 1000)
 }
