@@ -122,25 +122,7 @@ pub fn pod_of(name: &str, workload: &str) -> StateChange {
 
 /// Returns the summary of a phase without requests.
 pub fn phase(name: &str, from_s: u64, to_s: u64) -> Phase {
-    Phase {
-        name: name.to_owned(),
-        from_ms: from_s * 1000,
-        to_ms: to_s * 1000,
-        requests: 0,
-        ok: 0,
-        failed: 0,
-        by_status: Default::default(),
-        by_backend: Default::default(),
-        by_database: Default::default(),
-        answers: Default::default(),
-        latency_ms: None,
-        max_latency_ms: 0.0,
-        longest_outage_ms: None,
-        ineffective_faults: Vec::new(),
-        off_since: Default::default(),
-        moved: Default::default(),
-        expectations: vec![],
-    }
+    Phase { name: name.to_owned(), from_ms: from_s * 1000, to_ms: to_s * 1000, ..Phase::default() }
 }
 
 /// Returns the request, sent exactly when a request sent at `at_s` gets its response.

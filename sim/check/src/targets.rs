@@ -3,7 +3,7 @@
 //! A pod can be referred to by its own name, its workload's or its node's. The log uses the pod
 //! name, or the host name from the manifest, which is then also the service name.
 
-use squall_record::{Cause, Name, RunRecord, State, TimedEvent};
+use squall_record::{Cause, Name, RunRecord, State, TimedEvent, pod_name};
 
 /// The end time of something that never ends.
 pub const NEVER: u64 = u64::MAX;
@@ -21,8 +21,7 @@ pub fn matches(pattern: &str, name: &str) -> bool {
 
 /// Returns all names of a log host, starting with its own.
 pub fn names<'a>(record: &'a RunRecord, host: &'a str) -> Vec<&'a str> {
-    // The log names a pod's container `POD/CONTAINER`.
-    let own = host.split('/').next().unwrap_or(host);
+    let own = pod_name(host);
     let mut names = vec![host];
     for change in &record.changes {
         let State::Pod(pod) = &change.state else {

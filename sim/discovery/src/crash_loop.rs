@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use squall_platform_simulated::TrafficLog;
-use squall_record::{Event, Log, Name, TimedEvent};
-use squall_runner::diagnosis::{last_error, pod_name};
+use squall_record::{Event, Log, Name, TimedEvent, pod_name};
+use squall_runner::diagnosis::last_error;
 use squall_runner::journal::Journal;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);

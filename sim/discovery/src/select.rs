@@ -6,8 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use squall_platform_simulated::TrafficLog;
-use squall_record::{Event, HttpResult, Name, RunRecord, State};
-use squall_runner::diagnosis::pod_name;
+use squall_record::{Event, HttpResult, Name, RunRecord, State, pod_name};
 use squall_scenario::ScenarioPlan;
 
 use crate::entry::EntryPoint;

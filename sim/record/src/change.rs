@@ -1,8 +1,10 @@
 //! Changes to pods and endpoints, as `kubectl get pods,endpoints --watch` would print them.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 
-use crate::name::Name;
+use crate::{Name, RunRecord};
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StateChange {
@@ -41,4 +43,22 @@ pub struct Pod {
     pub ready: bool,
     /// Number of container restarts.
     pub restarts: u32,
+}
+
+/// The states of a pod or container with their times, in time order. `None` means that it was
+/// deleted.
+pub type PodHistory<'a> = Vec<(u64, Option<&'a Pod>)>;
+
+impl RunRecord {
+    pub fn pod_histories(&self) -> BTreeMap<&Name, PodHistory<'_>> {
+        let mut pods: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        for StateChange { at_us, state } in &self.changes {
+            match state {
+                State::Pod(pod) => pods.entry(&pod.name).or_default().push((*at_us, Some(pod))),
+                State::PodGone { name } => pods.entry(name).or_default().push((*at_us, None)),
+                State::Endpoints { .. } => {}
+            }
+        }
+        pods
+    }
 }

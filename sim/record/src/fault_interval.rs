@@ -8,7 +8,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use squall_fault::{Fault, KubectlVerb, ProcessAction};
 
-use crate::{Name, Pod, RunRecord, State, StateChange, TimedEvent};
+use crate::change::PodHistory;
+use crate::{Name, Pod, RunRecord, TimedEvent};
 
 /// One fault, restart or signal. Times are microseconds since the start of the run.
 #[derive(Clone, Debug, PartialEq)]
@@ -49,7 +50,7 @@ impl<'a> FaultInterval<'a> {
 impl RunRecord {
     /// Returns the interval of every fault, restart and signal, ordered by start time.
     pub fn fault_intervals(&self) -> Vec<FaultInterval<'_>> {
-        let pods = PodHistories::new(&self.changes);
+        let pods = PodHistories(self.pod_histories());
         let mut all: Vec<FaultInterval<'_>> = Vec::new();
         for (index, event) in self.events.iter().enumerate() {
             let has_same_id = |one: &&mut FaultInterval<'_>| one.event.begins == event.begins;
@@ -131,8 +132,7 @@ fn restores(step: &TimedEvent, fault: &TimedEvent) -> bool {
         }
 }
 
-/// The states of each pod or container in time order. `None` means that the pod was deleted.
-struct PodHistories<'a>(BTreeMap<&'a Name, Vec<(u64, Option<&'a Pod>)>>);
+struct PodHistories<'a>(BTreeMap<&'a Name, PodHistory<'a>>);
 
 /// When all pods that a fault took down were ready again. The order is that of the severity.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -143,18 +143,6 @@ enum PodRecovery {
 }
 
 impl<'a> PodHistories<'a> {
-    fn new(changes: &'a [StateChange]) -> Self {
-        let mut pods: BTreeMap<_, Vec<_>> = BTreeMap::new();
-        for StateChange { at_us, state } in changes {
-            match state {
-                State::Pod(pod) => pods.entry(&pod.name).or_default().push((*at_us, Some(pod))),
-                State::PodGone { name } => pods.entry(name).or_default().push((*at_us, None)),
-                State::Endpoints { .. } => {}
-            }
-        }
-        Self(pods)
-    }
-
     fn recovery(&self, fault: &TimedEvent, later: &[TimedEvent]) -> PodRecovery {
         let mut replacements = BTreeSet::new();
         let mut recovery = PodRecovery::NotDown;

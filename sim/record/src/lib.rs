@@ -60,7 +60,7 @@ pub use exchange::{HttpContent, HttpExchange};
 pub use failed_check::FailedCheck;
 pub use fault_interval::FaultInterval;
 pub use log::{Line, Log};
-pub use name::Name;
+pub use name::{Name, pod_name};
 pub use operation::{Dependency, Operation};
 pub use origin::{BuildInfo, Origin};
 pub use property::{Property, PropertyExample, PropertyKind, UnmetProperty};

@@ -39,3 +39,8 @@ impl Serialize for Name {
         serializer.serialize_str(&self.0)
     }
 }
+
+/// Returns the pod of a host that is named `POD` or `POD/CONTAINER`.
+pub fn pod_name(host: &str) -> &str {
+    host.split_once('/').map_or(host, |(pod, _)| pod)
+}

@@ -134,7 +134,7 @@ impl Verdict {
 }
 
 /// Request statistics and check results of one phase.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Phase {
     pub name: String,
     /// Start of the phase, in virtual milliseconds since the start of the run.
@@ -309,25 +309,7 @@ mod tests {
             wall_ms: 1,
             events: 1,
             trace_hash: "ab".into(),
-            phases: vec![Phase {
-                name: "one".into(),
-                from_ms: 0,
-                to_ms: 1,
-                requests: 0,
-                ok: 0,
-                failed: 0,
-                by_status: BTreeMap::new(),
-                by_backend: BTreeMap::new(),
-                by_database: BTreeMap::new(),
-                answers: Default::default(),
-                latency_ms: None,
-                max_latency_ms: 0.0,
-                longest_outage_ms: None,
-                ineffective_faults: vec![],
-                off_since: BTreeMap::new(),
-                moved: Default::default(),
-                expectations: vec![],
-            }],
+            phases: vec![Phase { name: "one".into(), to_ms: 1, ..Phase::default() }],
             invariants: vec![],
             unmet: Vec::new(),
             faults_had_no_effect: false,

@@ -1,8 +1,6 @@
 //! The duration of a run and the states of its pods, for the HTML report and the Perfetto trace.
 
-use std::collections::BTreeMap;
-
-use squall_record::{Name, Pod, RunRecord, State, StateChange};
+use squall_record::{Name, Pod, RunRecord};
 
 /// A pod's state during an interval, as `(from_us, to_us, state)`.
 type PodInterval<'a> = (u64, u64, &'a Pod);
@@ -15,15 +13,7 @@ pub(crate) fn end_us(record: &RunRecord) -> u64 {
 
 /// Returns every pod or container of the run, sorted by name, with its states.
 pub(crate) fn lanes(record: &RunRecord) -> impl Iterator<Item = (&Name, Vec<PodInterval<'_>>)> {
-    let mut pods: BTreeMap<&Name, Vec<(u64, Option<&Pod>)>> = BTreeMap::new();
-    for StateChange { at_us, state } in &record.changes {
-        match state {
-            State::Pod(pod) => pods.entry(&pod.name).or_default().push((*at_us, Some(pod))),
-            State::PodGone { name } => pods.entry(name).or_default().push((*at_us, None)),
-            State::Endpoints { .. } => {}
-        }
-    }
-    pods.into_iter().map(move |(name, history)| {
+    record.pod_histories().into_iter().map(move |(name, history)| {
         let ends = history.iter().skip(1).map(|(at_us, _)| *at_us);
         let states = history.iter().zip(ends.chain([end_us(record)]));
         let states = states.filter_map(|((from_us, pod), to_us)| Some((*from_us, to_us, (*pod)?)));

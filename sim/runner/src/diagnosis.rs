@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use squall_record::untrusted::one_line;
-use squall_record::{Event, Line, Name, RunRecord, State};
+use squall_record::{Event, Line, Name, RunRecord, State, pod_name};
 
 /// Maximum number of containers whose logs are quoted.
 const HOSTS_MAX: usize = 2;
@@ -125,11 +125,6 @@ pub fn last_error(lines: &[&Line]) -> Option<String> {
         .take_while(|line| line.at_us < lines[index].at_us + 1_000 && !is_noise(&line.text));
     let parts = std::iter::once(&lines[index]).chain(rest).map(|line| line.text.trim());
     Some(Vec::from_iter(parts).join(" "))
-}
-
-/// Returns the pod of a host that is named `POD` or `POD/CONTAINER`.
-pub fn pod_name(host: &str) -> &str {
-    host.split_once('/').map_or(host, |(pod, _)| pod)
 }
 
 fn is_error(text: &str) -> bool {

@@ -96,14 +96,10 @@ fn metrics(
         by_status: by_status.map(|(outcome, n)| (outcome.to_string(), *n)).collect(),
         by_backend,
         by_database,
-        answers: BTreeMap::new(),
         latency_ms: latency(latencies_us),
         max_latency_ms: stall_us as f64 / 1e3,
         longest_outage_ms: (requests > 0).then_some(outage_ms),
-        expectations: Vec::new(),
-        ineffective_faults: Vec::new(),
-        off_since: BTreeMap::new(),
-        moved: Default::default(),
+        ..record::Phase::default()
     }
 }
 

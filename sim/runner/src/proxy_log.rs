@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use regex::Regex;
 use squall_container::images::haproxy::connection_duration_ms;
-use squall_record::{Line, Name, RequestRecord};
+use squall_record::{Line, Name, RequestRecord, pod_name};
 
 use crate::expectations::PodWorkloads;
 
@@ -64,7 +64,7 @@ pub(crate) fn sessions(
 /// Returns true if a host belongs to the service or workload `of`. Pod names start with their
 /// workload's name.
 fn belongs_to(of: &str, host: &str, workloads: &PodWorkloads) -> bool {
-    let pod = host.split('/').next().unwrap_or(host);
+    let pod = pod_name(host);
     match workloads.0.get(&Name::from(pod)) {
         Some(_) => workloads.matches(of, pod),
         None => pod.strip_prefix(of).is_some_and(|rest| rest.is_empty() || rest.starts_with('-')),

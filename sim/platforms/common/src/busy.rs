@@ -64,10 +64,7 @@ fn mark_inconclusive(summary: &mut Summary, waiting: f64) {
             "failures are inconclusive because the machine was overloaded: run queue wait time was {waiting:.1} \
              times the CPU time"
         ),
-        metrics: Default::default(),
-        blames: Vec::new(),
-cycle: Vec::new(),
-property: None,
+        ..Invariant::default()
     });
     summary.verdict = summary.compute_verdict();
 }

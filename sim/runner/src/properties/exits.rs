@@ -8,7 +8,7 @@ use serde_json::Value;
 use squall_check::targets::{ended_us, is_among, is_called, names};
 use squall_record::{
     Event, Pod, ProcessAction, ProcessSignal, PropertyExample, PropertyKind, RunRecord, State,
-    TimedEvent,
+    TimedEvent, pod_name,
 };
 use squall_scenario::file::property::{NO_CRASH, NO_OOM_KILL, NO_UNEXPECTED_EXIT};
 use squall_scenario::file::{DefaultProperties, Located};
@@ -273,8 +273,8 @@ fn states<'a>(
     record: &'a RunRecord,
     event: &'a TimedEvent,
 ) -> impl Iterator<Item = (u64, &'a Pod)> {
-    let name = event.host.as_str().split('/').next();
-    pods(record).filter(move |(_, pod)| Some(pod.name.as_str()) == name)
+    let name = pod_name(event.host.as_str());
+    pods(record).filter(move |(_, pod)| pod.name.as_str() == name)
 }
 
 fn pods(record: &RunRecord) -> impl Iterator<Item = (u64, &Pod)> {
