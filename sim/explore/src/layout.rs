@@ -9,7 +9,7 @@ use std::time::Duration;
 use squall_host::pattern;
 use squall_record::{ContainerInfo, Implementation};
 use squall_runner::event_counts::EventCounts;
-use squall_scenario::file::{LinkEnd, Located, PropertyCondition};
+use squall_scenario::file::{LinkEnd, Located};
 use squall_scenario::{OutlineUnit, PlannedSystem, ScenarioPlan};
 
 pub use replicas::ReplicaSet;
@@ -134,12 +134,7 @@ impl SystemLayout {
         self.workload_hosts =
             workloads.chain(steps).filter_map(|exec| service(&exec.target)).collect();
         let drivers = scenario.exec_commands().filter(|exec| exec.driver.is_some());
-        let properties =
-            scenario.properties.iter().filter_map(|property| match &property.condition {
-                PropertyCondition::Command { exec, .. } => Some(exec),
-                PropertyCondition::Log { .. } => None,
-            });
-        let targets = drivers.chain(properties).map(|exec| &exec.target);
+        let targets = drivers.chain(scenario.property_commands()).map(|exec| &exec.target);
         let targets = targets.chain(scenario.commands.iter().map(|command| &command.service));
         let mut hosts: BTreeSet<String> = targets.filter_map(service).collect();
         hosts.extend(self.workload_hosts.iter().cloned());

@@ -187,6 +187,19 @@ impl Scenario {
         length::max_durations(&self.clients, &self.phases)
     }
 
+    /// Returns the steps of all phases, in file order.
+    pub fn steps(&self) -> impl Iterator<Item = &ScenarioStep> {
+        self.phases.iter().flat_map(|phase| &phase.steps)
+    }
+
+    /// Returns the commands that properties run.
+    pub fn property_commands(&self) -> impl Iterator<Item = &ExecStep> {
+        self.properties.iter().filter_map(|property| match &property.condition {
+            PropertyCondition::Command { exec, .. } => Some(exec),
+            PropertyCondition::Log { .. } => None,
+        })
+    }
+
     /// Returns the workloads of the phases and the commands of the `exec` steps, in file order.
     pub fn exec_commands(&self) -> impl Iterator<Item = &ExecStep> {
         self.phases.iter().flat_map(|phase| {

@@ -110,8 +110,7 @@ impl FailureCause {
     }
 
     fn is_in(self, scenario: &Scenario) -> bool {
-        let mut steps = scenario.phases.iter().flat_map(|phase| &phase.steps);
-        steps.any(|step| self.includes(&step.action))
+        scenario.steps().any(|step| self.includes(&step.action))
     }
 
     fn includes(self, action: &StepAction) -> bool {

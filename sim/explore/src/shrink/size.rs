@@ -40,7 +40,7 @@ impl ScenarioSize {
     /// Measures a scenario.
     pub fn new(scenario: &Scenario, facts: &SystemLayout) -> Self {
         let phases = &scenario.phases;
-        let steps = || phases.iter().flat_map(|phase| &phase.steps);
+        let steps = || scenario.steps();
         let timeline = Timeline::new(scenario);
         let containers = facts.services.iter().map(|service| {
             let system = &scenario.system;

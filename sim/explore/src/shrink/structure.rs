@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use squall_record::FailedCheck;
-use squall_scenario::file::{PropertyCondition, Scenario, ScenarioStep, StepAction};
+use squall_scenario::file::{Scenario, ScenarioStep, StepAction};
 
 use super::{FailureCause, ShrinkSearch, action, subset};
 
@@ -158,12 +158,7 @@ fn clients(search: &mut ShrinkSearch<'_>) {
 /// scenario fails even without faults, a service that others use is only scaled down: removing it
 /// could cause the same check to fail for a different reason. Commands may use any service.
 fn services(search: &mut ShrinkSearch<'_>) {
-    let properties =
-        search.best.properties.iter().filter_map(|property| match &property.condition {
-            PropertyCondition::Command { exec, .. } => Some(exec),
-            PropertyCondition::Log { .. } => None,
-        });
-    let commands = search.best.exec_commands().chain(properties);
+    let commands = search.best.exec_commands().chain(search.best.property_commands());
     let hosts: Vec<String> = commands.map(|exec| exec.target.value.clone()).collect();
     // Assertions come from workloads in any container.
     let has_commands = !hosts.is_empty() || search.best.provides_sdk();

@@ -42,8 +42,8 @@ pub fn healthy_link() -> Link {
 /// Returns the effects of steps that Docker and Kubernetes cannot reproduce, such as losing
 /// unsynced writes on power-off.
 fn ignored_settings(scenario: &Scenario) -> Vec<IgnoredSetting> {
-    let steps = scenario.phases.iter().flat_map(|phase| &phase.steps);
-    let power_losses = steps.filter(|step| step.action.fault() == Some(&Fault::PowerOff));
+    let power_losses =
+        scenario.steps().filter(|step| step.action.fault() == Some(&Fault::PowerOff));
     power_losses
         .map(|step| IgnoredSetting {
             file: scenario.file.to_string(),

@@ -29,7 +29,7 @@ pub(crate) fn unsupported_steps(plan: &ScenarioPlan) -> Vec<Diagnostic> {
         found.push(Diagnostic::at(at(normal.line), message).help(help));
     }
     let mut missing: BTreeMap<Requirement, Option<String>> = BTreeMap::new();
-    for step in scenario.phases.iter().flat_map(|phase| &phase.steps) {
+    for step in scenario.steps() {
         for (what, needs) in step_requirements(step) {
             let lacks = missing.entry(needs).or_insert_with(|| needs.missing());
             if let Some(lacks) = lacks {
@@ -46,8 +46,7 @@ pub(crate) fn services_with_full_disk<'a>(
     scenario: &'a Scenario,
     plan: &'a compose::ComposePlan,
 ) -> BTreeSet<&'a str> {
-    let steps = scenario.phases.iter().flat_map(|phase| &phase.steps);
-    let full = steps.filter_map(|step| match &step.action {
+    let full = scenario.steps().filter_map(|step| match &step.action {
         StepAction::Fault(Fault::Host(HostFault::Disk(_)), of) => Some(of.names()),
         _ => None,
     });

@@ -64,7 +64,7 @@ impl<'a> PlannedSteps<'a> {
             Diagnostic::at(at(normal.line), message).help(help)
         });
         let mut found: Vec<Diagnostic> = links.collect();
-        for step in self.steps() {
+        for step in self.scenario.steps() {
             for (what, need) in self.requirements(step) {
                 let lacks = match need {
                     Ok(need) => access.missing(need).await,
@@ -79,22 +79,18 @@ impl<'a> PlannedSteps<'a> {
 
     /// Returns true if any step needs access to the nodes or their processes.
     pub(crate) fn need_nodes(&self) -> bool {
-        self.steps().any(|step| !self.requirements(step).is_empty())
+        self.scenario.steps().any(|step| !self.requirements(step).is_empty())
     }
 
     /// Returns true if any step affects the links of clients.
     pub(crate) fn affects_client_links(&self) -> bool {
-        self.steps().any(|step| match &step.action {
+        self.scenario.steps().any(|step| match &step.action {
             StepAction::Fault(_, FaultTargets::Links(links)) => self.links_reach_clients(links),
             StepAction::Chaos(applied) => {
                 applied.experiments().any(|one| self.chaos_reaches_clients(&one))
             }
             _ => false,
         })
-    }
-
-    fn steps(&self) -> impl Iterator<Item = &'a ScenarioStep> {
-        self.scenario.phases.iter().flat_map(|phase| &phase.steps)
     }
 
     fn is_client(&self, name: &Located<String>) -> bool {

@@ -10,16 +10,12 @@ use std::sync::Arc;
 use squall_compose::plan::ComposePlan;
 use squall_kubernetes::plan::{LifecycleHook, ProbeCheck};
 use squall_scenario::PlannedSystem;
-use squall_scenario::file::{PropertyCondition, Scenario};
+use squall_scenario::file::Scenario;
 
 pub(super) fn from_scenario(scenario: &Scenario, system: &PlannedSystem) -> Arc<[String]> {
-    let properties = scenario.properties.iter().filter_map(|property| match &property.condition {
-        PropertyCondition::Command { exec, .. } => Some(exec),
-        PropertyCondition::Log { .. } => None,
-    });
     let mut commands: Vec<&Vec<String>> = scenario
         .exec_commands()
-        .chain(properties)
+        .chain(scenario.property_commands())
         .flat_map(|exec| [&exec.command, &exec.undo])
         .collect();
     match system {

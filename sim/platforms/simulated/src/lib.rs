@@ -151,7 +151,7 @@ fn run_plan(
         PlannedSystem::Compose(system) => system.prefix(),
         PlannedSystem::Kubernetes(..) => String::new(),
     };
-    let mut steps = plan.scenario.phases.iter().flat_map(|phase| &phase.steps);
+    let mut steps = plan.scenario.steps();
     let preemptions = PreemptionLedger::new(plan.scenario.system.preemptions.as_deref());
     let trace = options.trace.as_deref().map(|path| trace_file::create(path, &plan.secrets));
     let event_counts = options.event_counts.clone();

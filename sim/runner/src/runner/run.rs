@@ -382,8 +382,7 @@ impl<'a> ScenarioRun<'a> {
 
 /// Returns a run error for each rollout that the scenario started and that has not finished.
 async fn unfinished_rollouts(runner: &Runner) -> Vec<Invariant> {
-    let steps = runner.scenario.phases.iter().flat_map(|phase| &phase.steps);
-    let targets = steps.flat_map(|step| match &step.action {
+    let targets = runner.scenario.steps().flat_map(|step| match &step.action {
         StepAction::Fault(Fault::Kubectl(verb), targets) if verb.is_rollout() => targets.names(),
         _ => Vec::new(),
     });

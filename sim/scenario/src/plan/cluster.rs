@@ -252,8 +252,7 @@ fn plan_kubernetes(
 
 /// Returns the workload and image of every `set_image` step.
 fn images(scenario: &Scenario) -> Vec<(String, String)> {
-    let steps = scenario.phases.iter().flat_map(|phase| &phase.steps);
-    let images = steps.filter_map(|step| match &step.action {
+    let images = scenario.steps().filter_map(|step| match &step.action {
         StepAction::Fault(Fault::Kubectl(KubectlVerb::SetImage(image)), targets) => {
             Some((targets.names().pop()?.value, image.clone()))
         }

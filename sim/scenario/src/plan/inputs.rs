@@ -72,7 +72,7 @@ impl InputRecorder {
         (inputs.directory, inputs.view) = (directory.to_owned(), source.view().clone());
         inputs.files.extend(source.files_read().into_keys().map(PathBuf::from));
         inputs.rendered.extend(source.generated().into_values());
-        for step in scenario.phases.iter().flat_map(|phase| &phase.steps) {
+        for step in scenario.steps() {
             if let StepAction::Chaos(applied) = &step.action {
                 let documents = applied.documents.iter().flatten();
                 inputs.files.extend(documents.map(|document| PathBuf::from(&*document.file)));

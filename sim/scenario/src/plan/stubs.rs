@@ -8,7 +8,7 @@ use squall_compose::ComposeProject;
 use squall_container::StubPolicy;
 
 use super::{PlannedSystem, harness};
-use crate::file::{PropertyCondition, Scenario};
+use crate::file::Scenario;
 use crate::servers::may_be_test;
 
 /// Returns the limits that the scenario's tests put on the default stub.
@@ -40,9 +40,8 @@ pub(super) fn stubbed_tests(system: &PlannedSystem) -> Vec<String> {
 
 /// Returns true if the scenario has a workload, test commands, or a property that runs a command.
 fn has_tests(scenario: &Scenario) -> bool {
-    let mut conditions = scenario.properties.iter().map(|property| &property.condition);
     scenario.has_workload()
         || !scenario.commands.is_empty()
         || scenario.exec_commands().any(|exec| exec.driver.is_some())
-        || conditions.any(|condition| matches!(condition, PropertyCondition::Command { .. }))
+        || scenario.property_commands().next().is_some()
 }
