@@ -4,6 +4,8 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Component, Path, PathBuf};
 
+use crate::scripts::quoted;
+
 /// Maximum number of symlinks in a path, as in path_resolution(7).
 const SYMLINKS_MAX: u32 = 40;
 
@@ -74,7 +76,10 @@ impl ProjectBoundary {
         } else {
             "the path is in `.git`, which can contain credentials".to_owned()
         };
-        Err(format!("{reason}; to allow it, pass `--allow-path {}`", quote(&real)))
+        Err(format!(
+            "{reason}; to allow it, pass `--allow-path {}`",
+            quoted(&[real.display().to_string()])
+        ))
     }
 
     /// Checks that no symlink in a project redirects the output file `path` out of that project.
@@ -96,7 +101,7 @@ impl ProjectBoundary {
                 return Err(format!(
                     "{} is a symlink that leaves its project; to write there, name {}",
                     link.display(),
-                    quote(&real_path(path))
+                    quoted(&[real_path(path).display().to_string()])
                 ));
             }
         }
@@ -198,15 +203,6 @@ fn real_path(path: &Path) -> PathBuf {
         }
         rest = next;
     }
-}
-
-/// Quotes a path for a POSIX shell, if necessary.
-fn quote(path: &Path) -> String {
-    let text = path.display().to_string();
-    if text.chars().all(|char| char.is_alphanumeric() || "%+,-./:=@_".contains(char)) {
-        return text;
-    }
-    format!("'{}'", text.replace('\'', r"'\''"))
 }
 
 #[cfg(test)]

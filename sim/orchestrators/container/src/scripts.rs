@@ -92,7 +92,8 @@ fn inline_calls(line: &str, text: &dyn Fn(&str) -> Option<String>, depth: usize)
     calls.then_some(whole)
 }
 
-fn quoted(words: &[String]) -> String {
+/// Joins words into a line for a POSIX shell, and quotes those that need it.
+pub(crate) fn quoted(words: &[String]) -> String {
     let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_./:=,@%+".contains(c);
     let words = words.iter().map(|word| {
         if !word.is_empty() && word.chars().all(is_plain) {

@@ -371,6 +371,16 @@ pub enum EnvValue {
     Field(PodField),
 }
 
+impl EnvValue {
+    /// Returns the text before expansion, or `None` if the value depends on the pod.
+    pub fn text(&self) -> Option<&str> {
+        match self {
+            Self::Text(text) | Self::Literal(text) => Some(text),
+            Self::Field(_) => None,
+        }
+    }
+}
+
 #[derive(Clone, Debug)]
 pub enum FileValue {
     Text(MountedFile),

@@ -12,6 +12,7 @@ use http::{HeaderMap, Method, StatusCode, Uri, request, response};
 use serde_json::Value;
 use squall_fault::http::{HttpMatch, HttpRule, MessageParts, RequestPart, TextMatch};
 use squall_host::pattern;
+use squall_scenario::file::client::encode_form_value;
 
 /// The parts of a request that fault rules are matched against, for both the request and its
 /// response.
@@ -168,36 +169,19 @@ fn set_target(
 }
 
 fn replace_query(query: &str, name: &str, value: &str) -> String {
-    let name = encoded(name);
+    let key = encode_form_value(name);
     let others = query
         .split('&')
-        .filter(|pair| !pair.is_empty() && pair.split('=').next() != Some(name.as_str()));
-    let others: Vec<&str> = others.collect();
-    let pair = format!("{name}={}", encoded(value));
-    let pairs = others.into_iter().chain([pair.as_str()]);
-    pairs.collect::<Vec<&str>>().join("&")
+        .filter(|pair| !pair.is_empty() && pair.split('=').next() != Some(key.as_str()));
+    with_query(&Vec::from_iter(others).join("&"), name, value)
 }
 
 fn with_query(query: &str, name: &str, value: &str) -> String {
-    let pair = format!("{}={}", encoded(name), encoded(value));
+    let pair = format!("{}={}", encode_form_value(name), encode_form_value(value));
     match query {
         "" => pair,
         query => format!("{query}&{pair}"),
     }
-}
-
-/// Percent-encodes everything except RFC 3986's unreserved characters.
-fn encoded(text: &str) -> String {
-    let mut out = String::with_capacity(text.len());
-    for byte in text.bytes() {
-        match byte {
-            b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' | b'-' | b'.' | b'_' | b'~' => {
-                out.push(byte.into())
-            }
-            byte => out.push_str(&format!("%{byte:02X}")),
-        }
-    }
-    out
 }
 
 fn replace_headers(headers: &mut HeaderMap, by: &MessageParts) {

@@ -11,7 +11,6 @@ use std::path::{Path, PathBuf};
 use squall_container::FileSource;
 use squall_container::values::env_file;
 use squall_host::{Diagnostic, Origin};
-use squall_kubernetes::plan::EnvValue;
 use squall_yaml::FileProblems;
 
 use super::{PlannedSystem, ScenarioPlan};
@@ -81,12 +80,8 @@ impl PlannedSystem {
             Self::Kubernetes(plan, _) => {
                 let containers = plan.workloads.iter().flat_map(|one| &one.template.containers);
                 let variables = containers.flat_map(|container| &container.env);
-                let values = variables.filter_map(|(name, value)| match value {
-                    EnvValue::Text(text) | EnvValue::Literal(text) => {
-                        Some((name.clone(), text.clone()))
-                    }
-                    EnvValue::Field(_) => None,
-                });
+                let values = variables
+                    .filter_map(|(name, value)| Some((name.clone(), value.text()?.to_owned())));
                 values.collect()
             }
         }

@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 use squall_compose::MountSource;
 use squall_compose::plan::ServicePlan;
 use squall_host::{Diagnostic, Diagnostics, Origin};
-use squall_kubernetes::plan::{EnvValue, PodContainer};
+use squall_kubernetes::plan::PodContainer;
 use squall_yaml::suggestion;
 
 use super::{OutlineUnit, PlannedSystem, ScenarioPlan};
@@ -184,10 +184,10 @@ impl InspectedContainer {
     }
 
     fn from_pod_container(container: &PodContainer, unit: &OutlineUnit, is_first: bool) -> Self {
-        let env = container.env.iter().filter_map(|(name, value)| match value {
-            EnvValue::Text(text) | EnvValue::Literal(text) => Some((name.clone(), text.clone())),
-            EnvValue::Field(_) => None,
-        });
+        let env = container
+            .env
+            .iter()
+            .filter_map(|(name, value)| Some((name.clone(), value.text()?.to_owned())));
         let image = container.deployed.as_ref();
         Self {
             name: unit.name.clone(),

@@ -235,12 +235,7 @@ fn dependencies(plan: &kubernetes::KubePlan) -> Vec<(&str, &str)> {
         let texts: Vec<&str> = containers
             .iter()
             .flat_map(|container| {
-                let env = container.env.iter().filter_map(|(_, value)| match value {
-                    kubernetes::EnvValue::Text(text) | kubernetes::EnvValue::Literal(text) => {
-                        Some(text.as_str())
-                    }
-                    kubernetes::EnvValue::Field(_) => None,
-                });
+                let env = container.env.iter().filter_map(|(_, value)| value.text());
                 let files = container.files.values().filter_map(|value| match value {
                     kubernetes::FileValue::Text(file) => Some(&*file.content),
                     kubernetes::FileValue::Field(_) => None,
@@ -252,11 +247,7 @@ fn dependencies(plan: &kubernetes::KubePlan) -> Vec<(&str, &str)> {
         let is_named = |name: &str| texts.iter().any(|text| text.contains(name));
         for service in plan.services.iter().filter(|one| is_named(&one.name)) {
             let selected = plan.workloads.iter().filter(|workload| {
-                let labels = &workload.template.labels;
-                let mut selector = service.selector.iter();
-                !service.selector.is_empty()
-                    && workload.namespace == service.namespace
-                    && selector.all(|(key, value)| labels.get(key) == Some(value))
+                service.selects_pod(&workload.namespace, &workload.template.labels)
             });
             pairs.extend(selected.map(|asked| (asker.name.as_str(), asked.name.as_str())));
         }

@@ -9,6 +9,7 @@ use std::path::Path;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use squall_compose::{ComposeOptions, ComposeService};
+use squall_container::images::file_name;
 use squall_container::values::{env_entries, env_file};
 use squall_container::{BaseDirectory, FileSource, interpolate};
 use squall_kubernetes::plan::EnvValue;
@@ -394,10 +395,6 @@ pub(super) fn may_contain_secrets(file_name: &str) -> bool {
     [".pem", ".key", ".env"].iter().any(|end| file_name.ends_with(end))
         || file_name.starts_with("id_")
         || is_secret_name(file_name.trim_end_matches(".txt"))
-}
-
-fn file_name(path: &str) -> &str {
-    path.rsplit('/').next().unwrap_or(path)
 }
 
 fn text_at<'a>(node: &'a YamlNode, key: &str) -> Option<&'a str> {
