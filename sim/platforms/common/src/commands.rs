@@ -17,7 +17,7 @@ use tokio::time::{Instant, timeout};
 use tokio_util::sync::CancellationToken;
 
 /// Time limit for killing a command.
-pub const KILL_TIMEOUT: Duration = Duration::from_secs(20);
+const KILL_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The number of bytes at the end of each stream that a command's result holds.
 const OUTPUT_MAX_BYTES: usize = 1 << 20;
@@ -53,7 +53,7 @@ impl CommandTasks {
         })
     }
 
-    /// Waits until the commands dropped so far have been killed, for at most [`KILL_TIMEOUT`].
+    /// Waits until the commands dropped so far have been killed, for at most `KILL_TIMEOUT`.
     pub fn wait_for_kills(&self) -> impl Future<Output = ()> + use<> {
         let mut tasks = self.0.lock();
         tasks.retain(|task| !task.finished.is_cancelled());
@@ -72,9 +72,34 @@ pub fn marker_variable(command_id: u32) -> String {
     format!("SQUALL_COMMAND_ID={command_id:010}")
 }
 
+/// Kills a command with a script that `shell` runs in its container, and waits for `exit`. The
+/// script is repeated because the command's process may not exist yet.
+pub async fn kill_processes<F>(
+    command_id: u32,
+    shell: impl Fn(String) -> F,
+    mut exit: impl Future + Unpin,
+) -> Result<(), String>
+where
+    F: Future<Output = Result<String, String>>,
+{
+    let mut error = "it is still running".to_owned();
+    let kill = async {
+        loop {
+            if let Err(why) = shell(kill_script(command_id)).await {
+                error = why;
+            }
+            if timeout(Duration::from_secs(1), &mut exit).await.is_ok() {
+                break;
+            }
+        }
+    };
+    let has_exited = timeout(KILL_TIMEOUT / 2, kill).await.is_ok();
+    if has_exited { Ok(()) } else { Err(error) }
+}
+
 /// Returns a shell script that kills the processes of a command. It repeats to catch concurrent
 /// forks, and exits with 0 once no process is left.
-pub fn kill_script(command_id: u32) -> String {
+fn kill_script(command_id: u32) -> String {
     format!(
         r#"command -v grep >/dev/null || {{ echo 'the image has no grep' >&2; exit 1; }}
 for _ in 1 2 3 4 5 6 7 8 9 10; do

@@ -4,11 +4,11 @@
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
-use std::time::Duration;
 
 use squall_container::hosts::HostId;
 use squall_fault::cpu::CpuLoad;
 use squall_fault::{HostFault, Link};
+use squall_platform_common::healthy_link;
 use squall_platform_common::interceptors::ProblemListener;
 use squall_platform_common::namespace::ContainerNetwork;
 use squall_platform_common::network::{AppliedNetworkFaults, NetworkFaults, NetworkOwner};
@@ -79,10 +79,7 @@ impl PodFaults {
     /// Returns the path between a client and the pods behind one port. All of those pods have the
     /// same link faults.
     pub(crate) fn path(&self, client: HostId, pods: &[HostId]) -> PathState {
-        let link = |from, to| {
-            let known = self.links.get(&(from, to)).copied();
-            known.unwrap_or_else(|| Link { latency: Duration::ZERO, ..Link::default() })
-        };
+        let link = |from, to| self.links.get(&(from, to)).copied().unwrap_or_else(healthy_link);
         let pod = pods.first().copied().unwrap_or(client);
         let resets = pods.iter().filter_map(|pod| self.resets.get(&(client, *pod)));
         PathState {

@@ -11,7 +11,7 @@ use squall_container::hosts::{ContainerExit, HostId};
 use squall_host::command::CommandOutput;
 use squall_host::launch::BoxError;
 use squall_platform_common::commands::{
-    CommandRecorder, CommandStream, KILL_TIMEOUT, LineSplitter, kill_script, marker_variable,
+    CommandRecorder, CommandStream, LineSplitter, kill_processes, marker_variable,
 };
 use squall_runner::platform::{CommandError, ContainerCommand};
 use tokio::time::{Instant, sleep, timeout};
@@ -181,7 +181,7 @@ impl DockerPlatform {
         container: &DockerContainer,
         start_time: &str,
         command_id: u32,
-        mut exit: impl Future + Unpin,
+        exit: impl Future + Unpin,
     ) {
         // A paused container cannot run the script. Its processes do not run either.
         let is_paused =
@@ -189,21 +189,10 @@ impl DockerPlatform {
         while self.lock().containers.values().any(is_paused) {
             sleep(POLL_INTERVAL).await;
         }
-        let mut error = "it is still running".to_owned();
-        // The script is repeated because the command's process may not exist yet.
-        let kill = async {
-            loop {
-                let result = exec::shell(&self.0.docker, &container.id, kill_script(command_id));
-                if let Err(why) = result.await {
-                    error = why;
-                }
-                if timeout(Duration::from_secs(1), &mut exit).await.is_ok() {
-                    break;
-                }
-            }
-        };
-        let has_exited = timeout(KILL_TIMEOUT / 2, kill).await.is_ok();
-        if !has_exited && self.start_time(container).await.as_deref() == Some(start_time) {
+        let shell = |script| exec::shell(&self.0.docker, &container.id, script);
+        if let Err(error) = kill_processes(command_id, shell, exit).await
+            && self.start_time(container).await.as_deref() == Some(start_time)
+        {
             self.fail(format!("{}: cannot kill a command: {error}", container.name));
         }
     }

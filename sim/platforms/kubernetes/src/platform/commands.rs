@@ -5,11 +5,11 @@ use std::time::Duration;
 use squall_container::hosts::{ContainerExit, HostId};
 use squall_host::command::CommandOutput;
 use squall_platform_common::commands::{
-    CommandRecorder, CommandStream, KILL_TIMEOUT, LineSplitter, kill_script,
+    CommandRecorder, CommandStream, LineSplitter, kill_processes,
 };
 use squall_runner::platform::{CommandError, ContainerCommand, Platform};
 use tokio::io::{AsyncRead, AsyncReadExt};
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
 use super::{ClusterPlatform, POLL_INTERVAL};
@@ -151,21 +151,13 @@ impl ClusterPlatform {
         &self,
         target: &CommandTarget,
         command_id: u32,
-        mut exit: impl Future + Unpin,
+        exit: impl Future + Unpin,
     ) {
-        let (script, mut error) = (kill_script(command_id), "it is still running".to_owned());
-        // The script is repeated because the command's process may not exist yet.
-        let kill = async {
-            loop {
-                if let Err(why) = target.shell.run(&["sh", "-c", &script], "").await {
-                    error = why;
-                }
-                if timeout(Duration::from_secs(1), &mut exit).await.is_ok() {
-                    break;
-                }
-            }
-        };
-        if timeout(KILL_TIMEOUT / 2, kill).await.is_err() && self.is_running(target) {
+        let shell =
+            |script: String| async move { target.shell.run(&["sh", "-c", &script], "").await };
+        if let Err(error) = kill_processes(command_id, shell, exit).await
+            && self.is_running(target)
+        {
             self.fail(format!("{}: cannot kill a command: {error}", target.host));
         }
     }
