@@ -44,7 +44,6 @@ mod truncate;
 
 use std::collections::BTreeMap;
 use std::num::NonZeroUsize;
-use std::ops::ControlFlow;
 use std::rc::Rc;
 
 use squall_scenario::Scenario;
@@ -137,26 +136,6 @@ impl<'a> Shrinker<'a> {
     pub fn best(&self) -> ShrunkScenario {
         self.state.best()
     }
-}
-
-/// Shrinks `scenario` with one run at a time. `run` runs a candidate with its `seed` and returns
-/// the failed checks. `progress` is called after each run and can stop the search.
-pub fn shrink<F: Into<CheckFailure>>(
-    scenario: &Scenario,
-    goal: &ShrinkGoal<'_>,
-    run: &mut dyn FnMut(&Scenario) -> Vec<F>,
-    progress: &mut dyn FnMut(&ShrinkStatistics) -> ControlFlow<()>,
-) -> ShrunkScenario {
-    let mut shrinker = Shrinker::new(scenario, *goal);
-    let mut next = shrinker.next_runs(NonZeroUsize::MIN);
-    while let Some(request) = next.pop() {
-        shrinker.record(request.id, run(&request.scenario).into_iter().map(Into::into));
-        next = shrinker.next_runs(NonZeroUsize::MIN);
-        if progress(&shrinker.best().statistics).is_break() {
-            break;
-        }
-    }
-    shrinker.best()
 }
 
 /// Applies all reductions until none has an effect. Those that make runs cheaper come first.

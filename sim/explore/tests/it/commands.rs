@@ -2,15 +2,16 @@
 //! and shrinking them.
 
 use std::collections::BTreeSet;
-use std::ops::ControlFlow;
 use std::time::Duration;
 
 use squall_explore::commands::generate_commands;
-use squall_explore::shrink::{ShrinkGoal, shrink};
+use squall_explore::shrink::ShrinkGoal;
 use squall_explore::{FailedCheck, SystemLayout, generate};
 use squall_scenario::file::write::write;
 use squall_scenario::file::{DriverMode, Fault, ProcessAction, StepAction};
 use squall_scenario::{OutlineUnit, Scenario, TestHarness, TestTemplate};
+
+use crate::shrink::shrink;
 
 const TEMPLATE: &str = "commands:
   - {first: init, service: tests, command: init}
@@ -109,7 +110,7 @@ fn shrink_template(fails: impl Fn(&Scenario) -> bool) -> Scenario {
             !has(run, "init") || run.system.exclude.iter().any(|name| name.value == "db");
         Vec::from_iter((has(run, "write") && (is_broken || fails(run))).then(|| check.clone()))
     };
-    shrink(&scenario, &goal, &mut run, &mut |_| ControlFlow::Continue(())).scenario
+    shrink(&scenario, &goal, &mut run, |_| {}).scenario
 }
 
 fn has(scenario: &Scenario, name: &str) -> bool {

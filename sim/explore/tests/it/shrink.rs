@@ -2,13 +2,12 @@
 //! and is deterministic.
 
 use std::num::NonZeroUsize;
-use std::ops::ControlFlow;
 use std::time::Duration;
 
 use proptest::prelude::*;
 use squall_explore::shrink::{
-    CheckFailure, ScenarioSize, ScenarioTime, ShrinkGoal, Shrinker, ShrunkScenario, ViolationTimes,
-    shrink,
+    CheckFailure, ScenarioSize, ScenarioTime, ShrinkGoal, ShrinkStatistics, Shrinker,
+    ShrunkScenario, ViolationTimes,
 };
 use squall_explore::{FailedCheck, SystemLayout};
 use squall_fault::link::PacketLoss;
@@ -17,6 +16,23 @@ use squall_scenario::Scenario;
 use squall_scenario::file::{Located, PhaseLength, ProcessAction, ScenarioStep, StepAction};
 
 use crate::arbitrary;
+
+/// Shrinks `scenario` with one run at a time, and calls `progress` after each.
+pub(crate) fn shrink(
+    scenario: &Scenario,
+    goal: &ShrinkGoal<'_>,
+    run: &mut dyn FnMut(&Scenario) -> Vec<FailedCheck>,
+    mut progress: impl FnMut(&ShrinkStatistics),
+) -> ShrunkScenario {
+    let mut shrinker = Shrinker::new(scenario, *goal);
+    let mut next = shrinker.next_runs(NonZeroUsize::MIN);
+    while let Some(request) = next.pop() {
+        shrinker.record(request.id, run(&request.scenario).into_iter().map(Into::into));
+        next = shrinker.next_runs(NonZeroUsize::MIN);
+        progress(&shrinker.best().statistics);
+    }
+    shrinker.best()
+}
 
 fn breach() -> FailedCheck {
     FailedCheck { what: "no-failed-request".to_owned(), phase: None }
@@ -38,7 +54,7 @@ fn search_in(
         if fails(candidate) { vec![breach.clone()] } else { vec![] }
     };
     let (mut runs, mut kept, mut last) = (0, 0, ScenarioSize::new(scenario, facts));
-    let shrunk = shrink(scenario, &goal, &mut run, &mut |statistics| {
+    let shrunk = shrink(scenario, &goal, &mut run, |statistics| {
         runs += 1;
         assert_eq!(statistics.runs, runs);
         let kept_now: u64 = statistics.kept.values().sum();
@@ -49,7 +65,6 @@ fn search_in(
             "the size shrinks exactly when a candidate is accepted"
         );
         (kept, last) = (kept_now, statistics.size);
-        ControlFlow::Continue(())
     });
     assert!(shrunk.statistics.runs <= runs_max);
     assert_eq!(shrunk.statistics.size, ScenarioSize::new(&shrunk.scenario, facts));
@@ -303,7 +318,7 @@ phases:
         let fails = ends.iter().all(Option::is_some) || ends.iter().flatten().any(is_recent);
         if fails { vec![breach.clone()] } else { vec![] }
     };
-    let found = shrink(&scenario, &goal, &mut run, &mut |_| ControlFlow::Continue(()));
+    let found = shrink(&scenario, &goal, &mut run, |_| {});
     let size = found.statistics.size;
     assert_eq!(size.steps, 2, "{size}");
     assert!(size.duration_ns < Duration::from_secs(25).as_nanos(), "{size}");
@@ -366,7 +381,7 @@ fn first_candidate_ends_after_the_violation_and_keeps_final_reads() {
         let mut run = |candidate: &Scenario| {
             Vec::from_iter((candidate.phases[0].steps.len() > 1).then(breach))
         };
-        let left = shrink(&scenario, &goal, &mut run, &mut |_| ControlFlow::Continue(())).scenario;
+        let left = shrink(&scenario, &goal, &mut run, |_| {}).scenario;
         let lengths = left.max_phase_durations();
         assert_eq!(Vec::from_iter(lengths.iter().map(Duration::as_secs)), lengths_s);
         let [_, kill] = &left.phases[0].steps[..] else { panic!("{left:?}") };
