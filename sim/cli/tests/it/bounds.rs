@@ -6,29 +6,19 @@ use std::path::{Path, PathBuf};
 
 use rustix::fs::{CWD, Mode, mkfifoat};
 
-use crate::common::{directory, err, out, squall};
+use crate::common::{combined, directory_with, err, out, read, run, squall, write};
 
 const COMPOSE: &str = "services: {api: {image: acme/api, ports: ['8080:80']}}\n";
 const EXPANDED: &str = "the expanded input exceeds the limit of";
 
 fn project(name: &str, files: &[(&str, &str)]) -> PathBuf {
-    let directory = directory(&format!("bounds-{name}"));
-    files.iter().for_each(|(file, text)| write(&directory, file, text));
-    directory
-}
-
-fn write(directory: &Path, file: &str, text: &str) {
-    let path = directory.join(file);
-    fs::create_dir_all(path.parent().unwrap()).unwrap();
-    fs::write(path, text).unwrap();
+    directory_with(&format!("bounds-{name}"), files)
 }
 
 #[track_caller]
 fn assert_rejected(directory: &Path, command: &str, message: &str) {
-    let output = squall(directory, &command.split(' ').collect::<Vec<_>>());
-    let text = out(&output) + &err(&output);
+    let text = run(directory, command, 254);
     assert!(text.contains(message) && text.len() < 10_000, "{command}: {text}");
-    assert_eq!(output.status.code(), Some(254), "{command}: {text}");
 }
 
 fn scenario(system: &str, rest: &str) -> String {
@@ -196,7 +186,7 @@ fn fifos_devices_and_symlink_loops_are_rejected_as_inputs() {
             &scenario(&format!("compose: compose.yaml, images: [{file}]"), ""),
         );
         let output = squall(&directory, &["run", "s.yaml"]);
-        assert!((out(&output) + &err(&output)).contains(file), "{}", err(&output));
+        assert!(combined(&output).contains(file), "{}", err(&output));
     }
     assert_rejected(&directory, "sweep --merge device", "not a regular file");
     fs::File::create(directory.join("sparse")).unwrap().set_len(3 << 30).unwrap();
@@ -211,7 +201,7 @@ fn record_with_a_huge_duration_is_rejected() {
     let scenario = scenario("compose: compose.yaml", "");
     let directory = project("record", &[("compose.yaml", COMPOSE), ("s.yaml", &scenario)]);
     squall(&directory, &["run", "s.yaml", "--record", "run.json"]);
-    let record = fs::read_to_string(directory.join("run.json")).unwrap();
+    let record = read(&directory, "run.json");
     write(&directory, "run.json", &record.replace("\"to_ms\":", "\"to_ms\":999999999999"));
     assert_rejected(&directory, "report run.json --html run.html", "limit of 100 years");
 }

@@ -2,7 +2,10 @@
 
 use std::path::PathBuf;
 
-use crate::common::{command, directory, err, out, squall};
+use crate::common::{
+    NGINX, NGINX_COMPOSE, assert_contains, combined, command, directory, err, expect_status, out,
+    out_json, squall, unwrapped, write,
+};
 
 const SCENARIO: &str = "# a comment
 scenario: two
@@ -14,8 +17,7 @@ phases: [{phase: p, for: 1s}]
 
 #[test]
 fn help_exits_0_and_has_examples() {
-    let output = squall(&directory("help"), &["--help"]);
-    assert_eq!(output.status.code(), Some(0));
+    let output = expect_status(&directory("help"), "--help", 0);
     let text = out(&output);
     assert!(
         text.contains("Examples:") && text.contains("squall validate docker-compose.yml"),
@@ -23,8 +25,7 @@ fn help_exits_0_and_has_examples() {
     );
     assert!(text.contains("254 invalid arguments"), "{text}");
     for command in ["run", "list", "validate"] {
-        let output = squall(&directory("help"), &[command, "--help"]);
-        assert_eq!(output.status.code(), Some(0), "{command}");
+        expect_status(&directory("help"), &format!("{command} --help"), 0);
     }
 }
 
@@ -49,10 +50,10 @@ fn invalid_arguments_exit_254() {
 #[test]
 fn invalid_input_is_reported_with_line_number() {
     let directory = directory("input");
-    let write = |name: &str, text: &str| std::fs::write(directory.join(name), text).unwrap();
-    write("typo.yaml", "scenario: x\nsystem: {compose: c.yml}\nphazes: []\n");
-    write("missing.yaml", SCENARIO);
+    write(&directory, "typo.yaml", "scenario: x\nsystem: {compose: c.yml}\nphazes: []\n");
+    write(&directory, "missing.yaml", SCENARIO);
     write(
+        &directory,
         "odd.yaml",
         "scenario: x\nsystem:\n  compose: c.yml\n  use:\n    a: no-such-program\nphases: [{phase: p, for: 1s}]\n",
     );
@@ -83,34 +84,26 @@ fn invalid_input_is_reported_with_line_number() {
 #[test]
 fn list_shows_only_scenarios() {
     let directory = directory("list");
-    std::fs::create_dir_all(directory.join("scenarios/b/.hidden")).unwrap();
-    let write = |name: &str, text: &str| {
-        std::fs::write(directory.join("scenarios").join(name), text).unwrap()
-    };
-    write("b/two.yaml", SCENARIO);
-    write("b/docker-compose.yml", "services: {}\n");
-    write("b/.hidden/x.yaml", SCENARIO);
-    write("a.yml", "scenario: one\n");
-    write("notes.md", "scenario: none\n");
-    let output = squall(&directory, &["list"]);
-    assert_eq!(output.status.code(), Some(0), "{}", err(&output));
+    write(&directory, "scenarios/b/two.yaml", SCENARIO);
+    write(&directory, "scenarios/b/docker-compose.yml", "services: {}\n");
+    write(&directory, "scenarios/b/.hidden/x.yaml", SCENARIO);
+    write(&directory, "scenarios/a.yml", "scenario: one\n");
+    write(&directory, "scenarios/notes.md", "scenario: none\n");
+    let output = expect_status(&directory, "list", 0);
     assert_eq!(
         out(&output),
         "one  scenarios/a.yml\ntwo  scenarios/b/two.yaml  Something happens.\n"
     );
-    let output = squall(&directory, &["list", "nowhere"]);
-    assert_eq!(output.status.code(), Some(254));
-    assert!(err(&output).contains("error: nowhere: cannot list the directory"), "{}", err(&output));
+    let output = expect_status(&directory, "list nowhere", 254);
+    assert_contains(&err(&output), &["error: nowhere: cannot list the directory"]);
 }
 
 #[test]
 fn validate_detects_file_type() {
     let directory = directory("check");
-    let write = |name: &str, text: &str| std::fs::write(directory.join(name), text).unwrap();
-    write("unknown.txt", "x");
-    write("docker-compose.yml", "services:\n  a:\n    imagee: nginx\n");
-    let output = squall(&directory, &["validate", "unknown.txt", "docker-compose.yml"]);
-    assert_eq!(output.status.code(), Some(254));
+    write(&directory, "unknown.txt", "x");
+    write(&directory, "docker-compose.yml", "services:\n  a:\n    imagee: nginx\n");
+    let output = expect_status(&directory, "validate unknown.txt docker-compose.yml", 254);
     let text = err(&output);
     assert!(text.contains("error: unknown.txt: unrecognized file type"), "{text}");
     assert!(text.contains("docker-compose.yml:3"), "{text}");
@@ -125,20 +118,15 @@ fn validate_detects_file_type() {
         ("g.conf", "listen_addresses = '*'\nmax_connections = 50\n", "a PostgreSQL configuration"),
     ];
     for (name, text, what) in files {
-        write(name, text);
+        write(&directory, name, text);
         let output = squall(&directory, &["validate", name]);
-        assert!(
-            out(&output).contains(&format!("{name}: {what}")),
-            "{}{}",
-            out(&output),
-            err(&output)
-        );
+        assert!(out(&output).contains(&format!("{name}: {what}")), "{}", combined(&output));
     }
-    write("h.conf", "max_conections = 50\n");
+    write(&directory, "h.conf", "max_conections = 50\n");
     let text = err(&squall(&directory, &["validate", "h.conf"]));
     let expected = "h.conf:1: unrecognized configuration parameter \"max_conections\"\n    help: did you mean `max_connections`?";
     assert!(text.contains(expected), "{text}");
-    write("f.yml", "groups: [{name: a, rules: [{alert: Down}]}]\n");
+    write(&directory, "f.yml", "groups: [{name: a, rules: [{alert: Down}]}]\n");
     let text = err(&squall(&directory, &["validate", "f.yml"]));
     assert!(text.contains("`promtool check rules f.yml`"), "{text}");
 }
@@ -158,11 +146,9 @@ fn validate_with_supported_flag_lists_which_directives_are_supported() {
         ),
     ];
     for (what, rows) in cases {
-        let output = squall(&directory, &["validate", "--supported", what]);
-        assert_eq!(output.status.code(), Some(0), "{}", err(&output));
+        let output = expect_status(&directory, &format!("validate --supported {what}"), 0);
         let text = out(&output);
-        let words = |line: &str| line.split_whitespace().collect::<Vec<_>>().join(" ");
-        let printed: Vec<String> = text.lines().map(words).collect();
+        let printed: Vec<String> = text.lines().map(unwrapped).collect();
         assert!(rows.iter().all(|row| printed.iter().any(|line| line == row)), "{rows:?}: {text}");
     }
 }
@@ -171,16 +157,10 @@ fn validate_with_supported_flag_lists_which_directives_are_supported() {
 /// it.
 fn web(name: &str, expect: &str) -> PathBuf {
     let directory = directory(name);
-    let write = |name: &str, text: &str| std::fs::write(directory.join(name), text).unwrap();
+    write(&directory, "nginx.conf", &format!("worker_processes 4;\n{NGINX}"));
+    write(&directory, "docker-compose.yml", NGINX_COMPOSE);
     write(
-        "nginx.conf",
-        "worker_processes 4;\nevents {}\nhttp {\n  server {\n    listen 80;\n    location / { return 200 \"hello\"; }\n  }\n}\n",
-    );
-    write(
-        "docker-compose.yml",
-        "services:\n  web:\n    image: nginx:1.27\n    container_name: web\n    ports: ['8080:80']\n    volumes: ['./nginx.conf:/etc/nginx/nginx.conf:ro']\n",
-    );
-    write(
+        &directory,
         "scenario.yaml",
         &format!(
             "scenario: web\nsystem: {{compose: docker-compose.yml}}\nclients:\n  - {{name: load, get: 'http://localhost:8080/', rate: 10/s, timeout: 5s}}\nphases:\n  - {{phase: all, for: 5s, expect: {{{expect}}}}}\n"
@@ -206,9 +186,8 @@ fn run_exit_status_matches_verdict() {
             "inconclusive: web (web was emulated): cannot evaluate backend a",
         ),
     ] {
-        let output = squall(&web(name, expect), &["run", "scenario.yaml"]);
+        let output = expect_status(&web(name, expect), "run scenario.yaml", code);
         let text = out(&output);
-        assert_eq!(output.status.code(), Some(code), "{text}{}", err(&output));
         assert!(text.contains(&format!("\n{headline}")), "{text}");
         assert!(text.contains("1 setting is not simulated: worker_processes\n"), "{text}");
         assert!(text.contains("replay: squall run scenario.yaml --seed 1"), "{text}");
@@ -221,7 +200,7 @@ fn run_exit_status_matches_verdict() {
 fn json_format_prints_only_json() {
     let directory = web("json", "success: 100%");
     let output = squall(&directory, &["run", "scenario.yaml", "--seed", "7", "--format", "json"]);
-    let json: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
+    let json = out_json(&output);
     assert_eq!((&json["scenario"], &json["seed"]), (&"web".into(), &7.into()));
     assert_eq!((&json["verdict"], &json["phases"][0]["requests"]), (&"passed".into(), &50.into()));
     assert_eq!(json["phases"][0]["by_status"]["200"], 50);
@@ -230,11 +209,8 @@ fn json_format_prints_only_json() {
 #[test]
 fn check_determinism_flag_reports_success_when_both_runs_are_identical() {
     let directory = web("twice", "success: 100%");
-    let output = squall(
-        &directory,
-        &["run", "scenario.yaml", "--check-determinism", "--trace", "first.trace"],
-    );
-    assert_eq!(output.status.code(), Some(0), "{}", err(&output));
+    let output =
+        expect_status(&directory, "run scenario.yaml --check-determinism --trace first.trace", 0);
     assert!(err(&output).starts_with("deterministic: "), "{}", err(&output));
     assert!(directory.join("first.trace").metadata().unwrap().len() > 0);
 }
@@ -242,15 +218,11 @@ fn check_determinism_flag_reports_success_when_both_runs_are_identical() {
 #[test]
 fn unwritable_trace_path_exits_254() {
     let directory = web("trace", "success: 100%");
-    let output = squall(&directory, &["run", "scenario.yaml", "--trace", "no/such/directory"]);
-    assert_eq!(output.status.code(), Some(254));
+    let output = expect_status(&directory, "run scenario.yaml --trace no/such/directory", 254);
     assert_eq!(out(&output), "");
-    assert!(
-        err(&output).contains(
-            "error: no/such/directory: cannot write the file: there is no directory no/such"
-        ),
-        "{}",
-        err(&output)
+    assert_contains(
+        &err(&output),
+        &["error: no/such/directory: cannot write the file: there is no directory no/such"],
     );
 }
 
@@ -258,9 +230,8 @@ fn unwritable_trace_path_exits_254() {
 fn validate_lists_ignored_settings() {
     let directory = web("good", "success: 100%");
     let output =
-        squall(&directory, &["validate", "scenario.yaml", "docker-compose.yml", "nginx.conf"]);
+        expect_status(&directory, "validate scenario.yaml docker-compose.yml nginx.conf", 0);
     let text = out(&output);
-    assert_eq!(output.status.code(), Some(0), "{text}{}", err(&output));
     assert!(text.contains("scenario.yaml: the scenario web: 1 container, 1 phase, 5s"), "{text}");
     assert!(text.contains("docker-compose.yml: a Compose file: 1 containers"), "{text}");
     assert!(text.contains("nginx.conf:1: `worker_processes` has no effect here"), "{text}");
@@ -276,21 +247,19 @@ fn error_in_mounted_file_has_its_line_number() {
     std::fs::write(directory.join("scenario.yaml"), scenario).unwrap();
     let output = squall(&directory, &["run", "scenario.yaml"]);
     assert_eq!((output.status.code(), out(&output)), (Some(254), String::new()));
-    assert!(err(&output).contains("nginx.conf:5: "), "{}", err(&output));
+    assert_contains(&err(&output), &["nginx.conf:5: "]);
 }
 
 #[test]
 fn validate_accepts_standalone_nginx_config() {
     let directory = web("alone", "success: 100%");
     let path = directory.join("nginx.conf");
-    let output = squall(&directory, &["validate", "nginx.conf"]);
-    assert_eq!(output.status.code(), Some(0), "{}", err(&output));
+    let output = expect_status(&directory, "validate nginx.conf", 0);
     assert!(out(&output).starts_with("nginx.conf: an nginx configuration"), "{}", out(&output));
     let text = std::fs::read_to_string(&path).unwrap().replace("location", "locatoin");
     std::fs::write(path, text).unwrap();
-    let output = squall(&directory, &["validate", "nginx.conf"]);
-    assert_eq!(output.status.code(), Some(254));
-    assert!(err(&output).contains("error: nginx.conf:6: "), "{}", err(&output));
+    let output = expect_status(&directory, "validate nginx.conf", 254);
+    assert_contains(&err(&output), &["error: nginx.conf:6: "]);
 }
 
 #[test]
@@ -299,12 +268,10 @@ fn validate_accepts_standalone_chaos_resource() {
     let good = "apiVersion: chaos-mesh.org/v1alpha1\nkind: PodChaos\nmetadata: {name: kill}\nspec:\n  action: pod-kill\n  mode: all\n  selector: {labelSelectors: {app: a}}\n";
     let path = directory.join("kill.yaml");
     std::fs::write(&path, good).unwrap();
-    let output = squall(&directory, &["validate", "kill.yaml"]);
-    assert_eq!(output.status.code(), Some(0), "{}", err(&output));
+    let output = expect_status(&directory, "validate kill.yaml", 0);
     assert_eq!(out(&output), "kill.yaml: faults: PodChaos kill\n");
     std::fs::write(&path, good.replace("{labelSelectors: {app: a}}", "{}")).unwrap();
-    let output = squall(&directory, &["validate", "kill.yaml"]);
-    assert_eq!(output.status.code(), Some(254));
+    let output = expect_status(&directory, "validate kill.yaml", 254);
     let text = err(&output);
     assert!(text.contains("error: kill.yaml:7: the selector is empty"), "{text}");
 }
@@ -328,5 +295,5 @@ fn outages_command_runs_the_named_example_outage() {
         command.env("SQUALL_IMAGES", directory.join("images")).output().unwrap().status.code()
     };
     assert_eq!([run(&[]), run(&["--variant", "fixed"])], [Some(1), Some(0)]);
-    assert_eq!(squall(&directory, &["outages", "no-such-outage"]).status.code(), Some(254));
+    expect_status(&directory, "outages no-such-outage", 254);
 }

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use serde_json::Value;
 
-use crate::common::{self, NGINX, err, out, squall};
+use crate::common::{self, NGINX, err, expect_status, out, read, squall, write};
 
 const PROXY: &str = "events {}
 http {
@@ -22,15 +22,15 @@ http {
 /// Creates a system with a proxy in front of two servers, one of which is killed.
 fn directory(name: &str) -> PathBuf {
     let directory = common::directory(&format!("compare-{name}"));
-    let write = |name: &str, text: &str| std::fs::write(directory.join(name), text).unwrap();
-    write("server.conf", NGINX);
-    write("proxy.conf", PROXY);
+    write(&directory, "server.conf", NGINX);
+    write(&directory, "proxy.conf", PROXY);
     let server = |name: &str| {
         format!(
             "  {name}:\n    image: nginx:1.27\n    volumes: ['./server.conf:/etc/nginx/nginx.conf:ro']\n"
         )
     };
     write(
+        &directory,
         "compose.yaml",
         &format!(
             "services:\n{}{}  web:\n    image: nginx:1.27\n    ports: ['8080:80']\n    depends_on: [a, b]\n    volumes: ['./proxy.conf:/etc/nginx/nginx.conf:ro']\n",
@@ -39,6 +39,7 @@ fn directory(name: &str) -> PathBuf {
         ),
     );
     write(
+        &directory,
         "kill.yaml",
         "scenario: kill
 system: {compose: compose.yaml, use: {web: emulator}}
@@ -55,11 +56,9 @@ invariants: [no-failed-request]
 
 /// Writes an edited copy of a file.
 fn edit(directory: &Path, [file, copy]: [&str; 2], [from, to]: [&str; 2]) {
-    let text = std::fs::read_to_string(directory.join(file)).unwrap();
+    let text = read(directory, file);
     assert!(text.contains(from));
-    let copy = directory.join(copy);
-    std::fs::create_dir_all(copy.parent().unwrap()).unwrap();
-    std::fs::write(copy, text.replace(from, to)).unwrap();
+    write(directory, copy, &text.replace(from, to));
 }
 
 fn compare(directory: &Path, configs: [&str; 2], more: &[&str]) -> (i32, String, String) {
@@ -156,15 +155,12 @@ fn comparing_two_saved_runs_writes_an_html_report() {
     edit(&directory, ["compose.yaml", "slow.yaml"], ["./proxy.conf", "./slow.conf"]);
     edit(&directory, ["kill.yaml", "kill-slow.yaml"], ["compose.yaml", "slow.yaml"]);
     for (scenario, record) in [("kill.yaml", "before.json"), ("kill-slow.yaml", "after.json")] {
-        let run = squall(&directory, &["run", scenario, "--record", record]);
-        assert_eq!(run.status.code(), Some(0), "{}", err(&run));
+        expect_status(&directory, &format!("run {scenario} --record {record}"), 0);
     }
-    let args = ["compare", "before.json", "after.json", "--html", "page.html"];
-    let compared = squall(&directory, &args);
-    assert_eq!(compared.status.code(), Some(1), "{}", err(&compared));
+    let compared = expect_status(&directory, "compare before.json after.json --html page.html", 1);
     let text = out(&compared);
     assert!(text.contains("before") && text.contains("max latency   in “one”"), "{text}");
-    let page = std::fs::read_to_string(directory.join("page.html")).unwrap();
+    let page = read(&directory, "page.html");
     for part in ["data-name=\"before\"", "data-name=\"after\"", "Differences"] {
         assert!(page.contains(part), "no {part}");
     }

@@ -5,27 +5,13 @@ use std::path::{Path, PathBuf};
 
 use squall_testing::{has_package, has_program};
 
-use crate::common::{directory, err, had_real_programs, out, squall, unwrapped};
+use crate::common::{directory_with, run_guests};
 use crate::images;
 
-fn project(name: &str, compose: &str, scenario: &str) -> PathBuf {
-    let project = directory(name);
-    fs::write(project.join("compose.yaml"), compose).unwrap();
-    fs::write(project.join("scenario.yaml"), scenario).unwrap();
-    project
-}
+const RUN: &str = "run scenario.yaml --logs --verbose";
 
-/// Runs `scenario.yaml`, asserts its exit status, and returns the report and the logs.
-#[track_caller]
-fn run(project: &Path, options: &[&str], status: i32) -> Option<String> {
-    let output =
-        squall(project, &[&["run", "scenario.yaml", "--logs", "--verbose"], options].concat());
-    let text = out(&output) + &err(&output);
-    if !had_real_programs(&output) {
-        return None;
-    }
-    assert_eq!(output.status.code(), Some(status), "{text}");
-    Some(unwrapped(&text))
+fn project(name: &str, compose: &str, scenario: &str) -> PathBuf {
+    directory_with(name, &[("compose.yaml", compose), ("scenario.yaml", scenario)])
 }
 
 #[test]
@@ -60,7 +46,7 @@ phases:
 ";
     let project = project("compose-shared", compose, scenario);
     images::save(&project.join("web.tar"));
-    let Some(text) = run(&project, &[], 0) else { return };
+    let Some(text) = run_guests(&project, RUN, 0) else { return };
     assert!(text.contains("localhost has written"), "{text}");
 }
 
@@ -90,7 +76,7 @@ phases:
       - {at: 1s, kill: web}
 "#;
     let project = project("compose-socket", compose, scenario);
-    let Some(text) = run(&project, &["--check-determinism"], 2) else { return };
+    let Some(text) = run_guests(&project, &format!("{RUN} --check-determinism"), 2) else { return };
     for part in [
         r#""DB_PASSWORD=${DB_PASSWORD}""#,
         r#""Action":"die""#,
@@ -110,5 +96,5 @@ fn traefik_routes_by_docker_labels() {
     for name in ["compose.yaml", "scenario.yaml"] {
         fs::copy(fixture.join(name), project.join(name)).unwrap();
     }
-    run(&project, &["--check-determinism"], 0).unwrap();
+    run_guests(&project, &format!("{RUN} --check-determinism"), 0).unwrap();
 }

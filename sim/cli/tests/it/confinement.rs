@@ -1,11 +1,14 @@
 //! Tests that a project can use neither files, variables nor builds that the user has not allowed.
 
 use std::fs;
-use std::os::unix::fs::{PermissionsExt, symlink};
+use std::os::unix::fs::symlink;
 use std::path::PathBuf;
 use std::process::Output;
 
-use crate::common::{command, directory, err, had_real_programs, out, unwrapped};
+use crate::common::{
+    assert_contains, combined, command, directory, err, had_real_programs, out, unwrapped,
+    write_executable,
+};
 
 const SECRET: &str = "hunter2hunter2";
 const PHASES: &str = "phases: [{phase: all, for: 1s}]\n";
@@ -39,10 +42,7 @@ impl Project {
     }
 
     fn write(&self, path: &str, text: &str) {
-        let path = self.root.join(path);
-        fs::create_dir_all(path.parent().unwrap()).unwrap();
-        fs::write(&path, text).unwrap();
-        fs::set_permissions(path, fs::Permissions::from_mode(0o755)).unwrap();
+        write_executable(&self.root, path, text);
     }
 
     fn link(&self, path: &str, target: &str) {
@@ -330,7 +330,7 @@ fn environment_variables_need_allow_env() {
     assert!(err(&project.squall("run s.yaml")).contains("`--allow-env TOKEN`"));
     let run = project.squall("run s.yaml --allow-env TOKEN --logs --format json");
     assert!(out(&run).contains("\"verdict\""), "{}", err(&run));
-    assert!(!(out(&run) + &err(&run)).contains(SECRET));
+    assert!(!combined(&run).contains(SECRET));
 }
 
 #[test]
@@ -365,7 +365,7 @@ fn build_gets_neither_outside_paths_nor_the_environment() {
         &format!("services: {{a: {{build: {}/.ssh}}}}", project.home.display()),
     );
     let run = project.squall("run s.yaml");
-    assert!((out(&run) + &err(&run)).contains("--allow-path"), "{}", out(&run));
+    assert!(combined(&run).contains("--allow-path"), "{}", out(&run));
     assert_eq!(project.builds(), None);
     project.write("../../merged", &merged);
     project.squall("run s.yaml");
@@ -396,6 +396,6 @@ fn replay_applies_a_recorded_no_build_but_no_recorded_permission() {
     project.squall("run s.yaml --no-build --allow-path .. --allow-env=TOKEN --record run.json");
     project.assert_rejected("replay run.json", "recorded permission");
     let replay = project.squall("replay run.json --allow-path ..");
-    assert!(err(&replay).contains("\nreproduced: "), "{}", err(&replay));
+    assert_contains(&err(&replay), &["\nreproduced: "]);
     assert_eq!(project.builds(), None);
 }

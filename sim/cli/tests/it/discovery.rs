@@ -3,7 +3,9 @@
 use std::fs;
 use std::path::PathBuf;
 
-use crate::common::{directory, err, out, squall, unwrapped};
+use crate::common::{
+    assert_contains, directory, err, expect_status, out, out_json, read, squall, unwrapped,
+};
 
 const WEB: &str = "web: {image: nginx, ports: ['80:80'], depends_on: [api], \
                    volumes: ['./nginx.conf:/etc/nginx/nginx.conf']}";
@@ -14,14 +16,6 @@ fn project(name: &str, services: &str, servers: &str) -> PathBuf {
     fs::write(directory.join("compose.yaml"), format!("services: {{{services}}}")).unwrap();
     fs::write(directory.join("nginx.conf"), format!("events {{}}\nhttp {{ {servers} }}")).unwrap();
     directory
-}
-
-#[track_caller]
-fn assert_contains(text: &str, parts: &[&str]) {
-    let text = unwrapped(text);
-    for part in parts {
-        assert!(text.contains(part), "no `{part}` in\n{text}");
-    }
 }
 
 #[test]
@@ -36,9 +30,8 @@ fn init_selects_the_routed_health_check_path_that_reaches_the_most_services() {
         server { listen 80; server_name api.test;
             location / { return 404; } location /deep { proxy_pass http://api:3000; } }";
     let project = project("routed", &services, servers);
-    let init = squall(&project, &["init"]);
-    assert_eq!(init.status.code(), Some(0), "{}", err(&init));
-    let text = fs::read_to_string(project.join("scenario.yaml")).unwrap();
+    expect_status(&project, "init", 0);
+    let text = read(&project, "scenario.yaml");
     let parts = [
         "# Reaches web, api, db. - name: load host: api.test get: \"http://localhost:80/deep\"",
         "kill: db",
@@ -46,15 +39,15 @@ fn init_selects_the_routed_health_check_path_that_reaches_the_most_services() {
         "partition: {between: db, and: [api]}",
         "recreate: [api]",
     ];
-    assert_contains(&text, &parts);
+    assert_contains(&unwrapped(&text), &parts);
     assert!(!text.contains("load-2") && !text.contains("hunter2x"), "{text}");
-    assert_eq!(squall(&project, &["validate", "scenario.yaml"]).status.code(), Some(0));
+    expect_status(&project, "validate scenario.yaml", 0);
 
     fs::write(project.join("scenario.yaml"), "scenario: edited").unwrap();
-    assert_contains(&err(&squall(&project, &["init"])), &["already exists", "--force"]);
-    assert_eq!(fs::read_to_string(project.join("scenario.yaml")).unwrap(), "scenario: edited");
+    assert_contains(&unwrapped(&err(&squall(&project, &["init"]))), &["already exists", "--force"]);
+    assert_eq!(read(&project, "scenario.yaml"), "scenario: edited");
     squall(&project, &["init", "--force"]);
-    assert_eq!(fs::read_to_string(project.join("scenario.yaml")).unwrap(), text);
+    assert_eq!(read(&project, "scenario.yaml"), text);
 }
 
 #[test]
@@ -74,9 +67,8 @@ fn service_that_starts_before_its_dependency_is_delayed_and_reported() {
         "cache: {image: nginx, command: [sh, -c, \"sleep 3; exec nginx -g 'daemon off;'\"]},
         api: {image: nginx, x-squall: {use: real}, ports: ['80:80'], command: [sh, -c,
             \"curl -s cache || { echo refused; exit 1; }; exec nginx -g 'daemon off;'\"]}";
-    let init = squall(&project("race", services, ""), &["init", "--output", "-"]);
-    assert_eq!(init.status.code(), Some(0), "{}", err(&init));
-    assert_contains(&out(&init), &["Startup race: api failed", "api: 8s"]);
+    let init = expect_status(&project("race", services, ""), "init --output -", 0);
+    assert_contains(&unwrapped(&out(&init)), &["Startup race: api failed", "api: 8s"]);
 }
 
 #[test]
@@ -84,9 +76,8 @@ fn system_in_which_only_the_health_check_works_is_inconclusive() {
     let servers =
         "server { listen 80; location / { return 500; } location /health { return 200; } }";
     let project = project("only-health", &WEB.replace("depends_on: [api], ", ""), servers);
-    let run = squall(&project, &["run", "."]);
-    assert_eq!(run.status.code(), Some(2), "{}", out(&run));
-    assert_contains(&out(&run), &["only `/` or health checks succeeded", "status 500"]);
+    let run = expect_status(&project, "run .", 2);
+    assert_contains(&unwrapped(&out(&run)), &["only `/` or health checks succeeded", "status 500"]);
 }
 
 #[test]
@@ -95,25 +86,26 @@ fn system_without_a_working_request_is_inconclusive_and_gets_no_faults() {
     let servers = "server { listen 80; location / { proxy_pass http://api:4000; } }";
     let project = project("wrong-port", &services, servers);
     let cause = ["no request succeeded", "http://localhost:80/: status 502"];
-    let run = squall(&project, &["run", ".", "--seed", "7"]);
-    assert_eq!(run.status.code(), Some(2), "{}", err(&run));
-    assert_contains(&out(&run), &cause);
+    let run = expect_status(&project, "run . --seed 7", 2);
+    assert_contains(&unwrapped(&out(&run)), &cause);
     assert!(
         out(&run).contains("nothing listens on port 4000") && !out(&run).contains("FINDINGS"),
         "{}",
         out(&run)
     );
-    let sweep = squall(&project, &["sweep", "."]);
-    assert_eq!(sweep.status.code(), Some(2));
-    assert_contains(&err(&sweep), &cause);
-    assert_eq!(squall(&project, &["validate", "."]).status.code(), Some(0));
+    let sweep = expect_status(&project, "sweep .", 2);
+    assert_contains(&unwrapped(&err(&sweep)), &cause);
+    expect_status(&project, "validate .", 0);
 
     let scenario = "scenario: s\nsystem: {compose: compose.yaml}
 clients: [{name: load, get: 'http://localhost/', rate: 2/s}]
 phases: [{phase: p, for: 6s, steps: [{at: 3s, kill: web}], expect: {requests: '> 0'}}]";
     fs::write(project.join("s.yaml"), scenario).unwrap();
     let text = out(&squall(&project, &["run", "s.yaml"]));
-    assert_contains(&text, &["already failing before it", "every request failed before the first"]);
+    assert_contains(
+        &unwrapped(&text),
+        &["already failing before it", "every request failed before the first"],
+    );
     assert!(!text.contains("was down"), "{text}");
 }
 
@@ -122,10 +114,12 @@ fn crash_loop_is_reported_early_with_its_masked_error() {
     let services = "api: {image: busybox, ports: ['80:80'], restart: always, \
         environment: {DB_PASSWORD: hunter2x}, command: [sh, -c, \
         'sleep 1; echo KeyError: $$DB_PASSWORD; echo; echo a; echo b; echo c; exit 3']}";
-    let run = squall(&project("crash", services, ""), &["run", ".", "--format", "json"]);
-    assert_eq!(run.status.code(), Some(2), "{}", err(&run));
-    assert_contains(&out(&run), &["did not start", "with status 3", "KeyError: ${DB_PASSWORD}"]);
-    let summary: serde_json::Value = serde_json::from_slice(&run.stdout).unwrap();
+    let run = expect_status(&project("crash", services, ""), "run . --format json", 2);
+    assert_contains(
+        &unwrapped(&out(&run)),
+        &["did not start", "with status 3", "KeyError: ${DB_PASSWORD}"],
+    );
+    let summary = out_json(&run);
     assert!(summary["virtual_ms"].as_u64().unwrap() < 15_000, "{summary}");
 }
 
@@ -157,12 +151,11 @@ spec:
 ";
     let directory = directory("discovery-kubernetes");
     fs::write(directory.join("shop.yaml"), manifest).unwrap();
-    let run = squall(&directory, &["run", "shop.yaml"]);
-    assert_eq!(run.status.code(), Some(0), "{}{}", out(&run), err(&run));
+    let run = expect_status(&directory, "run shop.yaml", 0);
     let parts = [
         "/v1 (Host: shop.test) reaches ingress-nginx-controller, api.",
         "api-1 killed",
         "api recreated",
     ];
-    assert_contains(&out(&run), &parts);
+    assert_contains(&unwrapped(&out(&run)), &parts);
 }

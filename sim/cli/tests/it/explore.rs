@@ -5,19 +5,22 @@ use std::process::Output;
 
 use squall_testing::has_program;
 
-use crate::common::{NGINX, directory, err, had_real_programs, out, squall, unwrapped};
+use crate::common::{
+    NGINX, assert_contains, combined, directory, err, expect_status, had_real_programs, out, read,
+    squall, unwrapped, write,
+};
 
 /// Creates a system with two independent servers, only one of which receives requests.
 fn web(name: &str, phases: &str) -> PathBuf {
     let directory = directory(name);
-    let write = |name: &str, text: &str| std::fs::write(directory.join(name), text).unwrap();
-    write("nginx.conf", NGINX);
+    write(&directory, "nginx.conf", NGINX);
     write(
+        &directory,
         "docker-compose.yml",
         "services:\n  web:\n    image: nginx:1.27\n    container_name: web\n    ports: ['8080:80']\n    volumes: ['./nginx.conf:/etc/nginx/nginx.conf:ro']\n  spare:\n    image: nginx:1.27\n    volumes: ['./nginx.conf:/etc/nginx/nginx.conf:ro']\n",
     );
     let head = "scenario: web\nsystem: {compose: docker-compose.yml}\nclients:\n  - {name: load, get: 'http://localhost:8080/', rate: 10/s, timeout: 5s}\n";
-    write("scenario.yaml", &format!("{head}phases:\n{phases}"));
+    write(&directory, "scenario.yaml", &format!("{head}phases:\n{phases}"));
     directory
 }
 
@@ -35,14 +38,11 @@ fn trace(output: &Output) -> String {
 #[test]
 fn scenario_printed_by_init_gives_the_same_trace_as_run_with_explore() {
     let directory = web("explore-draw", EXPLORING);
-    let plain = squall(&directory, &["run", "scenario.yaml", "--seed", "3"]);
-    assert_eq!(plain.status.code(), Some(0), "{}", out(&plain));
-    let explored = squall(&directory, &["run", "scenario.yaml", "--explore", "--seed", "3"]);
-    assert_eq!(explored.status.code(), Some(1), "{}", out(&explored));
+    let plain = expect_status(&directory, "run scenario.yaml --seed 3", 0);
+    let explored = expect_status(&directory, "run scenario.yaml --explore --seed 3", 1);
     let replay = "replay: squall run scenario.yaml --explore --seed 3";
     assert!(out(&explored).contains(replay), "{}", out(&explored));
-    let generated = squall(&directory, &["init", "scenario.yaml", "--explore", "--seed", "3"]);
-    assert_eq!(generated.status.code(), Some(0), "{}", err(&generated));
+    let generated = expect_status(&directory, "init scenario.yaml --explore --seed 3", 0);
     std::fs::write(directory.join("generated.yaml"), out(&generated)).unwrap();
     let again = squall(&directory, &["run", "generated.yaml"]);
     assert_eq!(trace(&again), trace(&explored));
@@ -61,16 +61,15 @@ fn explore_flag_is_rejected_if_no_phase_has_an_explore_section() {
     {
         let output = squall(&directory, args);
         assert_eq!(output.status.code(), Some(254), "{args:?}");
-        assert!(err(&output).contains("no phase has an `explore`"), "{}", err(&output));
+        assert_contains(&err(&output), &["no phase has an `explore`"]);
     }
 }
 
 #[test]
 fn scenario_printed_by_init_gives_the_same_trace_as_running_the_compose_file() {
     let directory = web("made", "  - {phase: p, for: 1s}\n");
-    let made = squall(&directory, &["run", "docker-compose.yml", "--seed", "1"]);
-    let text = crate::common::unwrapped(&out(&made));
-    assert_eq!(made.status.code(), Some(0), "{text}");
+    let made = expect_status(&directory, "run docker-compose.yml --seed 1", 0);
+    let text = unwrapped(&out(&made));
     let missed = "without web 100% of the requests fail, recovered ";
     assert!(text.contains(missed), "{text}");
     assert!(text.contains("without spare inconclusive: it received no requests"), "{text}");
@@ -97,9 +96,8 @@ fn web_with_task(name: &str, command: &str, steps: &str) -> PathBuf {
 #[test]
 fn one_shot_container_that_has_exited_does_not_fail_the_run() {
     let directory = web_with_task("finished-made", "echo done", "");
-    let made = squall(&directory, &["run", "docker-compose.yml", "--verbose"]);
+    let made = expect_status(&directory, "run docker-compose.yml --verbose", 0);
     let text = out(&made);
-    assert_eq!(made.status.code(), Some(0), "{text}");
     assert!(text.contains("inconclusive for task: it had already exited"), "{text}");
     assert!(!text.contains("task: started"), "a finished job is not restarted:\n{text}");
 }
@@ -130,9 +128,8 @@ fn fault_on_finished_job_is_inconclusive_and_not_healed() {
     for fault in ["kill", "pause"] {
         let steps = format!("{{at: 3s, {fault}: task, for: 1s}}");
         let directory = web_with_task(&format!("finished-{fault}"), "echo done", &steps);
-        let run = squall(&directory, &["run", "scenario.yaml", "--verbose"]);
+        let run = expect_status(&directory, "run scenario.yaml --verbose", 2);
         let text = out(&run);
-        assert_eq!(run.status.code(), Some(2), "{text}");
         assert!(text.contains("faults-are-noticed"), "{text}");
         assert!(!text.contains("task: started") && !text.contains("task: unpaused"), "{text}");
     }
@@ -147,11 +144,9 @@ fn fault_on_a_starting_container_makes_the_run_inconclusive_unless_exploring() {
   - {phase: generated, for: 5s, explore: {services: [spare], faults: [latency]}, expect: {success: 100%}}
 ";
     let directory = web("still-starts", phases);
-    let by_hand = squall(&directory, &["run", "scenario.yaml"]);
-    assert_eq!(by_hand.status.code(), Some(2), "{}", out(&by_hand));
-    let generated = squall(&directory, &["run", "scenario.yaml", "--explore", "--verbose"]);
+    expect_status(&directory, "run scenario.yaml", 2);
+    let generated = expect_status(&directory, "run scenario.yaml --explore --verbose", 0);
     let text = out(&generated);
-    assert_eq!(generated.status.code(), Some(0), "{text}");
     assert!(text.contains("inconclusive for web: it was still starting"), "{text}");
 }
 
@@ -161,12 +156,11 @@ fn kill_of_failed_or_stopped_container_is_inconclusive() {
     let stopped = format!("{{at: 1s, stop: spare}}, {}", kills("spare"));
     for (name, steps) in [("finished-failed", kills("task")), ("finished-stopped", stopped)] {
         let directory = web_with_task(name, r#"sh -c "sleep 2; false""#, &steps);
-        let scenario = std::fs::read_to_string(directory.join("scenario.yaml")).unwrap();
+        let scenario = read(&directory, "scenario.yaml");
         let scenario = scenario + "\ndefault_properties: {no-unexpected-exit: false}\n";
         std::fs::write(directory.join("scenario.yaml"), scenario).unwrap();
-        let run = squall(&directory, &["run", "scenario.yaml"]);
+        let run = expect_status(&directory, "run scenario.yaml", 2);
         let text = out(&run);
-        assert_eq!(run.status.code(), Some(2), "{text}");
         assert!(text.contains("every-step-is-done"), "{text}");
     }
 }
@@ -185,13 +179,12 @@ fn shrink_writes_a_scenario_file_that_reproduces_the_failure() {
 invariants: [every-request-answered]
 ";
     let directory = web("explore-shrink", phases);
-    let shrunk = squall(&directory, &["shrink", "scenario.yaml", "--seed", "5"]);
-    assert_eq!(shrunk.status.code(), Some(1), "{}", err(&shrunk));
+    let shrunk = expect_status(&directory, "shrink scenario.yaml --seed 5", 1);
     let output = err(&shrunk);
     assert!(output.contains("fails at seed 5: every-request-answered"), "{output}");
     assert!(output.contains("fails as well: success in \"faults\""), "{output}");
     assert!(output.contains("scenario-shrunk.yaml: fails in the same way"), "{output}");
-    let text = std::fs::read_to_string(directory.join("scenario-shrunk.yaml")).unwrap();
+    let text = read(&directory, "scenario-shrunk.yaml");
     assert!(text.starts_with("# Written by: squall shrink scenario.yaml --seed 5\n"), "{text}");
     for part in [
         "seed: 5\n",
@@ -205,8 +198,7 @@ invariants: [every-request-answered]
     assert_eq!(text.matches("phase: ").count(), 1, "{text}");
     assert!(text.contains("kill: web"), "{text}");
     assert!(!text.contains("pause") && !text.contains("loss"), "{text}");
-    let replayed = squall(&directory, &["run", "scenario-shrunk.yaml"]);
-    assert_eq!(replayed.status.code(), Some(1), "{}", out(&replayed));
+    let replayed = expect_status(&directory, "run scenario-shrunk.yaml", 1);
     assert!(text.contains(&trace(&replayed)), "{text}\n{}", out(&replayed));
     // Once the failure no longer occurs, the run notes that the file's `expected` is outdated.
     std::fs::write(
@@ -214,8 +206,7 @@ invariants: [every-request-answered]
         text.replace("kill: web", "kill: spare").replace("exclude: spare", "startup_timeout: 60s"),
     )
     .unwrap();
-    let fixed = squall(&directory, &["run", "scenario-shrunk.yaml"]);
-    assert_eq!(fixed.status.code(), Some(2), "{}", out(&fixed));
+    let fixed = expect_status(&directory, "run scenario-shrunk.yaml", 2);
     assert!(
         unwrapped(&err(&fixed))
             .contains("`expected.verdict` is failed, but the verdict is inconclusive"),
@@ -227,9 +218,8 @@ invariants: [every-request-answered]
 #[test]
 fn passing_scenario_is_not_shrunk() {
     let directory = web("explore-passes", "  - {phase: p, for: 1s, expect: {success: 100%}}\n");
-    let output = squall(&directory, &["shrink", "scenario.yaml"]);
-    assert_eq!(output.status.code(), Some(0), "{}", err(&output));
-    assert!(err(&output).contains("passed at seed 1: nothing to shrink"), "{}", err(&output));
+    let output = expect_status(&directory, "shrink scenario.yaml", 0);
+    assert_contains(&err(&output), &["passed at seed 1: nothing to shrink"]);
     assert!(!directory.join("scenario-shrunk.yaml").exists());
 }
 
@@ -262,10 +252,14 @@ fn data_race_shrinks_to_one_preemption() {
         return;
     }
     let directory = directory("explore-race");
-    let write = |name: &str, text: &str| std::fs::write(directory.join(name), text).unwrap();
-    write("lost.py", LOST);
-    write("docker-compose.yml", "services: {one: {image: python, ports: ['8000:8000']}}");
+    write(&directory, "lost.py", LOST);
     write(
+        &directory,
+        "docker-compose.yml",
+        "services: {one: {image: python, ports: ['8000:8000']}}",
+    );
+    write(
+        &directory,
         "race.yaml",
         "scenario: race
 system: {compose: docker-compose.yml, use: {one: {run: [python3, lost.py]}}}
@@ -294,7 +288,11 @@ invariants: [no-failed-request]
     for reported in ["500 after", "threads were preempted once in"] {
         assert!(out(&replayed).contains(reported), "{}", out(&replayed));
     }
-    write("none.yaml", &text.replace(&format!("preemptions: [{switches}]"), "preemptions: []"));
+    write(
+        &directory,
+        "none.yaml",
+        &text.replace(&format!("preemptions: [{switches}]"), "preemptions: []"),
+    );
     let none = unwrapped(&out(&squall(&directory, &["run", "none.yaml", "--verbose"])));
     for reported in
         ["PASS no-failed-request", "preempted never in", "`preemptions` allows no others"]
@@ -326,12 +324,12 @@ fn partition_needs_observed_traffic_between_containers() {
     let directory = web("observed-peers", phases);
     let generate = || squall(&directory, &["init", "scenario.yaml", "--explore"]);
     let alone = generate();
-    assert!(err(&alone).contains("`partition` is never generated"), "{}", err(&alone));
+    assert_contains(&err(&alone), &["`partition` is never generated"]);
     assert!(!out(&alone).contains("steps:"), "{}", out(&alone));
     let file = directory.join("scenario.yaml");
     let request =
         "  - {phase: q, for: 1s, steps: [exec: {target: spare, command: curl -s http://web/}]}\n";
     std::fs::write(&file, std::fs::read_to_string(&file).unwrap() + request).unwrap();
     let peers = generate();
-    assert!(out(&peers).contains("partition: {"), "{}{}", out(&peers), err(&peers));
+    assert!(out(&peers).contains("partition: {"), "{}", combined(&peers));
 }

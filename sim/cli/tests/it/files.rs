@@ -2,23 +2,21 @@
 
 use std::fs::File;
 
-use crate::common::{NGINX, command, directory, err, out, squall};
+use crate::common::{
+    NGINX, NGINX_COMPOSE, assert_contains, command, directory_with, err, expect_status, out,
+    squall, unwrapped,
+};
 
-const COMPOSE: &str = "services:
-  web: {image: nginx, ports: ['8080:80'], volumes: ['./nginx.conf:/etc/nginx/nginx.conf:ro']}
-";
-const SCENARIO: &str = "scenario: steady
+/// A scenario that passes on [`NGINX_COMPOSE`] in `compose.yaml`.
+pub(crate) const SCENARIO: &str = "scenario: steady
 system: {compose: compose.yaml}
 clients: [{name: load, get: http://localhost:8080/, rate: 10/s}]
 phases: [{phase: calm, for: 1s, expect: {success: 100%}}]
 ";
 
 /// Creates an nginx system in a fresh directory.
-fn system(name: &str) -> std::path::PathBuf {
-    let directory = directory(name);
-    std::fs::write(directory.join("compose.yaml"), COMPOSE).unwrap();
-    std::fs::write(directory.join("nginx.conf"), NGINX).unwrap();
-    directory
+pub(crate) fn system(name: &str) -> std::path::PathBuf {
+    directory_with(name, &[("compose.yaml", NGINX_COMPOSE), ("nginx.conf", NGINX)])
 }
 
 #[test]
@@ -30,16 +28,15 @@ fn unrelated_files_are_not_overwritten() {
     let others = [("shrink", "--output"), ("sweep", "--output"), ("why", "--svg")];
     for (what, option) in run.into_iter().chain(others) {
         for named in ["steady.yaml", "nginx.conf"] {
-            let refused = squall(&directory, &[what, "steady.yaml", option, named]);
-            assert_eq!(refused.status.code(), Some(254), "{option}: {}", err(&refused));
+            let refused =
+                expect_status(&directory, &format!("{what} steady.yaml {option} {named}"), 254);
             assert_eq!(out(&refused), "", "{option}: the scenario must not run");
             let reported = format!("{named}: cannot write the file: refusing to overwrite");
             assert!(err(&refused).contains(&reported), "{option}: {}", err(&refused));
         }
         // Squall overwrites its own output.
         for _ in 0..2 {
-            let again = squall(&directory, &[what, "steady.yaml", option, "made"]);
-            assert_eq!(again.status.code(), Some(0), "{option}: {}", err(&again));
+            expect_status(&directory, &format!("{what} steady.yaml {option} made"), 0);
         }
         drop(std::fs::remove_file(directory.join("made")));
     }
@@ -70,21 +67,12 @@ fn stdout_write_error_is_reported_once_and_exits_254() {
 #[test]
 fn running_a_directory_uses_its_scenario_file_or_else_its_compose_file() {
     let directory = system("files-directory");
-    let run = squall(&directory, &["run", "."]);
-    assert_eq!(run.status.code(), Some(0), "{}{}", out(&run), err(&run));
-    assert!(err(&run).contains("note: using ./compose.yaml"), "{}", err(&run));
-    assert!(
-        crate::common::unwrapped(&out(&run)).contains("without web 100% of the requests fail"),
-        "{}",
-        out(&run)
-    );
+    let run = expect_status(&directory, "run .", 0);
+    assert_contains(&err(&run), &["note: using ./compose.yaml"]);
+    assert_contains(&unwrapped(&out(&run)), &["without web 100% of the requests fail"]);
     std::fs::write(directory.join("steady.yaml"), SCENARIO).unwrap();
     let run = squall(&directory, &["run", "."]);
-    assert!(
-        err(&run).contains("note: using ./steady.yaml; pass ./compose.yaml to run"),
-        "{}",
-        err(&run)
-    );
+    assert_contains(&err(&run), &["note: using ./steady.yaml; pass ./compose.yaml to run"]);
     std::fs::write(directory.join("other.yaml"), SCENARIO).unwrap();
     let run = squall(&directory, &["run", "."]);
     let reported = "several scenarios; name one: other.yaml, steady.yaml";

@@ -1,14 +1,12 @@
 //! Tests that all commands and the test library give the same run for the same files and seed.
 
 use std::fs;
-use std::path::Path;
 
 use serde_json::Value;
 use squall::{Failure, Test};
-use squall_container::values::split_args;
 use squall_testing::has_package;
 
-use crate::common::{directory, err, had_real_programs, isolated, out, squall};
+use crate::common::{directory, err, had_real_programs, isolated, out, run, squall};
 use crate::images::{BUSYBOX, save};
 
 /// If this variable is set, the test only runs the scenario through the library. It is then in a
@@ -91,13 +89,4 @@ fn commands_and_library_agree_on_verdict_and_trace() {
     let output = library.env(LIBRARY, "1").args(["frontends::", "--nocapture"]).output().unwrap();
     let text = out(&output) + &err(&output);
     assert!(text.contains(&format!("failed with trace {trace}")), "{text}");
-}
-
-#[track_caller]
-fn run(project: &Path, line: &str, status: i32) -> String {
-    let args = split_args(line).unwrap();
-    let output = squall(project, &Vec::from_iter(args.iter().map(String::as_str)));
-    let text = err(&output) + &out(&output);
-    assert_eq!(output.status.code(), Some(status), "{line}: {text}");
-    text
 }

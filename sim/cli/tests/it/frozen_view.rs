@@ -5,10 +5,9 @@ use std::io::{BufRead, BufReader};
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 
-use squall_container::values::split_args;
 use squall_testing::has_package;
 
-use crate::common::{command, directory, err, had_real_programs, out, squall};
+use crate::common::{command, directory, had_real_programs, run, squall, write};
 use crate::images::{BUSYBOX, save};
 
 const SERVICE: &str = "{image: 'acme/web:1', entrypoint: [sh, -c, 'ls -lAR /app; cat /app/src/a /b; sleep 9'], \
@@ -41,19 +40,9 @@ fn project(name: &str, services: &[&str]) -> Option<PathBuf> {
         ("src/.git/config", ""),
         ("../.git/HEAD", ""),
     ] {
-        fs::create_dir_all(project.join(path).parent().unwrap()).unwrap();
-        fs::write(project.join(path), text).unwrap();
+        write(&project, path, text);
     }
     had_real_programs(&squall(&project, &["run", "s.yaml"])).then_some(project)
-}
-
-#[track_caller]
-fn run(project: &Path, line: &str, status: i32) -> String {
-    let args = split_args(line).unwrap();
-    let output = squall(project, &Vec::from_iter(args.iter().map(String::as_str)));
-    let text = err(&output) + &out(&output);
-    assert_eq!(output.status.code(), Some(status), "{line}: {text}");
-    text
 }
 
 fn check_outputs_are_hidden(project: &Path) {

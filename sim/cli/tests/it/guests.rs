@@ -2,7 +2,9 @@
 
 use squall_testing::{has_package, has_program};
 
-use crate::common::{directory, err, had_real_programs, out, squall, unwrapped};
+use crate::common::{
+    combined, directory, directory_with, err, had_real_programs, out, run, squall, unwrapped, write,
+};
 
 const COMPOSE: &str = r#"services:
   box:
@@ -162,7 +164,6 @@ fn nginx_stream_module_proxies_tcp() {
     if !has_package("libnginx-mod-stream", module) {
         return;
     }
-    let directory = directory("stream");
     let files = [
         (
             "docker-compose.yml",
@@ -181,11 +182,8 @@ phases: [{phase: it runs, for: 2s, expect: {success: 100%}}]
 ",
         ),
     ];
-    for (name, text) in files {
-        std::fs::write(directory.join(name), text).unwrap();
-    }
-    let output = squall(&directory, &["run", "scenario.yaml"]);
-    assert!(output.status.success(), "{}{}", out(&output), err(&output));
+    let directory = directory_with("stream", &files);
+    run(&directory, "run scenario.yaml", 0);
 }
 
 #[test]
@@ -204,7 +202,7 @@ fn unmodified_prometheus_fires_and_resolves_an_alert_in_the_simulation() {
     if !had_real_programs(&output) {
         return;
     }
-    let text = unwrapped(&(out(&output) + &err(&output)));
+    let text = unwrapped(&combined(&output));
     for printed in ["1 alerts fired and resolved in time", "times in prometheus", "deterministic:"]
     {
         assert!(text.contains(printed), "no `{printed}` in\n{text}");
@@ -227,9 +225,9 @@ fn mounted_script_in_a_python_image_runs_in_the_real_interpreter() {
         return;
     }
     let directory = directory("guests-script");
-    let write = |name: &str, text: &str| std::fs::write(directory.join(name), text).unwrap();
-    write("app.py", SCRIPT);
+    write(&directory, "app.py", SCRIPT);
     write(
+        &directory,
         "docker-compose.yml",
         "services: {web: {image: 'python:3', command: python app.py, working_dir: /app, volumes: ['.:/app'], ports: ['8080:8000']}}",
     );
@@ -257,12 +255,12 @@ invariants: [no-failed-request]
         )
     };
     for (value, status) in [("$.users", 0), ("$.user", 2)] {
-        write("asking.yaml", &asking(value));
+        write(&directory, "asking.yaml", &asking(value));
         let run = squall(&directory, &["run", "asking.yaml"]);
         assert_eq!(run.status.code(), Some(status), "{value}: {}", out(&run));
     }
 
-    write("app.py", "this is not python");
+    write(&directory, "app.py", "this is not python");
     let printed = unwrapped(&out(&squall(&directory, &["run", "docker-compose.yml"])));
     assert!(printed.contains("was not running at the end; last output: NameError"), "{printed}");
 }

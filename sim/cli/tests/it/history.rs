@@ -1,6 +1,6 @@
 //! End-to-end tests of `squall report --history`.
 
-use crate::common::{directory, err, out, squall};
+use crate::common::{assert_contains, directory, err, expect_status, out};
 
 const RECORD: &str = r#"{"summary": {"scenario": "demo", "seed": 7, "verdict": "passed", "virtual_ms": 1, "wall_ms": 1,
     "events": 1, "trace_hash": "", "invariants": [], "phases": []},
@@ -14,12 +14,13 @@ const RECORD: &str = r#"{"summary": {"scenario": "demo", "seed": 7, "verdict": "
 fn history_is_filtered_by_client() {
     let directory = directory("history");
     std::fs::write(directory.join("run.json"), RECORD).unwrap();
-    let all = squall(&directory, &["report", "run.json", "--history", "jsonl"]);
-    assert_eq!(all.status.code(), Some(0), "{}", err(&all));
+    let all = expect_status(&directory, "report run.json --history jsonl", 0);
     assert_eq!(out(&all).lines().count(), 6);
-    let args =
-        ["report", "run.json", "--history", "jsonl", "--client", "load", "--client", "other"];
-    let two = squall(&directory, &args);
+    let two = expect_status(
+        &directory,
+        "report run.json --history jsonl --client load --client other",
+        0,
+    );
     assert_eq!(
         out(&two),
         r#"{"process":0,"type":"invoke","f":"load","value":{"n":3},"time":1000,"index":0}
@@ -28,8 +29,7 @@ fn history_is_filtered_by_client() {
 {"process":1,"type":"fail","f":"other","value":null,"time":7000,"index":3,"error":"refused"}
 "#
     );
-    let args = ["report", "run.json", "--client", "third", "--history", "edn"];
-    let third = squall(&directory, &args);
+    let third = expect_status(&directory, "report run.json --client third --history edn", 0);
     assert_eq!(
         out(&third),
         "{:process 0, :type :invoke, :f :third, :value nil, :time 3000, :index 0}\n\
@@ -41,35 +41,27 @@ fn history_is_filtered_by_client() {
 fn history_rejects_unknown_client() {
     let directory = directory("history-bad");
     std::fs::write(directory.join("run.json"), RECORD).unwrap();
-    let output =
-        squall(&directory, &["report", "run.json", "--history", "jsonl", "--client", "laod"]);
-    assert_eq!(output.status.code(), Some(254));
+    let output = expect_status(&directory, "report run.json --history jsonl --client laod", 254);
     assert_eq!(out(&output), "");
     let text = err(&output);
     assert!(
         text.contains("no requests from client `laod`; the record has: load, other, third"),
         "{text}"
     );
-    let output = squall(&directory, &["report", "absent.json", "--history", "jsonl"]);
-    assert_eq!(output.status.code(), Some(254));
-    assert!(err(&output).contains("absent.json: cannot read the record"), "{}", err(&output));
+    let output = expect_status(&directory, "report absent.json --history jsonl", 254);
+    assert_contains(&err(&output), &["absent.json: cannot read the record"]);
 }
 
 #[test]
 fn history_renders_text_and_svg_diagrams() {
     let directory = directory("history-drawn");
     std::fs::write(directory.join("run.json"), RECORD).unwrap();
-    let drawn =
-        squall(&directory, &["report", "run.json", "--history", "text", "--client", "load"]);
-    assert_eq!(drawn.status.code(), Some(0), "{}", err(&drawn));
+    let drawn = expect_status(&directory, "report run.json --history text --client load", 0);
     let text = out(&drawn);
     assert!(text.starts_with("no invariant violation lists a request"), "{text}");
     assert!(text.contains("\nload  ") && !text.contains("\nother"), "{text}");
-    let args = ["report", "run.json", "--history", "svg", "--around", "1s"];
-    let svg = out(&squall(&directory, &args));
+    let svg = out(&expect_status(&directory, "report run.json --history svg --around 1s", 0));
     assert!(svg.starts_with("<svg ") && svg.ends_with("</svg>\n"), "{svg}");
-    let args = ["report", "run.json", "--history", "edn", "--around", "1s"];
-    let both = squall(&directory, &args);
-    assert_eq!(both.status.code(), Some(254));
-    assert!(err(&both).contains("this format is not a diagram"), "{}", err(&both));
+    let both = expect_status(&directory, "report run.json --history edn --around 1s", 254);
+    assert_contains(&err(&both), &["this format is not a diagram"]);
 }

@@ -1,7 +1,6 @@
 //! Tests that containers run their images with all settings from the image and the manifest.
 
 use std::fs;
-use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, UNIX_EPOCH};
 
@@ -9,7 +8,10 @@ use sha2::{Digest, Sha256};
 use squall_testing::has_package;
 use tar::{Builder, EntryType, Header};
 
-use crate::common::{NGINX, command, directory, err, had_real_programs, out, unwrapped};
+use crate::common::{
+    NGINX, assert_contains, command, directory_with, err, had_real_programs, out, unwrapped,
+    write_executable,
+};
 
 pub(crate) const BUSYBOX: &str = "/bin/busybox";
 
@@ -125,13 +127,10 @@ fn header(kind: EntryType, owner: u64, size: usize) -> Header {
 
 /// Creates a project directory with its image archive.
 fn project(name: &str) -> PathBuf {
-    let directory = directory(name);
+    let files =
+        [("docker-compose.yml", COMPOSE), ("note", "of the project"), ("scenario.yaml", SCENARIO)];
+    let directory = directory_with(name, &files);
     save(&directory.join("web.tar"));
-    for (file, content) in
-        [("docker-compose.yml", COMPOSE), ("note", "of the project"), ("scenario.yaml", SCENARIO)]
-    {
-        fs::write(directory.join(file), content).unwrap();
-    }
     // Give each copy of the project different modification times.
     fs::create_dir_all(directory.join("pages")).unwrap();
     let page = fs::File::create(directory.join("pages/one")).unwrap();
@@ -256,9 +255,7 @@ phases:
     for output in ["app in /srv", "GREETING=config", "prepared", "secret"] {
         assert!(log.contains(output), "no `{output}` in\n{log}{text}");
     }
-    for output in ["unmodified image", "of the cluster", "passed: pods"] {
-        assert!(text.contains(output), "no `{output}` in\n{text}");
-    }
+    assert_contains(&text, &["unmodified image", "of the cluster", "passed: pods"]);
 }
 
 /// A Compose file in which two containers bind-mount the same directory. `reader` mounts it
@@ -338,7 +335,6 @@ fn image_is_exported_from_docker_or_else_the_report_suggests_pulling_it() {
         return;
     }
     let directory = project("engine");
-    let docker = directory.join("docker");
     let script = r#"#!/bin/sh
 case "$*" in
     version) ;;
@@ -349,8 +345,7 @@ case "$*" in
 esac
 "#;
     let script = script.replace("ARCH", squall_image::ARCHITECTURE);
-    fs::write(&docker, script.replace("ID", &"0".repeat(64))).unwrap();
-    fs::set_permissions(&docker, fs::Permissions::from_mode(0o755)).unwrap();
+    let docker = write_executable(&directory, "docker", &script.replace("ID", &"0".repeat(64)));
     let compose = "services: {web: {image: 'acme/web:1', ports: ['80:8000'], volumes: ['./note:/srv/note', './note:/srv/index.html']}, api: {build: ., volumes: ['./note:/srv/note']}, mail: {image: 'acme/mail:3'}}";
     fs::write(directory.join("compose.yml"), compose).unwrap();
     fs::write(directory.join("Dockerfile"), "FROM python\nCMD [\"serve\"]\n").unwrap();
@@ -368,8 +363,6 @@ esac
 
 #[test]
 fn failed_build_or_corrupt_archive_is_an_error_instead_of_a_stub() {
-    let directory = directory("broken");
-    let docker = directory.join("docker");
     let script = "#!/bin/sh
 case \"$*\" in
     *version) ;;
@@ -378,16 +371,14 @@ case \"$*\" in
 esac
 ";
     let scenario = "scenario: x\nsystem: {compose: compose.yml, images: [a.tar]}\nphases: [{phase: a, for: 1s}]";
-    for (file, content) in [
-        ("docker", script),
+    let files = [
         ("compose.yml", "services: {api: {build: ., ports: ['80:80']}}"),
         ("Dockerfile", "FROM python\nRUN make\nCMD [\"serve\"]\n"),
         ("a.tar", "not an archive"),
         ("x.yaml", scenario),
-    ] {
-        fs::write(directory.join(file), content).unwrap();
-    }
-    fs::set_permissions(&docker, fs::Permissions::from_mode(0o755)).unwrap();
+    ];
+    let directory = directory_with("broken", &files);
+    let docker = write_executable(&directory, "docker", script);
     for (file, reason) in [("compose.yml", "exit code 2"), ("x.yaml", "a.tar")] {
         let mut command = command(&directory, &["run", file]);
         command.env("SQUALL_IMAGES", directory.join("store")).env("SQUALL_ENGINES", &docker);
@@ -400,21 +391,17 @@ esac
 
 #[test]
 fn docker_is_not_queried_for_a_service_that_selects_its_emulator() {
-    let directory = directory("known");
-    let docker = directory.join("docker");
-    fs::write(&docker, "#!/bin/sh\ntouch asked\n").unwrap();
-    fs::set_permissions(&docker, fs::Permissions::from_mode(0o755)).unwrap();
     let compose = "services: {web: {image: 'nginx:1.27', x-squall: {use: emulator}, build: ., ports: ['80:80'], volumes: ['./nginx.conf:/etc/nginx/nginx.conf']}}";
-    for (file, content) in [
+    let files = [
         ("docker-compose.yml", compose),
         (
             "Dockerfile",
             "FROM debian\nRUN apt-get install -y nginx\nCMD [\"nginx\", \"-g\", \"daemon off;\"]\n",
         ),
         ("nginx.conf", NGINX),
-    ] {
-        fs::write(directory.join(file), content).unwrap();
-    }
+    ];
+    let directory = directory_with("known", &files);
+    let docker = write_executable(&directory, "docker", "#!/bin/sh\ntouch asked\n");
     let (text, _) = run(&directory, docker.to_str().unwrap(), &["run", "."]).unwrap();
     assert!(text.contains("web: built-in emulator up after"), "{text}");
     assert!(!directory.join("asked").exists());

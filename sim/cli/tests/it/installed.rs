@@ -6,33 +6,17 @@ use std::path::{Path, PathBuf};
 
 use squall_testing::{has_program, skip};
 
-use crate::common::{command, directory, err, had_real_programs, out, squall, unwrapped};
-
-fn project(name: &str, files: &[(&str, &str)]) -> PathBuf {
-    let directory = directory(name);
-    write_files(&directory, files);
-    directory
-}
-
-fn write_files(directory: &Path, files: &[(&str, &str)]) {
-    for (name, text) in files {
-        let path = directory.join(name);
-        fs::create_dir_all(path.parent().unwrap()).unwrap();
-        fs::write(path, text).unwrap();
-    }
-}
+use crate::common::{
+    combined, command, directory_with, err, had_real_programs, out, read, run_guests, squall, write,
+};
 
 /// The exit status of an inconclusive run, such as one without checks or requests.
 const INCONCLUSIVE: i32 = 2;
 
-/// Runs `scenario.yaml`, asserts its exit status, and returns the report and the logs.
+/// Runs `scenario.yaml`, asserts its exit status, and returns the logs and the report.
+#[track_caller]
 fn run(directory: &Path, status: i32) -> Option<String> {
-    let output = squall(directory, &["run", "scenario.yaml", "--logs", "--verbose"]);
-    let text = out(&output) + &err(&output);
-    had_real_programs(&output).then(|| {
-        assert_eq!(output.status.code(), Some(status), "{text}");
-        unwrapped(&text)
-    })
+    run_guests(directory, "run scenario.yaml --logs --verbose", status)
 }
 
 fn assert_in_order(text: &str, expected: &[&str]) {
@@ -66,7 +50,7 @@ phases:
         ("scenario.yaml", scenario),
         ("files/.hidden/note", "hidden"),
     ];
-    let directory = project("installed-binds", &files);
+    let directory = directory_with("installed-binds", &files);
     fs::copy("/bin/echo", directory.join("files/echo")).unwrap();
     let large = fs::File::create(directory.join("files/large")).unwrap();
     large.set_len(5 << 20).unwrap();
@@ -104,7 +88,7 @@ phases:
         ("data/a", "a\n"),
         ("data/b", "b\n"),
     ];
-    let directory = project("installed-restarts", &files);
+    let directory = directory_with("installed-restarts", &files);
     let Some(text) = run(&directory, INCONCLUSIVE) else { return };
     assert!(text.contains("cannot remove '/note': Device or resource busy"), "{text}");
     let states = [
@@ -113,7 +97,7 @@ phases:
         "state: new new old old /etc/passwd .",
     ];
     assert_in_order(&text, &states);
-    assert_eq!(fs::read_to_string(directory.join("note")).unwrap(), "old\n");
+    assert_eq!(read(&directory, "note"), "old\n");
 }
 
 #[test]
@@ -147,7 +131,7 @@ phases: [{phase: run, for: 2s}]
         ("shared/a", "a\n"),
         ("own", "own\n"),
     ];
-    let Some(text) = run(&project("installed-users", &files), INCONCLUSIVE) else { return };
+    let Some(text) = run(&directory_with("installed-users", &files), INCONCLUSIVE) else { return };
     assert!(text.contains("read: a 56 2 own") && !text.contains("healthcheck:"), "{text}");
 }
 
@@ -170,7 +154,9 @@ phases: [{phase: run, for: 1s}]
         ("app/code", "code\n"),
         ("data/a", "a\n"),
     ];
-    let Some(text) = run(&project("installed-context", &files), INCONCLUSIVE) else { return };
+    let Some(text) = run(&directory_with("installed-context", &files), INCONCLUSIVE) else {
+        return;
+    };
     assert!(text.contains("files: code a in /app"), "{text}");
 }
 
@@ -200,7 +186,7 @@ system: {kubernetes: pod.yaml, use: {box: real}}
 phases: [{phase: run, for: 3s, steps: [signal: {box: HUP}]}]
 ";
     let files = [("pod.yaml", manifest), ("scenario.yaml", scenario)];
-    let Some(text) = run(&project("installed-pod", &files), INCONCLUSIVE) else { return };
+    let Some(text) = run(&directory_with("installed-pod", &files), INCONCLUSIVE) else { return };
     assert!(text.contains("reloaded as 1234"), "{text}");
 }
 
@@ -226,7 +212,7 @@ phases:{phases}"
         ("next/two", &two),
         ("next/three", &three),
     ];
-    project(name, &files)
+    directory_with(name, &files)
 }
 
 #[test]
@@ -283,7 +269,7 @@ phases: [{{phase: signal, for: 4s, steps: [{{at: 1s, signal: {step}}}]}}]
 "
         );
         let files = [("docker-compose.yml", compose), ("scenario.yaml", &scenario)];
-        let Some(text) = run(&project("installed-exits", &files), status) else { return };
+        let Some(text) = run(&directory_with("installed-exits", &files), status) else { return };
         assert!(text.contains("exited with status 3"), "{text}");
         assert_eq!(text.contains("exited with status 0"), status == INCONCLUSIVE, "{text}");
     }
@@ -313,7 +299,7 @@ time.sleep(99)
         ("models/words", "words"),
         ("secret", ""),
     ];
-    write_files(root.path(), &files);
+    files.iter().for_each(|(file, text)| write(root.path(), file, text));
     let mut venv = std::process::Command::new("python3");
     venv.args(["-m", "venv", "--without-pip"]).arg(root.path().join("venv"));
     if !venv.status().unwrap().success() {
@@ -338,7 +324,7 @@ phases:
       - {at: 1s, restart: box}
 ";
     let files = [("docker-compose.yml", compose), ("scenario.yaml", scenario)];
-    let Some(text) = run(&project("installed-init", &files), INCONCLUSIVE) else { return };
+    let Some(text) = run(&directory_with("installed-init", &files), INCONCLUSIVE) else { return };
     assert!(text.contains("143") && !text.contains("grace period expired"), "{text}");
 }
 
@@ -402,7 +388,7 @@ phases:
         ("fpm.conf", FPM_CONF),
         ("index.php", "<?php http_response_code(500);"),
     ];
-    let Some(text) = run(&project("installed-fastcgi", &files), 1) else { return };
+    let Some(text) = run(&directory_with("installed-fastcgi", &files), 1) else { return };
     assert!(text.contains("expected 100%: 0.0%") && text.contains("HTTP/1.1\" 500"), "{text}");
     assert!(text.contains("Finishing") && !text.contains("Terminating"), "{text}");
 }
@@ -418,8 +404,10 @@ fn active_virtual_environment_precedes_the_system_python() {
     let scenario = "scenario: venv
 system: {compose: docker-compose.yml}
 workload: {service: tests, command: [python3, -c, 'import sys; assert sys.prefix != sys.base_prefix']}";
-    let directory =
-        project("installed-venv", &[("docker-compose.yml", compose), ("scenario.yaml", scenario)]);
+    let directory = directory_with(
+        "installed-venv",
+        &[("docker-compose.yml", compose), ("scenario.yaml", scenario)],
+    );
     let mut venv = std::process::Command::new("python3");
     venv.args(["-m", "venv", "--without-pip"]).arg(directory.join(".venv"));
     if !venv.status().unwrap().success() {
@@ -427,10 +415,5 @@ workload: {service: tests, command: [python3, -c, 'import sys; assert sys.prefix
     }
     let path = format!("{}/.venv/bin:{}", directory.display(), std::env::var("PATH").unwrap());
     let output = command(&directory, &["run", "scenario.yaml"]).env("PATH", path).output().unwrap();
-    assert!(
-        !had_real_programs(&output) || output.status.success(),
-        "{}{}",
-        out(&output),
-        err(&output)
-    );
+    assert!(!had_real_programs(&output) || output.status.success(), "{}", combined(&output));
 }

@@ -8,7 +8,7 @@ use std::path::Path;
 use squall_record::{Event, Pod, RunRecord, State, Verdict};
 use squall_testing::has_program;
 
-use crate::common::{directory, err, had_real_programs, out, squall};
+use crate::common::{combined, directory, had_real_programs, squall};
 
 #[test]
 fn network_policies_drop_only_the_traffic_that_they_do_not_allow() {
@@ -141,7 +141,7 @@ fn run(scenario: &str, variant: Option<&str>) -> Option<RunRecord> {
     let output = squall(&project, &args);
     had_real_programs(&output).then(|| {
         let record = fs::read(project.join("run.json"));
-        let record = record.unwrap_or_else(|_| panic!("{}{}", out(&output), err(&output)));
+        let record = record.unwrap_or_else(|_| panic!("{}", combined(&output)));
         serde_json::from_slice(&record).unwrap()
     })
 }

@@ -6,7 +6,7 @@ use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::PathBuf;
 use std::process::Stdio;
 
-use crate::common::{command, directory, err, out, unwrapped};
+use crate::common::{combined, command, directory, unwrapped, write, write_executable};
 
 /// A stub behind a Service whose named port differs from its target port.
 const WEB: &str = "apiVersion: apps/v1
@@ -48,15 +48,11 @@ impl Project {
     }
 
     fn write(&self, path: &str, text: &str) {
-        let path = self.0.join(path);
-        fs::create_dir_all(path.parent().unwrap()).unwrap();
-        fs::write(path, text).unwrap();
+        write(&self.0, path, text);
     }
 
     fn install(&self, name: &str, script: &str) {
-        let path = format!("../bin/{name}");
-        self.write(&path, script);
-        fs::set_permissions(self.0.join(path), fs::Permissions::from_mode(0o755)).unwrap();
+        write_executable(&self.0, &format!("../bin/{name}"), script);
     }
 
     /// Writes `s.yaml`, which requests the Service `web`.
@@ -83,7 +79,7 @@ phases: [{{phase: run, for: 1s, expect: {{success: 100%}}}}]\n"
             .unwrap();
         child.stdin.take().unwrap().write_all(input.as_bytes()).unwrap();
         let output = child.wait_with_output().unwrap();
-        let text = unwrapped(&(err(&output) + &out(&output)));
+        let text = unwrapped(&combined(&output));
         assert!(output.status.code() == Some(status) && text.contains(part), "{line}: {text}");
         text
     }
@@ -140,7 +136,7 @@ fn validation_defers_a_container_whose_image_a_run_would_pull() {
     // An installed Traefik would replace the image.
     let mut validate = command(&project.0, &["validate", ".", "--no-build"]);
     let output = validate.env("PATH", project.0.join("../bin")).output().unwrap();
-    let text = unwrapped(&(err(&output) + &out(&output)));
+    let text = unwrapped(&combined(&output));
     assert!(output.status.success() && text.contains("needs the image traefik"), "{text}");
     project.write("a.yaml", &WEB.replace("example/web", "postgress"));
     project.check("validate .", 254, "did you mean `postgres`?");

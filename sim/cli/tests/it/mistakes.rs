@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use crate::common::{NGINX, directory, err, out, squall, unwrapped};
+use crate::common::{NGINX, combined, directory, squall, unwrapped, write};
 
 /// The parts of a valid scenario, and the text before each.
 const PARTS: [(&str, &str, &str); 7] = [
@@ -45,7 +45,7 @@ fn project(name: &str) -> PathBuf {
 /// Runs a command line without quotes. Returns the exit status, and stderr followed by stdout.
 fn run(project: &Path, line: &str) -> (i32, String) {
     let output = squall(project, &Vec::from_iter(line.split_whitespace()));
-    (output.status.code().unwrap(), err(&output) + &out(&output))
+    (output.status.code().unwrap(), combined(&output))
 }
 
 /// Returns the text above the first carets.
@@ -120,15 +120,15 @@ fn shorthands_select_the_intended_links_and_bounds() {
 #[test]
 fn compose_files_and_profiles_select_the_system_and_are_replayed() {
     let project = directory("selection");
-    let write = |name: &str, text: &str| fs::write(project.join(name), text).unwrap();
     let web = "{image: nginx, volumes: ['./nginx.conf:/etc/nginx/nginx.conf']";
-    write("nginx.conf", NGINX);
+    write(&project, "nginx.conf", NGINX);
     write(
+        &project,
         "compose.yaml",
         &format!("services:\n  web: {web}}}\n  extra: {web}, profiles: [ci]}}\n"),
     );
-    write("compose.override.yaml", &format!("services:\n  dev: {web}}}\n"));
-    write("prod.yml", "services:\n  web: {ports: ['8080:80']}\n");
+    write(&project, "compose.override.yaml", &format!("services:\n  dev: {web}}}\n"));
+    write(&project, "prod.yml", "services:\n  web: {ports: ['8080:80']}\n");
     let logs = |line: &str| {
         let (status, output) = run(&project, line);
         assert_ne!(status, 254, "{line}: {output}");
@@ -139,6 +139,7 @@ fn compose_files_and_profiles_select_the_system_and_are_replayed() {
     assert_eq!(logs("--profile ci -f compose.yaml run --logs"), [true, true, false]);
 
     write(
+        &project,
         "s.yaml",
         &scenario("step", "stop: extra")
             .replace("docker-compose.yml", "compose.yaml")
@@ -155,7 +156,7 @@ fn compose_files_and_profiles_select_the_system_and_are_replayed() {
         assert!(output.contains("\nreproduced: failed"), "{output}");
     }
     assert_eq!(run(&project, "why run.json").0, 0);
-    write("nginx.conf", &NGINX.replace("hello", "changed"));
+    write(&project, "nginx.conf", &NGINX.replace("hello", "changed"));
     assert_eq!(run(&project, "why run.json").0, 3);
 }
 

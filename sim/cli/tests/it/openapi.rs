@@ -2,9 +2,7 @@
 
 use std::path::Path;
 
-use serde_json::Value;
-
-use crate::common::{err, had_real_programs, out, squall};
+use crate::common::{err, had_real_programs, out, out_json, squall};
 
 #[test]
 fn duplicate_on_retry_and_acknowledgement_before_commit_are_found_without_a_scenario() {
@@ -18,7 +16,7 @@ fn duplicate_on_retry_and_acknowledgement_before_commit_are_found_without_a_scen
     }
     let text = out(&output) + &err(&output);
     assert!(output.status.code() == Some(1) && !text.contains("not-a-real-key"), "{text}");
-    let summary: Value = serde_json::from_str(&out(&output)).unwrap();
+    let summary = out_json(&output);
     let checks = summary["invariants"].as_array().unwrap().iter();
     let sets = Vec::from_iter(checks.filter(|check| check["name"] == "set"));
     let has = |passed: bool, parts: &[&str]| {

@@ -7,7 +7,7 @@ use std::path::Path;
 use rustix::pty::{OpenptFlags, ioctl_tiocgptpeer, openpt, unlockpt};
 use rustix::termios::{Winsize, tcsetwinsize};
 
-use crate::common::{command, directory, err, out, squall};
+use crate::common::{combined, command, directory, err, out, squall};
 
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
 
@@ -21,7 +21,7 @@ fn max_width(text: &str) -> usize {
 #[test]
 fn output_of_the_tutorial_fits_in_40_lines_of_120_columns() {
     let output = squall(Path::new(ROOT), &["run", "examples/tutorial"]);
-    let text = err(&output) + &out(&output);
+    let text = combined(&output);
     assert!(text.lines().count() <= 40, "{text}");
     assert!(max_width(&text) <= 120, "{text}");
     for part in ["api-1, api-2   stub", "without db", "\npassed: shop", "replay: squall run"] {

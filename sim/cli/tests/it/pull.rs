@@ -4,13 +4,15 @@
 mod registry;
 
 use std::fs;
-use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 
 use squall_testing::has_package;
 
-use crate::common::{command, directory, err, had_real_programs, offline_engine, out, unwrapped};
+use crate::common::{
+    assert_contains, command, directory, err, had_real_programs, offline_engine, out, unwrapped,
+    write_executable,
+};
 use crate::images::BUSYBOX;
 use registry::{Action, FORWARD, Proxy, Published, Registry};
 
@@ -39,8 +41,7 @@ impl Project {
     }
 
     fn write(&self, name: &str, text: &str) {
-        fs::write(self.0.join(name), text).unwrap();
-        fs::set_permissions(self.0.join(name), fs::Permissions::from_mode(0o755)).unwrap();
+        write_executable(&self.0, name, text);
     }
 
     fn use_image(&self, image: &str, keys: &str) {
@@ -74,13 +75,6 @@ fn text(output: &Output) -> String {
     unwrapped(&format!("{}{} status {:?}", err(output), out(output), output.status.code()))
 }
 
-#[track_caller]
-fn assert_has(text: &str, parts: &[&str]) {
-    for part in parts {
-        assert!(text.contains(part), "no `{part}` in\n{text}");
-    }
-}
-
 fn layer(files: &[(&str, &[u8])]) -> Vec<u8> {
     let mut layer = tar::Builder::new(Vec::new());
     for (name, content) in files {
@@ -112,7 +106,7 @@ fn project_runs_without_an_engine_and_a_moved_tag_is_not_followed_silently() {
     let proxy = Proxy::start(&registry.address, |_, _| FORWARD);
     project.use_image(&format!("{}/web:1", proxy.address), "");
     for args in ["validate s.yaml", "run s.yaml --pull never", "run s.yaml --no-build"] {
-        assert_has(&project.run(args), &["status Some(0)"]);
+        assert_contains(&project.run(args), &["status Some(0)"]);
         assert_eq!(proxy.requests(""), [""; 0], "{args}");
     }
 
@@ -124,16 +118,16 @@ fn project_runs_without_an_engine_and_a_moved_tag_is_not_followed_silently() {
     if !had_real_programs(&run) {
         return;
     }
-    assert_has(&text(&run), &["web the image", "passed: pull", "status Some(0)"]);
-    assert_has(&text(&sweep), &["status Some(0)"]);
-    assert_has(&(text(&run) + &text(&sweep)), &[&format!("digest {}", first.index)]);
+    assert_contains(&text(&run), &["web the image", "passed: pull", "status Some(0)"]);
+    assert_contains(&text(&sweep), &["status Some(0)"]);
+    assert_contains(&(text(&run) + &text(&sweep)), &[&format!("digest {}", first.index)]);
     assert_eq!(proxy.requests(&first.layer).len(), 1);
 
     let second = publish_server(&registry, "second");
-    assert_has(&project.run("replay run.json --pull always"), &["reproduced: passed"]);
+    assert_contains(&project.run("replay run.json --pull always"), &["reproduced: passed"]);
     assert_eq!(proxy.requests("manifests/1").len(), 1);
-    assert_has(&project.run("run s.yaml --pull always"), &[&second.index, "status Some(0)"]);
-    assert_has(&project.run("replay run.json"), &["/web:1 changed"]);
+    assert_contains(&project.run("run s.yaml --pull always"), &[&second.index, "status Some(0)"]);
+    assert_contains(&project.run("replay run.json"), &["/web:1 changed"]);
 }
 
 #[test]
@@ -153,7 +147,7 @@ fn shared_files_have_one_link_in_a_guest() {
     );
     let output = project.command("run s.yaml --logs").output().unwrap();
     if had_real_programs(&output) {
-        assert_has(&text(&output), &["first has 1 links", "second has 1 links"]);
+        assert_contains(&text(&output), &["first has 1 links", "second has 1 links"]);
     }
     let entries = fs::read_dir(project.0.join("store")).unwrap();
     let files = entries.filter_map(|it| it.unwrap().path().join("root/busybox").metadata().ok());
@@ -184,7 +178,7 @@ fn basic_authentication_uses_dockers_config_and_helpers() {
     ] {
         project.write("config.json", &config.replace("HOST", host).replace("BASIC", BASIC));
         let text = project.run_cold();
-        assert_has(&text, &[expected]);
+        assert_contains(&text, &[expected]);
         assert!(!text.contains("wonderland") && !text.contains(BASIC), "{text}");
     }
 }
@@ -214,11 +208,11 @@ fn token_is_not_sent_to_a_redirect_target() {
         }
     });
     project.use_image(&format!("{}/web:1", proxy.address), "");
-    assert_has(&project.run_cold(), &["denied anonymous access", "status Some(254)"]);
+    assert_contains(&project.run_cold(), &["denied anonymous access", "status Some(254)"]);
     let auths = serde_json::json!({"auths": {&proxy.address: {"auth": BASIC}}});
     project.write("config.json", &auths.to_string());
-    assert_has(&project.run_cold(), &["pulled "]);
-    assert_has(&proxy.requests("/token?")[1], &["service=test", "web", "pull"]);
+    assert_contains(&project.run_cold(), &["pulled "]);
+    assert_contains(&proxy.requests("/token?")[1], &["service=test", "web", "pull"]);
     assert_eq!(storage.requests(&image.layer).len(), 1);
     assert_eq!(storage.requests("authorization"), [""; 0]);
 }
@@ -237,10 +231,10 @@ fn corrupt_layer_or_manifest_is_an_error_and_is_not_cached() {
         modified.insert(1, b' ');
         fs::write(registry.file(digest), modified).unwrap();
         let text = project.run("run s.yaml");
-        assert_has(&text, &[expected, &format!("expected {digest}"), "status Some(254)"]);
+        assert_contains(&text, &[expected, &format!("expected {digest}"), "status Some(254)"]);
         fs::write(registry.file(digest), original).unwrap();
     }
-    assert_has(&project.run("run s.yaml"), &["pulled "]);
+    assert_contains(&project.run("run s.yaml"), &["pulled "]);
 }
 
 #[test]
@@ -258,11 +252,11 @@ fn interrupted_download_resumes_in_the_same_and_in_the_next_process() {
         }
     });
     project.use_image(&format!("{}/web:1", proxy.address), "");
-    assert_has(&project.run("run s.yaml"), &["download stopped after 7", "status Some(254)"]);
-    assert_has(&project.run("run s.yaml"), &["pulled "]);
+    assert_contains(&project.run("run s.yaml"), &["download stopped after 7", "status Some(254)"]);
+    assert_contains(&project.run("run s.yaml"), &["pulled "]);
     let requests = proxy.requests(&image.layer);
     assert_eq!(requests.len(), 7);
-    assert_has(&requests[6], &["range: bytes=7"]);
+    assert_contains(&requests[6], &["range: bytes=7"]);
 }
 
 #[test]
@@ -284,7 +278,7 @@ fn https_registry_is_reached_through_a_proxy_and_its_certificate_is_verified() {
         let mut command = project.command("run s.yaml");
         command.env_remove("ALL_PROXY").env("SSL_CERT_FILE", certificates);
         command.env("HTTPS_PROXY", format!("http://{}", proxy.address));
-        assert_has(&text(&command.output().unwrap()), &[expected]);
+        assert_contains(&text(&command.output().unwrap()), &[expected]);
     }
     assert_eq!(proxy.requests("CONNECT registry.test:443"), proxy.requests(""));
 }
@@ -294,9 +288,12 @@ fn failed_pull_is_an_error_instead_of_a_stub() {
     let Some(project) = Project::new("offline") else { return };
     project.use_image("registry.test/web:1", "");
     let parts = ["cannot pull registry.test/web:1", "cannot reach", "`--pull never`", "Some(254)"];
-    assert_has(&project.run("run s.yaml"), &parts);
-    assert_has(&project.run("run s.yaml --pull never --record run.json"), &["stub", "Some(0)"]);
-    assert_has(&project.run("replay run.json"), &["reproduced: passed"]);
+    assert_contains(&project.run("run s.yaml"), &parts);
+    assert_contains(
+        &project.run("run s.yaml --pull never --record run.json"),
+        &["stub", "Some(0)"],
+    );
+    assert_contains(&project.run("replay run.json"), &["reproduced: passed"]);
 }
 
 /// Runs a command with [`offline_engine`] and returns the arguments of its pulls.
@@ -321,7 +318,7 @@ fn engine_pulls_only_what_the_policies_allow() {
     // The registry is not tried again for `e`.
     let pull = format!("pull --platform linux/{} docker.io/team/d:1\n", squall_image::ARCHITECTURE);
     assert_eq!(pulls(&project, "run s.yaml"), pull);
-    assert_has(&pulls(&project, "run s.yaml --pull missing"), &["team/a:latest"]);
+    assert_contains(&pulls(&project, "run s.yaml --pull missing"), &["team/a:latest"]);
     let pod = "{apiVersion: v1, kind: Pod, metadata: {name: a}, spec: {containers: [
         {name: a, image: team/a, imagePullPolicy: Never}, {name: b, image: team/b}]}}";
     project.write("pod.yaml", pod);
@@ -329,7 +326,7 @@ fn engine_pulls_only_what_the_policies_allow() {
         "s.yaml",
         "{scenario: a, system: {kubernetes: pod.yaml}, phases: [{phase: a, for: 1s}]}",
     );
-    assert_has(&pulls(&project, "run s.yaml"), &["team/b:latest"]);
+    assert_contains(&pulls(&project, "run s.yaml"), &["team/b:latest"]);
     project.write(".squall-no-pull", "");
     assert_eq!(pulls(&project, "run s.yaml"), "");
 }
@@ -345,14 +342,14 @@ fn systems_in_this_repository_are_not_pulled() {
     project.write("s.yaml", &format!("{{scenario: a, system: {{compose: {file:?}}}, {phases}}}"));
     let run =
         |option| pulls(&project, &format!("run s.yaml --allow-path {}{option}", root.display()));
-    assert_has(&run(" --pull missing"), &["pull --platform"]);
+    assert_contains(&run(" --pull missing"), &["pull --platform"]);
     assert_eq!(run(""), "");
     for name in ["docker-compose.yml", "nginx.conf"] {
         fs::copy(root.join("examples/tutorial").join(name), project.0.join(name)).unwrap();
     }
     project.write("s.yaml", &SCENARIO.replace("compose.yml", "docker-compose.yml"));
     assert_eq!(pulls(&project, "run s.yaml"), "");
-    assert_has(&pulls(&project, "run s.yaml --use web=real"), &["nginx:1.27"]);
+    assert_contains(&pulls(&project, "run s.yaml --use web=real"), &["nginx:1.27"]);
 }
 
 #[test]

@@ -1,27 +1,12 @@
 //! Tests that `squall report` and `squall run` write the same report files.
 
-use crate::common::{NGINX, directory, err, out, squall};
-
-const SCENARIO: &str = "scenario: steady
-system: {compose: docker-compose.yml}
-clients: [{name: load, get: http://localhost:8080/, rate: 10/s}]
-phases: [{phase: calm, for: 1s, expect: {success: 100%}}]
-";
-const COMPOSE: &str = "services:
-  web:
-    image: nginx
-    ports: [8080:80]
-    volumes: [./nginx.conf:/etc/nginx/nginx.conf:ro]
-";
+use crate::common::{assert_contains, err, expect_status, out, squall, write};
+use crate::files::{SCENARIO, system};
 
 #[test]
 fn report_command_reproduces_the_output_of_a_run_from_its_saved_record() {
-    let directory = directory("report");
-    for (name, text) in
-        [("steady.yaml", SCENARIO), ("docker-compose.yml", COMPOSE), ("nginx.conf", NGINX)]
-    {
-        std::fs::write(directory.join(name), text).unwrap();
-    }
+    let directory = system("report");
+    write(&directory, "steady.yaml", SCENARIO);
     let files = [
         ("--html", "run.html"),
         ("--junit", "junit.xml"),
@@ -55,12 +40,10 @@ fn report_command_reproduces_the_output_of_a_run_from_its_saved_record() {
     assert!(text.contains("======= calm ========"), "{text}");
     assert!(text.contains("passed: steady"), "{text}");
 
-    let too_late = squall(&directory, &["run", "steady.yaml", "--junit", "no/such/junit.xml"]);
-    assert_eq!(too_late.status.code(), Some(254));
+    let too_late = expect_status(&directory, "run steady.yaml --junit no/such/junit.xml", 254);
     assert_eq!(out(&too_late), "", "the scenario must not run");
-    assert!(err(&too_late).contains("there is no directory no/such"), "{}", err(&too_late));
+    assert_contains(&err(&too_late), &["there is no directory no/such"]);
 
-    let nowhere = squall(&directory, &["report", "run.json", "--html", "no/such/run.html"]);
-    assert_eq!(nowhere.status.code(), Some(254));
-    assert!(err(&nowhere).contains("no/such/run.html: cannot write"), "{}", err(&nowhere));
+    let nowhere = expect_status(&directory, "report run.json --html no/such/run.html", 254);
+    assert_contains(&err(&nowhere), &["no/such/run.html: cannot write"]);
 }

@@ -6,7 +6,7 @@ use std::path::Path;
 
 use serde_json::Value;
 
-use crate::common::{directory, err, out, squall};
+use crate::common::{directory, directory_with, err, expect_status, out, out_json, squall};
 
 /// Every secret contains `hunter`. `OUTPUT` is what a hostile program prints.
 const DOTENV: &str = "DB_PASSWORD='hunter 1/\"x'
@@ -62,15 +62,13 @@ const FORBIDDEN: [&str; 11] = [
 ];
 
 fn project(name: &str) -> std::path::PathBuf {
-    let project = directory(name);
     let files = [
         (".env", DOTENV),
         ("compose.yaml", COMPOSE),
         ("x.yaml", SCENARIO),
         ("key.txt", "hunter-4"),
     ];
-    files.iter().for_each(|(name, text)| fs::write(project.join(name), text).unwrap());
-    project
+    directory_with(name, &files)
 }
 
 #[track_caller]
@@ -86,9 +84,8 @@ fn assert_safe(source: &str, text: &str) {
 /// Runs a command, checks its status and its output, and returns the output.
 #[track_caller]
 fn run(project: &Path, line: &str, status: i32) -> String {
-    let output = squall(project, &Vec::from_iter(line.split(' ')));
+    let output = expect_status(project, line, status);
     let text = out(&output) + &err(&output);
-    assert_eq!(output.status.code(), Some(status), "{line}: {text}");
     assert_safe(line, &text);
     text
 }
@@ -157,7 +154,7 @@ properties: [{sometimes: printed, log: 'hunte.-2'}]";
     let [plain, masked] = ["GREETING", "API_TOKEN"].map(|name| {
         fs::write(project.join(".env"), format!("{name}=hunter-2")).unwrap();
         let output = squall(&project, &["run", "x.yaml", "--format", "json"]);
-        let summary: Value = serde_json::from_str(&out(&output)).unwrap();
+        let summary = out_json(&output);
         (summary["verdict"].clone(), summary["trace_hash"].clone(), out(&output).contains("hunter"))
     });
     assert_eq!(masked, ("passed".into(), plain.1, false));

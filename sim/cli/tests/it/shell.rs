@@ -4,7 +4,9 @@ use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 
-use crate::common::{NGINX, command, directory, err, had_real_programs, out, squall};
+use crate::common::{
+    NGINX, combined, command, directory_with, err, had_real_programs, out, squall,
+};
 
 const COMPOSE: &str = "services:
   web:
@@ -28,13 +30,9 @@ phases:
 ";
 
 fn system(name: &str) -> PathBuf {
-    let directory = directory(name);
-    for (file, text) in
-        [("nginx.conf", NGINX), ("docker-compose.yml", COMPOSE), ("scenario.yaml", SCENARIO)]
-    {
-        std::fs::write(directory.join(file), text).unwrap();
-    }
-    directory
+    let files =
+        [("nginx.conf", NGINX), ("docker-compose.yml", COMPOSE), ("scenario.yaml", SCENARIO)];
+    directory_with(name, &files)
 }
 
 /// Runs `commands` in a shell on `host` and returns stdout, or an empty string if guests are
@@ -53,7 +51,7 @@ fn typed(directory: &Path, host: &str, commands: &str) -> String {
     if !had_real_programs(&output) {
         return String::new();
     }
-    assert_eq!(output.status.code(), Some(0), "{}{}", out(&output), err(&output));
+    assert_eq!(output.status.code(), Some(0), "{}", combined(&output));
     out(&output)
 }
 

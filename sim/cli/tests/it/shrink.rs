@@ -7,7 +7,7 @@ use std::process::Stdio;
 
 use rustix::process::{Pid, Signal, kill_process};
 
-use crate::common::{command, directory, err, had_real_programs, squall};
+use crate::common::{command, directory_with, had_real_programs, read, run, squall};
 
 /// The workload fails once the step has run, and never exits without it.
 const SCENARIO: &str = "scenario: x
@@ -22,18 +22,14 @@ phases:
 
 /// Creates a project with the scenario in `system/`. Returns `None` if guests cannot run.
 fn project(name: &str) -> Option<PathBuf> {
-    let project = directory(name);
-    for name in ["system", "failures"] {
-        fs::create_dir(project.join(name)).unwrap();
-    }
-    for (name, text) in [
-        ("compose.yaml", "services: {a: {image: acme/a}}"),
-        ("idle.sh", "exec sleep infinity"),
-        ("workload.sh", "until [ -e /tmp/stop ]; do sleep 0.01; done; exit 3"),
-        ("x.yaml", SCENARIO),
-    ] {
-        fs::write(project.join("system").join(name), text).unwrap();
-    }
+    let files = [
+        ("system/compose.yaml", "services: {a: {image: acme/a}}"),
+        ("system/idle.sh", "exec sleep infinity"),
+        ("system/workload.sh", "until [ -e /tmp/stop ]; do sleep 0.01; done; exit 3"),
+        ("system/x.yaml", SCENARIO),
+    ];
+    let project = directory_with(name, &files);
+    fs::create_dir(project.join("failures")).unwrap();
     had_real_programs(&squall(&project, &["run", "system/x.yaml"])).then_some(project)
 }
 
@@ -49,8 +45,7 @@ fn interrupted_shrink_writes_a_file_that_replays_from_another_directory() {
     assert_eq!(child.wait().unwrap().code(), Some(2), "{output}");
     let (_, replay) = output.split_once("replay: squall ").expect(&output);
     assert!(replay.starts_with("run failures/x.yaml --expect-trace"), "{replay}");
-    let replayed = squall(&project, &Vec::from_iter(replay.split(' ')));
-    assert_eq!(replayed.status.code(), Some(1), "{}", err(&replayed));
-    let text = fs::read_to_string(project.join("failures/x.yaml")).unwrap();
+    run(&project, replay, 1);
+    let text = read(&project, "failures/x.yaml");
     assert!(text.contains("compose: ../system/compose.yaml"), "{text}");
 }

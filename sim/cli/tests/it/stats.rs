@@ -2,7 +2,7 @@
 
 use squall_record::{HttpResult, RunRecord};
 
-use crate::common::{directory, err, squall};
+use crate::common::{directory, err, squall, write};
 
 /// The configuration of the published failover demo: servers resolved through DNS, and stats on a
 /// separate port.
@@ -40,10 +40,10 @@ phases:
 #[test]
 fn haproxy_serves_stats_in_simulation() {
     let directory = directory("stats");
-    let write = |name: &str, text: &str| std::fs::write(directory.join(name), text).unwrap();
-    write("haproxy.cfg", HAPROXY);
-    write("scenario.yaml", SCENARIO);
+    write(&directory, "haproxy.cfg", HAPROXY);
+    write(&directory, "scenario.yaml", SCENARIO);
     write(
+        &directory,
         "docker-compose.yml",
         "services:\n  haproxy:\n    image: haproxy:2.9\n    container_name: haproxy\n    ports: ['8404:8404']\n    volumes: ['./haproxy.cfg:/usr/local/etc/haproxy/haproxy.cfg:ro']\n",
     );

@@ -9,25 +9,25 @@ use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 use squall_testing::wait_for;
 
-use crate::common::{self, NGINX, command, err, out, squall};
+use crate::common::{
+    self, NGINX, NGINX_COMPOSE, assert_contains, command, err, expect_status, out, out_json,
+    squall, write,
+};
 
 /// Creates a directory with an nginx and two scenarios: `fast` passes with every seed, and `lossy`
 /// has packet loss and fails with some seeds.
 fn directory(name: &str) -> PathBuf {
     let directory = common::directory(&format!("sweep-{name}"));
-    let write = |name: &str, text: &str| fs::write(directory.join(name), text).unwrap();
-    write("nginx.conf", NGINX);
-    write(
-        "docker-compose.yml",
-        "services:\n  web:\n    image: nginx:1.27\n    container_name: web\n    ports: ['8080:80']\n    volumes: ['./nginx.conf:/etc/nginx/nginx.conf:ro']\n",
-    );
+    write(&directory, "nginx.conf", NGINX);
+    write(&directory, "docker-compose.yml", NGINX_COMPOSE);
     let scenario = |name: &str, phase: &str| {
         format!(
             "scenario: {name}\nsystem: {{compose: docker-compose.yml}}\nclients:\n  - {{name: load, get: 'http://localhost:8080/', rate: 10/s, timeout: 5s}}\nphases:\n  - {{phase: all, {phase}}}\n"
         )
     };
-    write("fast.yaml", &scenario("fast", "for: 2s, expect: {success: 100%}"));
+    write(&directory, "fast.yaml", &scenario("fast", "for: 2s, expect: {success: 100%}"));
     write(
+        &directory,
         "lossy.yaml",
         &scenario(
             "lossy",
@@ -100,7 +100,7 @@ fn failure_listed_in_allow_failure_fails_a_single_run_but_not_a_sweep() {
     }
     let (runs, _) = lines(&fs::read_to_string(directory.join("all.jsonl")).unwrap());
     let seed = runs.iter().find(|run| run["verdict"] == "failed").unwrap()["seed"].to_string();
-    assert_eq!(squall(&directory, &["run", "lossy.yaml", "--seed", &seed]).status.code(), Some(1));
+    expect_status(&directory, &format!("run lossy.yaml --seed {seed}"), 1);
     let first = squall(&directory, &[&sweep[..], &["--until-failure"]].concat());
     assert_eq!(first.status.code(), Some(1), "{}", out(&first));
 }
@@ -113,9 +113,8 @@ fn sweep_fails_if_a_failure_is_not_allowed_or_exceeds_its_allowed_rate() {
         ("known-none", "0%", STALL, false),
     ] {
         let directory = with_known_failure(name, share, check);
-        let output = squall(&directory, &["sweep", "lossy.yaml", "--seeds", "0..12"]);
+        let output = expect_status(&directory, "sweep lossy.yaml --seeds 0..12", 1);
         let text = out(&output);
-        assert_eq!(output.status.code(), Some(1), "{text}{}", err(&output));
         assert_eq!(text.contains("too often lossy.yaml"), is_too_often, "{text}");
     }
 }
@@ -140,8 +139,8 @@ fn allow_failure_with_an_unknown_check_or_a_rate_of_100_percent_is_rejected() {
         ("known-slip", "5%", "no-failed-requests", "did you mean `no-failed-request`?"),
         ("known-all", "100%", STALL, "allows all runs to fail"),
     ] {
-        let output = squall(&with_known_failure(name, share, check), &["sweep", "lossy.yaml"]);
-        assert_eq!(output.status.code(), Some(254));
+        let output =
+            expect_status(&with_known_failure(name, share, check), "sweep lossy.yaml", 254);
         assert!(err(&output).contains(diagnostic), "{}", err(&output));
     }
 }
@@ -161,7 +160,7 @@ fn each_seed_gives_the_same_result_in_a_sweep_as_in_a_single_run() {
         let seed = run["seed"].to_string();
         let file = run["file"].as_str().unwrap();
         let alone = squall(&directory, &["run", file, "--seed", &seed, "--format", "json"]);
-        let alone: Value = serde_json::from_slice(&alone.stdout).unwrap();
+        let alone = out_json(&alone);
         for key in ["scenario", "seed", "verdict", "virtual_ms", "events", "trace_hash"] {
             assert_eq!(run[key], alone[key], "{file} {seed} {key}");
         }
@@ -186,13 +185,11 @@ fn sweep_result_is_independent_of_job_count() {
 #[test]
 fn sweep_failure_includes_replay_command() {
     let directory = directory("failures");
-    let output = squall(&directory, &["sweep", ".", "--seeds", "0..12"]);
+    let output = expect_status(&directory, "sweep . --seeds 0..12", 1);
     let text = out(&output);
-    assert_eq!(output.status.code(), Some(1), "{text}{}", err(&output));
     let replay = text.lines().find_map(|line| line.trim().strip_prefix("replay: squall ")).unwrap();
     assert!(replay.starts_with("run ./lossy.yaml --seed "), "{replay}");
-    let args: Vec<&str> = replay.split(' ').collect();
-    assert_eq!(squall(&directory, &args).status.code(), Some(1));
+    expect_status(&directory, replay, 1);
     assert!(text.contains("failed lossy: expectation of max latency in `all`"), "{text}");
     assert!(text.contains("\n    expected < 150ms, was "), "{text}");
     assert!(text.contains("seeds a minute") && !text.contains('\u{1b}'), "{text}");
@@ -251,8 +248,8 @@ fn merging_all_shards_gives_the_same_summary_as_an_unsharded_sweep() {
 fn merge_with_missing_shard_is_inconclusive() {
     let directory = directory("parts");
     let part = |shard: &str, file: &str| {
-        let args = ["sweep", "fast.yaml", "--seeds", "0..4", "--shard", shard, "--output", file];
-        assert_eq!(squall(&directory, &args).status.code(), Some(0));
+        let line = format!("sweep fast.yaml --seeds 0..4 --shard {shard} --output {file}");
+        expect_status(&directory, &line, 0);
     };
     part("0/2", "0.jsonl");
     part("1/2", "1.jsonl");
@@ -269,11 +266,11 @@ fn merge_with_missing_shard_is_inconclusive() {
         .unwrap();
     let output = merge(&["0.jsonl", "1.jsonl", "2.jsonl"]);
     assert_eq!(output.status.code(), Some(255));
-    assert!(err(&output).contains("fast.yaml with seed 2 has two traces"), "{}", err(&output));
+    assert_contains(&err(&output), &["fast.yaml with seed 2 has two traces"]);
     fs::write(directory.join("3.jsonl"), "{\"seed\":").unwrap();
     let output = merge(&["3.jsonl"]);
     assert_eq!(output.status.code(), Some(254));
-    assert!(err(&output).contains("3.jsonl:1: invalid sweep result"), "{}", err(&output));
+    assert_contains(&err(&output), &["3.jsonl:1: invalid sweep result"]);
 }
 
 #[test]
@@ -282,9 +279,8 @@ fn update_keeps_a_table_whose_run_times_out() {
     write_slow(&directory);
     let page = "<!-- table: squall sweep --table slow.yaml -->\nold\n<!-- /table -->\n";
     fs::write(directory.join("README.md"), page).unwrap();
-    let output = squall(&directory, &["sweep", "--update", "README.md", "--run-timeout", "100ms"]);
-    assert_eq!(output.status.code(), Some(1));
-    assert!(err(&output).contains("no result within 100ms"), "{}", err(&output));
+    let output = expect_status(&directory, "sweep --update README.md --run-timeout 100ms", 1);
+    assert_contains(&err(&output), &["no result within 100ms"]);
     assert_eq!(fs::read_to_string(directory.join("README.md")).unwrap(), page);
 }
 
@@ -292,22 +288,12 @@ fn update_keeps_a_table_whose_run_times_out() {
 fn sweep_reports_time_and_memory_limits() {
     let directory = directory("limits");
     write_slow(&directory);
-    let output = squall(
+    let output = expect_status(
         &directory,
-        &[
-            "sweep",
-            "slow.yaml",
-            "fast.yaml",
-            "--seeds",
-            "0..1",
-            "--run-timeout",
-            "10s",
-            "--output",
-            "o.jsonl",
-        ],
+        "sweep slow.yaml fast.yaml --seeds 0..1 --run-timeout 10s --output o.jsonl",
+        255,
     );
     let text = out(&output);
-    assert_eq!(output.status.code(), Some(255), "{text}");
     assert!(text.contains("hung: slow seed 0: no result within 10s"), "{text}");
     let (runs, summary) = lines(&fs::read_to_string(directory.join("o.jsonl")).unwrap());
     let verdicts: Vec<&str> = runs.iter().map(|run| run["verdict"].as_str().unwrap()).collect();
@@ -316,10 +302,8 @@ fn sweep_reports_time_and_memory_limits() {
     assert_eq!(summary["failures"][0]["runs"], 1);
 
     // The record of three million requests exceeds the limit.
-    let output =
-        squall(&directory, &["sweep", "slow.yaml", "--seeds", "7", "--memory-limit", "64"]);
+    let output = expect_status(&directory, "sweep slow.yaml --seeds 7 --memory-limit 64", 255);
     let text = out(&output);
-    assert_eq!(output.status.code(), Some(255), "{text}");
     assert!(text.contains("memory: slow seed 7: needs more than 64 MiB"), "{text}");
     assert!(text.contains("output: memory allocation of"), "{text}");
 }
@@ -327,21 +311,8 @@ fn sweep_reports_time_and_memory_limits() {
 #[test]
 fn sweep_stops_at_max_time_and_is_inconclusive_if_nothing_ran() {
     let directory = directory("time");
-    let (runs, summary) = {
-        let args = [
-            "sweep",
-            "fast.yaml",
-            "--seeds",
-            "0..=18446744073709551615",
-            "--max-time",
-            "1s",
-            "--format",
-            "json",
-        ];
-        let output = squall(&directory, &args);
-        assert_eq!(output.status.code(), Some(0), "{}", err(&output));
-        lines(&out(&output))
-    };
+    let line = "sweep fast.yaml --seeds 0..=18446744073709551615 --max-time 1s --format json";
+    let (runs, summary) = lines(&out(&expect_status(&directory, line, 0)));
     assert_eq!(
         (&summary["ended"], summary["runs"].as_u64()),
         (&"time".into(), Some(runs.len() as u64))
@@ -349,9 +320,8 @@ fn sweep_stops_at_max_time_and_is_inconclusive_if_nothing_ran() {
     assert!(!runs.is_empty());
     let output = squall(&directory, &["sweep", "fast.yaml", "--seeds", "0..2", "--shard", "3/4"]);
     assert_eq!(output.status.code(), Some(0), "one run for the last of four");
-    let output = squall(&directory, &["sweep", "fast.yaml", "--seeds", "0..2", "--shard", "0/4"]);
-    assert_eq!(output.status.code(), Some(2), "{}", out(&output));
-    assert!(out(&output).contains("inconclusive: 0 runs"), "{}", out(&output));
+    let output = expect_status(&directory, "sweep fast.yaml --seeds 0..2 --shard 0/4", 2);
+    assert_contains(&out(&output), &["inconclusive: 0 runs"]);
 }
 
 #[test]
@@ -363,56 +333,42 @@ fn sweep_rejects_invalid_input() {
     )
     .unwrap();
     fs::create_dir(directory.join("empty")).unwrap();
-    let cases: [(&[&str], &str); 12] = [
-        (&["."], "typo.yaml:3: phazes: unknown key"),
-        (&["absent.yaml"], "absent.yaml: cannot read the scenario"),
-        (&["empty"], "empty: no scenario in this directory or below"),
-        (&["fast.yaml", "--seeds", "9..3"], "9..3 runs backwards; write 3..9"),
-        (&["fast.yaml", "--seeds", "3..3"], "write 3..=3 or 3 for one seed"),
-        (&["fast.yaml", "--seeds", "0..18446744073709551617"], "too big for a seed"),
-        (&["fast.yaml", "--seeds", "-1..3"], "`-1` is not a seed; write whole numbers"),
-        (&["fast.yaml", "--shard", "4/4"], "counted from 0"),
-        (&["fast.yaml", "--shard", "auto/4"], "JOB_COMPLETION_INDEX, which is not set"),
-        (&["fast.yaml", "--jobs", "0"], "invalid value '0' for '--jobs <N>'"),
-        (&["fast.yaml", "--max-time", "soon"], "invalid value 'soon' for '--max-time <LIMIT>'"),
+    for (args, wanted) in [
+        (".", "typo.yaml:3: phazes: unknown key"),
+        ("absent.yaml", "absent.yaml: cannot read the scenario"),
+        ("empty", "empty: no scenario in this directory or below"),
+        ("fast.yaml --seeds 9..3", "9..3 runs backwards; write 3..9"),
+        ("fast.yaml --seeds 3..3", "write 3..=3 or 3 for one seed"),
+        ("fast.yaml --seeds 0..18446744073709551617", "too big for a seed"),
+        ("fast.yaml --seeds -1..3", "`-1` is not a seed; write whole numbers"),
+        ("fast.yaml --shard 4/4", "counted from 0"),
+        ("fast.yaml --shard auto/4", "JOB_COMPLETION_INDEX, which is not set"),
+        ("fast.yaml --jobs 0", "invalid value '0' for '--jobs <N>'"),
+        ("fast.yaml --max-time soon", "invalid value 'soon' for '--max-time <LIMIT>'"),
         (
-            &["fast.yaml", "--output", "no/such/directory"],
+            "fast.yaml --output no/such/directory",
             "no/such/directory: cannot write the file: there is no directory no/such",
         ),
-    ];
-    for (args, wanted) in cases {
-        let output = squall(&directory, &[&["sweep"], args].concat());
-        assert_eq!(output.status.code(), Some(254), "{args:?}: {}", err(&output));
-        assert!(err(&output).contains(wanted), "{args:?}: {}", err(&output));
-        assert_eq!(out(&output), "", "{args:?}");
+    ] {
+        let output = expect_status(&directory, &format!("sweep {args}"), 254);
+        assert!(err(&output).contains(wanted), "{args}: {}", err(&output));
+        assert_eq!(out(&output), "", "{args}");
     }
 }
 
 #[test]
 fn output_write_error_stops_sweep() {
     let directory = directory("full");
-    let output =
-        squall(&directory, &["sweep", "fast.yaml", "--seeds", "0..3", "--output", "/dev/full"]);
-    assert_eq!(output.status.code(), Some(255));
-    assert!(err(&output).contains("No space left on device"), "{}", err(&output));
+    let output = expect_status(&directory, "sweep fast.yaml --seeds 0..3 --output /dev/full", 255);
+    assert_contains(&err(&output), &["No space left on device"]);
 }
 
 /// Starts a long sweep and returns it with the pids of three running children.
 fn endless(directory: &Path) -> (Child, Vec<String>) {
     write_slow(directory);
-    let args = [
-        "sweep",
-        "fast.yaml",
-        "slow.yaml",
-        "--seeds",
-        "0..100",
-        "--jobs",
-        "3",
-        "--run-timeout",
-        "1h",
-        "--output",
-        "o.jsonl",
-    ];
+    let line =
+        "sweep fast.yaml slow.yaml --seeds 0..100 --jobs 3 --run-timeout 1h --output o.jsonl";
+    let args = Vec::from_iter(line.split(' '));
     let child =
         command(directory, &args).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
     let pid = child.id();

@@ -1,12 +1,13 @@
 //! Tests workloads that need no scenario: test templates, `--test`, and services that run tests.
 
 use std::fs;
-use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
 use squall_testing::{has_package, has_program};
 
-use crate::common::{command, directory, err, had_real_programs, out, unwrapped};
+use crate::common::{
+    command, directory, err, had_real_programs, out, read, unwrapped, write_executable,
+};
 use crate::images::{BUSYBOX, save};
 
 /// Runs `squall`, and returns its exit status and all its output, or `None` without guests.
@@ -35,7 +36,6 @@ fn antithesis_test_commands_run_after_setup_and_shrink_to_those_that_fail() {
     let scenario = "scenario: x\nsystem: {compose: compose.yaml, images: web.tar}\nphases: [{phase: run, for: 5s}]";
     fs::write(project.join("compose.yaml"), compose).unwrap();
     fs::write(project.join("x.yaml"), scenario).unwrap();
-    fs::create_dir(project.join("t")).unwrap();
     for (name, script) in [
         ("helper_main", setup),
         ("first_init", "test -e /tmp/up && touch /tmp/rows"),
@@ -43,9 +43,7 @@ fn antithesis_test_commands_run_after_setup_and_shrink_to_those_that_fail() {
         ("finally_empty", "test ! -s /tmp/rows"),
         ("eventually_exists", "test -e /tmp/rows"),
     ] {
-        let path = project.join("t").join(name);
-        fs::write(&path, format!("#!/bin/sh\n{script}\n")).unwrap();
-        fs::set_permissions(path, fs::Permissions::from_mode(0o755)).unwrap();
+        write_executable(&project.join("t"), name, &format!("#!/bin/sh\n{script}\n"));
     }
     let generate = |seed: &str| squall(&project, &["init", "x.yaml", "--seed", seed]).unwrap().1;
     let mut seeds = (0..20).map(|seed| seed.to_string());
@@ -57,7 +55,7 @@ fn antithesis_test_commands_run_after_setup_and_shrink_to_those_that_fail() {
     let (status, text) =
         squall(&project, &["shrink", "x.yaml", "--seed", &seed, "--max-runs", "8"]).unwrap();
     assert!(status == 1 && text.contains(": finally_empty exits with 0"), "{text}");
-    let shrunk = fs::read_to_string(project.join("x-shrunk.yaml")).unwrap();
+    let shrunk = read(&project, "x-shrunk.yaml");
     assert!(shrunk.contains("first_init") && shrunk.contains("singleton_driver_add"), "{shrunk}");
 }
 

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use squall_testing::has_program;
 
-use crate::common::{NGINX, directory, err, had_real_programs, out, squall, unwrapped};
+use crate::common::{self, NGINX, directory, had_real_programs, squall, unwrapped};
 
 /// `/` returns 500 and redirects internally to `/file`, which returns 200.
 const ACCEL: &str = "events {}
@@ -36,10 +36,7 @@ fn project(name: &str, nginx: &str, services: &str, system: &str, rest: &str) ->
 
 #[track_caller]
 fn run(project: &Path, line: &str, status: i32) -> String {
-    let output = squall(project, &Vec::from_iter(line.split(' ')));
-    let text = unwrapped(&(err(&output) + &out(&output)));
-    assert_eq!(output.status.code(), Some(status), "{line}: {text}");
-    text
+    unwrapped(&common::run(project, line, status))
 }
 
 #[test]

@@ -4,7 +4,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use crate::common::{command, directory, err, had_real_programs, out, unwrapped};
+use crate::common::{assert_contains, directory, read, run_guests};
 
 const IDLE: &str = "tests: {image: example/tests, command: [sleep, infinity]}";
 const HEAD: &str = "scenario: x\nsystem: {compose: compose.yaml}\n";
@@ -20,22 +20,20 @@ fn project(name: &str, services: &str, scenario: Option<&str>) -> PathBuf {
 
 /// Asserts the exit status and a part of the output. Returns false without guests.
 #[track_caller]
-fn check(project: &Path, args: &[&str], status: i32, part: &str) -> bool {
-    let output = command(project, args).output().unwrap();
-    let text = unwrapped(&(out(&output) + &err(&output)));
-    let has_run = had_real_programs(&output);
-    assert!(!has_run || (output.status.code() == Some(status) && text.contains(part)), "{text}");
-    has_run
+fn check(project: &Path, line: &str, status: i32, part: &str) -> bool {
+    let Some(text) = run_guests(project, line, status) else { return false };
+    assert_contains(&text, &[part]);
+    true
 }
 
 #[test]
 fn workload_runs_against_the_stub_only_if_it_is_selected() {
     let services = format!("web: {{image: example/web, command: no-such-server}}, {IDLE}");
     let project = project("stub", &services, None);
-    let args = ["run", ".", "--test", "tests: true"];
-    check(&project, &args, 254, "`use: {SERVICE: stub}`");
-    check(&project, &[&args[..], &["--use", "*=stub"]].concat(), 0, "");
-    check(&project, &["validate", "."], 0, "a Compose file");
+    let line = "run . --test 'tests: true'";
+    check(&project, line, 254, "`use: {SERVICE: stub}`");
+    check(&project, &format!("{line} --use *=stub"), 0, "");
+    check(&project, "validate .", 0, "a Compose file");
 }
 
 #[test]
@@ -46,12 +44,12 @@ fn test_service_without_an_image_runs_or_is_inconclusive() {
         )
     };
     let script = project("script", &services("[sh, -c, 'sleep 3; exit 1']"), None);
-    check(&script, &["run", "."], 1, "no-unexpected-exit");
+    check(&script, "run .", 1, "no-unexpected-exit");
     let compact = project("compact", &services("[sh, -c, 'sleep 3;false']"), None);
-    check(&compact, &["run", "."], 1, "no-unexpected-exit");
+    check(&compact, "run .", 1, "no-unexpected-exit");
     let other = project("other", &services("no-such-runner"), None);
-    check(&other, &["run", "."], 2, "the stub replaced tests");
-    check(&other, &["run", ".", "--use", "*=stub"], 0, "");
+    check(&other, "run .", 2, "the stub replaced tests");
+    check(&other, "run . --use *=stub", 0, "");
 }
 
 #[test]
@@ -61,14 +59,14 @@ fn workload_in_a_file_enables_its_service_and_a_sweep_writes_junit() {
     let scenario = "workload: {service: tests, command: [sh, -c, 'sleep 2; exit 3'], name: suite}
 properties: [{sometimes: retried, log: retry}]";
     let project = project("profile", services, Some(scenario));
-    if !check(&project, &["run", "x.yaml"], 1, "this run has no faults") {
+    if !check(&project, "run x.yaml", 1, "this run has no faults") {
         return;
     }
-    check(&project, &["sweep", "x.yaml", "--seeds", "0..2", "--junit", "j.xml"], 1, "own command");
-    let xml = fs::read_to_string(project.join("j.xml")).unwrap();
+    check(&project, "sweep x.yaml --seeds 0..2 --junit j.xml", 1, "own command");
+    let xml = read(&project, "j.xml");
     assert!(xml.contains(r#"failures="2" errors="0" skipped="1""#), "{xml}");
     assert!(xml.contains("replay: squall run x.yaml --seed 0"), "{xml}");
-    check(&project, &["shrink", "x.yaml", "--max-runs", "2"], 1, "replayed to the same trace");
+    check(&project, "shrink x.yaml --max-runs 2", 1, "replayed to the same trace");
 }
 
 #[test]
@@ -91,8 +89,8 @@ properties: [{{finally: zero, service: tests, command: cat /tmp/n, stdout: '0'}}
         let project = project("shrink", IDLE, None);
         let head = "scenario: x\nsystem: {compose: compose.yaml, use: {tests: real}}\n";
         fs::write(project.join("x.yaml"), format!("{head}{scenario}")).unwrap();
-        if check(&project, &["shrink", "x.yaml", "--max-runs", "8"], 1, "fails in the same way") {
-            let shrunk = fs::read_to_string(project.join("x-shrunk.yaml")).unwrap();
+        if check(&project, "shrink x.yaml --max-runs 8", 1, "fails in the same way") {
+            let shrunk = read(&project, "x-shrunk.yaml");
             assert!(shrunk.contains("echo 1") && !shrunk.contains("0 requests"), "{shrunk}");
         }
     }

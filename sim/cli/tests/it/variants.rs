@@ -2,7 +2,10 @@
 
 use std::path::PathBuf;
 
-use crate::common::{NGINX, directory, err, out, squall};
+use crate::common::{
+    NGINX, NGINX_COMPOSE, assert_contains, directory, err, expect_status, out, out_json, read,
+    squall, write,
+};
 
 const SCENARIO: &str = "scenario: web
 description: It answers. Always.
@@ -29,14 +32,14 @@ variants:
 /// Creates a directory with an nginx and a scenario that has two variants.
 fn web(name: &str) -> PathBuf {
     let directory = directory(name);
-    let write = |name: &str, text: &str| std::fs::write(directory.join(name), text).unwrap();
-    write("nginx.conf", NGINX);
-    write("broken.conf", &NGINX.replace("return 200", "return 503"));
+    write(&directory, "nginx.conf", NGINX);
+    write(&directory, "broken.conf", &NGINX.replace("return 200", "return 503"));
     write(
+        &directory,
         "docker-compose.yml",
-        "services:\n  web:\n    image: nginx:1.27\n    container_name: web\n    ports: ['8080:80']\n    volumes: ['./${CONF:-nginx}.conf:/etc/nginx/nginx.conf:ro']\n",
+        &NGINX_COMPOSE.replace("./nginx.conf", "./${CONF:-nginx}.conf"),
     );
-    write("web.yaml", SCENARIO);
+    write(&directory, "web.yaml", SCENARIO);
     directory
 }
 
@@ -73,12 +76,9 @@ fn run_uses_the_scenario_variant_named_on_the_command_line() {
         let text = if args.contains(&"killed") { EXPLORE_NOTE } else { "" };
         assert_eq!(err(&output), text, "the result matches `expected`");
     }
-    let output = squall(&directory, &["run", "web.yaml", "--variant", "borken"]);
-    assert_eq!(output.status.code(), Some(254));
-    assert!(err(&output).contains("did you mean `broken`?"), "{}", err(&output));
-    let output =
-        squall(&directory, &["run", "web.yaml", "--variant", "broken", "--check-determinism"]);
-    assert_eq!(output.status.code(), Some(1));
+    let output = expect_status(&directory, "run web.yaml --variant borken", 254);
+    assert_contains(&err(&output), &["did you mean `broken`?"]);
+    let output = expect_status(&directory, "run web.yaml --variant broken --check-determinism", 1);
     assert!(err(&output).starts_with("deterministic: "), "{}", err(&output));
 }
 
@@ -90,8 +90,7 @@ fn run_prints_a_note_if_the_failed_checks_differ_from_the_expected_ones() {
         "expected: {failures: [no-failed-request, success in \"all\"]}",
         "expected: {failures: [no-failed-request]}",
     );
-    let output = squall(&directory, &["run", "web.yaml", "--variant", "broken"]);
-    assert_eq!(output.status.code(), Some(1));
+    let output = expect_status(&directory, "run web.yaml --variant broken", 1);
     assert_eq!(
         err(&output),
         "note: web.yaml: `expected.failures` is [no-failed-request], but these checks failed: no-failed-request, success in \"all\"\n"
@@ -104,15 +103,13 @@ fn run_prints_a_note_if_the_failed_checks_differ_from_the_expected_ones() {
 #[test]
 fn all_variants_are_validated_and_listed() {
     let directory = web("variants-check");
-    let output = squall(&directory, &["validate", "web.yaml"]);
-    assert_eq!(output.status.code(), Some(0), "{}", err(&output));
-    assert!(out(&output).contains(", variants: broken, killed"), "{}", out(&output));
+    let output = expect_status(&directory, "validate web.yaml", 0);
+    assert_contains(&out(&output), &[", variants: broken, killed"]);
     let output = squall(&directory, &["list", "."]);
     assert_eq!(out(&output), "web  ./web.yaml  It answers. [broken, killed]\n");
     change(&directory, "kill: web}", "kill: wbe}");
     change(&directory, "success in \"all\"]", "success in \"al\"]");
-    let output = squall(&directory, &["validate", "web.yaml"]);
-    assert_eq!(output.status.code(), Some(254));
+    let output = expect_status(&directory, "validate web.yaml", 254);
     let reported = err(&output);
     assert!(
         reported.contains("error: web.yaml:19: no service `wbe` exists in the system under test"),
@@ -129,11 +126,11 @@ fn all_variants_are_validated_and_listed() {
 #[test]
 fn sweep_shrink_and_init_commands_use_the_selected_variant() {
     let directory = web("variants-sweep");
-    let output = squall(
+    let output = expect_status(
         &directory,
-        &["sweep", "web.yaml", "--variant", "broken", "--seeds", "4..6", "--output", "o.jsonl"],
+        "sweep web.yaml --variant broken --seeds 4..6 --output o.jsonl",
+        1,
     );
-    assert_eq!(output.status.code(), Some(1), "{}", err(&output));
     let text = out(&output);
     for wanted in [
         "web.yaml (broken)         2         0         2",
@@ -143,13 +140,12 @@ fn sweep_shrink_and_init_commands_use_the_selected_variant() {
         assert!(text.contains(wanted), "{text}");
     }
     let output = squall(&directory, &["sweep", "--merge", "o.jsonl"]);
-    assert!(out(&output).contains("run web.yaml --variant broken --seed 4"), "{}", out(&output));
+    assert_contains(&out(&output), &["run web.yaml --variant broken --seed 4"]);
     let output = squall(&directory, &["sweep", ".", "--variant", "none", "--seeds", "1"]);
     assert_eq!(output.status.code(), Some(254), "no file has it");
 
-    let output = squall(&directory, &["shrink", "web.yaml", "--variant", "killed"]);
-    assert_eq!(output.status.code(), Some(1), "{}", err(&output));
-    let text = std::fs::read_to_string(directory.join("web-killed-shrunk.yaml")).unwrap();
+    expect_status(&directory, "shrink web.yaml --variant killed", 1);
+    let text = read(&directory, "web-killed-shrunk.yaml");
     assert!(text.contains("\nscenario: web-killed-shrunk\n"), "{text}");
     assert!(text.contains("failures: no-failed-request"), "{text}");
     assert!(!text.contains("\nvariants"), "{text}");
@@ -168,8 +164,7 @@ fn sweep_shrink_and_init_commands_use_the_selected_variant() {
 #[test]
 fn table_has_one_row_per_variant() {
     let directory = web("table");
-    let output = squall(&directory, &["sweep", "web.yaml", "--table=csv", "--columns", "requests"]);
-    assert_eq!(output.status.code(), Some(0), "{}", err(&output));
+    let output = expect_status(&directory, "sweep web.yaml --table=csv --columns requests", 0);
     assert_eq!(
         out(&output),
         "scenario,variant,requests,verdict,fails,longest_ms\n\
@@ -192,22 +187,20 @@ fn table_has_one_row_per_variant() {
     );
     assert_eq!(lines.len(), 5, "{text}");
     let output = squall(&directory, &["sweep", "web.yaml", "--table=json", "--jobs", "1"]);
-    let json: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
+    let json = out_json(&output);
     assert_eq!(json[1]["variant"], "killed");
     assert_eq!(json[1]["runs"][0]["metrics"]["requests"], 10);
     let text = out(&squall(&directory, &["sweep", ".", "--table=csv", "--variant", "killed"]));
     assert!(text.contains("\nweb,killed,") && !text.contains("broken"), "{text}");
-    let output = squall(&directory, &["sweep", "--table", "web.yaml", "--columns", "sums"]);
-    assert_eq!(output.status.code(), Some(254));
-    assert!(err(&output).contains("no run has a metric `sums`"), "{}", err(&output));
+    let output = expect_status(&directory, "sweep --table web.yaml --columns sums", 254);
+    assert_contains(&err(&output), &["no run has a metric `sums`"]);
 }
 
 #[test]
 fn table_reports_unexpected_result() {
     let directory = web("table-declared");
     change(&directory, "    expected: {failures: [no-failed-request]}\n", "");
-    let output = squall(&directory, &["sweep", "--table", "web.yaml"]);
-    assert_eq!(output.status.code(), Some(1));
+    let output = expect_status(&directory, "sweep --table web.yaml", 1);
     assert_eq!(
         err(&output),
         "unexpected result: web.yaml (killed): `expected.verdict` is passed, but the verdict is failed\n  replay: squall run web.yaml --variant killed --seed 1\n"
@@ -224,10 +217,9 @@ fn update_regenerates_readme_tables() {
     let path = directory.join("README.md");
     let empty = "# Web\n\n<!-- table: squall sweep --table web.yaml\n     --columns requests -->\n<!-- /table -->\n\nand\n<!-- table: squall sweep --table web.yaml --base -->\nold\n<!-- /table -->\nthe end\n";
     std::fs::write(&path, empty).unwrap();
-    let check = ["sweep", "--update", "README.md", "--check"];
-    let output = squall(&directory, &check);
-    assert_eq!(output.status.code(), Some(1));
-    assert!(err(&output).contains("README.md:3: this table is out of date"), "{}", err(&output));
+    let check = "sweep --update README.md --check";
+    let output = expect_status(&directory, check, 1);
+    assert_contains(&err(&output), &["README.md:3: this table is out of date"]);
     assert_eq!(std::fs::read_to_string(&path).unwrap(), empty, "--check writes nothing");
     let output = squall(&directory, &["sweep", "--update", "README.md"]);
     assert_eq!((output.status.code(), err(&output)), (Some(0), String::new()));
@@ -240,7 +232,7 @@ fn update_regenerates_readme_tables() {
     );
     assert!(text.contains("| web | - | 10 | 10 | 0 | 0 | passed | - | 2 ms |"), "{text}");
     assert!(text.ends_with("<!-- /table -->\nthe end\n") && !text.contains("old"), "{text}");
-    assert_eq!(squall(&directory, &check).status.code(), Some(0));
+    expect_status(&directory, check, 0);
     for (text, wanted) in [
         ("no table", "no table markers found"),
         ("<!-- table: --> text <!-- table: --> <!-- /table -->", "the table has no end marker"),
@@ -252,8 +244,7 @@ fn update_regenerates_readme_tables() {
         ("\n<!-- table: squall tabel x --> <!-- /table -->", "README.md:2: invalid command"),
     ] {
         std::fs::write(&path, text).unwrap();
-        let output = squall(&directory, &["sweep", "--update", "README.md"]);
-        assert_eq!(output.status.code(), Some(254), "{text}");
+        let output = expect_status(&directory, "sweep --update README.md", 254);
         assert!(err(&output).contains(wanted), "{}", err(&output));
     }
 }

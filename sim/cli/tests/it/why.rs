@@ -1,6 +1,8 @@
 //! End-to-end tests of `squall why`.
 
-use crate::common::{NGINX, directory, err, out, squall};
+use crate::common::{
+    NGINX, NGINX_COMPOSE, assert_contains, directory_with, err, expect_status, out, read, squall,
+};
 
 const SCENARIO: &str = "
 scenario: dies
@@ -9,24 +11,12 @@ clients: [{name: load, get: 'http://localhost:8080/', rate: 10/s, timeout: 1s}]
 phases: [{phase: killed, for: 2s, steps: [{at: 0s, kill: web}], expect: {success: 100%}}]
 ";
 
-const COMPOSE: &str = "
-services:
-  web:
-    image: nginx:1.27
-    container_name: web
-    ports: ['8080:80']
-    volumes: ['./nginx.conf:/etc/nginx/nginx.conf']
-";
-
 #[test]
 fn failed_run_prints_a_command_that_explains_the_failed_request() {
-    let directory = directory("why");
-    let files = [("f.yaml", SCENARIO), ("docker-compose.yml", COMPOSE), ("nginx.conf", NGINX)];
-    for (name, text) in files {
-        std::fs::write(directory.join(name), text).unwrap();
-    }
-    let run = squall(&directory, &["run", "f.yaml"]);
-    assert_eq!(run.status.code(), Some(1), "{}", err(&run));
+    let files =
+        [("f.yaml", SCENARIO), ("docker-compose.yml", NGINX_COMPOSE), ("nginx.conf", NGINX)];
+    let directory = directory_with("why", &files);
+    let run = expect_status(&directory, "run f.yaml", 1);
     let text = out(&run);
     let command = text.lines().find_map(|line| line.trim().strip_prefix("why: squall "));
     let command: Vec<&str> = command.unwrap_or_else(|| panic!("{text}")).split(' ').collect();
@@ -46,11 +36,10 @@ fn failed_run_prints_a_command_that_explains_the_failed_request() {
     let json: serde_json::Value = serde_json::from_str(&out(&squall(&directory, &args))).unwrap();
     assert_eq!(json["request"].to_string(), *number);
     assert_eq!(json["faults"][0]["what"], "killed");
-    let svg = std::fs::read_to_string(directory.join("why.svg")).unwrap();
+    let svg = read(&directory, "why.svg");
     assert!(svg.starts_with("<svg") && svg.contains("killed"), "{svg}");
 
-    let none = squall(&directory, &["why", "f.yaml", "--request", "812"]);
-    assert_eq!(none.status.code(), Some(2));
+    let none = expect_status(&directory, "why f.yaml --request 812", 2);
     assert_eq!(out(&none), "");
-    assert!(err(&none).contains("there is no request 812: 20 were sent"), "{}", err(&none));
+    assert_contains(&err(&none), &["there is no request 812: 20 were sent"]);
 }

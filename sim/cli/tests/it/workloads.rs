@@ -6,7 +6,9 @@ use std::path::Path;
 use serde_json::Value;
 use squall_testing::{has_package, has_program};
 
-use crate::common::{directory, err, had_real_programs, out, squall};
+use crate::common::{
+    assert_contains, directory, expect_status, had_real_programs, out, out_json, squall,
+};
 
 const IDLE: &str = "  tests: {image: example/tests, command: [sleep, infinity]}\n";
 
@@ -28,9 +30,7 @@ impl Run {
             fs::write(project.join(name), text).unwrap();
         }
         let output = squall(&project, &["run", "x.yaml", "--format", "json"]);
-        let parse =
-            || serde_json::from_str(&out(&output)).unwrap_or_else(|_| panic!("{}", err(&output)));
-        had_real_programs(&output).then(|| Self(parse()))
+        had_real_programs(&output).then(|| Self(out_json(&output)))
     }
 
     /// Asserts the verdict, and returns the check whose name contains `name`.
@@ -254,9 +254,8 @@ fn pytest_finds_the_duplicate_charge_only_under_a_fault() {
     let output = squall(&example, &["run", "scenario.yaml"]);
     if had_real_programs(&output) {
         assert_eq!(output.status.code(), Some(0), "{}", out(&output));
-        let output = squall(&example, &["run", "faults/slow-payment.yaml"]);
-        assert_eq!(output.status.code(), Some(1), "{}", out(&output));
-        assert!(out(&output).contains("AssertionError: charged twice"), "{}", out(&output));
+        let output = expect_status(&example, "run faults/slow-payment.yaml", 1);
+        assert_contains(&out(&output), &["AssertionError: charged twice"]);
     }
 }
 

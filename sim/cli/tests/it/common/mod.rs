@@ -1,21 +1,59 @@
 //! Test helpers for running the `squall` binary in a fresh directory.
 
+use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
+use squall_container::values::split_args;
 use squall_testing::skip;
 
 /// An nginx configuration that returns a fixed response.
 pub(crate) const NGINX: &str = "events {}\nhttp {\n  server {\n    listen 80;\n    location / { return 200 \"hello\"; }\n  }\n}\n";
 
+/// A Compose file whose service `web` runs nginx with `./nginx.conf`, published on port 8080.
+pub(crate) const NGINX_COMPOSE: &str = "services:
+  web:
+    image: nginx:1.27
+    container_name: web
+    ports: ['8080:80']
+    volumes: ['./nginx.conf:/etc/nginx/nginx.conf:ro']
+";
+
 /// Creates an empty directory for one test.
 pub(crate) fn directory(name: &str) -> PathBuf {
     let path = Path::new(env!("CARGO_TARGET_TMPDIR")).join(name);
     // Remove leftovers from an earlier test run.
-    drop(std::fs::remove_dir_all(&path));
-    std::fs::create_dir_all(&path).unwrap();
+    drop(fs::remove_dir_all(&path));
+    fs::create_dir_all(&path).unwrap();
     path
+}
+
+/// Creates a directory for one test, with these paths and contents.
+pub(crate) fn directory_with(name: &str, files: &[(&str, &str)]) -> PathBuf {
+    let directory = directory(name);
+    files.iter().for_each(|(file, text)| write(&directory, file, text));
+    directory
+}
+
+/// Writes a file, and creates its parent directories.
+pub(crate) fn write(directory: &Path, file: &str, text: &str) {
+    let path = directory.join(file);
+    fs::create_dir_all(path.parent().unwrap()).unwrap();
+    fs::write(path, text).unwrap();
+}
+
+/// Like [`write()`], with the mode 0755. Returns the file's path.
+pub(crate) fn write_executable(directory: &Path, file: &str, text: &str) -> PathBuf {
+    write(directory, file, text);
+    let path = directory.join(file);
+    fs::set_permissions(&path, fs::Permissions::from_mode(0o755)).unwrap();
+    path
+}
+
+#[track_caller]
+pub(crate) fn read(directory: &Path, file: &str) -> String {
+    fs::read_to_string(directory.join(file)).unwrap()
 }
 
 /// Returns a `squall` command that runs in `directory`, isolated from the environment.
@@ -46,14 +84,42 @@ case "$1" in
     pull) echo "$*" >>"$0.log"; echo 'dial tcp: no route to host' >&2; exit 1 ;;
     *) echo 'No such image' >&2; exit 1 ;;
 esac"#;
-    let path = directory.join("docker");
-    std::fs::write(&path, script).unwrap();
-    std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o755)).unwrap();
-    path
+    write_executable(directory, "docker", script)
 }
 
 pub(crate) fn squall(directory: &Path, args: &[&str]) -> Output {
     command(directory, args).output().unwrap()
+}
+
+/// Runs `squall` with the arguments in `line`, which are quoted as in a shell.
+fn squall_line(directory: &Path, line: &str) -> Output {
+    command(directory, &[]).args(split_args(line).unwrap()).output().unwrap()
+}
+
+/// Runs `squall` with the arguments in `line`, and asserts its exit status.
+#[track_caller]
+pub(crate) fn expect_status(directory: &Path, line: &str, status: i32) -> Output {
+    let output = squall_line(directory, line);
+    assert_eq!(output.status.code(), Some(status), "{line}: {}", combined(&output));
+    output
+}
+
+/// Like [`expect_status`], but returns the [`combined`] output.
+#[track_caller]
+pub(crate) fn run(directory: &Path, line: &str, status: i32) -> String {
+    combined(&expect_status(directory, line, status))
+}
+
+/// Like [`run`], but returns [`unwrapped`] text, or `None` if this machine cannot run guests.
+#[track_caller]
+pub(crate) fn run_guests(directory: &Path, line: &str, status: i32) -> Option<String> {
+    let output = squall_line(directory, line);
+    if !had_real_programs(&output) {
+        return None;
+    }
+    let text = combined(&output);
+    assert_eq!(output.status.code(), Some(status), "{line}: {text}");
+    Some(unwrapped(&text))
 }
 
 pub(crate) fn out(output: &Output) -> String {
@@ -69,9 +135,28 @@ pub(crate) fn err(output: &Output) -> String {
     String::from_utf8(output.stderr.clone()).unwrap()
 }
 
+/// Returns stderr followed by stdout.
+pub(crate) fn combined(output: &Output) -> String {
+    err(output) + &out(output)
+}
+
+/// Parses stdout as JSON.
+#[track_caller]
+pub(crate) fn out_json(output: &Output) -> serde_json::Value {
+    serde_json::from_slice(&output.stdout)
+        .unwrap_or_else(|error| panic!("{error}: {}", combined(output)))
+}
+
+#[track_caller]
+pub(crate) fn assert_contains(text: &str, parts: &[&str]) {
+    for part in parts {
+        assert!(text.contains(part), "no `{part}` in\n{text}");
+    }
+}
+
 /// Returns true if this machine can run guests. Otherwise marks the test as skipped.
 pub(crate) fn had_real_programs(output: &Output) -> bool {
-    let text = out(output) + &err(output);
+    let text = combined(output);
     let mut lines = text.lines();
     let forbidden = lines.find(|line| line.contains("(guests need"));
     forbidden.inspect(|why| skip(why)).is_none()
