@@ -1,14 +1,12 @@
 //! Tests of failpoints, of event counts, and of the steps that change a stopped container's files.
 
-use std::sync::Arc;
-
 use squall_fault::failpoint::SyscallClass;
 use squall_record::{Fault, RunRecord, Verdict};
 use squall_runner::RunOptions;
 use squall_runner::event_counts::{EventClass, EventCountsSink};
 use squall_scenario::ScenarioPlan;
 
-use crate::simulated::{exec, load};
+use crate::common::{load, simulate_with};
 
 /// Logs its files, and then replaces `state` once per second. A second process logs ticks.
 const SCRIPT: &str = r#"cd /data
@@ -54,7 +52,7 @@ phases: [{{phase: one, for: 4500ms, steps: [{steps}]}}]
 /// Returns `None`, and skips the test, if this machine cannot run guests.
 fn run_with(steps: &str, options: &RunOptions) -> Option<RunRecord> {
     let (plan, _directory) = plan(steps).unwrap();
-    let record = squall_platform_simulated::run(&plan, exec, options, Arc::new(())).unwrap();
+    let record = simulate_with(&plan, options);
     let forbidden = events(&record).into_iter().find(|event| event.contains("(guests need"));
     forbidden.inspect(|why| squall_testing::skip(why)).is_none().then_some(record)
 }

@@ -15,6 +15,8 @@ use squall_record::{Failure, HttpResult, Outcome, RunRecord, Verdict};
 use squall_runner::RunOptions;
 use squall_scenario::{ProgramRegistry, Scenario, ScenarioPlan};
 
+use crate::common::{exec, simulate, simulate_with};
+
 const COMPOSE: &str =
     "services: {shop: {image: test/shop, ports: ['8080:80'], environment: {MODE: '${MODE:-}'}}}";
 const PASSWORD: &str = "open sesame";
@@ -96,8 +98,7 @@ fn plan(test: &str, mode: &str, scenario: &str) -> Result<ScenarioPlan, Diagnost
 
 fn run(test: &str, mode: &str, scenario: &str) -> RunRecord {
     let plan = plan(test, mode, scenario).unwrap_or_else(|problems| panic!("{problems}"));
-    let options = RunOptions { seed: 1, ..RunOptions::default() };
-    squall_platform_simulated::run(&plan, crate::simulated::exec, &options, Arc::new(())).unwrap()
+    simulate(&plan, 1)
 }
 
 fn login_scenario(password: &str, phases: &str) -> String {
@@ -133,8 +134,7 @@ fn recorded_exchanges_are_masked_and_do_not_change_the_run() {
     let plan = plan("exchanges", "", &login_scenario("${PASSWORD}", phases)).unwrap();
     let [plain, record] = [false, true].map(|records_exchanges| {
         let options = RunOptions { seed: 1, records_exchanges, ..RunOptions::default() };
-        squall_platform_simulated::run(&plan, crate::simulated::exec, &options, Arc::new(()))
-            .unwrap()
+        simulate_with(&plan, &options)
     });
     assert!(plain.exchanges.is_empty());
     assert_eq!(plain.summary.trace_hash, record.summary.trace_hash);
@@ -345,8 +345,7 @@ fn reason_is_in_the_operation_and_the_request_trace() {
         if let Some(operation) = &record.requests[0].operation {
             assert_eq!(operation.error.as_deref(), Some(missing));
         }
-        let traces =
-            squall_platform_simulated::trace_requests(&plan, crate::simulated::exec, &record, [0]);
+        let traces = squall_platform_simulated::trace_requests(&plan, exec, &record, [0]);
         let why = &traces.unwrap()[&0].why;
         assert!(why.contains(reason), "{why}");
     }

@@ -1,19 +1,16 @@
 //! End-to-end runs on simulated Kubernetes: Chaos Mesh and Istio faults affect the same targets as
 //! with their real controllers.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::path::Path;
-use std::sync::Arc;
+use std::collections::BTreeSet;
 
 use axum::Router;
 use axum::http::Uri;
 use bytes::Bytes;
-use futures::future::BoxFuture;
-use squall_host::command::CommandOutput;
 use squall_host::{Diagnostics, Host, ProcessSpec, Program, ProgramInfo, Shutdown};
 use squall_record::{HttpResult, RequestRecord, RunRecord, TimedEvent, Verdict};
-use squall_runner::RunOptions;
 use squall_scenario::{ProgramRegistry, ScenarioPlan};
+
+use crate::common::{simulate, write_scenario};
 
 /// A web server that returns its pod name and the number of starts recorded on its volume.
 fn load(launch: &ProcessSpec) -> Result<Program, Diagnostics> {
@@ -32,10 +29,6 @@ fn load(launch: &ProcessSpec) -> Result<Program, Diagnostics> {
                 .await
         }
     }))
-}
-
-fn exec(_: &Host, _: &BTreeMap<String, String>, _: &[String]) -> BoxFuture<'static, CommandOutput> {
-    Box::pin(async { CommandOutput::status(0) })
 }
 
 /// A pod of two containers that share a volume.
@@ -69,16 +62,11 @@ spec:
 ";
 
 fn run_scenario(test: &str, scenario: &str) -> RunRecord {
-    let directory = Path::new(env!("CARGO_TARGET_TMPDIR")).join(test);
-    std::fs::create_dir_all(&directory).unwrap();
-    std::fs::write(directory.join("system.yaml"), SYSTEM).unwrap();
     let head = "scenario: test\nsystem: {kubernetes: [system.yaml], use: {test/web: web}}\n";
-    let path = directory.join("scenario.yaml");
-    std::fs::write(&path, format!("{head}{scenario}")).unwrap();
+    let path = write_scenario(test, &format!("{head}{scenario}"), &[("system.yaml", SYSTEM)]);
     let programs = ProgramRegistry::new([("web", load)], |_| Ok(()));
     let plan = ScenarioPlan::open(&path, &programs).unwrap_or_else(|problems| panic!("{problems}"));
-    let options = RunOptions { seed: 1, ..RunOptions::default() };
-    squall_platform_simulated::run(&plan, exec, &options, Arc::new(())).unwrap()
+    simulate(&plan, 1)
 }
 
 /// Returns the backends that responded to a client in a phase, in order, as pod name and start

@@ -1,13 +1,12 @@
 //! Tests reachability between Compose services, and the files that are mounted on their disks.
 
 use std::collections::BTreeMap;
-use std::path::Path;
-use std::sync::Arc;
 use std::time::Duration;
 
 use squall_host::{Diagnostics, Host, ProcessSpec, Program, ProgramInfo, Shutdown};
-use squall_runner::RunOptions;
 use squall_scenario::{ProgramRegistry, ScenarioPlan};
+
+use crate::common::{simulate, write_scenario};
 
 /// A program that listens on `LISTEN`, logs the contents of `FILE`, and logs whether each address
 /// in `ASK` is reachable.
@@ -40,28 +39,15 @@ async fn run(env: BTreeMap<String, String>, host: Host, shutdown: Shutdown) -> s
     Ok(())
 }
 
-fn exec(
-    _: &Host,
-    _: &BTreeMap<String, String>,
-    _: &[String],
-) -> futures::future::BoxFuture<'static, squall_host::command::CommandOutput> {
-    Box::pin(async { squall_host::command::CommandOutput::status(0) })
-}
-
 /// Runs a Compose file for a few seconds and returns each host's log lines.
 fn output(test: &str, compose: &str) -> BTreeMap<String, Vec<String>> {
-    let directory = Path::new(env!("CARGO_TARGET_TMPDIR")).join(test);
-    std::fs::create_dir_all(&directory).unwrap();
-    std::fs::write(directory.join("note.txt"), "from the host\n").unwrap();
-    std::fs::write(directory.join("compose.yml"), compose).unwrap();
     let scenario = "scenario: test\nsystem: {compose: compose.yml, use: {x: x}}\n\
         clients: [{name: load, get: 'http://localhost:7000/', think_time: 5s}]\nphases: [{phase: all, for: 9s}]\n";
-    let path = directory.join("scenario.yaml");
-    std::fs::write(&path, scenario).unwrap();
+    let files = [("note.txt", "from the host\n"), ("compose.yml", compose)];
+    let path = write_scenario(test, scenario, &files);
     let programs = ProgramRegistry::new([("x", load)], |_| Ok(()));
     let plan = ScenarioPlan::open(&path, &programs).unwrap_or_else(|d| panic!("{d}"));
-    let options = RunOptions { seed: 1, ..RunOptions::default() };
-    let record = squall_platform_simulated::run(&plan, exec, &options, Arc::new(())).unwrap();
+    let record = simulate(&plan, 1);
     let mut output: BTreeMap<String, Vec<String>> = BTreeMap::new();
     for line in record.log.lines {
         output.entry(line.host.to_string()).or_default().push(line.text);

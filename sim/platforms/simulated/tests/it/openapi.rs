@@ -3,14 +3,11 @@
 
 mod fake_api;
 
-use std::sync::Arc;
-
 use squall_discovery::{DiscoveryOutcome, discover};
 use squall_record::Verdict;
-use squall_runner::RunOptions;
 use squall_scenario::{ProgramRegistry, Scenario, ScenarioPlan};
 
-use crate::simulated::exec;
+use crate::common::{exec, simulate};
 use fake_api::PASSWORD;
 
 /// Runs the default scenario of the API in `mode`. Returns the verdict and the detail of `set`, or
@@ -46,9 +43,7 @@ fn run(mode: &str) -> (Verdict, String) {
     let text = discovery.scenario_text(&system, &system.scenario.system, true);
     assert!(!text.contains(PASSWORD) && text.contains("- set:"), "{text}");
     assert!(!discovery.scenario_text(&system, &system.scenario.system, false).contains("/signup'"));
-    let options = RunOptions { seed: 1, ..RunOptions::default() };
-    let record =
-        squall_platform_simulated::run(&plan(&text), exec, &options, Arc::new(())).unwrap();
+    let record = simulate(&plan(&text), 1);
     let summary = record.summary;
     let (set, others): (Vec<_>, Vec<_>) =
         summary.invariants.into_iter().partition(|one| one.name == "set");

@@ -1,17 +1,13 @@
 //! Tests shared volumes: one container reads what another wrote before its host lost power.
 
-use std::collections::BTreeMap;
-use std::path::Path;
-use std::sync::Arc;
-
 use axum::Router;
 use axum::routing::get;
 use bytes::Bytes;
-use futures::future::BoxFuture;
 use squall_host::{Diagnostics, Host, ProcessSpec, Program, ProgramInfo, Shutdown};
 use squall_record::Verdict;
-use squall_runner::RunOptions;
 use squall_scenario::{ProgramRegistry, ScenarioPlan};
+
+use crate::common::{simulate, write_scenario};
 
 /// A program that appends its name to a file if `WRITES` is set, and serves the file's contents.
 fn load(launch: &ProcessSpec) -> Result<Program, Diagnostics> {
@@ -35,14 +31,6 @@ fn load(launch: &ProcessSpec) -> Result<Program, Diagnostics> {
                 .await
         }
     }))
-}
-
-fn exec(
-    _: &Host,
-    _: &BTreeMap<String, String>,
-    _: &[String],
-) -> BoxFuture<'static, squall_host::command::CommandOutput> {
-    Box::pin(async { squall_host::command::CommandOutput::status(0) })
 }
 
 const COMPOSE: &str = "
@@ -107,22 +95,14 @@ phases:
 ";
 
 fn run_scenario(test: &str, manifest: &str, system: &str, port: &str, dying: &str) {
-    let directory = Path::new(env!("CARGO_TARGET_TMPDIR")).join(test);
-    std::fs::create_dir_all(&directory).unwrap();
-    std::fs::write(directory.join("system.yaml"), manifest).unwrap();
     let scenario = SCENARIO.replace("PORT", port).replace("DYING", dying);
     let head = format!("scenario: test\nsystem: {{{system}, use: {{test/file: file}}}}\n");
-    let path = directory.join("scenario.yaml");
-    std::fs::write(&path, format!("{head}{scenario}")).unwrap();
+    let path = write_scenario(test, &format!("{head}{scenario}"), &[("system.yaml", manifest)]);
     let programs = ProgramRegistry::new([("file", load)], |_| Ok(()));
     let plan = ScenarioPlan::open(&path, &programs).unwrap_or_else(|problems| panic!("{problems}"));
-    let run = || {
-        let options = RunOptions { seed: 1, ..RunOptions::default() };
-        squall_platform_simulated::run(&plan, exec, &options, Arc::new(())).unwrap()
-    };
-    let summary = run().summary;
+    let summary = simulate(&plan, 1).summary;
     assert_eq!(summary.verdict, Verdict::Passed, "{summary:#?}");
-    assert_eq!(run().summary.trace_hash, summary.trace_hash);
+    assert_eq!(simulate(&plan, 1).summary.trace_hash, summary.trace_hash);
 }
 
 #[test]

@@ -1,46 +1,17 @@
 //! End-to-end simulated runs, with a small test program in the containers.
 
-use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
 use axum::Router;
 use axum::routing::get;
-use futures::future::BoxFuture;
 use squall_host::{Diagnostics, Host, ProcessSpec, Program, ProgramInfo, Shutdown};
 use squall_record::{Failure, HttpResult, Outcome, RunRecord, Verdict};
 use squall_runner::{RunError, RunOptions};
 use squall_scenario::{ProgramRegistry, ScenarioPlan};
 
-/// A web server that returns its name.
-pub(crate) fn load(launch: &ProcessSpec) -> Result<Program, Diagnostics> {
-    let name = launch.env.get("NAME").cloned().unwrap_or_default();
-    Ok(Program::new(ProgramInfo::default(), move |host: Host, shutdown: Shutdown| {
-        let body = format!("{{\"name\":\"{name}\"}}");
-        async move {
-            let listener = host.net.listen("0.0.0.0:80".parse().unwrap())?;
-            host.out.line("Server web/me is UP");
-            let slow = || async {
-                tokio::time::sleep(Duration::from_secs(40)).await;
-            };
-            let app = Router::new()
-                .route("/", get(move || async move { body }))
-                .route("/slow", get(slow));
-            axum::serve(listener, app)
-                .with_graceful_shutdown(async move { shutdown.requested().await })
-                .await
-        }
-    }))
-}
-
-pub(crate) fn exec(
-    _: &Host,
-    _: &BTreeMap<String, String>,
-    _: &[String],
-) -> BoxFuture<'static, squall_host::command::CommandOutput> {
-    Box::pin(async { squall_host::command::CommandOutput::status(0) })
-}
+use crate::common::{exec, load, simulate, simulate_with, write_scenario};
 
 const COMPOSE: &str = "
 services:
@@ -56,13 +27,8 @@ services:
 
 /// Writes the Compose file and the scenario, and returns the scenario's path.
 fn files(test: &str, scenario: &str) -> PathBuf {
-    let directory = Path::new(env!("CARGO_TARGET_TMPDIR")).join(test);
-    std::fs::create_dir_all(&directory).unwrap();
-    std::fs::write(directory.join("docker-compose.yml"), COMPOSE).unwrap();
     let head = "scenario: test\nsystem: {compose: docker-compose.yml, use: {test/web: web}}\n";
-    let path = directory.join("scenario.yaml");
-    std::fs::write(&path, format!("{head}{scenario}")).unwrap();
-    path
+    write_scenario(test, &format!("{head}{scenario}"), &[("docker-compose.yml", COMPOSE)])
 }
 
 fn open(path: &Path) -> Result<ScenarioPlan, Diagnostics> {
@@ -71,8 +37,7 @@ fn open(path: &Path) -> Result<ScenarioPlan, Diagnostics> {
 
 fn run_scenario(test: &str, seed: u64, scenario: &str) -> RunRecord {
     let plan = open(&files(test, scenario)).unwrap();
-    let options = RunOptions { seed, ..RunOptions::default() };
-    squall_platform_simulated::run(&plan, exec, &options, Arc::new(())).unwrap()
+    simulate(&plan, seed)
 }
 
 const GENERATED: &str = "
@@ -413,7 +378,7 @@ fn trace_file_has_one_line_per_event_and_write_errors_are_reported() {
     let plan = open(&path).unwrap();
     let trace = path.with_extension("trace");
     let options = RunOptions { seed: 1, trace: Some(trace.clone()), ..RunOptions::default() };
-    let record = squall_platform_simulated::run(&plan, exec, &options, Arc::new(())).unwrap();
+    let record = simulate_with(&plan, &options);
     let lines = std::fs::read_to_string(trace).unwrap().lines().count() as u64;
     assert!(lines >= record.summary.events, "{lines} lines, {} events", record.summary.events);
     let options =

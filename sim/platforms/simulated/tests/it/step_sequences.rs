@@ -9,7 +9,7 @@ use proptest::test_runner::TestCaseResult;
 use squall_runner::RunOptions;
 use squall_scenario::ScenarioPlan;
 
-use crate::simulated::{exec, load};
+use crate::common::{exec, load};
 
 /// `web` is a Rust program, and `db` is a guest.
 const COMPOSE: &str = "name: test

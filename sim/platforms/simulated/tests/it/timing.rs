@@ -1,13 +1,11 @@
 //! Tests of startup times, of the seed's time shifts, and of fault intervals in simulated runs.
 
 use std::path::Path;
-use std::sync::Arc;
 
 use squall_record::{ProcessAction, RunRecord, Startup, Verdict};
-use squall_runner::RunOptions;
 use squall_scenario::ScenarioPlan;
 
-use crate::simulated::{exec, load};
+use crate::common::{load, simulate, write_scenario};
 
 const COMPOSE: &str = "
 services:
@@ -17,24 +15,19 @@ services:
 
 /// Runs a scenario. `system` holds additional keys of that mapping.
 fn run(test: &str, seed: u64, system: &str, scenario: &str) -> RunRecord {
-    let directory = Path::new(env!("CARGO_TARGET_TMPDIR")).join(test);
-    std::fs::create_dir_all(&directory).unwrap();
-    std::fs::write(directory.join("docker-compose.yml"), COMPOSE).unwrap();
     let system = if system.contains("use:") {
         system.to_owned()
     } else {
         format!("use: {{test/web: web}}, {system}")
     };
     let head = format!("scenario: test\nsystem: {{compose: docker-compose.yml, {system}}}\n");
-    let path = directory.join("scenario.yaml");
-    std::fs::write(&path, head + scenario).unwrap();
+    let path = write_scenario(test, &(head + scenario), &[("docker-compose.yml", COMPOSE)]);
     let programs =
         squall_platform_simulated::programs([("web", load as squall_host::launch::LoadFn)], |_| {
             Ok(())
         });
     let plan = ScenarioPlan::open(&path, &programs).unwrap();
-    let options = RunOptions { seed, ..RunOptions::default() };
-    squall_platform_simulated::run(&plan, exec, &options, Arc::new(())).unwrap()
+    simulate(&plan, seed)
 }
 
 fn failed(record: &RunRecord) -> usize {

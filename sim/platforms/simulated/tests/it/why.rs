@@ -1,21 +1,17 @@
 //! Tests which hosts and faults a request trace reports, in a system with a proxy and two servers.
 
-use std::collections::BTreeMap;
-use std::path::Path;
-use std::sync::Arc;
 use std::time::Duration;
 
 use axum::Router;
 use axum::http::StatusCode;
 use axum::routing::get;
-use futures::future::BoxFuture;
-use squall_host::command::CommandOutput;
 use squall_host::{Diagnostics, Host, ProcessSpec, Program, ProgramInfo, Shutdown};
 use squall_record::{RequestTrace, RunRecord};
-use squall_runner::RunOptions;
 use squall_scenario::{ProgramRegistry, ScenarioPlan};
 use tokio::io::{AsyncReadExt, AsyncWriteExt, copy_bidirectional};
 use tokio::time::{sleep, timeout};
+
+use crate::common::{exec, simulate, write_scenario};
 
 /// A web server with one slow route and one failing route.
 fn server(_: &ProcessSpec) -> Result<Program, Diagnostics> {
@@ -108,14 +104,6 @@ fn batch(_: &ProcessSpec) -> Result<Program, Diagnostics> {
     Ok(Program::new(ProgramInfo::default(), program))
 }
 
-fn exec<'a>(
-    _: &'a Host,
-    _: &'a BTreeMap<String, String>,
-    _: &'a [String],
-) -> BoxFuture<'a, CommandOutput> {
-    Box::pin(async { CommandOutput::status(0) })
-}
-
 const COMPOSE: &str = "
 services:
   proxy: {image: test/proxy, container_name: proxy, depends_on: [one, two]}
@@ -127,9 +115,6 @@ services:
 
 /// Runs a scenario with one client.
 fn run_scenario(test: &str, client: &str, steps: &str) -> (ScenarioPlan, RunRecord) {
-    let directory = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("why-{test}"));
-    std::fs::create_dir_all(&directory).unwrap();
-    std::fs::write(directory.join("docker-compose.yml"), COMPOSE).unwrap();
     let scenario = format!(
         "scenario: {test}
 system: {{compose: docker-compose.yml, use: {{test/proxy: proxy, test/server: server, test/batch: batch, test/patient: patient}}}}
@@ -137,8 +122,8 @@ clients: [{{name: load, timeout: 2s, {client}}}]
 phases: [{{phase: all, for: 3s, steps: [{steps}]}}]
 "
     );
-    let path = directory.join("scenario.yaml");
-    std::fs::write(&path, scenario).unwrap();
+    let path =
+        write_scenario(&format!("why-{test}"), &scenario, &[("docker-compose.yml", COMPOSE)]);
     let programs: [(&str, squall_host::launch::ProgramLoader); 4] = [
         ("proxy", proxy.into()),
         ("server", server.into()),
@@ -146,8 +131,7 @@ phases: [{{phase: all, for: 3s, steps: [{steps}]}}]
         ("patient", patient.into()),
     ];
     let plan = ScenarioPlan::open(&path, &ProgramRegistry::new(programs, |_| Ok(()))).unwrap();
-    let options = RunOptions { seed: 1, ..RunOptions::default() };
-    let record = squall_platform_simulated::run(&plan, exec, &options, Arc::new(())).unwrap();
+    let record = simulate(&plan, 1);
     (plan, record)
 }
 
