@@ -1,30 +1,18 @@
 //! Tests of history diagrams.
 
-use std::collections::BTreeMap;
-
 use proptest::collection::vec;
 use proptest::option;
 use proptest::prelude::*;
 use squall_record::{
     Event, Failure, Fault, HttpResult, Invariant, Line, Log, ProcessAction, RequestRecord,
-    RunRecord, Summary, TimedEvent, Verdict,
+    RunRecord, TimedEvent,
 };
 use squall_report::history::draw::{DiagramWindow, draw, svg, text};
 
+use crate::common::{empty_record, request_record};
+
 fn sample(client: &str, sent_us: u64, latency_us: u64, value: Option<i64>) -> RequestRecord {
-    RequestRecord {
-        client: client.into(),
-        sent_us,
-        latency_us,
-        outcome: HttpResult::Status(200),
-        backend: None,
-        database: None,
-        value,
-        request: None,
-        body: None,
-        operation: None,
-        effect: None,
-    }
+    RequestRecord { value, ..request_record(client, sent_us, latency_us, HttpResult::Status(200)) }
 }
 
 fn line(at_us: u64, host: &str, op: &str, value: i64) -> Line {
@@ -40,41 +28,13 @@ fn record(samples: Vec<RequestRecord>, lines: Vec<Line>, blames: Vec<usize>) -> 
         name: "linearizable".to_owned(),
         passed: Some(false),
         detail: "2 increments answered 13, sent at 12.340 s and 12.341 s".to_owned(),
-        metrics: BTreeMap::new(),
         blames,
-        cycle: Vec::new(),
-        property: None,
+        ..Invariant::default()
     };
-    RunRecord {
-        summary: Summary {
-            scenario: "by hand".to_owned(),
-            platform: Default::default(),
-            seed: 1,
-            verdict: Verdict::Failed,
-            virtual_ms: 0,
-            wall_ms: 0,
-            events: 0,
-            trace_hash: String::new(),
-            phases: vec![],
-            invariants: vec![broken],
-            unmet: Vec::new(),
-            faults_had_no_effect: false,
-            startups: Default::default(),
-            unsupported: Vec::new(),
-            nondeterminism: Vec::new(),
-            ignored: vec![],
-            notes: vec![],
-        },
-        requests: samples,
-        request_traces: Default::default(),
-        connections: Default::default(),
-        exchanges: Default::default(),
-        events: vec![],
-        changes: vec![],
-        log: Log { lines, dropped: 0 },
-        epoch_us: 0,
-        origin: Default::default(),
-    }
+    let mut record =
+        RunRecord { requests: samples, log: Log { lines, dropped: 0 }, ..empty_record() };
+    record.summary.invariants.push(broken);
+    record
 }
 
 /// Returns the history of `lock-early-release`: two instances read 12, and both write 13.

@@ -4,24 +4,19 @@ use std::collections::BTreeMap;
 
 use squall_record::{
     Event, Expectation, Failure, Fault, HttpResult, IgnoredSetting, Invariant, KubectlVerb,
-    Latency, Log, Phase, ProcessAction, RequestRecord, RunRecord, Summary, TimedEvent, Verdict,
+    Latency, Phase, ProcessAction, RequestRecord, RunRecord, Summary, TimedEvent, Verdict,
 };
 use squall_report::text::{TextReport, Verbosity};
 
+use crate::common::{empty_record, request_record};
+
 fn sample(sent_ms: u64, latency_ms: u64, status: Option<u16>, number: usize) -> RequestRecord {
     let served = |names: [&str; 2]| status.map(|_| names[number % 2].into());
+    let outcome = status.map_or(HttpResult::Failure(Failure::Timeout), HttpResult::Status);
     RequestRecord {
-        request: None,
-        operation: None,
-        effect: None,
-        client: "load".into(),
-        sent_us: sent_ms * 1000,
-        latency_us: latency_ms * 1000,
-        outcome: status.map_or(HttpResult::Failure(Failure::Timeout), HttpResult::Status),
         backend: served(["backend1", "backend2"]),
         database: served(["postgres-slave1", "postgres-slave2"]),
-        value: None,
-        body: None,
+        ..request_record("load", sent_ms * 1000, latency_ms * 1000, outcome)
     }
 }
 
@@ -94,7 +89,6 @@ pub(crate) fn record() -> RunRecord {
     RunRecord {
         summary: Summary {
             scenario: "kill-follower".to_owned(),
-            platform: Default::default(),
             seed: 7,
             verdict: Verdict::Failed,
             virtual_ms: 12_000,
@@ -102,11 +96,6 @@ pub(crate) fn record() -> RunRecord {
             events: 4321,
             trace_hash: "00c0ffee".to_owned(),
             phases,
-            unmet: vec![],
-            faults_had_no_effect: false,
-            startups: Default::default(),
-            unsupported: Vec::new(),
-            nondeterminism: Vec::new(),
             ignored: vec![
                 ignored_setting(3, "logging"),
                 ignored_setting(7, "logging"),
@@ -116,24 +105,16 @@ pub(crate) fn record() -> RunRecord {
             ],
             notes: vec!["http delay 1s: nginx got no HTTP request that it concerns".to_owned()],
             invariants: vec![Invariant {
-                metrics: std::collections::BTreeMap::new(),
-                blames: Vec::new(),
-                cycle: Vec::new(),
-                property: None,
                 name: "every-request-answered".to_owned(),
                 passed: Some(false),
                 detail: "1 of 7 not answered".to_owned(),
+                ..Invariant::default()
             }],
+            ..empty_record().summary
         },
         requests: samples,
-        request_traces: Default::default(),
-        connections: Default::default(),
-        exchanges: Default::default(),
         events: vec![TimedEvent::new(6_000_000, "postgres-slave2", ProcessAction::Kill.into())],
-        changes: vec![],
-        log: Log::default(),
-        epoch_us: 0,
-        origin: Default::default(),
+        ..empty_record()
     }
 }
 
