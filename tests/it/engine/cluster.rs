@@ -7,9 +7,11 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bytes::Bytes;
-use squall_engine::{Config, Control, HostId, HostSpec, JoinSpec, run};
+use squall_engine::{Config, Control, HostSpec, JoinSpec, run};
 use squall_host::Host;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
+
+use super::common::process;
 
 const VIRTUAL: &str = "10.43.0.11:80";
 
@@ -57,25 +59,6 @@ where
 {
     let host = control.add_host(spec);
     process(control, host, work).await
-}
-
-async fn process<T, F, Fut>(control: &Control, host: HostId, work: F) -> T
-where
-    T: Send + 'static,
-    F: FnOnce(Host) -> Fut + Send + 'static,
-    Fut: Future<Output = T> + Send + 'static,
-{
-    let value = Arc::new(Mutex::new(None));
-    let slot = value.clone();
-    control.start(host, move |host, _| {
-        Box::pin(async move {
-            *slot.lock().unwrap() = Some(work(host).await);
-            Ok(())
-        })
-    });
-    control.exit(host).await;
-    let value = value.lock().unwrap().take();
-    value.unwrap()
 }
 
 fn client_spec() -> HostSpec {

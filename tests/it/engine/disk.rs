@@ -6,13 +6,15 @@ use std::time::Duration;
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use proptest::prelude::*;
-use squall_engine::{Config, Control, HostId, HostSpec, ProcessExit, run};
+use squall_engine::{Config, Control, HostId, HostSpec, run};
 use squall_fault::disk::{ByteFilling, DiskEffect, DiskOperation, DiskRule, DiskSpeed};
 use squall_host::Host;
 use squall_host::disk::Disk;
 use squall_host::launch::BoxError;
 use squall_testing::conformance;
 use tokio::time::{Instant, sleep};
+
+use super::common::on_disk;
 
 const LOG: &str = "/data/log";
 const SSD: DiskSpeed = DiskSpeed {
@@ -36,27 +38,6 @@ where
         root_task(control, host).await
     });
     outcome.unwrap().value
-}
-
-/// Runs `work` to completion as the host's process and returns its result.
-async fn process<T, F, Fut>(control: &Control, host: HostId, work: F) -> T
-where
-    T: Send + 'static,
-    F: FnOnce(Disk) -> Fut + Send + 'static,
-    Fut: Future<Output = T> + Send + 'static,
-{
-    let value = Arc::new(Mutex::new(None));
-    let slot = value.clone();
-    control.start(host, move |host: Host, _| {
-        Box::pin(async move {
-            let value = work(host.disk).await;
-            *slot.lock().unwrap() = Some(value);
-            Ok(())
-        })
-    });
-    assert_eq!(control.exit(host).await, ProcessExit::Returned(Ok(())));
-    let value = value.lock().unwrap().take();
-    value.unwrap()
 }
 
 /// Starts `work` as the host's process without waiting for it.
@@ -95,7 +76,7 @@ fn errno(error: std::io::Error) -> i32 {
 fn simulated_disk_passes_conformance_suite() {
     for speed in [None, Some(SSD)] {
         simulate(1, speed, async |control, host| {
-            process(&control, host, async |disk| conformance::disk(&disk, "/data/new").await).await;
+            on_disk(&control, host, async |disk| conformance::disk(&disk, "/data/new").await).await;
         });
     }
 }
@@ -103,7 +84,7 @@ fn simulated_disk_passes_conformance_suite() {
 #[test]
 fn disk_operations_have_latency_and_are_queued() {
     let took = simulate(1, Some(SSD), async |control, host| {
-        process(&control, host, async |disk: Disk| {
+        on_disk(&control, host, async |disk: Disk| {
             let start = Instant::now();
             disk.append(LOG, bytes(1_000)).await.unwrap();
             let append = start.elapsed();
@@ -131,7 +112,7 @@ fn disk_operations_have_latency_and_are_queued() {
 #[test]
 fn disk_has_no_latency_unless_configured() {
     let took = simulate(1, None, async |control, host| {
-        process(&control, host, async |disk: Disk| {
+        on_disk(&control, host, async |disk: Disk| {
             let start = Instant::now();
             disk.append(LOG, bytes(1_000_000)).await.unwrap();
             disk.sync(LOG).await.unwrap();
@@ -149,7 +130,7 @@ fn delayed_operation_does_not_block_others() {
         let mut rules = vec![rule(&[DiskOperation::Read], 1.0, delay)];
         rules[0].path = Some("/data/*".to_owned());
         control.set_disk(host, rules);
-        process(&control, host, async |disk: Disk| {
+        on_disk(&control, host, async |disk: Disk| {
             disk.append("/data/a", bytes(10)).await.unwrap();
             disk.append("/other/a", bytes(10)).await.unwrap();
             let start = Instant::now();
@@ -169,7 +150,7 @@ fn delayed_operation_does_not_block_others() {
 fn batch_of_syncs_has_the_same_latency_and_faults_as_separate_syncs() {
     let (healthy, slow, failed) = simulate(1, Some(SSD), async |control, host| {
         let ten = async || {
-            process(&control, host, async |disk: Disk| {
+            on_disk(&control, host, async |disk: Disk| {
                 disk.append(LOG, bytes(1)).await.unwrap();
                 let start = Instant::now();
                 let done = disk.sync_repeatedly(LOG, 10).await;
@@ -195,7 +176,7 @@ fn batch_of_syncs_has_the_same_latency_and_faults_as_separate_syncs() {
 fn full_disk_writes_partially_and_returns_enospc() {
     let small = DiskSpeed { capacity_bytes: 10_000, ..SSD };
     simulate(1, Some(small), async |control, host| {
-        process(&control, host, async |disk: Disk| {
+        on_disk(&control, host, async |disk: Disk| {
             disk.append(LOG, bytes(6_000)).await.unwrap();
             let error = disk.append(LOG, bytes(6_000)).await.unwrap_err();
             assert_eq!(errno(error), libc::ENOSPC);
@@ -224,10 +205,10 @@ fn unsynced_data_survives_kill_but_not_power_loss() {
             sleep(Duration::from_millis(50)).await;
             control.kill(host);
             let after_kill =
-                process(&control, host, async |disk: Disk| disk.read(LOG).await.unwrap().len());
+                on_disk(&control, host, async |disk: Disk| disk.read(LOG).await.unwrap().len());
             assert_eq!(after_kill.await, 2_000, "the page cache survives a process kill");
             cycle_power(&control, host);
-            process(&control, host, async |disk: Disk| {
+            on_disk(&control, host, async |disk: Disk| {
                 let other = disk.read("/data/never-synced").await.is_ok();
                 (disk.read(LOG).await.unwrap(), other)
             })
@@ -254,11 +235,11 @@ fn background_writeback_makes_unsynced_changes_durable_after_30_seconds() {
     let is_kept = |seed, age_s| {
         simulate(seed, None, async move |control, host| {
             let write = async |disk: Disk| disk.append(LOG, bytes(1_000)).await.unwrap();
-            process(&control, host, write).await;
+            on_disk(&control, host, write).await;
             sleep(Duration::from_secs(age_s)).await;
             cycle_power(&control, host);
             let read = async |disk: Disk| disk.read(LOG).await.ok();
-            process(&control, host, read).await == Some(bytes(1_000))
+            on_disk(&control, host, read).await == Some(bytes(1_000))
         })
     };
     assert!((0..10).all(|seed| is_kept(seed, 30)));
@@ -270,7 +251,7 @@ fn power_loss_keeps_prefix_of_unsynced_directory_operations() {
     let mut seen = BTreeSet::new();
     for seed in 0..80 {
         let names = simulate(seed, None, async move |control, host| {
-            process(&control, host, async |disk: Disk| {
+            on_disk(&control, host, async |disk: Disk| {
                 for name in ["/data/a", "/data/gone"] {
                     disk.append(name, bytes(10)).await.unwrap();
                     disk.sync(name).await.unwrap();
@@ -282,7 +263,7 @@ fn power_loss_keeps_prefix_of_unsynced_directory_operations() {
             })
             .await;
             cycle_power(&control, host);
-            process(&control, host, async |disk: Disk| disk.list("/data").await.unwrap().join(" "))
+            on_disk(&control, host, async |disk: Disk| disk.list("/data").await.unwrap().join(" "))
                 .await
         });
         seen.insert(names);
@@ -293,7 +274,7 @@ fn power_loss_keeps_prefix_of_unsynced_directory_operations() {
     let mut seen = BTreeSet::new();
     for seed in 0..80 {
         let names = simulate(seed, None, async move |control, host| {
-            process(&control, host, async |disk: Disk| {
+            on_disk(&control, host, async |disk: Disk| {
                 for name in ["/data/a", "/data/gone"] {
                     disk.append(name, bytes(10)).await.unwrap();
                     disk.sync(name).await.unwrap();
@@ -303,7 +284,7 @@ fn power_loss_keeps_prefix_of_unsynced_directory_operations() {
             })
             .await;
             cycle_power(&control, host);
-            process(&control, host, async |disk: Disk| disk.list("/data").await.unwrap().join(" "))
+            on_disk(&control, host, async |disk: Disk| disk.list("/data").await.unwrap().join(" "))
                 .await
         });
         seen.insert(names);
@@ -325,7 +306,7 @@ fn append_interrupted_by_kill_ends_at_page_boundary() {
             });
             sleep(Duration::from_millis(5)).await;
             control.kill(host);
-            process(&control, host, async |disk: Disk| {
+            on_disk(&control, host, async |disk: Disk| {
                 assert!(disk.read("/data/behind").await.is_err(), "the queued append must not run");
                 disk.read(LOG).await.unwrap().len()
             })
@@ -341,19 +322,19 @@ fn sync_after_a_failed_sync_succeeds_but_the_earlier_data_may_be_lost() {
     for seed in 0..20 {
         let read = simulate(seed, None, async move |control, host| {
             let eio = rule(&[DiskOperation::Sync], 1.0, DiskEffect::Errno(libc::EIO));
-            process(&control, host, async |disk: Disk| {
+            on_disk(&control, host, async |disk: Disk| {
                 disk.append(LOG, bytes(100)).await.unwrap();
                 disk.sync(LOG).await.unwrap();
             })
             .await;
             control.set_disk(host, vec![eio]);
-            process(&control, host, async |disk: Disk| {
+            on_disk(&control, host, async |disk: Disk| {
                 disk.append(LOG, bytes(10_000)).await.unwrap();
                 assert_eq!(errno(disk.sync(LOG).await.unwrap_err()), libc::EIO);
             })
             .await;
             control.set_disk(host, vec![]);
-            process(&control, host, async |disk: Disk| {
+            on_disk(&control, host, async |disk: Disk| {
                 disk.sync(LOG).await.unwrap();
                 assert_eq!(disk.read(LOG).await.unwrap().len(), 10_100);
                 disk.append(LOG, bytes(5)).await.unwrap();
@@ -361,7 +342,7 @@ fn sync_after_a_failed_sync_succeeds_but_the_earlier_data_may_be_lost() {
             })
             .await;
             cycle_power(&control, host);
-            process(&control, host, async |disk: Disk| disk.read(LOG).await.unwrap()).await
+            on_disk(&control, host, async |disk: Disk| disk.read(LOG).await.unwrap()).await
         });
         assert_eq!(read[..100], bytes(100));
         assert_eq!(read.len(), 10_105);
@@ -382,14 +363,14 @@ fn read_corruption_is_transient_and_write_corruption_persists() {
                 let data = disk.read(LOG).await.unwrap();
                 data.iter().filter(|byte| **byte == 0).count()
             };
-            let during = process(&control, host, async move |disk: Disk| {
+            let during = on_disk(&control, host, async move |disk: Disk| {
                 disk.append(LOG, bytes(1_000)).await.unwrap();
                 disk.sync(LOG).await.unwrap();
                 zeros(disk).await
             })
             .await;
             control.set_disk(host, vec![]);
-            (during, process(&control, host, zeros).await)
+            (during, on_disk(&control, host, zeros).await)
         });
         assert!((1..=30).contains(&zeros.0), "{zeros:?}");
         assert_eq!(zeros.1 > 0, stays, "{zeros:?}");
@@ -542,7 +523,7 @@ fn run_writer(seed: u64, mode: WriterMode, events: Vec<(u64, Event)>) -> (Vec<u3
         control.exit(host).await;
         control.set_disk(host, vec![]);
         cycle_power(&control, host);
-        let there = process(&control, host, async |disk: Disk| {
+        let there = on_disk(&control, host, async |disk: Disk| {
             parse(disk.read(LOG).await.unwrap_or_default()).0
         });
         let there = there.await;

@@ -3,23 +3,12 @@
 use std::io;
 use std::time::Duration;
 
-use squall_engine::{Control, HostId, Link, ProcessExit};
+use squall_engine::{Control, Link, ProcessExit};
 use squall_fault::link::PacketLoss;
-use squall_host::Host;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::{Instant, sleep};
 
-use super::common::{self, CLIENT, SERVER, both_ways, connect, cut, echo, ping};
-
-/// Runs `client` against the echo server, passing it the server's host id, and returns its result.
-fn run_client<T, F, Fut>(seed: u64, client: F) -> T
-where
-    T: Send + 'static,
-    F: FnOnce(Host, Control, HostId) -> Fut + Send + 'static,
-    Fut: Future<Output = T> + Send + 'static,
-{
-    common::run_client(seed, move |host, control| client(host, control, SERVER))
-}
+use super::common::{CLIENT, SERVER, both_ways, connect, cut, echo, ping, run_client};
 
 /// Heals the partition after `wait`.
 fn heal_after(control: &Control, wait: Duration) {
@@ -32,7 +21,7 @@ fn heal_after(control: &Control, wait: Duration) {
 
 #[test]
 fn response_takes_one_round_trip_without_faults() {
-    let took = run_client(1, async |host, _, _| {
+    let took = run_client(1, async |host, _| {
         let mut stream = connect(&host).await.unwrap();
         let start = Instant::now();
         assert_eq!(ping(&mut stream).await.unwrap(), b'x');
@@ -43,7 +32,7 @@ fn response_takes_one_round_trip_without_faults() {
 
 #[test]
 fn closed_port_refuses_connection() {
-    let error = run_client(1, async |host, _, _| {
+    let error = run_client(1, async |host, _| {
         host.net.connect("10.0.0.2:81".parse().unwrap()).await.unwrap_err()
     });
     assert_eq!(error.raw_os_error(), Some(111), "{error}");
@@ -51,11 +40,11 @@ fn closed_port_refuses_connection() {
 
 #[test]
 fn kill_closes_connections_immediately() {
-    let (idle, later) = run_client(1, async |host, control, server| {
+    let (idle, later) = run_client(1, async |host, control| {
         let mut idle = connect(&host).await.unwrap();
         ping(&mut idle).await.unwrap();
-        control.kill(server);
-        assert_eq!(control.exit(server).await, ProcessExit::Killed);
+        control.kill(SERVER);
+        assert_eq!(control.exit(SERVER).await, ProcessExit::Killed);
         let start = Instant::now();
         let read = idle.read(&mut [0; 8]).await;
         let idle = (read.map_err(|error| error.raw_os_error()), start.elapsed());
@@ -69,13 +58,13 @@ fn kill_closes_connections_immediately() {
 
 #[test]
 fn kill_with_unread_data_sends_rst() {
-    let error = run_client(1, async |host, control, server| {
+    let error = run_client(1, async |host, control| {
         let mut stream = connect(&host).await.unwrap();
         ping(&mut stream).await.unwrap();
-        control.pause(server);
+        control.pause(SERVER);
         stream.write_all(b"unread").await.unwrap();
         sleep(Duration::from_millis(10)).await;
-        control.kill(server);
+        control.kill(SERVER);
         stream.read(&mut [0; 8]).await.unwrap_err()
     });
     assert_eq!(error.raw_os_error(), Some(104), "{error}");
@@ -83,10 +72,10 @@ fn kill_with_unread_data_sends_rst() {
 
 #[test]
 fn powered_off_host_drops_packets_then_is_unreachable() {
-    let (silence, connects) = run_client(1, async |host, control, server| {
+    let (silence, connects) = run_client(1, async |host, control| {
         let mut stream = connect(&host).await.unwrap();
         ping(&mut stream).await.unwrap();
-        control.power_off(server);
+        control.power_off(SERVER);
         let silence =
             tokio::time::timeout(Duration::from_secs(10), ping(&mut stream)).await.is_err();
         drop(stream);
@@ -115,12 +104,12 @@ fn powered_off_host_with_stale_arp_entry_is_unreachable_after_14_s() {
     // Measured between containers on Linux 6.18: 14.25 to 14.42 s with a stale neighbour entry. The
     // entry is used for 5 s and probed for 3 s; the SYN at 11.3 s then waits 3 s for ARP
     // resolution.
-    let took = run_client(1, async |host, control, server| {
+    let took = run_client(1, async |host, control| {
         let mut stream = connect(&host).await.unwrap();
         ping(&mut stream).await.unwrap();
         drop(stream);
         sleep(Duration::from_secs(75)).await;
-        control.power_off(server);
+        control.power_off(SERVER);
         let start = Instant::now();
         let error = connect(&host).await.unwrap_err();
         (error.raw_os_error(), start.elapsed())
@@ -133,11 +122,11 @@ fn powered_off_host_with_stale_arp_entry_is_unreachable_after_14_s() {
 fn fresh_arp_entry_delays_host_unreachable_error() {
     // Measured: 38.6 s or 71 to 72 s, depending on the neighbour entry's randomised reachable time.
     for seed in 0..8 {
-        let took = run_client(seed, async |host, control, server| {
+        let took = run_client(seed, async |host, control| {
             let mut stream = connect(&host).await.unwrap();
             ping(&mut stream).await.unwrap();
             drop(stream);
-            control.power_off(server);
+            control.power_off(SERVER);
             let start = Instant::now();
             let error = connect(&host).await.unwrap_err();
             (error.raw_os_error(), start.elapsed().as_secs())
@@ -149,11 +138,11 @@ fn fresh_arp_entry_delays_host_unreachable_error() {
 
 #[test]
 fn rebooted_host_resets_old_connections() {
-    let error = run_client(1, async |host, control, server| {
+    let error = run_client(1, async |host, control| {
         let mut stream = connect(&host).await.unwrap();
         ping(&mut stream).await.unwrap();
-        control.power_off(server);
-        control.power_on(server);
+        control.power_off(SERVER);
+        control.power_on(SERVER);
         ping(&mut stream).await.unwrap_err()
     });
     assert_eq!(error.raw_os_error(), Some(104), "{error}");
@@ -161,15 +150,15 @@ fn rebooted_host_resets_old_connections() {
 
 #[test]
 fn restarted_container_resets_old_connections() {
-    let error = run_client(1, async |host, control, server| {
+    let error = run_client(1, async |host, control| {
         let mut stream = connect(&host).await.unwrap();
         ping(&mut stream).await.unwrap();
-        control.kill(server);
+        control.kill(SERVER);
         sleep(Duration::from_millis(50)).await;
-        control.unplug(server);
+        control.unplug(SERVER);
         sleep(Duration::from_millis(50)).await;
-        control.plug(server);
-        control.start(server, |host, shutdown| Box::pin(echo(host, shutdown)));
+        control.plug(SERVER);
+        control.start(SERVER, |host, shutdown| Box::pin(echo(host, shutdown)));
         assert_eq!(stream.read(&mut [0; 8]).await.unwrap(), 0, "FIN from the killed process");
         stream.write_all(b"x").await.unwrap();
         sleep(Duration::from_millis(5)).await;
@@ -180,7 +169,7 @@ fn restarted_container_resets_old_connections() {
 
 #[test]
 fn connection_recovers_at_first_retransmission_after_partition() {
-    let took = run_client(1, async |host, control, _| {
+    let took = run_client(1, async |host, control| {
         let mut stream = connect(&host).await.unwrap();
         ping(&mut stream).await.unwrap();
         both_ways(&control, cut());
@@ -196,7 +185,7 @@ fn connection_recovers_at_first_retransmission_after_partition() {
 
 #[test]
 fn lost_syn_is_retransmitted_after_one_second() {
-    let took = run_client(1, async |host, control, _| {
+    let took = run_client(1, async |host, control| {
         both_ways(&control, cut());
         heal_after(&control, Duration::from_millis(2_500));
         let start = Instant::now();
@@ -208,7 +197,7 @@ fn lost_syn_is_retransmitted_after_one_second() {
 
 #[test]
 fn connect_across_partition_times_out_after_131_s() {
-    let (error, took) = run_client(1, async |host, control, _| {
+    let (error, took) = run_client(1, async |host, control| {
         both_ways(&control, cut());
         let start = Instant::now();
         (connect(&host).await.unwrap_err(), start.elapsed())
@@ -219,7 +208,7 @@ fn connect_across_partition_times_out_after_131_s() {
 
 #[test]
 fn partitioned_connection_times_out_after_tcp_retries2() {
-    let (error, took) = run_client(1, async |host, control, _| {
+    let (error, took) = run_client(1, async |host, control| {
         let mut stream = connect(&host).await.unwrap();
         both_ways(&control, cut());
         let start = Instant::now();
@@ -234,7 +223,7 @@ fn partitioned_connection_times_out_after_tcp_retries2() {
 
 #[test]
 fn packet_loss_delays_data_by_retransmission_timeouts() {
-    let mut took = run_client(7, async |host, control, _| {
+    let mut took = run_client(7, async |host, control| {
         let mut stream = connect(&host).await.unwrap();
         control.set_link(
             CLIENT,
@@ -257,15 +246,15 @@ fn packet_loss_delays_data_by_retransmission_timeouts() {
 
 #[test]
 fn handshake_completes_while_process_is_paused() {
-    let (connected, answered) = run_client(1, async |host, control, server| {
-        control.pause(server);
+    let (connected, answered) = run_client(1, async |host, control| {
+        control.pause(SERVER);
         let start = Instant::now();
         let mut stream = connect(&host).await.unwrap();
         let connected = start.elapsed();
         let waker = control.clone();
         tokio::spawn(async move {
             sleep(Duration::from_secs(5)).await;
-            waker.resume(server);
+            waker.resume(SERVER);
         });
         ping(&mut stream).await.unwrap();
         (connected, start.elapsed())
@@ -279,10 +268,10 @@ fn handshake_completes_while_process_is_paused() {
 
 #[test]
 fn reset_fault_causes_econnreset() {
-    let error = run_client(1, async |host, control, server| {
+    let error = run_client(1, async |host, control| {
         let mut stream = connect(&host).await.unwrap();
         ping(&mut stream).await.unwrap();
-        control.reset_connections(server, CLIENT);
+        control.reset_connections(SERVER, CLIENT);
         stream.read(&mut [0; 8]).await.unwrap_err()
     });
     assert_eq!(error.raw_os_error(), Some(104), "{error}");
@@ -290,11 +279,11 @@ fn reset_fault_causes_econnreset() {
 
 #[test]
 fn data_received_before_reset_is_read_first() {
-    let read = run_client(1, async |host, control, server| {
+    let read = run_client(1, async |host, control| {
         let mut stream = connect(&host).await.unwrap();
         stream.write_all(b"abc").await.unwrap();
         sleep(Duration::from_millis(5)).await;
-        control.reset_connections(server, CLIENT);
+        control.reset_connections(SERVER, CLIENT);
         sleep(Duration::from_millis(5)).await;
         let mut buf = [0; 8];
         let length = stream.read(&mut buf).await.unwrap();
@@ -305,7 +294,7 @@ fn data_received_before_reset_is_read_first() {
 
 #[test]
 fn large_transfer_is_intact_under_packet_loss() {
-    let read = run_client(3, async |host, control, _| {
+    let read = run_client(3, async |host, control| {
         let stream = connect(&host).await.unwrap();
         both_ways(&control, Link { loss: PacketLoss::independent(0.05), ..Link::default() });
         let data: Vec<u8> = (0..1_000_000_u32).map(|n| (n % 251) as u8).collect();
@@ -321,7 +310,7 @@ fn large_transfer_is_intact_under_packet_loss() {
 
 #[test]
 fn jitter_delays_data_and_preserves_order() {
-    let (mut took, in_order) = run_client(3, async |host, control, _| {
+    let (mut took, in_order) = run_client(3, async |host, control| {
         let link = Link { jitter: Duration::from_millis(10), ..Link::default() };
         both_ways(&control, link);
         let mut stream = connect(&host).await.unwrap();
@@ -347,9 +336,9 @@ fn jitter_delays_data_and_preserves_order() {
 
 #[test]
 fn slow_reader_applies_backpressure() {
-    let (written, read) = run_client(1, async |host, control, server| {
+    let (written, read) = run_client(1, async |host, control| {
         let mut stream = connect(&host).await.unwrap();
-        control.pause(server);
+        control.pause(SERVER);
         let block = vec![7; 64 * 1024];
         let mut written = 0;
         while let Ok(result) =
@@ -357,7 +346,7 @@ fn slow_reader_applies_backpressure() {
         {
             written += result.unwrap();
         }
-        control.resume(server);
+        control.resume(SERVER);
         let mut read = 0;
         let mut buf = vec![0; 64 * 1024];
         while read < written {
@@ -374,16 +363,16 @@ fn slow_reader_applies_backpressure() {
 
 #[test]
 fn terminated_process_exits_gracefully() {
-    let exit = run_client(1, async |_, control, server| {
-        control.terminate(server);
-        control.exit(server).await
+    let exit = run_client(1, async |_, control| {
+        control.terminate(SERVER);
+        control.exit(SERVER).await
     });
     assert_eq!(exit, ProcessExit::Returned(Ok(())));
 }
 
 #[test]
 fn full_backlog_drops_syn() {
-    let (first, second, third) = run_client(1, async |host, _, _| {
+    let (first, second, third) = run_client(1, async |host, _| {
         // A listener with a backlog of one that never accepts.
         let _listener = host.net.listen_with_backlog("127.0.0.1:81".parse().unwrap(), 1).unwrap();
         let try_connect = async || {

@@ -5,10 +5,10 @@ use std::time::Duration;
 use bytes::Bytes;
 use squall_engine::{Config, Control, HostId, HostMount, HostSpec, run};
 use squall_fault::disk::DiskSpeed;
-use squall_host::Host;
 use squall_host::disk::Disk;
-use tokio::sync::oneshot;
 use tokio::time::Instant;
+
+use super::common::on_disk;
 
 const FAR: DiskSpeed = DiskSpeed {
     operation: Duration::from_millis(3),
@@ -29,25 +29,6 @@ fn host(control: &Control, name: &str, directory: &str, inside: &str) -> HostId 
         },
     );
     id
-}
-
-/// Runs `work` as the host's process and returns its result.
-async fn on<T, F, Fut>(control: &Control, id: HostId, work: F) -> T
-where
-    T: Send + 'static,
-    F: FnOnce(Disk) -> Fut + Send + 'static,
-    Fut: Future<Output = T> + Send + 'static,
-{
-    let (sender, receiver) = oneshot::channel();
-    control.start(id, move |host: Host, _| {
-        Box::pin(async move {
-            let _ = sender.send(work(host.disk).await);
-            Ok(())
-        })
-    });
-    let value = receiver.await.unwrap();
-    control.exit(id).await;
-    value
 }
 
 fn simulate<T, F, Fut>(root_task: F) -> T
@@ -78,8 +59,8 @@ fn hosts_share_volume_at_different_mount_points() {
     simulate(async move |control: Control| {
         let one = host(&control, "one", "/nfs", "/");
         let other = host(&control, "other", "/home/shared", "/");
-        on(&control, one, |disk| write(disk, "/nfs/sub/file", "text")).await.unwrap();
-        let (read, names, own) = on(&control, other, async move |disk| {
+        on_disk(&control, one, |disk| write(disk, "/nfs/sub/file", "text")).await.unwrap();
+        let (read, names, own) = on_disk(&control, other, async move |disk| {
             let read = disk.read("/home/shared/sub/file").await.unwrap();
             let names = disk.list("/home/shared").await.unwrap();
             (read, names, disk.read("/nfs/sub/file").await)
@@ -95,8 +76,8 @@ fn mount_can_expose_volume_subdirectory() {
     simulate(async move |control: Control| {
         let one = host(&control, "one", "/a", "/");
         let other = host(&control, "other", "/b", "/sub");
-        on(&control, one, |disk| write(disk, "/a/sub/file", "text")).await.unwrap();
-        let read = on(&control, other, async move |disk| disk.read("/b/file").await).await;
+        on_disk(&control, one, |disk| write(disk, "/a/sub/file", "text")).await.unwrap();
+        let read = on_disk(&control, other, async move |disk| disk.read("/b/file").await).await;
         assert_eq!(&read.unwrap()[..], b"text");
     });
 }
@@ -112,12 +93,12 @@ fn volume_data_survives_loss_of_writing_host() {
 async fn assert_volume_survives(control: Control) {
     let one = host(&control, "one", "/nfs", "/");
     // Neither the file nor its directory entry is synced.
-    on(&control, one, |disk| write(disk, "/nfs/file", "text")).await.unwrap();
-    on(&control, one, |disk| write(disk, "/own", "text")).await.unwrap();
+    on_disk(&control, one, |disk| write(disk, "/nfs/file", "text")).await.unwrap();
+    on_disk(&control, one, |disk| write(disk, "/own", "text")).await.unwrap();
     control.power_off(one);
     control.power_on(one);
     control.retain_on_disk(one, Vec::new());
-    let [far, own] = on(&control, one, async move |disk| {
+    let [far, own] = on_disk(&control, one, async move |disk| {
         [disk.read("/nfs/file").await, disk.read("/own").await]
     })
     .await;
@@ -125,7 +106,7 @@ async fn assert_volume_survives(control: Control) {
     assert!(own.is_err());
     control.power_off(one);
     let late = host(&control, "late", "/nfs", "/");
-    let read = on(&control, late, async move |disk| disk.read("/nfs/file").await).await;
+    let read = on_disk(&control, late, async move |disk| disk.read("/nfs/file").await).await;
     assert_eq!(&read.unwrap()[..], b"text");
 }
 
@@ -133,7 +114,7 @@ async fn assert_volume_survives(control: Control) {
 fn volume_latency_does_not_affect_local_disk() {
     simulate(async move |control: Control| {
         let one = host(&control, "one", "/nfs", "/");
-        let times = on(&control, one, async move |disk| {
+        let times = on_disk(&control, one, async move |disk| {
             let from = Instant::now();
             let far = async {
                 write(disk.clone(), "/nfs/file", "text").await.unwrap();
@@ -155,7 +136,7 @@ fn volume_latency_does_not_affect_local_disk() {
 fn rename_across_disks_fails_with_exdev() {
     simulate(async move |control: Control| {
         let one = host(&control, "one", "/nfs", "/");
-        let [across, within] = on(&control, one, async move |disk| {
+        let [across, within] = on_disk(&control, one, async move |disk| {
             write(disk.clone(), "/nfs/a", "text").await.unwrap();
             [disk.rename("/nfs/a", "/a").await, disk.rename("/nfs/a", "/nfs/b").await]
         })

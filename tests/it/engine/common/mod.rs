@@ -1,12 +1,14 @@
-//! An echo server and a client, shared by the network tests.
+//! Helpers that run processes, and an echo server and a client for the network tests.
 
 use std::io;
 use std::net::IpAddr;
 
-use squall_engine::{Config, Control, HostId, HostSpec, Link, run};
+use squall_engine::{Config, Control, HostId, HostSpec, Link, ProcessExit, run};
+use squall_host::disk::Disk;
 use squall_host::net::TcpStream;
 use squall_host::{Host, Shutdown};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::sync::oneshot;
 
 pub(crate) const SERVER: HostId = HostId(1);
 pub(crate) const CLIENT: HostId = HostId(2);
@@ -17,6 +19,34 @@ pub(crate) fn host(control: &Control, name: &str, last: u8) -> HostId {
         addresses: vec![IpAddr::from([10, 0, 0, last])],
         ..HostSpec::default()
     })
+}
+
+/// Runs `work` to completion as the host's process and returns its result.
+pub(crate) async fn process<T, F, Fut>(control: &Control, host: HostId, work: F) -> T
+where
+    T: Send + 'static,
+    F: FnOnce(Host) -> Fut + Send + 'static,
+    Fut: Future<Output = T> + Send + 'static,
+{
+    let (sender, mut receiver) = oneshot::channel();
+    control.start(host, move |host: Host, _| {
+        Box::pin(async move {
+            let _ = sender.send(work(host).await);
+            Ok(())
+        })
+    });
+    assert_eq!(control.exit(host).await, ProcessExit::Returned(Ok(())));
+    receiver.try_recv().unwrap()
+}
+
+/// Like [`process`], for work that uses only the host's disk.
+pub(crate) async fn on_disk<T, F, Fut>(control: &Control, host: HostId, work: F) -> T
+where
+    T: Send + 'static,
+    F: FnOnce(Disk) -> Fut + Send + 'static,
+    Fut: Future<Output = T> + Send + 'static,
+{
+    process(control, host, move |host: Host| work(host.disk)).await
 }
 
 /// Runs an echo server on port 80.
