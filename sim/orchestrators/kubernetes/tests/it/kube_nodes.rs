@@ -11,7 +11,7 @@ use squall_kubernetes::plan::{
 use crate::common::hosts::Fake;
 use crate::common::kube::{
     VIRTUAL, cluster, deployment, plan, pod_statuses, ready, secs, service, sleep_ms, stateful,
-    template, up, workload,
+    strip_timestamps, template, up, workload,
 };
 
 fn power(kube: &Kube, fake: &Fake, node: &str, on: bool) {
@@ -19,11 +19,6 @@ fn power(kube: &Kube, fake: &Fake, node: &str, on: bool) {
         fake.power(host, on);
     }
     if on { kube.power_back(node).unwrap() } else { kube.power_lost(node).unwrap() }
-}
-
-fn strip_timestamps(history: &[String]) -> Vec<&str> {
-    let lines = history.iter().map(|line| line.split_once(' ').unwrap().1);
-    lines.collect()
 }
 
 #[tokio::test(start_paused = true)]

@@ -9,7 +9,7 @@ use squall_kubernetes::{ClusterParameters, Kube};
 use crate::common::hosts::Fake;
 use crate::common::kube::{
     VIRTUAL, cluster, container, deployment, exact_timing, plan, pod_statuses, probe, ready, secs,
-    service, sleep_ms, template, up, workload,
+    service, sleep_ms, strip_timestamps, template, up, workload,
 };
 
 /// Returns a plan with one pod and no controller.
@@ -20,11 +20,6 @@ fn single_pod_plan(pod: PodTemplate) -> squall_kubernetes::plan::KubePlan {
 fn timestamps(history: &[String]) -> Vec<u64> {
     let at = history.iter().map(|line| line.split(' ').next().unwrap());
     at.map(|at| at.parse().unwrap()).collect()
-}
-
-fn strip_timestamps(history: &[String]) -> Vec<&str> {
-    let lines = history.iter().map(|line| line.split_once(' ').unwrap().1);
-    lines.collect()
 }
 
 #[tokio::test(start_paused = true)]

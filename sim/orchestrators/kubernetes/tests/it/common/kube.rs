@@ -203,3 +203,8 @@ pub(crate) fn pod_statuses(kube: &Kube) -> Vec<String> {
     let pods = kube.pods().into_iter();
     pods.map(|pod| format!("{} {}", pod.name, pod.status)).collect()
 }
+
+pub(crate) fn strip_timestamps(history: &[String]) -> Vec<&str> {
+    let lines = history.iter().map(|line| line.split_once(' ').unwrap().1);
+    lines.collect()
+}
