@@ -67,6 +67,8 @@ pub struct ServicePlan {
     pub implementation: ContainerImplementation,
     /// Whether the scenario selects the implementation.
     pub is_selected: bool,
+    /// Whether the service is a job of which no command runs.
+    is_skipped_job: bool,
     /// The emulator of the service's program, whether or not it is used.
     emulator: Option<&'static str>,
     /// The ports and peers in the configuration of a real program.
@@ -282,7 +284,12 @@ pub fn plan(
         let image = service.place.file.image.as_ref().map(|image| image.value.clone());
         let facts = &container.loaded.info;
         let of = (service.name.clone(), image);
-        Some(service.implementation.container_info(of, &container.launch, facts))
+        Some(service.implementation.container_info(
+            of,
+            service.is_skipped_job,
+            &container.launch,
+            facts,
+        ))
     });
     plan.container_info = resolved.collect();
     Ok(plan)

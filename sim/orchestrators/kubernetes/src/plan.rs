@@ -293,6 +293,8 @@ pub struct PodContainer {
     pub implementation: ContainerImplementation,
     /// The emulator of the container's program, whether or not it is used.
     pub emulator: Option<&'static str>,
+    /// Whether this is a job or an init container of which no command runs.
+    pub is_skipped_job: bool,
     /// The program's arguments, before `$(VAR)` expansion.
     pub args: Vec<String>,
     /// The command line from the manifest, with scripts inlined.

@@ -58,6 +58,7 @@ impl ServicePlanner<'_> {
             },
             implementation: resolved.implementation.clone(),
             is_selected: resolved.is_selected,
+            is_skipped_job: false,
             emulator: resolved.emulator,
             endpoints: ProgramInfo::default(),
             load: resolved.load.clone(),

@@ -130,6 +130,7 @@ impl ServicePlanner<'_> {
             },
             implementation: role.implementation,
             is_selected: role.is_selected,
+            is_skipped_job: role.is_skipped_job,
             emulator: role.emulator,
             endpoints: ProgramInfo::default(),
             load: role.load,

@@ -248,7 +248,7 @@ impl<'a> Selection<'a> {
         let is_own_program = image.map(KnownImage::implementation).is_some_and(|own| {
             own.is_emulator() && (own == implementation || implementation == Shell)
         });
-        let command::Invocation { implementation, args, notes, ignored } =
+        let command::Invocation { implementation, args, notes, ignored, is_skipped_job } =
             command::invocation(self, implementation, context)?;
         let program = implementation.program();
         let Some(mut load) = (context.load)(program) else {
@@ -285,6 +285,7 @@ impl<'a> Selection<'a> {
             has_inlined_script: spec.script().is_some() && args.get(1..) == line.get(1..),
             command: line.join(" "),
             is_substitute: !runs_image && !is_own_program,
+            is_skipped_job,
             is_selected: self.selected.is_some(),
             settings: self.settings.clone(),
             emulator: self.emulator,

@@ -21,11 +21,12 @@ pub(super) struct Invocation {
     pub(super) notes: Vec<String>,
     /// Other settings that are ignored, as `KEY: EXPLANATION`.
     pub(super) ignored: Vec<String>,
+    pub(super) is_skipped_job: bool,
 }
 
 impl Invocation {
     fn new(implementation: ContainerImplementation, args: Vec<String>) -> Self {
-        Self { implementation, args, notes: Vec::new(), ignored: Vec::new() }
+        Self { implementation, args, notes: Vec::new(), ignored: Vec::new(), is_skipped_job: false }
     }
 
     fn with_note(mut self, note: String) -> Self {
@@ -104,8 +105,10 @@ fn job(spec: &ContainerSpec<'_>, context: &PlanningContext<'_>) -> Invocation {
             "in this job, `{}` is skipped and treated as successful",
             skipped.join("`, `")
         )),
-        None => Invocation::new(Shell, vec!["true".to_owned()])
-            .with_note("this job is skipped and treated as successful".to_owned()),
+        None => {
+            Invocation { is_skipped_job: true, ..Invocation::new(Shell, vec!["true".to_owned()]) }
+                .with_note("this job is skipped and treated as successful".to_owned())
+        }
     }
 }
 

@@ -82,10 +82,12 @@ impl ContainerImplementation {
     pub fn container_info(
         &self,
         (name, image): (String, Option<String>),
+        is_skipped_job: bool,
         process: &ProcessSpec,
         info: &ProgramInfo,
     ) -> ContainerInfo {
         let implementation = match self {
+            Self::Shell if is_skipped_job => Implementation::Skipped,
             Self::Emulator(_) | Self::Shell => Implementation::Emulator,
             Self::Service(_) => Implementation::Service,
             Self::Image(_) => Implementation::Image,
@@ -126,6 +128,9 @@ pub struct ResolvedContainer {
     pub is_substitute: bool,
     /// Whether nginx configuration templates must be rendered in place of the image's entrypoint.
     pub renders_templates: bool,
+    /// Whether the container is a job whose whole command is replaced by `true` in the shell
+    /// emulator.
+    pub is_skipped_job: bool,
     /// Whether `use` selects the implementation.
     pub is_selected: bool,
     /// Notes on the parts of the command that are ignored.

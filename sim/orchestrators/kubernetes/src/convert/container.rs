@@ -110,6 +110,7 @@ pub(super) fn container(
         image: image.to_owned(),
         implementation: role.implementation,
         emulator: role.emulator,
+        is_skipped_job: role.is_skipped_job,
         args,
         command: role.command.clone(),
         fills_templates: role.renders_templates,

@@ -71,7 +71,12 @@ pub(super) fn check(
                     workload => format!("{workload}/{}", container.name),
                 };
                 let of = (name, Some(container.image.clone()));
-                all.push(container.implementation.container_info(of, &launch, &facts));
+                all.push(container.implementation.container_info(
+                    of,
+                    container.is_skipped_job,
+                    &launch,
+                    &facts,
+                ));
             }
             if all_known {
                 check_ports(plan, workload, template, &ports, notes);

@@ -519,6 +519,10 @@ fn stubs_of_init_containers_and_jobs_exit_instead_of_serving() {
     assert_eq!(describe(&plan.workloads[1].template.containers[0]), "shell true");
     let output = plan.ignored.iter().filter(|(what, _)| what.contains("this job is skipped"));
     assert_eq!(output.count(), 2, "{:?}", plan.ignored);
+    assert_eq!(
+        squall_record::ReplacedContainers::new(&plan.container_info).verdict_suffix(),
+        " (a/wait was emulated; a/c ran as a stub; a/migrate, j were skipped)"
+    );
 }
 
 #[test]

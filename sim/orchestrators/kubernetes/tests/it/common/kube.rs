@@ -40,6 +40,7 @@ pub(crate) fn container(name: &str) -> PodContainer {
         image: "app:1".to_owned(),
         implementation: squall_container::ContainerImplementation::from_name("app"),
         emulator: None,
+        is_skipped_job: false,
         args: Vec::new(),
         command: String::new(),
         fills_templates: true,
