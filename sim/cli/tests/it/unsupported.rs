@@ -115,6 +115,15 @@ fn each_emulator_reports_unsupported_requests() {
 }
 
 #[test]
+fn advice_for_a_command_that_cannot_start_names_the_service() {
+    let phases = "phases:
+  - {phase: run, for: 1s, steps: [exec: {target: web, command: [sh, -c, 'exit 127']}]}";
+    let project = project("unsupported-command", NGINX, "", "use: {web: emulator}", phases);
+    let text = run(&project, "run x.yaml", 2);
+    assert!(text.contains("`use: {web: {run: [sleep, infinity]}}`"), "{text}");
+}
+
+#[test]
 fn every_verdict_names_the_substitutes() {
     let services = "  api: {image: example/api, expose: [80]}\n  admin: {image: adminer}";
     let project = project("verdict-stubs", NGINX, services, "", CLIENT);

@@ -54,7 +54,8 @@ pub(super) async fn in_emulated_shell(
     Err(CommandError::CannotStart(format!(
         "cannot run `{program}`: the container is emulated, and the emulated shell does not support \
          this command; build or pull the container's image, or run locally installed programs with \
-         `use: {{SERVICE: {{run: [sleep, infinity]}}}}` under `system`"
+         `use: {{{}: {{run: [sleep, infinity]}}}}` under `system`",
+        spec.topology.name
     )))
 }
 
