@@ -4,11 +4,14 @@ use std::path::Path;
 
 use squall_host::launch::{ProgramLoader, SourceFile};
 use squall_host::{Diagnostic, ProcessSpec};
+use squall_yaml::nearest;
 
 use super::ContainerImplementation::{self, Emulator, Image, Installed, Shell, Skipped, Stub};
 use super::{ContainerSpec, Resolution, ResolveError, ResolvedContainer, command};
 use crate::PlanningContext;
-use crate::images::{self, ALL_OTHERS, EMULATOR, ImageUnavailable, KnownImage, LocalImage, REAL};
+use crate::images::{
+    self, ALL_OTHERS, EMULATOR, ImageUnavailable, KnownImage, LocalImage, REAL, RUN, SKIPPED, STUB,
+};
 
 const NO_DEFAULT_STUB: &str = "tests do not run against the stub by default: provide the image, \
     or set `use: {SERVICE: real}` or `use: {SERVICE: stub}` under `system`";
@@ -253,7 +256,11 @@ impl<'a> Selection<'a> {
         let program = implementation.program();
         let Some(mut load) = (context.load)(program) else {
             let message = format!("unknown program `{program}`");
-            return Err(ResolveError::Container(message, images::NO_PROGRAM.to_owned()));
+            let help = match nearest(program, [REAL, RUN, EMULATOR, STUB, SKIPPED]) {
+                Some(value) => format!("did you mean `{value}`?"),
+                None => images::NO_PROGRAM.to_owned(),
+            };
+            return Err(ResolveError::Container(message, help));
         };
         let mut warnings = Vec::new();
         let has_real_shell = runs_image || context.is_real_platform || implementation == Shell;

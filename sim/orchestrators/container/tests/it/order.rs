@@ -41,6 +41,13 @@ fn most_specific_entry_selects_the_implementation() {
 }
 
 #[test]
+fn misspelled_implementation_suggests_the_nearest_value() {
+    let web = "web: {image: nginx, x-squall: {use: emulater}}";
+    let error = Setup::default().compose(web).unwrap_err().to_string();
+    assert!(error.contains("did you mean `emulator`?"), "{error}");
+}
+
+#[test]
 fn input_that_an_emulator_rejects_is_an_error_that_names_the_setting() {
     let setup = Setup { files: FILES, installed: &["nginx"], ..Setup::default() };
     for (keys, message) in [
