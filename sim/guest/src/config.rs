@@ -85,7 +85,7 @@ impl Config {
         let home = Path::new(&*text.shown_as).parent().unwrap_or(Path::new(""));
         let config = guest.and_then(|guest| {
             let home = guest.base.as_ref().map_or_else(|| home.to_owned(), |base| home.join(base));
-            Self::resolve(guest, &home, launch, cache, &mut problems)
+            Self::resolve(guest, tree.line, &home, launch, cache, &mut problems)
         });
         problems.finish(config)
     }
@@ -116,7 +116,7 @@ impl Config {
         cache: &MountCache,
     ) -> Result<Self, Diagnostics> {
         let mut problems = FileProblems::new("");
-        let config = Self::resolve(guest, directory, launch, cache, &mut problems);
+        let config = Self::resolve(guest, 0, directory, launch, cache, &mut problems);
         problems.finish(config).map_err(|Diagnostics(mut list)| {
             list.iter_mut().for_each(|problem| problem.origin = None); // the caller adds the location
             Diagnostics(list)
@@ -163,8 +163,10 @@ impl Config {
         }
     }
 
+    /// Resolves the settings in `guest`, which start at `line` of their file.
     fn resolve(
         guest: Guest,
+        line: u32,
         home: &Path,
         launch: &ProcessSpec,
         cache: &MountCache,
@@ -207,7 +209,7 @@ impl Config {
 
         let Some(name) = guest.command.first() else {
             let help = "write `run: [PROGRAM, ARGUMENT]`";
-            problems.add(0, InvalidValue::new("`run` requires a command", help));
+            problems.add(line, InvalidValue::new("`run` requires a command", help));
             return None;
         };
         let directory = found?;
