@@ -124,6 +124,17 @@ fn advice_for_a_command_that_cannot_start_names_the_service() {
 }
 
 #[test]
+fn fast_shutdown_is_unsupported_by_the_emulator_regardless_of_the_image() {
+    let services = "  lb: {image: example/lb, volumes: ['./nginx.conf:/etc/nginx/nginx.conf']}";
+    let phases =
+        "phases: [{phase: run, for: 1s, steps: [signal: {web: TERM}, signal: {lb: TERM}]}]";
+    let project =
+        project("unsupported-signal", NGINX, services, "use: {web: stub, lb: nginx}", phases);
+    let text = run(&project, "run x.yaml", 2);
+    assert!(text.contains("`use: {lb: real}`") && !text.contains("`use: {web: real}`"), "{text}");
+}
+
+#[test]
 fn every_verdict_names_the_substitutes() {
     let services = "  api: {image: example/api, expose: [80]}\n  admin: {image: adminer}";
     let project = project("verdict-stubs", NGINX, services, "", CLIENT);

@@ -70,7 +70,7 @@ pub struct ServicePlan {
     /// Whether the service is a job of which no command runs.
     is_skipped_job: bool,
     /// The emulator of the service's program, whether or not it is used.
-    emulator: Option<&'static str>,
+    pub(crate) emulator: Option<&'static str>,
     /// The ports and peers in the configuration of a real program.
     endpoints: ProgramInfo,
     /// Arguments, environment and files, excluding per-container values.
@@ -160,13 +160,7 @@ impl ServicePlan {
 
     /// Returns the stop signal that the Compose file or the image sets, if any.
     pub(crate) fn configured_stop_signal(&self) -> Option<&str> {
-        self.launch.stop_signal.as_deref().or(match self.image.map(|image| image.name()) {
-            Some("nginx" | "nginxinc/nginx-unprivileged") => Some("SIGQUIT"),
-            Some("haproxy") => Some("SIGUSR1"),
-            Some("httpd") => Some("SIGWINCH"),
-            Some("postgres") => Some("SIGINT"),
-            _ => None,
-        })
+        self.launch.stop_signal.as_deref().or(self.image.and_then(|image| image.stop_signal))
     }
 
     /// Returns the network that provides the service's address.

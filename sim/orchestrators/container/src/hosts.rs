@@ -11,6 +11,8 @@ use squall_host::command::CommandOutput;
 use squall_host::{ProcessSpec, Program};
 use squall_record::{Event, State};
 
+use crate::{ContainerImplementation, images};
+
 pub use squall_fault::HostId;
 
 #[derive(Clone, Debug)]
@@ -93,7 +95,33 @@ pub enum HostSignal {
     Stop,
     Continue,
     /// A signal for the main process only, as from `docker kill --signal`.
-    Main(ProcessSignal),
+    Main {
+        signal: ProcessSignal,
+        /// Whether `signal` requests the shutdown that an emulator or a service implements.
+        is_graceful_shutdown: bool,
+    },
+}
+
+impl HostSignal {
+    /// Returns `signal` for the main process of a container. `emulator` is the emulator of the
+    /// container's program, whether or not `implementation` uses it.
+    pub fn for_main_process(
+        signal: ProcessSignal,
+        implementation: &ContainerImplementation,
+        emulator: Option<&str>,
+    ) -> Self {
+        // These emulators always drain their connections, whereas the real programs do so only on
+        // their stop signal.
+        let stop_signal = match emulator.filter(|_| implementation.is_emulator()) {
+            Some(name @ ("nginx" | "haproxy")) => {
+                images::known_program(name).and_then(|image| image.stop_signal)
+            }
+            _ => None,
+        };
+        let is_graceful_shutdown = signal.is_termination()
+            && stop_signal.is_none_or(|name| ProcessSignal::parse(name) == Some(signal));
+        Self::Main { signal, is_graceful_shutdown }
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

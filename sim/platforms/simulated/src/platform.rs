@@ -460,8 +460,12 @@ impl HostManager for SimulatedPlatform {
     fn signal(&self, host: HostId, signal: HostSignal) {
         match signal {
             HostSignal::Terminate => self.control.terminate(host),
-            HostSignal::Kill | HostSignal::Main(ProcessSignal::KILL) => self.control.kill(host),
-            HostSignal::Main(signal) => self.signal_main(host, signal),
+            HostSignal::Kill | HostSignal::Main { signal: ProcessSignal::KILL, .. } => {
+                self.control.kill(host)
+            }
+            HostSignal::Main { signal, is_graceful_shutdown } => {
+                self.signal_main(host, signal, is_graceful_shutdown)
+            }
             HostSignal::Stop => self.control.pause(host),
             HostSignal::Continue => self.control.resume(host),
         }
@@ -816,14 +820,14 @@ impl SimulatedPlatform {
     }
 
     /// Sends a signal other than SIGKILL to a host's main process.
-    fn signal_main(&self, host: HostId, signal: ProcessSignal) {
+    fn signal_main(&self, host: HostId, signal: ProcessSignal, is_graceful_shutdown: bool) {
         let (guest, spec) = (self.guest(host), self.last_spec(host));
         let control = self.control.clone();
         let delivery = self.control.exec(host, move |own| {
             Box::pin(async move {
                 if guest.is_attached() {
                     guest.signal(signal.number()).await;
-                } else if !is_graceful_shutdown(signal, &spec) {
+                } else if !is_graceful_shutdown {
                     run_command::report_unobserved(&own, &spec, &signal.to_string());
                 }
                 !guest.is_attached() && signal.is_termination() // true: request a shutdown
@@ -906,15 +910,5 @@ fn client_address(published: SocketAddr) -> SocketAddr {
         SocketAddr::new(Ipv4Addr::LOCALHOST.into(), published.port())
     } else {
         published
-    }
-}
-
-/// Returns true if `signal` requests the shutdown that an emulator or a service implements. nginx
-/// and HAProxy close their connections on SIGTERM, whereas their emulators always drain them.
-fn is_graceful_shutdown(signal: ProcessSignal, spec: &ProcessSpec) -> bool {
-    match squall_container::images::known(&spec.topology.base).and_then(|image| image.emulator()) {
-        Some("nginx") => ProcessSignal::parse("SIGQUIT") == Some(signal),
-        Some("haproxy") => false,
-        _ => signal.is_termination(),
     }
 }

@@ -35,14 +35,17 @@ impl Compose {
             return self.kill(target).await;
         }
         for host in self.running(target)? {
-            if let Some(member) = self.inner.lock().member_mut(host) {
+            let host_signal = {
+                let mut state = self.inner.lock();
+                let Some(member) = state.member_mut(host) else { continue };
                 let service = &member.container.service;
                 let stop_signal = service.configured_stop_signal();
                 member.manually_stopped |= service.restart == ComposeRestartPolicy::UnlessStopped
                     || stop_signal.is_none_or(|name| ProcessSignal::parse(name) == Some(signal));
-            }
+                HostSignal::for_main_process(signal, &service.implementation, service.emulator)
+            };
             self.inner.publish_action(host, "kill");
-            self.inner.manager.signal(host, HostSignal::Main(signal));
+            self.inner.manager.signal(host, host_signal);
         }
         Ok(())
     }

@@ -34,6 +34,8 @@ pub struct KnownImage {
     pub(super) extra_args: &'static [&'static str],
     /// The port that the program listens on, for images without an emulator.
     pub port: Option<u16>,
+    /// The image's `STOPSIGNAL`, if it sets one.
+    pub stop_signal: Option<&'static str>,
 }
 
 /// What a well-known image contains.
@@ -165,6 +167,7 @@ const BARE: KnownImage = KnownImage {
     workdir: None,
     extra_args: &[],
     port: None,
+    stop_signal: None,
 };
 
 /// Builds the entry for software without an emulator. The first of `executables` that is installed
@@ -214,6 +217,7 @@ const KNOWN: &[KnownImage] = &[
         default_args: FOREGROUND_ARGS,
         files: of_nginx!("nginx/default.conf"),
         placeholders: NGINX_PLACEHOLDERS,
+        stop_signal: Some("SIGQUIT"),
         ..BARE
     },
     KnownImage {
@@ -223,6 +227,7 @@ const KNOWN: &[KnownImage] = &[
         default_args: FOREGROUND_ARGS,
         files: of_nginx!("nginx/unprivileged.conf"),
         placeholders: NGINX_PLACEHOLDERS,
+        stop_signal: Some("SIGQUIT"),
         ..BARE
     },
     // The image has no configuration file, and HAProxy exits without one.
@@ -232,6 +237,7 @@ const KNOWN: &[KnownImage] = &[
         executables: &["haproxy"],
         default_args: &["-f", "/usr/local/etc/haproxy/haproxy.cfg"],
         takes_options: true,
+        stop_signal: Some("SIGUSR1"),
         ..BARE
     },
     KnownImage {
@@ -243,6 +249,7 @@ const KNOWN: &[KnownImage] = &[
         executables: &["postgres"],
         takes_options: true,
         volumes: &["/var/lib/postgresql"],
+        stop_signal: Some("SIGINT"),
         ..BARE
     },
     // No entrypoint, CMD `/usr/local/bin/etcd` (etcd's Dockerfile-release).
@@ -332,7 +339,7 @@ const KNOWN: &[KnownImage] = &[
     real(&["traefik"], &["traefik"], &[], 80, &[]),
     real(&["caddy"], &["caddy"], &["run", "--config", "/etc/caddy/Caddyfile", "--adapter", "caddyfile"], 80, &["/data", "/config"]),
     real(&["envoyproxy/envoy", "envoy"], &["envoy"], &["-c", "/etc/envoy/envoy.yaml"], 10_000, &[]),
-    real(&["httpd", "apache"], &["httpd", "apache2"], &["-DFOREGROUND"], 80, &[]),
+    KnownImage { stop_signal: Some("SIGWINCH"), ..real(&["httpd", "apache"], &["httpd", "apache2"], &["-DFOREGROUND"], 80, &[]) },
     real(&["sebp/lighttpd", "lighttpd"], &["lighttpd"], &["-D", "-f", "/etc/lighttpd/lighttpd.conf"], 80, &[]),
     real(&["varnish"], &["varnishd"], &["-F", "-f", "/etc/varnish/default.vcl", "-a", "http=:80,HTTP"], 80, &["/var/lib/varnish"]),
     real(&["squid", "sameersbn/squid"], &["squid"], &["-N"], 3128, &["/var/spool/squid"]),

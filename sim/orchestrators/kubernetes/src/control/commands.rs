@@ -146,17 +146,25 @@ impl Kube {
 
     /// Sends a signal to the main process of the first container in each of a target's pods.
     pub fn signal_main(&self, target: &str, signal: ProcessSignal) -> Result<(), String> {
-        let hosts: Vec<HostId> = {
+        let signals: Vec<(HostId, HostSignal)> = {
             let state = self.inner.lock();
             let pods = state.targets(target)?.into_iter().filter_map(|id| state.pod(id));
-            let containers = pods.filter_map(|pod| pod.containers.get(pod.mains().start));
-            containers.filter(|it| it.process).filter_map(|it| it.host).collect()
+            let signals = pods.filter_map(|pod| {
+                let index = pod.mains().start;
+                let host = pod.containers.get(index).filter(|it| it.process)?.host?;
+                let main = pod.container(index);
+                Some((
+                    host,
+                    HostSignal::for_main_process(signal, &main.implementation, main.emulator),
+                ))
+            });
+            signals.collect()
         };
-        if hosts.is_empty() {
+        if signals.is_empty() {
             return Err(format!("{target} is not running"));
         }
-        for host in hosts {
-            self.inner.manager.signal(host, HostSignal::Main(signal));
+        for (host, signal) in signals {
+            self.inner.manager.signal(host, signal);
         }
         Ok(())
     }
