@@ -92,9 +92,8 @@ pub struct ServicePlan {
     base: String,
     /// The command line, with scripts inlined.
     command: String,
-    /// Whether a substitute program, such as the stub, runs because the image's contents are
-    /// unknown.
-    is_substitute: bool,
+    /// Whether neither the image nor its own emulator runs.
+    lacks_image_commands: bool,
     /// The well-known image that the service uses or is built on.
     image: Option<&'static images::KnownImage>,
     load: ProgramLoader,

@@ -70,7 +70,7 @@ impl ServicePlanner<'_> {
             volumes: mounts.volumes,
             kept_directories: mounts.kept_directories,
             memory_directories: Vec::new(),
-            is_substitute: false,
+            lacks_image_commands: false,
             base: reference,
             image: resolved.image,
             place: self.networking(service, image.exposed.into_iter()),

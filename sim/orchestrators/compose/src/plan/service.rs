@@ -70,7 +70,7 @@ impl ServicePlanner<'_> {
         let from = images::file_provider(role.image, implementation, mounted.chain(copied));
         let from = from.filter(|_| !self.context.is_real_platform).zip(Some(implementation));
         let mut mounts = ContainerMounts::new(self.project, self.notes, from);
-        mounts.copy(&image, !role.is_substitute);
+        mounts.copy(&image, !role.lacks_image_commands);
         mounts.has_binds = is_guest;
         service.mounts.iter().for_each(|mount| mounts.mount(mount));
         let is_read_only = |mount: &&WithOrigin<ComposeMount>| {
@@ -99,7 +99,7 @@ impl ServicePlanner<'_> {
             self.notes.note_ignored(&user.origin, what);
         }
         if let Some(build) = &service.build
-            && (implementation.is_real() || image.has_unseen_files && !role.is_substitute)
+            && (implementation.is_real() || image.has_unseen_files && !role.lacks_image_commands)
         {
             let what = "build: RUN and COPY --from take effect only once the image is built";
             self.notes.note_ignored(&build.origin, what);
@@ -142,7 +142,7 @@ impl ServicePlanner<'_> {
             volumes: mounts.volumes,
             kept_directories: mounts.kept_directories,
             memory_directories: mounts.memory_directories,
-            is_substitute: role.is_substitute,
+            lacks_image_commands: role.lacks_image_commands,
             base: image.base.clone(),
             image: role.image,
             place,
@@ -329,7 +329,7 @@ impl ServicePlanner<'_> {
             self.notes.note_ignored(&origin, what);
             value.test = test;
         }
-        if role.is_substitute && (self.context.check_command)(&value.test).is_err() {
+        if role.lacks_image_commands && (self.context.check_command)(&value.test).is_err() {
             // The image's healthcheck tool is not available.
             let (test, output) =
                 role.substitute_health_check(&scripts::display_command(&value.test));

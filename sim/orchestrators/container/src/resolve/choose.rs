@@ -291,7 +291,7 @@ impl<'a> Selection<'a> {
                 && images::entry::renders_templates(program, spec.uses_image_entrypoint, &line),
             has_inlined_script: spec.script().is_some() && args.get(1..) == line.get(1..),
             command: line.join(" "),
-            is_substitute: !runs_image && !is_own_program,
+            lacks_image_commands: !runs_image && !is_own_program,
             is_skipped_job,
             is_selected: self.selected.is_some(),
             settings: self.settings.clone(),

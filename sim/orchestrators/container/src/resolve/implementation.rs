@@ -123,9 +123,9 @@ pub struct ResolvedContainer {
     pub image: Option<&'static KnownImage>,
     /// The emulator of the container's program, whether or not it is used.
     pub emulator: Option<&'static str>,
-    /// Whether the program differs from the one in the image, so that the image's other commands
-    /// are unavailable.
-    pub is_substitute: bool,
+    /// Whether neither the image nor its own emulator runs, so that the image's other commands are
+    /// unavailable.
+    pub lacks_image_commands: bool,
     /// Whether nginx configuration templates must be rendered in place of the image's entrypoint.
     pub renders_templates: bool,
     /// Whether the container is a job whose whole command is replaced by `true` in the shell

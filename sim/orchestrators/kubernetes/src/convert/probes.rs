@@ -77,7 +77,7 @@ fn check(probe: &api::Probe, place: &FieldPath<'_>, own: &ProbeContext<'_>) -> O
         }
         (None, None, Some(exec), None) => {
             let asks = |line: &str| {
-                let role = own.role.filter(|role| role.is_substitute)?;
+                let role = own.role.filter(|role| role.lacks_image_commands)?;
                 Some(role.substitute_health_check(line))
             };
             let command = command(exec, &place.key("exec"), own, asks)?;
@@ -114,7 +114,7 @@ fn is_https(scheme: &str, place: &FieldPath<'_>, own: &ProbeContext<'_>) -> bool
         return false;
     }
     let is_substitute = own.role.is_some_and(|role| {
-        role.implementation.is_stub() || role.is_substitute && !role.implementation.is_real()
+        role.implementation.is_stub() || role.lacks_image_commands && !role.implementation.is_real()
     });
     if is_substitute {
         let reason = "the container's own program does not run, so the request uses plain HTTP";
