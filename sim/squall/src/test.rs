@@ -70,7 +70,7 @@ impl Test {
                 over: None,
                 environment: BTreeMap::new(),
                 profiles: Vec::new(),
-                programs: BTreeMap::new(),
+                implementations: BTreeMap::new(),
                 images: Vec::new(),
                 start: StartMode::Cold,
                 startup_timeout: DEFAULT_STARTUP_TIMEOUT,
@@ -208,7 +208,7 @@ impl Test {
     #[track_caller]
     pub fn use_implementation(&mut self, name: &str, implementation: &str) -> &mut Self {
         let program = file::ScenarioProgram::named(here().line, implementation);
-        self.scenario.system.programs.insert(name.to_owned(), program);
+        self.scenario.system.implementations.insert(name.to_owned(), program);
         self
     }
 

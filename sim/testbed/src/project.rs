@@ -106,7 +106,7 @@ pub(crate) fn read_scenario(
     let mut scenario = programs.open_scenario_with(file, variant.as_deref(), &compose)?;
     for entry in implementations {
         let (name, program) = use_entry(entry).map_err(|error| invalid("--use", entry, error))?;
-        scenario.system.programs.insert(name.to_owned(), ScenarioProgram::named(0, program));
+        scenario.system.implementations.insert(name.to_owned(), ScenarioProgram::named(0, program));
     }
     if let Some(test) = test {
         let workload = test_workload(test).map_err(|error| invalid("--test", test, &error))?;

@@ -17,7 +17,7 @@ pub fn relocate(scenario: &mut Scenario, from: &Path, to: &Path) {
     for path in system.manifests.paths_mut().into_iter().chain(&mut system.images) {
         rebase(&mut path.value);
     }
-    let guests = system.programs.values_mut().filter(|program| program.name.value == RUN);
+    let guests = system.implementations.values_mut().filter(|program| program.name.value == RUN);
     for settings in guests.filter_map(|program| program.settings.as_mut()) {
         add_base(settings);
         for_each_text(settings, &["base"], &rebase);

@@ -25,7 +25,7 @@ pub struct SystemSpec {
     pub profiles: Vec<String>,
     /// The program that implements each image or service, in addition to the built-in choices. `*`
     /// matches all other images.
-    pub programs: BTreeMap<String, ScenarioProgram>,
+    pub implementations: BTreeMap<String, ScenarioProgram>,
     /// Image archives and directories, relative to the scenario file. Other images come from the
     /// local container engine.
     pub images: Vec<Located<String>>,
@@ -79,7 +79,7 @@ pub(super) struct SystemOptions {
     /// VALUE}}}`. The key `*` matches the other containers. Default: the image if it is available,
     /// and otherwise a substitute.
     #[serde(rename = "use", skip_serializing_if = "BTreeMap::is_empty")]
-    programs: BTreeMap<String, ScenarioProgram>,
+    implementations: BTreeMap<String, ScenarioProgram>,
     /// `docker save` archives or OCI image layouts to search before the local container engine.
     /// Paths are relative to the scenario file. Default: none.
     images: Option<RawNames>,
@@ -134,7 +134,7 @@ pub(super) fn read(
         over: more.over,
         environment: more.environment,
         profiles: more.profiles.map(RawNames::texts).unwrap_or_default(),
-        programs: more.programs,
+        implementations: more.implementations,
         images: all(more.images),
         start: more.start,
         startup_timeout: more.startup_timeout.map_or(DEFAULT_STARTUP_TIMEOUT, |time| time.0),
@@ -155,7 +155,7 @@ pub(super) fn to_raw(system: &SystemSpec) -> RawSystem {
             over: system.over.clone(),
             environment: system.environment.clone(),
             profiles: NonEmptyList::new(located(&system.profiles)),
-            programs: system.programs.clone(),
+            implementations: system.implementations.clone(),
             images: NonEmptyList::new(system.images.clone()),
             start: system.start,
             startup: startup.collect(),

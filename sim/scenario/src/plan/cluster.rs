@@ -47,7 +47,7 @@ pub(super) fn plan(
     let mut all_known = true;
     // On Docker and Kubernetes every image runs unmodified.
     for (what, program) in
-        scenario.system.programs.iter().filter(|_| !programs.is_for_real_platform())
+        scenario.system.implementations.iter().filter(|_| !programs.is_for_real_platform())
     {
         let name = &program.name;
         let known = [&[REAL, EMULATOR], &programs.names()[..]].concat();

@@ -71,7 +71,7 @@ impl Scenario {
             // that setup is complete.
             let setup = self.phases.iter().filter(|phase| phase.name.value.starts_with("setup: "));
             let mut first = setup.filter_map(|phase| phase.length.workload());
-            let program = self.system.programs.get(&target.value);
+            let program = self.system.implementations.get(&target.value);
             let is_needed = first.any(|exec| exec.command == command)
                 || self.antithesis.wait_for_setup == Some(true)
                 || program.is_some_and(|one| {
@@ -138,7 +138,7 @@ impl Scenario {
         self.override_service(&name, "healthcheck", YamlValue::Map(disabled));
         // Without the image, the command is an installed program.
         if service.implementation_name.is_none() {
-            self.system.programs.entry(name).or_insert(ScenarioProgram::named(0, REAL));
+            self.system.implementations.entry(name).or_insert(ScenarioProgram::named(0, REAL));
         }
         Ok(true)
     }

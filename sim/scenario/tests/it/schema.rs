@@ -80,7 +80,7 @@ fn valid_scenario_file_is_parsed_into_the_values_it_specifies() {
     assert_eq!(scenario.name, "kill-follower");
     assert_eq!(scenario.description.as_deref(), Some("One of two databases dies and comes back."));
     assert_eq!(scenario.system.environment["PORT"], "8080");
-    assert_eq!(scenario.system.programs["backend1"].name.value, "users-api");
+    assert_eq!(scenario.system.implementations["backend1"].name.value, "users-api");
     assert_eq!(scenario.system.startup_timeout, Duration::from_secs(60));
     assert_eq!(scenario.network.latency, Duration::from_micros(500));
     assert_eq!((scenario.cpu.poll, scenario.cpu.cores), (Duration::from_micros(20), 4));

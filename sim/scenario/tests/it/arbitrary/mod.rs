@@ -155,8 +155,8 @@ pub(crate) fn without_lines(mut scenario: Scenario) -> Scenario {
         kubernetes.namespace.iter_mut().for_each(nowhere);
         kubernetes.forward.iter_mut().for_each(|one| nowhere(&mut one.to));
     }
-    let programs = system.programs.values_mut();
-    programs.for_each(|program| {
+    let implementations = system.implementations.values_mut();
+    implementations.for_each(|program| {
         nowhere(&mut program.name);
         // Serializing drops the line numbers.
         program.settings = program.settings.take().map(|own| squall_yaml::tree(&own).unwrap());
@@ -240,7 +240,7 @@ fn system() -> impl Strategy<Value = SystemSpec> {
         scale,
     )
         .prop_map(
-            |(manifests, environment, profiles, programs, startup_timeout, names, scale)| {
+            |(manifests, environment, profiles, implementations, startup_timeout, names, scale)| {
                 let (without, images) = names;
                 let is_compose = matches!(manifests, SystemManifests::Compose(_));
                 let is_warm = is_compose && profiles.len() == 1;
@@ -249,7 +249,7 @@ fn system() -> impl Strategy<Value = SystemSpec> {
                     over: None,
                     environment: environment.into_iter().filter(|_| is_compose).collect(),
                     profiles: profiles.into_iter().filter(|_| is_compose).collect(),
-                    programs,
+                    implementations,
                     images,
                     start: if is_warm { StartMode::Warm } else { StartMode::Cold },
                     startup_timeout,
