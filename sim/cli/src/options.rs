@@ -10,7 +10,7 @@ use squall_sweep::SeedRange;
 pub(crate) enum Format {
     /// A human-readable report
     Text,
-    /// HostManager-readable JSON
+    /// Machine-readable JSON
     Json,
 }
 

@@ -22,7 +22,7 @@ use crate::control::{Control, HostId, HostSpec};
 use crate::disk::SharedFiles;
 use crate::event_queue::EventQueue;
 use crate::failure::{self, SimulatorError};
-use crate::host::{PollLimit, RuntimeStatus, SimulatedHost};
+use crate::host::{HostList, PollLimit, RuntimeStatus, SimulatedHost};
 use crate::interpose;
 use crate::kernel::WrongPort;
 use crate::kernel::packet::Packet;
@@ -77,7 +77,7 @@ pub(crate) struct Engine {
     /// make heap operations faster.
     queue: EventQueue<usize>,
     pending: Slab<EngineEvent>,
-    pub(crate) hosts: Vec<SimulatedHost>,
+    pub(crate) hosts: HostList,
     by_address: FxHashMap<IpAddr, HostId>,
     /// Shared volumes by name. Never iterated, so the order does not matter.
     volumes: FxHashMap<String, SharedFiles>,
@@ -117,12 +117,12 @@ impl Engine {
             virtual_limit_ns: ns(config.virtual_limit),
             queue: EventQueue::default(),
             pending: Slab::new(),
-            hosts: vec![SimulatedHost::new(
+            hosts: HostList(vec![SimulatedHost::new(
                 ROOT_HOST,
                 root,
                 SeededRandom::new(config.seed, "story"),
                 lines.clone(),
-            )],
+            )]),
             by_address: FxHashMap::default(),
             volumes: FxHashMap::default(),
             network: NetworkLinks::new(config.seed, config.link, control.traffic.clone()),

@@ -2,6 +2,7 @@
 
 use std::cell::Cell;
 use std::net::IpAddr;
+use std::ops::{Deref, Index, IndexMut};
 use std::sync::Arc;
 use std::task::{Poll, Waker};
 
@@ -57,6 +58,31 @@ pub(crate) struct SimulatedHost {
     /// Wakers of the tasks that the kernel has made ready since the process last ran.
     pub(crate) wakers: Vec<Waker>,
     pub(crate) uses: Arc<UseTimes>,
+}
+
+/// All hosts, indexed by their identifiers.
+pub(crate) struct HostList(pub(crate) Vec<SimulatedHost>);
+
+impl Deref for HostList {
+    type Target = [SimulatedHost];
+
+    fn deref(&self) -> &[SimulatedHost] {
+        &self.0
+    }
+}
+
+impl Index<HostId> for HostList {
+    type Output = SimulatedHost;
+
+    fn index(&self, id: HostId) -> &SimulatedHost {
+        &self.0[id.0 as usize]
+    }
+}
+
+impl IndexMut<HostId> for HostList {
+    fn index_mut(&mut self, id: HostId) -> &mut SimulatedHost {
+        &mut self.0[id.0 as usize]
+    }
 }
 
 pub(crate) struct SimulatedProcess {

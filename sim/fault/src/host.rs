@@ -1,7 +1,6 @@
 //! Host identifiers, the faults that stay active on a host, and how concurrent ones combine.
 
 use std::fmt;
-use std::ops::{Index, IndexMut};
 
 use serde::{Deserialize, Serialize};
 
@@ -12,20 +11,6 @@ use crate::{Kind, RuleHit, disk, dns, http};
 /// Identifies a host within one run: a container or a client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct HostId(pub u32);
-
-impl<T> Index<HostId> for Vec<T> {
-    type Output = T;
-
-    fn index(&self, id: HostId) -> &T {
-        &self[id.0 as usize]
-    }
-}
-
-impl<T> IndexMut<HostId> for Vec<T> {
-    fn index_mut(&mut self, id: HostId) -> &mut T {
-        &mut self[id.0 as usize]
-    }
-}
 
 /// A fault on a host.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

@@ -63,7 +63,7 @@ impl Engine {
         if !self.may_lose_power {
             host.disk.disable_power_loss();
         }
-        self.hosts.push(host);
+        self.hosts.0.push(host);
     }
 
     pub(crate) fn join(&mut self, id: HostId, host: HostId, spec: JoinSpec) {

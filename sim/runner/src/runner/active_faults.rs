@@ -64,7 +64,7 @@ pub(super) enum ActiveTargets {
     Route {
         services: Vec<ServiceRef>,
         /// The resulting fault on each current backend of the services.
-        machines: BTreeMap<HostId, HostFault>,
+        faults_by_host: BTreeMap<HostId, HostFault>,
     },
 }
 
@@ -105,9 +105,8 @@ impl LinkSet {
         platform: &dyn Platform,
     ) -> Vec<(HostId, HostId)> {
         let [from, towards] = [&self.from, &self.towards].map(|end| {
-            let machines = end.as_deref().unwrap_or(all_hosts).iter();
-            let networks: BTreeSet<HostId> =
-                machines.map(|one| platform.network_of(*one)).collect();
+            let hosts = end.as_deref().unwrap_or(all_hosts).iter();
+            let networks: BTreeSet<HostId> = hosts.map(|one| platform.network_of(*one)).collect();
             networks
         });
         let mut pairs = Vec::new();
@@ -136,11 +135,11 @@ pub(super) fn backend_faults(
     system: &dyn SystemUnderTest,
 ) -> BTreeMap<HostId, HostFault> {
     let Fault::Host(HostFault::Http(rules)) = fault else { return BTreeMap::new() };
-    let mut machines: BTreeMap<HostId, Vec<HttpRule>> = BTreeMap::new();
+    let mut faults_by_host: BTreeMap<HostId, Vec<HttpRule>> = BTreeMap::new();
     for backend in services.iter().flat_map(|one| system.backends(one)) {
-        machines.entry(backend.host).or_default().extend(backend.map_rule_ports(rules));
+        faults_by_host.entry(backend.host).or_default().extend(backend.map_rule_ports(rules));
     }
-    machines.into_iter().map(|(host, rules)| (host, HostFault::Http(rules))).collect()
+    faults_by_host.into_iter().map(|(host, rules)| (host, HostFault::Http(rules))).collect()
 }
 
 /// A fault's target whose later hosts are also affected. See [`SystemUnderTest::is_recurring`].
@@ -207,11 +206,11 @@ impl ActiveFaults {
                         links.extend(pairs.iter().copied());
                     }
                 }
-                ActiveTargets::Route { services, machines } => {
+                ActiveTargets::Route { services, faults_by_host } => {
                     let now = backend_faults(services, fault, system);
-                    if now != *machines {
-                        hosts.extend(now.keys().chain(machines.keys()).copied());
-                        *machines = now;
+                    if now != *faults_by_host {
+                        hosts.extend(now.keys().chain(faults_by_host.keys()).copied());
+                        *faults_by_host = now;
                     }
                 }
                 ActiveTargets::Links { .. } | ActiveTargets::Hosts(_) => {}
@@ -315,8 +314,10 @@ impl ActiveFaults {
             (ActiveTargets::Hosts(hosts), Fault::Host(fault)) => {
                 hosts.iter().for_each(|(_, host)| self.refresh_host(*host, fault, platform));
             }
-            (ActiveTargets::Route { machines, .. }, _) => {
-                machines.iter().for_each(|(host, fault)| self.refresh_host(*host, fault, platform));
+            (ActiveTargets::Route { faults_by_host, .. }, _) => {
+                faults_by_host
+                    .iter()
+                    .for_each(|(host, fault)| self.refresh_host(*host, fault, platform));
             }
             (ActiveTargets::Hosts(_), _) => {}
         }
@@ -356,7 +357,7 @@ impl ActiveFaults {
             {
                 Some(fault)
             }
-            (ActiveTargets::Route { machines, .. }, _) => machines.get(&host),
+            (ActiveTargets::Route { faults_by_host, .. }, _) => faults_by_host.get(&host),
             _ => None,
         });
         platform.set_fault(host, host::combine(like, faults));

@@ -284,8 +284,8 @@ impl<'a> FaultInjector<'a> {
             Fault::Host(fault) => fault.with_hits_reset().into(),
             other => other,
         };
-        if let ActiveTargets::Route { services, machines } = &mut targets {
-            *machines = backend_faults(services, &fault, &*self.runner.system);
+        if let ActiveTargets::Route { services, faults_by_host } = &mut targets {
+            *faults_by_host = backend_faults(services, &fault, &*self.runner.system);
         }
         let fault = ActiveFault { id, record_id, what, fault, targets, packets_before: 0 };
         self.active.begin(fault, &*self.runner.platform);

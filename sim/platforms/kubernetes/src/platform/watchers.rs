@@ -23,11 +23,11 @@ impl ClusterPlatform {
         let (mut pod, at) = (ClusterPod::from_json(object), self.now());
         pod.attribute_to_cron_job(&self.system().plan);
         let mut state = self.lock();
-        let node = state.host_id(&pod.name);
-        let before = state.pods.get(&node).cloned();
+        let host = state.host_id(&pod.name);
+        let before = state.pods.get(&host).cloned();
         if is_gone {
             if before.is_some_and(|before| before.uid == pod.uid) {
-                state.pods.remove(&node);
+                state.pods.remove(&host);
                 let name = pod.name.as_str().into();
                 self.0.journal.record_state(at, Seen::PodGone { name });
             }
@@ -51,10 +51,10 @@ impl ClusterPlatform {
         let ids = |pod: &ClusterPod| pod.running().map(|one| one.id.clone()).collect::<Vec<_>>();
         let has_moved =
             before.is_none_or(|before| (before.address, ids(&before)) != (pod.address, ids(&pod)));
-        state.pods.insert(node, pod);
+        state.pods.insert(host, pod);
         if has_moved && !state.faults.is_empty() {
             // An address may now belong to another pod.
-            state.pods.keys().for_each(|node| self.reconcile(*node));
+            state.pods.keys().for_each(|host| self.reconcile(*host));
         }
     }
 

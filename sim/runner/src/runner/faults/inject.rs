@@ -23,7 +23,7 @@ impl FaultInjector<'_> {
             // The fault stays active when the pods of the services are replaced.
             ChaosTarget::Route(services) => {
                 let services = services.iter().map(|one| one.value.clone()).collect();
-                let targets = ActiveTargets::Route { services, machines: Default::default() };
+                let targets = ActiveTargets::Route { services, faults_by_host: Default::default() };
                 self.begin(id, what, fault, targets, AffectedHosts::default());
                 return vec![];
             }
