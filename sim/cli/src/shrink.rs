@@ -46,8 +46,8 @@ pub(crate) fn shrink(args: &ShrinkArgs, context: &Context) -> CommandResult {
     let mut scenario = Scenario::clone(&plan.scenario);
     scenario.expected_failures.clear();
     scenario.allow_failure = None;
-    // After a fix, the shrunk scenario must not pass because its faults have no effect.
-    scenario.allow_ineffective_faults = false;
+    // `--explore` sets this, but after a fix the result must not pass without effective faults.
+    scenario.allow_ineffective_faults = testbed.base().scenario.allow_ineffective_faults;
     scenario.seed = Some(seed);
     file.check_paths(&scenario)?;
     let interrupt = InterruptSignal::new().map_err(simulator_error)?;

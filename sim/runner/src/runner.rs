@@ -104,8 +104,6 @@ pub struct Runner {
     pub progress: Arc<dyn ProgressListener>,
     /// The seed for selecting random fault targets.
     pub seed: u64,
-    /// Whether the run can pass even if its faults have no effect.
-    pub may_miss: bool,
     /// Whether the record includes the headers and bodies of requests.
     pub records_exchanges: bool,
 }
@@ -162,7 +160,7 @@ impl Runner {
         let clients = self.clients().map(|name| self.platform.add_client(name));
         let clients: Vec<HostId> = clients.collect();
         // Apply the baseline link settings before anything starts.
-        let trials = Mutex::new(FaultCoverage::new(self.may_miss));
+        let trials = Mutex::new(FaultCoverage::new(self.scenario.allow_ineffective_faults));
         let mut faults = FaultInjector::new(&self, &clients, &trials);
         if let Err(why) = self.bring_up(&mut faults).await {
             reported.run_checks = vec![run_check(THE_SYSTEM_STARTS, Some(false), why)];

@@ -116,7 +116,7 @@ pub struct Scenario {
     pub expected_failures: Vec<Located<String>>,
     /// A known failure that a sweep tolerates in a fraction of its seeds.
     pub allow_failure: Option<KnownFailure>,
-    /// Whether the run can pass although its faults have no effect, as generated ones may.
+    /// Whether the run can pass although its faults have no effect. Set for generated faults.
     pub allow_ineffective_faults: bool,
     /// Properties of every link in the absence of faults.
     pub network: Link,

@@ -160,11 +160,9 @@ impl Fault {
     pub(crate) fn end(&self) -> Duration {
         self.step.at + self.step.duration.unwrap_or_default()
     }
-}
 
-/// Converts a generated step, whose time is relative to the start of the scenario.
-impl From<ScenarioStep> for Fault {
-    fn from(step: ScenarioStep) -> Self {
+    /// Converts a generated step, whose time is relative to the start of the scenario.
+    pub(crate) fn generated(step: ScenarioStep) -> Self {
         Self { step, is_generated: true }
     }
 }

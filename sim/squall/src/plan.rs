@@ -210,7 +210,9 @@ pub(crate) fn generated_faults(testbed: &Testbed, seed: u64) -> Vec<Fault> {
     let durations = testbed.base().scenario.max_phase_durations();
     for (steps, duration) in testbed.generated_faults(seed).into_iter().zip(durations) {
         faults.extend(
-            steps.into_iter().map(|step| Fault::from(ScenarioStep { at: start + step.at, ..step })),
+            steps
+                .into_iter()
+                .map(|step| Fault::generated(ScenarioStep { at: start + step.at, ..step })),
         );
         start += duration;
     }

@@ -33,7 +33,7 @@ use crate::{Diagnostic, Failure, Fault, Test};
 /// use with [`Test::faults`].
 pub fn faults(budget: Budget) -> impl Strategy<Value = Vec<Fault>> + Clone {
     let steps = squall_explore::strategies::faults(budget);
-    steps.prop_map(|steps| steps.into_iter().map(Fault::from).collect())
+    steps.prop_map(|steps| steps.into_iter().map(Fault::generated).collect())
 }
 
 /// Builds and runs a test for each value that `strategy` generates.

@@ -281,7 +281,8 @@ impl Test {
         Workload(index, PhantomData)
     }
 
-    /// Adds a fault.
+    /// Adds a fault. A test whose faults all have no effect is inconclusive, unless they were
+    /// generated or [`Test::allow_ineffective_faults`] is set.
     #[track_caller]
     pub fn fault(&mut self, fault: impl Into<Fault>) -> &mut Self {
         self.faults.push((here(), fault.into()));
@@ -294,6 +295,12 @@ impl Test {
         for fault in faults {
             self.fault(fault);
         }
+        self
+    }
+
+    /// Allows the test to pass if its faults have no effect, like the scenario key of this name.
+    pub fn allow_ineffective_faults(&mut self) -> &mut Self {
+        self.scenario.allow_ineffective_faults = true;
         self
     }
 

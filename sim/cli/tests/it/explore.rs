@@ -54,6 +54,17 @@ fn scenario_printed_by_init_gives_the_same_trace_as_run_with_explore() {
 }
 
 #[test]
+fn scenario_printed_by_init_passes_if_its_generated_faults_have_no_effect() {
+    let directory = web("explore-ineffective", &EXPLORING.replace("[web]", "[spare]"));
+    expect_status(&directory, "run scenario.yaml --explore --seed 3", 0);
+    let saved = out(&expect_status(&directory, "init scenario.yaml --explore --seed 3", 0));
+    write(&directory, "saved.yaml", &saved);
+    expect_status(&directory, "run saved.yaml", 0);
+    write(&directory, "saved.yaml", &saved.replace("allow_ineffective_faults: true", ""));
+    expect_status(&directory, "run saved.yaml", 2);
+}
+
+#[test]
 fn explore_flag_is_rejected_if_no_phase_has_an_explore_section() {
     let directory = web("explore-none", "  - {phase: p, for: 1s}\n");
     for args in

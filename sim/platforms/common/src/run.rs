@@ -82,7 +82,6 @@ pub async fn run_plan<W: RealPlatform>(
         journal: journal.clone(),
         progress,
         seed: options.seed,
-        may_miss: plan.scenario.allow_ineffective_faults,
         records_exchanges: options.records_exchanges,
     }
     .run()

@@ -206,8 +206,7 @@ fn run_plan(
     let (wall, epoch) = (Instant::now(), config.epoch);
     let (scenario, cluster, reported) =
         (plan.scenario.clone(), plan.cluster.clone(), journal.clone());
-    let (workloads, seed, may_miss) =
-        (plan.workloads.clone(), options.seed, plan.scenario.allow_ineffective_faults);
+    let (workloads, seed) = (plan.workloads.clone(), options.seed);
     let records_exchanges = options.records_exchanges;
     let startup_times = Arc::new(StartupTimes::new(plan));
     let times = startup_times.clone();
@@ -255,7 +254,6 @@ fn run_plan(
             journal: reported,
             progress,
             seed,
-            may_miss,
             records_exchanges,
         };
         let outcome = match shell {

@@ -22,7 +22,7 @@ const RECENT_USE: Duration = Duration::from_secs(10);
 pub(super) const INSTANT_ID: usize = 0;
 
 pub(super) struct FaultCoverage {
-    may_miss: bool,
+    allows_ineffective: bool,
     all: Vec<TrackedFault>,
     /// The number of running commands per host.
     pub(super) commands: BTreeMap<HostId, u32>,
@@ -60,11 +60,11 @@ struct PowerLoss {
 }
 
 impl FaultCoverage {
-    /// Creates an empty tracker. With `may_miss`, ineffective faults do not make the run
+    /// Creates an empty tracker. With `allows_ineffective`, ineffective faults do not make the run
     /// inconclusive.
-    pub(super) fn new(may_miss: bool) -> Self {
+    pub(super) fn new(allows_ineffective: bool) -> Self {
         Self {
-            may_miss,
+            allows_ineffective,
             all: Vec::new(),
             commands: BTreeMap::new(),
             started_commands: BTreeMap::new(),
@@ -156,7 +156,7 @@ impl FaultCoverage {
     pub(super) fn had_no_effect(&self, platform: &dyn Platform) -> bool {
         let mut faults = self.all.iter();
         platform.tracks_fault_coverage()
-            && (self.may_miss || !self.all.is_empty())
+            && (self.allows_ineffective || !self.all.is_empty())
             && faults.all(|fault| fault.ineffectiveness(self, platform).is_some())
     }
 
@@ -182,7 +182,7 @@ impl FaultCoverage {
                 None => is_all = false,
             }
         }
-        is_all &= !unnoticed.is_empty() && !self.may_miss;
+        is_all &= !unnoticed.is_empty() && !self.allows_ineffective;
         (unnoticed, is_all)
     }
 }

@@ -65,7 +65,6 @@ async fn run_with_listener(
         journal: journal.clone(),
         progress,
         seed: fake.seed,
-        may_miss: false,
         records_exchanges: false,
     };
     // Run the scenario as a separate task, as the engine does.

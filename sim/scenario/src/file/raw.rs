@@ -35,8 +35,8 @@ pub(super) struct RawScenario {
     expected: Option<ExpectedResult>,
     /// A known failure that occurs with some seeds and does not fail a sweep. Default: none.
     allow_failure: Option<Located<KnownFailure>>,
-    /// Let the run pass although its faults have no effect, find their target stopped, or never
-    /// fire. `--explore` sets this. Default: `false`, so such a run is inconclusive.
+    /// Allows the run to pass if faults have no effect, a target is not running, or a failpoint
+    /// never fires. `--explore` sets this. Default: `false`, so such a run is inconclusive.
     #[serde(default, skip_serializing_if = "usual")]
     allow_ineffective_faults: bool,
     /// The system under test.

@@ -25,7 +25,7 @@ impl FaultInjector<'_> {
             };
             if !is_server && all(has_finished) {
                 Some("it had already exited with status 0")
-            } else if !self.runner.may_miss {
+            } else if !self.runner.scenario.allow_ineffective_faults {
                 None
             } else if all(is_restarting) {
                 Some("it was still starting")
