@@ -1,4 +1,4 @@
-//! What all commands share: opens the FILE argument as a testbed, and prints the errors.
+//! The shared context of commands. Opens the FILE argument as a testbed, and prints the errors.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -55,13 +55,14 @@ impl Context {
     /// Opens the testbed of a simulated run, and plans the run. Prints any error.
     pub(crate) fn plan(&self, run: &SelectedRun) -> Result<(Testbed, PlannedRun), CommandExit> {
         let file = &run.file.path;
+        run.file.note.iter().for_each(print_stderr);
         let testbed = self.simulated(file, &run.selection).map_err(self.reject(file))?;
         let planned = testbed.plan(run.seed).map_err(reject_input)?;
         Ok((testbed, planned))
     }
 
     /// Returns the command that runs the file `to`, whose scenario is from the file `from`.
-    pub(crate) fn run_saved_command(&self, from: &Path, to: &Path) -> String {
+    pub(crate) fn saved_scenario_command(&self, from: &Path, to: &Path) -> String {
         let mut replay = self.invocation.replay(to, &Selection::default(), None);
         if let Some(root) = relocate::required_permission(from, to) {
             replay

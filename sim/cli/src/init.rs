@@ -4,9 +4,8 @@ use std::io::Write;
 use std::path::{Path, PathBuf};
 
 use squall_container::limits::read_named_file;
-use squall_record::Selection;
-use squall_record::Verdict;
 use squall_record::untrusted::printable;
+use squall_record::{Selection, Verdict};
 use squall_scenario::Scenario;
 use squall_scenario::file::relocate;
 use squall_scenario::file::write::write;
@@ -92,7 +91,7 @@ pub(crate) fn init(args: &InitArgs, context: &Context) -> CommandResult {
         return check_stdout(std::io::stdout().lock().write_all(text.as_bytes())).map(|()| exit);
     };
     files::write(path, |out| out.write_all(text.as_bytes()))?;
-    let command = context.run_saved_command(file, path);
+    let command = context.saved_scenario_command(file, path);
     print_stderr(format_args!("wrote {}; run it with `{command}`", path.display()));
     Ok(exit)
 }

@@ -8,8 +8,7 @@ mod recorded;
 
 use std::path::{Path, PathBuf};
 
-use squall_record::Selection;
-use squall_record::{Replay, Summary};
+use squall_record::{Replay, Selection, Summary};
 use squall_report::untrusted::one_line;
 use squall_scenario::ScenarioPlan;
 use squall_testbed::fingerprint::{self, Fingerprint};
@@ -73,7 +72,6 @@ pub(crate) struct ExpectedRun {
 }
 
 /// Reads the record and returns the arguments of the equivalent `squall run`. Prints any error.
-/// Adds a recorded `--no-build` or `--pull never` to `permissions`.
 pub(crate) fn run_args(
     ReplayArgs { run: args, scenario }: ReplayArgs,
     permissions: &mut PermissionArgs,

@@ -9,8 +9,7 @@ use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use squall_record::Selection;
-use squall_record::{PlatformKind, Replay, RunRecord, Verdict, option_words};
+use squall_record::{PlatformKind, Replay, RunRecord, Selection, Verdict, option_words};
 use squall_report::text::{self, TextReport, Verbosity};
 use squall_report::untrusted::printable;
 use squall_report::{json, page, request_trace};

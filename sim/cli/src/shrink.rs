@@ -145,6 +145,9 @@ fn search(
         {
             Ok((id, result)) => {
                 shrinker.record(id, result.failures.iter().cloned());
+                if !result.output.is_empty() {
+                    print_stderr(&result.output);
+                }
                 results.insert(id, result);
             }
             Err(stop) => return Ok(Some(stop)),

@@ -160,7 +160,10 @@ fn open(args: &SweepArgs, context: &Context) -> Result<Vec<SweepScenario>, Comma
         }
         let testbed = match context.simulated(&path, &selection) {
             Ok(testbed) => testbed,
-            Err(OpenError::Invalid(problems)) => {
+            // An error without a file is in the options, and would recur for every scenario.
+            Err(OpenError::Invalid(problems))
+                if problems.0.iter().any(|it| it.origin.is_some()) =>
+            {
                 reject_project(&path, &context.programs)(problems);
                 is_good = false;
                 continue;

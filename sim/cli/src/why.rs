@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use serde::Serialize;
 use squall_record::{RequestTrace, RunRecord};
 use squall_report::operation::is_reported;
-use squall_report::request_trace::{self, blamed, first_failed, slowest};
+use squall_report::request_trace::{self, failure_request, first_failed, slowest};
 use squall_view::output::OutputFormat;
 
 use crate::args::SelectedRun;
@@ -127,7 +127,7 @@ impl WhyArgs {
             _ if !requests.is_empty() && requests.iter().all(is_reported) => (None, REPORTED),
             Some(RequestSelector::FirstFailed) => (first_failed(requests), "no request failed"),
             Some(RequestSelector::Slowest) => (slowest(requests), "no request was sent"),
-            None => (blamed(record).or_else(|| slowest(requests)), "no request was sent"),
+            None => (failure_request(record).or_else(|| slowest(requests)), "no request was sent"),
         };
         request.ok_or_else(|| {
             print_stderr(none);

@@ -1,4 +1,4 @@
-//! The record of a run and the results of a sweep, as plain data. They are the only input to reports.
+//! The record of a run and the results of a sweep. They are the only input to reports.
 //!
 //! | module | contents |
 //! |---|---|

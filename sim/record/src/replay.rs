@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::Selection;
 
-/// The part of a command line that is the same for all of its runs.
+/// The program name and the global options of a command line.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Invocation {
     /// `squall`, or the name of a custom binary.

@@ -1,4 +1,4 @@
-//! Compares two runs: before and after an edit, simulation and Docker, or two seeds.
+//! Compares runs. [`RunComparison`] compares two: before and after an edit, or with two seeds.
 //!
 //! | module | contents |
 //! |---|---|

@@ -10,7 +10,7 @@ use std::fmt::Write;
 
 use squall_record::RequestTrace;
 
-pub use select::{blamed, first_failed, slowest, suggested_request};
+pub use select::{failure_request, first_failed, slowest, suggested_request};
 pub use svg::svg;
 
 pub fn text(trace: &RequestTrace) -> String {

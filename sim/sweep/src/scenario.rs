@@ -3,13 +3,11 @@
 use std::time::Duration;
 
 use squall_explore::isolated::ChildOutcome;
-use squall_record::ReplacedContainers;
-use squall_record::Selection;
+use squall_record::sweep::{FailureAllowance, SweepOutcome, label};
 use squall_record::untrusted::printable;
+use squall_record::{ReplacedContainers, Selection};
 use squall_testbed::Testbed;
 use squall_testbed::fingerprint::Fingerprint;
-
-use squall_record::sweep::{FailureAllowance, SweepOutcome, label};
 
 use crate::{ChildRunResult, outcome};
 

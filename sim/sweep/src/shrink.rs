@@ -126,7 +126,7 @@ impl<'a> ShrinkPool<'a> {
         Ok(())
     }
 
-    /// Blocks until a run ends. Cancels all runs if a signal arrives or only `reserve` is left
+    /// Blocks until a run ends. Cancels all runs after an interrupt, or if only `reserve` is left
     /// until the deadline. The pool must not be empty.
     pub fn wait(
         &mut self,

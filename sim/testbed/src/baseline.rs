@@ -5,12 +5,11 @@ use std::sync::Arc;
 
 use squall_explore::BASELINE_SEED;
 use squall_host::{Diagnostic, Diagnostics, Origin};
-use squall_record::{FailedCheck, RunRecord, Verdict};
+use squall_record::{FailedCheck, RunRecord, Selection, Verdict};
 use squall_runner::RunOptions;
 use squall_runner::event_counts::{EventCounts, EventCountsSink};
 
 use crate::{PlannedRun, Project, child};
-use squall_record::Selection;
 
 /// Runs the baseline, and prints a note if it does not pass.
 pub(crate) fn run(project: &Project) -> Result<(RunRecord, EventCounts), Diagnostics> {

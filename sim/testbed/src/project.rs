@@ -5,11 +5,11 @@ use std::sync::Arc;
 
 use squall_explore::RunGenerator;
 use squall_host::{Diagnostic, Diagnostics};
+use squall_record::Selection;
 use squall_scenario::file::{ComposeSelection, ExecStep, ScenarioProgram, parse_command};
 use squall_scenario::{ProgramRegistry, Scenario, ScenarioPlan, TestHarness};
 
 use crate::Frontend;
-use squall_record::Selection;
 
 /// A validated scenario with its system and test harness. [`Testbed`](crate::Testbed) runs it.
 #[derive(Clone)]

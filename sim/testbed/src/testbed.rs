@@ -5,14 +5,13 @@ use std::sync::Arc;
 
 use squall_explore::RunGenerator;
 use squall_host::{Diagnostic, Diagnostics, Origin};
-use squall_record::RunRecord;
+use squall_record::{RunRecord, Selection};
 use squall_scenario::file::ScenarioStep;
 use squall_scenario::{ImageLookup, ProgramRegistry, Scenario, ScenarioPlan};
 
 use crate::images::{self, PullMode};
 use crate::project::{harness, plan, read_scenario};
 use crate::{DefaultScenario, Frontend, PlannedRun, Project, baseline, discovery};
-use squall_record::Selection;
 
 /// The seed of a run if neither the user nor the scenario sets one.
 const DEFAULT_SEED: u64 = 1;

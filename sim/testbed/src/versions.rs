@@ -19,10 +19,9 @@ const NAMED_MAX: usize = 12;
 
 /// The scenario, planned with one of the two configuration versions being compared.
 pub struct ScenarioVersion {
-    /// The version's path, as given on the command line.
+    /// The version's path, as given by the caller.
     pub name: String,
-    /// The path that both versions replace.
-    pub place: String,
+    pub replaced_path: String,
     pub testbed: Testbed,
     source: FileSource,
 }
@@ -76,7 +75,7 @@ pub fn open_versions(
         let testbed = Testbed::open(project)?;
         Ok::<_, OpenError>(ScenarioVersion {
             name: path.display().to_string(),
-            place: place.display().to_string(),
+            replaced_path: place.display().to_string(),
             testbed,
             source,
         })

@@ -25,7 +25,7 @@ pub(super) fn print(
             "scenario": scenario,
             "old": old.name,
             "new": new.name,
-            "place": old.place,
+            "place": old.replaced_path,
             "seeds": args.seeds.to_string(),
             "differences": differences,
             "ignored": ignored,
@@ -60,8 +60,8 @@ pub(super) fn print(
             )?
         }
     }
-    if ![&old.name, &new.name].contains(&&old.place) {
-        writeln!(out, "\n  both versions replace {}", old.place)?;
+    if ![&old.name, &new.name].contains(&&old.replaced_path) {
+        writeln!(out, "\n  both versions replace {}", old.replaced_path)?;
     }
     if !ignored.is_empty() {
         let list = ignored.join(", ");

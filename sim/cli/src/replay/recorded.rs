@@ -4,9 +4,8 @@ use std::ffi::OsStr;
 use std::path::Path;
 
 use serde::Deserialize;
-use squall_record::Selection;
 use squall_record::sweep::{SweepOutcome, SweepSummary, SweepVerdict};
-use squall_record::{Invocation, Origin, PlatformKind, Replay, Summary};
+use squall_record::{Invocation, Origin, PlatformKind, Replay, Selection, Summary};
 use squall_report::untrusted::one_line;
 use squall_testbed::fingerprint::Fingerprint;
 

@@ -5,8 +5,7 @@ use std::path::{Path, PathBuf};
 
 use squall_explore::FailedCheck;
 use squall_explore::shrink::ShrunkScenario;
-use squall_record::Selection;
-use squall_record::Verdict;
+use squall_record::{Selection, Verdict};
 use squall_scenario::file::Located;
 use squall_scenario::file::relocate;
 use squall_scenario::file::write::write;
@@ -35,7 +34,7 @@ impl<'a> ShrunkFile<'a> {
     pub(super) fn new(args: &'a ShrinkArgs, context: &Context) -> Result<Self, CommandExit> {
         let path = args.output.clone().unwrap_or_else(|| default_output(args));
         files::check(&path, OutputFormat::SHRUNK_SCENARIO)?;
-        let command = context.run_saved_command(&args.run.file.path, &path);
+        let command = context.saved_scenario_command(&args.run.file.path, &path);
         let mut context = context.clone();
         context
             .programs

@@ -46,11 +46,21 @@ pub(super) fn run(args: &SweepArgs, format: TableFormat, context: &Context) -> C
 
 fn make(args: &SweepArgs, context: &Context) -> Result<(Vec<TableRow>, ResultTable), CommandExit> {
     args.seeds.map(options::bounded_seeds).transpose().map_err(bad_input)?;
-    let rows = runs::run_all(args, &super::open(args, context)?)?;
-    let runs = rows.iter().flat_map(|row| &row.runs);
-    let most = runs.filter_map(|run| run.metrics.get("requests")).max();
-    if let Some(client) = args.client.as_ref().filter(|_| most == Some(&0)) {
-        return Err(bad_input(format_args!("`--client`: no run has a request from `{client}`")));
+    let scenarios = super::open(args, context)?;
+    let rows = runs::run_all(args, &scenarios)?;
+    // The names of pods that report operations are known only after a run.
+    let is_known = |name: &str| {
+        let mut runs = rows.iter().flat_map(|row| &row.runs);
+        runs.any(|run| run.metrics.get("requests") != Some(&0))
+            || scenarios.iter().map(|scenario| scenario.testbed.base()).any(|plan| {
+                plan.outline.is_target(name)
+                    || plan.scenario.clients.iter().any(|client| client.name.value == name)
+            })
+    };
+    if let Some(client) = args.client.as_deref().filter(|name| !is_known(name)) {
+        return Err(bad_input(format_args!(
+            "`--client`: no scenario has a client or service `{client}`"
+        )));
     }
     let table =
         ResultTable::new(&rows, &args.columns).map_err(|UnknownColumns { names, known }| {

@@ -73,6 +73,7 @@ fn running_a_directory_uses_its_scenario_file_or_else_its_compose_file() {
     std::fs::write(directory.join("steady.yaml"), SCENARIO).unwrap();
     let run = squall(&directory, &["run", "."]);
     assert_contains(&err(&run), &["note: using ./steady.yaml; pass ./compose.yaml to run"]);
+    assert_contains(&err(&squall(&directory, &["why", "."])), &["note: using ./steady.yaml"]);
     std::fs::write(directory.join("other.yaml"), SCENARIO).unwrap();
     let run = squall(&directory, &["run", "."]);
     let reported = "several scenarios; name one: other.yaml, steady.yaml";

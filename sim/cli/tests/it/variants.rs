@@ -194,6 +194,10 @@ fn table_has_one_row_per_variant() {
     assert!(text.contains("\nweb,killed,") && !text.contains("broken"), "{text}");
     let output = expect_status(&directory, "sweep --table web.yaml --columns sums", 254);
     assert_contains(&err(&output), &["no run has a metric `sums`"]);
+    let output = expect_status(&directory, "sweep --table web.yaml --client lode", 254);
+    assert_contains(&err(&output), &["no scenario has a client or service `lode`"]);
+    let output = expect_status(&directory, "sweep --table web.yaml --use web", 254);
+    assert_eq!(err(&output).matches("invalid value `web` for `--use`").count(), 1);
 }
 
 #[test]

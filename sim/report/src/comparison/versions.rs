@@ -59,15 +59,15 @@ impl VersionDifferences {
         Self { runs_are_identical: old.eq(new), checks: check_differences(runs), metrics: measures }
     }
 
-    /// Returns the checks and the largest metrics as a table. `seeds` is the number of runs of each
+    /// Returns the checks and the largest metric differences as a table. `seeds` is the number of runs of each
     /// version.
     pub fn table(&self, seeds: u128) -> TextTable {
         let mut table = TextTable::new();
         let head = ["", "", "old", "new", "difference", "seen in"];
         table.row(QUIET, head);
         for one in &self.checks {
-            let broken = |count: usize| format!("failed in {count}");
-            let cells = [&one.what, "", &broken(one.old), &broken(one.new), "", ""];
+            let failed = |count: usize| format!("failed in {count}");
+            let cells = [&one.what, "", &failed(one.old), &failed(one.new), "", ""];
             table.row(PLAIN, cells);
         }
         for one in self.metrics.iter().take(Self::SHOWN_MAX) {

@@ -39,9 +39,9 @@ pub fn select_runs(not_passed: &[SweepOutcome]) -> Vec<usize> {
     let mut chosen = BTreeSet::new();
     let most = causes.iter().map(|(runs, _)| runs.len()).max().unwrap_or(0);
     for number in 0..most {
-        for place in causes.iter().filter_map(|(runs, _)| runs.get(number)) {
-            if chosen.len() < RUNS_MAX && !not_passed[*place].verdict.is_simulator_error() {
-                chosen.insert(*place);
+        for index in causes.iter().filter_map(|(runs, _)| runs.get(number)) {
+            if chosen.len() < RUNS_MAX && !not_passed[*index].verdict.is_simulator_error() {
+                chosen.insert(*index);
             }
         }
     }
@@ -194,9 +194,10 @@ fn write_cause(
     findings: &[Finding<'_>],
 ) -> io::Result<()> {
     // Prefer an example run that has no other findings.
-    let pure = runs.iter().find(|index| sweep.not_passed[**index].findings.len() == findings.len());
+    let exact_match =
+        runs.iter().find(|index| sweep.not_passed[**index].findings.len() == findings.len());
     let (scenario, kind, name) = &findings[0];
-    let mut own = sweep.not_passed[*pure.unwrap_or(&runs[0])].findings.iter();
+    let mut own = sweep.not_passed[*exact_match.unwrap_or(&runs[0])].findings.iter();
     let example = own.find(|one| one.kind == *kind && one.name == *name);
     writeln!(
         out,
@@ -208,7 +209,7 @@ fn write_cause(
         HtmlEscaped(scenario),
         HtmlEscaped(example.map_or("", |one| &one.text))
     )?;
-    if let Some(run) = pure.and_then(|index| sweep.runs.get(*sweep.run_indices.get(index)?))
+    if let Some(run) = exact_match.and_then(|index| sweep.runs.get(*sweep.run_indices.get(index)?))
         && let Some(request) = request_trace::suggested_request(&run.record)
         && let Some(trace) = run.record.request_traces.get(&request)
     {
@@ -243,9 +244,9 @@ fn write_cause(
 /// Returns each group's run indices and findings, largest group first.
 fn causes(not_passed: &[SweepOutcome]) -> Vec<(Vec<usize>, Vec<Finding<'_>>)> {
     let mut runs: BTreeMap<Finding<'_>, BTreeSet<usize>> = BTreeMap::new();
-    for (place, outcome) in not_passed.iter().enumerate() {
+    for (index, outcome) in not_passed.iter().enumerate() {
         for finding in &outcome.findings {
-            runs.entry((outcome.label(), finding.kind, &finding.name)).or_default().insert(place);
+            runs.entry((outcome.label(), finding.kind, &finding.name)).or_default().insert(index);
         }
     }
     let mut causes: BTreeMap<BTreeSet<usize>, Vec<Finding<'_>>> = BTreeMap::new();

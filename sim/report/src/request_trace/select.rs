@@ -8,13 +8,13 @@ use crate::operation::is_reported;
 /// they have none.
 pub fn suggested_request(record: &RunRecord) -> Option<usize> {
     let Summary { verdict, platform, .. } = record.summary;
-    let can_be_asked = verdict == Verdict::Failed && platform == PlatformKind::Simulation;
-    blamed(record).filter(|_| can_be_asked)
+    let is_replayable_failure = verdict == Verdict::Failed && platform == PlatformKind::Simulation;
+    failure_request(record).filter(|_| is_replayable_failure)
 }
 
 /// Returns a request involved in a failed check, or else the first failed request. Reported
 /// operations are skipped, because they cannot be traced.
-pub fn blamed(record: &RunRecord) -> Option<usize> {
+pub fn failure_request(record: &RunRecord) -> Option<usize> {
     let mut broken = record.summary.invariants.iter().filter(|one| one.passed == Some(false));
     let by_invariant = || {
         broken.find_map(|one| {

@@ -3,12 +3,12 @@
 
 use std::io::{self, Write};
 
-use crate::junit::{JunitCase, properties_element, write_suites};
-use crate::replay::warning;
-use crate::untrusted::printable;
 use squall_record::sweep::{PropertyTally, SweepEnding, SweepVerdict, VerdictCounts, label};
 
 use super::{SweepReport, replay, verdict_word};
+use crate::junit::{JunitCase, properties_element, write_suites};
+use crate::replay::warning;
+use crate::untrusted::printable;
 
 pub(super) fn write(out: &mut impl Write, report: SweepReport<'_>) -> io::Result<()> {
     let summary = report.summary;

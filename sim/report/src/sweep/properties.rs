@@ -3,14 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write};
 
-use super::{SweepReport, run_count, share};
-use crate::text::TextTable;
-use crate::untrusted::one_line;
 use anstyle::Style;
 use squall_record::PropertyKind;
 use squall_record::sweep::{ExampleSeed, PropertyTally, SweepSummary};
 
+use super::{SweepReport, run_count, share};
+use crate::text::TextTable;
 use crate::text::{BAD, GOOD, OPEN, QUIET, STRONG};
+use crate::untrusted::one_line;
 
 /// Maximum number of rows per scenario. JSON and HTML output include all properties.
 const ROWS_MAX: usize = 15;

@@ -4,18 +4,18 @@ use std::collections::BTreeMap;
 use std::io::{self, Write};
 use std::time::Duration;
 
-use super::run_count;
-use crate::replay::warning;
-use crate::text::TextTable;
-use crate::untrusted::{one_line, printable};
 use anstyle::Style;
 use squall_record::sweep::{
     AllowedRuns, DistinctFailure, FailureRateInterval, FindingKind, SweepEnding, SweepOutcome,
     SweepSummary, SweepVerdict, VerdictCounts, metric_matches,
 };
 
+use super::run_count;
 use super::{SweepReport, per_minute, properties};
+use crate::replay::warning;
+use crate::text::TextTable;
 use crate::text::{BAD, GOOD, OPEN, QUIET, STRONG};
+use crate::untrusted::{one_line, printable};
 
 /// Maximum number of failures in text output. JSON output includes all of them.
 const FAILURES_MAX: usize = 30;
