@@ -46,7 +46,8 @@ impl InvariantCheck for MonotonicReads {
         let fault_us = requests::faults_us(run).max();
         Ok(match wrong.first() {
     Some(&(read, value, most)) => InvariantResult::fail(format!(
-        "{count} of {total} reads wrong; the first, sent at {}, counts {value} after {most} were seen",
+        "{count} of {total} reads wrong; the first, sent at {}, counts {value} after {most} \
+                 were seen",
         seconds(read.sent_us)
     ))
     .first_violation(read),

@@ -50,6 +50,7 @@ pub struct Pod {
 pub type PodHistory<'a> = Vec<(u64, Option<&'a Pod>)>;
 
 impl RunRecord {
+    /// Returns the states of each pod, in time order.
     pub fn pod_histories(&self) -> BTreeMap<&Name, PodHistory<'_>> {
         let mut pods: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for StateChange { at_us, state } in &self.changes {

@@ -67,7 +67,7 @@ pub struct ServicePlan {
     pub implementation: ContainerImplementation,
     /// Whether the scenario selects the implementation.
     pub is_selected: bool,
-    /// Whether the service is a job of which no command runs.
+    /// Whether the service is a job whose command is skipped.
     is_skipped_job: bool,
     /// The emulator of the service's program, whether or not it is used.
     pub(crate) emulator: Option<&'static str>,

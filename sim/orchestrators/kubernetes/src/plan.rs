@@ -293,7 +293,7 @@ pub struct PodContainer {
     pub implementation: ContainerImplementation,
     /// The emulator of the container's program, whether or not it is used.
     pub emulator: Option<&'static str>,
-    /// Whether this is a job or an init container of which no command runs.
+    /// Whether this is a job or an init container whose command is skipped.
     pub is_skipped_job: bool,
     /// The program's arguments, before `$(VAR)` expansion.
     pub args: Vec<String>,

@@ -256,7 +256,9 @@ impl<'a> Selection<'a> {
         let program = implementation.program();
         let Some(mut load) = (context.load)(program) else {
             let message = format!("unknown program `{program}`");
-            let help = match nearest(program, [REAL, RUN, EMULATOR, STUB, SKIPPED]) {
+            let help = match nearest(program, [REAL, RUN, EMULATOR, STUB, SKIPPED])
+                .filter(|it| *it != program)
+            {
                 Some(value) => format!("did you mean `{value}`?"),
                 None => images::NO_PROGRAM.to_owned(),
             };

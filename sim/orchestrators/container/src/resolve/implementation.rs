@@ -87,7 +87,7 @@ impl ContainerImplementation {
         info: &ProgramInfo,
     ) -> ContainerInfo {
         let implementation = match self {
-            Self::Shell if is_skipped_job => Implementation::Skipped,
+            _ if is_skipped_job => Implementation::Skipped,
             Self::Emulator(_) | Self::Shell => Implementation::Emulator,
             Self::Service(_) => Implementation::Service,
             Self::Image(_) => Implementation::Image,

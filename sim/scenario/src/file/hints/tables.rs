@@ -61,7 +61,7 @@ pub(super) const SYNONYMS: &[(&str, &str, &str)] = &[
     (
         "system",
         "real emulate stub programs",
-        "write `use: {SERVICE: VALUE}`, where the value is `real`, `emulator`, `stub` or a program",
+        "write `use: {SERVICE: VALUE}`, where the value is `real`, `emulator`, `stub`, `skipped` or a program",
     ),
     ("system", "replicas", "write `scale: {SERVICE: 3}`"),
     (
