@@ -36,6 +36,7 @@ pub fn record(requests: Vec<RequestRecord>) -> RunRecord {
             invariants: vec![],
             unmet: Vec::new(),
             faults_had_no_effect: false,
+            verbose_notes: Vec::new(),
             startups: Default::default(),
             unsupported: Vec::new(),
             nondeterminism: Vec::new(),

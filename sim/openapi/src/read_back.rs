@@ -121,8 +121,20 @@ impl ReadBack {
         session: &mut ProbeSession,
         probe: &mut ApiProbe<'_, impl ApiTransport>,
     ) -> Result<BTreeMap<String, usize>, String> {
+        let values = self.read(items, session, probe).await?;
+        let too_long = || format!("{} has more than {PAGES_MAX} pages", self.step.name());
+        self.count(values.ok_or_else(too_long)?, items, probe)
+    }
+
+    /// Like [`Self::verify`], for the values of a read.
+    fn count(
+        &self,
+        values: Vec<String>,
+        items: &WrittenItems,
+        probe: &mut ApiProbe<'_, impl ApiTransport>,
+    ) -> Result<BTreeMap<String, usize>, String> {
         let mut counts: BTreeMap<String, usize> = BTreeMap::new();
-        for value in self.read(items, session, probe).await? {
+        for value in values {
             *counts.entry(value).or_default() += 1;
         }
         let found: Vec<usize> = (items.responses.iter())
@@ -140,13 +152,13 @@ impl ReadBack {
         }
     }
 
-    /// Reads as a client's `paginate` does.
+    /// Reads as a client's `paginate` does. Returns `None` if there are too many pages.
     async fn read(
         &self,
         items: &WrittenItems,
         session: &mut ProbeSession,
         probe: &mut ApiProbe<'_, impl ApiTransport>,
-    ) -> Result<Vec<String>, String> {
+    ) -> Result<Option<Vec<String>>, String> {
         let (mut values, mut previous, mut cursor) = (Vec::new(), Vec::new(), None::<String>);
         for index in 0..PAGES_MAX {
             let mut step = self.step.clone();
@@ -161,7 +173,7 @@ impl ReadBack {
                     step = step.with_query(name, &encode(cursor))
                 }
                 (Paging::ById(variable, path), _) => {
-                    let Some(written) = items.responses.get(index) else { return Ok(values) };
+                    let Some(written) = items.responses.get(index) else { return Ok(Some(values)) };
                     let id = path.first(&written.json).cloned().unwrap_or_default();
                     session.variables.insert(variable.clone(), id);
                 }
@@ -171,7 +183,7 @@ impl ReadBack {
             match (&self.paging, response.status) {
                 (_, 200..300) => {}
                 (Paging::ById(..), 404 | 410) => continue,
-                (_, 400 | 404 | 416) if index > 0 => return Ok(values),
+                (_, 400 | 404 | 416) if index > 0 => return Ok(Some(values)),
                 _ => return Err(response.describe(&step)),
             }
             let page = self.path.select(&response.json);
@@ -186,7 +198,7 @@ impl ReadBack {
             {
                 continue;
             } else if page.is_empty() || page == previous {
-                return Ok(values);
+                return Ok(Some(values));
             }
             values.extend(page.iter().cloned());
             previous = page;
@@ -194,10 +206,10 @@ impl ReadBack {
                 cursor = next.first(&response.json).map(to_text).filter(|text| !text.is_empty());
             }
             if matches!((&self.paging, &cursor), (Paging::None, _) | (Paging::Cursor(..), None)) {
-                return Ok(values);
+                return Ok(Some(values));
             }
         }
-        Err(format!("{} has more than {PAGES_MAX} pages", self.step.name()))
+        Ok(None)
     }
 }
 
@@ -304,8 +316,8 @@ async fn choose_list(
             };
             // Small pages show that the paging works. A large collection has too many of them.
             if size.is_some() && read_back.paging != Paging::None {
-                let result = read_back.verify(items, session, probe).await;
-                if result.is_err_and(|reason| !reason.ends_with("pages")) {
+                let Ok(values) = read_back.read(items, session, probe).await else { continue };
+                if values.is_some_and(|values| read_back.count(values, items, probe).is_err()) {
                     continue;
                 }
             }

@@ -44,6 +44,9 @@ pub struct Summary {
     /// port with no listener.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub notes: Vec<String>,
+    /// Notes that the default text report omits, such as the number of preemptions.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub verbose_notes: Vec<String>,
     /// The startup time of each service for which one was assumed or measured.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub startups: BTreeMap<String, Startup>,
@@ -313,6 +316,7 @@ mod tests {
             invariants: vec![],
             unmet: Vec::new(),
             faults_had_no_effect: false,
+            verbose_notes: Vec::new(),
             startups: Default::default(),
             unsupported: Vec::new(),
             nondeterminism: Vec::new(),

@@ -83,6 +83,7 @@ impl EditText for Summary {
             unmet,
             ignored,
             notes,
+            verbose_notes,
             unsupported,
             nondeterminism,
             startups: _,
@@ -96,6 +97,7 @@ impl EditText for Summary {
             faults_had_no_effect: _,
         } = self;
         edit(editor, Identifier, [scenario]);
+        verbose_notes.edit_text(editor);
         phases.edit_text(editor);
         invariants.edit_text(editor);
         for property in unmet {

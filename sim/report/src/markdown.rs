@@ -70,7 +70,7 @@ pub fn write(out: &mut impl Write, record: &RunRecord) -> io::Result<()> {
     if summary.faults_had_no_effect {
         writeln!(out, "\nNote: {}.", checks::NO_EFFECT)?;
     }
-    for note in &summary.notes {
+    for note in summary.notes.iter().chain(&summary.verbose_notes) {
         writeln!(out, "\nNote: {}.", Plain(note))?;
     }
     let some = summary.ignored.len();

@@ -340,6 +340,7 @@ impl RunnerOutcome {
                 phases: self.phases,
                 invariants: self.run_checks,
                 unmet: Vec::new(),
+                verbose_notes: Vec::new(),
                 faults_had_no_effect: self.faults_had_no_effect,
                 ignored: Vec::new(),
                 notes: kept.notes,

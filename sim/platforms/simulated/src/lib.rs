@@ -302,7 +302,8 @@ fn run_plan(
     let switches = preemptions.counts_by_host();
     let searched = preemption_note(&switches, plan.scenario.system.preemptions.is_some());
     let wrong_ports = outcome.wrong_ports.iter().map(describe_wrong_port);
-    record.summary.notes.extend(wrong_ports.chain(searched));
+    record.summary.notes.extend(wrong_ports);
+    record.summary.verbose_notes.extend(searched);
     record.summary.notes.extend(startup_times.note(&record.summary.startups));
     let ignored = plan.outline.without_effect.iter();
     record.summary.ignored = ignored

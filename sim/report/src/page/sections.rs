@@ -426,11 +426,11 @@ fn write_properties(
 
 /// Writes the run's notes.
 pub(super) fn write_notes(out: &mut impl Write, summary: &Summary) -> io::Result<()> {
-    if summary.notes.is_empty() {
+    if summary.notes.is_empty() && summary.verbose_notes.is_empty() {
         return Ok(());
     }
     writeln!(out, "<section>\n<h2>Notes</h2>\n<ul>")?;
-    for note in &summary.notes {
+    for note in summary.notes.iter().chain(&summary.verbose_notes) {
         writeln!(out, "<li>{}</li>", HtmlEscaped(note))?;
     }
     writeln!(out, "</ul>\n</section>")

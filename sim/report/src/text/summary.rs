@@ -25,10 +25,6 @@ const FINDINGS_MAX: usize = 10;
 /// Maximum number of distinct stub configurations that are described.
 const STUBS_MAX: usize = 2;
 
-/// Prefix of the note about thread preemptions, which appears in every run of a multi-threaded
-/// guest program.
-const PREEMPTION_NOTE: &str = "threads were preempted ";
-
 /// Writes each container's implementation. Stubs come last and are highlighted, because the results
 /// do not cover the code that they replace.
 pub(super) fn write_containers(out: &mut impl Write, all: &[ContainerInfo]) -> io::Result<()> {
@@ -166,8 +162,7 @@ pub(super) fn write_notes(
     summary: &Summary,
     is_verbose: bool,
 ) -> io::Result<()> {
-    let notes =
-        summary.notes.iter().filter(|note| is_verbose || !note.starts_with(PREEMPTION_NOTE));
+    let notes = summary.notes.iter().chain(summary.verbose_notes.iter().filter(|_| is_verbose));
     // The verdict line shows the first unsupported behaviour.
     let notes: Vec<&String> = summary.unsupported.iter().skip(1).chain(notes).collect();
     if notes.is_empty() && summary.ignored.is_empty() {
