@@ -28,6 +28,16 @@ pub struct CpuLoad {
     pub load: f64,
 }
 
+impl CpuLoad {
+    /// Returns this load with fewer workers, fewest first.
+    pub(crate) fn weaker(self) -> impl Iterator<Item = Self> {
+        let counts = (0..u32::BITS).map(|exponent| 1 << exponent);
+        counts
+            .take_while(move |count| *count < self.workers)
+            .map(move |workers| Self { workers, ..self })
+    }
+}
+
 impl fmt::Display for CpuLoad {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} x {}", self.workers, Percent(self.load))

@@ -68,6 +68,19 @@ pub struct DiskRule {
     pub hit: RuleHit,
 }
 
+impl DiskRule {
+    pub(crate) fn strength(&self) -> u128 {
+        if let DiskEffect::Delay(delay) = self.effect { delay.as_nanos() } else { 0 }
+    }
+
+    /// Returns this rule with shorter delays.
+    pub(crate) fn weaker(&self, shorter: impl Fn(Duration) -> Vec<Duration>) -> Vec<Self> {
+        let DiskEffect::Delay(delay) = self.effect else { return Vec::new() };
+        let effects = shorter(delay).into_iter().map(DiskEffect::Delay);
+        effects.map(|effect| Self { effect, ..self.clone() }).collect()
+    }
+}
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum DiskEffect {

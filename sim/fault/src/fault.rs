@@ -114,6 +114,25 @@ impl Fault {
         }
     }
 
+    /// Returns a number that every [`Self::weaker`] version of the fault reduces.
+    pub fn strength(&self) -> u128 {
+        match self {
+            Self::Link(faults) => faults.iter().map(LinkFault::strength).sum(),
+            Self::Host(fault) => fault.strength(),
+            _ => 0,
+        }
+    }
+
+    /// Returns weaker versions of the fault, for shrinking. `shorter` returns the candidates for a
+    /// duration.
+    pub fn weaker(&self, shorter: fn(Duration) -> Vec<Duration>) -> Vec<Self> {
+        match (self, self.link_faults()) {
+            (Self::Host(fault), _) => fault.weaker(shorter).into_iter().map(Self::Host).collect(),
+            (_, [fault]) => fault.weaker(shorter).into_iter().map(Self::from).collect(),
+            _ => Vec::new(),
+        }
+    }
+
     /// Returns the link faults that this fault consists of.
     pub fn link_faults(&self) -> &[LinkFault] {
         if let Self::Link(faults) = self { faults } else { &[] }

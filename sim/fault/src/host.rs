@@ -1,6 +1,7 @@
 //! Host identifiers, the faults that stay active on a host, and how concurrent ones combine.
 
 use std::fmt;
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
@@ -32,6 +33,29 @@ impl HostFault {
             Self::Clock(_) => Kind::Clock,
             Self::Http(_) => Kind::Http,
             Self::Dns(_) => Kind::Dns,
+        }
+    }
+
+    pub(crate) fn strength(&self) -> u128 {
+        match self {
+            Self::Stress(loads) => loads.iter().map(|load| u128::from(load.workers)).sum(),
+            Self::Disk(rules) => rules.iter().map(disk::DiskRule::strength).sum(),
+            Self::Clock(skew) => skew.offset().as_nanos(),
+            Self::Http(_) | Self::Dns(_) => 0,
+        }
+    }
+
+    pub(crate) fn weaker(&self, shorter: fn(Duration) -> Vec<Duration>) -> Vec<Self> {
+        let shorter = |time| shorter(time).into_iter().filter(|time| !time.is_zero()).collect();
+        match self {
+            Self::Stress(loads) if loads.len() == 1 => {
+                loads[0].weaker().map(|load| Self::Stress(vec![load])).collect()
+            }
+            Self::Disk(rules) if rules.len() == 1 => {
+                rules[0].weaker(shorter).into_iter().map(|rule| Self::Disk(vec![rule])).collect()
+            }
+            Self::Clock(skew) => skew.weaker(shorter).into_iter().map(Self::Clock).collect(),
+            Self::Stress(_) | Self::Disk(_) | Self::Http(_) | Self::Dns(_) => Vec::new(),
         }
     }
 

@@ -2,7 +2,7 @@
 //!
 //! Scenario steps, chaos documents and fault generators construct a [`Fault`], the runner applies
 //! it, and the run record stores it. The module of each family defines its parameters, its
-//! classification, its undo and its description.
+//! classification, its undo, its description and its weaker versions for shrinking.
 //!
 //! | module | purpose |
 //! |---|---|

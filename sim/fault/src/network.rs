@@ -62,7 +62,7 @@ impl LinkFault {
     }
 
     /// Returns the value that shrinking minimizes: loss in thousandths, or delay in milliseconds.
-    pub fn strength(&self) -> u128 {
+    pub(crate) fn strength(&self) -> u128 {
         match self {
             Self::Loss(PacketLoss::Random(chance)) => (chance.probability * 1000.0).round() as u128,
             Self::Latency(delay) => (delay.latency + delay.jitter).as_millis(),
@@ -71,7 +71,7 @@ impl LinkFault {
     }
 
     /// Returns weaker versions of the fault. `shorter` returns the candidates for a duration.
-    pub fn weaker(&self, shorter: fn(Duration) -> Vec<Duration>) -> Vec<Self> {
+    pub(crate) fn weaker(&self, shorter: fn(Duration) -> Vec<Duration>) -> Vec<Self> {
         match *self {
             Self::Loss(PacketLoss::Random(chance)) => {
                 let percents = [1, 2, 5, 10, 15, 20, 25, 30, 40, 50, 60, 70, 80, 90].map(f64::from);

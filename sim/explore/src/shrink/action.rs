@@ -1,5 +1,6 @@
 //! Measures and simplifies the action of a step.
 
+use squall_fault::Fault;
 use squall_scenario::file::{FaultTargets, Links, StepAction};
 
 pub(super) fn parts(act: &StepAction) -> usize {
@@ -19,7 +20,7 @@ pub(super) fn parts(act: &StepAction) -> usize {
 }
 
 pub(super) fn strength(act: &StepAction) -> u128 {
-    act.link_fault().map_or(0, |(_, fault)| fault.strength())
+    act.fault().map_or(0, Fault::strength)
 }
 
 /// Returns the same fault with fewer targets.
@@ -36,9 +37,9 @@ pub(super) fn simpler(act: &StepAction) -> Vec<StepAction> {
 
 /// Returns weaker versions of a fault, weakest first.
 pub(super) fn weaker(act: &StepAction) -> Vec<StepAction> {
-    let Some((links, fault)) = act.link_fault() else { return Vec::new() };
+    let StepAction::Fault(fault, targets) = act else { return Vec::new() };
     let weaker = fault.weaker(super::numbers::shorter).into_iter();
-    weaker.map(|fault| StepAction::on_links(fault, links.clone())).collect()
+    weaker.map(|fault| StepAction::Fault(fault, targets.clone())).collect()
 }
 
 fn one_less<T: Clone>(names: &[T]) -> impl Iterator<Item = Vec<T>> {
@@ -66,4 +67,30 @@ fn simpler_links(links: &Links) -> Vec<Links> {
         all.push(Links { to: towards, ..links.clone() });
     }
     all
+}
+
+#[cfg(test)]
+mod tests {
+    use squall_scenario::Scenario;
+
+    use super::*;
+
+    #[test]
+    fn host_faults_have_weaker_versions() {
+        for (fault, expected) in [
+            ("clock: {offset: -10s, target: a}", "-1s"),
+            ("disk: {slow: 200ms, target: a}", "20ms"),
+            ("stress: {cpu: 6, target: a}", "1 x 100%"),
+        ] {
+            let text = format!(
+                "scenario: x\nsystem: {{compose: c.yaml}}\nphases: [{{phase: p, for: 1s, steps: [{fault}]}}]"
+            );
+            let scenario = Scenario::read("x.yaml".into(), &text).unwrap();
+            let action = &scenario.phases[0].steps[0].action;
+            let all = weaker(action);
+            let weakest = all[0].fault().unwrap().to_string();
+            assert!(weakest.contains(expected), "{weakest}");
+            assert!(all.iter().all(|it| (1..strength(action)).contains(&strength(it))), "{fault}");
+        }
+    }
 }
