@@ -106,13 +106,16 @@ pub(crate) enum CliCommand {
         options: Vec<String>,
     },
     /// Validate files and list ignored settings, without running anything
+    #[command(mut_arg("explore", |arg| arg.hide(true)))]
     Validate {
         /// Scenario files, Compose files, Kubernetes manifests, charts or directories of them, nginx
         /// *.conf or HAProxy *.cfg files, or `-` for manifests on stdin
         #[arg(value_name = "FILE", required_unless_present = "supported", value_parser = crate::stdin::path)]
-        files: Vec<PathBuf>,
+        paths: Vec<PathBuf>,
+        #[command(flatten)]
+        selection: Selection,
         /// List all directives or fields of this format and whether each is supported
-        #[arg(long, value_name = "WHAT", value_parser = ["nginx", "haproxy", "kubernetes"], conflicts_with = "files")]
+        #[arg(long, value_name = "WHAT", value_parser = ["nginx", "haproxy", "kubernetes"], conflicts_with_all = ["paths", "Selection"])]
         supported: Option<String>,
     },
     /// Print the JSON Schema of scenario files, for editor completion and validation

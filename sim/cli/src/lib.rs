@@ -194,7 +194,9 @@ impl Cli {
             CliCommand::List { directory } => scenarios::list(&directory),
             CliCommand::Outages { .. } => outages::list(),
             CliCommand::Validate { supported: Some(program), .. } => validate::supported(&program),
-            CliCommand::Validate { files, .. } => validate::validate(&files, context),
+            CliCommand::Validate { paths, selection, .. } => {
+                validate::validate(&paths, &selection, context)
+            }
             CliCommand::Completions { shell } => manual::completions(shell),
             CliCommand::Man { directory } => manual::pages(&directory),
             CliCommand::Schema => {

@@ -29,14 +29,18 @@ struct FileReport {
 }
 
 /// Runs `squall validate`.
-pub(crate) fn validate(files: &[PathBuf], context: &Context) -> CommandResult {
+pub(crate) fn validate(
+    files: &[PathBuf],
+    selection: &Selection,
+    context: &Context,
+) -> CommandResult {
     let mut programs = context.programs.clone();
     programs.images = programs.images.map(ImageLookup::deferring_pulls);
     let (context, mut exit) = (&context.with_programs(programs), CommandExit::Passed);
     // Scenarios often share a Compose file, so report each diagnostic only once.
     let (mut reported, mut reported_effects) = (Vec::new(), Vec::new());
     for path in files {
-        match validate_and_mask(path, context) {
+        match validate_and_mask(path, selection, context) {
             Ok(mut good) => {
                 good.without_effect = take_unreported(good.without_effect, &mut reported_effects);
                 for warning in &good.warnings {
@@ -89,38 +93,54 @@ fn print(path: &Path, good: &FileReport) -> io::Result<()> {
     out.flush()
 }
 
-fn validate_and_mask(path: &Path, context: &Context) -> Result<FileReport, Diagnostics> {
+fn validate_and_mask(
+    path: &Path,
+    selection: &Selection,
+    context: &Context,
+) -> Result<FileReport, Diagnostics> {
     if path.is_dir() {
         // Select the same file as `squall run`.
         let name = path.display().to_string();
         let found =
             scenarios::resolve(&name).map_err(|it| Diagnostic::at(Origin::new(name, 0), it))?;
-        return validate_and_mask(&found.path, context);
+        return validate_and_mask(&found.path, selection, context);
     }
     let secrets = Secrets::of_file(path, &context.programs.permissions.source_for_file(path));
     let mut report =
-        validate_file(path, context).map_err(|errors| secrets.masked_errors(errors))?;
+        validate_file(path, selection, context).map_err(|errors| secrets.masked_errors(errors))?;
     secrets.mask(&mut report.what);
     secrets.mask_diagnostics(&mut report.warnings);
     report.without_effect.iter_mut().for_each(|(setting, _)| secrets.mask(setting));
     Ok(report)
 }
 
-fn validate_file(path: &Path, context: &Context) -> Result<FileReport, Diagnostics> {
+fn validate_file(
+    path: &Path,
+    selection: &Selection,
+    context: &Context,
+) -> Result<FileReport, Diagnostics> {
     let (shown, programs) = (path.display().to_string(), &context.programs);
     let about_file = |message: String| Diagnostic::at(Origin::new(shown.as_str(), 0), message);
     programs.permissions.source_for_file(path).check_named(path).map_err(about_file)?;
+    // With options, a system is validated with the scenario that `squall run` would use.
+    let has_options = *selection != Selection::default();
     if kubernetes::represents_directory(path) {
-        return manifests(&shown, programs);
+        return if has_options {
+            scenario(path, &[], selection, context)
+        } else {
+            manifests(&shown, programs)
+        };
     }
     let text = squall_container::limits::read_named_file(path)
         .map_err(|error| about_file(format!("cannot read: {error}")))?;
     match InputKind::detect(path, &text) {
         Some(InputKind::Scenario) => {
             let title = file::title(&shown.as_str().into(), &text)?;
-            scenario(path, &title.variants, context)
+            let variants = if selection.variant.is_none() { &title.variants[..] } else { &[] };
+scenario(path, variants, selection, context)
         }
         Some(InputKind::Faults) => chaos(&shown, &text),
+        Some(InputKind::Manifests | InputKind::Compose) if has_options => scenario(path, &[], selection, context),
         Some(InputKind::Manifests) => manifests(&shown, programs),
         Some(InputKind::Compose) => compose_file(&shown, context),
         Some(InputKind::Config(sort)) => config(&shown, &text, &sort, programs),
@@ -138,10 +158,10 @@ fn validate_file(path: &Path, context: &Context) -> Result<FileReport, Diagnosti
 fn scenario(
     path: &Path,
     variants: &[String],
+    selection: &Selection,
     context: &Context,
 ) -> Result<FileReport, Diagnostics> {
-    let open = |variant| context.project(path, &Selection::from_variant(variant));
-    let project = open(None)?;
+    let project = context.project(path, selection)?;
     let plan = project.base();
     let scenario = &plan.scenario;
     let count = |n: usize, noun: &str| format!("{n} {noun}{}", if n == 1 { "" } else { "s" });
@@ -164,7 +184,9 @@ fn scenario(
     good.add(plan);
     let mut problems: Vec<Diagnostic> = Vec::new();
     for variant in variants {
-        match open(Some(variant)) {
+        match context
+            .project(path, &Selection { variant: Some(variant.clone()), ..selection.clone() })
+        {
             Ok(project) => good.add(project.base()),
             Err(Diagnostics(found)) => drop(take_unreported(found, &mut problems)),
         }

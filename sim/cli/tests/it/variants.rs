@@ -162,6 +162,14 @@ fn sweep_shrink_and_init_commands_use_the_selected_variant() {
 }
 
 #[test]
+fn validate_accepts_the_options_that_select_a_run() {
+    let directory = web("variants-validate");
+    expect_status(&directory, "validate web.yaml --variant killed --use web=stub", 0);
+    let output = expect_status(&directory, "validate docker-compose.yml --use web=stbu", 254);
+    assert_contains(&err(&output), &["did you mean `stub`?"]);
+}
+
+#[test]
 fn table_has_one_row_per_variant() {
     let directory = web("table");
     let output = expect_status(&directory, "sweep web.yaml --table=csv --columns requests", 0);
