@@ -32,6 +32,7 @@ impl Test {
             programs.add(name, squall_platform_simulated::user_program(loader.clone()));
         }
         programs.permissions = self.permissions.clone();
+        programs.view.get_or_insert_default();
         programs.images =
             Some(images::lookup(self.permissions.clone()).map_err(Diagnostics::from)?);
         Ok(programs)
