@@ -104,7 +104,10 @@ impl InvariantRegistry {
             Some(name) => format!("{path}: unknown invariant `{name}`"),
             None => format!("{path}: expected the name of an invariant"),
         };
-        let known = self.0.iter().map(|known| known.name);
+        // A prefix marks an invariant that is specific to one system.
+        let has_prefix = names.first().is_some_and(|name| name.contains('/'));
+        let known =
+            self.0.iter().map(|it| it.name).filter(|name| has_prefix || !name.contains('/'));
         let help = match names.first().and_then(|name| nearest(name, known)) {
             Some(name) => format!("did you mean `{name}`?"),
             None => {
