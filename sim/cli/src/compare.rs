@@ -71,7 +71,7 @@ pub(crate) fn compare(args: &CompareArgs, context: &Context) -> CommandResult {
         let runs = versions.each_ref().map(|_| runs.next().unwrap_or_default());
         let tolerance = args.tolerance(&versions[0].testbed.base().scenario);
         let differences = VersionDifferences::new(&runs, &tolerance);
-        check_stdout(print::print(args, &versions, &differences))?;
+        check_stdout(print::print(args, &versions, &runs, &differences))?;
         if args.html.is_some() {
             let runs = versions.each_ref().map(|version| first_run(args, version));
             let [old, new] = runs;

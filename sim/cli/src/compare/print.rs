@@ -3,6 +3,7 @@
 use std::io::{self, Write};
 
 use serde_json::json;
+use squall_record::Summary;
 use squall_report::comparison::VersionDifferences;
 use squall_report::metrics::MetricTolerance;
 use squall_testbed::ScenarioVersion;
@@ -13,6 +14,7 @@ use crate::text_stdout::TextStdout;
 pub(super) fn print(
     args: &CompareArgs,
     versions: &[ScenarioVersion; 2],
+    runs: &[Vec<Summary>; 2],
     differences: &VersionDifferences,
 ) -> io::Result<()> {
     let [old, new] = versions;
@@ -22,14 +24,15 @@ pub(super) fn print(
     let mut out = TextStdout::default();
     if args.format == CompareFormat::Json {
         let all = json!({
-            "scenario": scenario,
-            "old": old.name,
-            "new": new.name,
-            "place": old.replaced_path,
-            "seeds": args.seeds.to_string(),
-            "differences": differences,
-            "ignored": ignored,
-        });
+                   "scenario": scenario,
+                   "old": old.name,
+                   "new": new.name,
+                   "place": old.replaced_path,
+                   "seeds": args.seeds.to_string(),
+                   "differences": differences,
+                   "ignored": ignored,
+        "runs": {"old": results(&runs[0]), "new": results(&runs[1])},
+               });
         return writeln!(io::stdout(), "{all:#}");
     }
     if !differences.is_empty() {
@@ -75,4 +78,9 @@ pub(super) fn print(
         )?;
     }
     out.flush()
+}
+
+fn results(runs: &[Summary]) -> serde_json::Value {
+    let result = |run: &Summary| json!({"seed": run.seed, "verdict": run.verdict, "trace_hash": run.trace_hash});
+    runs.iter().map(result).collect()
 }

@@ -2,11 +2,13 @@
 
 use std::fs;
 
-use serde_json::Value;
+use serde_json::{Value, json};
 use squall::{Failure, Test};
 use squall_testing::has_package;
 
-use crate::common::{directory, err, had_real_programs, isolated, out, run, squall};
+use crate::common::{
+    directory, err, expect_status, had_real_programs, isolated, out, out_json, run, squall,
+};
 use crate::images::{BUSYBOX, save};
 
 /// If this variable is set, the test only runs the scenario through the library. It is then in a
@@ -81,8 +83,9 @@ fn commands_and_library_agree_on_verdict_and_trace() {
     run(project, &format!("run seed.yaml --expect-trace {trace}"), 1);
 
     let compare = "compare seed.yaml --configs compose.yaml other.yaml --seeds 3..14";
-    run(project, &format!("{compare} --html compare.html"), 0);
-    // A comparison has no trace hash, but it has the packets of failed requests with their times.
+    let output = expect_status(project, &format!("{compare} --html compare.html --format json"), 0);
+    let first = &out_json(&output)["runs"]["old"][0];
+    assert_eq!(*first, json!({"seed": 3, "verdict": "failed", "trace_hash": trace}));
     assert!(read("compare.html").contains(&read("why.svg")));
 
     let mut library = isolated(std::env::current_exe().unwrap().to_str().unwrap(), project);
