@@ -7,7 +7,7 @@ use std::process::Stdio;
 
 use squall_testing::has_package;
 
-use crate::common::{command, directory, had_real_programs, run, squall, write};
+use crate::common::{combined, command, directory, had_real_programs, run, squall, write};
 use crate::images::{BUSYBOX, save};
 
 const SERVICE: &str = "{image: 'acme/web:1', entrypoint: [sh, -c, 'ls -lAR /app; cat /app/src/a /b; sleep 9'], \
@@ -72,6 +72,23 @@ fn outputs_are_hidden_and_a_replay_names_other_files() {
     let text = run(&project, "replay run.json", 3);
     let names = "  directory data is new\n  file src/__init__.py is new\n  file src/a changed\n";
     assert!(text.contains(names), "{text}");
+}
+
+#[test]
+fn test_command_that_lists_the_project_replays_and_shrinks() {
+    let Some(project) = project("view-test", &["one"]) else { return };
+    write(
+        &project,
+        "s.yaml",
+        "scenario: s\nsystem: {compose: compose.yaml, images: [../web.tar]}\n",
+    );
+    let test = "one: sh -c 'ls -lAR /app; exit 1'";
+    let first = squall(&project, &["run", ".", "--test", test, "--record", "run.json"]);
+    assert_eq!(first.status.code(), Some(1), "{}", combined(&first));
+    assert!(run(&project, "replay run.json", 1).contains("\nreproduced: "));
+    let shrunk = combined(&squall(&project, &["shrink", ".", "--test", test, "--max-runs", "0"]));
+    let printed = shrunk.lines().find_map(|line| line.strip_prefix("  replay: squall "));
+    assert!(run(&project, printed.expect(&shrunk), 1).contains("reproduced: trace "));
 }
 
 #[test]

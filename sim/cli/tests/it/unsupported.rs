@@ -71,6 +71,12 @@ fn unsupported_behaviour_is_inconclusive_in_every_command_until_the_real_program
         let text = run(&project, command, 2);
         assert!(text.contains("X-Accel-Redirect"), "{command}: {text}");
     }
+    let text = crate::common::run(&project, "sweep x.yaml --seeds 1", 2);
+    let printed = text.lines().find_map(|line| line.strip_prefix("    replay: squall ")).unwrap();
+    assert!(run(&project, printed, 2).contains("reproduced: trace "));
+    assert!(run(&project, "sweep x.yaml --table", 1).contains("inconclusive"));
+    // This exits with 3 if it traces another run.
+    run(&project, "why sweep.jsonl --seed 1", 0);
     run(&project, "shrink x.yaml", 2);
     run(&project, "sweep x.yaml --use web=real --seeds 1 --output sweep.jsonl", 0);
     assert!(run(&project, "replay sweep.jsonl --seed 1", 0).contains("reproduced: passed"));

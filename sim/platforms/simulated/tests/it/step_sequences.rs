@@ -98,6 +98,15 @@ proptest! {
     }
 }
 
+#[test]
+fn power_loss_during_the_boot_after_a_power_loss() {
+    for at_ms in [2_050, 2_100, 2_200] {
+        let steps =
+            [1_000, at_ms].map(|at_ms| format!("{{at: {at_ms}ms, power_off: db, for: 1s}}"));
+        run("compose", COMPOSE, &steps, 1).unwrap();
+    }
+}
+
 /// Generates steps that are close enough to arrive while a container starts or stops.
 fn steps(
     own: &[&'static str],
