@@ -45,21 +45,21 @@ impl InvariantCheck for MonotonicReads {
         let last_us = reads.iter().map(|(read, _)| read.sent_us).max();
         let fault_us = requests::faults_us(run).max();
         Ok(match wrong.first() {
-    Some(&(read, value, most)) => InvariantResult::fail(format!(
-        "{count} of {total} reads wrong; the first, sent at {}, counts {value} after {most} \
-                 were seen",
-        seconds(read.sent_us)
-    ))
-    .first_violation(read),
-    None if total == 0 => {
-        InvariantResult::inconclusive(format!("no read of {} has a value", self.reads))
-    }
-    None if last_us <= fault_us => InvariantResult::inconclusive(format!(
-        "{total} of {total} reads correct, and none since the last fault, at {}",
-        seconds(fault_us.unwrap_or_default())
-    )),
-    None => InvariantResult::pass(format!("{total} of {total} reads correct")),
-})
+            Some(&(read, value, most)) => {
+                let sent = seconds(read.sent_us);
+                let first = format!("sent at {sent}, counts {value} after {most} were seen");
+                InvariantResult::fail(format!("{count} of {total} reads wrong; the first, {first}"))
+                    .first_violation(read)
+            }
+            None if total == 0 => {
+                InvariantResult::inconclusive(format!("no read of {} has a value", self.reads))
+            }
+            None if last_us <= fault_us => InvariantResult::inconclusive(format!(
+                "{total} of {total} reads correct, and none since the last fault, at {}",
+                seconds(fault_us.unwrap_or_default())
+            )),
+            None => InvariantResult::pass(format!("{total} of {total} reads correct")),
+        })
     }
 
     fn bind(&mut self, needs: &mut InvariantRequirements<'_>) {

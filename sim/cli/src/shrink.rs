@@ -46,7 +46,7 @@ pub(crate) fn shrink(args: &ShrinkArgs, context: &Context) -> CommandResult {
     let mut scenario = Scenario::clone(&plan.scenario);
     scenario.expected_failures.clear();
     scenario.allow_failure = None;
-    // `--explore` sets this, but after a fix the result must not pass without effective faults.
+    // Use the file's value, not that of `--explore`, so that the result needs effective faults to pass.
     scenario.allow_ineffective_faults = testbed.base().scenario.allow_ineffective_faults;
     scenario.seed = Some(seed);
     file.check_paths(&scenario)?;

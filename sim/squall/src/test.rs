@@ -281,8 +281,8 @@ impl Test {
         Workload(index, PhantomData)
     }
 
-    /// Adds a fault. A test whose faults all have no effect is inconclusive, unless they were
-    /// generated or [`Test::allow_ineffective_faults`] is set.
+    /// Adds a fault. A test whose faults all have no effect is inconclusive, unless one of them
+    /// was generated or [`Test::allow_ineffective_faults`] is set.
     #[track_caller]
     pub fn fault(&mut self, fault: impl Into<Fault>) -> &mut Self {
         self.faults.push((here(), fault.into()));

@@ -24,15 +24,15 @@ pub(super) fn print(
     let mut out = TextStdout::default();
     if args.format == CompareFormat::Json {
         let all = json!({
-                   "scenario": scenario,
-                   "old": old.name,
-                   "new": new.name,
-                   "place": old.replaced_path,
-                   "seeds": args.seeds.to_string(),
-                   "differences": differences,
-                   "ignored": ignored,
-        "runs": {"old": results(&runs[0]), "new": results(&runs[1])},
-               });
+            "scenario": scenario,
+            "old": old.name,
+            "new": new.name,
+            "place": old.replaced_path,
+            "seeds": args.seeds.to_string(),
+            "differences": differences,
+            "ignored": ignored,
+            "runs": {"old": results(&runs[0]), "new": results(&runs[1])},
+        });
         return writeln!(io::stdout(), "{all:#}");
     }
     if !differences.is_empty() {
@@ -81,6 +81,8 @@ pub(super) fn print(
 }
 
 fn results(runs: &[Summary]) -> serde_json::Value {
-    let result = |run: &Summary| json!({"seed": run.seed, "verdict": run.verdict, "trace_hash": run.trace_hash});
-    runs.iter().map(result).collect()
+    let results = runs.iter().map(|Summary { seed, verdict, trace_hash, .. }| {
+        json!({"seed": seed, "verdict": verdict, "trace_hash": trace_hash})
+    });
+    results.collect()
 }

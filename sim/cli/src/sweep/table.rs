@@ -51,7 +51,7 @@ fn make(args: &SweepArgs, context: &Context) -> Result<(Vec<TableRow>, ResultTab
     // The names of pods that report operations are known only after a run.
     let is_known = |name: &str| {
         let mut runs = rows.iter().flat_map(|row| &row.runs);
-        runs.any(|run| run.metrics.get("requests") != Some(&0))
+        runs.any(|run| run.metrics.get("requests").is_some_and(|count| *count > 0))
             || scenarios.iter().map(|scenario| scenario.testbed.base()).any(|plan| {
                 plan.outline.is_target(name)
                     || plan.scenario.clients.iter().any(|client| client.name.value == name)

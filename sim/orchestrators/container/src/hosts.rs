@@ -111,7 +111,7 @@ impl HostSignal {
         emulator: Option<&str>,
     ) -> Self {
         // These emulators always drain their connections, whereas the real programs do so only on
-        // their stop signal. HAProxy's, SIGUSR1, is not a termination and is never simulated.
+        // their stop signal. HAProxy's stop signal, SIGUSR1, is not simulated.
         let stop_signal = match emulator.filter(|_| implementation.is_emulator()) {
             Some(name @ ("nginx" | "haproxy")) => {
                 images::known_program(name).and_then(|image| image.stop_signal)

@@ -59,8 +59,8 @@ impl VersionDifferences {
         Self { runs_are_identical: old.eq(new), checks: check_differences(runs), metrics: measures }
     }
 
-    /// Returns the checks and the largest metric differences as a table. `seeds` is the number of runs of each
-    /// version.
+    /// Returns the checks and the largest metric differences as a table. `seeds` is the number
+    /// of runs of each version.
     pub fn table(&self, seeds: u128) -> TextTable {
         let mut table = TextTable::new();
         let head = ["", "", "old", "new", "difference", "seen in"];

@@ -196,8 +196,9 @@ fn sweep_page_is_inconclusive_if_a_property_was_never_satisfied() {
         let property =
             |result| json!({"kind": "sometimes", "result": result, "location": "app.py:31"});
         let retry = property(if seed == 7 { "passed" } else { "unmet" });
+        let verdict = if seed < 290 { "passed" } else { "no_effect" };
         let outcome = json!({
-            "scenario": "shop", "file": "shop.yaml", "seed": seed, "verdict": if seed < 290 { "passed" } else { "no_effect" }, "wall_ms": 0,
+            "scenario": "shop", "file": "shop.yaml", "seed": seed, "verdict": verdict, "wall_ms": 0,
             "properties": {"<img>": property("unmet"), "a retry": retry},
         });
         tally.add(&serde_json::from_value(outcome).unwrap());
