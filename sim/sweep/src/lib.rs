@@ -8,6 +8,7 @@
 //! | [`cluster`] | the executor on Kubernetes |
 //! | `outcome` | converts a child's result to the outcome of a run |
 //! | [`shrink`] | executes the runs of a shrinking search |
+//! | `merge` | combines the outputs of shards |
 //! | `replay` | the runs that are repeated to detect nondeterminism |
 //!
 //! Outcomes are reported in [`SweepGrid`] order regardless of completion order, so a sweep's result
@@ -18,6 +19,7 @@
 
 pub mod cluster;
 mod grid;
+mod merge;
 mod outcome;
 mod pool;
 mod replay;
@@ -33,6 +35,7 @@ use squall_explore::isolated::PoolEvent;
 use squall_record::sweep::{SweepEnding, SweepOutcome};
 
 pub use grid::{GridError, SeedRange, SweepGrid, SweepRun, SweepShard};
+pub use merge::ShardMerger;
 pub use outcome::{ChildRunResult, outcome};
 pub use pool::{LocalPool, RunEvent, RunPool};
 pub use replay::{ReplaySample, repeat};

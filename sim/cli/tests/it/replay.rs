@@ -165,6 +165,14 @@ fn sweep_results_replay_and_merge_with_their_fingerprints() {
     run(&directory, "sweep s.yaml --variant killed --seeds 0..2 --shard 1/2 --output 1.jsonl", 1);
     let text = run(&directory, "sweep --merge 0.jsonl 1.jsonl", 1);
     assert_contains(&text, "another environment than shard 0/2:\n    file nginx.conf changed\n");
+    run(
+        &directory,
+        "sweep s.yaml --variant killed --seeds 0..2 --shard 0/2 --use *=emulator --output 2.jsonl",
+        1,
+    );
+    let text = run(&directory, "sweep --merge 0.jsonl 2.jsonl", 1);
+    assert_contains(&text, "than another attempt of shard 0/2:\n    file nginx.conf changed\n");
+    assert_contains(&text, "the runs of s.yaml (killed) have different options");
 }
 
 #[test]

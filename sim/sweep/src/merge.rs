@@ -1,0 +1,95 @@
+//! Combines the outputs of a sweep's shards.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::error::Error;
+
+use serde_json::Value;
+use squall_record::Selection;
+use squall_record::sweep::{SweepEnding, SweepOutcome, SweepSummary, SweepTally};
+use squall_testbed::fingerprint;
+
+use crate::SweepShard;
+
+/// The runs and summaries of the shards that have been read so far.
+#[derive(Debug, Default)]
+pub struct ShardMerger {
+    pub tally: SweepTally,
+    /// Sorted by shard. If a shard ran twice, the more complete attempt comes first.
+    summaries: Vec<(SweepShard, SweepSummary)>,
+    /// The selections of each scenario, by label.
+    selections: BTreeMap<String, BTreeSet<Selection>>,
+}
+
+impl ShardMerger {
+    /// Adds one line of JSON, which is a run's outcome or a shard's summary.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the line is neither.
+    pub fn add_line(&mut self, line: &str) -> Result<(), Box<dyn Error>> {
+        let mut value: Value = serde_json::from_str(line)?;
+        if let Some(summary) = value.get_mut("summary") {
+            let summary: SweepSummary = serde_json::from_value(summary.take())?;
+            self.summaries.push((SweepShard::parse(&summary.shard, None)?, summary));
+            self.summaries.sort_by_key(|(shard, summary)| (*shard, summary.ended));
+        } else {
+            let outcome: SweepOutcome = serde_json::from_value(value)?;
+            self.tally.merge(&outcome);
+            self.selections.entry(outcome.label()).or_default().insert(outcome.selection);
+        }
+        Ok(())
+    }
+
+    /// Returns the summary of all runs, and warnings about missing or inconsistent shards.
+    pub fn summary(&self) -> (SweepSummary, Vec<String>) {
+        let parts = || self.summaries.chunk_by(|a, b| a.0 == b.0).map(|attempts| &attempts[0].1);
+        let missing = self.missing();
+        let ended = parts().map(|part| part.ended).max().filter(|_| missing.is_empty());
+        let ended = ended.unwrap_or(SweepEnding::Interrupted);
+        let planned = parts().map(|part| part.planned).fold(0, u64::saturating_add);
+        let planned = planned.max(self.tally.counts().runs);
+        let wall_ms = parts().map(|part| part.wall_ms).max().unwrap_or(0);
+        let mut summary = self.tally.summary("0/1".to_owned(), planned, ended, wall_ms);
+        for part in parts() {
+            summary.replays.runs = summary.replays.runs.saturating_add(part.replays.runs);
+            summary.replays.diverged.extend(part.replays.diverged.iter().cloned());
+        }
+        let missing =
+            missing.iter().map(|name| format!("{name} did not finish, or its output is missing"));
+        let mixed = self.selections.iter().filter(|(_, selections)| selections.len() > 1);
+        let mixed = mixed.map(|(label, _)| format!("the runs of {label} have different options"));
+        let mut warnings = Vec::from_iter(missing.chain(mixed));
+        warnings.extend(self.merge_fingerprints(&mut summary));
+        (summary, warnings)
+    }
+
+    /// Adds the first fingerprint of each scenario to `summary`, and describes those that differ.
+    fn merge_fingerprints(&self, summary: &mut SweepSummary) -> Vec<String> {
+        let (mut first, mut warnings) = (BTreeMap::new(), Vec::new());
+        for (shard, part) in &self.summaries {
+            for (label, own) in &part.fingerprints {
+                let (other, expected) = *first.entry(label).or_insert((shard, own));
+                summary.fingerprints.insert(label.clone(), expected.clone());
+                let differences = fingerprint::differences(expected, own).join("\n    ");
+                let attempt = if other == shard { "another attempt of " } else { "" };
+                if !differences.is_empty() {
+                    warnings.push(format!(
+                        "shard {shard} ran {label} in another environment than {attempt}shard {other}:\n    {differences}"
+                    ));
+                }
+            }
+        }
+        warnings
+    }
+
+    /// Returns the names of the shards that have no summary.
+    fn missing(&self) -> Vec<String> {
+        let Some(total) = self.summaries.iter().map(|(shard, _)| shard.total()).max() else {
+            return vec!["the sweep".to_owned()];
+        };
+        let present =
+            BTreeSet::from_iter(self.summaries.iter().map(|(shard, _)| shard.to_string()));
+        let all = (0..total).map(|index| format!("{index}/{total}"));
+        all.filter(|name| !present.contains(name)).map(|name| format!("shard {name}")).collect()
+    }
+}
