@@ -154,8 +154,8 @@ impl Cli {
         if let CliCommand::Sweep(sweep) = &mut args.command
             && !sweep.merge
         {
-            for path in sweep.paths.iter_mut().filter(|path| path.as_os_str() == "-") {
-                *path = stdin::path("-").map_err(exit::bad_input)?;
+            for path in sweep.paths.iter_mut().filter(|it| it.to_string_lossy().starts_with('-')) {
+                *path = stdin::path(&path.to_string_lossy()).map_err(exit::bad_input)?;
             }
         }
         let invocation = args.permissions.invocation();

@@ -16,7 +16,7 @@ use squall_testbed::fingerprint::{self, Fingerprint};
 use crate::args::{RunArgs, RunPlatform, SelectedRun, is_selection};
 use crate::exit::{CommandExit, bad_input, print_stderr};
 use crate::permissions::PermissionArgs;
-use crate::scenarios::ResolvedFile;
+use crate::scenarios::{ResolvedFile, as_operand};
 
 /// Maximum length of text from a record in a message, in characters.
 const TEXT_CHARS_MAX: usize = 500;
@@ -115,7 +115,7 @@ pub(crate) fn open(
     let files = files.collect::<Result<_, _>>()?;
     permissions.restrict(&replay.invocation);
     Ok(SelectedRun {
-        file: ResolvedFile { path, note: None },
+        file: ResolvedFile { path: as_operand(path), note: None },
         selection: Selection { files, ..replay.selection },
         seed: replay.seed,
         expected: Some(expected),

@@ -170,6 +170,17 @@ fn validate_accepts_the_options_that_select_a_run() {
 }
 
 #[test]
+fn file_with_a_leading_hyphen_is_not_printed_as_an_option() {
+    let directory = web("variants-hyphen");
+    write(&directory, "-web.yaml", SCENARIO);
+    for line in
+        ["run --variant killed -- -web.yaml", "sweep --variant killed --seeds 1 -- -web.yaml"]
+    {
+        assert_contains(&out(&expect_status(&directory, line, 1)), &["squall run ./-web.yaml "]);
+    }
+}
+
+#[test]
 fn table_has_one_row_per_variant() {
     let directory = web("table");
     let output = expect_status(&directory, "sweep web.yaml --table=csv --columns requests", 0);
