@@ -34,6 +34,11 @@ pub(crate) fn validate(
     selection: &Selection,
     context: &Context,
 ) -> CommandResult {
+    if selection.explore {
+        return Err(bad_input(
+            "`validate` does not accept `--explore`\n  help: use `squall run FILE --explore`",
+        ));
+    }
     let mut programs = context.programs.clone();
     programs.images = programs.images.map(ImageLookup::deferring_pulls);
     let (context, mut exit) = (&context.with_programs(programs), CommandExit::Passed);
@@ -165,17 +170,14 @@ fn scenario(
     let plan = project.base();
     let scenario = &plan.scenario;
     let count = |n: usize, noun: &str| format!("{n} {noun}{}", if n == 1 { "" } else { "s" });
-    let mut good = FileReport {
-        what: format!(
-            "the scenario {}: {}, {}, {:?}",
-            scenario.name,
-            count(plan.outline.members.len(), "container"),
-            count(scenario.phases.len(), "phase"),
-            plan.timeline.end
-        ),
-        without_effect: Vec::new(),
-        warnings: Vec::new(),
+    let containers = count(plan.outline.members.len(), "container");
+    let what = if project.needs_discovery() {
+        format!("a system of {containers}; its phases depend on a discovery run")
+    } else {
+        let phases = count(scenario.phases.len(), "phase");
+        format!("the scenario {}: {containers}, {phases}, {:?}", scenario.name, plan.timeline.end)
     };
+    let mut good = FileReport { what, without_effect: Vec::new(), warnings: Vec::new() };
     if !variants.is_empty() {
         good.what += &format!(", variants: {}", variants.join(", "));
     }

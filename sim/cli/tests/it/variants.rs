@@ -165,6 +165,10 @@ fn sweep_shrink_and_init_commands_use_the_selected_variant() {
 fn validate_accepts_the_options_that_select_a_run() {
     let directory = web("variants-validate");
     expect_status(&directory, "validate web.yaml --variant killed --use web=stub", 0);
+    let output = expect_status(&directory, "validate web.yaml --explore", 254);
+    assert_contains(&err(&output), &["does not accept `--explore`"]);
+    let output = expect_status(&directory, "validate docker-compose.yml --use web=stub", 0);
+    assert_contains(&out(&output), &["its phases depend on a discovery run"]);
     let output = expect_status(&directory, "validate docker-compose.yml --use web=stbu", 254);
     assert_contains(&err(&output), &["did you mean `stub`?"]);
 }
