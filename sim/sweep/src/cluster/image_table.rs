@@ -10,7 +10,7 @@ use squall_container::{ImageUnavailable, LocalImage, WantedImage};
 use squall_host::Mutex;
 use squall_scenario::{ImageLookup, ProgramRegistry};
 
-/// The result of each lookup, by its [`key`].
+/// The result of each lookup, by its `key`.
 #[derive(Clone, Default)]
 pub struct ImageTable(Arc<Mutex<BTreeMap<String, Lookup>>>);
 
