@@ -297,7 +297,7 @@ const tests = {
 
   async 'a failed request has its own shape and colour'(page) {
     await page.goto(pathToFileURL(failed).href);
-    assert.match(await page.locator('.headline').innerText(), /✗ failed\s+success in "one at a time" was [\d.]+%/);
+    assert.match(await page.locator('.headline').innerText(), /✗ failed\s+\(.* were emulated\)\s+success in "one at a time" was [\d.]+%/);
     assert.match(await page.locator('.latency .key').innerText(), /✕\s*failed/);
     const colours = await page.evaluate(({x, y}) => {
       const canvas = document.querySelector('.charts canvas');
