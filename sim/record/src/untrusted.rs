@@ -1,6 +1,8 @@
 //! Makes program output safe to print: without escape sequences or CI commands, and of bounded
 //! length.
 
+use std::borrow::Cow;
+
 /// Removes ANSI control sequences, replaces the characters that [`is_unprintable`] matches, and
 /// escapes CI commands.
 ///
@@ -21,6 +23,31 @@ pub fn printable(text: &str) -> String {
         }
     }
     escape_ci_commands(&result)
+}
+
+/// Returns the text of a line without its ECMA-48 escape sequences, such as colours and hyperlinks,
+/// and without a trailing carriage return.
+pub fn plain_text(line: &str) -> Cow<'_, str> {
+    let line = line.trim_end_matches('\r');
+    if !line.contains('\u{1b}') {
+        return line.into();
+    }
+    let mut result = String::with_capacity(line.len());
+    let mut chars = line.chars().peekable();
+    while let Some(char) = chars.next() {
+        if char != '\u{1b}' {
+            result.push(char);
+        } else if chars.next_if_eq(&']').is_some() {
+            // An operating system command ends with BEL or with the escape sequence ST.
+            while chars.next_if(|next| !matches!(next, '\u{7}' | '\u{1b}')).is_some() {}
+            chars.next_if_eq(&'\u{7}');
+        } else {
+            let last = if chars.next_if_eq(&'[').is_some() { '?' } else { '/' };
+            while chars.next_if(|next| (' '..=last).contains(next)).is_some() {}
+            chars.next_if(|next| ('0'..='~').contains(next));
+        }
+    }
+    result.into()
 }
 
 /// Like [`printable`], but returns `None` if that would not change the text.
@@ -80,6 +107,17 @@ mod tests {
         );
         assert_eq!(one_line("ab\ncd", 5), "ab cd");
         assert_eq!(one_line("äb\ncde", 5), "äb c…");
+    }
+
+    #[test]
+    fn plain_text_has_no_colours_hyperlinks_or_carriage_return() {
+        for line in [
+            "\u{1b}[1;31mFATAL\u{1b}[0m: disk\r",
+            "\u{1b}[38:5:9mFATAL\u{1b}(B\u{1b}[m: disk",
+            "\u{1b}]8;;http://a\u{1b}\\FATAL\u{1b}]8;;\u{7}: disk",
+        ] {
+            assert_eq!(plain_text(line), "FATAL: disk");
+        }
     }
 
     #[test]

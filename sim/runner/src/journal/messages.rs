@@ -113,8 +113,10 @@ impl Journal {
         self.record_output(at, host, MAIN_PROCESS, text);
     }
 
-    /// Records a line of output from a command. A line that is a message is not logged.
+    /// Records a line of output from a command, without its escape sequences. A line that is a
+    /// message is not logged.
     pub fn record_output(&self, at: Duration, host: &str, command_id: u32, text: &str) {
+        let text = &*squall_record::untrusted::plain_text(text);
         if message::is_message(text) {
             self.record_message(at, host, command_id, text);
         } else {
