@@ -45,7 +45,7 @@ pub fn record(requests: Vec<RequestRecord>) -> RunRecord {
         },
         requests,
         request_traces: Default::default(),
-        connections: Default::default(),
+        contacts: None,
         exchanges: Default::default(),
         events: vec![],
         changes: vec![],
@@ -117,6 +117,7 @@ pub fn pod_of(name: &str, workload: &str) -> StateChange {
         status: "running".into(),
         ready: true,
         restarts: 0,
+        is_final: false,
     };
     StateChange { at_us: 0, state: State::Pod(pod) }
 }

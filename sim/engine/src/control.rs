@@ -15,11 +15,11 @@ use squall_host::launch::{BoxError, chain};
 use squall_host::{Host, Mutex, Shutdown};
 use tokio::sync::oneshot;
 
+use crate::contacts::Contacts;
 use crate::engine::{Engine, ROOT_HOST};
 use crate::failure::SimulatorError;
 use crate::interpose;
 use crate::network::LinkTraffic;
-use crate::uses::{AllUses, HostUse};
 use squall_fault::Link;
 use squall_fault::clock::ClockSkew;
 use squall_fault::cpu::{CpuLoad, CpuModel};
@@ -103,7 +103,7 @@ pub struct Control {
     queue: Arc<Mutex<Queue>>,
     start_ns: u64,
     pub(crate) traffic: LinkTraffic,
-    pub(crate) uses: AllUses,
+    pub contacts: Contacts,
 }
 
 impl Control {
@@ -112,7 +112,7 @@ impl Control {
             queue: Arc::default(),
             start_ns,
             traffic: LinkTraffic::default(),
-            uses: AllUses::default(),
+            contacts: Contacts::default(),
         }
     }
 
@@ -273,17 +273,6 @@ impl Control {
     /// configuration.
     pub fn faulted_packets(&self, from: HostId, to: HostId) -> u64 {
         self.traffic.packets(from, to).load(Ordering::Relaxed)
-    }
-
-    /// Returns when other hosts last sent traffic to `host`, or to hosts that share its network
-    /// namespace.
-    pub fn last_use(&self, host: HostId) -> HostUse {
-        self.uses.for_host(host).last()
-    }
-
-    /// Returns the other hosts that have sent a SYN or a datagram to a service port of `host`.
-    pub fn clients_of(&self, host: HostId) -> Vec<HostId> {
-        self.uses.for_host(host).clients()
     }
 
     /// Redirects incoming connections for `port` to the port `to` on the same host, like the

@@ -14,6 +14,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use futures::future::BoxFuture;
 use rustc_hash::FxHashMap;
 use slab::Slab;
+use squall_fault::ContactKind;
 use squall_host::Mutex;
 use squall_host::preemption::PreemptionLedger;
 
@@ -396,8 +397,16 @@ impl Engine {
         // As in `wake`, schedule a timer event only if no pending one fires as early.
         let timer_ns = kernel.io.timers.next_ns();
         let timer_ns = timer_ns.filter(|at_ns| host.timer_at_ns.is_none_or(|then| then > *at_ns));
+        let has_listened = std::mem::take(&mut kernel.io.has_listened);
+        let unrouted = std::mem::take(&mut kernel.io.unrouted);
         drop(kernel);
         host.timer_at_ns = timer_ns.or(host.timer_at_ns);
+        if has_listened {
+            self.record_contact(id, id, ContactKind::Listen);
+        }
+        for peer in unrouted.iter().filter_map(|address| self.by_address.get(&address.ip())) {
+            self.record_contact(id, *peer, ContactKind::Failure);
+        }
         if let Some(at_ns) = timer_ns {
             self.schedule(at_ns, EngineEvent::Timer(id));
         }
@@ -433,12 +442,12 @@ impl Engine {
         } else {
             None
         };
-        if let Some(to) = to.filter(|to| *to != from) {
-            self.hosts[to].uses.record_packet(from, &packet, self.elapsed_ns());
-        }
         let delivery = to.map_or(PacketOutcome::Lost, |to| {
             self.network.transmit(from, to, &packet, self.now_ns)
         });
+        if let Some(to) = to.filter(|to| *to != from) {
+            self.record_packet(from, to, &packet, delivery == PacketOutcome::Lost);
+        }
         let kind = match delivery {
             PacketOutcome::Arrives { .. } | PacketOutcome::Duplicated { .. } => TraceKind::Send,
             PacketOutcome::Lost | PacketOutcome::TooBig { .. } => TraceKind::Lost,

@@ -21,7 +21,6 @@ use crate::driver::{SharedKernel, SimulatedNet};
 use crate::interpose;
 use crate::kernel::Kernel;
 use crate::log::{CapturedOutput, SharedLines};
-use crate::uses::UseTimes;
 use squall_fault::SeededRandom;
 
 thread_local! {
@@ -57,7 +56,6 @@ pub(crate) struct SimulatedHost {
     pub(crate) timer_at_ns: Option<u64>,
     /// Wakers of the tasks that the kernel has made ready since the process last ran.
     pub(crate) wakers: Vec<Waker>,
-    pub(crate) uses: Arc<UseTimes>,
 }
 
 /// All hosts, indexed by their identifiers.
@@ -183,7 +181,6 @@ impl SimulatedHost {
             wake_at_ns: None,
             timer_at_ns: None,
             wakers: Vec::new(),
-            uses: Arc::default(),
         }
     }
 

@@ -16,7 +16,7 @@
 //! | `control` | the API for controlling hosts and injecting faults |
 //! | `kernel` | a host's TCP, UDP and neighbour table |
 //! | `network` | links: delay, loss, reordering, rate limits, partitions |
-//! | `uses` | when a host last received traffic |
+//! | `contacts` | when each host last communicated with each other host |
 //! | `driver`, `disk` | the simulated implementation of `squall-host` |
 //! | `trace`, `log` | the event trace and process output |
 //! | `observe` | network events as typed values |
@@ -48,6 +48,7 @@ rustdocflags = [\"--cfg\", \"tokio_unstable\"]
 mod alarm;
 mod assumptions;
 mod clock;
+mod contacts;
 mod control;
 mod cpu;
 mod disk;
@@ -64,11 +65,11 @@ pub mod observe;
 mod run;
 mod time;
 mod trace;
-mod uses;
 
 use std::io;
 
 pub use alarm::sleep_precisely;
+pub use contacts::Contacts;
 pub use control::{Control, HostId, HostMount, HostSpec, JoinSpec, ProcessExit};
 pub use failure::{SimulatorError, catch_panic, contain_panics};
 pub use kernel::WrongPort;
@@ -76,7 +77,6 @@ pub use log::{LineObserver, LineStream, ProcessLine};
 pub use run::{Config, SimulationOutcome, prepare, run};
 pub use squall_fault::Link;
 pub use squall_fault::SeededRandom;
-pub use uses::HostUse;
 
 /// Returns the `io::Error` for an errno value.
 fn errno(number: i32) -> io::Error {

@@ -105,7 +105,7 @@ impl RunGenerator {
             (phase.name.clone(), Duration::from_millis(phase.to_ms.saturating_sub(phase.from_ms)))
         });
         self.layout.baseline = durations.collect();
-        self.layout.connections = Some(record.connections.clone());
+        self.layout.connections = Some(record.connections());
     }
 
     /// Describes the fault kinds and services that are never part of a generated fault.

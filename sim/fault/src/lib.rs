@@ -18,11 +18,13 @@
 //! | [`dns`] | failed or random DNS lookups |
 //! | [`failpoint`] | the syscalls at which a step can fire |
 //! | [`hit`] | tracks whether a fault affected anything |
+//! | `contact` | the ways in which a host depends on another |
 //! | [`random`] | a seeded random number generator |
 //!
 //! Out of scope: targets, timing, scenario syntax, and the effect of a fault on a platform.
 
 pub mod clock;
+mod contact;
 pub mod cpu;
 mod deployment;
 pub mod disk;
@@ -41,6 +43,7 @@ mod signal;
 
 use std::fmt;
 
+pub use contact::ContactKind;
 pub use deployment::{KubectlVerb, PodFault};
 pub use fault::{Fault, FaultClass, Undo};
 pub use hit::RuleHit;

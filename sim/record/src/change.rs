@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Name, RunRecord};
+use crate::{Name, RunRecord, pod_name};
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StateChange {
@@ -43,6 +43,49 @@ pub struct Pod {
     pub ready: bool,
     /// Number of container restarts.
     pub restarts: u32,
+    /// Whether the pod has exited and its restart policy does not start it again.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_final: bool,
+}
+
+impl Pod {
+    /// Returns true if the pod is being deleted.
+    pub fn is_terminating(&self) -> bool {
+        self.status.as_str() == "Terminating"
+    }
+}
+
+/// The last state of every pod that has existed. A `host` may be a pod or one of its containers.
+#[derive(Debug)]
+pub struct Pods<'a>(BTreeMap<&'a str, &'a Pod>);
+
+impl<'a> Pods<'a> {
+    pub fn new(changes: &'a [StateChange]) -> Self {
+        let pods = changes.iter().filter_map(|change| match &change.state {
+            State::Pod(pod) => Some((pod.name.as_str(), pod)),
+            _ => None,
+        });
+        Self(pods.collect())
+    }
+
+    pub fn get(&self, host: &str) -> Option<&'a Pod> {
+        self.0.get(pod_name(host)).copied()
+    }
+
+    /// Returns the workload of a host, or the name itself if it is not that of a pod.
+    pub fn service<'n>(&self, host: &'n str) -> &'n str
+    where
+        'a: 'n,
+    {
+        self.get(host).map_or(host, |pod| pod.workload.as_str())
+    }
+
+    /// Returns true if `names` contains the host, or its pod, workload or node.
+    pub fn is_among(&self, host: &str, names: &[Name]) -> bool {
+        let pod = self.get(host).into_iter();
+        let mut own = pod.flat_map(|pod| [&pod.name, &pod.workload].into_iter().chain(&pod.node));
+        names.iter().any(|name| name.as_str() == host) || own.any(|name| names.contains(name))
+    }
 }
 
 /// The states of a pod or container with their times, in time order. `None` means that it was

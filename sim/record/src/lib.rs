@@ -12,6 +12,9 @@
 //! | [`event`] | event types |
 //! | [`timed_event`] | an event with its timestamp and targets |
 //! | [`fault_interval`] | when each fault began and ended |
+//! | [`process`] | when and why each container's process started and ended |
+//! | [`contact`] | which hosts communicated |
+//! | [`fault_effect`] | which processes each fault affected |
 //! | [`log`] | process output |
 //! | [`change`] | changes to pods and endpoints |
 //! | [`request_trace`] | the path of one request through the system |
@@ -28,15 +31,18 @@
 //! from combining results into a verdict), formatting, and simulator types.
 
 pub mod change;
+pub mod contact;
 pub mod container;
 pub mod event;
 pub mod exchange;
 pub mod failed_check;
+pub mod fault_effect;
 pub mod fault_interval;
 pub mod log;
 pub mod name;
 pub mod operation;
 pub mod origin;
+pub mod process;
 pub mod property;
 mod replay;
 pub mod request;
@@ -53,22 +59,27 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-pub use change::{Pod, State, StateChange};
+pub use change::{Pod, Pods, State, StateChange};
+pub use contact::Contact;
 pub use container::{ContainerInfo, Implementation, ReplacedContainers};
 pub use event::{Cause, Event};
 pub use exchange::{HttpContent, HttpExchange};
 pub use failed_check::FailedCheck;
+pub use fault_effect::FaultEffects;
 pub use fault_interval::FaultInterval;
 pub use log::{Line, Log};
 pub use name::{Name, pod_name};
 pub use operation::{Dependency, Operation};
 pub use origin::{BuildInfo, Origin};
+pub use process::{ProcessExit, ProcessLife, Terminator};
 pub use property::{Property, PropertyExample, PropertyKind, UnmetProperty};
 pub use replay::{Invocation, Replay};
 pub use request::{Failure, HttpResult, Outcome, RequestRecord};
 pub use request_trace::RequestTrace;
 pub use selection::{Selection, option_words};
-pub use squall_fault::{Fault, FaultClass, KubectlVerb, LinkFault, ProcessAction, ProcessSignal};
+pub use squall_fault::{
+    ContactKind, Fault, FaultClass, KubectlVerb, LinkFault, ProcessAction, ProcessSignal,
+};
 pub use summary::{
     Expectation, IgnoredSetting, IneffectiveFault, Invariant, Latency, MovedRequests, Phase,
     PlatformKind, Startup, Summary, Verdict,
@@ -94,10 +105,9 @@ pub struct RunRecord {
     /// Changes to pods and endpoints, in time order.
     #[serde(default)]
     pub changes: Vec<StateChange>,
-    /// The pairs of services or workloads in which the first connected to the second. Recorded only
-    /// in the simulation.
-    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
-    pub connections: BTreeSet<(String, String)>,
+    /// Which hosts communicated. `None` on the real platforms, which cannot observe that.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub contacts: Option<BTreeSet<Contact>>,
     pub log: Log,
     /// Simulated wall-clock time at the start of the run, in microseconds since the Unix epoch.
     #[serde(default)]

@@ -202,15 +202,18 @@ impl MovedRequests {
     }
 }
 
-/// A fault that affected no traffic, so the run did not test whether the system tolerates it.
+/// A fault that affected nothing or that no check observed, so the run did not test whether the system tolerates it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct IneffectiveFault {
     /// The host or the fault: `redis`, `partition: api and redis`.
     pub what: String,
-    /// Why the fault had no effect, for example that its target received no requests.
+    /// Why the fault had no effect, for example that no check observed its target afterwards.
     pub why: String,
+    /// The start of the fault, in microseconds since the start of the run.
+    #[serde(default)]
+    pub at_us: u64,
     /// The fault's id, as in [`TimedEvent::begins`](crate::TimedEvent::begins), for a link, disk,
-    /// HTTP or DNS fault or a power loss.
+    /// HTTP or DNS fault that matched no packet or operation.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub id: Option<u32>,
 }

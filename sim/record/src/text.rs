@@ -53,7 +53,7 @@ impl EditText for RunRecord {
             exchanges,
             events,
             changes,
-            connections: _,
+            contacts: _,
             log,
             epoch_us: _,
             origin,

@@ -120,12 +120,13 @@ pub(crate) fn find_ineffective<'a>(
     record: &'a RunRecord,
     fault: &FaultInterval<'_>,
 ) -> Option<&'a IneffectiveFault> {
-    let mut phases = record.summary.phases.iter();
-    let phase =
-        phases.find(|phase| (phase.from_ms..phase.to_ms).contains(&(fault.from_us / 1000)))?;
-    phase.ineffective_faults.iter().find(|one| match one.id {
+    let mut all = record.summary.phases.iter().flat_map(|phase| &phase.ineffective_faults);
+    all.find(|one| match one.id {
         Some(_) => one.id == fault.event.begins,
-        None => one.what == fault.host_list(),
+        None => {
+            one.at_us == fault.from_us
+                && (one.what == fault.host_list() || one.what == fault.event.event.to_string())
+        }
     })
 }
 

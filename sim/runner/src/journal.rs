@@ -133,6 +133,15 @@ impl Journal {
         read(&inner.events, &inner.log)
     }
 
+    /// Calls `read` with the events and state changes recorded so far.
+    pub(crate) fn with_states<T>(
+        &self,
+        read: impl FnOnce(&[TimedEvent], &[StateChange]) -> T,
+    ) -> T {
+        let inner = self.0.lock();
+        read(&inner.events, &inner.changes)
+    }
+
     /// Returns a host's last log lines, and the error with which its process exited.
     pub fn last_output(&self, host: &str) -> String {
         let inner = self.0.lock();

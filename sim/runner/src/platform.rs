@@ -5,6 +5,7 @@
 //! the Docker and Kubernetes platforms implement them for real. Methods return immediately unless
 //! they return a future, and faults take effect at the current time.
 
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::time::Duration;
 
@@ -15,6 +16,7 @@ use squall_fault::disk::FileDamage;
 use squall_fault::{HostFault, Link, http};
 use squall_host::Program;
 use squall_host::command::CommandOutput;
+use squall_record::Contact;
 use squall_yaml::Located;
 use tokio::sync::oneshot;
 
@@ -60,26 +62,15 @@ pub trait Platform: Send + Sync + 'static {
         host
     }
 
-    /// Returns true if the platform counts the packets, requests, lookups and file operations that
-    /// a fault affects.
-    fn tracks_fault_coverage(&self) -> bool {
-        false
+    /// Returns the contacts of all hosts so far, or `None` if the platform cannot observe them. It
+    /// then also does not count the packets and operations that a fault affects.
+    fn contacts(&self) -> Option<BTreeSet<Contact>> {
+        None
     }
 
     /// Returns the number of packets sent from one host to another while their link had a fault.
     fn faulted_packets(&self, _from: HostId, _to: HostId) -> u64 {
         0
-    }
-
-    /// Returns when a host last received traffic. Meaningful only if the platform tracks fault
-    /// coverage.
-    fn last_use(&self, _host: HostId) -> HostUsage {
-        HostUsage::default()
-    }
-
-    /// Returns the hosts that have connected to `host`, or none if the platform does not track that.
-    fn clients_of(&self, _host: HostId) -> Vec<HostId> {
-        Vec::new()
     }
 
     /// Configures the one-way link from `from` to `to`. Packets in flight and loopback traffic are
@@ -167,15 +158,6 @@ pub enum CommandError {
     /// The command could not be started, for example because its program does not exist.
     #[error("{0}")]
     CannotStart(String),
-}
-
-/// When a host last received traffic, as time since the start of the run; `None` for never.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct HostUsage {
-    pub last_request: Option<Duration>,
-    pub last_response: Option<Duration>,
-    /// True if the host had listened on a port when its process exited.
-    pub was_server: bool,
 }
 
 /// An asynchronous operation on the system. The error is a user-facing message.

@@ -1,9 +1,11 @@
 //! Collects the evaluations of properties during a run, and turns them into check results.
 //!
 //! SDK assertions, scenario properties, exit statuses of commands and the default properties
-//! (`exits`) all use the same table.
+//! (`defaults`, `exits`, `recovery`) all use the same table.
 
-pub(crate) mod exits;
+pub(crate) mod defaults;
+mod exits;
+pub(crate) mod recovery;
 
 use std::collections::BTreeMap;
 

@@ -10,7 +10,7 @@
 //! | `commands` | runs workloads and other commands in containers |
 //! | `declared` | evaluates the properties of the scenario |
 //! | `roles` | resolves the roles that steps target |
-//! | `fault_coverage` | detects faults that had no effect |
+//! | `fault_coverage` | detects faults that the run did not test |
 //! | `notes` | unsolicited diagnostics about the run |
 //!
 //! Out of scope: how operations are performed (see [`Platform`] and [`SystemUnderTest`]).
@@ -35,8 +35,8 @@ use futures::future::BoxFuture;
 use squall_container::hosts::{ContainerExit, HostId};
 use squall_host::Mutex;
 use squall_record::{
-    Event, IneffectiveFault, Invariant, Name, Origin, PhaseView, PlatformKind as Where, RunRecord,
-    Summary, Verdict,
+    Contact, Event, Invariant, Name, Origin, PhaseView, PlatformKind as Where, RunRecord, Summary,
+    Verdict,
 };
 use tokio::sync::mpsc::unbounded_channel;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
@@ -114,13 +114,13 @@ pub struct RunnerOutcome {
     phases: Vec<squall_record::Phase>,
     requests: Vec<squall_record::RequestRecord>,
     exchanges: BTreeMap<usize, squall_record::HttpExchange>,
-    connections: BTreeSet<(String, String)>,
+    contacts: Option<BTreeSet<Contact>>,
     sessions: crate::client::ClientSessions,
     /// Checks of the run itself: run errors, and whether the workloads finished.
     run_checks: Vec<Invariant>,
-    /// The first fault, if none of the faults had any effect.
-    ineffective_fault: Option<IneffectiveFault>,
-    faults_had_no_effect: bool,
+    coverage: FaultCoverage,
+    /// The names of the workloads that ran on their own hosts.
+    workloads: Vec<Name>,
     /// When the run ended, or `None` if the system did not start.
     end: Option<Duration>,
 }
@@ -147,11 +147,11 @@ impl Runner {
             phases: Vec::new(),
             requests: Vec::new(),
             exchanges: BTreeMap::new(),
-            connections: BTreeSet::new(),
+            contacts: None,
             sessions: Default::default(),
             run_checks: Vec::new(),
-            ineffective_fault: None,
-            faults_had_no_effect: false,
+            coverage: FaultCoverage::default(),
+            workloads: self.workloads.iter().map(|it| it.name.value.as_str().into()).collect(),
             end: None,
         };
         self.progress.run_started(&self.journal);
@@ -160,7 +160,7 @@ impl Runner {
         let clients = self.clients().map(|name| self.platform.add_client(name));
         let clients: Vec<HostId> = clients.collect();
         // Apply the baseline link settings before anything starts.
-        let trials = Mutex::new(FaultCoverage::new(self.scenario.allow_ineffective_faults));
+        let trials = Mutex::new(FaultCoverage::default());
         let mut faults = FaultInjector::new(&self, &clients, &trials);
         if let Err(why) = self.bring_up(&mut faults).await {
             reported.run_checks = vec![run_check(THE_SYSTEM_STARTS, Some(false), why)];
@@ -186,11 +186,11 @@ impl Runner {
             self.platform.start_client(*host, &program);
         }
         let (known, bounds) = unbounded_channel();
-        let commands = CommandRunner::new(&self, &trials);
+        let commands = CommandRunner::new(&self);
         let scenario_run = ScenarioRun::new(&self, &recorder, faults, &commands, of_scenario);
         reported.sessions = scenario_run.sessions.clone();
         (reported.phases, reported.run_checks) = futures::join!(
-            self.check_phases(bounds, &recorder, &trials),
+            self.check_phases(bounds, &recorder),
             scenario_run.run(&timeline, known),
         );
         let ends = self.await_workloads(workloads, &calls).await;
@@ -203,38 +203,12 @@ impl Runner {
                 detail.to_owned(),
             ));
         }
-        let (unnoticed, is_all) = {
-            let end = self.platform.now();
-            trials.lock().ineffective_faults(Duration::ZERO, end, &*self.platform)
-        };
-        // A fault can take effect after the end of the phase in which it began.
-        for phase in &mut reported.phases {
-            let is_ineffective = |id| unnoticed.iter().any(|fault| fault.id == Some(id));
-            phase.ineffective_faults.retain(|fault| fault.id.is_none_or(is_ineffective));
-        }
-        reported.ineffective_fault = unnoticed.into_iter().next().filter(|_| is_all);
-        reported.faults_had_no_effect = trials.lock().had_no_effect(&*self.platform);
+        reported.coverage = std::mem::take(&mut *trials.lock()).finish(&*self.platform);
         reported.end = Some(self.platform.now());
         reported.requests = recorder.take();
         reported.exchanges = recorder.take_exchanges();
-        reported.connections = self.connections();
+        reported.contacts = self.platform.contacts();
         reported
-    }
-
-    /// See [`RunRecord::connections`].
-    fn connections(&self) -> BTreeSet<(String, String)> {
-        let mut hosts = Vec::new();
-        for service in self.system.services() {
-            let own = self.system.hosts(&service).into_iter();
-            hosts.extend(own.map(|host| (self.platform.network_of(host), service.clone())));
-        }
-        let mut connections = BTreeSet::new();
-        for (host, server) in &hosts {
-            let clients = self.platform.clients_of(*host);
-            let clients = hosts.iter().filter(|(host, _)| clients.contains(host));
-            connections.extend(clients.map(|(_, client)| (client.clone(), server.clone())));
-        }
-        connections
     }
 
     /// Returns the names of the clients, followed by those of the workloads.
@@ -341,7 +315,7 @@ impl RunnerOutcome {
                 invariants: self.run_checks,
                 unmet: Vec::new(),
                 verbose_notes: Vec::new(),
-                faults_had_no_effect: self.faults_had_no_effect,
+                faults_had_no_effect: false,
                 ignored: Vec::new(),
                 notes: kept.notes,
                 startups: kept.startups,
@@ -353,7 +327,7 @@ impl RunnerOutcome {
             exchanges: self.exchanges,
             events: kept.events,
             changes: kept.changes,
-            connections: self.connections,
+            contacts: self.contacts,
             log: kept.log,
             epoch_us: measured.epoch.as_micros() as u64,
             origin: Origin { description: self.scenario.description.clone(), ..Origin::default() },
@@ -365,14 +339,18 @@ impl RunnerOutcome {
             .chain(notes::not_found_clients(&self.scenario, &record));
         let extra_notes: Vec<String> = extra_notes.collect();
         record.summary.notes.extend(extra_notes);
+        let mut reports = std::mem::take(&mut *journal.reports());
+        let observed_us =
+            declared::observations(&self.scenario, &mut reports, self.workloads, &record);
+        let allows_ineffective = self.scenario.allow_ineffective_faults;
+        let untested_fault = self.coverage.apply(&observed_us, allows_ineffective, &mut record);
         let is_ignored = |request: &_| crate::client::is_ignored(&self.scenario.clients, request);
         let run = squall_check::CheckedRun::new(&record).ignoring(&is_ignored);
         let mut results = squall_check::check_run(&self.scenario.invariants, run);
         if let Some(end) = self.end {
-            let reports = std::mem::take(&mut *journal.reports());
             results.extend(declared::finish(&self.scenario, reports, micros(end), &mut record));
         }
-        if let Some(why) = self.ineffective_fault {
+        if let Some(why) = untested_fault {
             for one in
                 results.iter_mut().filter(|one| one.passed == Some(true) && one.property.is_none())
             {

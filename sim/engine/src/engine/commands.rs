@@ -43,7 +43,6 @@ impl Engine {
         let random = self.random_for(&spec.name);
         let disk_of = spec.disk_of.clone();
         let mut host = SimulatedHost::new(id, spec, random, self.lines.clone());
-        host.uses = self.control.uses.for_host(id);
         if let Some((other, directories)) = disk_of {
             host.disk.take_over(&self.hosts[other].disk);
             host.disk.retain_directories(&directories);
@@ -157,9 +156,6 @@ impl Engine {
         };
         if let Some(cpu) = &mut host.cpu {
             cpu.cancel_polls(self.now_ns);
-        }
-        if host.kernel.lock().has_listened(id.0) {
-            host.uses.record_server_exit();
         }
         host.kernel.lock().close_all(id.0);
         host.disk.cancel_pending();

@@ -57,6 +57,10 @@ pub(crate) struct StackOutput {
     dirty: Vec<SocketId>,
     /// A log of socket calls, if a network observer is installed.
     pub(crate) calls: Option<Vec<SocketCall>>,
+    /// True if a process has begun to listen on a port.
+    pub(crate) has_listened: bool,
+    /// The former destinations of the routes that processes used while they had none.
+    pub(crate) unrouted: Vec<SocketAddr>,
 }
 
 impl StackOutput {
@@ -138,6 +142,8 @@ pub(crate) struct Kernel {
     neighbours: BTreeMap<IpAddr, NeighbourEntry>,
     /// Published ports and virtual addresses, each with its real destinations.
     routes: Vec<(SocketAddr, Vec<SocketAddr>)>,
+    /// The last destinations of each route that has been removed or emptied.
+    former_routes: BTreeMap<SocketAddr, Vec<SocketAddr>>,
     /// The random generator that selects one of a route's destinations.
     choice: SeededRandom,
     /// The discovered MSS per destination. Destinations with the full Ethernet MSS have no entry.
@@ -164,6 +170,7 @@ impl Kernel {
             udp: BTreeMap::new(),
             neighbours: BTreeMap::new(),
             routes: Vec::new(),
+            former_routes: BTreeMap::new(),
             choice: SeededRandom::new(random, "routes"),
             segments_max: BTreeMap::new(),
             redirects: redirect::PortRedirects::default(),
@@ -178,7 +185,11 @@ impl Kernel {
 
     /// Routes `from` to one of the addresses in `to`. `None` removes the route.
     pub(crate) fn set_route(&mut self, from: SocketAddr, to: Option<Vec<SocketAddr>>) {
-        self.routes.retain(|(known, _)| *known != from);
+        let old = self.routes.extract_if(.., |(known, _)| *known == from);
+        self.former_routes.extend(old.filter(|(_, to)| !to.is_empty()));
+        if to.as_ref().is_some_and(|to| !to.is_empty()) {
+            self.former_routes.remove(&from);
+        }
         self.routes.extend(to.map(|to| (from, to)));
     }
 

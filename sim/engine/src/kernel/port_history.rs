@@ -5,23 +5,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
 use super::Kernel;
-use super::ports::EPHEMERAL;
 
 #[derive(Debug, Default)]
 pub(super) struct PortHistory {
     listened: BTreeSet<SocketAddr>,
-    /// The hosts whose processes have listened on a port. Several hosts may share a kernel.
-    servers: BTreeSet<u32>,
     refused: BTreeMap<SocketAddr, u64>,
 }
 
 impl PortHistory {
-    /// Records that a process of host `owner` listens on `at`.
-    pub(super) fn record_listener(&mut self, at: SocketAddr, owner: u32) {
-        if !EPHEMERAL.contains(&at.port()) {
-            self.listened.insert(at);
-            self.servers.insert(owner);
-        }
+    pub(super) fn record_listener(&mut self, at: SocketAddr) {
+        self.listened.insert(at);
     }
 
     /// Records a connection that was refused because `at` had no listener.
@@ -42,10 +35,6 @@ pub struct WrongPort {
 }
 
 impl Kernel {
-    pub(crate) fn has_listened(&self, owner: u32) -> bool {
-        self.port_history.servers.contains(&owner)
-    }
-
     /// Returns the ports that refused connections and never had a listener on the requested
     /// address. Empty if the host has never listened on any port.
     pub(crate) fn wrong_ports(&self, host: &str) -> Vec<WrongPort> {

@@ -17,6 +17,7 @@ impl Kernel {
         if target.ip() == Ipv4Addr::UNSPECIFIED {
             target.set_ip(Ipv4Addr::LOCALHOST.into());
         }
+        self.io.unrouted.extend(self.former_routes.get(&target).into_iter().flatten());
         let mut routes = self.routes.iter();
         match routes.find(|(from, _)| *from == target) {
             None => Ok(target),

@@ -35,8 +35,9 @@ impl Kernel {
         };
         self.sockets.insert(KernelSocket::Listener(listener));
         self.listeners.insert((local.port(), local.ip()), id);
-        if backlog > 0 {
-            self.port_history.record_listener(local, self.caller);
+        if backlog > 0 && !super::ports::EPHEMERAL.contains(&local.port()) {
+            self.port_history.record_listener(local);
+            self.io.has_listened = true;
         }
         Ok((id, local))
     }

@@ -66,7 +66,11 @@ pub struct DnsZone {
     cache: Mutex<BTreeMap<String, Cached>>,
     places: Mutex<BTreeMap<IpAddr, NetworkAttachment>>,
     faults: QueryFaults,
+    on_unknown_name: Option<UnknownNameObserver>,
 }
+
+/// Receives the client's address and the canonical name for each NXDOMAIN response.
+pub type UnknownNameObserver = Box<dyn Fn(IpAddr, &str) + Send + Sync>;
 
 /// A cached response, positive or negative.
 #[derive(Debug)]
@@ -82,8 +86,8 @@ struct Entry {
 }
 
 impl DnsZone {
-    pub fn new(keeping: DnsCaching) -> Self {
-        Self { caching: keeping, ..Self::default() }
+    pub fn new(caching: DnsCaching, on_unknown_name: Option<UnknownNameObserver>) -> Self {
+        Self { caching, on_unknown_name, ..Self::default() }
     }
 
     /// Sets the addresses of a name, case-insensitively. An empty list removes the name.
@@ -225,7 +229,10 @@ impl DnsZone {
             Some(QueryFault::Addresses(addresses)) => (Some(addresses), faults::TTL_S),
         };
         match found {
-            None => *reply.rcode_mut() = RCODE::NameError,
+            None => {
+                *reply.rcode_mut() = RCODE::NameError;
+                self.on_unknown_name.iter().for_each(|observer| observer(asker, &name));
+            }
             Some(addresses) => {
                 // A record takes at least 16 bytes, so no more than this many can fit.
                 let room = size_max / RECORD_MIN;
@@ -266,7 +273,8 @@ fn error_response(id: u16, rcode: RCODE) -> Option<Vec<u8>> {
     reply.build_bytes_vec().ok()
 }
 
-fn canonical(name: &str) -> String {
+/// Returns a name in lower case and without a trailing dot.
+pub fn canonical(name: &str) -> String {
     name.trim_end_matches('.').to_ascii_lowercase()
 }
 
@@ -385,7 +393,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn cache_hides_changes_until_ttl_expires() {
-        let zone = DnsZone::new(DnsCaching { ttl_s: 5, caches: true });
+        let zone = DnsZone::new(DnsCaching { ttl_s: 5, caches: true }, None);
         let names = |zone: &DnsZone| {
             let answer = zone.answer(ip(1), &question("db", TYPE::A)).unwrap();
             let packet = Packet::parse(&answer).unwrap();

@@ -194,6 +194,7 @@ impl DockerContainer {
             ready: phase == ContainerPhase::Running
                 && matches!(health, None | Some(ContainerHealth::Healthy)),
             restarts: self.restarts,
+            is_final: matches!(phase, ContainerPhase::Exited(_)),
         }
     }
 }

@@ -179,7 +179,10 @@ impl TableState {
 
 fn matches(request: &FailpointRequest, event: GuestEvent<'_>, peer: Option<HostId>) -> bool {
     let (wanted, event) = match (&request.event, event) {
-        (FailpointEvent::Log(text), GuestEvent::Line(line)) => return line_matches(text, line),
+        (FailpointEvent::Log(text), GuestEvent::Line(line)) => {
+            return line_matches(text, line)
+                || line_matches(text, &squall_record::untrusted::plain_text(line));
+        }
         (FailpointEvent::Syscall(wanted), GuestEvent::Syscall(edge, event))
             if wanted.edge == edge =>
         {

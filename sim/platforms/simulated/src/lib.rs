@@ -18,6 +18,7 @@
 //! | `warm` | warm starts from cached files |
 //! | `http` | interceptors for HTTP faults |
 //! | `failpoints` | failpoints and event counts |
+//! | `contacts` | which hosts communicated, for the run record |
 //! | `request_trace` | request tracing |
 //! | `traffic` | which hosts communicate, for discovery |
 //! | `trace_file` | the event trace as a file |
@@ -27,6 +28,7 @@
 
 mod command_words;
 mod commands;
+mod contacts;
 mod docker_api;
 mod failpoints;
 mod http;

@@ -23,9 +23,10 @@ use squall_host::launch::{BoxError, chain, status};
 use squall_host::output::MAIN_PROCESS;
 use squall_host::{Files, Host, Mutex, ProcessSpec, Program};
 use squall_kubernetes::PolicyFilter;
-use squall_record::{Event, State as Seen};
+use squall_record::{Contact, Event, State as Seen};
 use tokio::sync::{Notify, oneshot};
 
+use super::contacts::ContactLog;
 use super::failpoints::FailpointTable;
 use super::http::Interceptors;
 use super::policy_net::PolicyEnforcer;
@@ -34,8 +35,8 @@ use super::{commands, https_probe, run_command};
 use crate::ContainerExec;
 use squall_runner::journal::Journal;
 use squall_runner::platform::{
-    ArmedFailpoint, CommandError, CommandFuture, ContainerCommand, FailpointRequest, HostUsage,
-    Platform, SystemFuture,
+    ArmedFailpoint, CommandError, CommandFuture, ContainerCommand, FailpointRequest, Platform,
+    SystemFuture,
 };
 use squall_scenario::file;
 
@@ -84,6 +85,7 @@ pub(super) struct SimulatedPlatform {
     sandbox_cache: Arc<SandboxCache>,
     policies: OnceLock<Arc<PolicyEnforcer>>,
     failpoints: FailpointTable,
+    contacts: Arc<Mutex<ContactLog>>,
 }
 
 #[derive(Default)]
@@ -111,8 +113,6 @@ struct HostState {
     launch: ProcessSpec,
     /// The guest of the most recently started program.
     guest: GuestHandle,
-    /// True if the host mounts a shared volume.
-    shares_files: bool,
     /// The ports on which the most recently started program listens.
     listens: Vec<u16>,
     /// The exit status with which the program last failed.
@@ -133,7 +133,6 @@ impl HostState {
             network,
             launch: ProcessSpec { files: Files::none(), ..ProcessSpec::default() },
             guest: GuestHandle::default(),
-            shares_files: false,
             listens: Vec::new(),
             status: 0,
             http: Vec::new(),
@@ -169,7 +168,10 @@ impl SimulatedPlatform {
         names: NameResolution,
         seed: u64,
     ) -> Self {
-        let zone = Arc::new(DnsZone::new(names.caching));
+        let contacts = Arc::new(Mutex::new(ContactLog::new(control.clone())));
+        let log = contacts.clone();
+        let observer = move |client, name: &str| log.lock().record_unknown_name(client, name);
+        let zone = Arc::new(DnsZone::new(names.caching, Some(Box::new(observer))));
         let mut state = State::default();
         let address = state.next_outside();
         let nameserver = SocketAddr::new(address, names.server.port());
@@ -194,6 +196,7 @@ impl SimulatedPlatform {
             sandbox_cache: Arc::default(),
             policies: OnceLock::new(),
             failpoints: FailpointTable::default(),
+            contacts,
             control,
             exec,
             journal,
@@ -275,6 +278,8 @@ impl SimulatedPlatform {
             self.control.route(host, *from, Some(to.clone()));
         }
         self.failpoints.set_owner(address, host);
+        self.contacts.lock().set_owner(address, host);
+        self.contacts.lock().add_host(host, &name);
         state.hosts.insert(host, HostState::new(&name, address, host));
         self.added.notify_one();
         host
@@ -427,13 +432,14 @@ impl HostManager for SimulatedPlatform {
             speed: Some(SHARED),
         };
         self.control.mount(host, mount);
-        self.change(host, |host| host.shares_files = true);
+        self.contacts.lock().add_mount(self.network_of(host), &shared.volume);
     }
 
     fn set_address(&self, host: HostId, address: Ipv4Addr) {
         let address = address.into();
         self.control.set_address(host, address);
         self.failpoints.set_owner(address, host);
+        self.contacts.lock().set_owner(address, host);
         self.change(host, |host| self.zone.set_place(address, host.place.clone()));
         for joined in self.lock().hosts.values_mut().filter(|other| other.network == host) {
             joined.address = address;
@@ -545,6 +551,7 @@ impl HostManager for SimulatedPlatform {
     }
 
     fn set_name(&self, name: &str, addresses: Vec<IpAddr>) {
+        self.contacts.lock().set_name(name, &addresses);
         self.zone.set(name, addresses);
     }
 
@@ -553,6 +560,9 @@ impl HostManager for SimulatedPlatform {
     }
 
     fn note(&self, host: HostId, event: Event) {
+        if let Event::ContainerExited(_) = event {
+            self.contacts.lock().collect(self.network_of(host));
+        }
         let now = self.control.now();
         self.journal.record_event(now, &self.name(host), event);
     }
@@ -629,27 +639,12 @@ impl Platform for SimulatedPlatform {
         Box::pin(async move { added.notified().await })
     }
 
-    fn tracks_fault_coverage(&self) -> bool {
-        true
-    }
-
     fn faulted_packets(&self, from: HostId, to: HostId) -> u64 {
         self.control.faulted_packets(from, to)
     }
 
-    fn clients_of(&self, host: HostId) -> Vec<HostId> {
-        self.control.clients_of(self.network_of(host))
-    }
-
-    fn last_use(&self, host: HostId) -> HostUsage {
-        let used = self.control.last_use(self.network_of(host));
-        let shares_files = self.lock().hosts.get(&host).is_some_and(|it| it.shares_files);
-        HostUsage {
-            last_request: used.last_request,
-            // Other hosts may read its shared files at any time.
-            last_response: if shares_files { Some(self.now()) } else { used.last_response },
-            was_server: self.control.last_use(host).was_server,
-        }
+    fn contacts(&self) -> Option<BTreeSet<Contact>> {
+        Some(self.contacts.lock().all())
     }
 
     fn set_link(&self, from: HostId, to: HostId, link: Link) {

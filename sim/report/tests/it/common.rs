@@ -48,7 +48,7 @@ pub(crate) fn empty_record() -> RunRecord {
         },
         requests: vec![],
         request_traces: Default::default(),
-        connections: Default::default(),
+        contacts: None,
         exchanges: Default::default(),
         events: vec![],
         changes: vec![],

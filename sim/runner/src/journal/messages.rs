@@ -27,6 +27,8 @@ pub(crate) struct Reports {
     pub(crate) has_declarations: bool,
     /// A description of the first message that could not be used.
     pub(crate) first_invalid: Option<String>,
+    /// The last time at which a command ended or an assertion was evaluated in each container.
+    pub(crate) observed_us: BTreeMap<Name, u64>,
     /// The label of each command, by id minus one.
     command_labels: Vec<String>,
     log_searches: Vec<LogSearch>,
@@ -88,6 +90,7 @@ impl Reports {
         let state = self.properties.entry(&name, kind);
         state.location = state.location.take().or(location);
         if let Some(holds) = holds {
+            self.observed_us.insert(host.into(), at_us);
             let detail = match kind {
                 squall_record::PropertyKind::Reachable
                 | squall_record::PropertyKind::Unreachable => "reached".to_owned(),

@@ -7,12 +7,11 @@ use squall_chaos::ServiceRef;
 use squall_container::hosts::HostId;
 use squall_fault::http::HttpRule;
 use squall_fault::{Fault, HostFault, Link, host, network};
-use squall_record::IneffectiveFault;
 
 use crate::platform::{Platform, SystemUnderTest};
 use squall_scenario::file::HealScope;
 
-#[derive(Clone)]
+#[derive(Clone, Debug)]
 pub(super) struct ActiveFault {
     pub(super) id: usize,
     /// The fault's id in the run record.
@@ -27,21 +26,18 @@ pub(super) struct ActiveFault {
 }
 
 impl ActiveFault {
-    /// Returns a report if the fault has not affected anything yet. Requires a platform that tracks
-    /// fault coverage.
-    pub(super) fn ineffectiveness(&self, platform: &dyn Platform) -> Option<IneffectiveFault> {
-        let why = match (&self.targets, &self.fault) {
+    /// Returns the reason if the fault has matched no packet or operation yet.
+    pub(super) fn miss(&self, platform: &dyn Platform) -> Option<String> {
+        match (&self.targets, &self.fault) {
             (ActiveTargets::Links { pairs, .. }, _) => {
                 let is_missed = faulted_packets(pairs, platform) <= self.packets_before;
-                is_missed.then(|| "no packets were sent on these links".to_owned())?
+                is_missed.then(|| "no packets were sent on these links".to_owned())
             }
             (targets, Fault::Host(fault)) => {
-                format!("{} {}", targets.names().join(", "), fault.ineffective_reason()?)
+                Some(format!("{} {}", targets.names().join(", "), fault.ineffective_reason()?))
             }
-            _ => return None,
-        };
-        let what = format!("{}{}", self.what, self.targets.place());
-        Some(IneffectiveFault { what, why, id: Some(self.record_id) })
+            _ => None,
+        }
     }
 }
 

@@ -18,7 +18,6 @@ use squall_scenario::units::text::duration;
 use tokio::sync::{RwLock, Semaphore, watch};
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
-use super::fault_coverage::FaultCoverage;
 use super::{Runner, roles};
 use crate::journal::micros;
 use crate::platform::{CommandError, ContainerCommand};
@@ -45,7 +44,6 @@ pub(super) enum RunStage {
 /// Starts commands and records their results as properties.
 pub(super) struct CommandRunner<'a> {
     runner: &'a Runner,
-    coverage: &'a Mutex<FaultCoverage>,
     stage: watch::Sender<RunStage>,
     /// The number of running commands that have their own time limit and are not drivers.
     workloads: watch::Sender<u32>,
@@ -72,10 +70,9 @@ enum Incomplete {
 }
 
 impl<'a> CommandRunner<'a> {
-    pub(super) fn new(runner: &'a Runner, coverage: &'a Mutex<FaultCoverage>) -> Self {
+    pub(super) fn new(runner: &'a Runner) -> Self {
         Self {
             runner,
-            coverage,
             stage: watch::Sender::new(RunStage::Phases),
             workloads: watch::Sender::new(0),
             driver_lock: RwLock::new(()),
@@ -288,10 +285,15 @@ impl<'a> CommandRunner<'a> {
             for (container, host) in self.containers(&exec.target)? {
                 let id = journal.reports().add_command(exec.label());
                 let command = ContainerCommand { id, args: exec.command.clone() };
-                let _running = RunningCommand::new(self.coverage, host);
                 match platform.run_command(host, command).await {
                     Err(CommandError::NotRunning) => {}
-                    result => return result.map(|output| Completed { container, output }),
+                    result => {
+                        if exec.affects.is_none() {
+                            let observed_us = &mut journal.reports().observed_us;
+                            observed_us.insert(container.clone(), micros(platform.now()));
+                        }
+                        return result.map(|output| Completed { container, output });
+                    }
                 }
             }
             Err(CommandError::NotRunning)
@@ -355,26 +357,6 @@ impl<'a> CommandRunner<'a> {
     async fn reached(&self, stage: RunStage) {
         // The sender outlives this future.
         let _ = self.stage.subscribe().wait_for(|current| *current >= stage).await;
-    }
-}
-
-/// Marks a host as in use for as long as a command runs on it.
-struct RunningCommand<'a> {
-    coverage: &'a Mutex<FaultCoverage>,
-    host: HostId,
-}
-
-impl<'a> RunningCommand<'a> {
-    fn new(coverage: &'a Mutex<FaultCoverage>, host: HostId) -> Self {
-        *coverage.lock().commands.entry(host).or_default() += 1;
-        *coverage.lock().started_commands.entry(host).or_default() += 1;
-        Self { coverage, host }
-    }
-}
-
-impl Drop for RunningCommand<'_> {
-    fn drop(&mut self) {
-        self.coverage.lock().commands.entry(self.host).and_modify(|count| *count -= 1);
     }
 }
 

@@ -1,13 +1,15 @@
 //! The properties that a scenario declares: registers them before a run, and completes the results
 //! of all properties after it.
 
+use std::collections::BTreeMap;
+
 use regex::Regex;
-use squall_record::{HttpResult, Invariant, PropertyKind, RunRecord};
-use squall_scenario::file::{PropertyCondition, Scenario};
+use squall_record::{HttpResult, Invariant, Name, PropertyKind, RunRecord};
+use squall_scenario::file::{Located, PropertyCondition, Scenario};
 
 use super::run_check;
 use crate::journal::Reports;
-use crate::properties::exits;
+use crate::properties::defaults;
 
 /// Declares the scenario's properties, and starts searching the log for their patterns.
 pub(super) fn register(scenario: &Scenario, reports: &mut Reports) {
@@ -22,6 +24,30 @@ pub(super) fn register(scenario: &Scenario, reports: &mut Reports) {
     }
 }
 
+/// Returns the last time at which a check observed each host: through a request, an operation, a
+/// command or an assertion. `workloads` and the searched logs are observed until the end.
+pub(super) fn observations(
+    scenario: &Scenario,
+    reports: &mut Reports,
+    workloads: Vec<Name>,
+    record: &RunRecord,
+) -> BTreeMap<Name, u64> {
+    let mut observed_us = std::mem::take(&mut reports.observed_us);
+    for request in &record.requests {
+        let last_us = observed_us.entry(request.client.clone()).or_default();
+        *last_us = request.ended_us().max(*last_us);
+    }
+    let mut logs = Vec::from_iter(record.pod_histories().into_keys().cloned());
+    logs.retain(|pod| {
+        scenario.properties.iter().any(|property| match &property.condition {
+            PropertyCondition::Log { services, .. } => is_selected(record, pod, services),
+            PropertyCondition::Command { .. } => false,
+        })
+    });
+    observed_us.extend(workloads.into_iter().chain(logs).map(|host| (host, u64::MAX)));
+    observed_us
+}
+
 /// Returns the results of all properties, and adds the unmet ones to the record. `end_us` is the
 /// end of the run, before the system is torn down.
 pub(super) fn finish(
@@ -34,13 +60,9 @@ pub(super) fn finish(
         let PropertyCondition::Log { pattern, services } = &property.condition else {
             continue;
         };
-        let matches = reports.log_matches(pattern).filter(|line| {
-            let is_from = |name: &str| {
-                squall_check::targets::is_called(record, line.container.as_str(), name)
-            };
-            line.at_us <= end_us
-                && (services.is_empty() || services.iter().any(|name| is_from(name)))
-        });
+        let matches = reports.log_matches(pattern);
+        let matches =
+            matches.filter(|it| it.at_us <= end_us && is_selected(record, &it.container, services));
         let first = matches.min_by_key(|line| line.at_us).cloned();
         let state = reports.properties.entry(&property.name, property.kind);
         match first {
@@ -51,7 +73,9 @@ pub(super) fn finish(
             None => state.skip(format!("no log line matches `{pattern}`")),
         }
     }
-    exits::evaluate(&scenario.default_properties, record, end_us, &mut reports.properties);
+    let excuses =
+        defaults::evaluate(&scenario.default_properties, record, end_us, &mut reports.properties);
+    record.summary.notes.extend(excuses);
     let summary = &mut record.summary;
     let (mut results, unmet) = reports.properties.into_results();
     // Scenarios that do not use properties list a default property only if it fails.
@@ -73,4 +97,11 @@ pub(super) fn finish(
         summary.notes.push(note.to_owned());
     }
     results
+}
+
+/// Returns true if a host matches one of the patterns in `services`, or if there are none.
+fn is_selected(record: &RunRecord, host: &Name, services: &[Located<String>]) -> bool {
+    let is_called =
+        |name: &Located<String>| squall_check::targets::is_called(record, host.as_str(), name);
+    services.is_empty() || services.iter().any(is_called)
 }

@@ -1,223 +1,166 @@
-//! Detects faults that had no effect. Surviving a fault on an unused component proves nothing.
+//! Detects faults that the run did not test. Surviving a fault on an unused component proves nothing.
 //!
-//! A host is in use if it receives requests shortly before or after the fault starts. A host that
-//! initiates connections, such as a standby or a consumer, is in use if it received responses
-//! shortly before. So is a host on which a command is running. Link, disk, HTTP and DNS faults count the operations that they affect.
-//! A power loss can lose data, so any later request or command on the host counts as use.
+//! A fault is tested if a check later observed its target, or a service that was in contact with the
+//! target after the fault began. A link, disk, HTTP or DNS fault must also have matched a packet or an
+//! operation.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use squall_container::hosts::HostId;
-use squall_record::IneffectiveFault;
+use squall_record::{IneffectiveFault, Name, Pods, RunRecord};
 
 use super::active_faults::ActiveFault;
+use crate::journal::micros;
 use crate::platform::Platform;
-
-/// A host counts as in use if it received traffic within this duration before a fault.
-const RECENT_USE: Duration = Duration::from_secs(10);
 
 /// The placeholder event id for instantaneous actions, which are never undone. Real event ids start
 /// at 1.
 pub(super) const INSTANT_ID: usize = 0;
 
+/// The faults of a run, in the order in which they began.
+#[derive(Debug, Default)]
 pub(super) struct FaultCoverage {
-    allows_ineffective: bool,
     all: Vec<TrackedFault>,
-    /// The number of running commands per host.
-    pub(super) commands: BTreeMap<HostId, u32>,
-    /// The number of commands that each host has started.
-    pub(super) started_commands: BTreeMap<HostId, u64>,
 }
 
+#[derive(Debug)]
 struct TrackedFault {
     id: usize,
-    from: Duration,
-    /// The end time, or `None` while the fault is active.
-    to: Option<Duration>,
-    subject: FaultSubject,
-}
-
-enum FaultSubject {
-    Active(Box<ActiveFault>),
-    Hosts {
-        name: String,
-        hosts: Vec<HostId>,
-        /// True if one of the target hosts recently received responses on connections that it
-        /// opened.
-        is_busy: bool,
-        power_loss: Option<PowerLoss>,
-    },
-    /// The target had no process when the fault was due.
-    NoProcess(IneffectiveFault),
-}
-
-#[derive(Clone, Copy)]
-struct PowerLoss {
-    record_id: u32,
-    /// The number of commands that the hosts had started before.
-    commands_before: u64,
+    /// The fault or its target, for reports.
+    what: String,
+    from_us: u64,
+    /// `None` while the fault is active.
+    to_us: Option<u64>,
+    /// Empty for a fault on all hosts.
+    targets: Vec<Name>,
+    /// A fault that counts the packets or operations that it matches.
+    counted: Option<Box<ActiveFault>>,
+    /// The reason why the fault affected nothing.
+    miss: Option<String>,
 }
 
 impl FaultCoverage {
-    /// Creates an empty tracker. With `allows_ineffective`, ineffective faults do not make the run
-    /// inconclusive.
-    pub(super) fn new(allows_ineffective: bool) -> Self {
-        Self {
-            allows_ineffective,
-            all: Vec::new(),
-            commands: BTreeMap::new(),
-            started_commands: BTreeMap::new(),
-        }
-    }
-
-    pub(super) fn track_fault(&mut self, fault: &ActiveFault, from: Duration) {
-        let of = FaultSubject::Active(Box::new(fault.clone()));
-        self.begin(fault.id, from, of);
-    }
-
     /// Tracks a fault that affects whole hosts from now on.
-    pub(super) fn track_hosts(
-        &mut self,
-        id: usize,
-        name: &str,
-        hosts: Vec<HostId>,
-        platform: &dyn Platform,
-    ) {
-        let from = platform.now();
-        let is_busy = |host: &HostId| {
-            self.commands.get(host).is_some_and(|count| *count > 0)
-                || is_recent(platform.last_use(*host).last_response, from)
-        };
-        let of = FaultSubject::Hosts {
-            name: name.to_owned(),
-            is_busy: hosts.iter().any(is_busy),
-            hosts,
-            power_loss: None,
-        };
-        self.begin(id, from, of);
+    pub(super) fn track_hosts(&mut self, id: usize, what: &str, targets: Vec<Name>, now: Duration) {
+        let (what, from_us) = (what.to_owned(), micros(now));
+        let (to_us, counted, miss) = (None, None, None);
+        self.all.push(TrackedFault { id, what, from_us, to_us, targets, counted, miss });
     }
 
-    /// Marks the most recently tracked fault as the power loss with this id in the run record.
-    pub(super) fn mark_power_loss(&mut self, record_id: u32) {
-        let subject = self.all.last_mut().map(|fault| &mut fault.subject);
-        if let Some(FaultSubject::Hosts { hosts, power_loss, .. }) = subject {
-            let commands_before = count_commands(&self.started_commands, hosts);
-            *power_loss = Some(PowerLoss { record_id, commands_before });
+    /// Tracks a fault that affects only the packets or operations that it matches.
+    pub(super) fn track_counted(&mut self, fault: &ActiveFault, targets: Vec<Name>, now: Duration) {
+        let what = format!("{}{}", fault.what, fault.targets.place());
+        self.track_hosts(fault.id, &what, targets, now);
+        if let Some(tracked) = self.all.last_mut() {
+            tracked.counted = Some(Box::new(fault.clone()));
         }
     }
 
-    /// Records that a fault found no process in its target, and why.
-    pub(super) fn track_missing_target(&mut self, name: &str, why: &str, now: Duration) {
-        let of = FaultSubject::NoProcess(IneffectiveFault {
-            what: name.to_owned(),
-            why: why.to_owned(),
-            id: None,
-        });
-        self.all.push(TrackedFault { id: INSTANT_ID, from: now, to: Some(now), subject: of });
-    }
-
-    fn begin(&mut self, id: usize, from: Duration, of: FaultSubject) {
-        self.all.push(TrackedFault { id, from, to: None, subject: of });
+    /// Records that a fault was not injected, and why.
+    pub(super) fn track_miss(&mut self, what: &str, why: &str, now: Duration) {
+        self.track_hosts(INSTANT_ID, what, Vec::new(), now);
+        if let Some(tracked) = self.all.last_mut() {
+            (tracked.to_us, tracked.miss) = (Some(tracked.from_us), Some(why.to_owned()));
+        }
     }
 
     /// Updates the tracked faults, whose targets may have changed.
     pub(super) fn update_targets(&mut self, active: &[ActiveFault]) {
-        for fault in active {
-            for trial in self.all.iter_mut().filter(|trial| trial.id == fault.id) {
-                if let FaultSubject::Active(known) = &mut trial.subject {
-                    **known = fault.clone();
-                }
+        for known in self.all.iter_mut().flat_map(|tracked| &mut tracked.counted) {
+            if let Some(fault) = active.iter().find(|fault| fault.id == known.id) {
+                **known = fault.clone();
             }
         }
     }
 
     /// Records that the fault of event `id` has ended.
-    pub(super) fn end(&mut self, id: usize, now: Duration) {
-        self.end_if(now, |trial| trial.id == id);
+    pub(super) fn end(&mut self, id: usize, platform: &dyn Platform) {
+        for tracked in self.all.iter_mut().filter(|it| it.id == id && it.to_us.is_none()) {
+            tracked.to_us = Some(micros(platform.now()));
+            tracked.count(platform);
+        }
     }
 
     /// Records that a target's hosts are running again.
     pub(super) fn end_for_target(&mut self, target: &str, now: Duration) {
-        self.end_if(now, |trial| match &trial.subject {
-            FaultSubject::Hosts { name, .. } => name == target,
-            FaultSubject::Active(_) | FaultSubject::NoProcess(_) => false,
-        });
-    }
-
-    fn end_if(&mut self, now: Duration, is_meant: impl Fn(&TrackedFault) -> bool) {
-        let open = self.all.iter_mut().filter(|trial| trial.to.is_none());
-        for trial in open.filter(|trial| is_meant(trial)) {
-            trial.to = Some(now);
+        for tracked in self.all.iter_mut().filter(|it| it.what == target) {
+            tracked.to_us.get_or_insert(micros(now));
         }
     }
 
-    /// Returns true if faults were expected, but none had any effect or none was injected.
-    pub(super) fn had_no_effect(&self, platform: &dyn Platform) -> bool {
-        let mut faults = self.all.iter();
-        platform.tracks_fault_coverage()
-            && (self.allows_ineffective || !self.all.is_empty())
-            && faults.all(|fault| fault.ineffectiveness(self, platform).is_some())
+    /// Counts the matches of the faults that are still active at the end of the run.
+    pub(super) fn finish(mut self, platform: &dyn Platform) -> Self {
+        self.all.iter_mut().filter(|it| it.to_us.is_none()).for_each(|it| it.count(platform));
+        self
     }
 
-    /// Returns the faults between two times that had no effect, and a flag that is true if no fault
-    /// in that interval had any.
-    pub(super) fn ineffective_faults(
+    /// Adds the untested faults to the phases of a record. Unless they are allowed, the
+    /// expectations of a phase in which no fault was tested become inconclusive, and the first fault
+    /// is returned if none of the run was tested.
+    ///
+    /// `observed_us` has the last time at which a check observed each host. If it is empty, the
+    /// checks read logs, and any contact counts.
+    pub(super) fn apply(
         &self,
-        from: Duration,
-        to: Duration,
-        platform: &dyn Platform,
-    ) -> (Vec<IneffectiveFault>, bool) {
-        let (mut unnoticed, mut is_all) = (Vec::new(), true);
-        if !platform.tracks_fault_coverage() {
-            return (unnoticed, false);
-        }
-        let then = self.all.iter().filter(|trial| {
-            trial.from < to && trial.to.is_none_or(|end| end > from || trial.from >= from)
-        });
-        for trial in then {
-            match trial.ineffectiveness(self, platform) {
-                Some(one) if unnoticed.contains(&one) => {}
-                Some(one) => unnoticed.push(one),
-                None => is_all = false,
+        observed_us: &BTreeMap<Name, u64>,
+        allows_ineffective: bool,
+        record: &mut RunRecord,
+    ) -> Option<IneffectiveFault> {
+        record.contacts.as_ref()?;
+        let results = self.all.iter().map(|it| (it, it.ineffectiveness(observed_us, record)));
+        let results = Vec::from_iter(results);
+        for phase in &mut record.summary.phases {
+            let [from_us, to_us] = [phase.from_ms, phase.to_ms].map(|ms| ms * 1000);
+            let own = results.iter().filter(|(it, _)| it.overlaps(from_us, to_us));
+            phase.ineffective_faults = own.clone().filter_map(|it| it.1.clone()).collect();
+            let is_untested = !allows_ineffective && phase.ineffective_faults.len() == own.count();
+            let Some(why) = phase.ineffective_faults.first().filter(|_| is_untested) else {
+                continue;
+            };
+            for one in phase.expectations.iter_mut().filter(|one| one.passed == Some(true)) {
+                one.passed = None;
+                one.actual += &format!(", but {why}");
             }
         }
-        is_all &= !unnoticed.is_empty() && !self.allows_ineffective;
-        (unnoticed, is_all)
+        let is_untested = results.iter().all(|(_, result)| result.is_some());
+        record.summary.faults_had_no_effect =
+            is_untested && (allows_ineffective || !results.is_empty());
+        results.into_iter().next()?.1.filter(|_| is_untested && !allows_ineffective)
     }
 }
 
 impl TrackedFault {
-    fn ineffectiveness(
-        &self,
-        coverage: &FaultCoverage,
-        platform: &dyn Platform,
-    ) -> Option<IneffectiveFault> {
-        match &self.subject {
-            FaultSubject::Active(fault) => fault.ineffectiveness(platform),
-            FaultSubject::Hosts { name, hosts, is_busy, power_loss } => {
-                let is_asked =
-                    |host: &HostId| is_recent(platform.last_use(*host).last_request, self.from);
-                let is_inspected = power_loss.is_some_and(|loss| {
-                    count_commands(&coverage.started_commands, hosts) > loss.commands_before
-                });
-                let is_used = *is_busy || is_inspected || hosts.iter().any(is_asked);
-                (!is_used).then(|| IneffectiveFault {
-                    what: name.clone(),
-                    why: "it received no requests".to_owned(),
-                    id: power_loss.map(|loss| loss.record_id),
-                })
-            }
-            FaultSubject::NoProcess(unnoticed) => Some(unnoticed.clone()),
+    fn count(&mut self, platform: &dyn Platform) {
+        if let Some(fault) = &self.counted {
+            self.miss = fault.miss(platform);
         }
     }
-}
 
-fn count_commands(started: &BTreeMap<HostId, u64>, hosts: &[HostId]) -> u64 {
-    hosts.iter().filter_map(|host| started.get(host)).sum()
-}
+    /// Compares in whole milliseconds, as the bounds of phases are.
+    fn overlaps(&self, from_us: u64, to_us: u64) -> bool {
+        self.from_us < to_us
+            && (self.from_us >= from_us || self.to_us.is_none_or(|end| end >= from_us + 1000))
+    }
 
-/// Returns true if the time `last` is not earlier than [`RECENT_USE`] before the fault's start.
-fn is_recent(last: Option<Duration>, fault: Duration) -> bool {
-    last.is_some_and(|last| last + RECENT_USE >= fault)
+    fn ineffectiveness(
+        &self,
+        observed_us: &BTreeMap<Name, u64>,
+        record: &RunRecord,
+    ) -> Option<IneffectiveFault> {
+        let is_observed = || {
+            let (pods, influenced) =
+                (Pods::new(&record.changes), record.influenced(&self.targets, self.from_us));
+            let mut contacts = record.contacts.iter().flatten().filter(|it| it.host != it.peer);
+            let is_later = |host: &Name, at_us| {
+                at_us >= self.from_us && influenced.contains(pods.service(host.as_str()))
+            };
+            self.targets.is_empty()
+                || observed_us.iter().any(|(host, at_us)| is_later(host, *at_us))
+                || (observed_us.is_empty() && contacts.any(|it| is_later(&it.host, it.at_us)))
+        };
+        let unobserved = || (!is_observed()).then(|| "no check observed it afterwards".to_owned());
+        let why = self.miss.clone().or_else(unobserved)?;
+        let id = self.counted.as_ref().filter(|_| self.miss.is_some()).map(|it| it.record_id);
+        Some(IneffectiveFault { what: self.what.clone(), why, at_us: self.from_us, id })
+    }
 }

@@ -253,13 +253,12 @@ impl<'a> FaultInjector<'a> {
     fn reset(&self, links: &Links) {
         let description = format!("{}: {}", Fault::Reset, describe(links));
         let (targets, peers) = self.ends(links);
+        self.track_instant_on(&description, [&targets[..], &peers].concat());
         let reset = self.new_event(NETWORK, Event::Fault { fault: Fault::Reset, description });
         self.runner.journal.record(TimedEvent { targets, peers, ..reset });
         let platform = &self.runner.platform;
         let pairs = self.between(links).pairs(&self.all_hosts(), &**platform);
         // One reset affects both directions of a connection.
-        let ends = pairs.iter().map(|(_, to)| *to).collect();
-        self.track_instant(&format!("connections: {}", describe(links)), ends);
         let once = pairs.into_iter().filter(|(a, b)| !links.both_ways || a < b);
         once.for_each(|(a, b)| platform.reset(a, b));
     }
@@ -276,6 +275,7 @@ impl<'a> FaultInjector<'a> {
         let record_id = self.start_condition(Condition::Fault(id));
         let description = format!("{what}{}", targets.place());
         let event = self.new_event(NETWORK, Event::Fault { fault: fault.clone(), description });
+        let ends = [&near[..], &peers].concat();
         self.record_on(
             &targets,
             &TimedEvent { targets: near, peers, begins: Some(record_id), ..event },
@@ -290,7 +290,7 @@ impl<'a> FaultInjector<'a> {
         let fault = ActiveFault { id, record_id, what, fault, targets, packets_before: 0 };
         self.active.begin(fault, &*self.runner.platform);
         if let Some(fault) = self.active.all.last() {
-            self.track_fault(fault);
+            self.track_fault(fault, ends);
         }
     }
 
@@ -302,7 +302,7 @@ impl<'a> FaultInjector<'a> {
         }
         let lasts = !exec.undo.is_empty();
         self.record_condition(target, fault.into(), Condition::Fault(id), lasts);
-        self.track_instant(target, self.hosts_named(target));
+        self.track_instant(target);
     }
 
     /// Remembers the targets of a fault whose later hosts it also affects.
@@ -317,39 +317,34 @@ impl<'a> FaultInjector<'a> {
         }
     }
 
-    /// Tracks an active fault, to report later whether it had any effect.
-    fn track_fault(&self, fault: &ActiveFault) {
-        let platform = &*self.runner.platform;
-        let mut trials = self.coverage.lock();
-        match (&fault.fault, &fault.targets) {
+    /// Tracks an active fault, to report later whether it was tested. `ends` are those of its links.
+    fn track_fault(&self, fault: &ActiveFault, ends: Vec<Name>) {
+        let (now, names) = (self.runner.platform.now(), fault.targets.names());
+        let mut coverage = self.coverage.lock();
+        match &fault.fault {
             // These faults affect everything that the host does.
-            (
-                Fault::Host(HostFault::Stress(_) | HostFault::Clock(_)),
-                ActiveTargets::Hosts(hosts),
-            ) => {
-                for (name, host) in hosts {
-                    trials.track_hosts(fault.id, name, vec![*host], platform);
+            Fault::Host(HostFault::Stress(_) | HostFault::Clock(_)) | Fault::Pod(_) => {
+                for name in names {
+                    coverage.track_hosts(fault.id, name, self.target_names([name]), now);
                 }
             }
-            (Fault::Pod(_), targets) => {
-                for name in targets.names() {
-                    trials.track_hosts(fault.id, name, self.hosts_named(name), platform);
-                }
-            }
-            _ => trials.track_fault(fault, platform.now()),
+            _ => coverage.track_counted(fault, [ends, self.target_names(names)].concat(), now),
         }
     }
 
-    /// Tracks an instantaneous action on hosts.
-    fn track_instant(&self, name: &str, hosts: Vec<HostId>) {
-        let platform = &*self.runner.platform;
-        let mut trials = self.coverage.lock();
-        trials.track_hosts(INSTANT_ID, name, hosts, platform);
-        trials.end(INSTANT_ID, platform.now());
+    /// Tracks an instantaneous action on a target.
+    fn track_instant(&self, target: &str) {
+        self.track_instant_on(target, self.target_names([target]));
+    }
+
+    fn track_instant_on(&self, what: &str, targets: Vec<Name>) {
+        let (mut coverage, now) = (self.coverage.lock(), self.runner.platform.now());
+        coverage.track_hosts(INSTANT_ID, what, targets, now);
+        coverage.end_for_target(what, now);
     }
 
     fn on_fault_ended(&mut self, fault: &ActiveFault) -> Vec<RunningStep> {
-        self.coverage.lock().end(fault.id, self.runner.platform.now());
+        self.coverage.lock().end(fault.id, &*self.runner.platform);
         let what = format!("{} over{}", fault.what, fault.targets.place());
         let reported = TimedEvent {
             ends: self.end_condition(&Condition::Fault(fault.id)),
@@ -426,7 +421,7 @@ impl<'a> FaultInjector<'a> {
         for service in services {
             let what = format!("{} {}", process.name(), service.value);
             if needs_process && let Some(why) = self.absence_reason(service) {
-                self.coverage.lock().track_missing_target(service, why, self.runner.platform.now());
+                self.coverage.lock().track_miss(service, why, self.runner.platform.now());
                 self.missed.insert((id, service.value.clone()));
                 continue;
             }
@@ -470,9 +465,9 @@ impl<'a> FaultInjector<'a> {
 
     /// Tracks an action on a target's processes.
     fn track_process_action(&self, target: &str, process: ProcessAction) {
-        let (Runner { system, platform, .. }, mut trials) = (self.runner, self.coverage.lock());
+        let (now, mut trials) = (self.runner.platform.now(), self.coverage.lock());
         if !matches!(process, ProcessAction::Start | ProcessAction::Unpause) {
-            trials.track_hosts(INSTANT_ID, target, system.hosts(target), &**platform);
+            trials.track_hosts(INSTANT_ID, target, self.target_names([target]), now);
         }
         let lasts = match process {
             // The kubelet restarts a killed container.
@@ -484,7 +479,7 @@ impl<'a> FaultInjector<'a> {
             _ => false,
         };
         if !lasts {
-            trials.end_for_target(target, platform.now());
+            trials.end_for_target(target, now);
         }
     }
 
@@ -516,7 +511,6 @@ impl<'a> FaultInjector<'a> {
                 if on { ProcessAction::Start } else { ProcessAction::Kill },
             );
             if !on {
-                self.coverage.lock().mark_power_loss(self.numbers);
                 // Notify the control plane first, so that it does not observe the processes
                 // exiting.
                 system.on_power_lost(service);
@@ -540,7 +534,7 @@ impl<'a> FaultInjector<'a> {
         let event = Event::from(verb.clone());
         if event.ends_processes() {
             self.record_event(target, event);
-            self.track_instant(target, self.hosts_named(target));
+            self.track_instant(target);
         } else {
             // A cordon does not affect the pods that are on the node.
             let event = self.new_event(target, event);
@@ -560,7 +554,7 @@ impl<'a> FaultInjector<'a> {
         let ended = self.active.heal(healed, &*self.runner.platform);
         let mut ends = Vec::new();
         for fault in &ended {
-            self.coverage.lock().end(fault.id, self.runner.platform.now());
+            self.coverage.lock().end(fault.id, &*self.runner.platform);
             // Other parts of a combined netem fault may remain active.
             if !self.active.has(fault.id) {
                 ends.extend(self.end_condition(&Condition::Fault(fault.id)));

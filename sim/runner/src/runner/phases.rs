@@ -4,14 +4,12 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use regex::Regex;
-use squall_host::Mutex;
-use squall_record::{Event, Expectation, IneffectiveFault, PhaseView, RequestRecord};
+use squall_record::{Event, PhaseView, RequestRecord};
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::time::{sleep, sleep_until};
 
 use super::Runner;
 use super::attribution::Attribution;
-use super::fault_coverage::FaultCoverage;
 use super::run::PhaseBounds;
 use crate::client::is_ignored;
 use crate::expectations::{self, PodWorkloads};
@@ -25,21 +23,12 @@ use squall_scenario::file::load::off_since;
 /// hosts, so they cannot wake this task.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// Marks passed expectations as inconclusive, because the faults had no effect.
-fn mark_inconclusive(expectations: &mut [Expectation], why: &IneffectiveFault) {
-    for one in expectations.iter_mut().filter(|one| one.passed == Some(true)) {
-        one.passed = None;
-        one.actual += &format!(", but {why}");
-    }
-}
-
 impl Runner {
     /// Checks the expectations of each phase once its start and end times are known.
     pub(super) async fn check_phases(
         &self,
         mut known: UnboundedReceiver<PhaseBounds>,
         recorder: &Recorder,
-        trials: &Mutex<FaultCoverage>,
     ) -> Vec<squall_record::Phase> {
         let began = recorder.scenario_start();
         let offset = self.platform.now().saturating_sub(began.elapsed());
@@ -94,12 +83,6 @@ impl Runner {
                 let (from, to) = (offset + from, offset + to);
                 let mut phase = check(samples, &mut counted.iter().copied());
                 phase.expectations = evaluate(samples, &counted);
-                let (unnoticed, is_all) =
-                    trials.lock().ineffective_faults(from, to, &*self.platform);
-                if let Some(why) = unnoticed.first().filter(|_| is_all) {
-                    mark_inconclusive(&mut phase.expectations, why);
-                }
-                phase.ineffective_faults = unnoticed;
                 phase.off_since = off_since(&self.scenario, bounds.phase);
                 phase.expectations.splice(0..0, bounds.rollout);
                 phase.answers = answers;

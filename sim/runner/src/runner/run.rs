@@ -5,6 +5,7 @@
 
 mod ending;
 mod failpoints;
+mod recovery;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::future::Future;
@@ -138,6 +139,7 @@ impl<'a> ScenarioRun<'a> {
             while commands.next().await.is_some() {}
         });
         self.run_ending().await;
+        self.wait_for_services().await;
         self.run_errors
     }
 

@@ -13,10 +13,12 @@ use crate::units::Time;
 
 /// Name of the default property that containers exit only because of a fault.
 pub const NO_UNEXPECTED_EXIT: &str = "no-unexpected-exit";
-/// Name of the default property that no container dies of a signal such as SIGSEGV.
+/// Name of the default property that no process dies of a signal such as SIGSEGV.
 pub const NO_CRASH: &str = "no-crash";
 /// Name of the default property that no process exceeds its memory limit.
 pub const NO_OOM_KILL: &str = "no-oom-kill";
+/// Name of the default property that services are up again after all faults are healed.
+pub const SERVICES_RECOVER: &str = "services-recover";
 
 /// The time limit of a command that is evaluated once.
 pub const PROPERTY_TIMEOUT: Duration = Duration::from_secs(600);
@@ -65,13 +67,17 @@ pub enum PropertySchedule {
 #[derive(Clone, Debug, PartialEq, Deserialize, Serialize, JsonSchema)]
 #[serde(default, rename_all = "kebab-case")]
 pub struct DefaultProperties {
-    /// No container exits with a non-zero status, unless it was stopped, or it is restarted after
-    /// exiting within 30s of startup or 60s of a fault. Default: true.
+    /// No container exits with a non-zero status, unless it was stopped, or it is restarted and a
+    /// fault or the startup of a dependency explains the exit. Default: true.
     no_unexpected_exit: Either<bool, ExitSettings>,
-    /// No container dies of SIGSEGV, SIGABRT, SIGBUS, SIGILL or SIGFPE. Default: true.
+    /// No process dies of SIGSEGV, SIGABRT, SIGBUS, SIGILL or SIGFPE, unless a fault damaged its
+    /// data. Default: true.
     pub no_crash: bool,
     /// No process is killed for exceeding its memory limit. Default: true.
     pub no_oom_kill: bool,
+    /// After all faults are healed, every service that was up before them is up again within
+    /// `system.startup_timeout`, and stays up. Default: true.
+    pub services_recover: bool,
     /// Every workload, driver and `exec` step exits with its required status. Default: true.
     pub commands_succeed: bool,
 }
@@ -94,7 +100,13 @@ impl DefaultProperties {
 impl Default for DefaultProperties {
     fn default() -> Self {
         let no_unexpected_exit = Either::Left(true);
-        Self { no_unexpected_exit, no_crash: true, no_oom_kill: true, commands_succeed: true }
+        Self {
+            no_unexpected_exit,
+            no_crash: true,
+            no_oom_kill: true,
+            services_recover: true,
+            commands_succeed: true,
+        }
     }
 }
 

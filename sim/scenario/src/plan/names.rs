@@ -11,7 +11,7 @@ use squall_host::pattern;
 use squall_record::{FailedCheck, Implementation};
 
 use crate::file::explore::ExploreFault;
-use crate::file::property::{NO_CRASH, NO_OOM_KILL, NO_UNEXPECTED_EXIT};
+use crate::file::property::{NO_CRASH, NO_OOM_KILL, NO_UNEXPECTED_EXIT, SERVICES_RECOVER};
 use crate::file::{ExecStep, Fault, KubectlCommand, KubectlVerb, PropertyCondition};
 use crate::file::{
     ExploreBudget, HttpUrl, Links, Located, PhaseLength, Scenario, ScenarioClient, ScenarioRole,
@@ -322,7 +322,13 @@ fn check_failure_names(scenario: &Scenario, problems: &mut FileProblems) {
         return; // the names of assertions are known only at run time
     }
     let names = scenario.invariants.iter().map(|invariant| -> &str { invariant.name() });
-    let names = names.chain([THE_SYSTEM_STARTS, NO_UNEXPECTED_EXIT, NO_CRASH, NO_OOM_KILL]);
+    let names = names.chain([
+        THE_SYSTEM_STARTS,
+        NO_UNEXPECTED_EXIT,
+        NO_CRASH,
+        NO_OOM_KILL,
+        SERVICES_RECOVER,
+    ]);
     let names = names.chain(scenario.properties.iter().map(|property| property.name.as_str()));
     let commands = scenario.exec_commands().filter_map(ExecStep::property_name);
     let invariants =

@@ -42,6 +42,7 @@ fn pod(member: &SupervisedContainer) -> Pod {
         ready: member.phase == ContainerPhase::Running
             && matches!(member.health, None | Some(ContainerHealth::Healthy)),
         restarts: member.restarts,
+        is_final: matches!(member.phase, ContainerPhase::Exited(_)),
     }
 }
 

@@ -89,7 +89,7 @@ impl ControlPlane {
         match select(pin!(exit), select(hollow, watched)).await {
             Either::Left((exit, _)) => {
                 let status = exit.status();
-                self.event(id, Event::ContainerExited(status));
+                self.manager.note(host, Event::ContainerExited(status));
                 if let Some(pod) = self.lock().pod_mut(id) {
                     pod.containers[index].process = false;
                 }
@@ -99,13 +99,15 @@ impl ControlPlane {
             Either::Right((Either::Left(_), exit)) => {
                 self.manager.signal(host, HostSignal::Kill);
                 exit.await;
+                self.manager.note(host, Event::ContainerExited(ContainerExit::KILLED));
                 self.run_pause_container(id, index).await;
                 (ContainerExit::KILLED, true)
             }
             Either::Right((Either::Right(_), _)) => {
-                self.event(id, Event::Unhealthy);
+                self.manager.note(host, Event::Unhealthy);
                 let grace = self.lock().pod(id).map(|pod| pod.template.grace);
                 let status = self.stop(id, index, grace.unwrap_or_default()).await;
+                self.manager.note(host, Event::ContainerExited(status));
                 (status, false)
             }
         }
@@ -149,7 +151,7 @@ impl ControlPlane {
             Err(problems) => {
                 drop(state);
                 self.note(id, format!("Failed: {problems}"));
-                self.event(id, Event::ContainerExited(STATUS_NOT_STARTED));
+                self.manager.note(host, Event::ContainerExited(STATUS_NOT_STARTED));
                 return None;
             }
         };
@@ -163,7 +165,7 @@ impl ControlPlane {
         drop(state);
         let node = identity.node;
         self.note(id, format!("Started: container started on {node}"));
-        self.event(id, Event::ContainerStarted);
+        self.manager.note(host, Event::ContainerStarted);
         Some(host)
     }
 

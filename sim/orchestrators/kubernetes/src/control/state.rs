@@ -241,6 +241,7 @@ impl KubeState {
                 status: pod.status_column().into(),
                 ready: pod.ready.is_some() && !pod.terminating(),
                 restarts: pod.restarts(),
+                is_final: pod.finished(),
             };
             if reported.get(&pod.id) != Some(&line) {
                 reported.insert(pod.id, line.clone());

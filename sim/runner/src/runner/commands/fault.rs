@@ -30,6 +30,7 @@ impl CommandRunner<'_> {
         let label = exec.label();
         let in_shell = |name: String, command: &[String]| ExecStep {
             name: Some(name),
+            affects: exec.affects.clone(),
             ..ExecStep::new(host.clone().into(), with_target(command, &affected))
         };
         let run = in_shell(label.to_owned(), &exec.command);

@@ -6,7 +6,7 @@
 //! ineffective. Any other step that finds no process fails, and the run is inconclusive.
 
 use squall_chaos::ChaosPodPhase;
-use squall_record::{Event, Name, TimedEvent};
+use squall_record::{ContactKind, Event, Name, TimedEvent};
 
 use super::FaultInjector;
 use crate::platform::PodHosts;
@@ -18,12 +18,16 @@ impl FaultInjector<'_> {
         let mut pods = self.runner.system.members();
         pods.retain(|pod| hosts.contains(&pod.host));
         // A server is never a one-shot task, regardless of its exit status.
-        let is_server = hosts.iter().any(|host| self.runner.platform.last_use(*host).was_server);
+        let is_server = || {
+            let mut contacts = self.runner.platform.contacts().into_iter().flatten();
+            let is_target = |host: &Name| pods.iter().any(|pod| pod.member.name == host.as_str());
+            contacts.any(|it| it.kind == ContactKind::Listen && is_target(&it.host))
+        };
         self.runner.journal.with(|events, _| {
             let all = |is: fn(&PodHosts, &[TimedEvent]) -> bool| {
                 !pods.is_empty() && pods.iter().all(|pod| is(pod, events))
             };
-            if !is_server && all(has_finished) {
+            if all(has_finished) && !is_server() {
                 Some("it had already exited with status 0")
             } else if !self.runner.scenario.allow_ineffective_faults {
                 None

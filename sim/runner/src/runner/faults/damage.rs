@@ -17,12 +17,12 @@ impl FaultInjector<'_> {
         let mut steps = Vec::new();
         for target in targets {
             let what = format!("{} {}", damage.name(), target.value);
-            let nodes = self.hosts_named(target);
-            self.track_instant(target, nodes.clone());
+            self.track_instant(target);
             // The seed does not depend on earlier steps, so that shrinking can remove them.
             let now_s = self.runner.platform.now().as_secs();
             let seed = self.chooser.stream(&format!("{what} at {now_s}")).seed();
-            let done = self.runner.platform.damage_files(nodes, damage.clone(), seed);
+            let done =
+                self.runner.platform.damage_files(self.hosts_named(target), damage.clone(), seed);
             let (journal, platform) = (self.runner.journal.clone(), self.runner.platform.clone());
             let (host, targets) = (target.value.clone(), self.target_names([target.as_str()]));
             let fault = Fault::Damage(damage.clone());

@@ -58,7 +58,7 @@ impl FaultInjector<'_> {
         let Some(stall) = stall else {
             return self.record_event(container, Event::Note(format!("failpoint {event}")));
         };
-        self.track_instant(container, self.hosts_named(container));
+        self.track_instant(container);
         let fault = Fault::Stall(stall);
         let description = format!("{fault} for {} {event}", duration(stall));
         let event = Event::Fault { fault, description };
@@ -74,7 +74,7 @@ impl FaultInjector<'_> {
 
     /// Reports a failpoint as an ineffective fault.
     pub(in crate::runner) fn record_miss(&self, what: &str, reason: &str) {
-        let now = self.runner.platform.now().saturating_sub(Duration::from_micros(1));
-        self.coverage.lock().track_missing_target(what, reason, now);
+        let now = self.runner.platform.now().saturating_sub(Duration::from_millis(1));
+        self.coverage.lock().track_miss(what, reason, now);
     }
 }

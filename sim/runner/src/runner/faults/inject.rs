@@ -40,7 +40,7 @@ impl FaultInjector<'_> {
             for pod in &pods {
                 let event = Event::Fault { fault: fault.clone(), description: what.clone() };
                 self.record_event(&pod.name, event);
-                self.track_instant(&pod.name, vec![pod.host]);
+                self.track_instant(&pod.name);
             }
             return self.kill_pods(fault, selection, &pods);
         }

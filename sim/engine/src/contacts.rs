@@ -1,0 +1,67 @@
+//! Records when each host last communicated with each other host, and how.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use rustc_hash::FxHashMap;
+use squall_fault::ContactKind;
+use squall_host::Mutex;
+
+use crate::HostId;
+use crate::engine::Engine;
+use crate::kernel::packet::{Packet, PacketBody};
+use crate::kernel::ports::EPHEMERAL;
+
+/// The latest contacts of all hosts. Hosts that share a network stack have those of its owner.
+/// Clones share their state.
+#[derive(Clone, Debug, Default)]
+pub struct Contacts(Arc<Mutex<FxHashMap<HostId, LatestContacts>>>);
+
+/// The time since the start of the run of one host's latest contact, by peer and kind.
+type LatestContacts = FxHashMap<(HostId, ContactKind), Duration>;
+
+impl Contacts {
+    pub fn record(&self, host: HostId, peer: HostId, kind: ContactKind, at: Duration) {
+        self.0.lock().entry(host).or_default().insert((peer, kind), at);
+    }
+
+    /// Returns the latest contact of each kind that `host` had with each peer, sorted.
+    pub fn latest(&self, host: HostId) -> Vec<((HostId, ContactKind), Duration)> {
+        let all = self.0.lock();
+        let own = all.get(&host).into_iter().flatten();
+        let mut latest = Vec::from_iter(own.map(|(key, at)| (*key, *at)));
+        latest.sort_unstable();
+        latest
+    }
+}
+
+impl Engine {
+    pub(crate) fn record_contact(&self, host: HostId, peer: HostId, kind: ContactKind) {
+        self.control.contacts.record(host, peer, kind, Duration::from_nanos(self.elapsed_ns()));
+    }
+
+    /// Records a packet between two hosts. `is_lost` is true if their link dropped it.
+    pub(crate) fn record_packet(&self, from: HostId, to: HostId, packet: &Packet, is_lost: bool) {
+        let is_undelivered = is_lost || !self.hosts[to].is_online();
+        let (has_data, is_abort) = match &packet.body {
+            PacketBody::Arp(_) => (false, false),
+            PacketBody::Udp(_) => (true, false),
+            PacketBody::Tcp(segment) => {
+                let flags = segment.flags;
+                let has_exited = flags.fin && self.hosts[from].process.is_none();
+                ((flags.syn && !flags.ack) || !segment.data.is_empty(), flags.rst || has_exited)
+            }
+        };
+        if is_undelivered {
+            self.record_contact(from, to, ContactKind::Failure);
+        }
+        if is_lost || is_abort {
+            self.record_contact(to, from, ContactKind::Failure);
+        }
+        if has_data && !EPHEMERAL.contains(&packet.target.port()) {
+            self.record_contact(from, to, ContactKind::Request);
+        } else if has_data && !is_undelivered {
+            self.record_contact(to, from, ContactKind::Response);
+        }
+    }
+}

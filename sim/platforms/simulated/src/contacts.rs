@@ -1,0 +1,82 @@
+//! Collects the contacts of hosts for the run record.
+//!
+//! The engine keeps only the latest contacts of a host, so they are copied whenever one of its
+//! processes exits. Failed lookups and shared volumes are added here.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
+
+use squall_container::dns::canonical;
+use squall_container::hosts::HostId;
+use squall_engine::Control;
+use squall_record::{Contact, ContactKind, Name};
+
+pub(super) struct ContactLog {
+    control: Control,
+    /// The containers and clients that own a network stack. Contacts with other hosts, such as the
+    /// name server, are omitted.
+    names: BTreeMap<HostId, Name>,
+    owners: BTreeMap<IpAddr, HostId>,
+    /// The hosts to which each DNS name last resolved.
+    resolved: BTreeMap<String, Vec<HostId>>,
+    /// The hosts that mount each shared volume.
+    volumes: BTreeMap<String, Vec<HostId>>,
+    collected: BTreeSet<Contact>,
+}
+
+impl ContactLog {
+    pub(super) fn new(control: Control) -> Self {
+        let (names, owners, resolved, volumes, collected) = Default::default();
+        Self { control, names, owners, resolved, volumes, collected }
+    }
+
+    pub(super) fn add_host(&mut self, host: HostId, name: &str) {
+        self.names.insert(host, name.into());
+    }
+
+    pub(super) fn set_owner(&mut self, address: IpAddr, host: HostId) {
+        self.owners.insert(address, host);
+    }
+
+    pub(super) fn set_name(&mut self, name: &str, addresses: &[IpAddr]) {
+        if !addresses.is_empty() {
+            let hosts = addresses.iter().filter_map(|address| self.owners.get(address).copied());
+            self.resolved.insert(canonical(name), hosts.collect());
+        }
+    }
+
+    pub(super) fn add_mount(&mut self, host: HostId, volume: &str) {
+        self.volumes.entry(volume.to_owned()).or_default().push(host);
+    }
+
+    /// Records that a lookup of `name` failed, if that name belonged to a container.
+    pub(super) fn record_unknown_name(&self, client: IpAddr, name: &str) {
+        let Some(host) = self.owners.get(&client) else { return };
+        for peer in self.resolved.get(name).into_iter().flatten() {
+            self.control.contacts.record(*host, *peer, ContactKind::Failure, self.control.now());
+        }
+    }
+
+    /// Copies the latest contacts of a host.
+    pub(super) fn collect(&mut self, host: HostId) {
+        let Some(name) = self.names.get(&host) else { return };
+        let shared = self.volumes.values().filter(|hosts| hosts.contains(&host));
+        let shared =
+            shared.map(|hosts| ((hosts[0], ContactKind::SharedVolume), self.control.now()));
+        for ((peer, kind), at) in self.control.contacts.latest(host).into_iter().chain(shared) {
+            if let Some(peer) = self.names.get(&peer).cloned() {
+                let at_us = at.as_micros() as u64;
+                self.collected.insert(Contact { host: name.clone(), at_us, kind, peer });
+            }
+        }
+    }
+
+    /// Returns all contacts until now.
+    pub(super) fn all(&mut self) -> BTreeSet<Contact> {
+        let of_exited = self.collected.clone();
+        for host in Vec::from_iter(self.names.keys().copied()) {
+            self.collect(host);
+        }
+        std::mem::replace(&mut self.collected, of_exited)
+    }
+}

@@ -1,0 +1,118 @@
+//! Evaluates the default properties on the record, and implements `no-crash` and `no-oom-kill`.
+
+use serde_json::Value;
+use squall_record::{Event, FaultEffects, Name, PropertyExample, PropertyKind, RunRecord};
+use squall_scenario::file::DefaultProperties;
+use squall_scenario::file::property::{
+    NO_CRASH, NO_OOM_KILL, NO_UNEXPECTED_EXIT, SERVICES_RECOVER,
+};
+
+use super::{PropertyTable, exits, recovery};
+
+/// Number of log lines that are reported with a violation.
+const LAST_LINES: usize = 10;
+
+/// Something that happened to a container, and what it means for a property.
+pub(crate) struct Observation<'a> {
+    pub(super) container: &'a Name,
+    pub(super) at_us: u64,
+    pub(super) exit_status: Option<i32>,
+    /// `Some(true)` if it is excused, `Some(false)` if it is a violation, and `None` if it may be
+    /// either.
+    pub(super) holds: Option<bool>,
+    pub(super) detail: String,
+}
+
+/// Evaluates the enabled properties until `end_us`. Returns a note for each that excused something.
+pub(crate) fn evaluate(
+    enabled: &DefaultProperties,
+    record: &RunRecord,
+    end_us: u64,
+    table: &mut PropertyTable,
+) -> Vec<String> {
+    let effects = FaultEffects::new(record);
+    let RunRecord { events, changes, contacts, .. } = record;
+    let all: [(_, _, &dyn Fn() -> _); 4] = [
+        (NO_UNEXPECTED_EXIT, enabled.no_unexpected_exit(), &|| {
+            exits::observe(record, &effects, enabled.strict_exits())
+        }),
+        (NO_CRASH, enabled.no_crash, &|| crashes(record, &effects)),
+        (NO_OOM_KILL, enabled.no_oom_kill, &|| oom_kills(record)),
+        (SERVICES_RECOVER, enabled.services_recover, &|| {
+            recovery::observe(events, changes, contacts.as_ref(), end_us)
+        }),
+    ];
+    let mut notes = Vec::new();
+    for (name, _, observe) in all.into_iter().filter(|(_, is_enabled, _)| *is_enabled) {
+        let (state, mut observations) = (table.entry(name, PropertyKind::Default), observe());
+        observations.retain(|it| it.at_us <= end_us);
+        observations.sort_by_key(|it| it.at_us);
+        let mut excused = observations.iter().filter(|it| it.holds == Some(true));
+        if let Some(Observation { detail, .. }) = excused.next() {
+            let more = Some(excused.count()).filter(|count| *count > 0);
+            let more = more.map(|count| format!(", and {count} more")).unwrap_or_default();
+            notes.push(format!("`{name}` allows that {detail}{more}"));
+        }
+        if let Some(doubt) = observations.iter().find(|it| it.holds.is_none()) {
+            state.mark_inconclusive(doubt.detail.clone());
+        }
+        if let Some(first) = observations.into_iter().find(|it| it.holds == Some(false)) {
+            let Observation { container, at_us, exit_status, detail, .. } = first;
+            let (details, container) = (last_lines(record, container, at_us), container.clone());
+            state.evaluate(
+                false,
+                detail,
+                PropertyExample { at_us, container, details, exit_status },
+            );
+        }
+    }
+    notes
+}
+
+/// Decodes the exit status of a process that died of a signal which indicates a bug.
+pub(super) fn crash_signal(status: i32) -> Option<&'static str> {
+    let signals = [(4, "SIGILL"), (6, "SIGABRT"), (7, "SIGBUS"), (8, "SIGFPE"), (11, "SIGSEGV")];
+    signals.into_iter().find(|(number, _)| status == 128 + number).map(|(_, name)| name)
+}
+
+fn crashes<'a>(record: &'a RunRecord, effects: &FaultEffects<'_>) -> Vec<Observation<'a>> {
+    let crashes = record.events.iter().filter_map(|timed| {
+        let (container, at_us) = (&timed.host, timed.at_us);
+        let (process, signal, exit_status) = match &timed.event {
+            Event::ContainerExited(status) => {
+                (container.to_string(), crash_signal(*status)?, Some(*status))
+            }
+            Event::ProcessCrashed { program, signal } => {
+                (format!("`{program}` in {container}"), signal.as_str(), None)
+            }
+            _ => return None,
+        };
+        // A database aborts on purpose if it cannot write its log.
+        let is_excused = effects.is_damaged(container.as_str(), at_us)
+            || (signal == "SIGABRT" && effects.has_disk_fault(container, at_us));
+        let cause = if is_excused { " after a fault damaged its data" } else { "" };
+        let detail = format!("{process} crashed with {signal}{cause}");
+        Some(Observation { container, at_us, exit_status, holds: Some(is_excused), detail })
+    });
+    crashes.collect()
+}
+
+fn oom_kills(record: &RunRecord) -> Vec<Observation<'_>> {
+    let kills = record.events.iter().filter(|timed| timed.event == Event::OomKilled);
+    let kills = kills.map(|timed| Observation {
+        container: &timed.host,
+        at_us: timed.at_us,
+        exit_status: None,
+        holds: Some(false),
+        detail: format!("{} ran out of memory", timed.host),
+    });
+    kills.collect()
+}
+
+fn last_lines(record: &RunRecord, container: &Name, at_us: u64) -> Value {
+    let lines = record.log.lines.iter().rev();
+    let lines = lines.filter(|line| line.host == *container && line.at_us <= at_us);
+    let mut lines: Vec<&str> = lines.take(LAST_LINES).map(|line| line.text.as_str()).collect();
+    lines.reverse();
+    if lines.is_empty() { Value::Null } else { lines.join("\n").into() }
+}
