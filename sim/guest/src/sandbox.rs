@@ -10,6 +10,7 @@
 //! | `run_queue` | runnable threads and time slices |
 //! | `step` | running one thread to its next ptrace stop |
 //! | `lifecycle` | clone, exec and exit |
+//! | `crash` | processes that are terminated by a signal such as SIGSEGV |
 //! | `wait` | blocking and waking threads |
 //! | `signal` | signal delivery to blocked threads |
 //! | `startup` | the time that a program needs to load its code |
@@ -29,6 +30,7 @@
 //! | `command`, `messages` | workload commands and Antithesis SDK messages |
 
 mod command;
+mod crash;
 mod exec;
 mod failpoint;
 mod ids;
@@ -239,6 +241,8 @@ pub(crate) struct GuestProcess {
     command_id: u32,
     startup: startup::ProcessStartup,
     status: i32,
+    /// The last crash signal that the process received, if another process sent it.
+    external_signal: Option<i32>,
     memory: ProcessMemory,
 }
 
@@ -277,6 +281,8 @@ pub(crate) struct Sandbox {
     locks_tried: u64,
     /// Exit status of the process that exited most recently.
     last_status: i32,
+    /// The signal that terminated that process, until its exit has been handled.
+    last_signal: Option<i32>,
     exit: Option<i32>,
     urandom: File,
     random_bytes: Vec<u8>,
@@ -372,6 +378,7 @@ impl Sandbox {
             runs: 0,
             locks_tried: 0,
             last_status: 0,
+            last_signal: None,
             exit: None,
             urandom,
             random_bytes: generate_random_bytes(&mut random),

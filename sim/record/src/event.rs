@@ -25,6 +25,12 @@ pub enum Event {
     ContainerExited(i32),
     /// A process in the container was killed for exceeding the memory limit.
     OomKilled,
+    /// A process other than the container's main process was terminated by SIGSEGV, SIGABRT,
+    /// SIGBUS, SIGILL or SIGFPE, and no other process sent the signal.
+    ProcessCrashed {
+        program: String,
+        signal: String,
+    },
     /// The kubelet restarts a container because its liveness or startup probe failed.
     Unhealthy,
     /// A process exited with this error.
@@ -102,6 +108,9 @@ impl fmt::Display for Event {
             Self::ContainerStarted => f.write_str("container started"),
             Self::ContainerExited(status) => write!(f, "container exited with status {status}"),
             Self::OomKilled => f.write_str("a process was killed: out of memory"),
+            Self::ProcessCrashed { program, signal } => {
+                write!(f, "`{program}` crashed with {signal}")
+            }
             Self::Unhealthy => f.write_str("Unhealthy: container will be restarted"),
             Self::ProcessFailed(error) => write!(f, "exited: {error}"),
             Self::Fault { description: words, .. }

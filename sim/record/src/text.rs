@@ -171,6 +171,9 @@ impl EditText for TimedEvent {
         if let Event::Fault { fault, .. } = &mut self.event {
             edit(editor, Message, fault.texts_mut());
         }
+        if let Event::ProcessCrashed { program, signal } = &mut self.event {
+            edit(editor, Message, [program, signal]);
+        }
         if let Event::Fault { description: text, .. }
         | Event::Ran(text)
         | Event::Healed(text)

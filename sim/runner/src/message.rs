@@ -15,6 +15,10 @@ pub(crate) enum Message {
     /// A request to heal all faults and inject none for this duration.
     StopFaults(Duration),
     OomKill,
+    Crash {
+        program: String,
+        signal: String,
+    },
     /// Behaviour that the program does not emulate.
     Unsupported(String),
     /// A source of nondeterminism that the program used.
@@ -75,6 +79,10 @@ impl Message {
         }
         if json.contains_key("squall_oom_kill") {
             return Ok(Self::OomKill);
+        }
+        if let Some(crash) = json.get("squall_crash") {
+            let field = |key: &str| crash[key].as_str().unwrap_or_default().to_owned();
+            return Ok(Self::Crash { program: field("program"), signal: field("signal") });
         }
         if let Some(Value::String(what)) = json.remove("squall_unsupported") {
             return Ok(Self::Unsupported(what));

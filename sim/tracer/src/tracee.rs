@@ -154,6 +154,15 @@ pub fn seccomp_trap(thread: i32, signal: i32) -> Option<(u32, u32)> {
     (code as u32 == SYS_SECCOMP).then_some((call as u32, (call >> 32) as u32))
 }
 
+/// Returns the pid of the process that sent the signal for which a thread is stopped, in the
+/// thread's PID namespace. Returns `None` if the kernel or a process outside that namespace sent it.
+pub fn signal_sender(thread: i32) -> Option<i32> {
+    // struct siginfo: `si_code` at 8, `si_pid` at 16.
+    let [_, code, sender, ..] = signal_info(thread)?;
+    let is_sent = [libc::SI_USER, libc::SI_QUEUE, libc::SI_TKILL].contains(&(code as i32));
+    Some(sender as i32).filter(|pid| is_sent && *pid != 0)
+}
+
 /// Returns the faulting address if the thread is stopped for a SIGSEGV caused by page protection.
 pub fn fault_address(thread: i32) -> Option<u64> {
     const SEGV_ACCERR: u32 = 2;

@@ -48,6 +48,7 @@ impl Sandbox {
             command_id: like.map_or(0, |like| like.command_id),
             startup: like.map(|parent| parent.startup.fork()).unwrap_or_default(),
             status: 0,
+            external_signal: None,
             memory: super::ProcessMemory::default(),
         };
         self.processes.push(process);
@@ -270,7 +271,13 @@ impl Sandbox {
         }
     }
 
+    pub(super) fn record_exit_status(&mut self, status: i32, by_signal: bool) {
+        self.last_status = status;
+        self.last_signal = by_signal.then_some(status - 128);
+    }
+
     fn handle_process_exit(&mut self, process: ProcessId) {
+        let signal = self.last_signal.take();
         self.processes[process].pidfd = None;
         self.zombies.push(self.processes[process].pid);
         self.processes[process].status = self.last_status;
@@ -279,6 +286,9 @@ impl Sandbox {
         if process == 0 {
             self.exit = Some(self.last_status);
             return;
+        }
+        if let Some(signal) = signal {
+            self.report_crash(process, signal);
         }
         self.notify_parent(process);
     }
@@ -323,8 +333,8 @@ impl Sandbox {
                 match tracee::wait(tid, false) {
                     None => true,
                     Some(ThreadStop::Vanished) => false,
-                    Some(ThreadStop::Exited { status, .. }) => {
-                        self.last_status = status;
+                    Some(ThreadStop::Exited { status, by_signal }) => {
+                        self.record_exit_status(status, by_signal);
                         false
                     }
                     Some(_) => {

@@ -220,7 +220,7 @@ impl Sandbox {
                 return self.deliver(thread, signal);
             }
             ThreadStop::Exited { status, by_signal } => {
-                self.last_status = status;
+                self.record_exit_status(status, by_signal);
                 self.mark_dead(thread);
                 if by_signal {
                     self.reap(process);
@@ -263,6 +263,7 @@ impl Sandbox {
 
     /// Resumes a thread with a signal. Returns true if the signal terminates its process.
     fn deliver(&mut self, thread: ThreadId, signal: i32) -> bool {
+        self.record_signal_sender(thread, signal);
         self.unprotect_memory(thread); // the kernel writes the signal frame to its stack
         let process = self.threads[thread].process;
         let signal = match signal {

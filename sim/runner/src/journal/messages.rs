@@ -154,6 +154,9 @@ impl Journal {
                 *quiet_until = at.saturating_add(duration).max(*quiet_until);
             }
             Ok(Message::OomKill) => self.record_event(at, host, Event::OomKilled),
+            Ok(Message::Crash { program, signal }) => {
+                self.record_event(at, host, Event::ProcessCrashed { program, signal });
+            }
             Ok(Message::Unsupported(what)) => {
                 push_distinct(&mut self.0.lock().unsupported, format!("{host}: {what}"));
             }

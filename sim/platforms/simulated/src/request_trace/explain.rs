@@ -255,7 +255,10 @@ impl Analysis<'_> {
         let mut before = events.skip_while(|timed| timed.at_us > end_us);
         let note = before.find(|timed| {
             let is_failure = match &timed.event {
-                Event::ContainerExited(_) | Event::ProcessFailed(_) | Event::Unhealthy => true,
+                Event::ContainerExited(_)
+                | Event::ProcessCrashed { .. }
+                | Event::ProcessFailed(_)
+                | Event::Unhealthy => true,
                 Event::ServerChanged(line) => {
                     server_state_change(line) != Some(ServerStateChange::Up)
                 }

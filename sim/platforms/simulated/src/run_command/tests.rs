@@ -297,3 +297,20 @@ fn oom_kill_is_reported() {
         assert_eq!(container.lines(LineStream::Message(1)), [r#"{"squall_oom_kill":{}}"#]);
     });
 }
+
+#[test]
+fn only_a_signal_that_no_other_process_sent_is_reported_as_a_crash() {
+    simulate_guest(1, spec(&["sleep", "infinity"]), async |container| {
+        let crash = r#"{"squall_crash":{"program":"sh","signal":"SIGSEGV"}}"#;
+        let cases = [
+            ("kill -SEGV $$", vec![crash]),
+            ("sh -c 'kill -SEGV $$'; exit 139", vec![crash]),
+            ("exit 139", vec![]),
+            ("sleep 9 & sleep 1; kill -SEGV $!; wait $!", vec![]),
+        ];
+        for ((script, expected), id) in cases.into_iter().zip(1..) {
+            assert_eq!(container.shell(id, script).await.unwrap().status, 139, "{script}");
+            assert_eq!(container.lines(LineStream::Message(id)), expected, "{script}");
+        }
+    });
+}
