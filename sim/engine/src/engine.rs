@@ -27,7 +27,7 @@ use crate::host::{HostList, PollLimit, RuntimeStatus, SimulatedHost};
 use crate::interpose;
 use crate::kernel::WrongPort;
 use crate::kernel::packet::Packet;
-use crate::log::{self, LineObserver, LineStream, SharedLines};
+use crate::log::{self, LineObserver, LineStream, ProcessObserver, SharedLines};
 use crate::network::{NetworkLinks, PacketOutcome};
 use crate::observe::NetworkEventKind;
 use crate::run::Config;
@@ -88,6 +88,7 @@ pub(crate) struct Engine {
     name_counts: FxHashMap<String, u64>,
     lines: SharedLines,
     reader: LineObserver,
+    process_observer: ProcessObserver,
     pub(crate) trace: RunTrace,
     progress: Arc<RunProgress>,
     pub(crate) events: u64,
@@ -131,6 +132,7 @@ impl Engine {
             name_counts: FxHashMap::default(),
             lines,
             reader: config.reader,
+            process_observer: config.process_observer,
             trace: RunTrace::new(config.prefix, config.trace, config.observer),
             progress,
             events: 0,
@@ -491,12 +493,20 @@ impl Engine {
             return;
         }
         let mut fresh = std::mem::take(&mut *self.lines.lock());
+        let mut writer = 0;
         for mut line in fresh.drain(..) {
-            line.at_ns -= self.start_ns;
-            let name = &self.hosts[line.host].name;
-            self.trace.text(TraceKind::Log, (line.host, name), &line.text);
-            if line.stream != LineStream::Note {
-                (self.reader)(name, line);
+            match line.stream {
+                LineStream::Writer(id) => writer = id,
+                LineStream::Process(event) => (self.process_observer)(line.host, event),
+                stream => {
+                    line.at_ns -= self.start_ns;
+                    line.writer = std::mem::take(&mut writer);
+                    let name = &self.hosts[line.host].name;
+                    self.trace.text(TraceKind::Log, (line.host, name), &line.text);
+                    if stream != LineStream::Note {
+                        (self.reader)(name, line);
+                    }
+                }
             }
         }
         *self.lines.lock() = fresh; // reuse the allocation

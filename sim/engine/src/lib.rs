@@ -73,7 +73,7 @@ pub use contacts::Contacts;
 pub use control::{Control, HostId, HostMount, HostSpec, JoinSpec, ProcessExit};
 pub use failure::{SimulatorError, catch_panic, contain_panics};
 pub use kernel::WrongPort;
-pub use log::{LineObserver, LineStream, ProcessLine};
+pub use log::{LineObserver, LineStream, ProcessLine, ProcessObserver};
 pub use run::{Config, SimulationOutcome, prepare, run};
 pub use squall_fault::Link;
 pub use squall_fault::SeededRandom;

@@ -4,7 +4,7 @@ use std::fmt::Write;
 use std::sync::Arc;
 
 use squall_host::Mutex;
-use squall_host::output::OutputDriver;
+use squall_host::output::{OutputDriver, ProcessEvent};
 use tracing::field::{Field, Visit};
 use tracing::{Event, Level, Subscriber};
 use tracing_subscriber::layer::{Context, Layer};
@@ -17,6 +17,8 @@ pub struct ProcessLine {
     /// Virtual nanoseconds since the start of the run.
     pub at_ns: u64,
     pub host: HostId,
+    /// The id of the process within its host. See [`ProcessEvent`].
+    pub writer: u32,
     pub stream: LineStream,
     /// The line's text, without the line terminator.
     pub text: String,
@@ -35,11 +37,18 @@ pub enum LineStream {
     ReportNote,
     /// The message and location of a panic in user code, as written to stderr.
     Panic,
+    /// The writer of the next line. It is neither traced nor passed to the [`LineObserver`].
+    Writer(u32),
+    /// An event for the [`ProcessObserver`]. It is not traced.
+    Process(ProcessEvent),
 }
 
 /// A callback that receives each line and its host's name, after the task that wrote it has
 /// yielded.
 pub type LineObserver = Box<dyn FnMut(&str, ProcessLine) + Send>;
+
+/// A callback that receives the start and exit of each process, in order with the lines.
+pub type ProcessObserver = Box<dyn FnMut(HostId, ProcessEvent) + Send>;
 
 /// Lines not yet added to the trace. Their timestamps are virtual time since the epoch, without
 /// clock skew.
@@ -49,6 +58,7 @@ fn push(lines: &SharedLines, stream: LineStream, text: String) {
     lines.lock().push(ProcessLine {
         at_ns: interpose::now_ns(),
         host: interpose::host(),
+        writer: 0,
         stream,
         text,
     });
@@ -59,6 +69,7 @@ pub(crate) fn log_panic(lines: &SharedLines, host: HostId, text: &str) {
     lines.lock().push(ProcessLine {
         at_ns: interpose::now_ns(),
         host,
+        writer: 0,
         stream: LineStream::Panic,
         text: format!("panicked: {text}"),
     });
@@ -78,6 +89,14 @@ impl OutputDriver for CapturedOutput {
 
     fn message(&self, command_id: u32, json: &str) {
         push(&self.0, LineStream::Message(command_id), json.to_owned());
+    }
+
+    fn set_writer(&self, process_id: u32) {
+        push(&self.0, LineStream::Writer(process_id), String::new());
+    }
+
+    fn report_process(&self, event: ProcessEvent) {
+        push(&self.0, LineStream::Process(event), String::new());
     }
 
     fn trace(&self, what: &dyn std::fmt::Display) {

@@ -17,7 +17,7 @@ use crate::control::Control;
 use crate::engine::{Engine, RunProgress};
 use crate::failure::{self, SimulatorError};
 use crate::kernel::WrongPort;
-use crate::log::{LineObserver, LogCapture, SharedLines};
+use crate::log::{LineObserver, LogCapture, ProcessObserver, SharedLines};
 use crate::{assumptions, interpose};
 use squall_fault::Link;
 use squall_host::preemption::PreemptionLedger;
@@ -50,6 +50,8 @@ pub struct Config {
     pub log_level: LevelFilter,
     /// Receives the output lines of all processes, in order.
     pub reader: LineObserver,
+    /// Receives the start and exit of all processes.
+    pub process_observer: ProcessObserver,
     /// Receives the trace as text.
     pub trace: Option<Box<dyn Write + Send>>,
     /// Receives network events.
@@ -70,6 +72,7 @@ impl Default for Config {
             stall_limit: Duration::from_secs(60), // a guest may compute for that long
             log_level: LevelFilter::INFO,
             reader: Box::new(|_, _| ()),
+            process_observer: Box::new(|_, _| ()),
             trace: None,
             observer: None,
             preemptions: PreemptionLedger::default(),

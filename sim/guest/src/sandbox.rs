@@ -26,6 +26,7 @@
 //! | `limit` | the process and disk limits |
 //! | `ids` | deterministic file metadata |
 //! | `output` | stdout and stderr |
+//! | `writer` | the process that wrote each line |
 //! | `exec` | additional processes, as with `docker exec` |
 //! | `command`, `messages` | workload commands and Antithesis SDK messages |
 
@@ -53,6 +54,7 @@ pub(crate) mod timer;
 mod wait;
 mod watchdog;
 mod write;
+mod writer;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::fmt::Display;
@@ -68,7 +70,7 @@ use std::time::Duration;
 use futures::future::BoxFuture;
 use rustix::event::epoll::EventFlags;
 use rustix::pipe::{PipeFlags, fcntl_setpipe_size, pipe_with};
-use squall_antithesis::{MESSAGE_DIRECTORY, MessageWatcher};
+use squall_antithesis::{MESSAGE_DIRECTORY, MessageWatcher, SdkMessage};
 use squall_fault::SeededRandom;
 use squall_host::Host;
 
@@ -243,6 +245,7 @@ pub(crate) struct GuestProcess {
     status: i32,
     /// The last crash signal that the process received, if another process sent it.
     external_signal: Option<i32>,
+    is_start_reported: bool,
     memory: ProcessMemory,
 }
 
@@ -291,6 +294,10 @@ pub(crate) struct Sandbox {
     exec_sessions: Vec<(ProcessId, ExecSession)>,
     commands: Vec<command::RunningCommand>,
     messages: Option<MessageWatcher>,
+    /// Messages that have been read and not forwarded, each with its writer.
+    unsent_messages: Vec<(ProcessId, SdkMessage)>,
+    /// The process that is running, or that ran last.
+    writer: ProcessId,
     /// The signal that stops the guest gracefully, if it overrides the image's default.
     stop_signal: Option<i32>,
     /// See [`Config::has_init`].
@@ -386,6 +393,8 @@ impl Sandbox {
             exec_sessions: Vec::new(),
             commands: Vec::new(),
             messages: None,
+            unsent_messages: Vec::new(),
+            writer: 0,
             stop_signal: config.stop_signal,
             has_init: config.has_init,
             docker_sockets: config.docker_sockets.clone(),
@@ -481,6 +490,7 @@ impl Sandbox {
             };
             sys::arch::instruction_traps::enable();
             self.forward_messages();
+            self.set_writer(self.threads[thread].process);
             self.step(thread);
             if self.failpoints.is_frozen() {
                 break;

@@ -69,7 +69,7 @@ pub use fault_effect::FaultEffects;
 pub use fault_interval::FaultInterval;
 pub use log::{Line, Log};
 pub use name::{Name, pod_name};
-pub use operation::{Dependency, Operation};
+pub use operation::{Dependency, Operation, OperationOwner};
 pub use origin::{BuildInfo, Origin};
 pub use process::{ProcessExit, ProcessLife, Terminator};
 pub use property::{Property, PropertyExample, PropertyKind, UnmetProperty};

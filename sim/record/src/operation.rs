@@ -42,6 +42,30 @@ pub struct Operation {
     /// `None` if no completion was reported.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub complete_index: Option<u64>,
+    #[serde(default, skip_serializing_if = "OperationOwner::is_default")]
+    pub owner: OperationOwner,
+}
+
+/// The operating system process that performed an operation, and when it ended.
+///
+/// An end is the index of the first invocation or completion after it, or `None` for the end of the
+/// run. The two bounds differ if the end is not known exactly, as on a real platform, or if the
+/// process may have reported the operation on behalf of another one.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OperationOwner {
+    /// A number that is unique within the run. `None` for a client, and if the process is unknown.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub id: Option<usize>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub earliest_end_index: Option<u64>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub latest_end_index: Option<u64>,
+}
+
+impl OperationOwner {
+    fn is_default(&self) -> bool {
+        *self == Self::default()
+    }
 }
 
 /// An edge in a cycle of dependencies between operations.

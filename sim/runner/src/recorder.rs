@@ -2,6 +2,7 @@
 //! only for a new name, unless headers and bodies are recorded.
 
 mod exchanges;
+mod processes;
 mod reported;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -19,7 +20,9 @@ use tokio::time::Instant;
 use crate::examples::ResponseExamples;
 use crate::journal::micros;
 use exchanges::ExchangeStore;
-pub(crate) use reported::ReportedEvent;
+pub(crate) use processes::HostProcess;
+use processes::ProcessTable;
+pub(crate) use reported::{ReportedEvent, ReportedOperation};
 
 /// Maximum number of distinct backend and database names. Further names are grouped as one.
 const NAMES_MAX: usize = 10_000;
@@ -49,6 +52,7 @@ struct Inner {
     names: BTreeMap<String, Name>,
     examples: ResponseExamples,
     exchanges: ExchangeStore,
+    processes: ProcessTable,
     next_index: u64,
 }
 
@@ -148,6 +152,19 @@ impl Recorder {
         }
     }
 
+    /// Records that the owner of these requests' operations has ended.
+    pub(crate) fn record_owner_end(&self, tickets: &[Ticket]) {
+        let end_index = Some(self.inner.lock().next_index);
+        for ticket in tickets {
+            self.update(*ticket, |record| {
+                if let Some(operation) = &mut record.operation {
+                    operation.owner.earliest_end_index = end_index;
+                    operation.owner.latest_end_index = end_index;
+                }
+            });
+        }
+    }
+
     /// Returns the next position in the run's sequence of invocations and completions.
     pub fn next_index(&self) -> u64 {
         let inner = &mut *self.inner.lock();
@@ -202,6 +219,7 @@ impl Recorder {
             let sample = &mut inner.samples[index];
             sample.latency_us = self.now_us().saturating_sub(sample.sent_us);
         }
+        std::mem::take(&mut inner.processes).assign_owners(&mut inner.samples);
         std::mem::take(&mut inner.samples)
     }
 

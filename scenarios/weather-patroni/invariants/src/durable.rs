@@ -75,6 +75,7 @@ fn find_lost<'a>(
             invoked_us: 0,
             invoke_index: 2 * index,
             complete_index: Some(2 * index + 1),
+            owner: Default::default(),
         })
         .collect();
     // Rows of indeterminate writes may be present.

@@ -6,6 +6,21 @@ use std::sync::Arc;
 /// The command id of a container's main process and of files that all its processes share.
 pub const MAIN_PROCESS: u32 = 0;
 
+/// The start or exit of a process in a container. Ids are unique until the container restarts. The
+/// main process has id 0, and its exit ends all others.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ProcessEvent {
+    /// The main process and the first process of a command have no parent.
+    Started {
+        id: u32,
+        parent: Option<u32>,
+    },
+    Exited {
+        id: u32,
+        is_success: bool,
+    },
+}
+
 /// The backend of a [`StandardOutput`].
 pub trait OutputDriver: Send + Sync + 'static {
     /// Writes one line. `line` has no trailing newline.
@@ -16,6 +31,10 @@ pub trait OutputDriver: Send + Sync + 'static {
     }
     /// See [`StandardOutput::message`].
     fn message(&self, _command_id: u32, _json: &str) {}
+    /// See [`StandardOutput::set_writer`].
+    fn set_writer(&self, _process_id: u32) {}
+    /// See [`StandardOutput::report_process`].
+    fn report_process(&self, _event: ProcessEvent) {}
     /// See [`StandardOutput::trace`].
     fn trace(&self, _what: &dyn fmt::Display) {}
     /// See [`StandardOutput::report_note`].
@@ -49,6 +68,17 @@ impl StandardOutput {
     /// history. Messages bypass the log and its limits.
     pub fn message(&self, command_id: u32, json: &str) {
         self.0.message(command_id, json);
+    }
+
+    /// Attributes the line or message that immediately follows to a process of the container. The
+    /// default is the main process.
+    pub fn set_writer(&self, process_id: u32) {
+        self.0.set_writer(process_id);
+    }
+
+    /// Reports the start or exit of a process other than the main process.
+    pub fn report_process(&self, event: ProcessEvent) {
+        self.0.report_process(event);
     }
 
     /// Adds a note to the run's report, for example about a request that the emulator does not

@@ -56,6 +56,7 @@ mod tests {
             invoked_us: at_s * 1_000_000,
             invoke_index: at_s * 2,
             complete_index: Some(at_s * 2 + 1),
+            owner: Default::default(),
         };
         RequestRecord { operation: Some(Box::new(operation)), ..ok(at_s) }
     }

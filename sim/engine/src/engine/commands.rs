@@ -10,6 +10,7 @@ use crate::host::{SimulatedHost, SimulatedProcess};
 use crate::observe::NetworkEventKind;
 use crate::trace::TraceKind;
 use squall_fault::SeededRandom;
+use squall_host::output::ProcessEvent;
 
 const HOSTS_MAX: usize = 65_536;
 
@@ -136,6 +137,7 @@ impl Engine {
         };
         spawn(&process);
         host.process = Some(process);
+        (self.process_observer)(id, ProcessEvent::Started { id: 0, parent: None });
         if !is_powered {
             return self.end_process(id, &ProcessExit::Killed);
         }
@@ -164,6 +166,8 @@ impl Engine {
         self.lines.lock().clear();
         host.wakers.clear();
         host.set_exit(exit);
+        let is_success = matches!(exit, ProcessExit::Returned(Ok(())));
+        (self.process_observer)(id, ProcessEvent::Exited { id: 0, is_success });
         self.check(id)?;
         let text = match exit {
             ProcessExit::Returned(Ok(())) => "status 0",

@@ -71,6 +71,15 @@ impl Sandbox {
         }
     }
 
+    /// Attributes further output of the command that `writer` descends from to that process.
+    pub(super) fn set_command_writer(&mut self, writer: ProcessId) {
+        for command in &mut self.commands {
+            if self.processes[command.process].command_id == self.processes[writer].command_id {
+                command.outputs.iter_mut().for_each(|output| output.set_writer(writer));
+            }
+        }
+    }
+
     /// Forwards the output of commands, and reports the status of those that have exited.
     pub(super) fn forward_command_output(&mut self) {
         self.commands.retain_mut(|command| {

@@ -3,6 +3,8 @@
 //! The kernel terminates the threads of a process in arbitrary order. All exits are therefore
 //! collected first and then processed in a deterministic order.
 
+use squall_host::output::ProcessEvent;
+
 use super::timer::ITIMER;
 use super::{
     FutexKey, GuestProcess, GuestThread, ProcessId, Sandbox, SyscallResult, ThreadId, ThreadStatus,
@@ -49,6 +51,7 @@ impl Sandbox {
             startup: like.map(|parent| parent.startup.fork()).unwrap_or_default(),
             status: 0,
             external_signal: None,
+            is_start_reported: false,
             memory: super::ProcessMemory::default(),
         };
         self.processes.push(process);
@@ -290,6 +293,8 @@ impl Sandbox {
         if let Some(signal) = signal {
             self.report_crash(process, signal);
         }
+        let is_success = self.last_status == 0;
+        self.host.out.report_process(ProcessEvent::Exited { id: process as u32, is_success });
         self.notify_parent(process);
     }
 

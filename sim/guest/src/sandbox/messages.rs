@@ -9,12 +9,22 @@ use crate::tracee::Syscall;
 
 impl Sandbox {
     pub(super) fn forward_messages(&mut self) {
+        self.read_messages();
+        for (writer, message) in self.unsent_messages.drain(..) {
+            self.host.out.set_writer(writer as u32);
+            self.host.out.message(message.command_id, &message.json);
+        }
+    }
+
+    /// Reads new messages, and attributes them to the process that ran last.
+    pub(super) fn read_messages(&mut self) {
         let Some(watcher) = &mut self.messages else { return };
         let (was_full, messages) = (watcher.was_full(), watcher.read());
         if !was_full && watcher.was_full() {
             self.host.out.message(0, r#"{"squall_output_full":{}}"#);
         }
-        messages.iter().for_each(|it| self.host.out.message(it.command_id, &it.json));
+        let writer = self.writer;
+        self.unsent_messages.extend(messages.into_iter().map(|message| (writer, message)));
     }
 
     /// Returns true for a syscall that is intercepted because it may truncate a message file.

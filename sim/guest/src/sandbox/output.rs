@@ -1,6 +1,6 @@
 //! Forwards a guest's stdout and stderr to the host's log.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, VecDeque};
 use std::fs::File;
 use std::io::{self, Read};
 use std::os::fd::OwnedFd;
@@ -9,6 +9,8 @@ use rustix::pipe::{PipeFlags, fcntl_setpipe_size, pipe_with};
 use squall_antithesis::{TEXT_LINE_MAX_BYTES, is_line_complete};
 use squall_host::output::StandardOutput;
 
+use super::ProcessId;
+
 /// Capacity of a command's pipes. Linux limits the total per user, and many commands run at once.
 const COMMAND_PIPE_BYTES: usize = 128 << 10;
 
@@ -16,6 +18,13 @@ pub(crate) struct GuestOutput {
     pipe: File,
     log: StandardOutput,
     line: Vec<u8>,
+    /// The process that wrote the last byte of `line`.
+    line_writer: ProcessId,
+    /// The process that may be writing to the pipe.
+    writer: ProcessId,
+    /// Earlier writers, each with the offset in the stream at which its data ends.
+    earlier_writers: VecDeque<(ProcessId, u64)>,
+    read_bytes: u64,
     /// The last output line that looks like an error, or else the last line. Used in exit errors.
     pub(crate) exit_message: String,
     /// Warnings already logged, so that each is logged only once.
@@ -31,6 +40,10 @@ impl GuestOutput {
             pipe,
             log,
             line: Vec::new(),
+            line_writer: 0,
+            writer: 0,
+            earlier_writers: VecDeque::new(),
+            read_bytes: 0,
             exit_message,
             warnings: BTreeSet::new(),
             captured: None,
@@ -54,6 +67,17 @@ impl GuestOutput {
         }
     }
 
+    /// Attributes the data that is written from now on to `process`. The pipe is not read, because
+    /// that would change when its writers block.
+    pub(super) fn set_writer(&mut self, process: ProcessId) {
+        let previous = std::mem::replace(&mut self.writer, process);
+        if previous != process
+            && let Ok(unread_bytes @ 1..) = rustix::io::ioctl_fionread(&self.pipe)
+        {
+            self.earlier_writers.push_back((previous, self.read_bytes + unread_bytes));
+        }
+    }
+
     /// Forwards the guest's output to the host's log, line by line. Returns false at EOF.
     pub(super) fn forward(&mut self) -> bool {
         let mut bytes = [0_u8; 4096];
@@ -63,6 +87,12 @@ impl GuestOutput {
             }
             for piece in bytes[..length].split_inclusive(|byte| *byte == b'\n') {
                 self.line.extend(piece);
+                self.read_bytes += piece.len() as u64;
+                while self.earlier_writers.front().is_some_and(|(_, end)| *end < self.read_bytes) {
+                    self.earlier_writers.pop_front();
+                }
+                self.line_writer =
+                    self.earlier_writers.front().map_or(self.writer, |(writer, _)| *writer);
                 if is_line_complete(&self.line) {
                     self.end_line();
                 }
@@ -76,6 +106,7 @@ impl GuestOutput {
         if !line.is_empty() {
             let text = String::from_utf8_lossy(&line);
             let text = text.trim_end_matches(['\n', '\r']);
+            self.log.set_writer(self.line_writer as u32);
             self.log.line(text);
             if let Some(lines) = &mut self.captured {
                 lines.push(text.to_owned());

@@ -182,6 +182,8 @@ impl Sandbox {
                 continue;
             }
             has_woken = true;
+            self.read_messages();
+            self.set_writer(self.threads[thread].process);
             self.known_readiness.clear();
             self.threads[thread].status = ThreadStatus::Ready;
             self.watchdog.reset(false);

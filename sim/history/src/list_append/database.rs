@@ -81,6 +81,7 @@ pub(crate) fn invocation(process: usize, input: Value, invoke_index: u64) -> Ope
         invoked_us: invoke_index * 1000,
         invoke_index,
         complete_index: None,
+        owner: Default::default(),
     }
 }
 

@@ -27,6 +27,7 @@ pub(crate) fn operation(start: u64, end: u64, f: &str, value: Value) -> Operatio
         invoked_us: start * 1_000_000,
         invoke_index: start,
         complete_index: Some(end),
+        owner: Default::default(),
     }
 }
 

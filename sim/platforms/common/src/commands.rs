@@ -161,7 +161,13 @@ impl CommandRecorder {
     /// Records one line, which may end with a newline.
     pub fn record(&mut self, stream: CommandStream, line: &str) {
         let text = line.trim_end_matches(['\n', '\r']);
-        self.journal.record_output(self.run_start.elapsed(), &self.host, self.command_id, text);
+        self.journal.record_output(
+            self.run_start.elapsed(),
+            &self.host,
+            self.command_id,
+            text,
+            None,
+        );
         let retained = match stream {
             CommandStream::Stdout => &mut self.output.stdout,
             CommandStream::Stderr => &mut self.output.stderr,

@@ -62,6 +62,7 @@ use squall_engine::observe::NetworkObserver;
 use squall_engine::{Config, LineStream, SeededRandom, WrongPort};
 use squall_host::Host;
 use squall_host::command::CommandOutput;
+use squall_host::output::MAIN_PROCESS;
 use squall_host::preemption::PreemptionLedger;
 use squall_kubernetes::Kube;
 use squall_record::{Failure, HttpResult, IgnoredSetting, RunRecord};
@@ -171,21 +172,22 @@ fn run_plan(
         trace: trace.transpose()?,
         observer,
         preemptions: preemptions.clone(),
-        reader: Box::new(move |host, line| match line.stream {
-            LineStream::ReportNote => written.add_note(format!("{host}: {}", line.text)),
-            LineStream::Panic => {
-                written.record_panic(Duration::from_nanos(line.at_ns), host, &line.text)
+        reader: Box::new(move |host, line| {
+            let (at, writer) = (Duration::from_nanos(line.at_ns), Some((line.host, line.writer)));
+            match line.stream {
+                LineStream::ReportNote => written.add_note(format!("{host}: {}", line.text)),
+                LineStream::Panic => written.record_panic(at, host, &line.text),
+                LineStream::Command(id) => written.record_output(at, host, id, &line.text, writer),
+                LineStream::Message(id) => written.record_message(at, host, id, &line.text, writer),
+                _ => {
+                    observed.on_line(line.host, &line.text);
+                    written.record_output(at, host, MAIN_PROCESS, &line.text, writer)
+                }
             }
-            LineStream::Command(id) => {
-                written.record_output(Duration::from_nanos(line.at_ns), host, id, &line.text)
-            }
-            LineStream::Message(id) => {
-                written.record_message(Duration::from_nanos(line.at_ns), host, id, &line.text)
-            }
-            _ => {
-                observed.on_line(line.host, &line.text);
-                written.record_line(Duration::from_nanos(line.at_ns), host, &line.text)
-            }
+        }),
+        process_observer: Box::new({
+            let journal = journal.clone();
+            move |host, event| journal.record_process(host, event)
         }),
         ..usual
     };

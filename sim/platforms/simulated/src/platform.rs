@@ -569,7 +569,7 @@ impl HostManager for SimulatedPlatform {
 
     fn report_unsupported(&self, container: &str, what: String) {
         let json = serde_json::json!({ "squall_unsupported": what }).to_string();
-        self.journal.record_message(self.control.now(), container, MAIN_PROCESS, &json);
+        self.journal.record_message(self.control.now(), container, MAIN_PROCESS, &json, None);
     }
 
     fn record_message(&self, who: &str, message: String) {

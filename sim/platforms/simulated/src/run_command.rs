@@ -158,4 +158,10 @@ impl OutputDriver for CommandStream {
         let excess = tail.len().saturating_sub(TAIL_MAX_BYTES);
         tail.drain(..excess);
     }
+
+    fn set_writer(&self, process_id: u32) {
+        if self.command_id != MAIN_PROCESS {
+            self.out.set_writer(process_id);
+        }
+    }
 }

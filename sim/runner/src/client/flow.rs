@@ -87,6 +87,7 @@ impl FlowRunner {
     pub(super) async fn iterate(&self, user: u32, session: &mut Session, end: Option<Instant>) {
         let mut variables = self.variables(user);
         let mut is_first = true;
+        session.operations.clear();
         if session.login.is_none() && !self.client.login.is_empty() {
             session.cookies = CookieJar::default();
             let login = &self.client.login;
@@ -100,6 +101,9 @@ impl FlowRunner {
         if self.run(&self.client.flow, &mut variables, session, &mut is_first, end).await.is_some()
         {
             self.sessions.update_tally(&self.name, |tally| tally.has_completed = true);
+        } else {
+            // The remaining steps never run, as in a process that has died.
+            self.recorder.record_owner_end(&session.operations);
         }
     }
 
@@ -203,6 +207,7 @@ impl FlowRunner {
             let mut completed = operation.take_if(|_| is_last);
             if let Some(operation) = &mut completed {
                 self.complete(operation, &mut attempt, may_have_effect);
+                session.operations.push(ticket);
                 session.process.take_if(|_| operation.outcome == Outcome::Indeterminate);
             }
             self.recorder.update(ticket, |record| {
@@ -418,6 +423,7 @@ impl FlowRunner {
             invoked_us: 0,
             invoke_index: self.recorder.next_index(),
             complete_index: None,
+            owner: Default::default(),
         }))
     }
 

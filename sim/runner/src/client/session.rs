@@ -14,6 +14,7 @@ use squall_scenario::file::client::PAGES_MAX;
 use crate::client::cookies::CookieJar;
 use crate::client::results::FlowTally;
 use crate::client::template::Variables;
+use crate::recorder::Ticket;
 
 /// The users' sessions, the id counters and the flow results of one run. Clones share their state.
 #[derive(Clone, Default)]
@@ -39,6 +40,8 @@ pub(super) struct Session {
     /// The user's process in the history. As in Jepsen, it is replaced after an indeterminate
     /// operation.
     pub(super) process: Option<Name>,
+    /// The requests that completed an operation in the current iteration.
+    pub(super) operations: Vec<Ticket>,
 }
 
 impl ClientSessions {

@@ -5,13 +5,14 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use regex::Regex;
-use squall_host::output::MAIN_PROCESS;
+use squall_container::hosts::HostId;
+use squall_host::output::{MAIN_PROCESS, ProcessEvent};
 use squall_record::{Event, Name, PropertyExample};
 
 use super::{Journal, micros, push_distinct};
 use crate::message::{self, Assertion, Message};
 use crate::properties::PropertyTable;
-use crate::recorder::{Recorder, ReportedEvent};
+use crate::recorder::{HostProcess, Recorder, ReportedEvent, ReportedOperation};
 
 /// Maximum number of operation events that are buffered before the first phase.
 const EARLY_EVENTS_MAX: usize = 1_000_000;
@@ -65,18 +66,21 @@ impl Reports {
     pub(crate) fn attach(&mut self, recorder: &Recorder) {
         self.recorder = Some(recorder.clone());
         for event in std::mem::take(&mut self.early_events) {
-            self.add_operation(event);
+            match event {
+                ReportedEvent::Operation(event) => self.add_operation(*event),
+                ReportedEvent::Process(host, event) => recorder.record_process(host, event),
+            }
         }
     }
 
-    fn add_operation(&mut self, event: ReportedEvent) {
+    fn add_operation(&mut self, event: ReportedOperation) {
         let (host, at_us) = (event.host.clone(), event.at_us);
         let result = match &self.recorder {
             Some(recorder) => recorder.record_reported(event),
             None if self.early_events.len() >= EARLY_EVENTS_MAX => {
                 Err("too many operations before the first phase".to_owned())
             }
-            None => return self.early_events.push(event),
+            None => return self.early_events.push(ReportedEvent::Operation(Box::new(event))),
         };
         if let Err(reason) = result {
             self.reject(at_us, host.as_str(), &reason);
@@ -113,22 +117,45 @@ impl Reports {
 impl Journal {
     /// Records a line of a container's output.
     pub fn record_line(&self, at: Duration, host: &str, text: &str) {
-        self.record_output(at, host, MAIN_PROCESS, text);
+        self.record_output(at, host, MAIN_PROCESS, text, None);
+    }
+
+    /// Records the start or exit of a process. It must be called in order with the output.
+    pub fn record_process(&self, host: HostId, event: ProcessEvent) {
+        let reports = &mut *self.reports();
+        match &reports.recorder {
+            Some(recorder) => recorder.record_process(host, event),
+            None => reports.early_events.push(ReportedEvent::Process(host, event)),
+        }
     }
 
     /// Records a line of output from a command, without its escape sequences. A line that is a
-    /// message is not logged.
-    pub fn record_output(&self, at: Duration, host: &str, command_id: u32, text: &str) {
+    /// message is not logged. `writer` is the process that wrote it, if the platform knows it.
+    pub fn record_output(
+        &self,
+        at: Duration,
+        host: &str,
+        command_id: u32,
+        text: &str,
+        writer: Option<HostProcess>,
+    ) {
         let text = &*squall_record::untrusted::plain_text(text);
         if message::is_message(text) {
-            self.record_message(at, host, command_id, text);
+            self.record_message(at, host, command_id, text, writer);
         } else {
             self.log_output(at, host, command_id, text);
         }
     }
 
     /// Records a JSON message: an Antithesis SDK message, an operation, or a control message.
-    pub fn record_message(&self, at: Duration, host: &str, command_id: u32, json: &str) {
+    pub fn record_message(
+        &self,
+        at: Duration,
+        host: &str,
+        command_id: u32,
+        json: &str,
+        writer: Option<HostProcess>,
+    ) {
         let at_us = micros(at);
         let note = |text: String| self.record_event(at, host, Event::Note(text));
         match Message::parse(json) {
@@ -140,7 +167,9 @@ impl Journal {
                     MAIN_PROCESS => Name::from(host),
                     id => Name::from(format!("{host}#{id}")),
                 };
-                let event = ReportedEvent { at_us, host: host.into(), source, event };
+                // The commands of an emulated container have no process of their own.
+                let writer = writer.filter(|(_, id)| *id != 0 || command_id == MAIN_PROCESS);
+                let event = ReportedOperation { at_us, host: host.into(), source, writer, event };
                 self.reports().add_operation(event);
             }
             Ok(Message::SetupComplete) => {

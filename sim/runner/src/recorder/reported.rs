@@ -1,28 +1,43 @@
 //! Pairs the invocations and completions that programs report, and records them like requests.
 
-use squall_record::{HttpResult, Name, Operation, Outcome, RequestRecord};
+use squall_container::hosts::HostId;
+use squall_host::output::ProcessEvent;
+use squall_record::{HttpResult, Name, Operation, OperationOwner, Outcome, RequestRecord};
 
-use super::Recorder;
+use super::{HostProcess, Recorder};
 use crate::message::OperationEvent;
 
 /// Maximum number of requests and operations in a run.
 const OPERATIONS_MAX: usize = 5_000_000;
 
+/// An event whose position in the history is recorded.
+#[derive(Debug)]
+pub(crate) enum ReportedEvent {
+    Operation(Box<ReportedOperation>),
+    Process(HostId, ProcessEvent),
+}
+
 /// An invocation or completion, with its origin.
 #[derive(Debug)]
-pub(crate) struct ReportedEvent {
+pub(crate) struct ReportedOperation {
     pub(crate) at_us: u64,
     pub(crate) host: Name,
     /// See [`Operation::source`].
     pub(crate) source: Name,
+    pub(crate) writer: Option<HostProcess>,
     pub(crate) event: OperationEvent,
 }
 
 impl Recorder {
+    pub(crate) fn record_process(&self, host: HostId, event: ProcessEvent) {
+        let inner = &mut *self.inner.lock();
+        inner.processes.record_event(host, event, inner.next_index);
+    }
+
     /// Records an invocation or completion. An operation stays indeterminate if its process invokes
     /// another one first, which happens when a program restarts.
-    pub(crate) fn record_reported(&self, reported: ReportedEvent) -> Result<(), String> {
-        let ReportedEvent { at_us, host, source, event } = reported;
+    pub(crate) fn record_reported(&self, reported: ReportedOperation) -> Result<(), String> {
+        let ReportedOperation { at_us, host, source, writer, event } = reported;
         let OperationEvent { process, outcome, f, value, key, node, error } = event;
         let position = self.next_index();
         let inner = &mut *self.inner.lock();
@@ -43,6 +58,7 @@ impl Recorder {
             let sent_us = inner.samples.last().map_or(at_us, |last| last.sent_us.max(at_us));
             inner.in_flight.insert((source.clone(), process.clone()), inner.samples.len());
             inner.pending.insert(inner.samples.len());
+            inner.processes.record_writer(inner.samples.len(), writer);
             let operation = Operation {
                 source,
                 process,
@@ -56,6 +72,8 @@ impl Recorder {
                 invoked_us: sent_us,
                 invoke_index: position,
                 complete_index: None,
+                // An unknown process may end at any time.
+                owner: OperationOwner { earliest_end_index: Some(position), ..Default::default() },
             };
             inner.samples.push(RequestRecord {
                 client: host,
@@ -72,6 +90,9 @@ impl Recorder {
             });
             return Ok(());
         };
+        if let Some(index) = previous {
+            inner.processes.record_writer(index, writer);
+        }
         let request = previous.map(|index| &mut inner.samples[index]);
         let Some(RequestRecord { operation: Some(operation), outcome: result, backend, .. }) =
             request
@@ -114,13 +135,13 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn invocation_is_paired_with_the_completion_from_the_same_command_and_process() {
         let (journal, ms) = (Journal::new(), Duration::from_millis);
-        journal.record_output(ms(1), "tests", 1, &event(0, "invoke", 1));
+        journal.record_output(ms(1), "tests", 1, &event(0, "invoke", 1), None);
         let recorder = Recorder::new(ms(2), Arc::new(|_| None));
         journal.reports().attach(&recorder);
-        journal.record_output(ms(3), "tests", 2, &event(0, "invoke", 2));
-        journal.record_output(ms(4), "tests", 1, &event(0, "ok", 1));
-        journal.record_output(ms(5), "tests", 2, &event(0, "invoke", 3));
-        journal.record_output(ms(7), "tests", 2, &event(0, "fail", 3));
+        journal.record_output(ms(3), "tests", 2, &event(0, "invoke", 2), None);
+        journal.record_output(ms(4), "tests", 1, &event(0, "ok", 1), None);
+        journal.record_output(ms(5), "tests", 2, &event(0, "invoke", 3), None);
+        journal.record_output(ms(7), "tests", 2, &event(0, "fail", 3), None);
         let requests = recorder.take();
         let seen: Vec<_> = requests.iter().map(|it| (it.classify(), it.latency_us)).collect();
         let expected =
@@ -128,7 +149,7 @@ mod tests {
         assert_eq!(seen, expected);
         assert_eq!(journal.reports().first_invalid, None);
 
-        journal.record_output(ms(8), "tests", 1, &event(9, "ok", 1));
+        journal.record_output(ms(8), "tests", 1, &event(9, "ok", 1), None);
         assert!(journal.reports().first_invalid.take().unwrap().contains("without an `invoke`"));
     }
 }

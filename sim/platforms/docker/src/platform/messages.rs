@@ -31,7 +31,13 @@ impl DockerPlatform {
         let messages = sdk.read(|service| self.message_host(service));
         let now = self.now();
         for message in messages {
-            self.0.journal.record_message(now, &message.host, message.command_id, &message.json);
+            self.0.journal.record_message(
+                now,
+                &message.host,
+                message.command_id,
+                &message.json,
+                None,
+            );
         }
     }
 

@@ -134,7 +134,7 @@ impl ClusterPlatform {
                 Some(StderrLine::Exited(status)) => report.status = Some(status),
                 Some(StderrLine::Uncollected(why)) => self.fail_collection(target, why),
                 Some(StderrLine::Message(json)) => {
-                    self.0.journal.record_message(self.now(), &target.host, command_id, json);
+                    self.0.journal.record_message(self.now(), &target.host, command_id, json, None);
                 }
                 None => {}
             }
