@@ -1,9 +1,9 @@
 //! Checks mutual exclusion. A process holds a lock from the completion of a successful `acquire`
-//! until it invokes its next `release`, or an `acquire` that does not fail.
+//! until it invokes `release` or ends.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use squall_record::Outcome;
+use squall_record::{Name, Outcome};
 
 use crate::budget::Budget;
 use crate::text::seconds;
@@ -13,119 +13,111 @@ use crate::{Entry, Finding, History, Limits};
 /// The functions that the checker reads.
 pub const FUNCTIONS: &[&str] = &["acquire", "release"];
 
-/// The parameters of the lock checker.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct LockOptions {
-    /// The start of the first fault. From then on, a holder that does not release the lock may have
-    /// crashed or lost its session, so another process may acquire it.
-    pub first_fault_us: Option<u64>,
-}
-
 /// Finds `two-holders` of one lock at the same time.
-pub fn check(history: &History<'_>, options: LockOptions, limits: Limits) -> Finding {
-    try_check(history, options, &mut Budget::new(limits)).unwrap_or_else(Finding::Inconclusive)
+pub fn check(history: &History<'_>, limits: Limits) -> Finding {
+    try_check(history, &mut Budget::new(limits)).unwrap_or_else(Finding::Inconclusive)
 }
 
-/// An interval in which a process holds a lock.
-#[derive(Clone, Copy)]
+/// An interval in which a process holds a lock, with bounds on the index at which it ends.
 struct Hold<'a> {
     acquire: Entry<'a>,
-    /// The operation of the process that ends the interval.
-    next: Option<Entry<'a>>,
+    release: Option<Entry<'a>>,
+    earliest_end: u64,
+    latest_end: u64,
 }
 
-impl<'a> Hold<'a> {
-    fn release(&self) -> Option<Entry<'a>> {
-        self.next.filter(|next| next.f.as_str() == "release")
-    }
-
-    fn end_index(&self) -> u64 {
-        self.next.map_or(u64::MAX, |next| next.invoke_index)
-    }
-}
-
-fn try_check(
-    history: &History<'_>,
-    options: LockOptions,
-    budget: &mut Budget,
-) -> Result<Finding, String> {
-    let mut two_holders = Violations::new("two-holders");
-    let (mut count, mut unreleased_count, mut is_contended) = (0, 0, false);
+fn try_check(history: &History<'_>, budget: &mut Budget) -> Result<Finding, String> {
+    let (mut two_holders, mut undecided) = (Violations::new("two-holders"), Vec::new());
+    let (mut count, mut death_count, mut is_contended) = (0, 0, false);
     for entries in history.by_key(FUNCTIONS) {
         budget.spend(entries.len(), entries.len() * size_of::<Hold<'_>>())?;
-        let first = entries[0];
-        is_contended |= entries
-            .iter()
-            .any(|one| (&one.source, &one.process) != (&first.source, &first.process));
-        // Of the earlier holds with and without a release, the one that ends last.
-        let (mut released, mut unreleased) = (None::<Hold<'_>>, None::<Hold<'_>>);
-        for hold in holds(&entries, options) {
-            let acquire = hold.acquire;
-            let may_have_crashed =
-                options.first_fault_us.is_some_and(|at_us| at_us <= acquire.completed_us);
-            let earlier = released.into_iter().chain(unreleased.filter(|_| !may_have_crashed));
-            if let Some(other) =
-                earlier.into_iter().find(|one| acquire.end_index() < one.end_index())
-            {
-                report(&mut two_holders, other, acquire);
+        let first = (&entries[0].source, &entries[0].process);
+        is_contended |= entries.iter().any(|one| (&one.source, &one.process) != first);
+        // Of the earlier holds, the one that certainly lasts longest, and the one that may.
+        let (mut certain, mut possible) = (None::<&Hold<'_>>, None::<&Hold<'_>>);
+        for hold in &holds(&entries, budget)? {
+            let start = hold.acquire.end_index();
+            if let Some(other) = certain.filter(|other| start < other.earliest_end) {
+                report(&mut two_holders, other, hold.acquire);
+            } else if let Some(other) = possible.filter(|other| start < other.latest_end) {
+                undecided.push((hold.acquire, other.acquire));
             }
+            certain = certain.into_iter().chain([hold]).max_by_key(|one| one.earliest_end);
+            possible = possible.into_iter().chain([hold]).max_by_key(|one| one.latest_end);
             count += 1;
-            unreleased_count += usize::from(hold.release().is_none());
-            let latest = if hold.release().is_some() { &mut released } else { &mut unreleased };
-            *latest = latest.iter().copied().chain([hold]).max_by_key(Hold::end_index);
+            let has_died = hold.acquire.owner.latest_end_index == Some(hold.latest_end);
+            death_count += usize::from(has_died && hold.release.is_none());
         }
     }
     if let Some(finding) = Violations::finding([two_holders]) {
-        return Ok(finding);
-    }
-    let mut detail = format!("{count} acquisitions, with one holder at a time");
-    if unreleased_count > 0 {
-        detail += &format!("; {unreleased_count} were not released");
-    }
-    if count == 0 {
+        Ok(finding)
+    } else if let Some((acquire, earlier)) = undecided.first() {
+        Err(format!(
+            "{} of {count} acquisitions may have had a second holder: {acquire} succeeded, and it is \
+             unknown whether the hold from {earlier} had ended; report `release` from the process that acquires",
+            undecided.len()
+        ))
+    } else if count == 0 {
         Err("no `acquire` succeeded".to_owned())
-    } else if !is_contended {
-        Err("no lock was used by more than one process".to_owned())
-    } else if options.first_fault_us.is_some() && unreleased_count * 2 > count {
-        Err(format!("{unreleased_count} of {count} acquisitions have no `release`"))
+    } else if is_contended {
+        let deaths = format!("{death_count} ended with the holder's process");
+        Ok(Finding::Valid(format!("{count} acquisitions, with one holder at a time; {deaths}")))
     } else {
-        Ok(Finding::Valid(detail))
+        Err("no lock was used by more than one process".to_owned())
     }
 }
 
 /// Returns the holds of one lock, in the order in which they start.
-fn holds<'a>(entries: &[Entry<'a>], options: LockOptions) -> Vec<Hold<'a>> {
-    let (mut holds, mut next_by_process) = (Vec::new(), BTreeMap::new());
-    for entry in entries.iter().rev() {
-        // After a fault, another attempt may come from a process that has restarted.
-        let may_have_restarted =
-            options.first_fault_us.is_some_and(|at_us| at_us <= entry.invoked_us);
-        if entry.f.as_str() == "acquire" && entry.outcome == Outcome::Failed && !may_have_restarted
-        {
+fn holds<'a>(entries: &[Entry<'a>], budget: &mut Budget) -> Result<Vec<Hold<'a>>, String> {
+    let mut holds: Vec<Hold<'a>> = Vec::new();
+    let (mut open, mut seen) = (BTreeMap::<(&Name, &Name), usize>::new(), BTreeSet::new());
+    for entry in entries {
+        let (holder, now) = ((&entry.source, &entry.process), entry.invoke_index);
+        let is_release = entry.f.as_str() == "release";
+        if seen.insert((holder, entry.owner.id)) && is_release && entry.outcome != Outcome::Failed {
+            // A process that starts with a `release` may continue the hold of one that has ended.
+            budget.spend(open.len(), 0)?;
+            for (_, index) in open.iter().filter(|((_, process), _)| *process == holder.1) {
+                holds[*index].latest_end = holds[*index].latest_end.max(now);
+            }
+        }
+        if !is_release && entry.outcome == Outcome::Failed {
             continue;
         }
-        let next = next_by_process.insert((&entry.source, &entry.process), *entry);
-        if entry.f.as_str() == "acquire" && entry.is_ok() {
-            holds.push(Hold { acquire: *entry, next });
+        if let Some(hold) = open.get(&holder).map(|index| &mut holds[*index]) {
+            hold.release = (is_release && now < hold.earliest_end).then_some(*entry);
+            // Another `acquire` may mean that the process has given up the lock.
+            hold.earliest_end = hold.earliest_end.min(now);
+            if is_release || entry.owner.id == hold.acquire.owner.id {
+                let end = if is_release { now } else { entry.end_index() };
+                hold.latest_end = hold.latest_end.min(end);
+            }
+        }
+        if is_release {
+            open.remove(&holder);
+        } else if entry.is_ok() {
+            let ends = [entry.owner.earliest_end_index, entry.owner.latest_end_index];
+            let [earliest_end, latest_end] = ends.map(|end| end.unwrap_or(u64::MAX));
+            open.insert(holder, holds.len());
+            holds.push(Hold { acquire: *entry, release: None, earliest_end, latest_end });
         }
     }
     holds.sort_by_key(|hold| hold.acquire.end_index());
-    holds
+    Ok(holds)
 }
 
-fn report(violations: &mut Violations, hold: Hold<'_>, acquire: Entry<'_>) {
-    let operations: Vec<_> = [hold.acquire, acquire].into_iter().chain(hold.release()).collect();
+fn report(violations: &mut Violations, hold: &Hold<'_>, acquire: Entry<'_>) {
+    let operations: Vec<_> = [hold.acquire, acquire].into_iter().chain(hold.release).collect();
     violations.add(None, &operations, spans_sources(&operations), || {
-        let until = match hold.release() {
+        let until = match hold.release {
             Some(release) => format!("until {}", seconds(release.invoked_us)),
-            None => "and did not release it".to_owned(),
+            None => "and was still running".to_owned(),
         };
+        let (holder, from) = (hold.acquire, seconds(hold.acquire.completed_us));
+        let (source, process, at) =
+            (&holder.source, &holder.process, seconds(acquire.completed_us));
         format!(
-            "{acquire} succeeded at {}, but {}/{} held the lock from {} {until}",
-            seconds(acquire.completed_us),
-            hold.acquire.source,
-            hold.acquire.process,
-            seconds(hold.acquire.completed_us)
+            "{acquire} succeeded at {at}, but {source}/{process} held the lock from {from} {until}"
         )
     });
 }

@@ -1,7 +1,7 @@
 //! The `lock` invariant. See [`squall_history::lock`].
 
 use squall_history::Limits;
-use squall_history::lock::{FUNCTIONS, LockOptions, check};
+use squall_history::lock::{FUNCTIONS, check};
 use squall_yaml::SingleOrMany;
 
 use crate::history::check_history;
@@ -20,7 +20,6 @@ impl InvariantCheck for LockInvariant {
     const CHECKS_HISTORY: bool = true;
 
     fn check(&self, run: &CheckedRun<'_>) -> Result<InvariantResult, String> {
-        let options = LockOptions { first_fault_us: requests::faults_us(run).next() };
-        check_history(run, &self.of, FUNCTIONS, |all| check(all, options, Limits::default()))
+        check_history(run, &self.of, FUNCTIONS, |all| check(all, Limits::default()))
     }
 }

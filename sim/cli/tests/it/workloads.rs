@@ -7,7 +7,8 @@ use serde_json::Value;
 use squall_testing::{has_package, has_program};
 
 use crate::common::{
-    assert_contains, directory, expect_status, had_real_programs, out, out_json, squall,
+    assert_contains, directory, directory_with, expect_status, had_real_programs, out, out_json,
+    read, squall,
 };
 
 const IDLE: &str = "  tests: {image: example/tests, command: [sleep, infinity]}\n";
@@ -277,5 +278,97 @@ properties: [{{always: all is well, service: tests, command: {check}}}]",
         );
         let Some(run) = Run::new("always", IDLE, &scenario, &[]) else { return };
         assert_ne!(run.expect(verdict, "all is well")["passed"], true);
+    }
+}
+
+/// Defines the shell function `op PROCESS F`, which reports a successful operation with `$say`.
+const LOCK_OPERATION: &str = r#"say=echo
+line() { $say "{\"process\":$1,\"type\":\"$2\",\"f\":\"$3\"}"; }
+op() { line $1 invoke $2; sleep 0.1; line $1 ok $2; }
+"#;
+
+/// Runs `holder` in the container `tests`, with `step` at 2 s. Another process acquires the lock at
+/// about 4 s, in the container `rival`.
+fn run_lock(name: &str, holder: &str, step: &str) -> Option<Value> {
+    let service = |name: &str| {
+        format!(
+            "  {name}: {{image: example/tests, command: [sh, /{name}.sh], volumes: ['./{name}.sh:/{name}.sh']}}\n"
+        )
+    };
+    let compose = format!("services:\n{}{}", service("tests"), service("rival"));
+    let scenario = format!(
+        "scenario: x\nsystem: {{compose: compose.yaml, use: {{tests: real, rival: real}}}}\n\
+         phases: [{{phase: a, for: 6s, steps: [{step}]}}]\ninvariants: [lock]\n"
+    );
+    let script = |body: &str| format!("{LOCK_OPERATION}{body}\nsleep 99\n");
+    let files = [
+        ("compose.yaml", compose),
+        ("x.yaml", scenario),
+        ("tests.sh", script(holder)),
+        ("rival.sh", script("sleep 4; op 1 acquire; op 1 release")),
+    ];
+    let project = directory(&format!("workload-lock-{name}"));
+    files.iter().for_each(|(file, text)| fs::write(project.join(file), text).unwrap());
+    let output = squall(&project, &["run", "x.yaml", "--format", "json"]);
+    had_real_programs(&output).then(|| {
+        let summary = out_json(&output);
+        let mut checks = summary["invariants"].as_array().unwrap().iter();
+        checks.find(|check| check["name"] == "lock").unwrap().clone()
+    })
+}
+
+#[test]
+fn lock_is_held_while_its_holder_is_running() {
+    for (holder, step) in [
+        ("op 0 acquire", "{at: 2s, isolate: tests}"),
+        ("op 0 acquire", "{at: 2s, pause: tests}"),
+        ("say=/bin/echo; op 0 acquire", ""),
+    ] {
+        let Some(check) = run_lock("running", holder, step) else { return };
+        assert_eq!(check["passed"], false, "{holder}: {check}");
+        assert_contains(check["detail"].as_str().unwrap(), &["1 two-holders"]);
+    }
+}
+
+#[test]
+fn lock_is_free_after_its_holder_is_killed() {
+    for (holder, step) in [
+        ("op 0 acquire", "{at: 2s, kill: tests}"),
+        ("(op 0 acquire; sleep 99; :) & sleep 2; kill -9 $!", ""),
+        ("(op 0 acquire; sleep 99; :) >> $SQUALL_HISTORY & sleep 2; kill -9 $!", ""),
+    ] {
+        let Some(check) = run_lock("killed", holder, step) else { return };
+        assert_contains(
+            check["detail"].as_str().unwrap(),
+            &["; 1 ended with the holder's process"],
+        );
+        // Fault coverage does not count the kill of a container that receives no requests.
+        assert!(check["passed"] == true || !step.is_empty(), "{holder}: {check}");
+    }
+}
+
+#[test]
+fn lock_is_inconclusive_if_the_writer_may_not_be_the_holder() {
+    for holder in ["(op 0 acquire)", "{ (op 0 acquire; exit 1); sleep 99; } | cat"] {
+        let Some(check) = run_lock("relayed", holder, "") else { return };
+        assert!(check["passed"].is_null(), "{holder}: {check}");
+        assert_contains(check["detail"].as_str().unwrap(), &["may have had a second holder"]);
+    }
+}
+
+#[test]
+fn crash_of_a_forked_worker_is_recorded() {
+    let compose = "services:\n  tests: {image: example/tests, command: [sh, /main.sh], \
+                   volumes: ['./main.sh:/main.sh']}\n";
+    let scenario = "scenario: x\nsystem: {compose: compose.yaml, use: {tests: real}}\n\
+                    phases: [{phase: a, for: 3s}]\n";
+    let script = "while sleep 2; do sh -c 'kill -SEGV $$'; done";
+    let files = [("compose.yaml", compose), ("x.yaml", scenario), ("main.sh", script)];
+    let project = directory_with("workload-crash", &files);
+    if had_real_programs(&squall(&project, &["run", "x.yaml", "--record", "run.json"])) {
+        let record: Value = serde_json::from_str(&read(&project, "run.json")).unwrap();
+        let crash = serde_json::json!({"process-crashed": {"program": "sh", "signal": "SIGSEGV"}});
+        let mut events = record["events"].as_array().unwrap().iter();
+        assert!(events.any(|timed| timed["host"] == "tests" && timed["event"] == crash));
     }
 }

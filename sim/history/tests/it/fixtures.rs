@@ -49,6 +49,12 @@ pub(crate) fn parse(text: &str) -> Vec<Operation> {
                 ("node", node) => one.node = Some(node.into()),
                 ("process", process) => one.process = process.into(),
                 ("source", source) => one.source = source.into(),
+                ("owner", id) => one.owner.id = id.parse().ok(),
+                ("ends", span) => {
+                    let (earliest, latest) = span.split_once('-').unwrap_or((span, span));
+                    one.owner.earliest_end_index = earliest.parse().ok();
+                    one.owner.latest_end_index = latest.parse().ok();
+                }
                 ("at", span) => {
                     let (start, end) = span.split_once('-').unwrap();
                     one.invoke_index = start.parse().unwrap();

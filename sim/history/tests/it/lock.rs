@@ -4,21 +4,20 @@ use std::collections::BTreeSet;
 
 use proptest::collection::vec;
 use proptest::prelude::*;
-use squall_history::lock::{LockOptions, check};
+use squall_history::lock::check;
 use squall_history::{Finding, History, Limits};
 use squall_record::{Operation, Outcome};
 
 use crate::fixtures::*;
 
-fn with(first_fault_us: Option<u64>) -> impl Fn(&str) -> Finding {
-    let options = LockOptions { first_fault_us };
-    move |text| check(&History::from_operations(&parse(text)), options, Limits::default())
+fn check_text(text: &str) -> Finding {
+    check(&History::from_operations(&parse(text)), Limits::default())
 }
 
 #[test]
 fn finds_two_holders() {
     assert_verdicts(
-        with(None),
+        check_text,
         &[
             ("acquire; release; acquire process=1", "valid"),
             ("acquire; acquire process=1; release", "two-holders"),
@@ -31,21 +30,43 @@ fn finds_two_holders() {
             ("acquire fail; acquire fail process=1", "inconclusive"),
         ],
     );
-    let found = anomaly(with(None)("acquire; acquire process=1; release"));
+    let found = anomaly(check_text("acquire; acquire process=1; release"));
     let expected = "the acquire by tests/1 at 2.000 s succeeded at 2.000 s, but tests/0 held the lock \
                     from 0.000 s until 4.000 s";
     assert_eq!((found.detail.as_str(), found.operations), (expected, vec![0, 1, 2]));
 }
 
 #[test]
-fn holder_without_a_release_may_have_crashed_after_a_fault() {
+fn hold_ends_with_its_process() {
     assert_verdicts(
-        with(Some(1_000_000)),
+        check_text,
         &[
-            ("acquire; acquire process=1; release process=1", "valid"),
-            ("acquire; acquire process=1; release", "two-holders"),
-            ("acquire; acquire fail; acquire process=1; release process=1; release", "valid"),
-            ("acquire; acquire process=1", "inconclusive"),
+            ("acquire ends=3; acquire process=1", "valid"),
+            ("acquire ends=4; acquire process=1", "two-holders"),
+            ("acquire ends=2-9; acquire process=1", "inconclusive"),
+            ("acquire ends=0-; release; acquire process=1", "valid"),
+            ("acquire; acquire owner=1; release owner=1; acquire process=1", "inconclusive"),
+            (
+                "acquire ends=2; acquire process=1; release process=1; release owner=1",
+                "inconclusive",
+            ),
+            ("acquire ends=2; acquire process=1; release process=1; release fail owner=1", "valid"),
+            ("acquire ends=2; acquire process=1; release source=later", "inconclusive"),
+        ],
+    );
+    let found = detail(check_text("acquire ends=2; acquire process=1 ends=9; release process=1"));
+    assert!(found.ends_with("; 1 ended with the holder's process"), "{found}");
+}
+
+#[test]
+fn hold_may_continue_after_an_indeterminate_renewal() {
+    assert_verdicts(
+        check_text,
+        &[
+            ("acquire; acquire info; acquire process=1", "inconclusive"),
+            ("acquire; acquire info; release fail; acquire process=1", "valid"),
+            ("acquire; acquire; release; acquire process=1", "valid"),
+            ("acquire; acquire process=1; acquire info", "two-holders"),
         ],
     );
 }
@@ -54,7 +75,7 @@ fn holder_without_a_release_may_have_crashed_after_a_fault() {
 fn reaching_a_limit_is_inconclusive() {
     let operations = parse("acquire; acquire process=1");
     for limits in TINY_LIMITS {
-        let finding = check(&History::from_operations(&operations), LockOptions::default(), limits);
+        let finding = check(&History::from_operations(&operations), limits);
         assert!(detail(finding).contains("reached its limit"));
     }
 }
@@ -87,7 +108,7 @@ proptest! {
                 holders.insert(&one.process);
             }
         }
-        let finding = check(&History::from_operations(&operations), LockOptions::default(), Limits::default());
+        let finding = check(&History::from_operations(&operations), Limits::default());
         prop_assert_eq!(count(&finding, "two-holders"), expected);
     }
 }

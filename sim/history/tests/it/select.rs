@@ -31,7 +31,7 @@ fn unknown_function_excuses_only_violations_that_it_may_have_caused() {
     let expected = "2 operations are linearizable; ignored `f`: ping";
     assert_eq!(register("write 1; ping; read 1"), Finding::Valid(expected.to_owned()));
     assert_verdicts(
-        with(lock::FUNCTIONS, |all| lock::check(all, Default::default(), Limits::default())),
+        with(lock::FUNCTIONS, |all| lock::check(all, Limits::default())),
         &[
             ("acquire; unlock; acquire process=1", "inconclusive"),
             ("acquire; write 1; acquire process=1", "two-holders"),
