@@ -110,6 +110,7 @@ fn simulator_crates_import_only_their_allowed_dependencies() {
                 "squall-disk",
                 "squall-fault",
                 "squall-host",
+                "squall-subprocess",
                 "squall-tracer",
                 "squall-units",
                 "squall-view",

@@ -5,11 +5,12 @@ use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use squall_host::{Diagnostic, Diagnostics};
+use squall_subprocess::installation::SYSTEM_DIRS;
 use squall_view::ProjectView;
 
 use crate::config::{Config, PATH};
 use crate::entry::postgres_bin_dirs;
-use crate::mounts::{SYSTEM_DIRS, VisibleFiles, is_private};
+use crate::mounts::{VisibleFiles, is_private};
 use crate::safe_open::GuestRoot;
 
 /// Checks that a project may use a local path. The error does not include the path.

@@ -11,35 +11,13 @@ use std::fs;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Component, Path, PathBuf};
 
+use squall_subprocess::installation::{
+    LINKS_MAX, PRIVATE_DIRS, SKELETON_DIRS, SYSTEM_DIRS, is_shared,
+};
+
 use crate::userns;
 
-/// System directories with programs and libraries. In `/etc`, a guest sees only the files that
-/// all users can read.
-pub(crate) const SYSTEM_DIRS: [&str; 12] = [
-    "/bin",
-    "/etc",
-    "/gnu/store",
-    "/home/linuxbrew/.linuxbrew",
-    "/lib",
-    "/lib32",
-    "/lib64",
-    "/libx32",
-    "/nix/store",
-    "/sbin",
-    "/usr",
-    "/var/lib/gems",
-];
-
 const ETC: &str = "/etc";
-
-/// Directories that start empty in every sandbox. In `SKELETON_DIRS`, the subdirectories that
-/// packages created are recreated empty.
-const PRIVATE_DIRS: [&str; 9] =
-    ["/home", "/media", "/mnt", "/opt", "/root", "/run", "/srv", "/tmp", "/var"];
-const SKELETON_DIRS: [&str; 7] =
-    ["/run", "/var", "/var/cache", "/var/lib", "/var/log", "/var/spool", "/var/www"];
-
-const LINKS_MAX: usize = 40;
 
 /// The mount point of the guest's project directory. It is fixed because a program's behaviour can
 /// depend on the length of the path and on its ancestor directories.
@@ -290,12 +268,6 @@ pub(crate) fn absolute(base: &Path, path: &str) -> Option<PathBuf> {
         }
     }
     Some(joined.components().collect())
-}
-
-/// Returns true for a directory that holds unrelated files, such as `/opt` or a home directory.
-fn is_shared(directory: &Path, homes: &[PathBuf]) -> bool {
-    let fixed = ["/"].iter().chain(&PRIVATE_DIRS).chain(&SKELETON_DIRS).map(Path::new);
-    fixed.chain(homes.iter().map(PathBuf::as_path)).any(|shared| shared == directory)
 }
 
 /// Returns the components of a path in reverse order.

@@ -3,9 +3,9 @@
 use std::path::{Path, PathBuf};
 
 use squall_host::ProcessSpec;
+use squall_subprocess::installation::exec_chain;
 
 use super::cache::MountCache;
-use super::program::exec_chain;
 use crate::Config;
 use crate::container::bind_source;
 

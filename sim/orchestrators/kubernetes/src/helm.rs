@@ -13,6 +13,7 @@ use std::path::Path;
 use itertools::Itertools;
 use squall_container::{BaseDirectory, FileSource};
 use squall_host::{Diagnostic, Origin};
+use squall_subprocess::installation;
 
 use super::documents::ManifestReader;
 use super::subprocess;
@@ -69,7 +70,7 @@ fn render(
     source: &FileSource,
 ) -> Result<Rendering, Diagnostic> {
     let error = |message: String| Diagnostic::at(origin.clone(), message);
-    let helm = subprocess::find("helm").ok_or_else(|| {
+    let helm = installation::find("helm").ok_or_else(|| {
         error("cannot render the chart: `helm` is not installed".to_owned())
             .help("install Helm 3.16 or later, or pass the output of `helm template`")
     })?;

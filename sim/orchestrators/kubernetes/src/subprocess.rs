@@ -1,7 +1,6 @@
 //! Runs the installed programs that render manifests, with limits and a minimal environment.
 
-use std::os::unix::fs::PermissionsExt;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
@@ -35,15 +34,6 @@ const ENVIRONMENT: [(&str, &str); 10] = [
     ("KUBERC", "off"),
     ("KUSTOMIZE_PLUGIN_HOME", "none"),
 ];
-
-/// Finds an executable in the absolute directories of `PATH`.
-pub(super) fn find(name: &str) -> Option<PathBuf> {
-    let search = std::env::var_os("PATH")?;
-    let directories = std::env::split_paths(&search).filter(|directory| directory.is_absolute());
-    directories.map(|directory| directory.join(name)).find(|path| {
-        path.metadata().is_ok_and(|file| file.is_file() && file.permissions().mode() & 0o111 != 0)
-    })
-}
 
 /// Runs `program` and returns its standard output. `directory` is its working directory, which
 /// must be a private temporary directory.

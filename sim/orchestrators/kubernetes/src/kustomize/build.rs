@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 
 use squall_container::BaseDirectory;
 use squall_host::Origin;
+use squall_subprocess::installation;
 use squall_yaml::{YamlNode, YamlValue};
 
 use crate::documents::ManifestReader;
@@ -30,7 +31,7 @@ const PIPE: &str = "build it yourself, and pipe the output to `squall run -`";
 /// Returns the installed program and its subcommand.
 pub(super) fn find_program() -> Option<(PathBuf, &'static str)> {
     let programs = [("kustomize", "build"), ("kubectl", "kustomize")];
-    programs.into_iter().find_map(|(name, command)| Some((subprocess::find(name)?, command)))
+    programs.into_iter().find_map(|(name, command)| Some((installation::find(name)?, command)))
 }
 
 /// Reads the objects of the kustomization in `file`.
