@@ -1,13 +1,14 @@
 //! Runs programs on the local machine and captures their output, without threads.
 //!
 //! [`run`] and [`run_async`] return the output of a command that must succeed. [`Subprocess`] is the
-//! general form, and [`kubectl`] builds on it. Input and output use memfds instead of pipes: they
-//! need no concurrent reader, and an orphaned child process cannot block the caller.
+//! general form, and [`kubectl`] and [`sandbox`] build on it. Input and output use memfds instead of
+//! pipes: they need no concurrent reader, and an orphaned child process cannot block the caller.
 //!
 //! Out of scope: guests (`squall-guest`), and forked simulations (`squall-explore`).
 
 pub mod installation;
 pub mod kubectl;
+pub mod sandbox;
 mod sys;
 
 use std::fs::File;

@@ -28,9 +28,10 @@ const DATABASE: &str = "apiVersion: postgresql.cnpg.io/v1\nkind: Cluster\nmetada
 
 const CHART: &str = "apiVersion: v2\nname: shop\nversion: 1.0.0\n";
 
-/// Logs its arguments, and prints the templates and a Secret that differs on every call.
+/// Checks its arguments, and prints the templates and a Secret that differs on every call.
 const FAKE_HELM: &str = r#"#!/bin/sh
-echo "$* $(cat values-0.yaml 2>/dev/null)" >>"$0.log"
+echo "$* $(cat values-0.yaml)" |
+    grep -qF -e '--values=values-0.yaml --set=a.b=1 -- shop ./chart size: 3' || exit 1
 cat chart/templates/*
 printf '%s\n' --- '# Source: shop/templates/secret.yaml' 'apiVersion: v1' 'kind: Secret' \
     'metadata: {name: login}' "stringData: {password: random-$$}"
@@ -149,8 +150,6 @@ fn random_values_of_a_chart_are_reused_and_a_change_is_reported() {
     project.install("helm", FAKE_HELM);
     project.scenario("kubernetes: ., helm: {release: shop, values: mine.yaml, set: {a.b: 1}}");
     project.check("run . --record run.json", 0, "generates random values in templates/secret.yaml");
-    let log = fs::read_to_string(project.0.join("../bin/helm.log")).unwrap();
-    assert!(log.contains("--values=values-0.yaml --set=a.b=1 -- shop ./chart size: 3"), "{log}");
     // The record is a new file in the chart.
     let text = project.check("replay run.json", 0, "reproduced");
     assert!(!text.contains("manifests changed"), "{text}");
@@ -163,31 +162,70 @@ fn random_values_of_a_chart_are_reused_and_a_change_is_reported() {
 }
 
 #[test]
-fn renderers_get_neither_outside_paths_nor_urls_nor_plugins() {
-    let project =
-        Project::new("manifests-confined", &[("chart/Chart.yaml", CHART), ("k/web.yaml", WEB)]);
-    project.write("../private/kustomization.yaml", "resources: []");
-    project.install("helm", FAKE_HELM);
-    project.install("kustomize", "#!/bin/sh\necho >>\"$0.log\"\ncat \"$2/web.yaml\"");
-    symlink("../../private", project.0.join("chart/files")).unwrap();
+fn renderers_see_only_the_project() {
+    let files = [
+        ("chart/Chart.yaml", CHART),
+        ("k/kustomization.yaml", "namePrefix: a-\nbases: [../../private]"),
+        ("k/web.yaml", WEB),
+        (".git/web.yaml", WEB),
+        ("nested/.git/web.yaml", WEB),
+        ("../private/web.yaml", WEB),
+    ];
+    let project = Project::new("manifests-confined", &files);
     symlink("../../private", project.0.join("k/link")).unwrap();
+    let check = |script: &str, options: &str, status: i32, part: &str| {
+        project.install("kustomize", &format!("#!/bin/sh\ncd \"$2\" && {script}"));
+        project.check(&format!("validate k{options}"), status, part);
+    };
+    check("touch /tmp/scratch ~/scratch && cat web.yaml", "", 0, "2 objects");
+    for directory in ["../../private", "link", "../.git", "../nested/.git"] {
+        let script = format!("umount {directory} 2>/dev/null; cat {directory}/web.yaml");
+        check(&script, "", 254, "No such file");
+    }
+    check("touch new", "", 254, "Read-only file system");
+    check("cat link/web.yaml", "", 254, "to allow it, pass `--allow-path");
+    check("cat link/web.yaml", " --allow-path ../private", 0, "2 objects");
+
+    project.install("helm", &format!("#!/bin/sh\ncat '{}/k/web.yaml'", project.0.display()));
+    project.check("validate chart", 254, "No such file");
+    symlink("../../private", project.0.join("chart/files")).unwrap();
     project.check("validate chart", 254, "outside the project");
-    project.write("k/plugin.yaml", "apiVersion: builtin\nkind: PatchTransformer\nPath: http://a/b");
+}
+
+#[test]
+fn renderer_can_be_a_symlink_to_a_shim() {
+    let files = [("kustomization.yaml", "namePrefix: a-"), ("web.yaml", WEB)];
+    let project = Project::new("manifests-shim", &files);
+    let shim =
+        "#!/usr/bin/env sh\nexec \"$(dirname \"$(realpath \"$0\")\")/../1.0/kustomize\" \"$@\"";
+    write_executable(&project.0, "../manager/shims/kustomize", shim);
+    write_executable(&project.0, "../manager/1.0/kustomize", "#!/bin/sh\ncat \"$2/web.yaml\"");
+    fs::create_dir(project.0.join("../bin")).unwrap();
+    symlink("../manager/shims/kustomize", project.0.join("../bin/kustomize")).unwrap();
+    project.check("validate kustomization.yaml", 0, "2 objects");
+}
+
+#[test]
+#[ignore = "needs helm and kustomize"]
+fn installed_kustomize_gets_neither_outside_paths_nor_urls_nor_plugins() {
+    let files =
+        [("../private/kustomization.yaml", "resources: [web.yaml]"), ("../private/web.yaml", WEB)];
+    let project = Project::new("manifests-installed-confined", &files);
     for (field, error) in [
-        ("bases: [../../private]", "outside the project"),
-        ("components: [link]", "outside the project"),
-        ("patches: [{path: 'http://localhost/a'}]", "is not a local path"),
-        ("configMapGenerator: [{name: a, files: ['a=https://a/b']}]", "is not a local path"),
-        ("transformers: [plugin.yaml]", "is not a local path"),
-        ("generators: ['{apiVersion: a/v1, kind: Exec}']", "does not run the plugin `Exec`"),
-        ("helmCharts: [{name: a}]", "not supported"),
+        // Go's YAML parser treats these characters as line breaks.
+        ("# note\u{2028}bases: [../../private]", "no such file"),
+        ("# note\u{85}bases: [../../private]", "no such file"),
+        ("# note\u{2028}resources: ['http://127.0.0.1:1/a.yaml']", "network is unreachable"),
+        ("bases: [../../private]", "to allow it, pass `--allow-path"),
+        (
+            "generators: ['{apiVersion: a/v1, kind: Exec, metadata: {name: a}}']",
+            "external plugins disabled",
+        ),
+        ("helmCharts: [{name: a}]", "must specify --enable-helm"),
     ] {
         project.write("k/kustomization.yaml", &format!("namePrefix: a-\n{field}"));
         project.check("validate k", 254, error);
     }
-    assert_eq!(fs::read_dir(project.0.join("../bin")).unwrap().count(), 2, "there is no log");
-    project.write("k/kustomization.yaml", "namePrefix: a-\nresources: [web.yaml]");
-    project.check("validate k", 0, "2 objects");
 }
 
 #[test]

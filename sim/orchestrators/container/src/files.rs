@@ -81,6 +81,10 @@ impl FileSource {
         self.1.boundary.is_some()
     }
 
+    pub fn boundary(&self) -> Option<&ProjectBoundary> {
+        self.1.boundary.as_deref()
+    }
+
     /// Checks that the project may use `path`. See [`ProjectBoundary::check`].
     pub fn check(&self, path: &Path) -> Result<(), String> {
         self.1.boundary.as_ref().map_or(Ok(()), |boundary| boundary.check(path))

@@ -1,7 +1,7 @@
 //! Renders a chart with the installed `helm template`.
 //!
-//! Helm follows symlinks, so it gets a copy of the chart. Schema validation is disabled, because a
-//! schema can reference any file or URL. Out of scope: downloading dependencies, and hook order.
+//! Helm's sandbox contains only a copy of the chart. Schema validation is disabled, because a schema
+//! can reference URLs. Out of scope: downloading dependencies, and hook order.
 
 mod cache;
 mod files;
@@ -14,9 +14,10 @@ use itertools::Itertools;
 use squall_container::{BaseDirectory, FileSource};
 use squall_host::{Diagnostic, Origin};
 use squall_subprocess::installation;
+use squall_subprocess::sandbox::{Sandbox, SandboxError};
 
 use super::documents::ManifestReader;
-use super::subprocess;
+use super::subprocess::{self, RenderError};
 use cache::{CacheKey, Rendering};
 use files::ChartFiles;
 
@@ -84,8 +85,16 @@ fn render(
         return Ok(rendering);
     }
     let copy = files.write().map_err(|cause| error(format!("cannot copy the chart: {cause}")))?;
+    let mut sandbox = Sandbox::for_program(&helm);
+    sandbox.expose(copy.path());
     let run = || {
-        subprocess::output(&helm, &args, copy.path()).map_err(|cause| {
+        subprocess::output(&sandbox, &helm, &args, copy.path()).map_err(|cause| {
+            let cause = match cause {
+                RenderError::Failed(cause) => cause,
+                RenderError::Sandbox(cause) => {
+                    return error(format!("cannot run `helm`: {cause}")).help(SandboxError::HELP);
+                }
+            };
             let help = if cause.contains("missing in charts/") {
                 format!("run `helm dependency build {directory}`; Squall downloads no charts")
             } else if cause.contains("unknown flag") {

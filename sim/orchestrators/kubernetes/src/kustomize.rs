@@ -7,6 +7,7 @@
 
 mod build;
 mod generate;
+mod references;
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;

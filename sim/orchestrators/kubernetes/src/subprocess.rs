@@ -1,10 +1,11 @@
-//! Runs the installed programs that render manifests, with limits and a minimal environment.
+//! Runs the installed programs that render manifests, in a sandbox and with limits.
 
 use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
-use squall_subprocess::{Subprocess, SubprocessOutput};
+use squall_subprocess::SubprocessOutput;
+use squall_subprocess::sandbox::{Sandbox, SandboxError};
 
 /// Maximum time for one rendering.
 const TIMEOUT: Duration = Duration::from_secs(60);
@@ -20,40 +21,43 @@ const ERROR_CHARS_MAX: usize = 2_000;
 const WITH_LIMITS: &str =
     r#"{ ulimit -d 2097152; ulimit -f 65536; ulimit -t 120; } 2>/dev/null; exec "$0" "$@""#;
 
-/// Variables that disable plugins, the user's configuration, clusters and downloads. The relative
-/// paths do not exist, and nothing listens on port 0.
-const ENVIRONMENT: [(&str, &str); 10] = [
-    ("GIT_ALLOW_PROTOCOL", "none"),
-    ("HELM_CACHE_HOME", "helm"),
-    ("HELM_CONFIG_HOME", "helm"),
-    ("HELM_DATA_HOME", "helm"),
-    ("HELM_NO_PLUGINS", "1"),
-    ("HTTPS_PROXY", "127.0.0.1:0"),
-    ("HTTP_PROXY", "127.0.0.1:0"),
-    ("KUBECONFIG", "none"),
-    ("KUBERC", "off"),
-    ("KUSTOMIZE_PLUGIN_HOME", "none"),
-];
+#[derive(Debug)]
+pub(super) enum RenderError {
+    Sandbox(SandboxError),
+    /// The program failed or exceeded a limit.
+    Failed(String),
+}
 
-/// Runs `program` and returns its standard output. `directory` is its working directory, which
-/// must be a private temporary directory.
-pub(super) fn output(program: &Path, args: &[String], directory: &Path) -> Result<String, String> {
-    output_within(program, args, directory, TIMEOUT)
+/// Runs `program` in `directory` and returns its standard output.
+pub(super) fn output(
+    sandbox: &Sandbox,
+    program: &Path,
+    args: &[String],
+    directory: &Path,
+) -> Result<String, RenderError> {
+    output_within(sandbox, program, args, directory, TIMEOUT)
 }
 
 fn output_within(
+    sandbox: &Sandbox,
     program: &Path,
     args: &[String],
     directory: &Path,
     timeout: Duration,
-) -> Result<String, String> {
-    // The shims of version managers need these.
-    let inherited = ["HOME", "PATH"].map(|name| Some((name, std::env::var_os(name)?)));
+) -> Result<String, RenderError> {
     let mut command = Command::new("/bin/sh");
-    command.args(["-c", WITH_LIMITS]).arg(program).args(args).current_dir(directory);
-    command.env_clear().envs(inherited.into_iter().flatten()).envs(ENVIRONMENT);
-    let output = Subprocess::spawn(&mut command, "").and_then(|it| it.wait(Some(timeout)));
-    let SubprocessOutput { status, stdout, stderr, .. } = output.map_err(|error| error.reason)?;
+    command.args(["-c", WITH_LIMITS]).arg(program).args(args).env_clear();
+    command.envs(std::env::var_os("PATH").map(|path| ("PATH", path)));
+    // kustomize would run Git on a repository in the project that a `file://` URL names.
+    command.env("GIT_ALLOW_PROTOCOL", "none");
+    let process = sandbox.spawn(&mut command, directory).map_err(RenderError::Sandbox)?;
+    let output = process.wait(Some(timeout)).map_err(|error| error.reason);
+    output.and_then(text).map_err(RenderError::Failed)
+}
+
+fn text(
+    SubprocessOutput { status, stdout, stderr, .. }: SubprocessOutput,
+) -> Result<String, String> {
     if stdout.len() > OUTPUT_MAX_BYTES {
         return Err(format!("the output exceeds the limit of {OUTPUT_MAX_BYTES} bytes"));
     }
@@ -71,8 +75,14 @@ mod tests {
     use super::*;
 
     fn shell(script: &str, timeout: Duration) -> Result<String, String> {
-        let args = ["-c", script].map(str::to_owned);
-        output_within(Path::new("/bin/sh"), &args, Path::new("/"), timeout)
+        let (program, args) = (Path::new("/bin/bash"), ["-c", script].map(str::to_owned));
+        let sandbox = Sandbox::for_program(program);
+        output_within(&sandbox, program, &args, Path::new("/"), timeout).map_err(
+            |error| match error {
+                RenderError::Sandbox(error) => panic!("{error}"),
+                RenderError::Failed(reason) => reason,
+            },
+        )
     }
 
     #[test]
@@ -83,5 +93,15 @@ mod tests {
         assert!(error.contains("exceeds the limit"), "{error}");
         assert!(std::env::var_os("CARGO_PKG_NAME").is_some());
         assert_eq!(shell("echo $CARGO_PKG_NAME; ulimit -d", TIMEOUT).unwrap(), "\n2097152\n");
+    }
+
+    #[test]
+    #[allow(clippy::disallowed_types)]
+    fn renderers_cannot_connect_to_localhost() {
+        let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        let script = format!(": </dev/tcp/127.0.0.1/{}", listener.local_addr().unwrap().port());
+        assert!(Command::new("/bin/bash").args(["-c", &script]).status().unwrap().success());
+        let error = shell(&script, TIMEOUT).unwrap_err();
+        assert!(error.contains("Network is unreachable"), "{error}");
     }
 }

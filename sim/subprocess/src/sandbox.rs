@@ -1,0 +1,185 @@
+//! Runs an installed program on untrusted files, in new user, mount, network and IPC namespaces.
+//!
+//! The root is a private tmpfs, with an empty `/tmp` and an empty home directory. The visible paths
+//! are mounted read-only at their local paths. There is no `/proc`, and no network interface is up.
+
+use std::collections::BTreeMap;
+use std::ffi::CString;
+use std::fs::{self, File};
+use std::io;
+use std::os::fd::OwnedFd;
+use std::os::unix::ffi::OsStrExt;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+
+use rustix::process::{getegid, geteuid};
+
+use crate::Subprocess;
+use crate::installation::{SYSTEM_DIRS, exec_chain, installation};
+use crate::sys::{self, MountStep};
+
+/// The parts of `/dev` and `/etc` that programs need to start.
+const SYSTEM_FILES: [&str; 6] = [
+    "/dev/null",
+    "/dev/random",
+    "/dev/urandom",
+    "/dev/zero",
+    "/etc/alternatives",
+    "/etc/ld.so.cache",
+];
+
+/// The file in the home directory in which the shims of asdf and mise look up a program's version.
+const TOOL_VERSIONS: &str = ".tool-versions";
+
+/// Where the new root is constructed. This directory always exists and is never a mount's source.
+const NEW_ROOT: &str = "/proc";
+
+/// The local files that a program can see.
+pub struct Sandbox {
+    /// By canonical path, so that parents precede their children.
+    mounts: BTreeMap<PathBuf, Mount>,
+    /// The symlinks that lead to the mounts, with their targets.
+    symlinks: BTreeMap<PathBuf, PathBuf>,
+    home: PathBuf,
+}
+
+/// The sandbox could not be created, so the program was not started.
+#[derive(Debug, thiserror::Error)]
+#[error("cannot create its sandbox: {0}")]
+pub struct SandboxError(io::Error);
+
+impl SandboxError {
+    /// What the user can do about the error.
+    pub const HELP: &str = "the sandbox needs Linux 5.12 or later and user namespaces: `sysctl \
+        kernel.unprivileged_userns_clone=1`, `sysctl kernel.apparmor_restrict_unprivileged_userns=0` \
+        or `sysctl user.max_user_namespaces=10000`; in a container, start it with `--privileged`";
+}
+
+enum Mount {
+    Visible,
+    Hidden,
+}
+
+impl Sandbox {
+    /// Returns a sandbox with the system's programs and libraries, and the installation of `program`.
+    pub fn for_program(program: &Path) -> Self {
+        // The home directory keeps its path, because shims locate their installation through it.
+        let home = std::env::home_dir().and_then(|home| home.canonicalize().ok());
+        let home = home.unwrap_or_else(|| "/tmp".into());
+        let homes = [home.clone()];
+        let mut sandbox = Self { mounts: BTreeMap::new(), symlinks: BTreeMap::new(), home };
+        for path in SYSTEM_DIRS.into_iter().filter(|path| *path != "/etc").chain(SYSTEM_FILES) {
+            sandbox.expose(Path::new(path));
+        }
+        for file in exec_chain(program) {
+            installation(&file, &homes).iter().for_each(|path| sandbox.expose(path));
+        }
+        sandbox.expose(&homes[0].join(TOOL_VERSIONS));
+        sandbox
+    }
+
+    /// Makes a file or directory visible, if it exists. `path` must be absolute.
+    pub fn expose(&mut self, path: &Path) {
+        if let Ok(real) = path.canonicalize() {
+            self.mounts.insert(real, Mount::Visible);
+            self.add_symlinks(path);
+        }
+    }
+
+    /// Replaces a directory with an empty one, except for the paths in it that are exposed.
+    pub fn hide(&mut self, directory: &Path) {
+        if let Ok(real) = directory.canonicalize() {
+            self.mounts.entry(real).or_insert(Mount::Hidden);
+        }
+    }
+
+    /// Spawns a command in `directory`, with an empty stdin, and captures its output.
+    pub fn spawn(
+        &self,
+        command: &mut Command,
+        directory: &Path,
+    ) -> Result<Subprocess, SandboxError> {
+        let steps = self.steps(directory).map_err(SandboxError)?;
+        sys::confine(command, user_namespace().map_err(SandboxError)?, steps);
+        Subprocess::spawn(command.env("HOME", &self.home), "")
+            .map_err(|error| SandboxError(io::Error::other(error.reason)))
+    }
+
+    fn add_symlinks(&mut self, path: &Path) {
+        let read = |link: &Path| {
+            let (target, directory) = (link.read_link().ok()?, link.parent()?.canonicalize().ok()?);
+            Some((directory.join(link.file_name()?), directory.join(&target), target))
+        };
+        for (link, next, target) in path.ancestors().filter_map(read) {
+            if self.symlinks.insert(link, target).is_none() {
+                self.add_symlinks(&next);
+            }
+        }
+    }
+
+    fn steps(&self, working_directory: &Path) -> io::Result<Vec<MountStep>> {
+        let mut steps = vec![MountStep::Tmpfs(CString::new(NEW_ROOT)?)];
+        for directory in [Path::new("/tmp"), self.home.as_path()] {
+            create_parents(&mut steps, directory)?;
+            steps.push(MountStep::Directory(in_new_root(directory)?));
+        }
+        for (path, target) in &self.symlinks {
+            create_parents(&mut steps, path)?;
+            steps.push(MountStep::Symlink { path: in_new_root(path)?, target: c_path(target)? });
+        }
+        for (source, mount) in &self.mounts {
+            create_parents(&mut steps, source)?;
+            let path = in_new_root(source)?;
+            let create = if source.is_dir() { MountStep::Directory } else { MountStep::File };
+            steps.push(create(path.clone()));
+            steps.push(match mount {
+                Mount::Visible => MountStep::ReadOnlyBind { source: c_path(source)?, path },
+                Mount::Hidden => MountStep::Tmpfs(path),
+            });
+        }
+        steps.push(MountStep::PivotRoot(CString::new(NEW_ROOT)?));
+        steps.push(MountStep::Chdir(c_path(&working_directory.canonicalize()?)?));
+        Ok(steps)
+    }
+}
+
+fn create_parents(steps: &mut Vec<MountStep>, path: &Path) -> io::Result<()> {
+    let mut parent = PathBuf::new();
+    for name in path.parent().into_iter().flatten() {
+        parent.push(name);
+        steps.push(MountStep::Directory(in_new_root(&parent)?));
+    }
+    Ok(())
+}
+
+fn in_new_root(path: &Path) -> io::Result<CString> {
+    Ok(CString::new([NEW_ROOT.as_bytes(), path.as_os_str().as_bytes()].concat())?)
+}
+
+fn c_path(path: &Path) -> io::Result<CString> {
+    Ok(CString::new(path.as_os_str().as_bytes())?)
+}
+
+/// Creates a user namespace in which IDs keep their values. A helper process creates it, because
+/// only a process outside it can map more than one ID.
+fn user_namespace() -> io::Result<OwnedFd> {
+    let mut command = Command::new("/bin/sh");
+    sys::unshare_user(command.args(["-c", "read -r _"]));
+    let helper = Subprocess::spawn_with(&mut command, Stdio::piped(), Stdio::null())
+        .map_err(|error| io::Error::other(error.reason))?;
+    let process = PathBuf::from(format!("/proc/{}", helper.child.id()));
+    fs::write(process.join("setgroups"), "deny")?;
+    for (name, own) in [("uid_map", geteuid().as_raw()), ("gid_map", getegid().as_raw())] {
+        let identity = |range: &str| {
+            let mut fields = range.split_whitespace();
+            let (first, count) = (fields.next()?, fields.nth(1)?);
+            Some(format!("{first} {first} {count}\n"))
+        };
+        let ranges = fs::read_to_string(format!("/proc/self/{name}"))?;
+        let all: String = ranges.lines().filter_map(identity).collect();
+        // An unprivileged user can map only their own ID.
+        let map = process.join(name);
+        fs::write(&map, all).or_else(|_| fs::write(&map, format!("{own} {own} 1")))?;
+    }
+    Ok(File::open(process.join("ns/user"))?.into())
+}
