@@ -10,13 +10,12 @@ use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use serde::Deserialize;
-use squall_subprocess::{Subprocess, SubprocessOutput};
+use squall_subprocess::{Probe, Subprocess, SubprocessError, SubprocessOutput};
 
 use crate::ImageError;
 use crate::name::is_digest;
 
-const QUERY_TIMEOUT: Duration = Duration::from_secs(10);
-const CONFIG_TIMEOUT: Duration = Duration::from_secs(60);
+const QUERY_TIMEOUT: Duration = Duration::from_secs(60);
 const SAVE_TIMEOUT: Duration = Duration::from_secs(30 * 60);
 const PULL_TIMEOUT: Duration = Duration::from_secs(2 * 60 * 60);
 const BUILD_TIMEOUT: Duration = Duration::from_secs(2 * 60 * 60);
@@ -41,13 +40,16 @@ pub(crate) struct EngineImage {
 
 impl Engine {
     /// Returns the first of these programs whose `version` command succeeds.
-    pub(crate) fn first(programs: &[PathBuf]) -> Option<Self> {
-        let engines = programs.iter().map(|program| Self { program: program.clone() });
-        engines.into_iter().find(|engine| {
-            // `docker version` fails if the daemon is unreachable.
-            let mut command = engine.command(&["version"]);
-            run(&mut command, None, QUERY_TIMEOUT).is_ok_and(|ended| ended.status.success())
-        })
+    pub(crate) fn first(programs: &[PathBuf]) -> Result<Option<Self>, SubprocessError> {
+        for program in programs {
+            let engine = Self { program: program.clone() };
+            match Probe::run(&mut engine.command(&["version"]))? {
+                Probe::Available => return Ok(Some(engine)),
+                // `docker version` fails if the daemon is unreachable.
+                Probe::NotInstalled | Probe::Failed(_) => {}
+            }
+        }
+        Ok(None)
     }
 
     pub(crate) fn name(&self) -> &str {
@@ -114,7 +116,7 @@ impl Engine {
     ) -> Result<String, ImageError> {
         let mut command = self.compose_project(files, project, env)?;
         command.arg("config");
-        Ok(run(&mut command, None, CONFIG_TIMEOUT)?.into_text()?)
+        Ok(run(&mut command, None, QUERY_TIMEOUT)?.into_text()?)
     }
 
     /// Returns a Compose command for all services of a project, with only the variables in `env`.
@@ -137,20 +139,22 @@ impl Engine {
     fn compose(&self) -> Result<Command, ImageError> {
         let mut older = self.program.clone().into_os_string();
         older.push("-compose");
+        let mut reasons = Vec::new();
         for (program, args) in [(self.program.as_os_str(), &["compose"][..]), (&older, &[])] {
             let compose = || {
                 let mut command = Command::new(program);
                 command.args(args);
                 command
             };
-            let version = run(compose().arg("version"), None, QUERY_TIMEOUT);
-            if version.is_ok_and(|ended| ended.status.success()) {
-                return Ok(compose());
-            }
+            reasons.push(match Probe::run(compose().arg("version"))? {
+                Probe::Available => return Ok(compose()),
+                Probe::NotInstalled => format!("`{}` is not installed", program.to_string_lossy()),
+                Probe::Failed(error) => error.to_string(),
+            });
         }
         Err(ImageError::Program {
             command: format!("{} compose", self.name()),
-            reason: format!("it is not installed, and neither is {}", older.to_string_lossy()),
+            reason: reasons.join("; "),
         })
     }
 

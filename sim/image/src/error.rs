@@ -24,6 +24,9 @@ pub enum ImageError {
     /// A `docker` or `podman` command failed or timed out.
     #[error("`{command}` failed: {reason}")]
     Program { command: String, reason: String },
+    /// Continuing without the engine could select other images or implementations.
+    #[error("cannot determine whether a container engine is available: {0}")]
+    EngineUnknown(SubprocessError),
     /// An I/O error on the store or on an archive that the user specified.
     #[error("{}: {reason}", path.display())]
     File { path: PathBuf, reason: io::Error },

@@ -8,6 +8,8 @@ use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 
+use squall_subprocess::SubprocessError;
+
 use crate::archive::Archive;
 use crate::budget::Budget;
 use crate::catalogue::{Catalogue, ImageConfig, ListedImage};
@@ -30,7 +32,7 @@ pub struct ImageFinder {
     sources: Vec<PathBuf>,
     /// The container engine programs to try, in order.
     engines: Vec<PathBuf>,
-    engine: OnceLock<Option<Engine>>,
+    engine: OnceLock<Result<Option<Engine>, SubprocessError>>,
     known: Mutex<LookupCache>,
     files_max: u64,
     /// The whole environment of Compose.
@@ -88,7 +90,7 @@ impl ImageFinder {
         files: &[PathBuf],
         project: &str,
     ) -> Result<Option<String>, ImageError> {
-        let engine = self.reach_engine();
+        let engine = self.reach_engine()?;
         engine.map(|engine| engine.merged_files(files, project, &self.build_env)).transpose()
     }
 
@@ -126,7 +128,7 @@ impl ImageFinder {
     /// # Errors
     /// Fails if no engine is available or the build fails.
     pub fn build(&self, files: &[PathBuf], project: &str, service: &str) -> Result<(), ImageError> {
-        let engine = self.reach_engine().ok_or_else(|| ImageError::Program {
+        let engine = self.reach_engine()?.ok_or_else(|| ImageError::Program {
             command: format!("docker compose build {service}"),
             reason: "neither Docker nor Podman is available on this machine".to_owned(),
         })?;
@@ -140,12 +142,18 @@ impl ImageFinder {
     }
 
     /// Returns the name of the available engine: `docker` or `podman`.
-    pub fn engine(&self) -> Option<&str> {
-        self.reach_engine().map(Engine::name)
+    ///
+    /// # Errors
+    /// Fails if an installed engine times out or crashes.
+    pub fn engine(&self) -> Result<Option<&str>, ImageError> {
+        Ok(self.reach_engine()?.map(Engine::name))
     }
 
-    fn reach_engine(&self) -> Option<&Engine> {
-        self.engine.get_or_init(|| Engine::first(&self.engines)).as_ref()
+    fn reach_engine(&self) -> Result<Option<&Engine>, ImageError> {
+        match self.engine.get_or_init(|| Engine::first(&self.engines)) {
+            Ok(engine) => Ok(engine.as_ref()),
+            Err(error) => Err(ImageError::EngineUnknown(error.clone())),
+        }
     }
 
     fn known(&self) -> MutexGuard<'_, LookupCache> {
@@ -182,7 +190,7 @@ impl ImageFinder {
         name: &ImageName,
         reference: &str,
     ) -> Result<Option<UnpackedImage>, ImageError> {
-        let Some(engine) = self.reach_engine() else {
+        let Some(engine) = self.reach_engine()? else {
             return Ok(None);
         };
         let Some(image) = engine.image(reference)? else {

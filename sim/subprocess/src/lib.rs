@@ -8,6 +8,7 @@
 
 pub mod installation;
 pub mod kubectl;
+mod probe;
 pub mod sandbox;
 mod sys;
 
@@ -21,6 +22,8 @@ use std::time::{Duration, Instant};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::fs::{MemfdFlags, memfd_create};
 use rustix::process::{Pid, PidfdFlags, pidfd_open};
+
+pub use probe::Probe;
 
 /// The number of lines of stderr in an error. A program prints the cause of its failure last.
 const ERROR_LINES_MAX: usize = 20;
@@ -53,7 +56,7 @@ pub struct SubprocessOutput {
 }
 
 /// A command could not be started, timed out or failed.
-#[derive(Debug, thiserror::Error)]
+#[derive(Clone, Debug, thiserror::Error)]
 #[error("`{command}` failed: {reason}")]
 pub struct SubprocessError {
     pub command: String,

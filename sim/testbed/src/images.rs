@@ -74,6 +74,9 @@ fn unavailable(error: ImageError) -> ImageUnavailable {
         // Manifests often contain a placeholder that a deployment script replaces.
         ImageError::Name(_) => ImageUnavailable::Absent(error.to_string()),
         ImageError::Pull { .. } => ImageUnavailable::PullFailed(error.to_string()),
+        ImageError::EngineUnknown(_) => ImageUnavailable::Broken(format!(
+            "{error}; try again, or set `{ENGINES}=` to run without an engine"
+        )),
         _ => ImageUnavailable::Broken(error.to_string()),
     }
 }
@@ -127,7 +130,7 @@ fn find(
         (found, _) => Ok(found),
     };
     let mut found = look()?;
-    let engine = finder.engine();
+    let engine = finder.engine()?;
     // A build takes precedence over a pull, because the user tests the project's current sources.
     let build = image.build.as_ref().filter(|_| engine.is_some());
     let policy = if build.is_some() { PullPolicy::Never } else { mode.policy(image, permissions) };

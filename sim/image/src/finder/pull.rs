@@ -61,7 +61,7 @@ impl ImageFinder {
             {
                 return Err(failed(reason));
             }
-            let result = match self.reach_engine() {
+            let result = match self.reach_engine()? {
                 Some(engine) => self.pull_with_engine(engine, &name),
                 None => self.pull_directly(&name, refresh),
             };

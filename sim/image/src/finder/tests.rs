@@ -91,7 +91,15 @@ fn missing_image_is_not_an_error() {
     let place = TestDir::new();
     let finder = place.finder(vec![place.write("a.tar", tar(&saved("a", vec![])))]);
     assert!(finder.find("b").unwrap().is_none());
-    assert_eq!(finder.engine(), None);
+    assert_eq!(finder.engine().unwrap(), None);
+}
+
+#[test]
+fn killed_engine_probe_is_an_error_instead_of_a_missing_image() {
+    let place = TestDir::new();
+    let docker = fake_docker(&place, "kill -KILL $$");
+    let finder = ImageFinder::new(place.store(), Vec::new()).with_engines(vec![docker]);
+    assert!(matches!(finder.find("redis"), Err(ImageError::EngineUnknown(_))));
 }
 
 #[test]
@@ -145,7 +153,7 @@ fn saved_once(files: &Files, id: &str) {
             assert!(finder.find("redis").unwrap().is_none());
             assert_eq!(text_of(finder.find("redis:7").unwrap()), "saved");
         }
-        assert_eq!(finder.engine(), Some("docker"));
+        assert_eq!(finder.engine().unwrap(), Some("docker"));
     }
     let asked = fs::read_to_string(place.path().join("asked")).unwrap();
     let look = |name| format!("image inspect --format {{{{json .}}}} {name}");

@@ -1,9 +1,11 @@
 //! Checks for the privileges, tools and kernel features that network faults on containers require.
 
 use std::net::{Ipv4Addr, TcpListener, TcpStream};
+use std::process::Command;
 
 use squall_fault::LinkFault;
 use squall_fault::link::PacketLoss;
+use squall_subprocess::Probe;
 
 use crate::namespace::RemoteShell;
 
@@ -116,7 +118,12 @@ const UNSHARED: [&str; 2] = ["unshare", "--net"];
 /// Returns a user-facing message if the kernel lacks a module.
 fn missing_module((module, needs_it): &(&str, &str)) -> Option<String> {
     let words = Vec::from_iter(UNSHARED.into_iter().chain(needs_it.split(' ')));
-    squall_subprocess::run(&words, "").is_err().then(|| no_module(module))
+    match Probe::run(Command::new(words[0]).args(&words[1..])) {
+        Ok(Probe::Available) => None,
+        Ok(Probe::NotInstalled) => Some(format!("`{}` not found in PATH", words[0])),
+        Ok(Probe::Failed(error)) => Some(format!("{} ({error})", no_module(module))),
+        Err(error) => Some(error.to_string()),
+    }
 }
 
 fn no_module(module: &str) -> String {

@@ -26,7 +26,7 @@ use squall_container::FileSource;
 use squall_platform_common::{LABEL, RunOwner};
 use squall_scenario::file::SystemManifests;
 use squall_scenario::{Scenario, ScenarioPlan};
-use squall_subprocess::Subprocess;
+use squall_subprocess::{Probe, Subprocess};
 
 use crate::clean::COMPOSE;
 use crate::containers::is_gone;
@@ -60,9 +60,9 @@ pub(crate) struct ComposeStack {
 #[derive(Debug, thiserror::Error)]
 pub enum StackError {
     #[error(
-        "cannot run `docker compose` or `docker-compose`; install the Debian package `docker-compose`"
+        "cannot run `docker compose` or `docker-compose` ({0}); install the Debian package `docker-compose`"
     )]
-    NoCompose,
+    NoCompose(String),
     /// A Compose command failed.
     #[error("`{command}` failed: {output}")]
     CommandFailed { command: String, output: String },
@@ -117,7 +117,7 @@ impl ComposeStack {
         owner: &RunOwner,
     ) -> Result<Self, StackError> {
         let scenario: &Scenario = &scenario_plan.scenario;
-        let program = program().await?;
+        let program = program()?;
         let directory = owner.directory();
         let lock = owner.make_directory().map_err(StackError::for_path(&directory))?;
         let scale = scenario.system.scale.iter();
@@ -408,13 +408,23 @@ impl Drop for ComposeStack {
     }
 }
 
-async fn program() -> Result<Vec<&'static str>, StackError> {
+fn program() -> Result<Vec<&'static str>, StackError> {
+    let mut reasons = Vec::new();
     for program in [vec!["docker", "compose"], vec!["docker-compose"]] {
-        if squall_subprocess::run_async(&[&program[..], &["version"]].concat(), "").await.is_ok() {
-            return Ok(program);
-        }
+        let probe = Probe::run(Command::new(program[0]).args(&program[1..]).arg("version"));
+        reasons.push(match probe {
+            Ok(Probe::Available) => return Ok(program),
+            Ok(Probe::NotInstalled) => format!("`{}` is not installed", program[0]),
+            Ok(Probe::Failed(error)) => error.to_string(),
+            Err(error) => {
+                return Err(StackError::CommandFailed {
+                    command: error.command,
+                    output: error.reason,
+                });
+            }
+        });
     }
-    Err(StackError::NoCompose)
+    Err(StackError::NoCompose(reasons.join("; ")))
 }
 
 /// Fails if a `container_name` is already used by another container.
