@@ -55,8 +55,9 @@ impl NetworkRequirement {
     pub async fn missing_on_remote(self, shell: &RemoteShell) -> Option<String> {
         for (module, needs_it) in self.modules() {
             let command: Vec<&str> = UNSHARED.into_iter().chain(needs_it.split(' ')).collect();
-            if shell(&command, "").await.is_err() {
-                return Some(no_module(module));
+            // The shell does not distinguish a failed command from a lost connection or a timeout.
+            if let Err(why) = shell(&command, "").await {
+                return Some(format!("cannot use the kernel module `{module}`: {why}"));
             }
         }
         if self != Self::Reset {
