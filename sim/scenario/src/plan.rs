@@ -320,13 +320,13 @@ impl ScenarioPlan {
         let simulated = cluster.as_ref().filter(|_| !programs.is_for_real_platform());
         let stubbed_tests = simulated.map(stubs::stubbed_tests);
         let mut outline = cluster.as_ref().map(PlannedSystem::outline).unwrap_or_default();
+        let secrets = Secrets::collect(&scenario, manifest, cluster.as_ref());
         if cluster.is_some() {
             let knows = &programs.check_command;
-            names::check(&scenario, &workloads, &outline, knows, &mut problems);
+            names::check(&scenario, &workloads, &outline, knows, &secrets, &mut problems);
         }
         warnings.extend(lints::expectations(&scenario, &mut problems));
         warnings.extend(lints::profiles(&scenario, source));
-        let secrets = Secrets::collect(&scenario, manifest, cluster.as_ref());
         let cluster = problems.finish(cluster).map_err(|errors| secrets.masked_errors(errors))?;
         secrets.mask_diagnostics(&mut warnings);
         secrets.mask_diagnostics(&mut outline.warnings);
@@ -354,7 +354,8 @@ impl ScenarioPlan {
         let mut problems = FileProblems::new(scenario.file.clone());
         let timeline = Timeline::new(&scenario);
         check_size(&scenario, &timeline, &mut problems);
-        names::check(&scenario, &self.workloads, &self.outline, &self.check_command, &mut problems);
+        let Self { workloads, outline, check_command, secrets, .. } = self;
+        names::check(&scenario, workloads, outline, check_command, secrets, &mut problems);
         let (scenario, timeline) = (Arc::new(scenario), Arc::new(timeline));
         let plan = problems.finish(Some(Self { scenario, timeline, ..self.clone() }));
         plan.map_err(|errors| self.secrets.masked_errors(errors))

@@ -18,6 +18,7 @@ use crate::file::{
     StepAction,
 };
 use crate::plan::{OutlineUnit, SystemOutline, WorkloadClient};
+use crate::secrets::Secrets;
 use squall_yaml::{FileProblems, suggestion};
 
 /// Reports every name that does not resolve.
@@ -26,6 +27,7 @@ pub(super) fn check(
     workloads: &[WorkloadClient],
     outline: &SystemOutline,
     knows: &dyn Fn(&[String]) -> Result<(), String>,
+    secrets: &Secrets,
     problems: &mut FileProblems,
 ) {
     let names = scenario.clients.iter().map(|client| &client.name);
@@ -48,7 +50,7 @@ pub(super) fn check(
     for request in scenario.clients.iter().flat_map(ScenarioClient::requests) {
         check_url(&request.url, outline, problems);
     }
-    check_failure_names(scenario, problems);
+    check_failure_names(scenario, secrets, problems);
     for role in &scenario.roles {
         if outline.is_target(&role.name.value) || clients.contains(&role.name.value) {
             let message =
@@ -317,7 +319,7 @@ impl TargetLookup<'_> {
 
 /// Checks that every name in `expected.failures` and `allow_failure.checks` is a check of this
 /// scenario.
-fn check_failure_names(scenario: &Scenario, problems: &mut FileProblems) {
+fn check_failure_names(scenario: &Scenario, secrets: &Secrets, problems: &mut FileProblems) {
     if scenario.provides_sdk() {
         return; // the names of assertions are known only at run time
     }
@@ -331,6 +333,8 @@ fn check_failure_names(scenario: &Scenario, problems: &mut FileProblems) {
     ]);
     let names = names.chain(scenario.properties.iter().map(|property| property.name.as_str()));
     let commands = scenario.exec_commands().filter_map(ExecStep::property_name);
+    // A record has the masked name, unless the scenario lists the original.
+    let commands = commands.flat_map(|name| [secrets.masked(&name), name]);
     let invariants =
         names.map(str::to_owned).chain(commands).map(|what| FailedCheck { what, phase: None });
     let expectations = scenario.phases.iter().flat_map(|phase| {
