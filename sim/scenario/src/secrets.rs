@@ -1,13 +1,16 @@
 //! Masks a project's secrets, and removes control characters, in everything that Squall outputs.
 //!
-//! Secrets are collected once, during planning. Programs and checks always get the original
-//! values: a record is masked after its checks have run, so masking changes neither a verdict nor a
-//! trace hash. Reports read only the masked record.
+//! Secrets are collected once, during planning, by their source, form or name. Programs and checks
+//! always get the original values: a record is masked after its checks have run, so masking changes
+//! neither a verdict nor a trace hash. Reports read only the masked record.
 //!
 //! | module | contents |
 //! |---|---|
 //! | `collect` | finds the secrets in a project's files |
+//! | `commands` | finds the secrets in the arguments of commands |
+//! | `forms` | recognizes secrets by their form |
 //! | `http` | masks the credentials in recorded headers and bodies |
+//! | `mounted` | finds the secrets in mounted files |
 //! | `names` | the names that denote secrets, and the values that are common words |
 //! | `pattern` | the encodings of a secret, and where each is masked |
 //! | `source_line` | the lines of a file that an error may display |
@@ -15,7 +18,10 @@
 //! Out of scope: secrets that a program hashes or encrypts, and generated ones outside `http`.
 
 mod collect;
+mod commands;
+mod forms;
 mod http;
+mod mounted;
 mod names;
 mod pattern;
 mod source_line;

@@ -160,3 +160,25 @@ properties: [{sometimes: printed, log: 'hunte.-2'}]";
     assert_eq!(masked, ("passed".into(), plain.1, false));
     assert!(plain.0 == "passed" && plain.2);
 }
+
+#[test]
+fn secrets_of_mounted_files_and_steps_are_masked_and_shrunk_scenario_is_valid() {
+    let compose = "services: {job: {image: busybox, volumes: ['./conf:/conf'], \
+        command: [sh, -c, 'echo hunter-1 hunter-2; sleep 100']}}";
+    let scenario = "scenario: x\nsystem: {compose: compose.yaml}
+phases: [{phase: run, for: 1s, steps: [{exec: {target: job, command: 'echo redis-cli -a hunter-3; exit 1'}}]}]";
+    let project =
+        directory_with("secrets-by-source", &[("compose.yaml", compose), ("x.yaml", scenario)]);
+    fs::create_dir_all(project.join("conf")).unwrap();
+    fs::write(project.join("conf/app.json"), r#"{"api_key": "hunter-1"}"#).unwrap();
+    fs::write(project.join("conf/redis.conf"), "requirepass hunter-2\n").unwrap();
+    let reports = "--record run.json --html run.html --junit run.xml";
+    let text = run(&project, &format!("run x.yaml --verbose --logs {reports}"), 1);
+    assert!(text.contains("${api_key} ${requirepass}") && text.contains("-a ***"), "{text}");
+    for file in ["run.json", "run.html", "run.xml"] {
+        assert!(!fs::read_to_string(project.join(file)).unwrap().contains("hunter"), "{file}");
+    }
+    // `expected.failures` has the masked name of the check.
+    run(&project, "shrink x.yaml --max-runs 1 --output shrunk.yaml", 1);
+    run(&project, "validate shrunk.yaml", 0);
+}

@@ -16,9 +16,10 @@ use squall_kubernetes::plan::EnvValue;
 use squall_yaml::{YamlNode, YamlValue};
 
 use super::Secrets;
-use super::names::{is_public_name, is_secret_name, is_word_of};
-use crate::file::Scenario;
+use super::forms;
+use super::names::{is_identifier_name, is_public_name, is_secret_name, is_word_of};
 use crate::file::write::write;
+use crate::file::{Scenario, SystemManifests};
 use crate::plan::{ManifestSource, PlannedSystem};
 
 /// The placeholder of a secret that has no name.
@@ -48,6 +49,14 @@ impl Secrets {
             }
         };
         collector.scan_files(source, &scenario.system.environment);
+        // The paths of an override are relative to the first Compose file.
+        if let (Some(over), SystemManifests::Compose(files), ManifestSource::In(directory, _)) =
+            (&scenario.system.over, &scenario.system.manifests, manifest)
+            && let Some(file) = files.first()
+        {
+            let file = directory.join(&file.value).display().to_string();
+            collector.scan_secret_objects(over, source, &BaseDirectory::from_file(&file));
+        }
         system.into_iter().for_each(|system| collector.scan_system(system));
         if let Ok(root) = squall_yaml::parse(&scenario.file, &write(scenario, "")) {
             collector.scan_node("", &root);
@@ -104,6 +113,31 @@ impl SecretCollector {
         self.scan_arguments(value.split(|c: char| c.is_whitespace() || "&?;".contains(c)));
     }
 
+    /// Scans a variable, or a setting of a configuration file, by its name and by its form.
+    pub(super) fn scan_setting(&mut self, name: &str, value: &str) {
+        self.scan_variable(name, value);
+        if !is_identifier_name(name) {
+            self.scan_tokens(value);
+        }
+    }
+
+    pub(super) fn scan_tokens(&mut self, text: &str) {
+        forms::tokens(text).for_each(|token| self.add(token, UNNAMED));
+    }
+
+    /// Scans an environment file, and returns its variables.
+    pub(super) fn scan_env_file(&mut self, text: &str) -> BTreeMap<String, String> {
+        let variables = self.scan_assignments(text, true);
+        for (name, value) in &variables {
+            self.scan_setting(name, value);
+            if forms::may_be_password(value) && !is_identifier_name(name) {
+                self.add_named(name, value);
+            }
+        }
+        self.scan_text(text);
+        variables
+    }
+
     fn scan_system(&mut self, system: &PlannedSystem) {
         match system {
             PlannedSystem::Compose(plan) => {
@@ -127,15 +161,15 @@ impl SecretCollector {
     fn scan_service(&mut self, service: &ComposeService) {
         self.add_public(&service.name);
         service.image.iter().for_each(|image| self.add_public(&image.value));
-        service.environment.iter().for_each(|(name, value)| self.scan_variable(name, value));
+        service.environment.iter().for_each(|(name, value)| self.scan_setting(name, value));
     }
 
     /// Scans every file that `source` has read. `overrides` take precedence over `.env`.
     fn scan_files(&mut self, source: &FileSource, overrides: &BTreeMap<String, String>) {
         let mut files = source.files_read();
         files.extend(source.generated());
-        for (path, text) in files.iter().filter(|(path, _)| file_name(path) == ".env") {
-            let variables = self.scan_assignments(path, text);
+        for (_, text) in files.iter().filter(|(path, _)| file_name(path) == ".env") {
+            let variables = self.scan_env_file(text);
             self.variables.extend(variables);
         }
         self.variables.extend(overrides.clone());
@@ -152,9 +186,9 @@ impl SecretCollector {
         }
     }
 
-    fn scan_file(&mut self, path: &str, text: &str) {
+    pub(super) fn scan_file(&mut self, path: &str, text: &str) {
         let name = file_name(path);
-        self.scan_assignments(path, text);
+        self.scan_assignments(text, name.contains("env"));
         self.scan_text(text);
         if is_secret_name(name.trim_end_matches(".txt")) && !text.trim().contains('\n') {
             self.add_named(name, text);
@@ -163,8 +197,7 @@ impl SecretCollector {
 
     /// Scans the `NAME=VALUE` lines of an environment file, a script or a Dockerfile, and returns
     /// the variables.
-    fn scan_assignments(&mut self, path: &str, text: &str) -> BTreeMap<String, String> {
-        let is_env_file = file_name(path).contains("env");
+    fn scan_assignments(&mut self, text: &str, is_env_file: bool) -> BTreeMap<String, String> {
         let mut found = BTreeMap::new();
         // In other files, a quoted value that spans lines can contain further assignments.
         let lines = env_entries(text).flat_map(|(_, entry)| {
@@ -198,18 +231,21 @@ impl SecretCollector {
             YamlValue::Map(entries) => {
                 // An entry of a Kubernetes `env` list.
                 if let (Some(name), Some(value)) = (text_at(node, "name"), text_at(node, "value")) {
-                    self.scan_variable(name, value);
+                    self.scan_setting(name, value);
                 }
+                self.scan_command_keys(node);
                 for (name, value) in entries {
                     if key == "services" {
                         self.add_public(&name.text);
                     }
-                    let is_secret_data = text_at(node, "kind") == Some("Secret")
-                        && matches!(name.text.as_str(), "data" | "stringData");
-                    if is_secret_data {
-                        self.add_secret_data(value, name.text == "data");
-                    } else {
-                        self.scan_node(&name.text, value);
+                    match (text_at(node, "kind"), name.text.as_str()) {
+                        (Some("Secret"), "data") => self.add_secret_data(value, true),
+                        (Some("Secret"), "stringData") => self.add_secret_data(value, false),
+                        (Some("ConfigMap"), "data") => self.scan_config_map_data(value),
+                        _ => self.scan_node(&name.text, value),
+                    }
+                    if let ("environment", Some(text)) = (key, value.text()) {
+                        self.scan_setting(&name.text, &self.interpolated(text));
                     }
                 }
             }
@@ -219,7 +255,7 @@ impl SecretCollector {
                 self.scan_arguments(words.iter().map(String::as_str));
                 if key == "environment" {
                     let variables = words.iter().filter_map(|word| word.split_once('='));
-                    variables.for_each(|(name, value)| self.scan_variable(name, value));
+                    variables.for_each(|(name, value)| self.scan_setting(name, value));
                 }
                 items.iter().for_each(|item| self.scan_node("", item));
             }
@@ -230,6 +266,18 @@ impl SecretCollector {
         }
     }
 
+    /// Scans the command of a service, container, probe or step.
+    fn scan_command_keys(&mut self, node: &YamlNode) {
+        let mut words = Vec::new();
+        for part in ["entrypoint", "command", "args", "test"].iter().filter_map(|key| node.get(key))
+        {
+            self.scan_script(&self.interpolated(part.text().unwrap_or_default()));
+            let arguments = items(Some(part)).iter().filter_map(YamlNode::text);
+            words.extend(arguments.map(|word| self.interpolated(word)));
+        }
+        self.scan_command(&Vec::from_iter(words.iter().map(String::as_str)));
+    }
+
     /// Records the entries of a Kubernetes Secret.
     fn add_secret_data(&mut self, data: &YamlNode, is_encoded: bool) {
         for (name, value) in entries(Some(data)) {
@@ -237,19 +285,41 @@ impl SecretCollector {
             let decoded =
                 STANDARD.decode(text.replace(['\n', ' '], "")).ok().filter(|_| is_encoded);
             let decoded = decoded.and_then(|bytes| String::from_utf8(bytes).ok());
-            self.add_named(name, decoded.as_deref().unwrap_or(text));
+            self.add_secret_file(name, decoded.as_deref().unwrap_or(text));
         }
     }
 
-    /// Scans a Compose file's `secrets`, `env_file` and bind-mounted keys, and a kustomization's
-    /// `secretGenerator`. Planning does not necessarily read their files.
+    /// Records a secret that may be a configuration file, whose values a program prints separately.
+    fn add_secret_file(&mut self, name: &str, text: &str) {
+        self.add_named(name, text);
+        // The names in a secret are not public.
+        let public_names = std::mem::take(&mut self.public_names);
+        self.scan_mounted_file(name, text);
+        self.public_names = public_names;
+    }
+
+    /// Scans the entries of a ConfigMap, each of which may be a variable or a file.
+    fn scan_config_map_data(&mut self, data: &YamlNode) {
+        for (name, value) in entries(Some(data)) {
+            let text = value.text().unwrap_or_default();
+            if text.contains(['\n', ' ', '{']) {
+                self.scan_variable(name, text);
+                self.scan_mounted_file(name, text);
+            } else {
+                self.scan_setting(name, text);
+            }
+        }
+    }
+
+    /// Scans a Compose file's `secrets`, `configs`, `env_file` and bind mounts, and a
+    /// kustomization's generators. Planning does not necessarily read their files.
     fn scan_secret_objects(&mut self, root: &YamlNode, source: &FileSource, base: &BaseDirectory) {
         let read = |path: &str| source.read_text(&base.resolve(path)).ok();
         for (name, secret) in entries(root.get("secrets")) {
             let field = |key| text_at(secret, key).map(|text| self.interpolated(text));
             let value = (field("file").and_then(|path| read(&path)).or_else(|| field("content")))
                 .or_else(|| self.variables.get(&field("environment")?).cloned());
-            self.add_named(name, &value.unwrap_or_default());
+            self.add_secret_file(name, &value.unwrap_or_default());
         }
         for generator in items(root.get("secretGenerator")) {
             let literals = items(generator.get("literals")).iter().filter_map(YamlNode::text);
@@ -258,51 +328,47 @@ impl SecretCollector {
             }
             for file in items(generator.get("files")).iter().filter_map(YamlNode::text) {
                 let (name, path) = file.split_once('=').unwrap_or((file_name(file), file));
-                self.add_named(name, &read(path).unwrap_or_default());
+                self.add_secret_file(name, &read(path).unwrap_or_default());
+            }
+            for path in items(generator.get("envs")).iter().filter_map(YamlNode::text) {
+                let variables = self.scan_assignments(&read(path).unwrap_or_default(), true);
+                variables.iter().for_each(|(name, value)| self.add_named(name, value));
             }
         }
         for files in entries(root.get("services")).filter_map(|(_, one)| one.get("env_file")) {
             for file in items(Some(files)).iter().chain([files]) {
                 if let Some(path) = file.text().or_else(|| text_at(file, "path")) {
-                    self.scan_file(path, &read(&self.interpolated(path)).unwrap_or_default());
+                    self.scan_env_file(&read(&self.interpolated(path)).unwrap_or_default());
                 }
             }
+        }
+        let mut paths = BTreeSet::new();
+        for (name, config) in entries(root.get("configs")) {
+            let field = |key| text_at(config, key).map(|text| self.interpolated(text));
+            paths.extend(field("file"));
+            let content = field("content").unwrap_or_default();
+            self.scan_mounted_file(name, &content);
+        }
+        for generator in items(root.get("configMapGenerator")) {
+            let files = items(generator.get("files")).iter().filter_map(YamlNode::text);
+            paths.extend(files.filter_map(|file| file.rsplit('=').next()).map(str::to_owned));
         }
         let services = entries(root.get("services"));
         for mount in services.flat_map(|(_, service)| items(service.get("volumes"))) {
             let mount = mount.text().or_else(|| text_at(mount, "source")).unwrap_or_default();
             let mount = self.interpolated(mount);
-            let Some(path) = mount.split(':').next().filter(|path| path.starts_with('.')) else {
-                continue;
-            };
-            let children = source.list(&base.resolve(path)).into_iter();
-            let paths = children.map(|name| format!("{path}/{name}")).chain([path.to_owned()]);
-            for path in paths.filter(|path| may_contain_secrets(file_name(path))) {
-                self.scan_file(&path, &read(&path).unwrap_or_default());
-            }
+            let path = mount.split(':').next().filter(|path| path.starts_with(['.', '/']));
+            paths.extend(path.map(str::to_owned));
+        }
+        // Only a confined source rejects system directories.
+        for path in paths.iter().filter(|path| source.is_confined() || !path.starts_with('/')) {
+            self.scan_mount(source, &base.resolve(path));
         }
     }
 
-    /// Records the values in `--password=VALUE`, `--password VALUE` and `PASSWORD=VALUE`.
-    fn scan_arguments<'a>(&mut self, words: impl Iterator<Item = &'a str>) {
-        let mut option = None;
-        for word in words.filter(|word| !word.is_empty()) {
-            let preceding = option.take().filter(|_| !word.starts_with('-'));
-            let pair = preceding.map(|name| (name, word)).or_else(|| word.split_once('='));
-            match pair.filter(|(name, _)| !name.contains(' ') && is_secret_name(name)) {
-                // Skip expressions in inline scripts.
-                Some((_, value)) if value.contains(['(', '[']) || value.starts_with('$') => {}
-                Some((_, value)) => self.add(value.trim_matches(['"', '\'']), UNNAMED),
-                None if word.starts_with("--") && !word.starts_with("--no-") => {
-                    option = Some(word).filter(|word| !word.contains('=') && is_secret_name(word));
-                }
-                None => {}
-            }
-        }
-    }
-
-    /// Records the passwords in URLs and ODBC connection strings, and PEM private keys.
+    /// Records the passwords in URLs, ODBC connection strings and SQL, and PEM private keys.
     fn scan_text(&mut self, text: &str) {
+        forms::sql_passwords(text).for_each(|password| self.add(password, UNNAMED));
         for (name, rest) in text.split(';').skip(1).filter_map(|pair| pair.split_once('=')) {
             if name.trim().eq_ignore_ascii_case("pwd") && !rest.starts_with('$') {
                 self.add(rest.split(['\n', '"', '\'', ',', '}']).next().unwrap_or(rest), UNNAMED);
@@ -341,7 +407,7 @@ impl SecretCollector {
     }
 
     /// Records a secret. The first name takes precedence.
-    fn add(&mut self, value: &str, placeholder: &str) {
+    pub(super) fn add(&mut self, value: &str, placeholder: &str) {
         let value = value.trim();
         // A reference to an unknown variable is not a value.
         let is_reference = (value.contains("${") && value.ends_with('}'))

@@ -22,8 +22,8 @@ const METADATA_WORDS: &str = "age algorithm audience days dir disabled domain en
     required route scope seconds size timeout ttl type uri url";
 
 /// Words that make a following `key` or `pass` an ordinary setting.
-const ORDINARY_QUALIFIERS: &str = "cache fastcgi foreign hash idempotency label lock partition \
-    primary proxy public routing sort topology";
+const ORDINARY_QUALIFIERS: &str = "cache fastcgi foreign grpc hash idempotency label lock \
+    memcached partition primary proxy public routing scgi sort topology uwsgi";
 
 /// Last words of the names of accounts, databases and hosts.
 const PUBLIC_WORDS: &str = "database db host hostname image name phase scenario user username";
@@ -89,6 +89,11 @@ pub(super) fn is_word_of(name: &str, value: &str) -> bool {
 /// Returns true if a variable or key with this name holds the name of an account, database or host.
 pub(super) fn is_public_name(name: &str) -> bool {
     words(name).last().is_some_and(|last| is_in(PUBLIC_WORDS, last))
+}
+
+/// Returns true if a variable or key with this name holds an identifier, which may look random.
+pub(super) fn is_identifier_name(name: &str) -> bool {
+    is_public_name(name) || words(name).last().is_some_and(|last| last == "id")
 }
 
 pub(super) fn is_common_word(value: &str) -> bool {

@@ -5,13 +5,11 @@
 
 use super::Secrets;
 use super::collect::may_contain_secrets;
+use super::forms::LONG_TOKEN_BYTES;
 use super::names::is_secret_name;
 
 /// The files whose lines are displayed. Any other file may be an `env_file` or a key.
 const FILE_ENDINGS: &str = ".yaml .yml .json .conf .cfg .sql .template Dockerfile Kustomization";
-
-/// The length from which a word of letters and digits is considered a token.
-const TOKEN_BYTES_MIN: usize = 20;
 
 /// Maximum length of a displayed line.
 const LINE_BYTES_MAX: usize = 1000;
@@ -95,7 +93,7 @@ fn secret_start(line: &str) -> Option<usize> {
             continue;
         }
         let is_token = word.split(['-', '_']).any(|part| {
-            part.len() >= TOKEN_BYTES_MIN && part.contains(|c: char| c.is_ascii_digit())
+            part.len() >= LONG_TOKEN_BYTES && part.contains(|c: char| c.is_ascii_digit())
         });
         // As in `mysql -pPASSWORD`, but not `${PORT:-port}`.
         let is_option = word.starts_with("-p") && word.len() > 2 && !before.ends_with(':');

@@ -16,7 +16,9 @@ fn from_variables(variables: &[(&str, &str)]) -> Secrets {
 fn from_files(files: &[(&str, &str)]) -> Secrets {
     let directory = tempfile::tempdir().unwrap();
     for (name, text) in files {
-        std::fs::write(directory.path().join(name), text).unwrap();
+        let path = directory.path().join(name);
+        std::fs::create_dir_all(path.parent().unwrap()).unwrap();
+        std::fs::write(path, text).unwrap();
     }
     Secrets::of_file(&directory.path().join(files[0].0), &Default::default())
 }
@@ -132,4 +134,75 @@ fn passwords_in_connection_strings_and_response_bodies_are_masked() {
     let mut body = r#"{"access_token":"value-2","id":1}"#.to_owned();
     super::mask_body_credentials([&mut body]);
     assert_eq!(body, r#"{"access_token":"***","id":1}"#);
+}
+
+#[test]
+fn values_in_mounted_files_and_config_maps_are_masked() {
+    let compose = "services: {a: {image: a, volumes: ['./conf:/conf']}}";
+    for (name, text) in [
+        ("a.json", r#"{"upstream": {"api_key": "opensesame", "mode": "visible"}}"#),
+        ("a.json", r#"{"api_keys": ["opensesame"], "tls_key": "/etc/visible"}"#),
+        ("a.yaml", "db:\n  password: >-\n    opensesame\n  mode: visible"),
+        ("a.toml", "[db]\npassword = 'opensesame' # visible"),
+        ("a.ini", "[db]\npassword = opensesame ; visible"),
+        ("a.xml", "<db><password>opensesame</password><mode>visible</mode></db>"),
+        ("a.env", "TOKEN=opensesame\nMODE=visible"),
+        ("a.sql", "CREATE ROLE visible PASSWORD 'opensesame';"),
+        ("a.sh", "redis-cli -a opensesame get visible"),
+        ("redis.conf", "# the password visible\nrequirepass opensesame"),
+        ("nats.conf", "users: [{password: opensesame, mode: visible}]"),
+        ("nginx.conf", "proxy_set_header X-Api-Key opensesame;\nreturn 401 'token visible';"),
+    ] {
+        let mounted = from_files(&[("compose.yaml", compose), (&format!("conf/a/{name}"), text)]);
+        let map =
+            serde_json::json!({"apiVersion": "v1", "kind": "ConfigMap", "data": {name: text}});
+        for secrets in [mounted, from_files(&[("app.yaml", &map.to_string())])] {
+            let masked = secrets.masked("opensesame /etc/visible");
+            assert!(!masked.contains("sesame") && masked.ends_with(" /etc/visible"), "{text}");
+        }
+    }
+}
+
+#[test]
+fn passwords_in_commands_are_masked() {
+    for command in [
+        "redis-cli -h visible -a opensesame ping",
+        "redis-cli -a 'opensesame' ping && ls -a visible",
+        "redis-cli config set requirepass opensesame",
+        "redis-server --requirepass opensesame",
+        "/usr/bin/mysql -popensesame visible",
+        "curl -u visible:opensesame localhost",
+        "tool --password opensesame visible",
+        "PGPASSWORD=opensesame psql visible",
+    ] {
+        let quoted = serde_json::Value::from(command);
+        for setting in [
+            format!("command: {quoted}"),
+            format!("command: [sh, -c, {quoted}]"),
+            format!("healthcheck: {{test: [CMD-SHELL, {quoted}]}}"),
+        ] {
+            let compose = format!("services: {{a: {{image: a, {setting}}}}}");
+            let secrets = from_files(&[("compose.yaml", &compose)]);
+            assert_eq!(secrets.masked("opensesame visible"), "*** visible", "{setting}");
+        }
+    }
+}
+
+#[test]
+fn values_without_a_secret_name_are_masked_by_their_form() {
+    let compose = "services: {a: {image: a, volumes: ['./a.json:/a.json'], \
+        environment: {A: sk_live_4eC39HqLyjWD}, command: [tool, -k, 5f0c1d7e9a3b8c2d]}}";
+    let json = r#"{"a": "Zq8Lm2Vx9Rt4Kp7W", "order_id": "7a1b2c3d4e5f"}"#;
+    let secrets =
+        from_files(&[("compose.yaml", compose), ("a.json", json), (".env", "B=swordfish99")]);
+    let text = "sk_live_4eC39HqLyjWD 5f0c1d7e9a3b8c2d Zq8Lm2Vx9Rt4Kp7W swordfish99 7a1b2c3d4e5f";
+    assert_eq!(secrets.masked(text), "sk_live_*** *** *** ${B} 7a1b2c3d4e5f");
+}
+
+#[test]
+fn ordinary_values_are_not_tokens() {
+    let text = "maxInFlightRequestsPerConnection 1h30m15s 1700000000000 utf8mb4_general_ci \
+        ECDHE-RSA-AES128-GCM-SHA256 2024-01-01T00:00:00Z db.c1a2b3d4e5f6.example.com \
+        /data/5f0c1d7e9a3b sha256:5f0c1d7e9a3b8c2d5f0c1d7e9a3b 5f0c1d7e-9a3b-4c2d-8f0c-1d7e9a3b8c2d";
+    assert_eq!(forms::tokens(text).next(), None);
 }

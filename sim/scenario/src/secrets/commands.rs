@@ -1,0 +1,109 @@
+//! Finds the secrets in the arguments of commands.
+
+use squall_container::values::split_args;
+
+use super::collect::{SecretCollector, UNNAMED};
+use super::names::is_secret_name;
+
+/// The arguments that precede a password but do not name it, by the start of the program's name.
+/// Other programs use the same options for other purposes.
+const PASSWORD_OPTIONS: [(&str, &str, PasswordForm); 5] = [
+    ("redis- valkey- keydb-", "-a auth AUTH requirepass masterauth", PasswordForm::Next),
+    ("mysql mariadb sshpass", "-p", PasswordForm::Attached),
+    ("mongo sshpass", "-p", PasswordForm::Next),
+    ("sqlcmd mosquitto_", "-P", PasswordForm::Next),
+    ("curl etcdctl", "-u --user", PasswordForm::AfterUser),
+];
+
+#[derive(Clone, Copy)]
+enum PasswordForm {
+    /// `-a PASSWORD`
+    Next,
+    /// `-pPASSWORD`
+    Attached,
+    /// `-u USER:PASSWORD`
+    AfterUser,
+}
+
+impl SecretCollector {
+    /// Scans each line of a shell script as a command.
+    pub(super) fn scan_script(&mut self, script: &str) {
+        for line in script.replace("\\\n", " ").lines() {
+            let words = split_args(line)
+                .unwrap_or_else(|_| line.split_whitespace().map(str::to_owned).collect());
+            for command in words.split_inclusive(|word| word.ends_with([';', '&', '|'])) {
+                let words = command.iter().map(|word| word.trim_end_matches(';'));
+                self.scan_command(&Vec::from_iter(words));
+            }
+        }
+    }
+
+    /// Scans the arguments of a command. One that has several words may be a script, as in `sh -c`.
+    pub(super) fn scan_command(&mut self, words: &[&str]) {
+        self.scan_arguments(words.iter().copied());
+        for word in words {
+            if word.contains(char::is_whitespace) {
+                self.scan_script(word);
+            } else {
+                self.scan_tokens(word);
+            }
+        }
+        for (programs, options, form) in PASSWORD_OPTIONS {
+            let Some(start) = words.iter().position(|word| is_program(word, programs)) else {
+                continue;
+            };
+            for (index, word) in words.iter().enumerate().skip(start + 1) {
+                let next = words.get(index + 1).copied();
+                let found = options.split(' ').find_map(|option| form.find(option, word, next));
+                if let Some(password) = found.filter(|found| !found.starts_with(['$', '`', '-'])) {
+                    self.add(password, UNNAMED);
+                }
+            }
+        }
+    }
+
+    /// Records the values in `--password=VALUE`, `--password VALUE` and `PASSWORD=VALUE`.
+    pub(super) fn scan_arguments<'a>(&mut self, words: impl Iterator<Item = &'a str>) {
+        let mut previous = "";
+        for word in words.filter(|word| !word.is_empty()) {
+            let option = std::mem::replace(&mut previous, word);
+            let is_script = ["-c", "-ec", "CMD-SHELL"].contains(&option) && word.contains(' ');
+            let is_value = option.starts_with("--")
+                && !option.starts_with("--no-")
+                && !option.contains('=')
+                && !word.starts_with('-')
+                && is_secret_name(option);
+            let pair = if is_value { Some((option, word)) } else { word.split_once('=') };
+            // Skip expressions in inline scripts.
+            if let Some((name, value)) = pair
+                && !is_script
+                && !name.contains(' ')
+                && is_secret_name(name)
+                && !value.contains(['(', '['])
+                && !value.starts_with('$')
+            {
+                self.add(value.trim_matches(['"', '\'']), UNNAMED);
+            }
+        }
+    }
+}
+
+impl PasswordForm {
+    /// Returns the password, if `word` is `option` or starts with it.
+    fn find<'a>(self, option: &str, word: &'a str, next: Option<&'a str>) -> Option<&'a str> {
+        let attached = word.strip_prefix(option)?;
+        match self {
+            Self::Next => next.filter(|_| attached.is_empty()),
+            Self::Attached => Some(attached),
+            Self::AfterUser => {
+                let credentials = if attached.is_empty() { next? } else { attached };
+                credentials.split_once(':').map(|(_, password)| password)
+            }
+        }
+    }
+}
+
+fn is_program(word: &str, prefixes: &str) -> bool {
+    let name = word.rsplit(['/', '(', '`']).next().unwrap_or(word);
+    prefixes.split(' ').any(|prefix| name.starts_with(prefix))
+}
