@@ -102,7 +102,10 @@ impl ClusterSweep {
             workers: options.workers,
             jobs: options.jobs.get(),
             run_memory_mib: options.limits.memory_bytes >> 20,
-            has_guests: scenarios.iter().any(|it| !it.testbed.base().inputs.guests.is_empty()),
+            has_sandboxes: scenarios.iter().any(|it| {
+                let inputs = &it.testbed.base().inputs;
+                !inputs.guests.is_empty() || !inputs.rendered.is_empty()
+            }),
         };
         job::preflight(&Kubectl::new(&options.context), &spec)?;
         let payload = Payload::new(&options, scenarios, images).map_err(cannot_pack)?;

@@ -52,10 +52,10 @@ pub(super) fn preflight(kubectl: &Kubectl, spec: &WorkerSpec) -> Result<(), Stri
     match kubectl.call(&dry_run, &spec.pod()) {
         Err(error) if error.contains("PodSecurity") => {
             let (what, level) =
-                if spec.has_guests { ("with", "privileged") } else { ("without", "baseline") };
+                if spec.has_sandboxes { ("with", "privileged") } else { ("without", "baseline") };
             Err(format!(
-                "{error}\n    help: workers {what} guests need a namespace with the label \
-                 `pod-security.kubernetes.io/enforce={level}`"
+                "{error}\n    help: workers {what} guests or renderers need a namespace with the \
+                 label `pod-security.kubernetes.io/enforce={level}`"
             ))
         }
         // A user who may create Jobs need not have the permission to create pods.

@@ -41,7 +41,8 @@ pub(super) struct WorkerSpec {
     /// Number of parallel runs per worker.
     pub(super) jobs: usize,
     pub(super) run_memory_mib: u64,
-    pub(super) has_guests: bool,
+    /// Whether the workers run guests or renderers, which need namespaces.
+    pub(super) has_sandboxes: bool,
 }
 
 impl WorkerSpec {
@@ -100,7 +101,7 @@ impl WorkerSpec {
             "runAsGroup": 0,
             "capabilities": {"drop": ["ALL"], "add": UNPACK_CAPABILITIES},
         });
-        if self.has_guests {
+        if self.has_sandboxes {
             let all = [&UNPACK_CAPABILITIES[..], &GUEST_CAPABILITIES, &SANDBOX_CAPABILITIES];
             context["capabilities"]["add"] = json!(all.concat());
             // The default profiles deny `mount`, `pivot_root` and disabling ASLR.
@@ -127,10 +128,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_guests_need_more_than_the_baseline_policy() {
-        let pod = |has_guests| {
+    fn only_sandboxes_need_more_than_the_baseline_policy() {
+        let pod = |has_sandboxes| {
             let image = String::new();
-            WorkerSpec { image, workers: 1, jobs: 1, run_memory_mib: 1, has_guests }
+            WorkerSpec { image, workers: 1, jobs: 1, run_memory_mib: 1, has_sandboxes }
                 .pod()
                 .to_string()
         };
