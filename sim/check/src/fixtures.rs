@@ -1,8 +1,8 @@
 //! Builders of run records for the unit tests of invariants. Times are in whole seconds.
 
 use squall_record::{
-    Event, Failure, Fault, HttpResult, Log, Phase, Pod, RequestRecord, RunRecord, State,
-    StateChange, Summary, TimedEvent, Verdict,
+    Event, Failure, Fault, HttpResult, Phase, Pod, RequestRecord, RunRecord, State, StateChange,
+    Summary, TimedEvent,
 };
 
 use crate::{CheckedRun, InvariantCheck, InvariantResult};
@@ -22,37 +22,8 @@ pub fn assert_results(cases: &[(&str, Option<bool>, Option<bool>)]) {
 }
 
 pub fn record(requests: Vec<RequestRecord>) -> RunRecord {
-    RunRecord {
-        summary: Summary {
-            scenario: "by hand".to_owned(),
-            platform: Default::default(),
-            seed: 1,
-            verdict: Verdict::Inconclusive,
-            virtual_ms: 0,
-            wall_ms: 0,
-            events: 0,
-            trace_hash: String::new(),
-            phases: vec![],
-            invariants: vec![],
-            unmet: Vec::new(),
-            faults_had_no_effect: false,
-            verbose_notes: Vec::new(),
-            startups: Default::default(),
-            unsupported: Vec::new(),
-            nondeterminism: Vec::new(),
-            ignored: vec![],
-            notes: vec![],
-        },
-        requests,
-        request_traces: Default::default(),
-        contacts: None,
-        exchanges: Default::default(),
-        events: vec![],
-        changes: vec![],
-        log: Log::default(),
-        epoch_us: 0,
-        origin: Default::default(),
-    }
+    let summary = Summary { scenario: "by hand".to_owned(), seed: 1, ..Summary::default() };
+    RunRecord { summary, requests, ..RunRecord::default() }
 }
 
 pub fn ok(at_s: u64) -> RequestRecord {

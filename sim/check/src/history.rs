@@ -12,8 +12,8 @@ mod tests;
 
 use std::collections::BTreeSet;
 
-use squall_history::{Anomaly, Finding, History, check_functions};
-use squall_record::PlatformKind;
+use squall_history::{Anomaly, Ending, Finding, History, check_functions};
+use squall_record::{Cause, PlatformKind, ProcessAction};
 use squall_yaml::SingleOrMany;
 
 use crate::prelude::*;
@@ -48,6 +48,21 @@ pub fn check_history(
     };
     let result = result.metric("operations", history.entries.len());
     Ok(counts.fold(result, |result, (class, count)| result.metric(class, count)))
+}
+
+/// Returns when the faults and the scenario of a run ended. The runner heals every fault before it
+/// checks an invariant that needs final reads.
+fn ending(run: &RunRecord) -> Ending {
+    let last_us = |event: Event| Some(run.events.iter().rfind(|one| one.event == event)?.at_us);
+    let started_us = last_us(Event::ContainerStarted);
+    let mut steps = run.events.iter().filter(|one| one.event.cause() != Cause::Note);
+    let last_step = steps.rfind(|one| {
+        // `start` has no effect on a container that the control plane has restarted.
+        let has_no_effect = one.event.is(ProcessAction::Start) && started_us < Some(one.at_us);
+        !has_no_effect && !matches!(one.event, Event::Ran(_))
+    });
+    let healed_us = last_step.map(|one| one.at_us);
+    Ending { healed_us, scenario_end_us: last_us(Event::ScenarioEnded) }
 }
 
 /// Returns the operations of the sources that match `of`, if one with `functions` succeeded.
@@ -112,22 +127,15 @@ fn failure(mut anomalies: Vec<Anomaly>, timing_problem: Option<String>) -> Invar
 fn timing_problem(run: &RunRecord, history: &History<'_>) -> Option<String> {
     let first = history.entries.first()?;
     history.entries.iter().find(|entry| entry.source != first.source)?;
-    // For each container, the successful operations with zero latency minus those without.
-    let mut excess: BTreeMap<&str, i64> = BTreeMap::new();
-    for request in history.entries.iter().map(|entry| &run.requests[entry.id]) {
-        if let HttpResult::Reported(outcome) = request.outcome {
-            let sign = if request.latency_us == 0 { 1 } else { -1 };
-            *excess.entry(request.client.as_str()).or_default() +=
-                sign * i64::from(outcome == Outcome::Ok);
-        }
-    }
-    if let Some((container, _)) = excess.iter().find(|(_, excess)| **excess > 0) {
+    let requests = history.entries.iter().map(|entry| &run.requests[entry.id]);
+    let reported = requests.filter(|one| matches!(one.outcome, HttpResult::Reported(_)));
+    if let Some(request) = reported.clone().find(|one| one.is_ok() && one.latency_us == 0) {
         return Some(format!(
-            "most operations of {container} have zero latency, so it buffers its output: \
-             flush after each line"
+            "an operation of {} has zero latency, so its output may be buffered: flush after each line",
+            request.client
         ));
     }
     let platform = run.summary.platform;
-    (platform != PlatformKind::Simulation && !excess.is_empty())
+    (platform != PlatformKind::Simulation && reported.count() > 0)
         .then(|| format!("the order of operations from different programs is not exact {platform}"))
 }

@@ -7,6 +7,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use squall_record::RequestRecord;
+use squall_units::Time;
 use squall_yaml::{FileProblems, YamlKey, YamlNode, YamlValue};
 
 use crate::{CheckedRun, InvariantRegistry, InvariantRequirements, InvariantResult, ScenarioInfo};
@@ -35,9 +36,21 @@ pub trait InvariantCheck:
     /// why the result is inconclusive.
     fn check(&self, run: &CheckedRun<'_>) -> Result<InvariantResult, String>;
 
+    /// Returns `Some` if the invariant decides on reads after all faults are healed.
+    fn final_reads(&self) -> Option<FinalReads> {
+        None
+    }
+
     /// Validates the clients and phases that the invariant needs, and fills in defaults that depend
     /// on them.
     fn bind(&mut self, _: &mut InvariantRequirements<'_>) {}
+}
+
+/// How an invariant decides on final reads.
+#[derive(Clone, Copy, Debug)]
+pub struct FinalReads {
+    /// How long a write may take to appear. If it is set, a later read cannot reverse a failure.
+    pub lag: Option<Time>,
 }
 
 /// Any invariant with its parameters. Every [`InvariantCheck`] converts into one.
@@ -52,6 +65,11 @@ impl Invariant {
     /// Returns true if the invariant is a checker of the operations that a workload reports.
     pub fn checks_history(&self) -> bool {
         self.0.checks_history()
+    }
+
+    /// See [`InvariantCheck::final_reads`].
+    pub fn final_reads(&self) -> Option<FinalReads> {
+        self.0.final_reads()
     }
 
     /// Fills in defaults that depend on the scenario, and reports missing clients and phases.
@@ -128,6 +146,7 @@ impl Debug for Invariant {
 pub(crate) trait DynInvariant: Any + Debug + Send + Sync {
     fn name(&self) -> &'static str;
     fn checks_history(&self) -> bool;
+    fn final_reads(&self) -> Option<FinalReads>;
     fn check(&self, run: &CheckedRun<'_>) -> Result<InvariantResult, String>;
     fn bind(&mut self, needs: &mut InvariantRequirements<'_>);
     fn changed_parameters(&self) -> YamlNode;
@@ -143,6 +162,10 @@ impl<T: InvariantCheck> DynInvariant for T {
 
     fn checks_history(&self) -> bool {
         T::CHECKS_HISTORY
+    }
+
+    fn final_reads(&self) -> Option<FinalReads> {
+        InvariantCheck::final_reads(self)
     }
 
     fn check(&self, run: &CheckedRun<'_>) -> Result<InvariantResult, String> {

@@ -61,12 +61,12 @@ pub use no_failed_request::NoFailedRequest;
 pub use no_server_error::NoServerError;
 pub use recovers::Recovers;
 
-pub use invariant::{Invariant, InvariantCheck, check_run};
+pub use invariant::{FinalReads, Invariant, InvariantCheck, check_run};
 pub use registry::InvariantRegistry;
 pub use requirements::{InvariantRequirements, ScenarioInfo, SpannedName};
 pub use result::InvariantResult;
 pub use run::CheckedRun;
-pub use squall_history::seconds;
+pub use squall_history::{DEFAULT_LAG_US, seconds};
 
 /// Common imports for implementing an invariant.
 pub mod prelude {

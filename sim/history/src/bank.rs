@@ -6,7 +6,7 @@ use crate::budget::Budget;
 use crate::text::{read_error, seconds, short};
 use crate::values::integer;
 use crate::violations::Violations;
-use crate::{Entry, Finding, History, Limits};
+use crate::{Ending, Entry, Finding, History, Limits};
 
 /// The functions that the checker reads.
 pub const FUNCTIONS: &[&str] = &["transfer", "read"];
@@ -18,8 +18,7 @@ pub struct BankOptions {
     pub total: Option<i64>,
     /// Whether a negative balance is an anomaly.
     pub non_negative: bool,
-    /// The start of the last fault. A history without a later read is not valid but inconclusive.
-    pub last_fault_us: Option<u64>,
+    pub ending: Ending,
 }
 
 /// Finds reads with a `wrong-total` or a `negative-balance`.
@@ -37,12 +36,13 @@ fn try_check(
 ) -> Result<Finding, String> {
     let mut wrong_total = Violations::new("wrong-total");
     let mut negative = Violations::new("negative-balance");
-    let (mut count, mut last_read_us) = (0, None);
+    let (mut count, mut has_transfer, mut doubt) = (0, false, None);
     for entries in history.by_key(FUNCTIONS) {
         let (reads, transfers): (Vec<Entry<'_>>, Vec<Entry<'_>>) =
             entries.iter().filter(|one| one.is_ok()).partition(|one| one.f.as_str() == "read");
         // The total, and the read that it is from.
         let mut expected = options.total.map(|total| (i128::from(total) * SCALE, None));
+        let mut has_final_read = false;
         for read in reads {
             let balances = balances(read)?;
             budget.spend(balances.len(), size_of_val(balances.as_slice()))?;
@@ -65,9 +65,8 @@ fn try_check(
             };
             let follows_transfer =
                 transfers.first().is_some_and(|one| one.invoke_index < read.end_index());
-            if follows_transfer && !balances.is_empty() {
-                last_read_us = last_read_us.max(Some(read.invoked_us));
-            }
+            has_final_read |=
+                follows_transfer && !balances.is_empty() && options.ending.follows_faults(&read);
             if sum != total {
                 let operations: Vec<Entry<'_>> = origin.into_iter().chain([read]).collect();
                 wrong_total.add(None, &operations, false, || {
@@ -82,22 +81,18 @@ fn try_check(
                 });
             }
         }
+        has_transfer |= !transfers.is_empty();
+        if let Some(transfer) = transfers.first().filter(|_| !has_final_read) {
+            doubt = Some(options.ending.unread(transfer, "read") + &read_error(&entries));
+        }
     }
     if let Some(finding) = Violations::finding([wrong_total, negative]) {
         return Ok(finding);
     }
-    let detail = format!("{count} of {count} reads have the same total");
-    match options.last_fault_us {
-        _ if last_read_us.is_none() => Err(format!(
-            "no read after a successful `transfer` has balances that could be compared with a total{}",
-            read_error(&history.entries, 0)
-        )),
-        Some(fault_us) if last_read_us <= Some(fault_us) => Err(format!(
-            "{detail}, but no read succeeded after the last fault, at {}{}",
-            seconds(fault_us),
-            read_error(&history.entries, fault_us)
-        )),
-        _ => Ok(Finding::Valid(detail)),
+    match doubt {
+        _ if !has_transfer => Err("no `transfer` was acknowledged".to_owned()),
+        Some(doubt) => Err(format!("too few reads have balances to compare: {doubt}")),
+        None => Ok(Finding::Valid(format!("{count} of {count} reads have the same total"))),
     }
 }
 

@@ -8,8 +8,9 @@
 
 use squall_record::Outcome;
 
-use crate::text::{no_successful_read, read_error, seconds};
-use crate::{Anomaly, Entry, Finding, History};
+use crate::text::read_error;
+use crate::violations::Violations;
+use crate::{DEFAULT_LAG_US, Ending, Entry, Finding, History};
 
 /// The functions that the checker reads. `increment` is an alias of `add`.
 pub const FUNCTIONS: &[&str] = &["add", "read", "increment"];
@@ -23,8 +24,7 @@ pub struct CounterOptions {
     pub max_lag_us: Option<u64>,
     /// Whether a read may exceed the sum of the increments.
     pub allow_duplicates: bool,
-    /// The start of the last fault. A history without a later read is not valid but inconclusive.
-    pub last_fault_us: Option<u64>,
+    pub ending: Ending,
 }
 
 /// Finds `low reads` and `high reads`.
@@ -32,73 +32,63 @@ pub fn check(history: &History<'_>, options: CounterOptions) -> Finding {
     try_check(history, options).unwrap_or_else(Finding::Inconclusive)
 }
 
-/// Without `max_lag`, a final read that lacks only increments more recent than this is inconclusive.
-const PLAUSIBLE_LAG_US: u64 = 10_000_000;
-
 fn try_check(history: &History<'_>, options: CounterOptions) -> Result<Finding, String> {
-    let mut lost = Anomaly { class: "low reads", depends_on_timing: true, ..Anomaly::default() };
-    let mut extra = Anomaly { class: "high reads", ..lost.clone() };
-    let (mut reads, mut acknowledged, mut doubt) = (0, 0, None);
-    let (mut total, mut last_read_us) = (0, 0);
-    for entries in &history.by_key(FUNCTIONS) {
-        let bounds = Bounds::new(entries)?;
-        let own = entries.iter().filter(|one| one.f.as_str() == "read");
-        let own: Vec<&Entry<'_>> = own.filter(|one| one.outcome == Outcome::Ok).collect();
-        let Some(last) = own.last() else {
-            doubt = Some(no_successful_read(entries));
-            continue;
-        };
-        if Some(last.invoked_us) <= options.last_fault_us {
-            let at = seconds(options.last_fault_us.unwrap_or_default());
-            doubt = Some(format!(
-                "no read succeeded after the last fault, at {at}{}",
-                read_error(entries, last.invoked_us)
-            ));
+    let (mut low, mut high) = (Violations::new("low reads"), Violations::new("high reads"));
+    let (from, ending) = (i128::from(options.from), options.ending);
+    let (mut read_count, mut acknowledged, mut indeterminate, mut doubt) = (0, 0, 0, None);
+    for entries in history.by_key(FUNCTIONS) {
+        let (mut reads, adds): (Vec<Entry<'_>>, Vec<Entry<'_>>) =
+            entries.iter().partition(|one| one.f.as_str() == "read");
+        reads.retain(Entry::is_ok);
+        read_count += reads.len();
+        indeterminate += adds.iter().filter(|one| one.outcome == Outcome::Indeterminate).count();
+        let bounds = Bounds::new(&adds)?;
+        let final_read = reads.last().filter(|read| ending.follows_faults(read));
+        let mut due = adds.iter().filter(|add| add.is_ok() && ending.includes(add));
+        if let Some(add) = due.rfind(|add| final_read.is_none_or(|read| !add.precedes(read))) {
+            doubt = Some(ending.unread(add, "read") + &read_error(&entries));
         }
-        reads += own.len();
-        total += bounds.acknowledged.last().map_or(0, |(.., sum)| *sum);
-        last_read_us = last_read_us.max(last.invoked_us);
-        acknowledged += bounds.lower(last, options.max_lag_us.unwrap_or(0));
-        for read in &own {
-            let from = i128::from(options.from);
+        // The highest value that was read before the faults were healed.
+        let mut earlier = from;
+        for read in &reads {
             let (value, upper) = (integer(read, &read.output)?, from + bounds.upper(read));
             if value > upper && !options.allow_duplicates {
-                note(&mut extra, read, || {
+                high.add(None, &[*read], true, || {
                     format!("{read} returned {value}, but the count is at most {upper}")
                 });
             }
-            let is_final = read.id == last.id;
-            let Some(lag_us) = options.max_lag_us.or(is_final.then_some(PLAUSIBLE_LAG_US)) else {
-                continue;
-            };
+            if !ending.follows_faults(read) {
+                earlier = earlier.max(value);
+            }
+            let is_final = final_read.is_some_and(|one| one.id == read.id);
             let lower = from + bounds.lower(read, 0);
+            let has_waited = read.invoked_us >= ending.healed_us.unwrap_or(0) + DEFAULT_LAG_US;
+            let required = match options.max_lag_us {
+                Some(lag_us) => from + bounds.lower(read, lag_us),
+                None if !is_final => continue,
+                None if has_waited => from + bounds.lower(read, DEFAULT_LAG_US),
+                None => earlier.min(lower),
+            };
             let stale =
                 || format!("{read} returned {value}, but the acknowledged count is {lower}");
-            if value < from + bounds.lower(read, lag_us) {
-                note(&mut lost, read, stale);
-            } else if value < lower && options.max_lag_us.is_none() {
-                doubt = Some(format!(
-                    "{}, which is either loss or lag; set `max_lag`, or stop the writes {} s \
-                         before the final read",
-                    stale(),
-                    PLAUSIBLE_LAG_US / 1_000_000
-                ));
+            if value < required {
+                low.add(None, &[*read], true, stale);
+            } else if is_final && value < lower {
+                let help = "stop the writes and read again later, or set a shorter `max_lag`";
+                doubt = Some(format!("{}, which is either loss or lag; {help}", stale()));
             }
         }
+        acknowledged += final_read.map_or(0, |read| bounds.lower(read, 0));
     }
-    let anomalies: Vec<Anomaly> = [lost, extra].into_iter().filter(|one| one.count > 0).collect();
-    let error = read_error(&history.entries, last_read_us);
+    if let Some(finding) = Violations::finding([low, high]) {
+        return Ok(finding);
+    }
     match doubt {
-        _ if !anomalies.is_empty() => Ok(Finding::Invalid(anomalies)),
         Some(doubt) => Err(doubt),
-        None if acknowledged == 0 => {
-            Err(format!("no `add` was acknowledged before a successful read{error}"))
-        }
-        None if (total - acknowledged) * 3 >= total => Err(format!(
-            "only {acknowledged} of {total} acknowledged increments could be checked; read again after the writes have stopped{error}"
-        )),
+        None if acknowledged == 0 => Err("no `add` was acknowledged".to_owned()),
         None => Ok(Finding::Valid(format!(
-            "{reads} reads are consistent with {acknowledged} acknowledged increments"
+            "{read_count} reads are consistent with {acknowledged} acknowledged and \
+             {indeterminate} indeterminate increments"
         ))),
     }
 }
@@ -112,10 +102,9 @@ struct Bounds {
 }
 
 impl Bounds {
-    fn new(entries: &[Entry<'_>]) -> Result<Self, String> {
+    fn new(adds: &[Entry<'_>]) -> Result<Self, String> {
         let (mut possible, mut acknowledged, mut sum) = (Vec::new(), Vec::new(), 0);
-        let adds = entries.iter().filter(|one| matches!(one.f.as_str(), "add" | "increment"));
-        for add in adds.filter(|one| one.outcome != Outcome::Failed) {
+        for add in adds.iter().filter(|one| one.outcome != Outcome::Failed) {
             let amount = if add.input.is_null() { 1 } else { integer(add, &add.input)? };
             if amount < 0 {
                 return Err(format!("{add} is negative; the counter must only grow"));
@@ -154,12 +143,4 @@ impl Bounds {
 fn integer(entry: &Entry<'_>, value: &serde_json::Value) -> Result<i128, String> {
     let number = value.as_i64().or_else(|| value.as_str()?.parse().ok());
     number.map(i128::from).ok_or_else(|| format!("the value of {entry} is not an integer"))
-}
-
-/// Counts a violation, and describes it if it is the first.
-fn note(anomaly: &mut Anomaly, read: &Entry<'_>, detail: impl FnOnce() -> String) {
-    if anomaly.count == 0 {
-        (anomaly.detail, anomaly.operations) = (detail(), vec![read.id]);
-    }
-    anomaly.count += 1;
 }

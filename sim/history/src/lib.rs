@@ -15,6 +15,7 @@ pub mod queue;
 pub mod set;
 
 mod budget;
+mod ending;
 mod finding;
 mod history;
 mod select;
@@ -22,6 +23,7 @@ mod text;
 mod values;
 mod violations;
 
+pub use ending::{DEFAULT_LAG_US, Ending};
 pub use finding::{Anomaly, Finding, Limits};
 pub use history::{Entry, History};
 pub use select::check_functions;

@@ -1,8 +1,9 @@
 //! Checks a queue: `enqueue` sends an element, `dequeue` returns one or null, and `drain` returns
 //! an array of all remaining elements.
 //!
-//! Only a drain shows that an element is lost. An indeterminate dequeue may have consumed one
+//! Only a final drain shows that an element is lost. An indeterminate dequeue may have consumed one
 //! element, and an indeterminate drain any number, until the next successful drain has completed.
+//! A history that depends on that is inconclusive.
 
 mod order;
 
@@ -10,10 +11,10 @@ use serde_json::Value;
 use squall_record::Outcome;
 
 use crate::budget::Budget;
-use crate::text::{seconds, short};
+use crate::text::{read_error, seconds, short};
 use crate::values::{Interner, VALUE_BYTES};
 use crate::violations::{Violations, spans_sources};
-use crate::{Entry, Finding, History, Limits};
+use crate::{Ending, Entry, Finding, History, Limits};
 
 /// The functions that the checker reads.
 pub const FUNCTIONS: &[&str] = &["enqueue", "dequeue", "drain"];
@@ -25,6 +26,7 @@ pub struct QueueOptions {
     pub allow_duplicates: bool,
     /// Whether the elements of each key must be delivered first in, first out.
     pub ordered: bool,
+    pub ending: Ending,
 }
 
 /// Finds `lost`, `duplicated`, `unexpected` and `reordered` elements.
@@ -39,11 +41,12 @@ fn try_check(
 ) -> Result<Finding, String> {
     let mut classes = ["lost", "duplicated", "unexpected", "reordered"].map(Violations::new);
     let [lost, duplicated, unexpected, reordered] = &mut classes;
-    let (mut acknowledged, mut delivered, mut undrained) = (0, 0, 0);
+    let (mut acknowledged, mut delivered) = (0, 0);
     let (mut order_note, mut doubt) = (None, None);
     for entries in history.by_key(FUNCTIONS) {
         let queue = Queue::new(&entries, budget)?;
-        doubt = doubt.or(queue.find_lost(lost));
+        let reason = queue.find_lost(options.ending, lost);
+        doubt = doubt.or(reason.map(|reason| reason + &read_error(&entries)));
         queue.find_extra(options, duplicated, unexpected);
         if options.ordered {
             // With redelivery, an indeterminate receive may have been any element's first delivery.
@@ -53,34 +56,20 @@ fn try_check(
                 order_note.or(cutoff.map(|one| format!("; order was checked until {one}")));
         }
         for message in &queue.messages {
-            let count = message.acknowledged().count();
+            let count = message.acknowledged(options.ending).count();
             acknowledged += count;
             delivered += count.min(message.deliveries.len());
-            if queue.drains.is_empty() {
-                undrained += count.saturating_sub(message.deliveries.len());
-            }
         }
     }
     if let Some(finding) = Violations::finding(classes) {
         return Ok(finding);
     }
-    let mut detail = format!("{delivered} of {acknowledged} acknowledged elements were delivered");
-    if acknowledged == 0 {
-        return Err("no `enqueue` was acknowledged".to_owned());
-    } else if undrained > 0 {
-        return Err(format!(
-            "{detail}, and no `drain` succeeded; end the workload with a `drain` operation"
-        ));
-    } else if let Some(doubt) = doubt {
-        return Err(format!("{detail}; {doubt}"));
-    } else if delivered < acknowledged {
-        detail += "; the others followed the last drain, or an indeterminate dequeue may have \
-                   received them";
+    let detail = format!("{delivered} of {acknowledged} acknowledged elements were delivered");
+    match doubt {
+        _ if acknowledged == 0 => Err("no `enqueue` was acknowledged".to_owned()),
+        Some(doubt) => Err(format!("{detail}; {doubt}")),
+        None => Ok(Finding::Valid(detail + &order_note.unwrap_or_default())),
     }
-    if delivered * 2 < acknowledged {
-        return Err(format!("only {detail}"));
-    }
-    Ok(Finding::Valid(detail + &order_note.unwrap_or_default()))
 }
 
 /// The operations on one key.
@@ -106,8 +95,8 @@ struct Message<'a> {
 }
 
 impl<'a> Message<'a> {
-    fn acknowledged(&self) -> impl Iterator<Item = Entry<'a>> {
-        self.enqueues.iter().copied().filter(Entry::is_ok)
+    fn acknowledged(&self, ending: Ending) -> impl Iterator<Item = Entry<'a>> {
+        self.enqueues.iter().copied().filter(move |one| one.is_ok() && ending.includes(one))
     }
 }
 
@@ -156,14 +145,23 @@ impl<'a> Queue<'a> {
         &mut self.messages[id]
     }
 
-    /// Reports lost elements. Returns a reason if only an indeterminate drain explains a loss.
-    fn find_lost(&self, lost: &mut Violations) -> Option<String> {
-        let drain = *self.drains.last()?;
+    /// Reports lost elements. Returns a reason if other undelivered elements may be lost.
+    fn find_lost(&self, ending: Ending, lost: &mut Violations) -> Option<String> {
+        let undelivered = self.messages.iter().find_map(|message| {
+            message.acknowledged(ending).skip(message.deliveries.len()).last()
+        })?;
+        let unread = || Some(ending.unread(&undelivered, "drain"));
+        let Some(&drain) = self.drains.last().filter(|one| ending.follows_faults(one)) else {
+            return unread();
+        };
         let mut missing = Vec::new();
         for message in &self.messages {
-            let due = || message.acknowledged().filter(|enqueue| enqueue.precedes(&drain));
+            let due = || message.acknowledged(ending).filter(|enqueue| enqueue.precedes(&drain));
             let count = due().count().saturating_sub(message.deliveries.len());
             missing.extend(due().take(count).map(|one| (message.value, one)));
+        }
+        if missing.is_empty() {
+            return unread();
         }
         missing.sort_by_key(|(_, enqueue)| enqueue.invoke_index);
         let receives = self.indeterminate.iter().filter(|one| one.invoke_index < drain.end_index());
@@ -177,15 +175,16 @@ impl<'a> Queue<'a> {
             deadlines.len() - deadlines.partition_point(|deadline| *deadline < sent)
         };
         let is_unexplained = |index: &usize| missing.len() - index > capacity(*index);
-        let first = (0..missing.len()).find(is_unexplained)?;
-        let blanket = drains.into_iter().max_by_key(|one| self.deadline(one));
-        let deadline = blanket.map_or(0, |one| self.deadline(one));
+        let deadline = drains.iter().map(|one| self.deadline(one)).max().unwrap_or(0);
         let drained = missing.partition_point(|(_, enqueue)| enqueue.invoke_index < deadline);
         let Some(start) = (drained..missing.len()).find(is_unexplained) else {
             return Some(format!(
-                "{} is missing, but {} is indeterminate and may have received any elements",
-                short(missing[first].0),
-                blanket?
+                "{} are missing, including {}, and were either lost or received by one of {} \
+                 indeterminate operations; dequeue only while there is no fault, report `fail` if \
+                 a request was not sent, or let the queue redeliver unacknowledged elements",
+                missing.len(),
+                short(missing[0].0),
+                drains.len() + dequeues.len()
             ));
         };
         let excused = capacity(start);

@@ -1,17 +1,15 @@
 //! Checks a grow-only set: `add` inserts an element, and `read` returns an array of all elements.
 //!
-//! Reads may lag behind writes, so only the final read of each node decides. The earlier reads show
-//! how large the lag is.
+//! Reads may lag behind writes, so only final reads decide: the last read of each node, if it was
+//! invoked after all faults were healed.
 
 mod index;
-mod lag;
 
 use crate::budget::Budget;
-use crate::text::{no_successful_read, read_error, seconds, short};
+use crate::text::{read_error, seconds, short};
 use crate::violations::{Violations, spans_sources};
-use crate::{Entry, Finding, History, Limits};
+use crate::{DEFAULT_LAG_US, Ending, Entry, Finding, History, Limits};
 use index::{Element, Replica, SetIndex};
-use lag::{Absence, Lag, Tail};
 
 /// The functions that the checker reads.
 pub const FUNCTIONS: &[&str] = &["add", "read"];
@@ -19,8 +17,7 @@ pub const FUNCTIONS: &[&str] = &["add", "read"];
 /// The parameters of the set checker.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct SetOptions {
-    /// How long an acknowledged element may take to appear in reads. `None` derives it from the
-    /// history.
+    /// How long an acknowledged element may take to appear in reads, in the absence of faults.
     pub lag_us: Option<u64>,
     pub allow_duplicates: bool,
     /// Ignores elements that no operation tried to add.
@@ -30,8 +27,7 @@ pub struct SetOptions {
     /// Reports an element as lost only if it is also missing from a read that is shorter than the
     /// final one, which a limit on the length of reads cannot explain.
     pub allow_truncated_reads: bool,
-    /// The start of the last fault. A history without a later read is not valid but inconclusive.
-    pub last_fault_us: Option<u64>,
+    pub ending: Ending,
 }
 
 /// Finds `lost`, `duplicated`, `unexpected` and `divergent` elements.
@@ -44,26 +40,8 @@ fn try_check(
     options: SetOptions,
     budget: &mut Budget,
 ) -> Result<Finding, String> {
-    let (mut sets, mut memory_bytes) = (Vec::new(), 0);
-    let mut unread_key = None;
-    for entries in history.by_key(FUNCTIONS) {
-        let set = SetIndex::new(&entries, budget, memory_bytes)?;
-        memory_bytes += set.memory_bytes();
-        if set.replicas.is_empty() && set.adds.iter().any(Entry::is_ok) {
-            unread_key.get_or_insert_with(|| no_successful_read(&entries));
-        }
-        sets.push(set);
-    }
-    let replicas = || sets.iter().flat_map(|set| &set.replicas);
-    let Some(last_read_us) = replicas().map(|one| one.final_read().invoked_us).max() else {
-        return Err(format!("no `read` succeeded{}", read_error(&history.entries, 0)));
-    };
-    if sets.iter().all(|set| set.adds.is_empty() || set.replicas.is_empty()) {
-        return Err("no key has both an `add` and a successful `read`".to_owned());
-    }
     let mut checker = Checker {
         options,
-        lag: Lag::new(options.lag_us, &sets),
         doubt: None,
         lost: Violations::new("lost"),
         duplicated: Violations::new("duplicated"),
@@ -71,18 +49,17 @@ fn try_check(
         divergent: Violations::new("divergent"),
         acknowledged: 0,
         present: 0,
-        after_reads: 0,
-        outdated_reads: 0,
-        outdated_keys: 0,
+        unread_nodes: 0,
         retry_duplicates: 0,
     };
-    sets.iter().for_each(|set| checker.check_set(set));
-    checker.finish(history, last_read_us, unread_key)
+    for entries in history.by_key(FUNCTIONS) {
+        checker.check_set(&SetIndex::new(&entries, budget)?, &entries);
+    }
+    checker.finish()
 }
 
 struct Checker {
     options: SetOptions,
-    lag: Lag,
     /// The first reason why the history is inconclusive unless it has an anomaly.
     doubt: Option<String>,
     lost: Violations,
@@ -92,47 +69,63 @@ struct Checker {
     acknowledged: usize,
     /// Acknowledged elements that are in a final read.
     present: usize,
-    /// Acknowledged elements that are in no final read and precede none.
-    after_reads: usize,
-    outdated_reads: usize,
-    outdated_keys: usize,
+    /// Nodes without a final read, summed over all keys.
+    unread_nodes: usize,
     /// Elements whose duplicates a client's retries explain.
     retry_duplicates: usize,
 }
 
 impl Checker {
-    fn check_set(&mut self, set: &SetIndex<'_>) {
-        // A node that was not read after the last fault had no opportunity to catch up.
-        let is_current =
-            |one: &&Replica<'_>| Some(one.final_read().invoked_us) > self.options.last_fault_us;
-        let mut deciding: Vec<&Replica<'_>> = set.replicas.iter().filter(is_current).collect();
-        if deciding.is_empty() {
-            deciding.extend(&set.replicas);
-            self.outdated_keys += usize::from(!deciding.is_empty());
-        }
-        self.outdated_reads += set.replicas.len() - deciding.len();
-        let deciding: Vec<_> = deciding.into_iter().map(|one| (one, Tail::new(set, one))).collect();
-        let mut unnamed_adds = set.unnamed_adds;
+    fn check_set(&mut self, set: &SetIndex<'_>, entries: &[Entry<'_>]) {
+        let ending = self.options.ending;
+        let replicas = set.replicas.iter().filter(|one| ending.follows_faults(&one.last_read()));
+        let replicas: Vec<&Replica<'_>> = replicas.collect();
+        self.unread_nodes += set.replicas.len() - replicas.len();
+        let (had_doubt, mut unnamed_adds) = (self.doubt.is_some(), set.unnamed_adds);
         for element in &set.elements {
-            self.check_missing(element, &deciding);
+            if element.add.is_none_or(|add| ending.includes(&add)) {
+                self.check_missing(set, element, &replicas);
+            }
             self.check_extra(set, element, &mut unnamed_adds);
+        }
+        let unanswered = entries.iter().find(|read| {
+            read.f.as_str() == "read"
+                && read.node.is_some()
+                && ending.follows_faults(read)
+                && replicas.iter().all(|one| one.last_read().node != read.node)
+        });
+        if let Some(read) = unanswered {
+            self.doubt.get_or_insert_with(|| {
+                format!("neither {read} nor a later read of that node succeeded")
+            });
+        }
+        if let Some(doubt) = self.doubt.as_mut().filter(|_| !had_doubt) {
+            *doubt += &read_error(entries);
         }
     }
 
-    /// Checks whether the element is lost or divergent.
-    fn check_missing(&mut self, element: &Element<'_>, replicas: &[(&Replica<'_>, Tail)]) {
-        let holder = replicas.iter().map(|one| one.0).find(|one| one.final_count(element) > 0);
-        if let Some(add) = element.acknowledged {
-            let is_checked = replicas.iter().any(|(one, _)| add.precedes(&one.final_read()));
-            self.acknowledged += 1;
-            self.present += usize::from(holder.is_some());
-            self.after_reads += usize::from(holder.is_none() && !is_checked);
-        } else if holder.is_none() {
-            return;
+    /// Checks whether the element is lost or divergent. `replicas` are those with a final read.
+    fn check_missing(
+        &mut self,
+        set: &SetIndex<'_>,
+        element: &Element<'_>,
+        replicas: &[&Replica<'_>],
+    ) {
+        let holder = replicas.iter().find(|one| one.last_count(element) > 0);
+        self.acknowledged += usize::from(element.acknowledged.is_some());
+        self.present += usize::from(element.acknowledged.is_some() && holder.is_some());
+        let must_exist = element.acknowledged.is_some() || holder.is_some();
+        let Some(known) = element.known_since().filter(|_| must_exist) else { return };
+        let later = replicas.iter().filter(|one| known.precedes(&one.last_read()));
+        if holder.is_none() && later.clone().next().is_none() {
+            self.doubt.get_or_insert_with(|| self.options.ending.unread(&known, "read"));
         }
-        let Some(known) = element.known_since() else { return };
-        let Some(replica) = self.find_overdue(element, known, replicas) else { return };
-        let (read, value) = (replica.final_read(), Some(element.value));
+        let mut lacking = later.filter(|one| one.last_count(element) == 0);
+        let Some(replica) = lacking.find(|one| self.confirm_absence(set, element, known, one))
+        else {
+            return;
+        };
+        let (read, value) = (replica.last_read(), Some(element.value));
         if let Some(add) = element.acknowledged {
             let earlier = replica.earlier_read(element);
             let operations: Vec<Entry<'_>> = [add, read].into_iter().chain(earlier).collect();
@@ -148,66 +141,48 @@ impl Checker {
                 )
             });
         }
-        if let Some(other) = holder.map(|replica| replica.final_read()) {
+        if let Some(other) = holder.map(|replica| replica.last_read()) {
             self.divergent.add(value, &[known, other, read], spans_sources(&[known, read]), || {
                 format!("{} is in {other} and is missing from {read}", short(element.value))
             });
         }
     }
 
-    /// Returns a replica whose final read lacks the element, if lag does not explain that. Otherwise
-    /// records any doubt about the element.
-    fn find_overdue<'r, 'a>(
+    /// Returns true if neither lag nor truncation explains why the replica's final read lacks an
+    /// element that exists since `known`. Otherwise the history is inconclusive.
+    fn confirm_absence(
         &mut self,
+        set: &SetIndex<'_>,
         element: &Element<'_>,
         known: Entry<'_>,
-        replicas: &[(&'r Replica<'a>, Tail)],
-    ) -> Option<&'r Replica<'a>> {
-        let mut unread_count = 0;
-        let verb = if element.acknowledged.is_some() { "acknowledged" } else { "first read" };
-        let describe =
-            || format!("{} was {verb} at {}", short(element.value), seconds(known.completed_us));
-        for (replica, tail) in replicas.iter().filter(|(one, _)| one.final_count(element) == 0) {
-            match self.lag.classify(element, known, replica, tail) {
-                Absence::Overdue => {
-                    let is_confirmed = tail.complete_read.is_some_and(|index| {
-                        known.precedes(&replica.reads[index])
-                            && replica.is_missing_since(element, index)
-                    });
-                    if is_confirmed || !self.options.allow_truncated_reads {
-                        return Some(replica);
-                    }
-                    self.doubt.get_or_insert_with(|| format!(
-                        "{} and is missing from {}, which may be truncated, because no earlier read without the element is shorter; check how the read is paginated",
-                        describe(),
-                        replica.final_read()
-                    ));
-                }
-                Absence::Recent => {}
-                Absence::Unread => unread_count += 1,
-                Absence::Ambiguous => {
-                    self.doubt.get_or_insert_with(|| format!(
-                        "{} and is missing from {}, which is either loss or lag; set `lag`, or read again later",
-                        describe(),
-                        replica.final_read()
-                    ));
-                }
-            }
-        }
-        if unread_count > 0 && unread_count == replicas.len() {
-            self.doubt.get_or_insert_with(|| {
-                format!(
-                    "{}, long after the last successful read; end the workload with a read",
-                    describe()
-                )
-            });
-        }
-        None
+        replica: &Replica<'_>,
+    ) -> bool {
+        let SetOptions { lag_us, ending, allow_truncated_reads, .. } = self.options;
+        let read = replica.last_read();
+        let is_overdue = ending.age_us(&known, &read) >= lag_us.unwrap_or(DEFAULT_LAG_US);
+        let is_skipped = replica.has_later_element(&known) && !replica.reorders;
+        // The last read of a workload that reads continuously need not have waited for recovery.
+        let is_lost_in_fault = !ending.follows_faults(&known)
+            && (!set.has_concurrent_reads || replica.earlier_read(element).is_some());
+        let is_lost = is_overdue || (lag_us.is_none() && (is_skipped || is_lost_in_fault));
+        let reason = if !is_lost {
+            "which is either loss or lag; read again later, or set a shorter `lag`"
+        } else if allow_truncated_reads && !replica.complete_read_lacks(element, &known) {
+            "which may be truncated, because no earlier read without the element is shorter; \
+             check how the read is paginated"
+        } else {
+            return true;
+        };
+        self.doubt.get_or_insert_with(|| {
+            let (value, at) = (short(element.value), seconds(known.completed_us));
+            format!("{value} exists since {at} and is missing from {read}, {reason}")
+        });
+        false
     }
 
     /// Checks whether the element is unexpected or duplicated.
     fn check_extra(&mut self, set: &SetIndex<'_>, element: &Element<'_>, unnamed_adds: &mut usize) {
-        let counts = set.replicas.iter().map(|one| (one.final_count(element), one.final_read()));
+        let counts = set.replicas.iter().map(|one| (one.last_count(element), one.last_read()));
         let Some((count @ 1.., read)) = counts.max_by_key(|(count, _)| *count) else { return };
         if element.add.is_none() && self.options.allow_preexisting {
             return;
@@ -247,13 +222,8 @@ impl Checker {
         });
     }
 
-    fn finish(
-        self,
-        history: &History<'_>,
-        last_read_us: u64,
-        unread_key: Option<String>,
-    ) -> Result<Finding, String> {
-        let Self { acknowledged, present, after_reads, outdated_reads, outdated_keys, .. } = self;
+    fn finish(self) -> Result<Finding, String> {
+        let Self { acknowledged, present, unread_nodes, .. } = self;
         let classes = [self.lost, self.duplicated, self.unexpected, self.divergent];
         let retry_note = match self.retry_duplicates {
             0 => String::new(),
@@ -268,42 +238,13 @@ impl Checker {
             return Ok(finding);
         } else if acknowledged == 0 {
             return Err("no `add` was acknowledged".to_owned());
-        } else if let Some(reason) = unread_key {
-            return Err(reason);
         }
         let mut detail =
             format!("{present} of {acknowledged} acknowledged elements were read{retry_note}");
-        let error = read_error(&history.entries, last_read_us);
-        if let Some(fault_us) = self.options.last_fault_us.filter(|at_us| last_read_us <= *at_us) {
-            return Err(format!(
-                "{detail}, but no read succeeded after the last fault, at {}; the last successful \
-                 read was at {}{error}",
-                seconds(fault_us),
-                seconds(last_read_us)
-            ));
-        } else if let Some(doubt) = self.doubt {
-            return Err(format!("{detail}; {doubt}{error}"));
-        }
-        if present + after_reads < acknowledged {
-            detail +=
-                &format!("; {} were too recent to check", acknowledged - present - after_reads);
-            if self.lag.max_us > 0 {
-                detail += &format!(" (lag {})", seconds(self.lag.max_us));
-            }
-        }
-        if after_reads > 0 {
-            detail += &format!("; {after_reads} were acknowledged after the last successful read");
-        }
-        if outdated_reads > 0 {
-            detail += &format!("; {outdated_reads} nodes were not read after the last fault");
-        }
-        if outdated_keys > 0 {
-            detail += &format!("; {outdated_keys} keys were not read after the last fault");
-        }
-        if (acknowledged - present) * 3 >= acknowledged {
-            return Err(format!(
-                "too few elements could be checked ({detail}); read again after the writes have stopped{error}"
-            ));
+        if let Some(doubt) = self.doubt {
+            return Err(format!("{detail}; {doubt}"));
+        } else if unread_nodes > 0 {
+            detail += &format!("; {unread_nodes} nodes were not read after the last fault");
         }
         Ok(Finding::Valid(detail))
     }

@@ -20,6 +20,8 @@ pub enum Event {
     Healed(String),
     /// A step ran this command in a container.
     Ran(String),
+    /// The scenario is over, and the run continues only for the final reads of history checkers.
+    ScenarioEnded,
 
     ContainerStarted,
     ContainerExited(i32),
@@ -105,6 +107,7 @@ impl fmt::Display for Event {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Ran(command) => write!(f, "ran `{command}`"),
+            Self::ScenarioEnded => f.write_str("ended; final reads follow"),
             Self::ContainerStarted => f.write_str("container started"),
             Self::ContainerExited(status) => write!(f, "container exited with status {status}"),
             Self::OomKilled => f.write_str("a process was killed: out of memory"),

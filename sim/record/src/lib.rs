@@ -88,7 +88,7 @@ pub use timed_event::TimedEvent;
 pub use view::PhaseView;
 
 /// Everything recorded during a run.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct RunRecord {
     pub summary: Summary,
     /// All requests and reported operations, in send order.

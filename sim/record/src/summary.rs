@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use crate::operation::Dependency;
 use crate::property::{Property, PropertyKind, UnmetProperty};
 
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Summary {
     pub scenario: String,
     #[serde(default, skip_serializing_if = "is_simulation")]
@@ -102,7 +102,7 @@ pub struct IgnoredSetting {
 }
 
 /// The overall result of a run.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Verdict {
     /// All expectations and invariants passed.
@@ -110,6 +110,7 @@ pub enum Verdict {
     Failed,
     /// No check failed, but at least one was inconclusive or there were no checks. Also the result
     /// of a run that depended on [unsupported](Summary::unsupported) behaviour.
+    #[default]
     Inconclusive,
 }
 

@@ -79,7 +79,7 @@ fn find_lost<'a>(
         })
         .collect();
     // Rows of indeterminate writes may be present.
-    let options = SetOptions { allow_preexisting: true, ..SetOptions::default() };
+    let options = SetOptions { lag_us: Some(0), allow_preexisting: true, ..SetOptions::default() };
     match set::check(&History::from_operations(&operations), options, Limits::default()) {
         Finding::Invalid(anomalies) => {
             let lost = anomalies.iter().find(|anomaly| anomaly.class == "lost");

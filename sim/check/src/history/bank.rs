@@ -4,7 +4,8 @@ use squall_history::Limits;
 use squall_history::bank::{BankOptions, FUNCTIONS, check};
 use squall_yaml::SingleOrMany;
 
-use crate::history::check_history;
+use crate::FinalReads;
+use crate::history::{check_history, ending};
 use crate::prelude::*;
 
 /// The balances in every `read` add up to the same total, whichever `transfer` operations ran.
@@ -23,10 +24,13 @@ impl InvariantCheck for BankInvariant {
     const NAME: &str = "bank";
     const CHECKS_HISTORY: bool = true;
 
+    fn final_reads(&self) -> Option<FinalReads> {
+        Some(FinalReads { lag: Some(Time(Duration::ZERO)) })
+    }
+
     fn check(&self, run: &CheckedRun<'_>) -> Result<InvariantResult, String> {
-        let last_fault_us = requests::faults_us(run).max();
-        let options =
-            BankOptions { total: self.total, non_negative: self.non_negative, last_fault_us };
+        let Self { total, non_negative, .. } = *self;
+        let options = BankOptions { total, non_negative, ending: ending(run) };
         check_history(run, &self.of, FUNCTIONS, |all| check(all, options, Limits::default()))
     }
 }

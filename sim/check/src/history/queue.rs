@@ -4,7 +4,8 @@ use squall_history::Limits;
 use squall_history::queue::{FUNCTIONS, QueueOptions, check};
 use squall_yaml::SingleOrMany;
 
-use crate::history::check_history;
+use crate::FinalReads;
+use crate::history::{check_history, ending};
 use crate::prelude::*;
 
 /// Every acknowledged `enqueue` is delivered once by a `dequeue` or `drain`, and nothing else is.
@@ -23,9 +24,13 @@ impl InvariantCheck for QueueInvariant {
     const NAME: &str = "queue";
     const CHECKS_HISTORY: bool = true;
 
+    fn final_reads(&self) -> Option<FinalReads> {
+        Some(FinalReads { lag: None })
+    }
+
     fn check(&self, run: &CheckedRun<'_>) -> Result<InvariantResult, String> {
-        let options =
-            QueueOptions { allow_duplicates: self.allow_duplicates, ordered: self.ordered };
+        let Self { allow_duplicates, ordered, .. } = *self;
+        let options = QueueOptions { allow_duplicates, ordered, ending: ending(run) };
         check_history(run, &self.of, FUNCTIONS, |all| check(all, options, Limits::default()))
     }
 }

@@ -4,7 +4,8 @@ use squall_history::Limits;
 use squall_history::set::{FUNCTIONS, SetOptions, check};
 use squall_yaml::SingleOrMany;
 
-use crate::history::check_history;
+use crate::FinalReads;
+use crate::history::{check_history, ending};
 use crate::prelude::*;
 
 /// The final `read` of each node contains every acknowledged `add` once, and nothing that was not
@@ -14,7 +15,8 @@ use crate::prelude::*;
 pub struct SetInvariant {
     /// The clients or containers whose operations are checked. Names may contain `*`. Default: all.
     pub of: SingleOrMany<String>,
-    /// How long an element may take to appear in reads. Default: derived from the history.
+    /// How long an element may take to appear in reads after all faults are healed. Default: 60s,
+    /// unless the history shows the loss sooner.
     pub lag: Option<Time>,
     /// Whether a read may contain an element more often than it was added.
     pub allow_duplicates: bool,
@@ -32,6 +34,10 @@ impl InvariantCheck for SetInvariant {
     const NAME: &str = "set";
     const CHECKS_HISTORY: bool = true;
 
+    fn final_reads(&self) -> Option<FinalReads> {
+        Some(FinalReads { lag: self.lag })
+    }
+
     fn check(&self, run: &CheckedRun<'_>) -> Result<InvariantResult, String> {
         let options = SetOptions {
             lag_us: self.lag.map(us),
@@ -39,7 +45,7 @@ impl InvariantCheck for SetInvariant {
             allow_preexisting: self.allow_preexisting,
             allow_retry_duplicates: self.allow_retry_duplicates,
             allow_truncated_reads: self.allow_truncated_reads,
-            last_fault_us: requests::faults_us(run).max(),
+            ending: ending(run),
         };
         check_history(run, &self.of, FUNCTIONS, |all| check(all, options, Limits::default()))
     }

@@ -8,6 +8,10 @@ use crate::fixtures::{empty, evaluate, fault, record};
 use crate::prelude::*;
 use crate::{Invariant, InvariantRegistry, LockInvariant, SetInvariant};
 
+fn strict_set() -> SetInvariant {
+    SetInvariant { lag: Some(Duration::ZERO.into()), ..SetInvariant::default() }
+}
+
 /// Returns a record of consecutive operations, given as `(container, f, value)`.
 fn reported(operations: &[(&str, &str, Value)]) -> RunRecord {
     let requests = operations.iter().zip(0..).map(|((container, f, value), at_s)| {
@@ -26,10 +30,10 @@ fn reported(operations: &[(&str, &str, Value)]) -> RunRecord {
 fn selects_operations_by_container_and_function() {
     let run =
         reported(&[("a1", "add", json!(1)), ("b", "add", json!(2)), ("a2", "read", json!([1]))]);
-    let all = evaluate(&SetInvariant::default(), &run);
+    let all = evaluate(&strict_set(), &run);
     assert_eq!((all.passed, all.blames, all.metrics["lost"]), (Some(false), vec![1, 2], 1));
     let of = SingleOrMany(vec!["a*".to_owned()]);
-    assert_eq!(evaluate(&SetInvariant { of, ..SetInvariant::default() }, &run).passed, Some(true));
+    assert_eq!(evaluate(&SetInvariant { of, ..strict_set() }, &run).passed, Some(true));
     let none = evaluate(&LockInvariant::default(), &run);
     let detail =
         "no successful operation has the `f` acquire or release; the history has: add, read";
@@ -38,7 +42,7 @@ fn selects_operations_by_container_and_function() {
 
 #[test]
 fn empty_selection_names_the_sources_or_the_line_format() {
-    let set = SetInvariant { of: SingleOrMany(vec!["test".to_owned()]), ..SetInvariant::default() };
+    let set = SetInvariant { of: SingleOrMany(vec!["test".to_owned()]), ..strict_set() };
     let detail = evaluate(&set, &reported(&[("tests", "add", json!(1))])).detail;
     assert!(detail.ends_with("they were reported by: tests"), "{detail}");
     assert!(evaluate(&set, &reported(&[])).detail.contains(r#""type":"invoke","f":"add""#));
@@ -50,7 +54,7 @@ fn empty_selection_names_the_sources_or_the_line_format() {
 fn unknown_function_makes_a_violation_inconclusive() {
     let run =
         reported(&[("a", "add", json!(1)), ("a", "remove", json!(1)), ("a", "read", json!([]))]);
-    assert_eq!(evaluate(&SetInvariant::default(), &run).passed, None);
+    assert_eq!(evaluate(&strict_set(), &run).passed, None);
 }
 
 #[test]
@@ -71,13 +75,13 @@ fn unreliable_timestamps_make_only_timing_dependent_failures_inconclusive() {
         let mut buffered = reported(&[("a", "add", json!(1)), (reader, "read", read)]);
         let mut docker = buffered.clone();
         docker.summary.platform = PlatformKind::Docker;
-        assert_eq!(evaluate(&SetInvariant::default(), &docker).passed, expected);
+        assert_eq!(evaluate(&strict_set(), &docker).passed, expected);
         buffered.requests[1].latency_us = 0;
-        let result = evaluate(&SetInvariant::default(), &buffered);
+        let result = evaluate(&strict_set(), &buffered);
         assert_eq!(result.passed, expected);
         assert_eq!(result.detail.contains("flush after each line"), expected.is_none());
         docker.requests.iter_mut().for_each(|one| one.outcome = HttpResult::Status(200));
-        assert_eq!(evaluate(&SetInvariant::default(), &docker).passed, Some(false));
+        assert_eq!(evaluate(&strict_set(), &docker).passed, Some(false));
     }
 }
 

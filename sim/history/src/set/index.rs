@@ -9,9 +9,6 @@ use crate::Entry;
 use crate::budget::Budget;
 use crate::values::{Interner, VALUE_BYTES};
 
-/// The number of lagging elements that are needed to estimate a typical lag.
-const MIN_SAMPLES: usize = 10;
-
 /// The operations on one key.
 #[derive(Default)]
 pub(super) struct SetIndex<'a> {
@@ -20,6 +17,8 @@ pub(super) struct SetIndex<'a> {
     pub(super) unnamed_adds: usize,
     pub(super) elements: Vec<Element<'a>>,
     pub(super) replicas: Vec<Replica<'a>>,
+    /// Whether a successful read ran between the first and the last add.
+    pub(super) has_concurrent_reads: bool,
     ids: Interner<'a>,
 }
 
@@ -42,22 +41,23 @@ pub(super) struct Element<'a> {
 }
 
 /// The successful reads of one node.
+#[derive(Default)]
 pub(super) struct Replica<'a> {
     /// In invocation order. Never empty.
     pub(super) reads: Vec<Entry<'a>>,
-    /// The median time between reads.
-    pub(super) median_interval_us: u64,
+    /// For each read, the highest invocation index of the adds of its elements.
+    newest_adds: Vec<u64>,
+    /// Whether an element appeared only after one that was added later.
+    pub(super) reorders: bool,
+    /// The index of the last read that is shorter than the last one. No limit on the length of a
+    /// read can have truncated it.
+    complete_read: Option<usize>,
     /// Indexed by element id.
     presence: Vec<Option<Presence>>,
 }
 
 impl<'a> SetIndex<'a> {
-    /// Indexes `entries`. Other sets already use `used_bytes`.
-    pub(super) fn new(
-        entries: &[Entry<'a>],
-        budget: &mut Budget,
-        used_bytes: usize,
-    ) -> Result<Self, String> {
+    pub(super) fn new(entries: &[Entry<'a>], budget: &mut Budget) -> Result<Self, String> {
         let (mut set, mut by_node) = (Self::default(), BTreeMap::<_, Vec<_>>::new());
         for entry in entries {
             if entry.f.as_str() == "add" {
@@ -65,41 +65,27 @@ impl<'a> SetIndex<'a> {
             } else if entry.is_ok() {
                 by_node.entry(&entry.operation.node).or_default().push(*entry);
             }
-            budget.spend(1, used_bytes + set.memory_bytes())?;
+            budget.spend(1, set.memory_bytes())?;
         }
         let node_count = by_node.len();
         for reads in by_node.into_values() {
-            let median_interval_us = median_interval_us(&reads);
-            let mut replica = Replica { reads, median_interval_us, presence: Vec::new() };
+            let mut replica = Replica { reads, ..Replica::default() };
             for index in 0..replica.reads.len() {
                 let length = set.index_read(&mut replica, index)?;
                 let presence_bytes = node_count * set.elements.len() * size_of::<Presence>();
-                budget.spend(length, used_bytes + set.memory_bytes() + presence_bytes)?;
+                budget.spend(length, set.memory_bytes() + presence_bytes)?;
             }
+            let size = |read: &Entry<'_>| read.operation.output.as_array().map_or(0, Vec::len);
+            let last_size = size(&replica.last_read());
+            replica.complete_read = replica.reads.iter().rposition(|read| size(read) < last_size);
+            replica.reorders = set.elements.iter().any(|element| replica.was_reordered(element));
             set.replicas.push(replica);
         }
         Ok(set)
     }
 
-    pub(super) fn memory_bytes(&self) -> usize {
+    fn memory_bytes(&self) -> usize {
         self.elements.len() * VALUE_BYTES
-    }
-
-    /// Estimates the maximum and the typical lag of each replica whose reads lagged.
-    ///
-    /// A read that lacks an element gives only a lower bound. The maximum is twice the largest of
-    /// these, and the typical lag is four times their median over all elements that were read. Both
-    /// include the interval between reads.
-    pub(super) fn lags_us(&self) -> impl Iterator<Item = (u64, u64)> {
-        self.replicas.iter().filter_map(|replica| {
-            let read = self.elements.iter().filter(|element| replica.presence(element).is_some());
-            let mut lags: Vec<Option<u64>> = read.map(|element| replica.lag_us(element)).collect();
-            lags.sort_unstable();
-            let (max_us, interval_us) = ((*lags.last()?)?, replica.median_interval_us.max(1));
-            let has_samples = lags.iter().flatten().count() >= MIN_SAMPLES;
-            let median_us = lags[lags.len() / 2].filter(|_| has_samples);
-            Some((2 * max_us + interval_us, median_us.map_or(0, |us| 4 * us + interval_us)))
-        })
     }
 
     fn index_add(&mut self, add: Entry<'a>) -> Result<(), String> {
@@ -125,8 +111,12 @@ impl<'a> SetIndex<'a> {
         let output = &read.operation.output;
         let values = output.as_array().ok_or_else(|| read.malformed(output, "an array"))?;
         let is_initial = self.adds.first().is_none_or(|add| read.precedes(add));
+        self.has_concurrent_reads |=
+            !is_initial && self.adds.last().is_some_and(|add| read.invoke_index < add.invoke_index);
+        let mut newest_add = 0;
         for value in values {
             let element = self.element(value);
+            newest_add = newest_add.max(element.add.map_or(0, |add| add.invoke_index));
             keep_earliest(&mut element.first_read, read);
             if replica.presence.len() <= element.id {
                 replica.presence.resize(element.id + 1, None);
@@ -142,6 +132,7 @@ impl<'a> SetIndex<'a> {
                 element.initial_count = element.initial_count.max(presence.count);
             }
         }
+        replica.newest_adds.push(newest_add);
         Ok(values.len())
     }
 
@@ -171,46 +162,41 @@ impl<'a> Element<'a> {
 }
 
 impl<'a> Replica<'a> {
-    pub(super) fn final_read(&self) -> Entry<'a> {
+    pub(super) fn last_read(&self) -> Entry<'a> {
         self.reads[self.reads.len() - 1]
     }
 
-    /// Returns the number of occurrences of the element in the final read.
-    pub(super) fn final_count(&self, element: &Element<'_>) -> usize {
+    /// Returns the number of occurrences of the element in the last read.
+    pub(super) fn last_count(&self, element: &Element<'_>) -> usize {
         let presence = self.presence(element).filter(|one| one.last + 1 == self.reads.len());
         presence.map_or(0, |presence| presence.count)
     }
 
-    /// Returns a read that contains the element and precedes the final read.
+    /// Returns a read that contains the element and precedes the last read.
     pub(super) fn earlier_read(&self, element: &Element<'_>) -> Option<Entry<'a>> {
         let presence = self.presence(element)?;
         let reads = [presence.last, presence.first].map(|index| self.reads[index]);
-        reads.into_iter().find(|read| read.precedes(&self.final_read()))
+        reads.into_iter().find(|read| read.precedes(&self.last_read()))
     }
 
-    /// Returns the index of the last read that is shorter than the final one. No limit on the length
-    /// of a read can have truncated it.
-    pub(super) fn last_complete_read(&self) -> Option<usize> {
-        let length = |read: &Entry<'_>| read.operation.output.as_array().map_or(0, Vec::len);
-        self.reads.iter().rposition(|read| length(read) < length(&self.final_read()))
+    /// Returns true if the last read contains an element that was added after `known` completed.
+    pub(super) fn has_later_element(&self, known: &Entry<'_>) -> bool {
+        self.newest_adds.last().is_some_and(|newest| *newest > known.end_index())
     }
 
-    /// Returns true if the element is missing from the read at `index` and from all later ones.
-    pub(super) fn is_missing_since(&self, element: &Element<'_>, index: usize) -> bool {
-        self.presence(element).is_none_or(|presence| presence.last < index)
+    /// Returns true if the element is missing from a read that follows `known` and cannot have been
+    /// truncated, and from all later ones.
+    pub(super) fn complete_read_lacks(&self, element: &Element<'_>, known: &Entry<'_>) -> bool {
+        self.complete_read.is_some_and(|index| {
+            known.precedes(&self.reads[index])
+                && self.presence(element).is_none_or(|presence| presence.last < index)
+        })
     }
 
-    /// Returns true if an element was read, then missing, and then read again.
-    pub(super) fn has_reappearance(&self) -> bool {
-        let mut gaps = self.presence.iter().flatten().filter(|one| one.first < one.since);
-        gaps.any(|one| self.reads[one.first].precedes(&self.reads[one.since - 1]))
-    }
-
-    /// Returns how long the element was missing from reads before it appeared, if it was.
-    fn lag_us(&self, element: &Element<'_>) -> Option<u64> {
-        let (known, presence) = (element.known_since()?, self.presence(element)?);
-        let missing = self.reads[presence.since.checked_sub(1)?];
-        known.precedes(&missing).then(|| missing.invoked_us.saturating_sub(known.completed_us))
+    fn was_reordered(&self, element: &Element<'_>) -> bool {
+        let missing = self.presence(element).and_then(|presence| presence.since.checked_sub(1));
+        let pair = missing.zip(element.acknowledged);
+        pair.is_some_and(|(missing, add)| self.newest_adds[missing] > add.end_index())
     }
 
     fn presence(&self, element: &Element<'_>) -> Option<Presence> {
@@ -227,14 +213,6 @@ struct Presence {
     last: usize,
     /// The number of occurrences in `last`.
     count: usize,
-}
-
-fn median_interval_us(reads: &[Entry<'_>]) -> u64 {
-    let pairs = reads.windows(2);
-    let intervals = pairs.map(|pair| pair[1].invoked_us.saturating_sub(pair[0].invoked_us));
-    let mut intervals: Vec<u64> = intervals.collect();
-    intervals.sort_unstable();
-    intervals.get(intervals.len().saturating_sub(1) / 2).copied().unwrap_or(0)
 }
 
 /// Stores `entry` if it succeeded, and completed before the stored one.

@@ -30,14 +30,14 @@ fn finds_each_class_of_anomaly() {
     );
     let expected = "the read by tests/0 at 4.000 s adds up to -0.5, not 10 as at 0.000 s: [-0.5,0]";
     assert_eq!(detail(run("read [5,5]; transfer; read [-0.5,0]")), expected);
-    let last_fault_us = Some(5_000_000);
     assert_verdicts(
-        with(BankOptions { total: Some(10), non_negative: true, last_fault_us }),
+        with(BankOptions { total: Some(10), non_negative: true, ending: healed_at(5) }),
         &[
             ("transfer; read [5,4]", "wrong-total"),
             ("transfer; read [11,-1]", "negative-balance"),
             ("transfer; read [5,5]", "inconclusive"),
             ("transfer; read [5,5] at=6-7", "valid"),
+            ("transfer key=a; transfer key=b; read [5,5] key=a at=6-7", "inconclusive"),
         ],
     );
 }
@@ -64,7 +64,7 @@ proptest! {
         let reads: Vec<[i64; 2]> = reads.map(|one| [0, 1].map(|at| one.output[at].as_i64().unwrap())).collect();
         let wrong = reads.iter().filter(|[a, b]| a + b != total.unwrap_or(reads[0][0] + reads[0][1]));
         let negative = reads.iter().filter(|[a, b]| *a < 0 || *b < 0);
-        let options = BankOptions { total, non_negative: true, last_fault_us: None };
+        let options = BankOptions { total, non_negative: true, ..BankOptions::default() };
         let finding = check(&History::from_operations(&operations), options, Limits::default());
         prop_assert_eq!(count(&finding, "wrong-total"), wrong.count());
         prop_assert_eq!(count(&finding, "negative-balance"), negative.count());

@@ -3,12 +3,17 @@
 use proptest::collection::vec;
 use proptest::prelude::*;
 use serde_json::Value;
-use squall_history::{Anomaly, Finding, Limits};
+use squall_history::{Anomaly, Ending, Finding, Limits};
 use squall_record::{Operation, Outcome};
 
 /// One limit on steps and one on memory, each of which any history reaches.
 pub(crate) const TINY_LIMITS: [Limits; 2] =
     [Limits { steps: 1, memory_bytes: usize::MAX }, Limits { steps: u64::MAX, memory_bytes: 1 }];
+
+/// Returns the ending of a run whose last fault was healed at `at_s`.
+pub(crate) fn healed_at(at_s: u64) -> Ending {
+    Ending { healed_us: Some(at_s * 1_000_000), scenario_end_us: None }
+}
 
 /// Returns a successful operation. Times are both indexes and seconds.
 pub(crate) fn operation(start: u64, end: u64, f: &str, value: Value) -> Operation {

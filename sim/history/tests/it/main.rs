@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used)]
 
 mod bank;
+mod counter;
 mod fixtures;
 mod linearizable;
 mod lock;

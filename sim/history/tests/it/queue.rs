@@ -4,12 +4,16 @@ use proptest::collection::vec;
 use proptest::prelude::*;
 use serde_json::{Value, json};
 use squall_history::queue::{QueueOptions, check};
-use squall_history::{Finding, History, Limits};
+use squall_history::{Ending, Finding, History, Limits};
 use squall_record::{Operation, Outcome};
 
 use crate::fixtures::*;
 
-const ORDERED: QueueOptions = QueueOptions { allow_duplicates: false, ordered: true };
+const ORDERED: QueueOptions = QueueOptions {
+    allow_duplicates: false,
+    ordered: true,
+    ending: Ending { healed_us: None, scenario_end_us: None },
+};
 
 fn with(options: QueueOptions) -> impl Fn(&str) -> Finding {
     move |text| check(&History::from_operations(&parse(text)), options, Limits::default())
@@ -22,14 +26,15 @@ fn finds_each_class_of_anomaly() {
         &[
             ("enqueue 1; enqueue 2; enqueue 3 info; dequeue 2; dequeue; drain [1]", "valid"),
             ("enqueue 1; enqueue 2; drain [2]", "lost"),
-            ("enqueue 1; enqueue 2; dequeue info; drain [2]", "valid"),
+            ("enqueue 1; enqueue 2; dequeue info; drain [2]", "inconclusive"),
             ("enqueue 1; enqueue 2; dequeue info; drain []", "lost"),
             ("enqueue 1; enqueue 2; drain info; drain []", "inconclusive"),
             ("enqueue 1; enqueue 2; enqueue 3; drain info; drain [2,3]", "inconclusive"),
             ("enqueue 1; drain info; drain [1]", "valid"),
             ("enqueue 1; drain info; drain [1]; enqueue 2; enqueue 3; drain [3]", "lost"),
             ("enqueue 1; dequeue info; drain [1]; enqueue 2; enqueue 3; drain [3]", "lost"),
-            ("enqueue 1; dequeue info; enqueue 2; drain [1]", "valid"),
+            ("enqueue 1; dequeue info; enqueue 2; drain [1]", "inconclusive"),
+            ("enqueue 1; enqueue 2; drain [1,2]; enqueue 3", "inconclusive"),
             ("enqueue 1; enqueue 2; dequeue 1", "inconclusive"),
             ("enqueue 1; dequeue 1; drain [1]", "duplicated"),
             ("enqueue 1; drain [1,9]", "unexpected"),
@@ -53,6 +58,25 @@ fn finds_each_class_of_anomaly() {
             ("enqueue 1; enqueue 2; dequeue info; drain [2,1]", "valid"),
             ("enqueue 1; enqueue 2; drain [2,1]; dequeue info", "reordered"),
         ],
+    );
+}
+
+#[test]
+fn timed_out_dequeues_do_not_make_a_loss_valid() {
+    let enqueues = (0..100).map(|element| format!("enqueue {element}; "));
+    let dequeues = (0..60).map(|element| format!("dequeue {element}; "));
+    let start: String = enqueues.chain(dequeues).collect();
+    for (timeouts, expected) in [(39, "lost"), (40, "inconclusive"), (500, "inconclusive")] {
+        let history = format!("{start}{}drain []", "dequeue info; ".repeat(timeouts));
+        assert_verdicts(with(QueueOptions::default()), &[(&history, expected)]);
+    }
+}
+
+#[test]
+fn final_drain_must_follow_the_last_fault() {
+    assert_verdicts(
+        with(QueueOptions { ending: healed_at(10), ..QueueOptions::default() }),
+        &[("enqueue 1; drain []", "inconclusive"), ("enqueue 1; drain [] at=11-12", "lost")],
     );
 }
 

@@ -4,7 +4,7 @@ use proptest::collection::vec;
 use proptest::prelude::*;
 use serde_json::{Value, json};
 use squall_history::set::{SetOptions, check};
-use squall_history::{Finding, History, Limits};
+use squall_history::{Ending, Finding, History, Limits};
 use squall_record::{Operation, Outcome};
 
 use crate::fixtures::*;
@@ -14,7 +14,7 @@ fn with(options: SetOptions) -> impl Fn(&str) -> Finding {
 }
 
 fn run(text: &str) -> Finding {
-    with(SetOptions::default())(text)
+    with(SetOptions { lag_us: Some(0), ..SetOptions::default() })(text)
 }
 
 #[test]
@@ -80,94 +80,63 @@ fn detail_names_elements_and_operations() {
 }
 
 #[test]
-fn lag_excuses_only_recent_elements_that_were_never_read() {
-    let lagging = "add 8; add 9; add 1; read [8,9]; read [8,9,1]; add 2";
+fn missing_element_is_lost_only_if_lag_cannot_explain_it() {
     assert_verdicts(
-        |end| run(&format!("{lagging}; {}", end.replace('[', "[8,9,").replace(",]", "]"))),
+        with(SetOptions::default()),
         &[
-            ("read [1]", "valid"),
-            ("read [1]; read [1]; read [1]; read [1] at=60-61", "lost"),
-            ("read [1,2]; read [1]", "lost"),
-            ("read []; read [1,2]; read [1]", "inconclusive"),
-            ("read []; read [1]; add 3; read [1,2,3]; read [1,2]", "valid"),
+            ("add 1; add 2; add 3; read [1,3]", "lost"),
+            ("add 1; add 2; add 3; read [1,2]", "inconclusive"),
+            ("add 1; add 2; add 3; read [1,2] at=64-65", "lost"),
+            ("add 1; add 2; read [2]; read [1,2]; add 3; add 4; read [1,2,4]", "inconclusive"),
+            ("add 1; read []; read [1]", "valid"),
         ],
     );
-    assert!(
-        detail(run(&format!("{lagging}; read [8,9,1]"))).contains("1 were too recent to check")
-    );
-    let options = SetOptions { lag_us: Some(5_000_000), ..SetOptions::default() };
     assert_verdicts(
-        with(options),
+        with(SetOptions { ending: healed_at(10), ..SetOptions::default() }),
         &[
-            ("add 1; add 2; add 3; add 4; read [1,2,3]", "valid"),
-            ("add 1; add 2; add 3; read [1,2]", "inconclusive"),
+            ("add 1; add 2; read [] at=11-12", "lost"),
+            ("add 1; read [1]; add 2; read [] at=11-12", "lost"),
+            ("add 1; read [1]; add 2; read [1] at=11-12", "inconclusive"),
+            ("add 1; read [1]; add 2; read [1] at=69-70", "inconclusive"),
+            ("add 1; read [1]; add 2; read [1] at=70-71", "lost"),
+        ],
+    );
+    assert_verdicts(
+        with(SetOptions { lag_us: Some(5_000_000), ..SetOptions::default() }),
+        &[
+            ("add 1; add 2; add 3; add 4; read [1,2,3]", "inconclusive"),
+            ("add 1; add 2; read [2]", "inconclusive"),
             ("add 1; add 2; read [1] at=8-9", "lost"),
         ],
     );
 }
 
 #[test]
-fn unchecked_elements_are_inconclusive() {
-    let slow = "add 1; read [] at=20-21; read [1]; add 2; add 3; add 4; add 5";
-    assert_verdicts(
-        run,
-        &[
-            (&format!("{slow}; read [1,3,4,5] at=60-61"), "inconclusive"),
-            (&format!("{slow}; read [1,2,3,4] at=60-61"), "inconclusive"),
-            ("add 1; add 2; add 3; read [1,2,3]; add 5 key=b; read fail key=b", "inconclusive"),
-            ("add 1; add 2; add 3; read [1,2,3]; add 4", "valid"),
-            ("add 1; add 2; add 3; read [1,2,3]; add 4 at=60-61", "inconclusive"),
-            ("add 1; add 2; add 3; read [1,2]", "lost"),
-            ("add 1; add 2; add 3; read [1,3]", "lost"),
-            ("add 1; read [1]; add 2; read [1]", "inconclusive"),
-            ("add 1; add 2; add 3; read [1,2,3]; add 4; read [1,2,3]", "inconclusive"),
-            ("add 1; add 2; add 3; read [1,2,3]; add 4; add 5; read [1,2,3,5]", "lost"),
-        ],
-    );
-    let expected = "no `read` succeeded; the read by tests/0 at 2.000 s failed: 404";
-    assert_eq!(detail(run("add 1; read fail error=404; read fail error=500")), expected);
-    let detail = detail(run("add 1; read [1]; add 5 key=b"));
-    assert_eq!(detail, r#"no `read` of key "b" succeeded"#);
+fn lag_during_an_early_partition_does_not_excuse_a_later_loss() {
+    let adds: String = (2..=25).map(|element| format!("add {element}; ")).collect();
+    let visible = json!(Vec::from_iter((1..=25).filter(|element| *element != 2)));
+    let history = format!("add 1; read [] at=30-31; read [1]; {adds}read {visible}");
+    let options = SetOptions { ending: healed_at(31), ..SetOptions::default() };
+    assert_verdicts(with(options), &[(&history, "lost")]);
 }
 
 #[test]
-fn first_lagging_element_at_the_end_of_a_continuous_workload_is_not_lost() {
-    // One add every 250 ms and one read every second. The final read follows add 79 by 125 ms.
-    for (missing, expected) in [
-        (79..80, "valid"),
-        (77..79, "valid"),
-        (70..80, "inconclusive"),
-        (70..71, "lost"),
-        (56..80, "lost"),
-    ] {
-        let mut operations = Vec::new();
-        for index in 0..80 {
-            let add = operation(index * 4, index * 4 + 1, "add", json!(index));
-            operations.push(Operation { invoked_us: index * 250_000, ..add });
-            if index % 4 == 3 {
-                let visible: Vec<u64> = (0..=index).filter(|one| !missing.contains(one)).collect();
-                let read = operation(index * 4 + 2, index * 4 + 3, "read", json!(visible));
-                let invoked_us = index * 250_000 + 125_000;
-                operations.push(Operation { invoked_us, source: "reader".into(), ..read });
-            }
-        }
-        let history = History::from_operations(&operations);
-        let finding = check(&history, SetOptions::default(), Limits::default());
-        assert_eq!(verdict(&finding), expected, "{missing:?}: {finding:?}");
-    }
-}
-
-#[test]
-fn final_read_must_follow_the_last_fault() {
-    let options = SetOptions { last_fault_us: Some(10_000_000), ..SetOptions::default() };
+fn every_element_of_the_scenario_needs_a_final_read() {
+    let ending = Ending { scenario_end_us: Some(20_000_000), ..healed_at(10) };
     assert_verdicts(
-        with(options),
+        with(SetOptions { ending, ..SetOptions::default() }),
         &[
             ("add 1; read [1]", "inconclusive"),
-            ("add 1; read []", "lost"),
+            ("add 1; read []", "inconclusive"),
+            ("add 1; add 2; add 3; read [1,2,3] at=11-12; add 4", "inconclusive"),
+            ("add 1; add 2 key=b; read [1] at=11-12", "inconclusive"),
+            ("add 1; add 2 at=21-22; read [1]; add 3", "valid"),
             ("add 1; read [] node=a; read [1] node=b at=11-12", "valid"),
+            ("add 1; read [1] node=b at=11-12; read fail node=a", "inconclusive"),
         ],
     );
+    let reason = detail(run("add 1; read fail error=404"));
+    assert!(reason.ends_with("; the read by tests/0 at 2.000 s failed: 404"), "{reason}");
 }
 
 #[test]
@@ -238,12 +207,15 @@ proptest! {
             let visible: Vec<u64> = (0..=index).filter(|one| one * 10 < at / period * period).collect();
             operation(at, at + 1, "read", json!(visible))
         });
-        let operations: Vec<Operation> = adds.chain(reads).collect();
-        let finding = check(&History::from_operations(&operations), SetOptions::default(), Limits::default());
-        // With fewer than two reads per period, the history may not show the lag of most elements.
-        let shows_lag = period >= 2 * interval * 10;
-        if shows_lag || verdict(&finding) != "inconclusive" {
-            prop_assert_eq!(verdict(&finding), "valid");
-        }
+        let mut operations: Vec<Operation> = adds.chain(reads).collect();
+        let run = |all: &[Operation]| {
+            verdict(&check(&History::from_operations(all), SetOptions::default(), Limits::default()))
+        };
+        // Times are in units of 100 ms, so that the period is below the default lag.
+        operations.iter_mut().for_each(|one| one.invoked_us /= 10);
+        prop_assert_ne!(run(&operations), "lost");
+        let at = length * 10 + period;
+        operations.push(operation(at, at + 1, "read", json!(Vec::from_iter(0..length))));
+        prop_assert_eq!(run(&operations), "valid");
     }
 }
