@@ -8,6 +8,7 @@
 //! | `attribution` | decides in which phase each request counts |
 //! | `faults`, `active_faults`, `choose` | executes steps |
 //! | `commands` | runs workloads and other commands in containers |
+//! | `invariants` | checks the invariants of the scenario |
 //! | `declared` | evaluates the properties of the scenario |
 //! | `roles` | resolves the roles that steps target |
 //! | `fault_coverage` | detects faults that the run did not test |
@@ -22,6 +23,7 @@ mod commands;
 mod declared;
 mod fault_coverage;
 mod faults;
+mod invariants;
 mod notes;
 mod phases;
 mod roles;
@@ -191,7 +193,7 @@ impl Runner {
         reported.sessions = scenario_run.sessions.clone();
         (reported.phases, reported.run_checks) = futures::join!(
             self.check_phases(bounds, &recorder),
-            scenario_run.run(&timeline, known),
+            scenario_run.run(&timeline, workloads, known),
         );
         let ends = self.await_workloads(workloads, &calls).await;
         reported.run_checks.extend(ends);
@@ -344,9 +346,7 @@ impl RunnerOutcome {
             declared::observations(&self.scenario, &mut reports, self.workloads, &record);
         let allows_ineffective = self.scenario.allow_ineffective_faults;
         let untested_fault = self.coverage.apply(&observed_us, allows_ineffective, &mut record);
-        let is_ignored = |request: &_| crate::client::is_ignored(&self.scenario.clients, request);
-        let run = squall_check::CheckedRun::new(&record).ignoring(&is_ignored);
-        let mut results = squall_check::check_run(&self.scenario.invariants, run);
+        let mut results = invariants::check(&self.scenario, &mut record);
         if let Some(end) = self.end {
             results.extend(declared::finish(&self.scenario, reports, micros(end), &mut record));
         }

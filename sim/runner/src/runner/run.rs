@@ -5,6 +5,7 @@
 
 mod ending;
 mod failpoints;
+mod final_reads;
 mod recovery;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -115,6 +116,7 @@ impl<'a> ScenarioRun<'a> {
     pub(super) async fn run(
         mut self,
         timeline: &Timeline,
+        workloads: &[HostId],
         known: UnboundedSender<PhaseBounds>,
     ) -> Vec<Invariant> {
         let events = timeline.parts.iter().flat_map(|part| &part.events);
@@ -139,6 +141,7 @@ impl<'a> ScenarioRun<'a> {
             while commands.next().await.is_some() {}
         });
         self.run_ending().await;
+        self.run_final_reads(timeline, workloads).await;
         self.wait_for_services().await;
         self.run_errors
     }

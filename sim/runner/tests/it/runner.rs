@@ -949,3 +949,31 @@ async fn step_that_arrives_during_the_run_is_executed_and_undone() {
     let times = Vec::from_iter(intervals.iter().map(|one| (one.from_us, one.to_us)));
     assert_eq!(times, [(6_000_000, Some(14_000_000)), (8_000_000, Some(10_000_000))]);
 }
+
+#[tokio::test(start_paused = true)]
+async fn final_reads_follow_healing_and_change_no_other_check() {
+    let run = async |counter: &str| {
+        let text = format!(
+            "{HEAD}
+  - {{name: writer, post: 'http://localhost:8080/', think_time: 1m, operation: {{f: add, value: 1}}}}
+  - {{name: reader, get: 'http://localhost:8080/', think_time: 1m, operation: {{f: read, value: {{matches: '(10)'}}}}}}
+phases: [{{phase: p, for: 5s, steps: [{{at: 1s, kill: a}}], expect: {{success: 100%}}}}]
+invariants: [{{recovers: {{within: 1s}}}}, no-failed-request{counter}]
+"
+        );
+        run_scenario(&Arc::new(Fake::new()), &text).await.0
+    };
+    let without = run("").await;
+    // Every read returns 10.
+    for (counter, passed) in [(", {counter: {from: 9}}", true), (", {counter: {from: 10}}", false)]
+    {
+        let record = run(counter).await;
+        let invariants = &record.summary.invariants;
+        assert_eq!(invariants[..2], without.summary.invariants[..2]);
+        assert_eq!(record.summary.phases, without.summary.phases);
+        assert_eq!(invariants[2].passed, Some(passed), "{invariants:?}");
+        assert!(record.events.iter().any(|one| one.event.is(ProcessAction::Start)));
+        let final_reads = record.requests.len() - without.requests.len();
+        assert_eq!((final_reads > 0, final_reads == 1), (true, passed));
+    }
+}

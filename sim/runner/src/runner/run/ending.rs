@@ -29,14 +29,16 @@ impl ScenarioRun<'_> {
         self.begin(steps);
     }
 
-    /// Heals all faults if an `eventually` or `finally` property needs that, and waits for
+    /// Heals all faults if a property or the final reads of a workload need that, and waits for
     /// top-level workloads. Then stops starting commands, and kills the drivers if there is an
     /// `eventually` but no `finally` property.
     pub(super) async fn prepare_ending(&mut self) {
         let has = |kind| self.runner.scenario.properties.iter().any(|one| one.kind == kind);
         let (has_eventually, has_finally) =
             (has(PropertyKind::Eventually), has(PropertyKind::Finally));
-        if has_eventually || has_finally {
+        // A workload that outlasts the phases performs its own final reads.
+        let has_workloads = self.commands.has_workloads() || !self.runner.workloads.is_empty();
+        if has_eventually || has_finally || (has_workloads && self.needs_final_reads()) {
             self.heal_all();
         }
         let commands = self.commands;
@@ -62,7 +64,7 @@ impl ScenarioRun<'_> {
     }
 }
 
-async fn wait_for_recovery(runner: &crate::Runner) {
+pub(super) async fn wait_for_recovery(runner: &crate::Runner) {
     let last_change_us = runner.journal.with(|events, _| {
         let has_faults = events.iter().any(|event| event.is_fault());
         let last = events.iter().rev().find(|event| event.is_fault() || event.is_repair());
