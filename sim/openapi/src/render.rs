@@ -208,7 +208,7 @@ fn note(collection: &VerifiedCollection) -> String {
         ),
         (
             collection.is_queued,
-            "a missing item does not count as lost, because the status of a write is 202",
+            "a missing item is inconclusive and not lost, because the status of a write is 202",
         ),
     ];
     note.extend(
