@@ -243,8 +243,8 @@ pub(crate) struct GuestProcess {
     command_id: u32,
     startup: startup::ProcessStartup,
     status: i32,
-    /// The last crash signal that the process received, if another process sent it.
-    external_signal: Option<i32>,
+    /// Whether another process sent the last SIGABRT that the process received.
+    is_aborted_externally: bool,
     is_start_reported: bool,
     memory: ProcessMemory,
 }

@@ -20,7 +20,8 @@ pub enum Event {
     Healed(String),
     /// A step ran this command in a container.
     Ran(String),
-    /// The scenario is over, and the run continues only for the final reads of history checkers.
+    /// The scenario is over, and the run continues only for final reads, or until its services
+    /// have recovered.
     ScenarioEnded,
 
     ContainerStarted,
@@ -28,7 +29,7 @@ pub enum Event {
     /// A process in the container was killed for exceeding the memory limit.
     OomKilled,
     /// A process other than the container's main process was terminated by SIGSEGV, SIGABRT,
-    /// SIGBUS, SIGILL or SIGFPE, and no other process sent the signal.
+    /// SIGBUS, SIGILL or SIGFPE. A SIGABRT from another process does not count.
     ProcessCrashed {
         program: String,
         signal: String,
@@ -107,7 +108,7 @@ impl fmt::Display for Event {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Ran(command) => write!(f, "ran `{command}`"),
-            Self::ScenarioEnded => f.write_str("ended; final reads follow"),
+            Self::ScenarioEnded => f.write_str("ended; the final checks follow"),
             Self::ContainerStarted => f.write_str("container started"),
             Self::ContainerExited(status) => write!(f, "container exited with status {status}"),
             Self::OomKilled => f.write_str("a process was killed: out of memory"),

@@ -71,8 +71,8 @@ impl<'a> ProcessLife<'a> {
             }
             let Some(life) = latest.get(host).map(|index| &mut lives[*index]) else { continue };
             match *event {
-                Event::Unhealthy => drop(life.terminator.get_or_insert(Terminator::Probe)),
-                Event::OomKilled => drop(life.terminator.get_or_insert(Terminator::OomKiller)),
+                Event::Unhealthy => _ = life.terminator.get_or_insert(Terminator::Probe),
+                Event::OomKilled => _ = life.terminator.get_or_insert(Terminator::OomKiller),
                 Event::ContainerExited(status) => life.end(*at_us, status, changes, &pods),
                 _ => {}
             }

@@ -10,13 +10,18 @@ pub const MAIN_PROCESS: u32 = 0;
 /// main process has id 0, and its exit ends all others.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ProcessEvent {
-    /// The main process and the first process of a command have no parent.
+    /// A process was created.
     Started {
+        /// The new process.
         id: u32,
+        /// `None` for the main process and for the first process of a command.
         parent: Option<u32>,
     },
+    /// A process exited or was killed.
     Exited {
+        /// The process.
         id: u32,
+        /// Whether it exited with status 0.
         is_success: bool,
     },
 }

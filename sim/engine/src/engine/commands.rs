@@ -43,7 +43,7 @@ impl Engine {
         self.progress.names.lock().push(spec.name.clone());
         let random = self.random_for(&spec.name);
         let disk_of = spec.disk_of.clone();
-        let mut host = SimulatedHost::new(id, spec, random, self.lines.clone());
+        let host = SimulatedHost::new(id, spec, random, self.lines.clone());
         if let Some((other, directories)) = disk_of {
             host.disk.take_over(&self.hosts[other].disk);
             host.disk.retain_directories(&directories);

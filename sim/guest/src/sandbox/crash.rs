@@ -13,16 +13,17 @@ const CRASH_SIGNALS: [(i32, &str); 5] = [
 ];
 
 impl Sandbox {
-    /// Records whether another process sent the signal that is about to be delivered to a thread.
+    /// Records whether another process sent a SIGABRT that is about to be delivered to a thread.
+    /// Supervisors such as Gunicorn terminate an unresponsive worker in this way.
     pub(super) fn record_signal_sender(&mut self, thread: ThreadId, signal: i32) {
-        if crash_signal_name(signal).is_none() {
+        if signal != libc::SIGABRT {
             return;
         }
         let sender = tracee::signal_sender(self.threads[thread].tid);
         let process = &mut self.processes[self.threads[thread].process];
         // A handler may raise the signal again, which does not change its origin.
         if sender != Some(process.inner_pid) {
-            process.external_signal = sender.map(|_| signal);
+            process.is_aborted_externally = sender.is_some();
         }
     }
 
@@ -30,7 +31,7 @@ impl Sandbox {
     pub(super) fn report_crash(&self, process: ProcessId, signal: i32) {
         let own = &self.processes[process];
         if let Some(name) = crash_signal_name(signal)
-            && own.external_signal != Some(signal)
+            && !(signal == libc::SIGABRT && own.is_aborted_externally)
         {
             let crash =
                 serde_json::json!({"squall_crash": {"program": own.program, "signal": name}});

@@ -50,7 +50,7 @@ impl Sandbox {
             command_id: like.map_or(0, |like| like.command_id),
             startup: like.map(|parent| parent.startup.fork()).unwrap_or_default(),
             status: 0,
-            external_signal: None,
+            is_aborted_externally: false,
             is_start_reported: false,
             memory: super::ProcessMemory::default(),
         };

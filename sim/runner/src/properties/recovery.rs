@@ -158,10 +158,8 @@ fn pods_at(changes: &[StateChange], at_us: u64) -> BTreeMap<&Name, &Pod> {
     for change in changes.iter().filter(|it| it.at_us <= at_us) {
         match &change.state {
             // A fault can begin at the instant at which the system is up.
-            State::Pod(pod) if change.at_us < at_us || pod.ready => {
-                drop(pods.insert(&pod.name, pod))
-            }
-            State::PodGone { name } if change.at_us < at_us => drop(pods.remove(name)),
+            State::Pod(pod) if change.at_us < at_us || pod.ready => _ = pods.insert(&pod.name, pod),
+            State::PodGone { name } if change.at_us < at_us => _ = pods.remove(name),
             _ => {}
         }
     }

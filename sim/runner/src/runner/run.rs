@@ -142,7 +142,9 @@ impl<'a> ScenarioRun<'a> {
         });
         self.run_ending().await;
         self.run_final_reads(timeline, workloads).await;
-        self.wait_for_services().await;
+        if self.runner.scenario.default_properties.services_recover {
+            self.wait_for_services().await;
+        }
         self.run_errors
     }
 

@@ -299,14 +299,16 @@ fn oom_kill_is_reported() {
 }
 
 #[test]
-fn only_a_signal_that_no_other_process_sent_is_reported_as_a_crash() {
+fn fatal_signal_is_a_crash_unless_it_is_an_abort_by_another_process() {
     simulate_guest(1, spec(&["sleep", "infinity"]), async |container| {
         let crash = r#"{"squall_crash":{"program":"sh","signal":"SIGSEGV"}}"#;
+        let of_sleep = crash.replace(r#""sh""#, r#""sleep""#);
         let cases = [
             ("kill -SEGV $$", vec![crash]),
             ("sh -c 'kill -SEGV $$'; exit 139", vec![crash]),
             ("exit 139", vec![]),
-            ("sleep 9 & sleep 1; kill -SEGV $!; wait $!", vec![]),
+            ("sleep 9 & sleep 1; kill -SEGV $!; wait $!", vec![&*of_sleep]),
+            ("sleep 9 & sleep 1; kill -ABRT $!; wait $!; exit 139", vec![]),
         ];
         for ((script, expected), id) in cases.into_iter().zip(1..) {
             assert_eq!(container.shell(id, script).await.unwrap().status, 139, "{script}");

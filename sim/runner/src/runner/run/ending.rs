@@ -3,12 +3,13 @@
 
 use std::time::Duration;
 
+use futures::StreamExt;
 use squall_chaos::ChaosPodPhase;
-use squall_record::PropertyKind;
+use squall_record::{Event, PropertyKind};
 use squall_scenario::file::PropertySchedule;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 
-use super::ScenarioRun;
+use super::{STEP_TIMEOUT, ScenarioRun};
 use crate::journal::micros;
 use crate::runner::commands::RunStage;
 
@@ -27,6 +28,25 @@ impl ScenarioRun<'_> {
         self.undo_started(|_| true);
         let steps = self.faults.heal_remaining();
         self.begin(steps);
+    }
+
+    /// Heals all faults, and waits until the containers that steps stopped have been started.
+    pub(super) async fn heal_and_wait(&mut self) {
+        self.heal_all();
+        while let Ok(Some(done)) = timeout(STEP_TIMEOUT, self.step_futures.next()).await {
+            self.done(done);
+        }
+        self.recorder.addresses_changed();
+        self.faults.hosts_changed();
+    }
+
+    /// Records [`Event::ScenarioEnded`] once. Everything that follows has a later timestamp.
+    pub(super) async fn end_scenario(&mut self) {
+        let (journal, now) = (&self.runner.journal, self.runner.platform.now());
+        if !journal.with(|events, _| events.iter().any(|it| it.event == Event::ScenarioEnded)) {
+            journal.record_event(now, "scenario", Event::ScenarioEnded);
+            sleep(Duration::from_millis(1)).await;
+        }
     }
 
     /// Heals all faults if a property or the final reads of a workload need that, and waits for

@@ -32,7 +32,6 @@ impl ScenarioRun<'_> {
         if !self.needs_final_reads() {
             return;
         }
-        let runner = self.runner;
         let schedules = timeline.parts.last().map_or(&[][..], |part| &part.schedules[..]);
         let started = self.clients.iter().zip(schedules).filter(|(_, turn)| !turn.is_empty());
         let started: Vec<HostId> = started.map(|(host, _)| *host).collect();

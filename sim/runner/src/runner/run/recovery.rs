@@ -21,7 +21,7 @@ impl ScenarioRun<'_> {
         let runner = self.runner;
         let (from, limit) = (runner.platform.now(), runner.scenario.system.startup_timeout);
         let (mut may_heal, latest) = (true, from + BACKOFF_MAX + limit);
-        while runner.scenario.default_properties.services_recover {
+        loop {
             let (now, contacts) = (runner.platform.now(), runner.platform.contacts());
             let (is_healed, has_exited, since) = runner.journal.with_states(|events, changes| {
                 let Recovery { is_healed, pending } =
@@ -33,8 +33,8 @@ impl ScenarioRun<'_> {
                 return;
             };
             if !is_healed && has_exited && std::mem::take(&mut may_heal) {
-                self.heal_all();
-                self.finish_steps(self.now()).await;
+                self.end_scenario().await;
+                self.heal_and_wait().await;
             } else if !is_healed || now >= deadline {
                 return;
             }
