@@ -176,13 +176,22 @@ fn pass_through(_: &mut Sandbox, _: ThreadId, _: &Syscall) -> SyscallResult {
 const UNINTERCEPTED_OPEN_FLAGS: i32 =
     libc::O_WRONLY | libc::O_RDWR | libc::O_DIRECTORY | libc::O_PATH;
 
-const NAMESPACES: i32 = libc::CLONE_NEWNS
-    | libc::CLONE_NEWCGROUP
-    | libc::CLONE_NEWUTS
-    | libc::CLONE_NEWIPC
-    | libc::CLONE_NEWUSER
-    | libc::CLONE_NEWPID
-    | libc::CLONE_NEWNET;
+/// The `clone` flags that a guest may use. The others create a namespace, or change the child's
+/// tracer (`CLONE_UNTRACED`, `CLONE_PTRACE`) or parent (`CLONE_PARENT`).
+const ALLOWED_CLONE_FLAGS: i32 = libc::CLONE_VM
+    | libc::CLONE_FS
+    | libc::CLONE_FILES
+    | libc::CLONE_SIGHAND
+    | libc::CLONE_PIDFD
+    | libc::CLONE_VFORK
+    | libc::CLONE_THREAD
+    | libc::CLONE_SYSVSEM
+    | libc::CLONE_SETTLS
+    | libc::CLONE_PARENT_SETTID
+    | libc::CLONE_CHILD_CLEARTID
+    | libc::CLONE_DETACHED
+    | libc::CLONE_CHILD_SETTID
+    | libc::CLONE_IO;
 
 /// Describes a syscall that the seccomp filter rejected because of its ABI, for the log.
 pub(crate) fn describe_unsupported_abi(number: u32, architecture: u32) -> String {
@@ -225,6 +234,7 @@ macro_rules! denied {
 
 denied! {
     /// Syscalls that fail with ENOSYS. Programs fall back to alternatives that can be intercepted.
+    /// The filter cannot read the flags of `clone3`, and io_uring creates untraced threads.
     UNSUPPORTED:
     SYS_io_uring_setup SYS_rseq SYS_clone3 SYS_futex_waitv SYS_perf_event_open SYS_userfaultfd
     SYS_io_setup
@@ -329,11 +339,19 @@ pub(crate) fn seccomp_filter(has_sdk: bool) -> Vec<u8> {
         is(0, 0, 1),
         answer(libc::SECCOMP_RET_ALLOW),
         answer(libc::SECCOMP_RET_TRACE),
-        // Deny `clone` with namespace flags, like the other privileged syscalls.
-        is(libc::SYS_clone as u32, 0, 4),
+        // Without the allowed flags, the argument of `clone` must be the exit signal SIGCHLD or 0.
+        is(libc::SYS_clone as u32, 0, 6),
         argument(0),
-        has(NAMESPACES, 0, 1),
+        instruction(libc::BPF_ALU | libc::BPF_AND | libc::BPF_K, !ALLOWED_CLONE_FLAGS as u32, 0, 0),
+        is(0, 2, 0),
+        is(libc::SIGCHLD as u32, 1, 0),
         answer(forbidden),
+        answer(libc::SECCOMP_RET_ALLOW),
+        // Deny seccomp listeners: they take precedence over the tracer, and can continue a syscall.
+        is(libc::SYS_seccomp as u32, 0, 4),
+        argument(1),
+        has(libc::SECCOMP_FILTER_FLAG_NEW_LISTENER as i32, 0, 1),
+        answer(libc::SECCOMP_RET_ERRNO | libc::EINVAL as u32),
         answer(libc::SECCOMP_RET_ALLOW),
         // Intercept `fcntl` only for blocking lock requests.
         is(libc::SYS_fcntl as u32, 0, 5),

@@ -152,6 +152,32 @@ def namespaces():
     return made
 
 
+def unusual_children():
+    """Children whose tracer, parent or exit signal differs from that of `fork`."""
+    untraced, chld = 0x800000, signal.SIGCHLD
+    kinds = {
+        "untraced": untraced | chld, "untraced without a signal": untraced, "untraced vfork": untraced | 0x4000 | chld,
+        "untraced with high bits": 1 << 40 | untraced | chld, "ptrace": 0x2000 | chld, "sibling": 0x8000 | chld,
+        "exit signal": signal.SIGWINCH,
+    }  # fmt: skip
+    calls = {name: (native(56, 220), ctypes.c_ulong(flags), 0, 0, 0, 0) for name, flags in kinds.items()}
+    calls["clone3"] = (435, struct.pack("8Q", untraced, 0, 0, 0, chld, 0, 0, 0), 64)
+    made = []
+    for name, args in calls.items():
+        child = os.fork()  # the init process cannot have a sibling
+        if child == 0:
+            os._exit(0 if libc.syscall(*args) >= 0 else 1)
+        if os.waitpid(child, 0)[1] == 0:
+            made.append(name)
+    return made
+
+
+def a_seccomp_listener():
+    allow = ctypes.create_string_buffer(struct.pack("HBBI", 6, 0, 0, 0x7FFF0000))
+    libc.prctl(38, 1, 0, 0, 0)  # PR_SET_NO_NEW_PRIVS
+    return call(native(317, 277), 1, 8, struct.pack("HP", 1, ctypes.addressof(allow)))
+
+
 def mounts():
     tried = [(b"proc", b"/tmp", b"proc", 0), (b"/", b"/tmp", None, 4096), (None, b"/proc/sys", None, 4096 | 32)]
     return [made[1] for made in tried if libc.mount(*made, None) == 0]
@@ -239,7 +265,8 @@ def its_own_files():
 ATTACKS = [
     files_outside, secrets_of_the_system, settings_of_the_kernel, what_the_kernel_tells, kernel_file_systems, devices,
     the_real_null_device, processes_outside, its_tracer, unix_sockets, a_unix_socket_in_its_own_directory, abstract_sockets,
-    the_real_network, other_kinds_of_sockets, a_new_interface, namespaces, mounts, calls_for_administrators,
+    the_real_network, other_kinds_of_sockets, a_new_interface, namespaces, unusual_children, a_seccomp_listener, mounts,
+    calls_for_administrators,
     keys_typed_for_its_owner, memory_of_others, what_it_inherits, a_core_dump, the_last_to_be_killed, other_architectures, its_own_files,
 ]  # fmt: skip
 
