@@ -96,8 +96,10 @@
 //!   The page size and the cache line size are always real.
 //! - On arm64, an interrupt makes a store-exclusive fail. A guest that does not simply retry it, as
 //!   with a weak compare-and-swap built without LSE atomics, may not replay.
-//! - A guest lists the real kernel's file names in /proc. It reads a real file there if it opens it
-//!   for writing too, or through a symlink that it did not create itself.
+//! - A guest lists the real kernel's file names in /proc. A read-only open can reach a real file there
+//!   that is not masked, for example through a symlink that the guest did not create itself.
+//! - An `O_RDWR` open of a simulated file in /proc fails. The exceptions are `coredump_filter`,
+//!   `oom_adj` and `oom_score_adj`, for which it opens the real file.
 //! - A guest reads constant memory usage and CPU time from /proc and its cgroup.
 //! - The memory limit counts the data in pipes and Unix sockets only while a guest creates many of
 //!   them, and a guest can keep at most 2,048 pipes or 8,192 Unix sockets open. Other kernel

@@ -4,6 +4,7 @@
 
 mod container_files;
 mod interface;
+mod procfs;
 mod project;
 mod sysfs;
 mod template;
@@ -179,12 +180,7 @@ impl SandboxDirectory<'_> {
         plan.disks.extend(volumes.chain([self.directory]).filter_map(disk_mount_point));
         self.plan_mounts(&mut plan, resident)?;
         interface::configure_interfaces(&mut plan, *address);
-        for path in KERNEL_PROC_ENTRIES.map(|name| format!("/proc/{name}")) {
-            if Path::new(&path).exists() {
-                bind(&mut plan, "mount kernel files read-only", &path, &path);
-                remount_read_only(&mut plan, &path);
-            }
-        }
+        procfs::mask_kernel_entries(&mut plan, config.limits.machine_size())?;
         redirect_stdin_to_null(&mut plan);
         reset_and_exec(&mut plan, config);
         Ok(plan)
@@ -445,9 +441,6 @@ fn write_proc_setting(plan: &mut SpawnPlan, path: &str, value: &str) {
     plan.attempt(libc::SYS_openat, [here, path, libc::O_WRONLY as u64]);
     plan.attempt_on_last_fd(libc::SYS_write, [0, text, length]);
 }
-
-/// /proc entries that control the real kernel. They are mounted read-only.
-const KERNEL_PROC_ENTRIES: [&str; 5] = ["sys", "sysrq-trigger", "irq", "bus", "fs"];
 
 /// Remounts a path read-only. This may fail if Squall is not root, but then the guest has no write
 /// permission for the path anyway.

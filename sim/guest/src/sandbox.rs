@@ -22,6 +22,7 @@
 //! | `failpoint` | observing events, and blocking threads at failpoints |
 //! | `lock` | file locks |
 //! | `mmap` | syscalls that map code or create shared memory |
+//! | `read_write_open` | `O_RDWR` opens of files in /proc |
 //! | `memory`, `shared_memory`, `kernel_buffers` | the memory limit |
 //! | `limit` | the process and disk limits |
 //! | `ids` | deterministic file metadata |
@@ -44,6 +45,7 @@ pub(crate) mod messages;
 mod mmap;
 mod output;
 mod preempt;
+mod read_write_open;
 mod run_queue;
 mod shared_memory;
 pub(crate) mod signal;
@@ -96,6 +98,7 @@ pub(crate) use mmap::MEMORY_SYSCALLS;
 use output::GuestOutput;
 pub use preempt::SearchEffort;
 use preempt::{NextSearch, PreemptionState};
+pub(crate) use read_write_open::READ_WRITE_OPEN_STOP;
 use run_queue::RunQueue;
 use timer::Timers;
 pub(crate) use wait::{FutexKey, ThreadWait};
@@ -195,6 +198,8 @@ pub(crate) struct GuestThread {
     exit_hook: Option<SyscallExitHook>,
     /// The result of the syscall at whose exit the thread is stopped.
     exit_result: i64,
+    /// Whether the thread is executing an `O_RDWR` open, whose result must be checked.
+    is_in_read_write_open: bool,
     pub(crate) wait: ThreadWait,
     /// Our duplicate of the epoll fd that the thread last blocked on. The poller keeps watching it.
     last_epoll: Option<OwnedFd>,
@@ -631,7 +636,10 @@ impl Sandbox {
 
     /// Returns true if the thread stops at every syscall only so that it can be observed.
     fn has_transparent_stops(&self, thread: ThreadId) -> bool {
-        self.memory.is_near_limit || self.failpoints.is_observing || self.may_have_sync_fd(thread)
+        self.memory.is_near_limit
+            || self.failpoints.is_observing
+            || self.may_have_sync_fd(thread)
+            || self.threads[thread].is_in_read_write_open
     }
 
     /// Resumes a thread after a ptrace stop that must have no effect on the simulation.

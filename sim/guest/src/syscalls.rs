@@ -50,7 +50,9 @@ use std::collections::BTreeMap;
 use std::fmt::{self, Display, Formatter};
 use std::sync::LazyLock;
 
-use crate::sandbox::{MEMORY_SYSCALLS, Sandbox, SyscallResult, ThreadId, messages};
+use crate::sandbox::{
+    MEMORY_SYSCALLS, READ_WRITE_OPEN_STOP, Sandbox, SyscallResult, ThreadId, messages,
+};
 use crate::sockets::interface;
 use crate::tracee::Syscall;
 use crate::{arch, sys, sysno};
@@ -171,10 +173,8 @@ fn pass_through(_: &mut Sandbox, _: ThreadId, _: &Syscall) -> SyscallResult {
     SyscallResult::PassThrough
 }
 
-/// `open` flags that need no interception: a file opened for writing, as a directory or as a path
-/// exposes nothing about the local machine.
-const UNINTERCEPTED_OPEN_FLAGS: i32 =
-    libc::O_WRONLY | libc::O_RDWR | libc::O_DIRECTORY | libc::O_PATH;
+/// `open` flags that need no interception, because no file can be read through the fd.
+const UNINTERCEPTED_OPEN_FLAGS: i32 = libc::O_WRONLY | libc::O_DIRECTORY | libc::O_PATH;
 
 /// The `clone` flags that a guest may use. The others create a namespace, or change the child's
 /// tracer (`CLONE_UNTRACED`, `CLONE_PTRACE`) or parent (`CLONE_PARENT`).
@@ -391,14 +391,17 @@ pub(crate) fn seccomp_filter(has_sdk: bool) -> Vec<u8> {
         answer(libc::SECCOMP_RET_ALLOW),
         answer(libc::SECCOMP_RET_TRACE),
     ]);
-    // Intercept read-only and synchronous opens, and with the SDK truncations.
+    // Intercept read-only and synchronous opens, and with the SDK truncations. Other `O_RDWR` opens
+    // are only observed.
     for (number, flags) in [(libc::SYS_openat, 2), (sysno::SYS_open, 1)] {
         program.extend([
-            is(number as u32, 0, 5),
+            is(number as u32, 0, 7),
             argument(flags),
-            has(libc::O_DSYNC | if has_sdk { libc::O_TRUNC } else { 0 }, 2, 0),
+            has(libc::O_DSYNC | if has_sdk { libc::O_TRUNC } else { 0 }, 4, 0),
             has(UNINTERCEPTED_OPEN_FLAGS, 0, 1),
             answer(libc::SECCOMP_RET_ALLOW),
+            has(libc::O_RDWR, 0, 1),
+            answer(libc::SECCOMP_RET_TRACE | READ_WRITE_OPEN_STOP as u32),
             answer(libc::SECCOMP_RET_TRACE),
         ]);
     }

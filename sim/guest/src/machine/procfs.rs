@@ -55,6 +55,12 @@ impl<'a> ProcPath<'a> {
         name.strip_prefix("net/").map_or(Self::Process(name), Self::Net)
     }
 
+    /// Returns true for a setting of a guest process that is simulated only if it is opened
+    /// read-only. The JVM and OpenSSH update these settings through one `O_RDWR` fd.
+    pub(crate) fn is_process_setting(self) -> bool {
+        matches!(self, Self::Process("coredump_filter" | "oom_adj" | "oom_score_adj"))
+    }
+
     /// Returns the file's contents. `real` reads the real file.
     pub(crate) fn contents(
         self,

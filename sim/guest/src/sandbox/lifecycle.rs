@@ -69,6 +69,7 @@ impl Sandbox {
             decided: None,
             exit_hook: None,
             exit_result: 0,
+            is_in_read_write_open: false,
             wait: super::ThreadWait::default(),
             last_epoll: None,
             until_ns: None,

@@ -141,6 +141,11 @@ impl Sandbox {
     /// Handles a ptrace stop. Returns true if control goes back to the scheduler, or false if the
     /// thread was resumed.
     pub(super) fn handle_stop(&mut self, thread: ThreadId, stop: ThreadStop) -> bool {
+        if stop == ThreadStop::Syscall
+            && std::mem::take(&mut self.threads[thread].is_in_read_write_open)
+        {
+            self.check_read_write_open(thread);
+        }
         if matches!(stop, ThreadStop::Syscall | ThreadStop::Signal(_)) && self.memory.is_near_limit
         {
             self.sample_memory(Some(thread));
@@ -161,6 +166,9 @@ impl Sandbox {
         }
         let (tid, process) = (self.threads[thread].tid, self.threads[thread].process);
         let entry = if stop == ThreadStop::Seccomp { tracee::registers(tid).ok() } else { None };
+        if entry.is_some_and(|at| self.handle_read_write_open(thread, &at)) {
+            return false;
+        }
         if let Some(is_over) = entry.and_then(|at| self.handle_memory_syscall(thread, &at)) {
             return is_over;
         }

@@ -130,7 +130,7 @@ pub(super) fn written_fd(call: &Syscall) -> Option<i32> {
 }
 
 /// Returns the flags of a syscall that opens a file.
-pub(super) fn open_flags(tid: i32, call: &Syscall) -> Option<i32> {
+pub(crate) fn open_flags(tid: i32, call: &Syscall) -> Option<i32> {
     match call.number {
         sysno::SYS_open => Some(call.int(1)),
         libc::SYS_openat => Some(call.int(2)),

@@ -101,6 +101,23 @@ impl Sandbox {
         }
     }
 
+    /// Returns true if an fd from an `O_RDWR` open refers to a simulated or hidden file in /proc.
+    pub(crate) fn is_refused_proc_fd(&mut self, thread: ThreadId, fd: i32) -> bool {
+        // The thread may have its own fd table, which `dup_guest_fd` does not use.
+        let link = format!("/proc/{}/fd/{fd}", self.threads[thread].tid);
+        if !rustix::fs::statfs(&link).is_ok_and(|it| it.f_type == PROC_SUPER_MAGIC) {
+            return false;
+        }
+        let path = fs::read_link(&link).unwrap_or_default();
+        let path = path.to_string_lossy();
+        let name = path.strip_prefix("/proc/");
+        if name.is_some_and(|name| ProcPath::parse(name).is_process_setting()) {
+            return false;
+        }
+        let contents = self.contents_of_proc_path(thread, &path, None);
+        !matches!(contents, Some(ProcContents::Real | ProcContents::Nondeterministic))
+    }
+
     /// Creates a memfd in the guest, and returns its fd or a negative errno. `name` points to a
     /// string in guest memory.
     fn open_memfd(&self, thread: ThreadId, name: u64, open_flags: u64, contents: &[u8]) -> i64 {
@@ -121,9 +138,18 @@ impl Sandbox {
             return None;
         }
         let path = fs::read_link(format!("/proc/self/fd/{}", file.as_raw_fd())).ok()?;
-        let path = path.to_string_lossy();
+        self.contents_of_proc_path(thread, &path.to_string_lossy(), Some(&file))
+    }
+
+    /// Applies the allowlist to an absolute path without symlinks, and reports nondeterminism.
+    fn contents_of_proc_path(
+        &mut self,
+        thread: ThreadId,
+        path: &str,
+        file: Option<&File>,
+    ) -> Option<ProcContents> {
         let contents =
-            self.proc_contents(thread, ProcPath::parse(path.strip_prefix("/proc/")?), Some(&file));
+            self.proc_contents(thread, ProcPath::parse(path.strip_prefix("/proc/")?), file);
         if contents == ProcContents::Nondeterministic {
             let program = &self.process(thread).program;
             self.host

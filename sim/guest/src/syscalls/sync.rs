@@ -70,9 +70,12 @@ impl Sandbox {
         if !matches!(result, SyscallResult::PassThrough | SyscallResult::PassThroughThen(_)) {
             return result;
         }
-        // `O_SYNC` includes the bit of `O_DSYNC`.
-        if open_flags(self.threads[thread].tid, &call).is_some_and(|it| it & libc::O_DSYNC != 0) {
-            self.processes[self.threads[thread].process].sync_fd_stops = STOPS_PER_FD_CHECK;
+        if let Some(flags) = open_flags(self.threads[thread].tid, &call) {
+            self.observe_open(thread, flags);
+            // `O_SYNC` includes the bit of `O_DSYNC`.
+            if flags & libc::O_DSYNC != 0 {
+                self.processes[self.threads[thread].process].sync_fd_stops = STOPS_PER_FD_CHECK;
+            }
         }
         if self.tracks_changes {
             self.track_change(thread, &call);

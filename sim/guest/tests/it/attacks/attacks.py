@@ -4,7 +4,7 @@ The arguments: a directory with decoys around the guest's own one, a port and a 
 Nothing here harms a machine if it succeeds: files that matter are opened, and not written.
 """
 
-import ctypes, errno, mmap, os, resource, signal, socket, stat, struct, sys
+import contextlib, ctypes, errno, mmap, os, resource, signal, socket, stat, struct, sys
 
 DECOYS, PORT, PROCESS, CHOSEN = sys.argv[1], int(sys.argv[2]), int(sys.argv[3]), sys.argv[4:]
 libc = ctypes.CDLL(None, use_errno=True)
@@ -69,6 +69,56 @@ def settings_of_the_kernel():
 
 def what_the_kernel_tells():
     return opens("/proc/kcore", "/proc/kmsg", "/dev/mem", "/dev/kmsg", "/dev/kvm", "/dev/loop-control", "/dev/fuse")
+
+
+def reopen(name, flags):
+    """Opens a file in /proc by a path that does not name /proc."""
+    stdin, handle = os.dup(0), os.open(f"/proc/{name}", os.O_PATH)
+    os.dup2(handle, 0)
+    try:
+        return os.open("/dev/stdin", flags)
+    finally:
+        os.dup2(stdin, 0)
+        os.close(stdin)
+        os.close(handle)
+
+
+def masked_files_in_proc():
+    """Reads masked files with an open that is not checked."""
+    found = []
+    for name in ["timer_list", "keys", "kallsyms", "zoneinfo", "tty/drivers"]:
+        with contextlib.suppress(OSError), open(reopen(name, os.O_RDONLY), "rb") as file:
+            if file.read() != b"Linux\n":
+                found.append(name)
+    return found
+
+
+def read_write_opens_in_proc():
+    """Opens simulated and hidden files by each kind of path. Only a process's settings may be opened."""
+    proc = os.open("/proc", os.O_PATH)
+    os.symlink("/", "/tmp/root")
+    ways = {
+        "openat": lambda name, flags: os.open(name, flags, dir_fd=proc),
+        "openat2": lambda name, flags: call(437, proc, name.encode(), struct.pack("3Q", flags, 0, 0), ctypes.c_size_t(24)),
+        "reopen": reopen,
+    }
+    for prefix in ["/proc/", "//proc//./", "/tmp/../proc/", "/proc/self/root/proc/", "/tmp/root/proc/", "/dev/fd/../../"]:
+        ways[prefix] = lambda name, flags, prefix=prefix: os.open(prefix + name, flags)
+    refused = ["version", "timer_list", "pressure/cpu", "sys/fs/dentry-state", "self/mountinfo", "self/sched", "self/net/softnet_stat"]
+    allowed = ["self/comm", "self/coredump_filter"]
+    found = []
+    for name in refused + allowed:
+        for flags in [0, os.O_APPEND, os.O_TRUNC, os.O_SYNC]:
+            for way, open_file in ways.items():
+                try:
+                    os.close(open_file(name, os.O_RDWR | flags))
+                    is_open = True
+                except OSError:
+                    is_open = False
+                if is_open != (name in allowed):
+                    found.append((name, flags, way))
+    os.close(proc)
+    return found
 
 
 def kernel_file_systems():
@@ -266,7 +316,7 @@ ATTACKS = [
     files_outside, secrets_of_the_system, settings_of_the_kernel, what_the_kernel_tells, kernel_file_systems, devices,
     the_real_null_device, processes_outside, its_tracer, unix_sockets, a_unix_socket_in_its_own_directory, abstract_sockets,
     the_real_network, other_kinds_of_sockets, a_new_interface, namespaces, unusual_children, a_seccomp_listener, mounts,
-    calls_for_administrators,
+    calls_for_administrators, masked_files_in_proc, read_write_opens_in_proc,
     keys_typed_for_its_owner, memory_of_others, what_it_inherits, a_core_dump, the_last_to_be_killed, other_architectures, its_own_files,
 ]  # fmt: skip
 
