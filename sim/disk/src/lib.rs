@@ -10,6 +10,7 @@
 //! | [`MetadataJournal`] | uncommitted metadata changes, which become durable in order |
 //! | [`PendingChanges`] | both together, with ext4's ordering rules and bounded memory |
 //! | [`rollback`] | applies the model to a real directory tree |
+//! | [`sparse`] | reads and copies real files without reading their holes |
 //!
 //! Out of scope: latency, and the storage of the current contents.
 
@@ -17,6 +18,7 @@ mod file;
 mod journal;
 mod pending;
 pub mod rollback;
+pub mod sparse;
 
 use squall_fault::SeededRandom;
 

@@ -12,6 +12,7 @@ use std::sync::{Arc, Weak};
 
 use squall_antithesis::EXECUTABLES;
 use squall_disk::rollback::TreeChange;
+use squall_disk::sparse;
 use squall_fault::SeededRandom;
 use squall_fault::disk::FileDamage;
 use squall_host::{Host, pattern};
@@ -163,25 +164,28 @@ impl GuestDisk {
         if generated.any(|own| path.starts_with(own)) {
             return true;
         }
+        let len =
+            |path: &Path| fs::metadata(path).ok().filter(|it| it.is_file()).map(|it| it.len());
+        let has_content = |content: &[u8]| {
+            len(local) == Some(content.len() as u64)
+                && fs::read(local).is_ok_and(|bytes| bytes == content)
+        };
         if let Some((_, content)) = files.iter().find(|(own, _)| own == path) {
-            return fs::read(local).is_ok_and(|bytes| bytes == *content);
+            return has_content(&content[..]);
         }
         let mut trees = trees.iter().rev();
         if let Some(content) =
             trees.find_map(|(to, tree)| tree.contents(path.strip_prefix(to).ok()?))
         {
-            return fs::read(local).is_ok_and(|bytes| bytes == content);
+            return has_content(&content[..]);
         }
         let mut directories = mounts.directories.iter().rev();
         let lower = mounts.files.get(path).cloned().or_else(|| {
             directories
                 .find_map(|(target, source)| Some(source.join(path.strip_prefix(target).ok()?)))
         });
-        let len =
-            |path: &Path| fs::metadata(path).ok().filter(|it| it.is_file()).map(|it| it.len());
-        lower.is_some_and(|lower| {
-            len(&lower) == len(local) && fs::read(lower).ok() == fs::read(local).ok()
-        })
+        let is_copy_of = |lower: &Path| sparse::is_equal(&File::open(lower)?, &File::open(local)?);
+        lower.is_some_and(|lower| len(&lower) == len(local) && is_copy_of(&lower).unwrap_or(false))
     }
 }
 
@@ -202,7 +206,7 @@ fn list_files(directory: &Path, local: &Path, files: &mut Vec<DataFile>) -> io::
 
 /// Inverts `count` distinct bits, or all if there are fewer. Returns their positions as text.
 fn flip_bits(file: &File, count: u32, random: &mut SeededRandom) -> io::Result<String> {
-    let (bits, mut positions) = (used_len(file)? * 8, BTreeSet::new());
+    let (bits, mut positions) = (used_len(file)?.saturating_mul(8), BTreeSet::new());
     while (positions.len() as u64) < bits.min(count.into()) {
         positions.insert(random.between(0, bits - 1));
     }
@@ -222,18 +226,20 @@ fn flip_bits(file: &File, count: u32, random: &mut SeededRandom) -> io::Result<S
 /// Returns the length of a file without its trailing zeros, which are usually preallocated space.
 /// For a file that has only zeros, returns its length.
 fn used_len(file: &File) -> io::Result<u64> {
-    const CHUNK_BYTES: usize = 1 << 16;
-    let (len, zeros) = (file.metadata()?.len(), vec![0; CHUNK_BYTES]);
-    let (mut end, mut buffer) = (len, zeros.clone());
-    while end > 0 {
-        let start = end.saturating_sub(CHUNK_BYTES as u64);
-        let chunk = &mut buffer[..(end - start) as usize];
-        file.read_exact_at(chunk, start)?;
-        // Comparing slices is much faster than searching them.
-        if *chunk != zeros[..chunk.len()] {
-            return Ok(start + chunk.iter().rposition(|byte| *byte != 0).unwrap_or(0) as u64 + 1);
-        }
-        end = start;
+    let len = file.metadata()?.len();
+    Ok(sparse::last_nonzero(file)?.map_or(len, |offset| offset + 1))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn bit_flip_in_a_sparse_terabyte_changes_its_data() {
+        let file = tempfile::tempfile().unwrap();
+        file.write_all_at(b"x", 0).unwrap();
+        file.set_len(1 << 40).unwrap();
+        let flipped = flip_bits(&file, 1, &mut SeededRandom::new(1, "offset")).unwrap();
+        assert!(flipped.starts_with("byte 0 bit "), "{flipped}");
     }
-    Ok(len)
 }

@@ -8,9 +8,9 @@ use std::os::unix::fs::{
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use rustix::fs::{CWD, FileType, Mode, sendfile};
-use rustix::io::retry_on_intr;
+use rustix::fs::{CWD, FileType, Mode};
 use rustix::process::geteuid;
+use squall_disk::sparse;
 use squall_host::Host;
 
 use crate::filesystem::{GuestFiles, volumes};
@@ -80,20 +80,12 @@ pub(crate) fn copy_directory(from: &Path, to: &Path) -> io::Result<u64> {
     Ok(size_bytes)
 }
 
-/// Copies a file with half the syscalls of `fs::copy`. This matters because each run of a sweep may
-/// copy a thousand small database files.
+/// Copies a file with its owner and mode. Returns its size in bytes, without holes.
 pub(crate) fn copy_file(from: &Path, to: &Path) -> io::Result<u64> {
     let own = File::open(from)?;
     let copy = File::options().write(true).create(true).truncate(true).mode(0o600).open(to)?; // the file may be a secret
-    let about = own.metadata()?;
-    let mut size_bytes = 0;
-    while size_bytes < about.len() {
-        match retry_on_intr(|| sendfile(&copy, &own, None, about.len() as usize))? {
-            0 => break, // the file was truncated
-            sent => size_bytes += sent as u64,
-        }
-    }
-    copy_ownership(&copy, &about)?;
+    let size_bytes = sparse::copy(&own, &copy)?;
+    copy_ownership(&copy, &own.metadata()?)?;
     Ok(size_bytes)
 }
 

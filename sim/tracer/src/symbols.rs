@@ -4,12 +4,19 @@ use object::{Object, ObjectSegment, ObjectSymbol, SymbolKind};
 
 use crate::proc::{self, Mapping};
 
+/// Maximum size of a file whose symbols are read. A guest can map a sparse file of any size.
+const FILE_MAX_BYTES: u64 = 1 << 30;
+
 /// Returns the demangled name of the function at an address, if its ELF file has a symbol for it.
 pub fn function_name(pid: i32, address: u64) -> Option<String> {
     let mappings = proc::mappings(pid).into_iter();
     let is_there = |one: &Mapping| (one.start..one.end).contains(&address);
     let code = mappings.into_iter().find(is_there)?;
-    let file = std::fs::read(format!("/proc/{pid}/root{}", code.path)).ok()?;
+    let path = format!("/proc/{pid}/root{}", code.path);
+    if !std::fs::metadata(&path).is_ok_and(|it| it.is_file() && it.len() <= FILE_MAX_BYTES) {
+        return None;
+    }
+    let file = std::fs::read(path).ok()?;
     let file = object::File::parse(&*file).ok()?;
     let at = address - code.start + code.offset;
     let address = file.segments().find_map(|segment| {

@@ -9,10 +9,10 @@ use std::os::unix::fs::{FileExt, MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use rustix::fs::{Mode, OFlags, ResolveFlags, SeekFrom};
+use rustix::fs::{Mode, OFlags, ResolveFlags};
 use rustix::io::Errno;
 
-use crate::CachedFile;
+use crate::{CachedFile, sparse};
 
 /// An inode of any type.
 #[derive(Clone)]
@@ -106,14 +106,6 @@ impl CachedFile for Inode {
     }
 
     fn data_ranges(&self, range: Range<u64>) -> Vec<Range<u64>> {
-        let seek = |to| rustix::fs::seek(&*self.fd, to).map_or(range.end, |it| it.min(range.end));
-        let mut ranges = Vec::new();
-        let mut start = seek(SeekFrom::Data(range.start));
-        while start < range.end {
-            let end = seek(SeekFrom::Hole(start));
-            ranges.push(start..end);
-            start = seek(SeekFrom::Data(end));
-        }
-        ranges
+        sparse::data_ranges(&self.fd, range)
     }
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::ffi::OsStr;
 use std::fs::{self, File, Metadata};
-use std::io::{self, Read, Seek, SeekFrom};
+use std::io;
 use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::{FileExt, MetadataExt, lchown, symlink};
 use std::path::{Path, PathBuf};
@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 use rustix::fs::{AtFlags, CWD, FallocateFlags, FileType, Mode, XattrFlags};
 
 use super::inode::Inode;
-use crate::{CachedFile, FileEdit};
+use crate::{CachedFile, FileEdit, sparse};
 
 /// The attributes that mark an overlayfs directory as opaque, with and without root.
 const OPAQUE_XATTRS: [&str; 2] = ["trusted.overlay.opaque", "user.overlay.opaque"];
@@ -103,7 +103,9 @@ pub(super) fn apply_edits(inode: &Inode, edits: Vec<FileEdit>) -> io::Result<()>
 fn recreate(inode: &Inode, path: &Path) -> io::Result<()> {
     let metadata = inode.fd.metadata()?;
     match FileType::from_raw_mode(metadata.mode()) {
-        FileType::RegularFile => copy_sparse(&inode.clone().readable()?, File::create_new(path)?)?,
+        FileType::RegularFile => {
+            sparse::copy_data(&inode.reopen(false)?, &File::create_new(path)?, metadata.len())?;
+        }
         FileType::Directory => {
             fs::create_dir(path)?;
             let is_set =
@@ -119,16 +121,6 @@ fn recreate(inode: &Inode, path: &Path) -> io::Result<()> {
         kind => rustix::fs::mknodat(CWD, path, kind, Mode::empty(), metadata.rdev())?,
     }
     copy_owner_and_mode(&metadata, path)
-}
-
-fn copy_sparse(from: &Inode, mut to: File) -> io::Result<()> {
-    let len = from.size();
-    for range in from.data_ranges(0..len) {
-        (&*from.fd).seek(SeekFrom::Start(range.start))?;
-        to.seek(SeekFrom::Start(range.start))?;
-        io::copy(&mut (&*from.fd).take(range.end - range.start), &mut to)?;
-    }
-    to.set_len(len)
 }
 
 fn copy_owner_and_mode(from: &Metadata, to: &Path) -> io::Result<()> {

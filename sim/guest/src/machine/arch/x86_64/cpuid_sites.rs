@@ -22,6 +22,8 @@ pub(crate) const CPUID: [u8; 2] = [0x0f, 0xa2];
 
 /// Limits the memory that a malformed file can make us allocate.
 const READ_MAX_BYTES: u64 = 64 << 20;
+/// Limits the time that is spent on a sparse file with huge sections.
+const CODE_MAX_BYTES: u64 = 1 << 30;
 const CHUNK_BYTES: u64 = 128 << 10;
 
 /// A `cpuid` instruction in a file.
@@ -85,7 +87,8 @@ impl Section {
 fn sections(file: &File) -> Option<Sections> {
     let (data, endian) = (ReadCache::new(file), LittleEndian);
     let header = FileHeader64::<LittleEndian>::parse(&data).ok()?;
-    if header.e_machine(endian) != EM_X86_64 {
+    // With extended numbering, `e_shnum` is 0 and the size of the section table is unbounded.
+    if header.e_machine(endian) != EM_X86_64 || header.e_shnum(endian) == 0 {
         return None;
     }
     let table = header.sections(endian, &data).ok()?;
@@ -101,7 +104,10 @@ fn sections(file: &File) -> Option<Sections> {
             && header.sh_flags(endian) & u64::from(SHF_EXECINSTR) != 0
     });
     let eh_frame = table.section_by_name(endian, b".eh_frame").and_then(|(_, it)| section(it));
-    Some(Sections { code: code.filter_map(section).collect(), eh_frame })
+    let code: Vec<Section> = code.filter_map(section).collect();
+    let code_bytes =
+        code.iter().map(|it| it.offsets.end - it.offsets.start).fold(0, u64::saturating_add);
+    (code_bytes <= CODE_MAX_BYTES).then_some(Sections { code, eh_frame })
 }
 
 /// Returns the file offsets at which the bytes of `cpuid` occur in a section.
