@@ -38,7 +38,7 @@ pub(crate) fn compare(args: &CompareArgs, context: &Context) -> CommandResult {
         files::check(page, OutputFormat::HTML)?;
     }
     if let Some(other) = &args.other {
-        return records::compare(args, other);
+        return records::compare(args, other, &context.invocation);
     }
     if args.selection.explore {
         return Err(bad_input(

@@ -188,7 +188,7 @@ impl Cli {
             CliCommand::Init(args) => init::init(&args, context),
             CliCommand::Shrink(args) => shrink::shrink(&args, context),
             CliCommand::Why(args) => why::why(&args, context),
-            CliCommand::Report(args) => report::report(&args),
+            CliCommand::Report(args) => report::report(&args, &context.invocation),
             CliCommand::Clean { images: true, .. } => clean::images(),
             CliCommand::Clean { images: false, context } => clean::clean(context.as_deref()),
             CliCommand::List { directory } => scenarios::list(&directory),

@@ -4,23 +4,37 @@ use std::io::{self, Read};
 use std::path::Path;
 
 use squall_host::{Diagnostic, Origin};
-use squall_record::RunRecord;
+use squall_record::{Invocation, RunRecord, shell_quote};
+use squall_report::untrusted::one_line;
 use squall_scenario::Secrets;
 
-use crate::exit::{CommandExit, bad_input};
+use crate::exit::{CommandExit, bad_input, print_stderr};
 
-/// Reads a record and removes its control characters. Prints any error.
-pub(crate) fn read(file: &Path) -> Result<RunRecord, CommandExit> {
+/// Maximum length of the recorded options in a warning, in characters.
+const OPTIONS_CHARS_MAX: usize = 500;
+
+/// Reads a record, removes its control characters, and restricts its replay command to the
+/// permissions of `reader`. Prints any error.
+pub(crate) fn read(file: &Path, reader: &Invocation) -> Result<RunRecord, CommandExit> {
     let record = crate::input::read(file)
         .and_then(|bytes| serde_json::from_slice(&bytes).map_err(io::Error::from))
         .and_then(check_times);
-    let mut record = record.map_err(|error| {
+    let mut record: RunRecord = record.map_err(|error| {
         let file = file.display();
         bad_input(format_args!(
             "{file}: cannot read the record: {error}\n  help: `squall run FILE --record run.json` writes one"
         ))
     })?;
     Secrets::default().mask(&mut record);
+    let omitted = record.origin.replay.as_mut().map(|replay| replay.restrict_to(reader));
+    if let Some(options) = omitted.filter(|options| !options.is_empty()) {
+        let options = Vec::from_iter(options.iter().map(|word| shell_quote(word))).join(" ");
+        print_stderr(format_args!(
+            "warning: {}: the replay command omits the recorded options `{}`\n  help: add them only if you trust the record",
+            file.display(),
+            one_line(&options, OPTIONS_CHARS_MAX)
+        ));
+    }
     Ok(record)
 }
 

@@ -8,7 +8,7 @@ mod recorded;
 
 use std::path::{Path, PathBuf};
 
-use squall_record::{Replay, Selection, Summary};
+use squall_record::{Replay, Selection, Summary, as_operand};
 use squall_report::untrusted::one_line;
 use squall_scenario::ScenarioPlan;
 use squall_testbed::fingerprint::{self, Fingerprint};
@@ -16,7 +16,7 @@ use squall_testbed::fingerprint::{self, Fingerprint};
 use crate::args::{RunArgs, RunPlatform, SelectedRun, is_selection};
 use crate::exit::{CommandExit, bad_input, print_stderr};
 use crate::permissions::PermissionArgs;
-use crate::scenarios::{ResolvedFile, as_operand};
+use crate::scenarios::ResolvedFile;
 
 /// Maximum length of text from a record in a message, in characters.
 const TEXT_CHARS_MAX: usize = 500;

@@ -4,7 +4,7 @@ use std::fs::File;
 use std::io::{self, BufWriter};
 use std::path::{Path, PathBuf};
 
-use squall_record::RunRecord;
+use squall_record::{Invocation, RunRecord};
 use squall_report::{junit, markdown, page, perfetto};
 use squall_view::output::OutputFormat;
 
@@ -57,9 +57,9 @@ pub(crate) struct ReportArgs {
 }
 
 /// Runs `squall report`. Without an output option, prints the text report.
-pub(crate) fn report(args: &ReportArgs) -> CommandResult {
+pub(crate) fn report(args: &ReportArgs, invocation: &Invocation) -> CommandResult {
     args.reports.check(None)?;
-    let record = record::read(&args.record)?;
+    let record = record::read(&args.record, invocation)?;
     if let Some(format) = args.history.history {
         return history::print(&record, format, &args.history);
     }

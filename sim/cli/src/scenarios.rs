@@ -49,11 +49,6 @@ pub(crate) fn file(named: &str) -> Result<PathBuf, String> {
     Ok(path)
 }
 
-/// Prefixes a path that a printed command would otherwise pass as an option.
-pub(crate) fn as_operand(path: PathBuf) -> PathBuf {
-    if path.to_string_lossy().starts_with('-') { Path::new(".").join(path) } else { path }
-}
-
 /// Resolves a FILE argument. A directory resolves to its only scenario, or to its [`system_file`]
 /// if it has no scenario.
 pub(crate) fn resolve(named: &str) -> Result<ResolvedFile, String> {

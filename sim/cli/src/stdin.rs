@@ -25,7 +25,7 @@ const INPUT_MAX_BYTES: u64 = 4 << 20;
 /// Returns the path in an argument. For `-`, saves the standard input and returns that file.
 pub(crate) fn path(argument: &str) -> Result<PathBuf, String> {
     if argument != "-" {
-        return Ok(crate::scenarios::as_operand(argument.into()));
+        return Ok(squall_record::as_operand(argument.into()));
     }
     let example = "for example: `helm template . | squall run -`";
     let (stdin, mut text) = (io::stdin(), String::new());

@@ -73,7 +73,7 @@ pub use operation::{Dependency, Operation, OperationOwner};
 pub use origin::{BuildInfo, Origin};
 pub use process::{ProcessExit, ProcessLife, Terminator};
 pub use property::{Property, PropertyExample, PropertyKind, UnmetProperty};
-pub use replay::{Invocation, Replay};
+pub use replay::{Invocation, Replay, as_operand, shell_quote};
 pub use request::{Failure, HttpResult, Outcome, RequestRecord};
 pub use request_trace::RequestTrace;
 pub use selection::{Selection, option_words};

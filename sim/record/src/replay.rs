@@ -1,17 +1,18 @@
 //! The command lines that repeat a run.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
 use crate::Selection;
+use crate::untrusted::is_unprintable;
 
 /// The program name and the global options of a command line.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Invocation {
     /// `squall`, or the name of a custom binary.
     pub program: String,
-    /// The `--allow-…` options, without quoting. They are printed, but never applied from a record.
+    /// The `--allow-…` options, without quoting. Those of a saved record are never applied.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub grants: Vec<String>,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -74,15 +75,69 @@ impl Replay {
     /// Returns the command line for a subcommand such as `run`, quoted for a POSIX shell.
     pub fn command(&self, subcommand: &str) -> String {
         let options = self.invocation.options(&self.selection, self.seed);
-        let start = [&self.invocation.program, subcommand, &self.file].into_iter();
+        let file = as_operand(PathBuf::from(&self.file)).display().to_string();
+        let start = [self.invocation.program.as_str(), subcommand, file.as_str()].into_iter();
         let words = start.chain(options.iter().chain(&self.run_options).map(String::as_str));
-        Vec::from_iter(words.map(quote)).join(" ")
+        Vec::from_iter(words.map(shell_quote)).join(" ")
+    }
+
+    /// Makes a command from an untrusted record safe to run. It keeps the selected run and the
+    /// restrictions, and takes the program and the permissions from `reader`. Returns the recorded
+    /// options that it omits, without quoting.
+    pub fn restrict_to(&mut self, reader: &Invocation) -> Vec<String> {
+        let recorded = std::mem::replace(&mut self.invocation, reader.clone());
+        self.invocation.no_build |= recorded.no_build;
+        let mut omitted = std::mem::take(&mut self.run_options);
+        if recorded.grants != reader.grants {
+            omitted.extend(recorded.grants);
+        }
+        match (reader.allows_pulls, recorded.allows_pulls) {
+            (None, Some(false)) => self.invocation.allows_pulls = Some(false),
+            (None, Some(true)) => omitted.push("--pull=missing".to_owned()),
+            _ => {}
+        }
+        omitted
     }
 }
 
-fn quote(word: &str) -> String {
-    if word.chars().all(|char| char.is_alphanumeric() || "%+,-./:=@_".contains(char)) {
+/// Prefixes a path that a command would otherwise parse as an option.
+pub fn as_operand(path: PathBuf) -> PathBuf {
+    if path.to_string_lossy().starts_with('-') { Path::new(".").join(path) } else { path }
+}
+
+/// Quotes a word for a POSIX shell. The result is one line without control characters, so escaping
+/// it for a report cannot change the quoting.
+pub fn shell_quote(word: &str) -> String {
+    let is_plain = |char: char| char.is_alphanumeric() || "%+,-./:=@_".contains(char);
+    if !word.is_empty() && word.chars().all(is_plain) {
         return word.to_owned();
     }
-    format!("'{}'", word.replace('\'', r"'\''"))
+    if !word.contains(|char: char| char.is_control() || is_unprintable(char)) {
+        return format!("'{}'", word.replace('\'', r"'\''"));
+    }
+    // With only octal escapes, this is one word even in a shell that lacks `$'…'`.
+    let escape = |byte: u8| match byte {
+        b' '..=b'~' if !b"'\\".contains(&byte) => char::from(byte).to_string(),
+        _ => format!("\\{byte:03o}"),
+    };
+    format!("$'{}'", String::from_iter(word.bytes().map(escape)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn file_is_one_operand_on_one_line() {
+        let invocation = Invocation { program: "squall".to_owned(), ..Invocation::default() };
+        for (file, operand) in [
+            ("s.yaml; touch pwned #", "'s.yaml; touch pwned #'"),
+            ("--allow-path=/", "./--allow-path=/"),
+            ("", "''"),
+            ("a\n'\\\u{1b}[", r"$'a\012\047\134\033['"),
+        ] {
+            let command = invocation.run_command(file, &Selection::default(), 1);
+            assert_eq!(command, format!("squall run {operand} --seed 1"));
+        }
+    }
 }

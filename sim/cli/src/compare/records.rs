@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use squall_record::RunRecord;
+use squall_record::{Invocation, RunRecord};
 use squall_report::comparison::RunComparison;
 use squall_report::metrics::MetricTolerance;
 use squall_report::page::{self, NamedRun};
@@ -13,12 +13,12 @@ use crate::text_stdout::TextStdout;
 use crate::{files, record};
 
 /// Prints the differences between two records, and writes the HTML report if requested.
-pub(super) fn compare(args: &CompareArgs, other: &Path) -> CommandResult {
+pub(super) fn compare(args: &CompareArgs, other: &Path, invocation: &Invocation) -> CommandResult {
     let files = [args.file.as_path(), other];
     let stems = files.map(|file| file.file_stem().unwrap_or_default().to_string_lossy());
     let run = |file: &Path, stem: &str| {
         let name = if stems[0] == stems[1] { file.display().to_string() } else { stem.to_owned() };
-        Ok::<_, CommandExit>(NamedRun { name, record: record::read(file)? })
+        Ok::<_, CommandExit>(NamedRun { name, record: record::read(file, invocation)? })
     };
     let runs = [run(files[0], &stems[0])?, run(files[1], &stems[1])?];
     let tolerance = MetricTolerance::default();

@@ -142,6 +142,29 @@ fn record_cannot_set_other_options_or_name_a_scenario_elsewhere() {
 }
 
 #[test]
+fn report_takes_neither_the_program_nor_permissions_from_a_record() {
+    let directory = project("replay-report");
+    run(&directory, "run s.yaml --no-build --record run.json", 0);
+    edit_record(&directory, |record| {
+        let replay = &mut record["origin"]["replay"];
+        replay["program"] = json!("tampered");
+        replay["file"] = json!("-s.yaml; touch pwned #");
+        replay["grants"] = json!(["--allow-path", "/tampered"]);
+        replay["allows_pulls"] = json!(true);
+        replay["run_options"] = json!(["--html=tampered"]);
+    });
+    let text = run(&directory, "report edited.json", 0);
+    assert_contains(&text, "replay: squall run './-s.yaml; touch pwned #' --seed 1 --no-build\n");
+    assert_contains(&text, "options `--html=tampered --allow-path /tampered --pull=missing`");
+    run(&directory, "report edited.json --html html --junit junit --markdown markdown", 0);
+    run(&directory, "compare run.json edited.json --html comparison", 0);
+    for file in ["html", "junit", "markdown", "comparison"] {
+        let text = fs::read_to_string(directory.join(file)).unwrap();
+        assert!(!text.contains("tampered") && !text.contains("--pull=missing"), "{file}");
+    }
+}
+
+#[test]
 fn printed_replay_command_verifies_the_trace() {
     let directory = project("replay-command");
     let text = run(&directory, "run s.yaml --variant killed", 1);

@@ -62,8 +62,9 @@ pub(crate) fn update(path: &Path, args: &SweepArgs, context: &Context) -> Comman
             if args.check {
                 exit = CommandExit::Failed;
                 print_stderr(format_args!(
-                    "{shown}:{}: this table is out of date\n    help: squall sweep --update {shown}",
-                    marked.line
+                    "{shown}:{}: this table is out of date\n    help: squall sweep --update {}",
+                    marked.line,
+                    squall_record::shell_quote(&shown)
                 ));
             }
         }
