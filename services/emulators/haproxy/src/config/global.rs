@@ -211,7 +211,7 @@ impl Global {
             "maxconn" => self.maxconn = value::number(keyword, argument, 1..=10_000_000)?,
             "hard-stop-after" => self.hard_stop_after = Some(value::time(argument)?),
             "max-spread-checks" => self.max_spread_checks = Some(value::time(argument)?),
-            "log" => logs::read(arguments, &mut self.logs, notes)?,
+            "log" => logs::read(arguments, &mut self.logs)?,
             "log-tag" => argument.clone_into(&mut self.log_tag),
             "tune.bufsize" => {
                 self.bufsize = value::number(keyword, argument, 1_024..=1_048_576)? as usize;

@@ -108,7 +108,7 @@ impl SectionParser {
         match keyword {
             "option" => self.option(rest, negated, notes)?,
             "log" if negated => proxy.logs = SectionLogs::default(),
-            "log" => logs::read(rest, &mut proxy.logs, notes)?,
+            "log" => logs::read(rest, &mut proxy.logs)?,
             "mode" => {
                 proxy.mode = match argument {
                     "tcp" => ProxyMode::Tcp,

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use http::HeaderName;
 
-use super::context::{ConfigResult, ParseContext, unsupported};
+use super::context::{ConfigResult, unsupported};
 use super::fields::Field;
 
 /// A log target: stdout or stderr, which the container log merges.
@@ -64,11 +64,7 @@ const LEVELS: &[(&str, SyslogLevel)] = &[
 ];
 
 /// Parses the arguments of `log`.
-pub(super) fn read(
-    words: &[&str],
-    logs: &mut SectionLogs,
-    notes: &mut ParseContext,
-) -> ConfigResult {
+pub(super) fn read(words: &[&str], logs: &mut SectionLogs) -> ConfigResult {
     let mut words = words.iter().copied();
     let target = match words.next() {
         None => return Err(invalid!("'log' expects a target and a facility")),
@@ -97,7 +93,6 @@ pub(super) fn read(
             }
             "len" | "sample" => {
                 words.next();
-                notes.record_ignored(format!("log … {word}"));
             }
             _ if facility.is_none() => {
                 let number = FACILITIES.iter().position(|name| *name == word);
@@ -114,11 +109,9 @@ pub(super) fn read(
         }
     }
     let facility = facility.ok_or_else(|| invalid!("'log' expects a facility, such as local0"))?;
-    match target {
-        "stdout" | "stderr" | "fd@1" | "fd@2" => {
-            logs.targets.push(LogTarget { format, facility: facility as u8, level_max })
-        }
-        other => notes.record_ignored(format!("log {other}")),
+    // Other targets are ignored without a note, because they cannot hide a failure.
+    if matches!(target, "stdout" | "stderr" | "fd@1" | "fd@2") {
+        logs.targets.push(LogTarget { format, facility: facility as u8, level_max });
     }
     Ok(())
 }

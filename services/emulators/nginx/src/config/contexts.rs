@@ -13,7 +13,7 @@ pub(super) const UPSTREAM: DirectiveContexts = 32;
 pub(super) const IF: DirectiveContexts = 64;
 /// The context of an `if` block in a `server`.
 pub(super) const SERVER_IF: DirectiveContexts = 128;
-/// Flag: the directive has no effect visible outside the container, even in real nginx.
+/// Flag: the directive cannot hide a failure, so it is ignored without a note.
 pub(super) const NO_VISIBLE_EFFECT: DirectiveContexts = 256;
 /// Flag: the directive may appear more than once in a block.
 pub(super) const REPEATABLE: DirectiveContexts = 512;

@@ -255,10 +255,7 @@ fn parsed_config_lists_listeners_hostnames_and_ignored_directives() {
         .iter()
         .map(|(name, origin)| format!("{name} {}", origin.line))
         .collect();
-    assert_eq!(
-        without,
-        ["worker_processes 2", "multi_accept 3", "sendfile 5", "listen [::]:80 for IPv6 7"]
-    );
+    assert_eq!(without, ["worker_processes 2", "multi_accept 3", "listen [::]:80 for IPv6 7"]);
 }
 
 #[tokio::test]

@@ -14,7 +14,8 @@ use super::scalars::{
     Address, Cores, NetworkMode, Pause, Pull, Size, StopSignal, Subnet, Time, Truth, VariableValue,
 };
 
-/// A key that has no effect on a run, under Docker or Squall, and is ignored without a note.
+/// A key that cannot hide a failure, and is ignored without a note. Other ignored keys are named
+/// next to the verdict.
 type Irrelevant = serde::de::IgnoredAny;
 
 /// Declares structs for YAML mappings, with required keys in parentheses and optional keys in
@@ -119,10 +120,10 @@ mappings! {
         // These keys configure the kernel, the Docker daemon or other tools.
         .. blkio_config cgroup cgroup_parent cpu_count cpu_percent cpu_period cpu_quota cpu_rt_period
         cpu_rt_runtime cpu_shares cpuset credential_spec device_cgroup_rules devices dns_opt dns_search domainname gpus group_add
-        isolation logging mac_address mem_reservation mem_swappiness memswap_limit oom_kill_disable
+        isolation mac_address mem_reservation mem_swappiness memswap_limit oom_kill_disable
         oom_score_adj pids_limit privileged runtime security_opt shm_size storage_opt
         ulimits userns_mode uts
-        annotations: Irrelevant attach: Irrelevant develop: Irrelevant platform: Irrelevant
+        annotations: Irrelevant attach: Irrelevant develop: Irrelevant logging: Irrelevant platform: Irrelevant
         pull_refresh_after: Irrelevant provider: Provider
     }
 
@@ -135,8 +136,9 @@ mappings! {
         dockerfile_inline: Option<String>,
         args: NamedEntries<VariableValue>,
         target: Option<String>,
-        .. additional_contexts cache_from cache_to entitlements extra_hosts isolation labels network no_cache no_cache_filter platforms
-        privileged provenance pull sbom secrets shm_size ssh tags ulimits
+        .. additional_contexts cache_from entitlements extra_hosts isolation network no_cache no_cache_filter platforms
+        privileged pull secrets shm_size ssh ulimits
+        cache_to: Irrelevant labels: Irrelevant provenance: Irrelevant sbom: Irrelevant tags: Irrelevant
     }
 
     Dependency {
@@ -163,7 +165,7 @@ mappings! {
         replicas: Option<Located<u32>>,
         resources: Resources,
         restart_policy: Option<RestartPolicy>,
-        .. endpoint_mode labels placement rollback_config update_config mode: Mode
+        .. endpoint_mode labels: Irrelevant placement rollback_config update_config mode: Mode
     }
 
     Resources {
@@ -215,7 +217,7 @@ mappings! {
         content: Option<String>,
         environment: Option<String>,
         external: External,
-        .. name labels driver driver_opts template_driver
+        .. name labels: Irrelevant driver driver_opts template_driver
     }
 
     ExternalName {

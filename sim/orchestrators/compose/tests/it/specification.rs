@@ -8,6 +8,7 @@
 //! | `KEY VALUE`, `no KEY` | a resolved value; see [`resolved`] |
 //! | `process SERVICE NAME=VALUE` | a variable of the service's process |
 //! | `ignored TEXT` | the report lists the setting |
+//! | `harmless TEXT` | the report does not list the setting |
 //! | `inconclusive TEXT` | the setting makes a run inconclusive; no other project may be |
 //! | `unsupported TEXT` | Compose accepts the project, and Squall rejects it with this error |
 //! | `invalid TEXT` | both reject it |
@@ -135,6 +136,7 @@ fn check(case: &Case) -> Result<(), String> {
 fn is_met(plan: &ComposePlan, values: &BTreeMap<String, String>, key: &str, value: &str) -> bool {
     match key {
         "ignored" => plan.ignored.iter().any(|(what, _)| what.contains(value)),
+        "harmless" => !is_met(plan, values, "ignored", value),
         "inconclusive" => plan.unsupported.iter().any(|it| it.message.contains(value)),
         "process" => plan.containers.iter().any(|container| {
             let mut variables = container.launch.env.iter();
