@@ -3,6 +3,7 @@
 //! | module | contents |
 //! |---|---|
 //! | [`summary`] | verdict, phases and invariants; printed by `--format json` |
+//! | [`scope`] | what the workload exercised |
 //! | [`failed_check`] | the identity of a failure |
 //! | [`container`] | the implementation that ran each container |
 //! | [`request`] | one client request and its outcome |
@@ -47,6 +48,7 @@ pub mod property;
 mod replay;
 pub mod request;
 pub mod request_trace;
+pub mod scope;
 mod selection;
 pub mod summary;
 pub mod sweep;
@@ -76,6 +78,7 @@ pub use property::{Property, PropertyExample, PropertyKind, UnmetProperty};
 pub use replay::{Invocation, Replay, as_operand, shell_quote};
 pub use request::{Failure, HttpResult, Outcome, RequestRecord};
 pub use request_trace::RequestTrace;
+pub use scope::{Access, Scope};
 pub use selection::{Selection, option_words};
 pub use squall_fault::{
     ContactKind, Fault, FaultClass, KubectlVerb, LinkFault, ProcessAction, ProcessSignal,

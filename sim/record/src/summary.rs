@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::operation::Dependency;
 use crate::property::{Property, PropertyKind, UnmetProperty};
+use crate::scope::Scope;
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Summary {
@@ -19,6 +20,9 @@ pub struct Summary {
     pub seed: u64,
     /// The combined result of all expectations and invariants.
     pub verdict: Verdict,
+    /// What the verdict covers.
+    #[serde(default, skip_serializing_if = "Scope::is_empty")]
+    pub scope: Scope,
     /// Duration of the run in virtual time.
     pub virtual_ms: u64,
     /// Real time that the run took. The only field that differs between two runs of the same seed.
@@ -91,14 +95,22 @@ pub struct Startup {
     pub listening_ms: Option<u64>,
 }
 
-/// A setting that is accepted and has no effect in the simulation.
+/// A setting that is accepted and has no effect in the simulation, which can hide a failure.
+/// Settings that are known to be harmless are not recorded.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct IgnoredSetting {
     /// Path of the file, as the user would open it.
     pub file: String,
     /// 1-based line number, or 0 for the whole file.
     pub line: u32,
+    /// The key, optionally followed by `: ` and an explanation.
     pub what: String,
+}
+
+impl IgnoredSetting {
+    pub fn key(&self) -> &str {
+        self.what.split(": ").next().unwrap_or_default()
+    }
 }
 
 /// The overall result of a run.
@@ -277,6 +289,12 @@ impl Invariant {
 }
 
 impl Summary {
+    /// Records the ignored settings, and adds their keys to the scope.
+    pub fn set_ignored(&mut self, ignored: Vec<IgnoredSetting>) {
+        self.scope.unsimulated = ignored.iter().map(|one| one.key().to_owned()).collect();
+        self.ignored = ignored;
+    }
+
     /// Computes the verdict from the expectations and invariants.
     pub fn compute_verdict(&self) -> Verdict {
         if !self.unsupported.is_empty() {
@@ -320,6 +338,7 @@ mod tests {
             invariants: vec![],
             unmet: Vec::new(),
             faults_had_no_effect: false,
+            scope: Default::default(),
             verbose_notes: Vec::new(),
             startups: Default::default(),
             unsupported: Vec::new(),

@@ -82,6 +82,7 @@ impl EditText for Summary {
             invariants,
             unmet,
             ignored,
+            scope,
             notes,
             verbose_notes,
             unsupported,
@@ -108,6 +109,9 @@ impl EditText for Summary {
             edit(editor, Identifier, [&mut setting.file]);
             edit(editor, Message, [&mut setting.what]);
         }
+        let mut keys = Vec::from_iter(std::mem::take(&mut scope.unsimulated));
+        keys.edit_text(editor);
+        scope.unsimulated.extend(keys);
         edit(editor, Message, [notes, unsupported, nondeterminism].into_iter().flatten());
     }
 }

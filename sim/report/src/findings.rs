@@ -1,9 +1,9 @@
 //! Ranks what a run found: lost and duplicated writes, then the impact of each fault.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use squall_record::{RequestRecord, RunRecord};
+use squall_record::{FaultInterval, Name, RequestRecord, RunRecord, State, pod_name};
 
 use crate::exposure::FaultExposure;
 use crate::operation;
@@ -28,6 +28,8 @@ pub(crate) enum FindingSeverity {
     Errors,
     Latency,
     NoImpact,
+    /// No request failed, and the platform does not know whether any reached the fault's target.
+    NoErrors,
     Untested,
 }
 
@@ -65,6 +67,22 @@ pub(crate) fn ranked(record: &RunRecord, mut impacts: Vec<FaultImpact>) -> Vec<R
     findings
 }
 
+/// Returns the services that a fault targets and that the workload did not reach. The peers of a
+/// link fault count only if it reached none of them.
+pub(crate) fn unreached_targets<'a>(
+    record: &'a RunRecord,
+    fault: &FaultInterval<'_>,
+) -> Vec<&'a str> {
+    let is_reached = |service: &&str| record.summary.scope.reached.contains(*service);
+    let targets = fault.events().flat_map(|one| one.targets.iter().chain([&one.host]));
+    let mut all = services(record, targets);
+    let peers = services(record, fault.event.peers.iter());
+    if !peers.iter().any(is_reached) {
+        all.extend(peers);
+    }
+    all.into_iter().filter(|service| !is_reached(service)).collect()
+}
+
 impl FindingSeverity {
     /// Classifies a fault by the `requests` that were exposed to it.
     pub(crate) fn new(
@@ -78,8 +96,12 @@ impl FindingSeverity {
             if has_recovered(record, exposure) { Self::Errors } else { Self::NoRecovery }
         } else if requests.iter().any(|one| one.latency_us >= SLOW_US) {
             Self::Latency
-        } else {
+        } else if !record.summary.scope.is_traced() {
+            Self::NoErrors
+        } else if unreached_targets(record, &exposure.fault).is_empty() {
             Self::NoImpact
+        } else {
+            Self::Untested
         }
     }
 
@@ -91,9 +113,28 @@ impl FindingSeverity {
             Self::Errors => "errors",
             Self::Latency => "latency",
             Self::NoImpact => "no impact",
+            Self::NoErrors => "no errors",
             Self::Untested => "untested",
         }
     }
+}
+
+/// Returns the services that have these names, or a container with one of them.
+fn services<'a, 'n>(
+    record: &'a RunRecord,
+    names: impl Iterator<Item = &'n Name>,
+) -> BTreeSet<&'a str> {
+    let mut names = BTreeSet::from_iter(names.map(|name| pod_name(name.as_str()).to_owned()));
+    for change in &record.changes {
+        if let State::Pod(pod) = &change.state
+            && names.contains(pod.name.as_str())
+        {
+            names.insert(pod.workload.to_string());
+        }
+    }
+    let scope = &record.summary.scope;
+    let all = scope.reached.union(&scope.unreached).map(String::as_str);
+    all.filter(|service| names.contains(*service)).collect()
 }
 
 /// Returns false if the last request of a client before the next fault failed, well after the end of
@@ -136,13 +177,13 @@ mod tests {
         let record = json!({
             "summary": {
                 "scenario": "s", "seed": 1, "verdict": "failed", "virtual_ms": 1, "wall_ms": 1, "events": 1,
-                "trace_hash": "", "phases": [],
+                "trace_hash": "", "phases": [], "scope": {"reached": ["a", "b", "c", "d", "e"]},
                 "invariants": [{"name": "set", "passed": false, "detail": "", "metrics": {"lost": 1, "duplicated": 2}}],
             },
             "requests": Vec::from_iter(requests), "events": Vec::from_iter(events),
             "changes": [], "log": {"lines": [], "dropped": 0},
         });
-        let record = serde_json::from_value(record).unwrap();
+        let mut record: RunRecord = serde_json::from_value(record).unwrap();
         let findings = ranked(&record, crate::outages::all_impacts(&record));
         let rows = findings.iter().map(|one| format!("{}: {}", one.severity.label(), one.subject));
         let expected = [
@@ -155,5 +196,12 @@ mod tests {
             "untested: without e",
         ];
         assert_eq!(Vec::from_iter(rows), expected);
+
+        record.summary.scope.unreached.extend(record.summary.scope.reached.take("a"));
+        let impact = crate::outages::all_impacts(&record).remove(0);
+        assert_eq!(impact.severity, FindingSeverity::Untested);
+        assert_eq!(impact.description, "no request was traced to a");
+        record.summary.scope = Default::default();
+        assert_eq!(crate::outages::all_impacts(&record)[0].severity, FindingSeverity::NoErrors);
     }
 }

@@ -151,15 +151,10 @@ fn properties(record: &RunRecord) -> String {
     });
     let warning = replay::warning(&record.summary.nondeterminism);
     let warning = warning.map(|text| ("nondeterminism".to_owned(), text));
-    let replaced = headline::replaced_containers(record);
-    let verdict = ("verdict".to_owned(), format!("{}{replaced}", record.summary.verdict.as_str()));
+    let suffix = headline::replaced_containers(record) + &record.summary.scope.verdict_suffix();
+    let verdict = ("verdict".to_owned(), format!("{}{suffix}", record.summary.verdict.as_str()));
     properties_element(
-        (!replaced.is_empty())
-            .then_some(verdict)
-            .into_iter()
-            .chain(made)
-            .chain(warning)
-            .chain(cast),
+        (!suffix.is_empty()).then_some(verdict).into_iter().chain(made).chain(warning).chain(cast),
     )
 }
 

@@ -7,7 +7,7 @@
 use squall_record::{Fault, FaultInterval, IneffectiveFault, RequestRecord, RunRecord};
 
 use crate::exposure::{FaultExposure, exposures};
-use crate::findings::FindingSeverity;
+use crate::findings::{FindingSeverity, unreached_targets};
 use crate::operation;
 use crate::time::span;
 
@@ -58,12 +58,21 @@ fn impact(
     let ineffective = find_ineffective(record, fault);
     let was_failing =
         requests.is_empty() && record.requests.iter().any(|one| exposure.overlaps(one));
+    let is_conclusive = ineffective.is_none() && !was_failing;
+    let severity = if is_conclusive {
+        FindingSeverity::new(record, exposure, &requests)
+    } else {
+        FindingSeverity::Untested
+    };
     let description = match ineffective {
         Some(one) => format!("inconclusive: {}", one.why),
         None if was_failing => "inconclusive: requests were already failing before it".to_owned(),
         None if record.requests.is_empty() => {
             let duration_us = fault.restored_us.map(|us| us.saturating_sub(fault.from_us));
             duration_us.map(|us| format!("for {}", span(us))).unwrap_or_default()
+        }
+        None if severity == FindingSeverity::Untested && !requests.is_empty() => {
+            format!("no request was traced to {}", unreached_targets(record, fault).join(", "))
         }
         None => {
             let others = all.iter().filter(|other| !std::ptr::eq(*other, exposure));
@@ -80,13 +89,8 @@ fn impact(
             }
         }
     };
-    let is_conclusive = ineffective.is_none() && !was_failing;
     FaultImpact {
-        severity: if is_conclusive {
-            FindingSeverity::new(record, exposure, &requests)
-        } else {
-            FindingSeverity::Untested
-        },
+        severity,
         slowest_us: requests.iter().map(|one| one.latency_us).max().unwrap_or(0),
         at_us: fault.from_us,
         failed: if ineffective.is_some() { 0 } else { failures.len() },

@@ -217,7 +217,8 @@ fn verdict_line(record: &RunRecord) -> String {
     };
     let detail = headline::detail(record).map(|detail| format!("{separator}{detail}"));
     let stubs = headline::replaced_containers(record);
-    format!("{style}{}{style:#}: {scenario}{stubs}{}", verdict.as_str(), detail.unwrap_or_default())
+    let (detail, scope) = (detail.unwrap_or_default(), record.summary.scope.verdict_suffix());
+    format!("{style}{}{style:#}: {scenario}{stubs}{detail}{scope}", verdict.as_str())
 }
 
 fn mark(holds: Option<bool>) -> (Style, &'static str) {

@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use squall_host::Mutex;
-use squall_record::{Failure, HttpExchange, HttpResult, Name, RequestRecord};
+use squall_record::{Access, Failure, HttpExchange, HttpResult, Name, RequestRecord};
 use tokio::time::Instant;
 
 use crate::examples::ResponseExamples;
@@ -54,6 +54,7 @@ struct Inner {
     exchanges: ExchangeStore,
     processes: ProcessTable,
     next_index: u64,
+    access: Option<Access>,
 }
 
 /// A handle to a request that has been sent and has no outcome yet.
@@ -119,6 +120,18 @@ impl Recorder {
         });
         inner.pending.insert(index);
         Ticket(index)
+    }
+
+    /// Records the HTTP method of a request that a client sends.
+    pub(crate) fn record_method(&self, method: &http::Method) {
+        let access = if method.is_safe() { Access::ReadsOnly } else { Access::Writes };
+        let inner = &mut *self.inner.lock();
+        inner.access = inner.access.max(Some(access));
+    }
+
+    /// Returns the access of the requests that clients have sent.
+    pub(crate) fn access(&self) -> Option<Access> {
+        self.inner.lock().access
     }
 
     pub fn record_outcome(&self, ticket: Ticket, outcome: HttpResult, servers: &ExtractedValues) {

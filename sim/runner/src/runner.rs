@@ -12,6 +12,7 @@
 //! | `declared` | evaluates the properties of the scenario |
 //! | `roles` | resolves the roles that steps target |
 //! | `fault_coverage` | detects faults that the run did not test |
+//! | `scope` | what the workload exercised |
 //! | `notes` | unsolicited diagnostics about the run |
 //!
 //! Out of scope: how operations are performed (see [`Platform`] and [`SystemUnderTest`]).
@@ -28,6 +29,7 @@ mod notes;
 mod phases;
 mod roles;
 mod run;
+mod scope;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -37,7 +39,7 @@ use futures::future::BoxFuture;
 use squall_container::hosts::{ContainerExit, HostId};
 use squall_host::Mutex;
 use squall_record::{
-    Contact, Event, Invariant, Name, Origin, PhaseView, PlatformKind as Where, RunRecord, Summary,
+    Access, Contact, Event, Invariant, Name, Origin, PhaseView, PlatformKind as Where, RunRecord, Scope, Summary,
     Verdict,
 };
 use tokio::sync::mpsc::unbounded_channel;
@@ -118,6 +120,8 @@ pub struct RunnerOutcome {
     exchanges: BTreeMap<usize, squall_record::HttpExchange>,
     contacts: Option<BTreeSet<Contact>>,
     sessions: crate::client::ClientSessions,
+    /// The access of the clients, commands and workload programs.
+    access: Option<Access>,
     /// Checks of the run itself: run errors, and whether the workloads finished.
     run_checks: Vec<Invariant>,
     coverage: FaultCoverage,
@@ -140,6 +144,8 @@ pub struct RunMeasurements {
     pub trace_hash: String,
     /// The wall-clock time at the start of the run, since the Unix epoch.
     pub epoch: Duration,
+    /// The hosts that the workload reached, if that is known.
+    pub reached_hosts: Option<BTreeSet<Name>>,
 }
 
 impl Runner {
@@ -151,6 +157,7 @@ impl Runner {
             exchanges: BTreeMap::new(),
             contacts: None,
             sessions: Default::default(),
+            access: None,
             run_checks: Vec::new(),
             coverage: FaultCoverage::default(),
             workloads: self.workloads.iter().map(|it| it.name.value.as_str().into()).collect(),
@@ -207,6 +214,8 @@ impl Runner {
         }
         reported.coverage = std::mem::take(&mut *trials.lock()).finish(&*self.platform);
         reported.end = Some(self.platform.now());
+        let has_programs = !self.workloads.is_empty() || self.journal.reports().has_commands();
+        reported.access = recorder.access().max(has_programs.then_some(Access::Unknown));
         reported.requests = recorder.take();
         reported.exchanges = recorder.take_exchanges();
         reported.contacts = self.platform.contacts();
@@ -309,6 +318,7 @@ impl RunnerOutcome {
                 platform: Where::default(),
                 seed: measured.seed,
                 verdict: Verdict::Inconclusive,
+                scope: Scope::default(),
                 virtual_ms: millis(measured.virtual_time),
                 wall_ms: millis(measured.wall_time),
                 events: measured.events,
@@ -334,6 +344,10 @@ impl RunnerOutcome {
             epoch_us: measured.epoch.as_micros() as u64,
             origin: Origin { description: self.scenario.description.clone(), ..Origin::default() },
         };
+        if self.access.is_some() || !record.requests.is_empty() {
+            let reached_hosts = measured.reached_hosts.as_ref();
+            record.summary.scope = scope::from_record(&record, self.access, reached_hosts);
+        }
         notes::explain_failed_startup(&mut record);
         let extra_notes = notes::crashed_containers(&record)
             .into_iter()

@@ -101,6 +101,7 @@ pub fn outcome(
         findings,
         allow_failure: None,
         containers: ReplacedContainers::default(),
+        scope: summary.map(|summary| summary.scope.clone()).unwrap_or_default(),
     }
 }
 

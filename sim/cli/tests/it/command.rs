@@ -172,7 +172,12 @@ fn web(name: &str, expect: &str) -> PathBuf {
 #[test]
 fn run_exit_status_matches_verdict() {
     for (name, expect, code, headline) in [
-        ("passed", "success: 100%", 0, "passed: web (web was emulated)\n"),
+        (
+            "passed",
+            "success: 100%",
+            0,
+            "passed: web (web was emulated) [reads only; not simulated: worker_processes]\n",
+        ),
         (
             "failed",
             "success: 0%",

@@ -7,7 +7,7 @@ use std::path::Path;
 use rustix::pty::{OpenptFlags, ioctl_tiocgptpeer, openpt, unlockpt};
 use rustix::termios::{Winsize, tcsetwinsize};
 
-use crate::common::{combined, command, directory, err, out, squall};
+use crate::common::{combined, command, directory, err, out, squall, unwrapped};
 
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
 
@@ -54,9 +54,10 @@ fn text_markdown_and_html_headlines_name_the_failed_check() {
     let file = format!("{ROOT}/{LOSES_MONEY}");
     let args = ["run", &file, "--quiet", "--markdown", "run.md", "--html", "run.html"];
     let reason = "bank/balances-sum-to-zero is violated";
+    let scope = "[with writes; not simulated: build, worker_processes]";
     assert_eq!(
-        out(&squall(&directory, &args)),
-        format!("failed: shrunk-kvstore (nginx was emulated): {reason}\n")
+        unwrapped(&out(&squall(&directory, &args))),
+        format!("failed: shrunk-kvstore (nginx was emulated): {reason} {scope}")
     );
     for (file, start) in [("run.md", "### "), ("run.html", "<p class=\"headline\">")] {
         let text = fs::read_to_string(directory.join(file)).unwrap();

@@ -45,7 +45,7 @@ fn failed_check_is_inconclusive_after_unsupported_behaviour() {
     let reason = "unsupported-web-1: the nginx emulator does not support the response header X-Accel-Redirect; \
         set `use: {nginx: real}` under `system`";
     let text = run(&project, "run x.yaml --quiet --junit run.xml", 2);
-    assert_eq!(text, format!("inconclusive: x (web was emulated): {reason}"));
+    assert_eq!(text, format!("inconclusive: x (web was emulated): {reason} [reads only]"));
     assert!(run(&project, "sweep x.yaml --seeds 1 --junit sweep.xml", 2).contains(reason));
     assert!(run(&project, "shrink x.yaml", 2).contains("nothing to shrink"));
     for file in ["run.xml", "sweep.xml"] {
@@ -141,17 +141,20 @@ fn fast_shutdown_is_unsupported_by_the_emulator_regardless_of_the_image() {
 }
 
 #[test]
-fn every_verdict_names_the_substitutes() {
+fn every_verdict_names_the_substitutes_and_the_scope() {
     let services = "  api: {image: example/api, expose: [80]}\n  admin: {image: adminer}";
     let project = project("verdict-stubs", NGINX, services, "", CLIENT);
     let replaced = " (web was emulated; api ran as a stub; admin was skipped)";
     let text =
         run(&project, "run x.yaml --quiet --html run.html --junit run.xml --markdown run.md", 0);
-    assert!(text.starts_with(&format!("passed: x{replaced}")), "{text}");
+    let scope = "reads only; no request traced to api";
+    let suffix = format!("{replaced} [{scope}]");
+    assert_eq!(text, format!("passed: x{suffix}"));
     let sweep = "sweep x.yaml --seeds 1 --html sweep.html --junit sweep.xml --output sweep.json";
-    assert!(run(&project, sweep, 0).ends_with(replaced));
-    assert!(run(&project, "sweep --merge sweep.json", 0).ends_with(replaced));
+    assert!(run(&project, sweep, 0).ends_with(&suffix));
+    assert!(run(&project, "sweep --merge sweep.json", 0).ends_with(&suffix));
     for file in ["run.html", "run.xml", "run.md", "sweep.html", "sweep.xml"] {
-        assert!(fs::read_to_string(project.join(file)).unwrap().contains(replaced), "{file}");
+        let text = fs::read_to_string(project.join(file)).unwrap();
+        assert!(text.contains(replaced) && text.contains(scope), "{file}");
     }
 }

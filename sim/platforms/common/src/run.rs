@@ -97,7 +97,7 @@ pub async fn run_plan<W: RealPlatform>(
     };
     let mut record = outcome.into_record(measured, &journal);
     record.summary.platform = kind;
-    record.summary.ignored = ignored_settings(&plan.scenario);
+    record.summary.set_ignored(ignored_settings(&plan.scenario));
     busy::discount_failures_if_overloaded(&mut record.summary, &turns);
     if !failed.is_empty() {
         let missing = run_check("all-faults-applied", None, failed.join("; "));

@@ -20,6 +20,7 @@
 //! | `failpoints` | failpoints and event counts |
 //! | `contacts` | which hosts communicated, for the run record |
 //! | `request_trace` | request tracing |
+//! | `reach` | which hosts the workload reached |
 //! | `traffic` | which hosts communicate, for discovery |
 //! | `trace_file` | the event trace as a file |
 //!
@@ -39,6 +40,7 @@ mod platform;
 mod pods;
 mod policy_net;
 mod programs;
+mod reach;
 mod request_trace;
 mod run_command;
 mod shell;
@@ -55,10 +57,10 @@ use std::time::{Duration, Instant};
 
 use futures::future::BoxFuture;
 use squall_compose::daemon::{Compose, DaemonTiming};
-use squall_container::HostManager;
 use squall_container::dns::DnsCaching;
 use squall_container::hosts::HostId;
-use squall_engine::observe::NetworkObserver;
+use squall_container::{HostManager, SKIPPED};
+use squall_engine::observe::{NetworkEvent, NetworkObserver};
 use squall_engine::{Config, LineStream, SeededRandom, WrongPort};
 use squall_host::Host;
 use squall_host::command::CommandOutput;
@@ -78,6 +80,7 @@ use failpoints::FailpointTable;
 use kubernetes::KubernetesSystem;
 use platform::{NameResolution, SimulatedPlatform};
 pub use programs::{programs, user_program, with_versions};
+use reach::ReachTracker;
 pub use request_trace::trace_requests;
 pub use shell::ShellSession;
 pub use squall_guest::{
@@ -137,7 +140,7 @@ fn run_plan(
     exec: ContainerExec,
     options: &RunOptions,
     progress: Arc<dyn ProgressListener>,
-    observer: Option<NetworkObserver>,
+    mut observer: Option<NetworkObserver>,
     shell: Option<ShellSession>,
 ) -> Result<RunRecord, RunError> {
     let journal = Arc::new(Journal::new());
@@ -160,6 +163,8 @@ fn run_plan(
     let event_counts = options.event_counts.clone();
     let failpoints = FailpointTable::new(event_counts.is_some());
     let observed = failpoints.clone();
+    let reach = ReachTracker::default();
+    let (socket_reach, output_reach, host_reach) = (reach.clone(), reach.clone(), reach.clone());
     let config = Config {
         seed: options.seed,
         may_lose_power: steps
@@ -170,7 +175,12 @@ fn run_plan(
         virtual_limit: plan.timeline.end + plan.timeline.overtime + slack,
         stall_limit,
         trace: trace.transpose()?,
-        observer,
+        observer: Some(Box::new(move |event: &NetworkEvent<'_>| {
+            socket_reach.record(event);
+            if let Some(observer) = &mut observer {
+                observer(event);
+            }
+        })),
         preemptions: preemptions.clone(),
         reader: Box::new(move |host, line| {
             let (at, writer) = (Duration::from_nanos(line.at_ns), Some((line.host, line.writer)));
@@ -183,6 +193,9 @@ fn run_plan(
                     observed.on_line(line.host, &line.text);
                     written.record_output(at, host, MAIN_PROCESS, &line.text, writer)
                 }
+            }
+            if written.has_operations_from(host) {
+                output_reach.add_workload(line.host);
             }
         }),
         process_observer: Box::new({
@@ -230,6 +243,7 @@ fn run_plan(
         let platform = SimulatedPlatform::new(control, exec, reported.clone(), cpu, names, seed);
         let platform =
             platform.with_startup_times(times.clone()).with_failpoints(failpoints.clone());
+        let platform = platform.with_reach(host_reach);
         let words = command_words::from_scenario(&scenario, &cluster);
         let platform = Arc::new(platform.with_sdk(has_sdk).with_command_words(words));
         let startup_timeout = scenario.system.startup_timeout;
@@ -293,6 +307,7 @@ fn run_plan(
         events: outcome.events,
         trace_hash: format!("{:016x}", outcome.trace_hash),
         epoch,
+        reached_hosts: reach.reached_hosts(),
     };
     let (reported, without_shell) = outcome.value;
     let mut record = reported.into_record(measured, &journal);
@@ -310,13 +325,17 @@ fn run_plan(
     record.summary.verbose_notes.extend(searched);
     record.summary.notes.extend(startup_times.note(&record.summary.startups));
     let ignored = plan.outline.without_effect.iter();
-    record.summary.ignored = ignored
-        .map(|(what, origin)| IgnoredSetting {
-            file: origin.file.to_string(),
-            line: origin.line,
-            what: what.clone(),
-        })
-        .collect();
+    let ignored = ignored.map(|(what, origin)| IgnoredSetting {
+        file: origin.file.to_string(),
+        line: origin.line,
+        what: what.clone(),
+    });
+    record.summary.set_ignored(ignored.collect());
+    for unit in &plan.outline.units {
+        if unit.is_job || unit.programs.iter().all(|program| program == SKIPPED) {
+            record.summary.scope.unreached.remove(&unit.name);
+        }
+    }
     record.origin.containers.clone_from(&plan.outline.containers);
     Ok(record)
 }

@@ -30,6 +30,7 @@ use super::contacts::ContactLog;
 use super::failpoints::FailpointTable;
 use super::http::Interceptors;
 use super::policy_net::PolicyEnforcer;
+use super::reach::ReachTracker;
 use super::startup::StartupTimes;
 use super::{commands, https_probe, run_command};
 use crate::ContainerExec;
@@ -86,6 +87,7 @@ pub(super) struct SimulatedPlatform {
     policies: OnceLock<Arc<PolicyEnforcer>>,
     failpoints: FailpointTable,
     contacts: Arc<Mutex<ContactLog>>,
+    reach: ReachTracker,
 }
 
 #[derive(Default)]
@@ -197,6 +199,7 @@ impl SimulatedPlatform {
             policies: OnceLock::new(),
             failpoints: FailpointTable::default(),
             contacts,
+            reach: ReachTracker::default(),
             control,
             exec,
             journal,
@@ -218,6 +221,10 @@ impl SimulatedPlatform {
 
     pub(super) fn with_failpoints(self, failpoints: FailpointTable) -> Self {
         Self { failpoints, ..self }
+    }
+
+    pub(super) fn with_reach(self, reach: ReachTracker) -> Self {
+        Self { reach, ..self }
     }
 
     /// Sets whether guests get the Antithesis SDK protocol.
@@ -280,6 +287,7 @@ impl SimulatedPlatform {
         self.failpoints.set_owner(address, host);
         self.contacts.lock().set_owner(address, host);
         self.contacts.lock().add_host(host, &name);
+        self.reach.add_host(host, &name, host);
         state.hosts.insert(host, HostState::new(&name, address, host));
         self.added.notify_one();
         host
@@ -412,6 +420,7 @@ impl HostManager for SimulatedPlatform {
             disk: Some(DISK),
         };
         let joined = self.control.join(host, spec);
+        self.reach.add_host(joined, name, host);
         let mut state = self.lock();
         if let Some(address) = state.hosts.get(&host).map(|host| host.address) {
             state.hosts.insert(joined, HostState::new(name, address, host));
@@ -593,6 +602,7 @@ impl Platform for SimulatedPlatform {
         let spec = HostSpec { name: name.to_owned(), ..HostSpec::default() };
         let client = self.add_routed_host(spec, address);
         self.route_published_ports(client, address);
+        self.reach.add_workload(client);
         client
     }
 
@@ -613,9 +623,11 @@ impl Platform for SimulatedPlatform {
         let guest = self.guest(host);
         let has_started = Arc::new(AtomicBool::new(false));
         let (started, policies) = (has_started.clone(), self.policies_of(host));
+        let (reach, running) = (self.reach.clone(), self.reach.begin_command(host, &self.control));
         let result = self.control.exec(host, move |handle| {
             let handle = policies(handle);
             started.store(true, Ordering::Relaxed);
+            reach.add_origin(host);
             Box::pin(async move {
                 let handle = handle.with_spec(&spec);
                 if guest.is_attached() {
@@ -626,7 +638,9 @@ impl Platform for SimulatedPlatform {
             })
         });
         Box::pin(async move {
-            match result.await {
+            let result = result.await;
+            drop(running);
+            match result {
                 Some(result) => result,
                 None if has_started.load(Ordering::Relaxed) => Err(CommandError::ContainerStopped),
                 None => Err(CommandError::NotRunning),

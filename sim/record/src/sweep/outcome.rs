@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::{FailureAllowance, SweepProperty};
-use crate::{ReplacedContainers, Selection};
+use crate::{ReplacedContainers, Scope, Selection};
 
 /// The verdict of a run in a sweep, or the reason why it has none.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -127,6 +127,8 @@ pub struct SweepOutcome {
     /// The stubs and skipped containers of the run.
     #[serde(flatten)]
     pub containers: ReplacedContainers,
+    #[serde(default, skip_serializing_if = "Scope::is_empty")]
+    pub scope: Scope,
 }
 
 impl SweepOutcome {

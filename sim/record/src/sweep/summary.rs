@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::{
     AllowedRuns, FindingKind, MetricDistribution, PropertyTally, SweepOutcome, SweepVerdict, label,
 };
-use crate::{ReplacedContainers, Selection};
+use crate::{ReplacedContainers, Scope, Selection};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
@@ -112,6 +112,9 @@ pub struct SweepSummary {
     /// The stubs and skipped containers of all runs.
     #[serde(flatten)]
     pub containers: ReplacedContainers,
+    /// The union of the scopes of all runs.
+    #[serde(default, skip_serializing_if = "Scope::is_empty")]
+    pub scope: Scope,
     /// Verdict counts per scenario [`label`].
     pub scenarios: BTreeMap<String, VerdictCounts>,
     /// The distinct failures, with simulator errors last.
@@ -133,6 +136,11 @@ pub struct SweepSummary {
 }
 
 impl SweepSummary {
+    /// Returns the substitutes and the scope, which follow the verdict in reports.
+    pub fn verdict_suffix(&self) -> String {
+        self.containers.verdict_suffix() + &self.scope.verdict_suffix()
+    }
+
     /// Returns `Passed`, `Failed`, `Inconclusive` or `Error`. Unexpected failures take precedence
     /// over simulator errors, which take precedence over inconclusive runs.
     pub fn verdict(&self) -> SweepVerdict {

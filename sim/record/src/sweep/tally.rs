@@ -8,7 +8,7 @@ use super::{
     AllowedRuns, DistinctFailure, FindingKind, MetricDistribution, PropertyTally, SampledReplays,
     SweepEnding, SweepOutcome, SweepSummary, SweepVerdict, VerdictCounts,
 };
-use crate::{ReplacedContainers, Selection};
+use crate::{ReplacedContainers, Scope, Selection};
 
 /// Identifies a distinct failure. The verdict comes first so that simulator errors sort last.
 type Key = (SweepVerdict, String, Selection, FindingKind, String);
@@ -24,6 +24,7 @@ pub struct SweepRunKey {
 pub struct SweepTally {
     counts: VerdictCounts,
     containers: ReplacedContainers,
+    scope: Scope,
     scenarios: BTreeMap<String, VerdictCounts>,
     failures: BTreeMap<Key, DistinctFailure>,
     /// By scenario label and property name.
@@ -48,6 +49,7 @@ impl SweepTally {
     pub fn add(&mut self, outcome: &SweepOutcome) {
         self.counts.add(outcome);
         self.containers.extend(&outcome.containers);
+        self.scope.extend(&outcome.scope);
         let label = outcome.label();
         self.scenarios.entry(label.clone()).or_default().add(outcome);
         if let Some(allowance) = outcome.allow_failure.clone() {
@@ -158,6 +160,7 @@ impl SweepTally {
             wall_ms,
             counts: self.counts,
             containers: self.containers.clone(),
+            scope: self.scope.clone(),
             scenarios: self.scenarios.clone(),
             failures: self.failures.values().cloned().collect(),
             properties,

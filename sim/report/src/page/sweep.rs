@@ -72,8 +72,8 @@ pub fn write(out: &mut impl Write, sweep: &SweepPage<'_>) -> io::Result<()> {
         };
         let no_effect =
             (no_effect > 0).then(|| format!("faults had no effect in {}", run_count(no_effect)));
-        let detail = inconclusive.clone().or(no_effect).unwrap_or_default()
-            + &summary.containers.verdict_suffix();
+        let detail =
+            inconclusive.clone().or(no_effect).unwrap_or_default() + &summary.verdict_suffix();
         writeln!(
             out,
             "<header>\n<p class=\"brand\">Squall</p>\n<h1>{}</h1>\n\

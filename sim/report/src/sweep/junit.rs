@@ -19,9 +19,9 @@ pub(super) fn write(out: &mut impl Write, report: SweepReport<'_>) -> io::Result
         let cases = own.map(|one| property_case(report, one, counts.runs, has_failed));
         (scenario.as_str(), 0, std::iter::once(runs).chain(cases).collect())
     });
-    let replaced = summary.containers.verdict_suffix();
-    let verdict = ("verdict".to_owned(), format!("{}{replaced}", verdict_word(summary)));
-    let verdict = properties_element((!replaced.is_empty()).then_some(verdict));
+    let suffix = summary.verdict_suffix();
+    let verdict = ("verdict".to_owned(), format!("{}{suffix}", verdict_word(summary)));
+    let verdict = properties_element((!suffix.is_empty()).then_some(verdict));
     write_suites(out, "sweep", &Vec::from_iter(suites), "", verdict)
 }
 

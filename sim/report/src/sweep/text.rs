@@ -230,7 +230,7 @@ fn last_line(
     if summary.counts.failed > 0 && !summary.has_failed() {
         write!(out, "; {} of them failed, as `allow_failure` allows", summary.counts.failed)?;
     }
-    writeln!(out, "{}", summary.containers.verdict_suffix())
+    writeln!(out, "{}", summary.verdict_suffix())
 }
 
 /// Returns the display name of a finding.

@@ -136,7 +136,9 @@ fn write_findings(out: &mut impl Write, all: &[findings::RankedFinding]) -> io::
     for one in all.iter().take(FINDINGS_MAX) {
         let style = match one.severity {
             FindingSeverity::Errors | FindingSeverity::Latency => OPEN,
-            FindingSeverity::NoImpact | FindingSeverity::Untested => QUIET,
+            FindingSeverity::NoImpact | FindingSeverity::NoErrors | FindingSeverity::Untested => {
+                QUIET
+            }
             _ => BAD,
         };
         let severity = format!("{style}{}{style:#}", one.severity.label());
@@ -172,7 +174,7 @@ pub(super) fn write_notes(
     for note in notes {
         writeln!(out, "  {OPEN}{}{OPEN:#}", printable(note))?;
     }
-    let names = summary.ignored.iter().filter_map(|one| one.what.split(": ").next());
+    let names = summary.ignored.iter().map(IgnoredSetting::key);
     let names = Vec::from_iter(names.collect::<BTreeSet<_>>());
     match names.len() {
         0 => Ok(()),

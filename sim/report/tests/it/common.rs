@@ -39,6 +39,7 @@ pub(crate) fn empty_record() -> RunRecord {
             invariants: vec![],
             unmet: Vec::new(),
             faults_had_no_effect: false,
+            scope: Default::default(),
             verbose_notes: Vec::new(),
             startups: Default::default(),
             unsupported: Vec::new(),

@@ -309,6 +309,7 @@ impl FlowRunner {
             Err(why) => return Attempt::failed(Failure::Unexpected, Outcome::Failed, Some(why)),
         };
         *captured = self.recorder.records_exchanges().then(|| capture::request(&draft, cookies));
+        self.recorder.record_method(&draft.method);
         let exchange = match self.sender.call(draft.clone(), &request.expect, cookies).await {
             Ok(exchange) => exchange,
             Err(CallFailure { failure, redirects, detail }) => {

@@ -1,7 +1,7 @@
 //! The part of the journal that interprets program output: messages, operations and the log
 //! patterns of properties.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use regex::Regex;
@@ -32,6 +32,8 @@ pub(crate) struct Reports {
     pub(crate) observed_us: BTreeMap<Name, u64>,
     /// The label of each command, by id minus one.
     command_labels: Vec<String>,
+    /// The hosts whose main process has reported an operation.
+    reporters: BTreeSet<Name>,
     log_searches: Vec<LogSearch>,
     recorder: Option<Recorder>,
     early_events: Vec<ReportedEvent>,
@@ -49,6 +51,10 @@ impl Reports {
     pub(crate) fn add_command(&mut self, label: &str) -> u32 {
         self.command_labels.push(label.to_owned());
         self.command_labels.len() as u32
+    }
+
+    pub(crate) fn has_commands(&self) -> bool {
+        !self.command_labels.is_empty()
     }
 
     /// Searches all later log lines for a pattern, including lines that the log drops.
@@ -75,6 +81,9 @@ impl Reports {
 
     fn add_operation(&mut self, event: ReportedOperation) {
         let (host, at_us) = (event.host.clone(), event.at_us);
+        if event.source == host {
+            self.reporters.insert(host.clone());
+        }
         let result = match &self.recorder {
             Some(recorder) => recorder.record_reported(event),
             None if self.early_events.len() >= EARLY_EVENTS_MAX => {
@@ -115,6 +124,11 @@ impl Reports {
 }
 
 impl Journal {
+    /// Returns true if the main process of a container has reported an operation.
+    pub fn has_operations_from(&self, host: &str) -> bool {
+        self.reports().reporters.contains(host)
+    }
+
     /// Records a line of a container's output.
     pub fn record_line(&self, at: Duration, host: &str, text: &str) {
         self.record_output(at, host, MAIN_PROCESS, text, None);

@@ -1,0 +1,124 @@
+//! What a run tested. Reports show it next to the verdict.
+
+use std::collections::BTreeSet;
+
+use serde::{Deserialize, Serialize};
+
+use crate::operation::Operation;
+use crate::untrusted::one_line;
+
+/// Maximum number of services, and of settings, that are named next to a verdict.
+const NAMES_MAX: usize = 5;
+
+const NAME_CHARS_MAX: usize = 40;
+
+/// What the workload of a run or a sweep exercised.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Scope {
+    /// `None` if the run had no workload.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub access: Option<Access>,
+    /// The services that ran the workload, or that responded to a request that it caused.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub reached: BTreeSet<String>,
+    /// The other services, except jobs and skipped containers.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub unreached: BTreeSet<String>,
+    /// The keys of the [ignored settings](crate::Summary::ignored).
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub unsimulated: BTreeSet<String>,
+}
+
+/// Whether a workload wrote. The access of a whole workload is the maximum of its parts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Access {
+    ReadsOnly,
+    /// The workload may have written, for example through a command.
+    Unknown,
+    Writes,
+}
+
+impl Scope {
+    pub fn is_empty(&self) -> bool {
+        *self == Self::default()
+    }
+
+    /// Returns false if the platform does not trace requests, or the run had no workload.
+    pub fn is_traced(&self) -> bool {
+        !self.reached.is_empty() || !self.unreached.is_empty()
+    }
+
+    /// Adds the scope of another run.
+    pub fn extend(&mut self, other: &Self) {
+        self.access = self.access.max(other.access);
+        self.reached.extend(other.reached.iter().cloned());
+        self.unreached = &(&self.unreached | &other.unreached) - &self.reached;
+        self.unsimulated.extend(other.unsimulated.iter().cloned());
+    }
+
+    /// Returns ` [reads only; no request traced to db; not simulated: ulimits]`, or an empty string
+    /// if none of the parts applies.
+    pub fn verdict_suffix(&self) -> String {
+        let access = match self.access {
+            Some(Access::ReadsOnly) => Some("reads only".to_owned()),
+            Some(Access::Writes) => Some("with writes".to_owned()),
+            Some(Access::Unknown) | None => None,
+        };
+        let parts = [
+            access,
+            list("no request traced to", &self.unreached),
+            list("not simulated:", &self.unsimulated),
+        ];
+        let text = Vec::from_iter(parts.into_iter().flatten()).join("; ");
+        if text.is_empty() { text } else { format!(" [{text}]") }
+    }
+}
+
+impl Operation {
+    /// Returns the access that the history checkers define for the operation's function.
+    pub fn access(&self) -> Access {
+        let steps = self.input.as_array().map(Vec::as_slice).unwrap_or_default();
+        match self.f.as_str() {
+            "read" | "get" => Access::ReadsOnly,
+            "add" | "append" | "cas" | "delete" | "enqueue" | "increment" | "transfer"
+            | "write" => Access::Writes,
+            "txn" if steps.iter().any(|step| step[0] == "append") => Access::Writes,
+            _ => Access::Unknown,
+        }
+    }
+}
+
+fn list(label: &str, names: &BTreeSet<String>) -> Option<String> {
+    let listed = names.iter().take(NAMES_MAX).map(|name| one_line(name, NAME_CHARS_MAX));
+    let listed = Vec::from_iter(listed).join(", ");
+    match names.len() {
+        0 => None,
+        1..=NAMES_MAX => Some(format!("{label} {listed}")),
+        count => Some(format!("{label} {listed} and {} more", count - NAMES_MAX)),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn scope(access: Access, reached: &str, unreached: &str) -> Scope {
+        let names = |names: &str| BTreeSet::from_iter(names.split(' ').map(str::to_owned));
+        let (reached, unreached) = (names(reached), names(unreached));
+        Scope { access: Some(access), reached, unreached, ..Scope::default() }
+    }
+
+    #[test]
+    fn scope_of_several_runs_is_their_union() {
+        let mut all = Scope::default();
+        assert_eq!(all.verdict_suffix(), "");
+        all.extend(&scope(Access::ReadsOnly, "api", "db queue"));
+        assert_eq!(all.verdict_suffix(), " [reads only; no request traced to db, queue]");
+        all.extend(&scope(Access::Unknown, "db", "api queue"));
+        assert_eq!(all.verdict_suffix(), " [no request traced to queue]");
+        all.extend(&scope(Access::Writes, "queue", "api db"));
+        assert_eq!(all.verdict_suffix(), " [with writes]");
+    }
+}
