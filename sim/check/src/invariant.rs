@@ -32,7 +32,7 @@ pub trait InvariantCheck:
     /// Whether the invariant is a checker of the operations that a workload reports.
     const CHECKS_HISTORY: bool = false;
 
-    /// Checks the invariant against a run's requests and events, not its summary. An error explains
+    /// Checks the invariant against a run's requests, events and scope. An error explains
     /// why the result is inconclusive.
     fn check(&self, run: &CheckedRun<'_>) -> Result<InvariantResult, String>;
 

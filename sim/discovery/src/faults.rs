@@ -53,7 +53,7 @@ pub(crate) fn choose(plan: &ScenarioPlan, discovery: &Discovery) -> (Vec<StepAct
 }
 
 /// Returns true for a service that keeps running and belongs to the user's system.
-fn is_target(plan: &ScenarioPlan, unit: &OutlineUnit) -> bool {
+pub(crate) fn is_target(plan: &ScenarioPlan, unit: &OutlineUnit) -> bool {
     let is_declared = match &plan.cluster {
         PlannedSystem::Compose(_) => true,
         // Steps cannot target the generated ingress controller, or an ambiguous name.

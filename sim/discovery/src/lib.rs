@@ -14,12 +14,14 @@
 //! | `startup_race` | delays services that start before their dependencies |
 //! | `select` | chooses the requests, and derives timing and dependencies |
 //! | `faults` | chooses the faults |
+//! | `required` | chooses the services that the workload must reach |
 //! | `text` | writes the scenario |
 
 mod crash_loop;
 mod entry;
 mod faults;
 mod probe;
+mod required;
 mod run;
 mod select;
 mod startup_race;
@@ -43,6 +45,8 @@ pub struct Discovery {
     workload: ApiWorkload,
     /// The observed dependencies, as the calling and the called service.
     calls: BTreeSet<(String, String)>,
+    /// The services of which a container exited with status 0.
+    completed: BTreeSet<String>,
     /// The time until all containers were ready.
     system_startup: Duration,
     /// The further time until the selected requests worked.

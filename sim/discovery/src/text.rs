@@ -1,5 +1,6 @@
 //! Writes the default scenario as commented YAML.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use squall_record::Implementation;
@@ -10,7 +11,7 @@ use squall_scenario::file::{
 };
 use squall_scenario::{PlannedSystem, Scenario, ScenarioPlan};
 
-use crate::{Discovery, SelectedRequest, faults};
+use crate::{Discovery, SelectedRequest, faults, required};
 
 /// Time until a killed container is started again, in seconds.
 const KILL_S: u64 = 10;
@@ -82,7 +83,7 @@ phases:
 {phases}{final_phase}
 invariants:
 {invariants}  - recovers: {{within: {recovery_s}s}}
-",
+{reaches}",
             name = quote(&plan.scenario.name),
             description = self.description(recovery_s, &omitted, allows_writes),
             system = self.system(plan, system),
@@ -90,6 +91,7 @@ invariants:
             warm_up_s = CHECK_S + (self.warm_up * 3 / 2).as_secs(),
             final_phase = if_writes(&workload.final_phase),
             invariants = if_writes(&workload.invariants),
+            reaches = reach_invariants(required::groups(plan, self)),
         )
     }
 
@@ -205,6 +207,25 @@ fn with_burst(step: &str, at_s: u64, writers: &[String]) -> String {
         load("1ms"),
         load("on"),
     )
+}
+
+/// Returns the invariants that require the workload to reach one service of each group.
+fn reach_invariants(groups: Vec<BTreeSet<String>>) -> String {
+    let entry = |key: &str, names: &BTreeSet<String>| {
+        let names = Vec::from_iter(names.iter().map(|name| quote(name))).join(", ");
+        format!("  - reaches: {{{key}: [{names}]}}\n")
+    };
+    let (single, clusters): (Vec<_>, Vec<_>) = groups.into_iter().partition(|one| one.len() == 1);
+    let all = BTreeSet::from_iter(single.into_iter().flatten());
+    let mut text = if all.is_empty() { String::new() } else { entry("all", &all) };
+    text.extend(clusters.iter().map(|cluster| entry("any", cluster)));
+    if !text.is_empty() {
+        text.insert_str(
+            0,
+            "  # Add clients that reach these services, or remove those that need no test.\n",
+        );
+    }
+    text
 }
 
 fn recovery(fault: &str) -> String {

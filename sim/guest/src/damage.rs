@@ -177,7 +177,7 @@ impl GuestDisk {
         if let Some(content) =
             trees.find_map(|(to, tree)| tree.contents(path.strip_prefix(to).ok()?))
         {
-            return has_content(&content[..]);
+            return has_content(content);
         }
         let mut directories = mounts.directories.iter().rev();
         let lower = mounts.files.get(path).cloned().or_else(|| {

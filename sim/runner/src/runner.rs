@@ -39,8 +39,8 @@ use futures::future::BoxFuture;
 use squall_container::hosts::{ContainerExit, HostId};
 use squall_host::Mutex;
 use squall_record::{
-    Access, Contact, Event, Invariant, Name, Origin, PhaseView, PlatformKind as Where, RunRecord, Scope, Summary,
-    Verdict,
+    Access, Contact, Event, Invariant, Name, Origin, PhaseView, PlatformKind as Where, RunRecord,
+    Scope, Summary, Verdict,
 };
 use tokio::sync::mpsc::unbounded_channel;
 use tokio::time::{Instant, sleep, timeout, timeout_at};

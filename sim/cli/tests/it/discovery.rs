@@ -38,6 +38,7 @@ fn init_selects_the_routed_health_check_path_that_reaches_the_most_services() {
         // Only the traffic shows this dependency.
         "partition: {between: db, and: [api]}",
         "recreate: [api]",
+        "reaches: {all: [api, db, web]}",
     ];
     assert_contains(&unwrapped(&text), &parts);
     assert!(!text.contains("load-2") && !text.contains("hunter2x"), "{text}");
@@ -107,6 +108,20 @@ phases: [{phase: p, for: 6s, steps: [{at: 3s, kill: web}], expect: {requests: '>
         &["already failing before it", "every request failed before the first"],
     );
     assert!(!text.contains("was down"), "{text}");
+}
+
+#[test]
+fn default_scenario_does_not_pass_with_a_dead_service_behind_a_static_page() {
+    let servers = "server { listen 80; location / { return 200; } }";
+    for (name, script) in [("exits", "sleep 2; exit 1"), ("never-listens", "sleep 1; sleep 9999")] {
+        let services = format!(
+            "{WEB}, api: {{image: busybox, expose: [3000], command: [sh, -c, '{script}']}}"
+        );
+        let run = squall(&project(name, &services, servers), &["run", "."]);
+        assert!(matches!(run.status.code(), Some(1 | 2)), "{}", out(&run));
+        let parts = ["no request was traced to api;", "an OpenAPI document", "[reads only;"];
+        assert_contains(&unwrapped(&out(&run)), &parts);
+    }
 }
 
 #[test]

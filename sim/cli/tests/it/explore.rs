@@ -79,8 +79,9 @@ fn explore_flag_is_rejected_if_no_phase_has_an_explore_section() {
 #[test]
 fn scenario_printed_by_init_gives_the_same_trace_as_running_the_compose_file() {
     let directory = web("made", "  - {phase: p, for: 1s}\n");
-    let made = expect_status(&directory, "run docker-compose.yml --seed 1", 0);
+    let made = expect_status(&directory, "run docker-compose.yml --seed 1", 2);
     let text = unwrapped(&out(&made));
+    assert!(text.contains("cannot evaluate reaches (no request was traced to spare;"), "{text}");
     let missed = "without web 100% of the requests fail, recovered ";
     assert!(text.contains(missed), "{text}");
     assert!(text.contains("without spare inconclusive: it received no requests"), "{text}");
@@ -88,7 +89,7 @@ fn scenario_printed_by_init_gives_the_same_trace_as_running_the_compose_file() {
     let generated = squall(&directory, &["init", "docker-compose.yml", "--output", "-"]);
     std::fs::write(directory.join("kept.yaml"), out(&generated)).unwrap();
     let kept = squall(&directory, &["run", "kept.yaml", "--seed", "1"]);
-    assert_eq!(trace(&made), trace(&kept));
+    assert_eq!((trace(&made), made.status), (trace(&kept), kept.status));
 }
 
 /// Like `web`, with an additional container that runs `command`.
@@ -107,6 +108,11 @@ fn web_with_task(name: &str, command: &str, steps: &str) -> PathBuf {
 #[test]
 fn one_shot_container_that_has_exited_does_not_fail_the_run() {
     let directory = web_with_task("finished-made", "echo done", "");
+    // No request reaches `spare`, which would make the run inconclusive.
+    let compose = std::fs::read_to_string(directory.join("docker-compose.yml")).unwrap();
+    let (web, rest) = compose.split_once("  spare:").unwrap();
+    let (_, task) = rest.split_once("  task:").unwrap();
+    write(&directory, "docker-compose.yml", &format!("{web}  task:{task}"));
     let made = expect_status(&directory, "run docker-compose.yml --verbose", 0);
     let text = out(&made);
     assert!(text.contains("inconclusive for task: it had already exited"), "{text}");

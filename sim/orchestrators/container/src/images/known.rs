@@ -36,6 +36,8 @@ pub struct KnownImage {
     pub port: Option<u16>,
     /// The image's `STOPSIGNAL`, if it sets one.
     pub stop_signal: Option<&'static str>,
+    /// Whether the server only observes other services.
+    pub is_monitoring: bool,
 }
 
 /// What a well-known image contains.
@@ -168,6 +170,7 @@ const BARE: KnownImage = KnownImage {
     extra_args: &[],
     port: None,
     stop_signal: None,
+    is_monitoring: false,
 };
 
 /// Builds the entry for software without an emulator. The first of `executables` that is installed
@@ -360,11 +363,11 @@ const KNOWN: &[KnownImage] = &[
     real(&["coredns/coredns", "coredns"], &["coredns"], &[], 53, &[]),
 
     // Monitoring and alerting.
-    real(&["prom/prometheus", "prometheus/prometheus", "prometheus"], &["prometheus"],
-        &["--config.file=/etc/prometheus/prometheus.yml", "--storage.tsdb.path=/prometheus"], 9090, &["/prometheus"]),
-    real(&["prom/alertmanager", "prometheus/alertmanager", "alertmanager"], &["alertmanager"],
-        &["--config.file=/etc/alertmanager/alertmanager.yml", "--storage.path=/alertmanager"], 9093, &["/alertmanager"]),
-    real(&["prometheuscommunity/postgres-exporter", "postgres-exporter"], &["postgres_exporter"], &[], 9187, &[]),
+    KnownImage { is_monitoring: true, ..real(&["prom/prometheus", "prometheus/prometheus", "prometheus"], &["prometheus"],
+        &["--config.file=/etc/prometheus/prometheus.yml", "--storage.tsdb.path=/prometheus"], 9090, &["/prometheus"]) },
+    KnownImage { is_monitoring: true, ..real(&["prom/alertmanager", "prometheus/alertmanager", "alertmanager"], &["alertmanager"],
+        &["--config.file=/etc/alertmanager/alertmanager.yml", "--storage.path=/alertmanager"], 9093, &["/alertmanager"]) },
+    KnownImage { is_monitoring: true, ..real(&["prometheuscommunity/postgres-exporter", "postgres-exporter"], &["postgres_exporter"], &[], 9187, &[]) },
 
     // Admin and observability tools.
     KnownImage {

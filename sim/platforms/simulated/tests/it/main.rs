@@ -7,6 +7,7 @@ mod flows;
 mod kubernetes;
 mod networks;
 mod openapi;
+mod scope;
 mod shared;
 mod simulated;
 mod step_sequences;

@@ -1,0 +1,102 @@
+//! Tests of the scope of a run: which services the workload reached, and whether it wrote.
+
+use std::io;
+use std::time::Duration;
+
+use axum::Router;
+use axum::routing::get;
+use squall_host::launch::LoadFn;
+use squall_host::net::Net;
+use squall_host::{Diagnostics, Host, ProcessSpec, Program, ProgramInfo, Shutdown};
+use squall_record::{Access, Summary, Verdict};
+use squall_runner::client::send_once;
+use squall_scenario::ScenarioPlan;
+use squall_scenario::file::HttpUrl;
+
+use crate::common::{load, simulate, write_scenario};
+
+const COMPOSE: &str = "
+services:
+  app: {image: test/app, ports: ['8080:80'], depends_on: [db]}
+  db: {image: test/web}
+";
+
+async fn query(net: Net) {
+    let url = HttpUrl::parse("http://db/").unwrap();
+    let _ = send_once(&net, &url, &Default::default(), Duration::from_secs(1)).await;
+}
+
+/// A server that queries `db` every 100 ms, and for each request of `/query`.
+fn load_app(_: &ProcessSpec) -> Result<Program, Diagnostics> {
+    Ok(Program::new(ProgramInfo::default(), |host: Host, _: Shutdown| serve(host)))
+}
+
+async fn serve(host: Host) -> io::Result<()> {
+    let listener = host.net.listen("0.0.0.0:80".parse().unwrap())?;
+    let (heartbeat_net, net) = (host.net.clone(), host.net.clone());
+    tokio::spawn(async move {
+        let mut ticks = tokio::time::interval(Duration::from_millis(100));
+        loop {
+            ticks.tick().await;
+            tokio::spawn(query(heartbeat_net.clone()));
+        }
+    });
+    let slow = || async { tokio::time::sleep(Duration::from_millis(300)).await };
+    let app = Router::new()
+        .route("/", get(|| async {}).post(|| async {}))
+        .route("/slow", get(slow))
+        .route("/query", get(move || query(net.clone())));
+    axum::serve(listener, app).await
+}
+
+/// Runs a client, and another step, through a kill and a partition of `db`.
+fn run(test: &str, client: &str, step: &str) -> Summary {
+    let scenario = format!(
+        "scenario: test
+system: {{compose: docker-compose.yml, use: {{test/web: web, test/app: app}}}}
+clients: [{{name: load, {client}}}]
+phases:
+  - phase: faults
+    for: 12s
+    steps:
+      - {{at: 3s, kill: db, for: 2s}}
+      - {{at: 7s, partition: {{between: db, and: [app]}}, for: 2s}}
+      {step}
+invariants: [reaches: {{all: [app, db]}}]"
+    );
+    let path = write_scenario(test, &scenario, &[("docker-compose.yml", COMPOSE)]);
+    let loaders = [("web", load as LoadFn), ("app", load_app as LoadFn)];
+    let programs = squall_platform_simulated::programs(loaders, |_| Ok(()));
+    simulate(&ScenarioPlan::open(&path, &programs).unwrap(), 1).summary
+}
+
+#[test]
+fn heartbeats_do_not_reach_a_service() {
+    for (client, access) in [
+        ("get: 'http://localhost:8080/', rate: 5/s", "reads only"),
+        ("post: 'http://localhost:8080/', rate: 5/s", "with writes"),
+        ("get: 'http://localhost:8080/slow', users: 3, think_time: 1ms", "reads only"),
+    ] {
+        let summary = run("scope-heartbeats", client, "");
+        let suffix = format!(" [{access}; no request traced to db]");
+        assert_eq!(summary.scope.verdict_suffix(), suffix, "{client}");
+        assert_eq!(summary.verdict, Verdict::Inconclusive, "{client}");
+    }
+}
+
+#[test]
+fn queries_of_a_handler_reach_a_service_despite_heartbeats() {
+    let summary = run("scope-queries", "get: 'http://localhost:8080/query', rate: 5/s", "");
+    assert_eq!(summary.scope.verdict_suffix(), " [reads only]");
+    assert_eq!(summary.verdict, Verdict::Passed);
+}
+
+#[test]
+fn command_reaches_its_container_and_may_write() {
+    let (client, step) = (
+        "get: 'http://localhost:8080/', rate: 5/s",
+        "- {at: 1s, exec: {target: db, command: 'true'}}",
+    );
+    let scope = run("scope-command", client, step).scope;
+    assert!(scope.access == Some(Access::Unknown) && scope.reached.contains("db"), "{scope:?}");
+}
