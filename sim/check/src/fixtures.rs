@@ -83,6 +83,7 @@ pub fn empty(at_s: u64, client: &str) -> RequestRecord {
 pub fn pod_of(name: &str, workload: &str) -> StateChange {
     let pod = Pod {
         name: name.into(),
+        hostname: None,
         workload: workload.into(),
         node: None,
         status: "running".into(),

@@ -1,7 +1,7 @@
 //! Matches the targets of steps with host names in the log.
 //!
 //! A pod can be referred to by its own name, its workload's or its node's. The log uses the pod
-//! name, or the host name from the manifest, which is then also the service name.
+//! name, or the host name from the manifest.
 
 use squall_record::{Cause, Name, RunRecord, State, TimedEvent, pod_name};
 
@@ -27,7 +27,7 @@ pub fn names<'a>(record: &'a RunRecord, host: &'a str) -> Vec<&'a str> {
         let State::Pod(pod) = &change.state else {
             continue;
         };
-        if pod.name.as_str() != own && pod.workload.as_str() != own {
+        if ![&pod.name, pod.host(), &pod.workload].iter().any(|name| name.as_str() == own) {
             continue;
         }
         for name in [&pod.name, &pod.workload].into_iter().chain(&pod.node) {

@@ -9,7 +9,7 @@ use squall_host::Mutex;
 
 use crate::HostId;
 use crate::engine::Engine;
-use crate::kernel::packet::{Packet, PacketBody};
+use crate::kernel::packet::{Packet, PacketBody, TcpFlags};
 use crate::kernel::ports::EPHEMERAL;
 
 /// The latest contacts of all hosts. Hosts that share a network stack have those of its owner.
@@ -43,24 +43,24 @@ impl Engine {
     /// Records a packet between two hosts. `is_lost` is true if their link dropped it.
     pub(crate) fn record_packet(&self, from: HostId, to: HostId, packet: &Packet, is_lost: bool) {
         let is_undelivered = is_lost || !self.hosts[to].is_online();
-        let (has_data, is_abort) = match &packet.body {
-            PacketBody::Arp(_) => (false, false),
-            PacketBody::Udp(_) => (true, false),
-            PacketBody::Tcp(segment) => {
-                let flags = segment.flags;
-                let has_exited = flags.fin && self.hosts[from].process.is_none();
-                ((flags.syn && !flags.ack) || !segment.data.is_empty(), flags.rst || has_exited)
-            }
+        let (flags, has_data) = match &packet.body {
+            PacketBody::Arp(_) => (TcpFlags::default(), false),
+            PacketBody::Udp(_) => (TcpFlags::default(), true),
+            PacketBody::Tcp(segment) => (segment.flags, !segment.data.is_empty()),
         };
         if is_undelivered {
             self.record_contact(from, to, ContactKind::Failure);
         }
-        if is_lost || is_abort {
+        let is_to_client = EPHEMERAL.contains(&packet.target.port());
+        if is_lost || flags.rst || (flags.fin && self.hosts[from].process.is_none()) {
             self.record_contact(to, from, ContactKind::Failure);
+        } else if flags.fin && is_to_client {
+            self.record_contact(to, from, ContactKind::Closed);
         }
-        if has_data && !EPHEMERAL.contains(&packet.target.port()) {
+        if (flags.syn && !flags.ack) || (has_data && !is_to_client) {
             self.record_contact(from, to, ContactKind::Request);
         } else if has_data && !is_undelivered {
+            self.record_contact(from, to, ContactKind::Served);
             self.record_contact(to, from, ContactKind::Response);
         }
     }

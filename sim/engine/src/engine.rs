@@ -399,12 +399,12 @@ impl Engine {
         // As in `wake`, schedule a timer event only if no pending one fires as early.
         let timer_ns = kernel.io.timers.next_ns();
         let timer_ns = timer_ns.filter(|at_ns| host.timer_at_ns.is_none_or(|then| then > *at_ns));
-        let has_listened = std::mem::take(&mut kernel.io.has_listened);
+        let listeners = std::mem::take(&mut kernel.io.listeners);
         let unrouted = std::mem::take(&mut kernel.io.unrouted);
         drop(kernel);
         host.timer_at_ns = timer_ns.or(host.timer_at_ns);
-        if has_listened {
-            self.record_contact(id, id, ContactKind::Listen);
+        for listener in listeners {
+            self.record_contact(id, HostId(listener), ContactKind::Listen);
         }
         for peer in unrouted.iter().filter_map(|address| self.by_address.get(&address.ip())) {
             self.record_contact(id, *peer, ContactKind::Failure);

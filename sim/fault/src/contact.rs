@@ -10,11 +10,15 @@ pub enum ContactKind {
     Request,
     /// It received data on a connection that it had opened, or a datagram on an ephemeral port.
     Response,
+    /// It sent data to an ephemeral port of the peer.
+    Served,
+    /// The peer closed a connection that the host had opened.
+    Closed,
     /// A packet between them was dropped, a connection was refused, reset or closed by the exit of
     /// the peer, or the peer's name did not resolve.
     Failure,
     /// Both mount the same shared volume.
     SharedVolume,
-    /// It began to listen on a TCP port. The peer is the host itself.
+    /// It began to listen on a TCP port. The peer is the listening container of the host.
     Listen,
 }

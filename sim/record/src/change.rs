@@ -32,6 +32,9 @@ pub enum State {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Pod {
     pub name: Name,
+    /// The name of its host in events, contacts and the log, if that is not `name`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub hostname: Option<Name>,
     /// The Deployment, StatefulSet or Compose service that owns the pod.
     pub workload: Name,
     /// The pod's node, or `None` under Compose.
@@ -49,27 +52,33 @@ pub struct Pod {
 }
 
 impl Pod {
+    /// Returns the name of its host in events, contacts and the log.
+    pub fn host(&self) -> &Name {
+        self.hostname.as_ref().unwrap_or(&self.name)
+    }
+
     /// Returns true if the pod is being deleted.
     pub fn is_terminating(&self) -> bool {
         self.status.as_str() == "Terminating"
     }
 }
 
-/// The last state of every pod that has existed. A `host` may be a pod or one of its containers.
+/// The last state of every pod that has existed. A `host` may be a pod, its hostname, or one of
+/// its containers.
 #[derive(Debug)]
 pub struct Pods<'a>(BTreeMap<&'a str, &'a Pod>);
 
 impl<'a> Pods<'a> {
     pub fn new(changes: &'a [StateChange]) -> Self {
         let pods = changes.iter().filter_map(|change| match &change.state {
-            State::Pod(pod) => Some((pod.name.as_str(), pod)),
+            State::Pod(pod) => Some([(pod.name.as_str(), pod), (pod.host().as_str(), pod)]),
             _ => None,
         });
-        Self(pods.collect())
+        Self(pods.flatten().collect())
     }
 
     pub fn get(&self, host: &str) -> Option<&'a Pod> {
-        self.0.get(pod_name(host)).copied()
+        self.0.get(host).or_else(|| self.0.get(pod_name(host))).copied()
     }
 
     /// Returns the workload of a host, or the name itself if it is not that of a pod.

@@ -20,6 +20,18 @@ pub struct Contact {
 }
 
 impl RunRecord {
+    /// Returns the contacts of a host from `from_us` on, in time order.
+    pub fn contacts_of<'a>(
+        &'a self,
+        host: &Name,
+        from_us: u64,
+    ) -> impl Iterator<Item = &'a Contact> + Clone + use<'a> {
+        let (host, kind) = (host.clone(), ContactKind::Request);
+        let first = Contact { host: host.clone(), at_us: from_us, kind, peer: "".into() };
+        let later = self.contacts.as_ref().map(|all| all.range(first..));
+        later.into_iter().flatten().take_while(move |it| it.host == host)
+    }
+
     /// Returns the pairs of services of which the first sent a request to the second.
     pub fn connections(&self) -> BTreeSet<(String, String)> {
         let pods = Pods::new(&self.changes);
@@ -31,8 +43,12 @@ impl RunRecord {
     /// Returns the services and clients that events in `targets` at `from_us` can have influenced:
     /// those of the targets, and all that were later in contact with them, directly or through
     /// other services. A target may be a container, a service or a client.
-    pub fn influenced<'a>(&'a self, targets: &'a [Name], from_us: u64) -> BTreeSet<&'a str> {
-        let pods = Pods::new(&self.changes);
+    pub fn influenced<'a>(
+        &'a self,
+        pods: &Pods<'a>,
+        targets: &'a [Name],
+        from_us: u64,
+    ) -> BTreeSet<&'a str> {
         let mut peers: BTreeMap<&str, BTreeSet<(&str, bool)>> = BTreeMap::new();
         for contact in self.contacts.iter().flatten().filter(|it| it.at_us >= from_us) {
             for (one, other) in [(&contact.host, &contact.peer), (&contact.peer, &contact.host)] {

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use squall_fault::{ContactKind, Fault, HostFault};
+use squall_fault::ContactKind::{Closed, Failure, Listen, Request, Response, Served};
+use squall_fault::{Fault, HostFault};
 
-use crate::change::Pods;
-use crate::{Contact, FaultInterval, Name, ProcessLife, RunRecord, TimedEvent};
+use crate::{Contact, FaultInterval, Name, Pods, ProcessLife, RunRecord, TimedEvent};
 
 /// The faults and processes of a run. Without [`RunRecord::contacts`], only the targets of a fault
 /// are known to be affected.
@@ -13,8 +13,8 @@ pub struct FaultEffects<'a> {
     pub processes: Vec<ProcessLife<'a>>,
     pub pods: Pods<'a>,
     /// The steps that can make a process fail, except those that affected no packet or operation.
-    faults: Vec<FaultInterval<'a>>,
-    record: &'a RunRecord,
+    pub faults: Vec<FaultInterval<'a>>,
+    pub record: &'a RunRecord,
 }
 
 impl<'a> FaultEffects<'a> {
@@ -25,30 +25,14 @@ impl<'a> FaultEffects<'a> {
         faults.retain(|FaultInterval { event, .. }| {
             event.is_disruptive() && event.begins.is_none_or(|id| !ineffective.contains(&id))
         });
-        let processes = ProcessLife::all(&record.events, &record.changes);
-        Self { processes, pods: Pods::new(&record.changes), faults, record }
-    }
-
-    /// Returns the last fault that affected a process: as its target, through a failed contact, or
-    /// because the process ended during the fault while it depended on an affected container.
-    pub fn affecting(&self, process: &ProcessLife<'_>) -> Option<&'a TimedEvent> {
-        let (pod, ended_us) = (process.pod(), process.ended_us());
-        let mut begun = self.faults.iter().rev().filter(|fault| fault.from_us <= ended_us);
-        let fault = begun.find(|fault| {
-            let contacts = || self.contacts(process).filter(|it| it.at_us >= fault.from_us);
-            let has_failed =
-                |it: &Contact| it.kind == ContactKind::Failure && self.spans(fault, it);
-            // A process that starts after a kill is not its target.
-            let since_us =
-                if fault.event.event.ends_processes() { fault.from_us } else { u64::MAX };
-            (self.targets(fault, pod)
-                && process.started_us <= since_us
-                && fault.overlaps(process.started_us, ended_us))
-                || contacts().any(has_failed)
-                || (fault.to_us.is_none_or(|to_us| ended_us <= to_us)
-                    && self.depends_on_fault(fault, contacts().collect()))
-        });
-        fault.map(|fault| fault.event)
+        let pods = Pods::new(&record.changes);
+        let mut processes = ProcessLife::all(record, &pods);
+        let effects = Self { processes: Vec::new(), pods, faults, record };
+        for process in &mut processes {
+            let fault = effects.faults.iter().rfind(|fault| effects.affects(fault, process));
+            process.fault = fault.map(|fault| fault.event);
+        }
+        Self { processes, ..effects }
     }
 
     /// Returns the last fault that affected the service of a process before that process started.
@@ -60,7 +44,7 @@ impl<'a> FaultEffects<'a> {
                 && other.started_us < process.started_us
                 && self.pods.service(other.container.as_str()) == service
         });
-        earlier.find_map(|other| self.affecting(other))
+        earlier.find_map(|other| other.fault)
     }
 
     /// Returns the last fault that can have influenced a process through any chain of contacts.
@@ -69,9 +53,8 @@ impl<'a> FaultEffects<'a> {
         let mut begun = self.faults.iter().rev().filter(|it| it.from_us <= process.ended_us());
         let fault = begun.find(|fault| {
             let targets = Vec::from_iter(fault.events().flat_map(|it| it.targets.iter().cloned()));
-            self.record.contacts.is_none()
-                || targets.is_empty()
-                || self.record.influenced(&targets, fault.from_us).contains(service)
+            targets.is_empty()
+                || self.record.influenced(&self.pods, &targets, fault.from_us).contains(service)
         });
         fault.map(|fault| fault.event)
     }
@@ -99,23 +82,58 @@ impl<'a> FaultEffects<'a> {
     /// Returns the contacts of a process, in time order.
     pub fn contacts(
         &self,
-        process: &ProcessLife<'_>,
-    ) -> impl Iterator<Item = &'a Contact> + use<'a> {
-        self.record.contacts.as_ref().map(|all| process.contacts(all)).into_iter().flatten()
+        process: &ProcessLife<'a>,
+    ) -> impl Iterator<Item = &'a Contact> + Clone + use<'a> {
+        let (container, ended_us) = (process.container, process.ended_us());
+        let all = self.record.contacts_of(process.host(), process.started_us);
+        all.take_while(move |it| it.at_us <= ended_us)
+            .filter(move |it| it.kind != Listen || it.peer == *container)
     }
 
-    /// Returns true if one of `contacts` is with a target or over a link of the fault, or is a
-    /// request to a container for which that is true in turn.
+    /// Returns true if a process received or sent a response after `at_us`.
+    pub fn has_worked_since(&self, process: &ProcessLife<'a>, at_us: u64) -> bool {
+        self.contacts(process).any(|it| it.at_us > at_us && matches!(it.kind, Response | Served))
+    }
+
+    /// Returns true if a fault affected a process until it ended: as its target, through a failed
+    /// contact, or through a server that the fault affected.
+    fn affects(&self, fault: &FaultInterval<'_>, process: &ProcessLife<'a>) -> bool {
+        let (to_us, ended_us) = (fault.to_us.unwrap_or(u64::MAX), process.ended_us());
+        if fault.from_us > ended_us {
+            return false;
+        }
+        // A process that starts after a kill is not its target.
+        let last_start_us = if fault.event.event.ends_processes() { fault.from_us } else { to_us };
+        let is_target =
+            process.started_us <= last_start_us && self.targets(fault, process.container.as_str());
+        let is_stopped = fault.event.event.ends_processes() && process.terminator.is_some();
+        let contacts = self.contacts(process).filter(|it| it.at_us >= fault.from_us);
+        let is_unanswered = |failure: &Contact| {
+            !contacts.clone().any(|it| {
+                it.kind == Response && it.peer == failure.peer && it.at_us > failure.at_us
+            })
+        };
+        let is_failure =
+            |it: &&Contact| it.kind == Failure || (it.kind == Closed && it.at_us <= to_us);
+        (is_target && (is_stopped || !self.has_worked_since(process, to_us)))
+            || contacts
+                .clone()
+                .filter(is_failure)
+                .any(|it| self.spans(fault, it) && is_unanswered(it))
+            || (ended_us <= to_us && self.depends_on_fault(fault, contacts.clone().collect()))
+    }
+
+    /// Returns true if one of `contacts` is with a target or over a link of the fault, or is with a
+    /// server for whose contacts that is true in turn.
     fn depends_on_fault(&self, fault: &FaultInterval<'_>, mut contacts: Vec<&'a Contact>) -> bool {
         let mut servers: BTreeSet<&Name> = BTreeSet::new();
         while let Some(contact) = contacts.pop() {
-            let is_call = matches!(contact.kind, ContactKind::Request | ContactKind::Response);
             if self.spans(fault, contact) {
                 return true;
-            } else if is_call && servers.insert(&contact.peer) {
-                let all = self.record.contacts.iter().flatten();
-                contacts
-                    .extend(all.filter(|it| it.host == contact.peer && it.at_us >= fault.from_us));
+            } else if matches!(contact.kind, Request | Response | Closed)
+                && servers.insert(&contact.peer)
+            {
+                contacts.extend(self.record.contacts_of(&contact.peer, fault.from_us));
             }
         }
         false
@@ -127,12 +145,14 @@ impl<'a> FaultEffects<'a> {
         let is_at = |name, end: &[Name]| end.is_empty() || self.pods.is_among(name, end);
         let TimedEvent { targets, peers, .. } = fault.event;
         let is_linked = |near, far| is_at(near, targets) && is_at(far, peers);
-        host != peer
+        contact.kind != Listen
+            && host != peer
             && (self.targets(fault, peer)
                 || (is_on_links(fault) && (is_linked(host, peer) || is_linked(peer, host))))
     }
 
-    fn targets(&self, fault: &FaultInterval<'_>, container: &str) -> bool {
+    /// Returns true if a container is a target of a fault on hosts.
+    pub fn targets(&self, fault: &FaultInterval<'_>, container: &str) -> bool {
         !is_on_links(fault) && fault.events().any(|it| self.pods.is_among(container, &it.targets))
     }
 }

@@ -2,22 +2,25 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use squall_fault::{ContactKind, ProcessSignal};
+use squall_fault::{Fault, ProcessAction, ProcessSignal};
 
-use crate::change::Pods;
-use crate::{Contact, Event, Name, Pod, State, StateChange, TimedEvent, pod_name};
+use crate::{Event, Name, Pod, Pods, RunRecord, State, TimedEvent};
 
 /// One execution of a container. Times are microseconds since the start of the run.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ProcessLife<'a> {
     pub container: &'a Name,
+    /// The last state of its pod or Compose container.
+    pub pod: Option<&'a Pod>,
     pub started_us: u64,
-    /// The last signal that a step sent to it without the intent to terminate it.
-    pub signal: Option<ProcessSignal>,
+    /// The last signal that a step sent to it without the intent to terminate it, and when.
+    pub signal: Option<(ProcessSignal, u64)>,
     /// What requested or forced its termination. `None` if nothing did.
     pub terminator: Option<Terminator>,
     /// `None` if it was still running at the end.
     pub exit: Option<ProcessExit>,
+    /// The last fault that affected it, and from which it had not recovered when it ended.
+    pub fault: Option<&'a TimedEvent>,
 }
 
 /// What terminates a process from outside. A status does not show this: a Go program that runs as
@@ -36,96 +39,149 @@ pub struct ProcessExit {
     pub at_us: u64,
     /// The exit status, or 128 plus the number of the fatal signal.
     pub status: i32,
-    /// Whether the container was started again, was replaced by a new pod, or was waiting for its
-    /// restart at the end.
+    /// False if the restart policy left the container stopped, and nothing started or replaced it.
     pub is_restarted: bool,
 }
 
 impl<'a> ProcessLife<'a> {
-    /// Returns the lives of all processes, in the order in which they started.
-    pub fn all(events: &'a [TimedEvent], changes: &[StateChange]) -> Vec<Self> {
-        let pods = Pods::new(changes);
-        let (mut lives, mut latest) = (Vec::<Self>::new(), BTreeMap::<&Name, usize>::new());
-        for TimedEvent { at_us, host, event, targets, .. } in events {
-            for index in latest.values().filter(|_| event.fault().is_some()) {
-                let life = &mut lives[*index];
-                if life.exit.is_some() || !pods.is_among(life.container.as_str(), targets) {
-                    continue;
-                } else if event.ends_processes() {
-                    life.terminator = Some(Terminator::Step);
-                } else {
-                    life.signal = event.signal().or(life.signal);
-                }
-            }
-            let is_running = latest.get(host).is_some_and(|index| lives[*index].exit.is_none());
-            // A process that cannot be executed has an exit and no start.
-            if *event == Event::ContainerStarted
-                || (matches!(event, Event::ContainerExited(_)) && !is_running)
-            {
-                let previous = latest.insert(host, lives.len());
-                if let Some(exit) = previous.and_then(|index| lives[index].exit.as_mut()) {
-                    exit.is_restarted = true;
-                }
-                let (signal, terminator, exit) = (None, None, None);
-                lives.push(Self { container: host, started_us: *at_us, signal, terminator, exit });
-            }
-            let Some(life) = latest.get(host).map(|index| &mut lives[*index]) else { continue };
-            match *event {
-                Event::Unhealthy => _ = life.terminator.get_or_insert(Terminator::Probe),
-                Event::OomKilled => _ = life.terminator.get_or_insert(Terminator::OomKiller),
-                Event::ContainerExited(status) => life.end(*at_us, status, changes, &pods),
-                _ => {}
-            }
-        }
-        lives
-    }
-
-    /// Returns the name of the process's pod, or of its Compose container.
-    pub fn pod(&self) -> &'a str {
-        pod_name(self.container.as_str())
-    }
-
     /// Returns the time of the exit, or `u64::MAX` if there is none.
     pub fn ended_us(&self) -> u64 {
         self.exit.map_or(u64::MAX, |exit| exit.at_us)
     }
 
-    /// Returns those of `all` that the process's pod had during its life.
-    pub fn contacts<'c>(
-        &self,
-        all: &'c BTreeSet<Contact>,
-    ) -> impl Iterator<Item = &'c Contact> + use<'c> {
-        let (host, ended_us) = (Name::from(self.pod()), self.ended_us());
-        let (at_us, kind, peer) = (self.started_us, ContactKind::Request, "".into());
-        let first = Contact { host: host.clone(), at_us, kind, peer };
-        all.range(first..).take_while(move |it| it.host == host && it.at_us <= ended_us)
+    /// Returns the name under which its contacts are recorded.
+    pub fn host(&self) -> &'a Name {
+        self.pod.map_or(self.container, Pod::host)
     }
 
-    fn end(&mut self, at_us: u64, status: i32, changes: &[StateChange], pods: &Pods<'_>) {
-        let name = self.pod();
-        let states = changes.iter().filter_map(|change| match &change.state {
-            State::Pod(pod) => Some((change.at_us, pod)),
-            _ => None,
-        });
-        // A StatefulSet's pod has the same name as the one that it replaces.
-        let is_deleted = states.clone().any(|(since_us, pod)| {
-            (self.started_us..=at_us).contains(&since_us)
-                && pod.name.as_str() == name
-                && pod.is_terminating()
-        });
-        if is_deleted {
-            self.terminator = Some(Terminator::Step);
-        } else if self.terminator == Some(Terminator::OomKiller) && status != 137 {
-            self.terminator = None; // it killed a child
+    /// Returns the lives in the order in which they started, without init containers that completed.
+    pub(crate) fn all(record: &'a RunRecord, pods: &Pods<'a>) -> Vec<Self> {
+        let mut builder = LifeBuilder::default();
+        let mut changes = record.changes.iter().peekable();
+        for event in &record.events {
+            while let Some(change) = changes.next_if(|change| change.at_us < event.at_us) {
+                builder.add_state(&change.state, change.at_us);
+            }
+            builder.add_event(event, pods);
         }
-        let is_replaced = |own: &Pod| {
-            states.clone().any(|(since_us, pod)| {
-                since_us >= at_us
-                    && pod.workload == own.workload
-                    && pod.status.as_str() == "Pending"
-            })
+        changes.for_each(|change| builder.add_state(&change.state, change.at_us));
+        let lives = builder.lives.into_iter().enumerate();
+        lives.filter(|(index, _)| !builder.inits.contains(index)).map(|(_, life)| life).collect()
+    }
+}
+
+/// The sets and maps hold indices into `lives`.
+#[derive(Default)]
+struct LifeBuilder<'a> {
+    lives: Vec<ProcessLife<'a>>,
+    /// The latest life of each container whose pod exists.
+    latest: BTreeMap<&'a Name, usize>,
+    states: BTreeMap<&'a Name, &'a Pod>,
+    /// The running processes that a step may remove, such as one that scales their service.
+    removable: BTreeSet<usize>,
+    /// The processes whose restart a step has cancelled.
+    cancelled: BTreeSet<usize>,
+    inits: BTreeSet<usize>,
+}
+
+impl<'a> LifeBuilder<'a> {
+    fn add_event(&mut self, timed: &'a TimedEvent, pods: &Pods<'a>) {
+        let TimedEvent { at_us, host, event, .. } = timed;
+        if event.fault().is_some() {
+            return self.add_step(timed, pods);
+        }
+        let is_running = self.latest.get(host).is_some_and(|it| self.lives[*it].exit.is_none());
+        // A process that cannot be executed has an exit and no start.
+        let is_unstarted = matches!(event, Event::ContainerExited(_)) && !is_running;
+        if *event == Event::ContainerStarted || is_unstarted {
+            let previous = self.latest.insert(host, self.lives.len());
+            if let Some(exit) = previous.and_then(|index| self.lives[index].exit.as_mut()) {
+                exit.is_restarted = true;
+            }
+            let (pod, started_us) = (pods.get(host.as_str()), *at_us);
+            let (signal, terminator, exit, fault) = (None, None, None, None);
+            self.lives.push(ProcessLife {
+                container: host,
+                pod,
+                started_us,
+                signal,
+                terminator,
+                exit,
+                fault,
+            });
+        }
+        let Some(&index) = self.latest.get(host) else { return };
+        let life = &mut self.lives[index];
+        match *event {
+            Event::Unhealthy => life.terminator = life.terminator.or(Some(Terminator::Probe)),
+            Event::OomKilled => life.terminator = life.terminator.or(Some(Terminator::OomKiller)),
+            Event::ContainerExited(status) => {
+                life.exit = Some(ProcessExit { at_us: *at_us, status, is_restarted: true });
+                let state = life.pod.and_then(|pod| self.states.get(&pod.name));
+                if state.is_some_and(|pod| pod.is_terminating()) {
+                    life.terminator = Some(Terminator::Step);
+                } else if life.terminator == Some(Terminator::OomKiller) && status != 137 {
+                    life.terminator = None; // it killed a child
+                }
+                if status == 0 && state.is_some_and(|pod| pod.status.as_str().starts_with("Init:"))
+                {
+                    self.inits.insert(index);
+                }
+            }
+            _ => {}
+        }
+    }
+
+    fn add_step(&mut self, step: &TimedEvent, pods: &Pods<'a>) {
+        for &index in self.latest.values() {
+            let life = &mut self.lives[index];
+            if !pods.is_among(life.container.as_str(), &step.targets) {
+                continue;
+            }
+            // The control plane decides which pods these steps terminate.
+            let is_indirect = match step.event.fault() {
+                Some(Fault::Scale(_) | Fault::Kubectl(_)) => true,
+                Some(Fault::Process(ProcessAction::Restart | ProcessAction::Recreate)) => {
+                    life.pod.is_some_and(|pod| pod.node.is_some())
+                }
+                _ => false,
+            };
+            match (step.event.ends_processes(), life.exit) {
+                (true, Some(_)) => _ = self.cancelled.insert(index),
+                (true, None) if is_indirect => _ = self.removable.insert(index),
+                (true, None) => life.terminator = Some(Terminator::Step),
+                (false, None) => {
+                    life.signal = step.event.signal().map(|it| (it, step.at_us)).or(life.signal);
+                }
+                (false, Some(_)) => {}
+            }
+        }
+    }
+
+    fn add_state(&mut self, state: &'a State, at_us: u64) {
+        let (name, state) = match state {
+            State::Pod(pod) => (&pod.name, Some(pod)),
+            State::PodGone { name } => (name, None),
+            State::Endpoints { .. } => return,
         };
-        let is_restarted = pods.get(name).is_some_and(|own| !own.is_final || is_replaced(own));
-        self.exit = Some(ProcessExit { at_us, status, is_restarted });
+        let is_new = state.is_some_and(|pod| self.states.insert(name, pod).is_none());
+        self.latest.retain(|_, index| {
+            let life = &mut self.lives[*index];
+            let is_own = life.pod.is_some_and(|pod| pod.name == *name);
+            let is_deleted = match state {
+                Some(pod) => pod.is_terminating() && life.ended_us() >= at_us,
+                None => self.removable.contains(index),
+            };
+            if is_own && is_deleted {
+                life.terminator = Some(Terminator::Step);
+            }
+            if let (Some(exit), Some(pod), Some(own)) = (&mut life.exit, state, life.pod) {
+                let is_stopped = is_own && pod.is_final && !self.cancelled.contains(index);
+                let is_replaced = is_new && own.node.is_some() && pod.workload == own.workload;
+                exit.is_restarted = (exit.is_restarted && !is_stopped) || is_replaced;
+            }
+            // The exit of a deleted container can be observed later.
+            !(is_own && state.is_none() && life.exit.is_some())
+        });
     }
 }

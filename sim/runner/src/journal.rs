@@ -10,7 +10,7 @@ use std::sync::MutexGuard;
 use std::time::Duration;
 
 use squall_host::Mutex;
-use squall_record::{Event, Line, Log, Name, Startup, State, StateChange, TimedEvent};
+use squall_record::{Event, Line, Log, Name, RunRecord, Startup, State, StateChange, TimedEvent};
 
 use crate::expectations::PodWorkloads;
 pub(crate) use messages::Reports;
@@ -133,13 +133,10 @@ impl Journal {
         read(&inner.events, &inner.log)
     }
 
-    /// Calls `read` with the events and state changes recorded so far.
-    pub(crate) fn with_states<T>(
-        &self,
-        read: impl FnOnce(&[TimedEvent], &[StateChange]) -> T,
-    ) -> T {
-        let inner = self.0.lock();
-        read(&inner.events, &inner.changes)
+    /// Returns a record that has only the events and state changes so far.
+    pub(crate) fn timeline(&self) -> RunRecord {
+        let JournalContents { events, changes, .. } = &*self.0.lock();
+        RunRecord { events: events.clone(), changes: changes.clone(), ..RunRecord::default() }
     }
 
     /// Returns a host's last log lines, and the error with which its process exited.

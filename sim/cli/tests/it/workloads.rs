@@ -18,11 +18,16 @@ const WEB: &str = "  web: {image: nginx}\n";
 const GET: &str = "curl -so /dev/null -m 1 http://web/";
 
 /// The JSON summary of a run.
-struct Run(Value);
+pub(crate) struct Run(pub(crate) Value);
 
 impl Run {
     /// Runs a scenario in which `tests` is a guest. Returns `None` if this machine cannot run guests.
-    fn new(name: &str, services: &str, scenario: &str, files: &[(&str, &str)]) -> Option<Self> {
+    pub(crate) fn new(
+        name: &str,
+        services: &str,
+        scenario: &str,
+        files: &[(&str, &str)],
+    ) -> Option<Self> {
         let project = directory(&format!("workload-{name}"));
         let head = "scenario: x\nsystem: {compose: compose.yaml, use: {tests: real}}\n";
         fs::write(project.join("compose.yaml"), format!("services:\n{services}")).unwrap();
@@ -36,7 +41,7 @@ impl Run {
 
     /// Asserts the verdict, and returns the check whose name contains `name`.
     #[track_caller]
-    fn expect(&self, verdict: &str, name: &str) -> &Value {
+    pub(crate) fn expect(&self, verdict: &str, name: &str) -> &Value {
         assert_eq!(self.0["verdict"], verdict, "{:#}", self.0);
         let checks = ["invariants", "unmet"].map(|key| self.0[key].as_array());
         let mut checks = checks.into_iter().flatten().flatten();

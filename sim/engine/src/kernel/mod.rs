@@ -57,8 +57,8 @@ pub(crate) struct StackOutput {
     dirty: Vec<SocketId>,
     /// A log of socket calls, if a network observer is installed.
     pub(crate) calls: Option<Vec<SocketCall>>,
-    /// True if a process has begun to listen on a port.
-    pub(crate) has_listened: bool,
+    /// The hosts whose processes have begun to listen on a port.
+    pub(crate) listeners: Vec<u32>,
     /// The former destinations of the routes that processes used while they had none.
     pub(crate) unrouted: Vec<SocketAddr>,
 }

@@ -37,7 +37,7 @@ impl Kernel {
         self.listeners.insert((local.port(), local.ip()), id);
         if backlog > 0 && !super::ports::EPHEMERAL.contains(&local.port()) {
             self.port_history.record_listener(local);
-            self.io.has_listened = true;
+            self.io.listeners.push(self.caller);
         }
         Ok((id, local))
     }

@@ -188,6 +188,7 @@ impl DockerContainer {
         let (phase, health) = (self.phase, self.health);
         Pod {
             name: Name::from(self.name.as_str()),
+            hostname: None,
             workload: Name::from(self.service.as_str()),
             node: None,
             status: squall_compose::daemon::status(phase, health).into(),

@@ -153,6 +153,7 @@ impl ClusterPod {
     pub(crate) fn to_record(&self) -> Pod {
         Pod {
             name: Name::from(self.name.as_str()),
+            hostname: None,
             workload: Name::from(self.workload.as_str()),
             node: self.node.as_deref().map(Name::from),
             status: Name::from(self.status.as_str()),

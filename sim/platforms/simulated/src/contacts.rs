@@ -9,13 +9,14 @@ use std::net::IpAddr;
 use squall_container::dns::canonical;
 use squall_container::hosts::HostId;
 use squall_engine::Control;
-use squall_record::{Contact, ContactKind, Name};
+use squall_record::{Contact, ContactKind, Name, pod_name};
 
 pub(super) struct ContactLog {
     control: Control,
-    /// The containers and clients that own a network stack. Contacts with other hosts, such as the
-    /// name server, are omitted.
+    /// The containers and clients. Contacts with other hosts, such as the name server, are omitted.
     names: BTreeMap<HostId, Name>,
+    /// The pods, Compose containers and clients that use each host's network stack.
+    users: BTreeMap<HostId, Vec<Name>>,
     owners: BTreeMap<IpAddr, HostId>,
     /// The hosts to which each DNS name last resolved.
     resolved: BTreeMap<String, Vec<HostId>>,
@@ -26,11 +27,15 @@ pub(super) struct ContactLog {
 
 impl ContactLog {
     pub(super) fn new(control: Control) -> Self {
-        let (names, owners, resolved, volumes, collected) = Default::default();
-        Self { control, names, owners, resolved, volumes, collected }
+        let (names, users, owners, resolved, volumes, collected) = Default::default();
+        Self { control, names, users, owners, resolved, volumes, collected }
     }
 
-    pub(super) fn add_host(&mut self, host: HostId, name: &str) {
+    /// Registers a host that uses the network stack of `network`, which may be itself.
+    pub(super) fn add_host(&mut self, host: HostId, name: &str, network: HostId) {
+        if pod_name(name) == name {
+            self.users.entry(network).or_default().push(name.into());
+        }
         self.names.insert(host, name.into());
     }
 
@@ -57,16 +62,25 @@ impl ContactLog {
         }
     }
 
-    /// Copies the latest contacts of a host.
+    /// Copies the latest contacts of a host that owns a network stack.
     pub(super) fn collect(&mut self, host: HostId) {
-        let Some(name) = self.names.get(&host) else { return };
         let shared = self.volumes.values().filter(|hosts| hosts.contains(&host));
         let shared =
             shared.map(|hosts| ((hosts[0], ContactKind::SharedVolume), self.control.now()));
         for ((peer, kind), at) in self.control.contacts.latest(host).into_iter().chain(shared) {
-            if let Some(peer) = self.names.get(&peer).cloned() {
+            let peers = match kind {
+                ContactKind::Listen => self.names.get(&peer).map(std::slice::from_ref),
+                _ => self.users.get(&peer).map(Vec::as_slice),
+            };
+            for peer in peers.into_iter().flatten() {
                 let at_us = at.as_micros() as u64;
-                self.collected.insert(Contact { host: name.clone(), at_us, kind, peer });
+                let hosts = self.users.get(&host).into_iter().flatten().cloned();
+                self.collected.extend(hosts.map(|host| Contact {
+                    host,
+                    at_us,
+                    kind,
+                    peer: peer.clone(),
+                }));
             }
         }
     }
@@ -74,7 +88,7 @@ impl ContactLog {
     /// Returns all contacts until now.
     pub(super) fn all(&mut self) -> BTreeSet<Contact> {
         let of_exited = self.collected.clone();
-        for host in Vec::from_iter(self.names.keys().copied()) {
+        for host in Vec::from_iter(self.users.keys().copied()) {
             self.collect(host);
         }
         std::mem::replace(&mut self.collected, of_exited)

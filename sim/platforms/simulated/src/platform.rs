@@ -286,7 +286,7 @@ impl SimulatedPlatform {
         }
         self.failpoints.set_owner(address, host);
         self.contacts.lock().set_owner(address, host);
-        self.contacts.lock().add_host(host, &name);
+        self.contacts.lock().add_host(host, &name, host);
         self.reach.add_host(host, &name, host);
         state.hosts.insert(host, HostState::new(&name, address, host));
         self.added.notify_one();
@@ -421,6 +421,7 @@ impl HostManager for SimulatedPlatform {
         };
         let joined = self.control.join(host, spec);
         self.reach.add_host(joined, name, host);
+        self.contacts.lock().add_host(joined, name, self.network_of(host));
         let mut state = self.lock();
         if let Some(address) = state.hosts.get(&host).map(|host| host.address) {
             state.hosts.insert(joined, HostState::new(name, address, host));

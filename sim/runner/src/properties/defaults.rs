@@ -13,14 +13,20 @@ use super::{PropertyTable, exits, recovery};
 const LAST_LINES: usize = 10;
 
 /// Something that happened to a container, and what it means for a property.
-pub(crate) struct Observation<'a> {
+pub(super) struct Observation<'a> {
     pub(super) container: &'a Name,
     pub(super) at_us: u64,
     pub(super) exit_status: Option<i32>,
-    /// `Some(true)` if it is excused, `Some(false)` if it is a violation, and `None` if it may be
-    /// either.
-    pub(super) holds: Option<bool>,
+    pub(super) class: Class,
     pub(super) detail: String,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Class {
+    Excused,
+    Violation,
+    /// The record does not show whether it is a violation.
+    Unknown,
 }
 
 /// Evaluates the enabled properties until `end_us`. Returns a note for each that excused something.
@@ -31,32 +37,29 @@ pub(crate) fn evaluate(
     table: &mut PropertyTable,
 ) -> Vec<String> {
     let effects = FaultEffects::new(record);
-    let RunRecord { events, changes, contacts, .. } = record;
     let all: [(_, _, &dyn Fn() -> _); 4] = [
         (NO_UNEXPECTED_EXIT, enabled.no_unexpected_exit(), &|| {
-            exits::observe(record, &effects, enabled.strict_exits())
+            exits::observe(&effects, enabled.strict_exits())
         }),
         (NO_CRASH, enabled.no_crash, &|| crashes(record, &effects)),
         (NO_OOM_KILL, enabled.no_oom_kill, &|| oom_kills(record)),
-        (SERVICES_RECOVER, enabled.services_recover, &|| {
-            recovery::observe(events, changes, contacts.as_ref(), end_us)
-        }),
+        (SERVICES_RECOVER, enabled.services_recover, &|| recovery::observe(&effects, end_us)),
     ];
     let mut notes = Vec::new();
     for (name, _, observe) in all.into_iter().filter(|(_, is_enabled, _)| *is_enabled) {
         let (state, mut observations) = (table.entry(name, PropertyKind::Default), observe());
         observations.retain(|it| it.at_us <= end_us);
         observations.sort_by_key(|it| it.at_us);
-        let mut excused = observations.iter().filter(|it| it.holds == Some(true));
+        let mut excused = observations.iter().filter(|it| it.class == Class::Excused);
         if let Some(Observation { detail, .. }) = excused.next() {
             let more = Some(excused.count()).filter(|count| *count > 0);
             let more = more.map(|count| format!(", and {count} more")).unwrap_or_default();
             notes.push(format!("`{name}` allows that {detail}{more}"));
         }
-        if let Some(doubt) = observations.iter().find(|it| it.holds.is_none()) {
+        if let Some(doubt) = observations.iter().find(|it| it.class == Class::Unknown) {
             state.mark_inconclusive(doubt.detail.clone());
         }
-        if let Some(first) = observations.into_iter().find(|it| it.holds == Some(false)) {
+        if let Some(first) = observations.into_iter().find(|it| it.class == Class::Violation) {
             let Observation { container, at_us, exit_status, detail, .. } = first;
             let (details, container) = (last_lines(record, container, at_us), container.clone());
             state.evaluate(
@@ -90,9 +93,13 @@ fn crashes<'a>(record: &'a RunRecord, effects: &FaultEffects<'_>) -> Vec<Observa
         // A database aborts on purpose if it cannot write its log.
         let is_excused = effects.is_damaged(container.as_str(), at_us)
             || (signal == "SIGABRT" && effects.has_disk_fault(container, at_us));
-        let cause = if is_excused { " after a fault damaged its data" } else { "" };
+        let (class, cause) = if is_excused {
+            (Class::Excused, " after a fault damaged its data")
+        } else {
+            (Class::Violation, "")
+        };
         let detail = format!("{process} crashed with {signal}{cause}");
-        Some(Observation { container, at_us, exit_status, holds: Some(is_excused), detail })
+        Some(Observation { container, at_us, exit_status, class, detail })
     });
     crashes.collect()
 }
@@ -103,7 +110,7 @@ fn oom_kills(record: &RunRecord) -> Vec<Observation<'_>> {
         container: &timed.host,
         at_us: timed.at_us,
         exit_status: None,
-        holds: Some(false),
+        class: Class::Violation,
         detail: format!("{} ran out of memory", timed.host),
     });
     kills.collect()

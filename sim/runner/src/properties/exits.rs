@@ -1,134 +1,143 @@
 //! The default property `no-unexpected-exit`.
 
 use squall_check::targets::is_called;
-use squall_record::ContactKind::{self, Failure, Listen, Response};
-use squall_record::{
-    Contact, FaultEffects, ProcessExit, ProcessLife, RunRecord, Terminator, TimedEvent,
-};
+use squall_record::ContactKind::{self, Closed, Failure, Listen, Request, Response};
+use squall_record::{Contact, FaultEffects, ProcessExit, ProcessLife, Terminator, TimedEvent};
 use squall_scenario::file::Located;
 
+use super::defaults::Class::{self, Excused, Unknown, Violation};
 use super::defaults::{Observation, crash_signal};
 
 /// Classifies the exits that no step caused. Containers that match `strict` may not exit at all.
 pub(super) fn observe<'a>(
-    record: &RunRecord,
     effects: &FaultEffects<'a>,
     strict: &[Located<String>],
 ) -> Vec<Observation<'a>> {
     let own = effects.processes.iter().filter(|it| it.terminator != Some(Terminator::Step));
     let observations = own.filter_map(|process| {
         let (container, exit) = (process.container, process.exit?);
-        let is_strict = strict.iter().any(|pattern| is_called(record, container.as_str(), pattern));
-        let case = ExitCase { record, effects, process, exit };
-        let (holds, why) = match (process.terminator, exit.status) {
+        let is_strict = strict.iter().any(|it| is_called(effects.record, container.as_str(), it));
+        let case = ExitCase { effects, process, exit };
+        let (class, why) = match (process.terminator, exit.status) {
             (Some(Terminator::Probe), _) if is_strict => {
-                (Some(false), ", because its probe failed".to_owned())
+                (Violation, ", because its probe failed".into())
             }
-            _ if is_strict => (Some(false), ", although no step stopped it".to_owned()),
+            _ if is_strict => (Violation, ", although no step stopped it".into()),
             (None, 0) => case.success()?,
             (None, status) if crash_signal(status).is_none() => case.failure(),
             _ => return None,
         };
         let detail = format!("{container} exited with status {}{why}", exit.status);
-        Some(Observation {
-            container,
-            at_us: exit.at_us,
-            exit_status: Some(exit.status),
-            holds,
-            detail,
-        })
+        let (at_us, exit_status) = (exit.at_us, Some(exit.status));
+        Some(Observation { container, at_us, exit_status, class, detail })
     });
     observations.collect()
 }
 
-struct ExitCase<'a> {
-    record: &'a RunRecord,
-    effects: &'a FaultEffects<'a>,
-    process: &'a ProcessLife<'a>,
+struct ExitCase<'e, 'a> {
+    effects: &'e FaultEffects<'a>,
+    process: &'e ProcessLife<'a>,
     exit: ProcessExit,
 }
 
-impl ExitCase<'_> {
+impl<'a> ExitCase<'_, 'a> {
     /// Classifies a non-zero exit, and returns the end of its description.
-    fn failure(&self) -> (Option<bool>, String) {
-        let Self { record, effects, process, exit } = self;
-        let up_us = record.summary.phases.first().map_or(0, |phase| phase.from_ms * 1000);
-        let affecting = effects.affecting(process);
+    fn failure(&self) -> (Class, String) {
+        let Self { effects, process, exit } = *self;
+        let fault_us = process.fault.map_or(0, |fault| fault.at_us);
+        let signal = process
+            .signal
+            .filter(|(_, us)| *us >= fault_us && !effects.has_worked_since(process, *us));
+        let has_started = self.has(Listen) || self.has(Response);
         if !exit.is_restarted {
-            let cause = affecting.or_else(|| effects.preceding(process)).map(after);
-            (Some(false), format!("{} and was not restarted", cause.unwrap_or_default()))
-        } else if let Some(signal) = process.signal {
-            (affecting.is_none().then_some(false), format!(" after it received {signal}"))
-        } else if let Some(fault) = affecting {
-            (Some(true), after(fault))
-        } else if exit.at_us < up_us {
-            (Some(true), " while the system was starting".to_owned())
-        } else if record.contacts.is_none() {
-            (None, format!(", and the cause cannot be observed {}", record.summary.platform))
-        } else if let Some(Contact { peer, .. }) = self.unavailable_dependency() {
-            (Some(true), format!(" before it could connect to {peer}"))
-        } else if !self.has(Listen) && self.is_server() {
-            (Some(true), " before it listened on a port".to_owned())
-        } else if let Some(fault) =
-            effects.preceding(process).filter(|_| !self.has(Listen) && !self.has(Response))
-        {
-            (Some(true), format!(" when it was started{}", after(fault)))
-        } else if let Some(fault) = effects.influencing(process) {
+            let cause = process.fault.or_else(|| effects.preceding(process)).map(after);
+            (Violation, format!("{} and was not restarted", cause.unwrap_or_default()))
+        } else if let Some((signal, _)) = signal {
+            (Violation, format!(" after it received {signal}"))
+        } else if let Some(fault) = process.fault {
+            (Excused, after(fault))
+        } else if self.is_during_startup() {
+            (Excused, " while the system was starting".into())
+        } else if effects.record.contacts.is_none() {
             (
-                None,
-                format!("{}, which affected this process indirectly or not at all", after(fault)),
+                Unknown,
+                format!(", and the cause cannot be observed {}", effects.record.summary.platform),
             )
+        } else if let Some(Contact { peer, .. }) = self.unavailable_dependency() {
+            (Excused, format!(" before it could connect to {peer}"))
+        } else if !self.has(Listen) && self.listens_since(exit.at_us) {
+            (Excused, " before it listened on a port".into())
+        } else if let Some(fault) = effects.preceding(process).filter(|_| !has_started) {
+            (Excused, format!(" when it was started{}", after(fault)))
+        } else if let Some(fault) = effects.influencing(process) {
+            (Unknown, format!("{}, which may or may not be the cause", after(fault)))
+        } else if let Some(Contact { host, peer, .. }) = self.failure_of_server() {
+            (Unknown, format!(", possibly because its server {host} could not reach {peer}"))
         } else {
-            (Some(false), ", although no fault affected it".to_owned())
+            (Violation, ", although no fault affected it".into())
         }
     }
 
     /// Classifies a final exit with status 0, unless the container has evidently completed its work.
-    fn success(&self) -> Option<(Option<bool>, String)> {
-        let Self { effects, process, exit, .. } = self;
+    fn success(&self) -> Option<(Class, String)> {
+        let Self { effects, process, exit } = *self;
         // Kubernetes restarts all containers except those of jobs.
-        let is_job =
-            effects.pods.get(process.container.as_str()).is_some_and(|pod| pod.node.is_some());
-        let affecting = effects.affecting(process);
-        let fault = affecting
-            .or_else(|| effects.preceding(process))
-            .filter(|_| !exit.is_restarted && !is_job)?;
-        let last =
-            effects.contacts(process).filter(|it| matches!(it.kind, Failure | Response)).last();
-        let duration_us = exit.at_us - process.started_us;
-        // A job takes at least as long as an attempt that was interrupted.
+        if exit.is_restarted || process.pod.is_some_and(|pod| pod.node.is_some()) {
+            return None;
+        }
+        let active = effects.faults.iter().rfind(|it| it.overlaps(exit.at_us, exit.at_us));
+        let unobserved = active.filter(|_| effects.record.contacts.is_none()).map(|it| it.event);
+        let fault = process.fault.or_else(|| effects.preceding(process)).or(unobserved)?;
+        let last = effects
+            .contacts(process)
+            .filter(|it| matches!(it.kind, Failure | Closed | Response))
+            .last();
+        let is_disconnected = process.fault.is_some() && last.is_some_and(|it| it.kind != Response);
+        // A job that starts again takes at least as long as an attempt that was interrupted.
         let is_premature = effects.processes.iter().any(|it| {
-            it.container == process.container && it.ended_us() - it.started_us > duration_us
+            it.container == process.container
+                && it.ended_us() - it.started_us > exit.at_us - process.started_us
         });
-        let is_disconnected = affecting.is_some() && last.is_some_and(|it| it.kind == Failure);
-        (self.is_server() || is_disconnected || is_premature).then(|| {
-            let holds = (self.is_server() && !self.has(Listen)).then_some(false);
-            (
-                holds,
-                format!("{} and was not restarted, so the fault may have ended it", after(fault)),
-            )
-        })
+        let is_server = self.listens_since(0);
+        let class = if is_server && !self.has(Listen) { Violation } else { Unknown };
+        let why = format!("{} and was not restarted, so the fault may have ended it", after(fault));
+        (is_server || is_disconnected || is_premature || unobserved.is_some())
+            .then_some((class, why))
+    }
+
+    /// Returns true if the system was not up yet, or was failing all requests and later served one.
+    fn is_during_startup(&self) -> bool {
+        let (record, at_us) = (self.effects.record, self.exit.at_us);
+        let first_success = record.requests.iter().find(|it| it.is_ok());
+        record.summary.phases.first().is_some_and(|phase| at_us < phase.from_ms * 1000)
+            || first_success
+                .is_some_and(|it| (record.requests[0].sent_us..it.sent_us).contains(&at_us))
     }
 
     /// Returns a failed contact with a peer that never responded to this process, but to a later one.
-    fn unavailable_dependency(&self) -> Option<&Contact> {
+    fn unavailable_dependency(&self) -> Option<&'a Contact> {
+        let all = self.effects.record.contacts_of(self.process.host(), self.process.started_us);
         self.effects.contacts(self.process).filter(|it| it.kind == Failure).find(|failure| {
-            let responses = self.record.contacts.iter().flatten().filter(|it| {
-                (it.kind, &it.host, &it.peer) == (Response, &failure.host, &failure.peer)
-            });
-            let first_us = responses.map(|it| it.at_us).find(|us| *us >= self.process.started_us);
-            first_us > Some(self.exit.at_us)
+            let response = all.clone().find(|it| it.kind == Response && it.peer == failure.peer);
+            response.is_some_and(|it| it.at_us > self.exit.at_us)
         })
+    }
+
+    /// Returns a failed contact that a server had while it handled the last request of this process.
+    fn failure_of_server(&self) -> Option<&'a Contact> {
+        let request = self.effects.contacts(self.process).filter(|it| it.kind == Request).last()?;
+        let mut later = self.effects.record.contacts_of(&request.peer, request.at_us);
+        later.find(|it| it.kind == Failure && it.peer != request.host)
     }
 
     fn has(&self, kind: ContactKind) -> bool {
         self.effects.contacts(self.process).any(|it| it.kind == kind)
     }
 
-    /// Returns true if any process of the container listened on a port.
-    fn is_server(&self) -> bool {
-        let mut contacts = self.record.contacts.iter().flatten();
-        contacts.any(|it| it.kind == Listen && it.host == *self.process.container)
+    /// Returns true if any process of the container began to listen on a port since `from_us`.
+    fn listens_since(&self, from_us: u64) -> bool {
+        let mut contacts = self.effects.record.contacts_of(self.process.host(), from_us);
+        contacts.any(|it| it.kind == Listen && it.peer == *self.process.container)
     }
 }
 

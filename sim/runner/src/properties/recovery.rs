@@ -3,153 +3,176 @@
 //!
 //! The runner extends a run while a service has not recovered, so the state at the end decides.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use squall_record::{
-    Contact, ContactKind, Event, Fault, KubectlVerb, Name, Pod, ProcessLife, State, StateChange,
-    Terminator, TimedEvent,
+    ContactKind, Event, Fault, FaultEffects, FaultInterval, KubectlVerb, Name, Pod, ProcessLife,
+    State, StateChange, Terminator,
 };
 
-use super::defaults::Observation;
+use super::defaults::{Class, Observation};
 
-/// The services that have not recovered at some time.
-pub(crate) struct Recovery<'a> {
-    /// Whether no fault is still in effect.
-    pub(crate) is_healed: bool,
-    pub(crate) pending: Vec<PendingService<'a>>,
-}
-
-pub(crate) struct PendingService<'a> {
-    /// Its first start since the last step, or that step if it needs none. `None` during a restart
-    /// backoff.
+/// A container that has not recovered.
+pub(crate) struct PendingContainer<'a> {
+    /// The time from which it has had the opportunity, or `None` while it waits for a restart.
     pub(crate) since_us: Option<u64>,
-    /// Whether it has exited without a step since the first fault.
-    pub(crate) has_exited: bool,
     observation: Observation<'a>,
 }
 
-pub(super) fn observe<'a>(
-    events: &'a [TimedEvent],
-    changes: &'a [StateChange],
-    contacts: Option<&BTreeSet<Contact>>,
-    end_us: u64,
-) -> Vec<Observation<'a>> {
-    let Recovery { is_healed, pending } = Recovery::new(events, changes, contacts, end_us);
-    let observations =
-        pending.into_iter().map(|PendingService { has_exited, mut observation, .. }| {
-            if !is_healed {
-                observation.holds = (!has_exited).then_some(true);
-                observation.detail += " while a fault is still in effect";
-            }
-            observation
-        });
-    observations.collect()
+pub(super) fn observe<'a>(effects: &FaultEffects<'a>, end_us: u64) -> Vec<Observation<'a>> {
+    let mut all = Vec::from_iter(pending(effects, end_us).into_iter().map(|it| it.observation));
+    for observation in all.iter_mut().filter(|_| has_permanent_fault(effects)) {
+        observation.class = Class::Unknown;
+        observation.detail += ", possibly because files are damaged or a node is cordoned";
+    }
+    all
 }
 
-impl<'a> Recovery<'a> {
-    pub(crate) fn new(
-        events: &'a [TimedEvent],
-        changes: &'a [StateChange],
-        contacts: Option<&BTreeSet<Contact>>,
-        now_us: u64,
-    ) -> Self {
-        let events = &events[..events.partition_point(|it| it.at_us <= now_us)];
-        let faults_us =
-            Vec::from_iter(events.iter().filter(|it| it.is_disruptive()).map(|it| it.at_us));
-        let Some(&first_us) = faults_us.first() else {
-            return Self { is_healed: true, pending: Vec::new() };
-        };
-        let mut steps =
-            events.iter().filter(|it| matches!(it.event, Event::Fault { .. } | Event::Healed(_)));
-        let step_us = steps.next_back().map_or(first_us, |step| step.at_us);
-        let processes = ProcessLife::all(events, changes);
-        let (before, now) = (pods_at(changes, first_us), pods_at(changes, now_us + 1));
-        let own = |pod: &'a Pod| processes.iter().filter(move |it| it.pod() == pod.name.as_str());
-        let has_exited =
-            |it: &&ProcessLife<'_>| it.exit.is_some() && it.terminator != Some(Terminator::Step);
-        let pending =
-            now.values().filter(|pod| !pod.is_final && !pod.is_terminating()).filter_map(|pod| {
-                let count_ready = |pods: &BTreeMap<_, &Pod>| {
-                    pods.values().filter(|it| it.ready && it.workload == pod.workload).count()
-                };
-                let last = own(pod).next_back();
-                let exits = Vec::from_iter(
-                    own(pod)
-                        .filter(has_exited)
-                        .filter(|it| Some(it.container) == last.map(|last| last.container)),
-                );
-                // A container that completed before the faults is restarted to repeat a job.
-                let is_periodic = exits.iter().any(|it| {
-                    it.ended_us() < first_us && it.exit.is_some_and(|exit| exit.status == 0)
-                });
-                // A process during which a fault began shows nothing about how long the next one lasts.
-                let is_undisturbed = |it: &&&ProcessLife<'_>| {
-                    it.started_us >= first_us
-                        && !faults_us.iter().any(|us| (it.started_us..=it.ended_us()).contains(us))
-                };
-                let longest_us = exits
-                    .iter()
-                    .filter(is_undisturbed)
-                    .map(|it| it.ended_us() - it.started_us)
-                    .max();
-                let repeats = exits.iter().filter(|it| it.started_us >= step_us).count();
-                let listens = |it: &ProcessLife<'_>| {
-                    contacts.is_some_and(|all| {
-                        it.contacts(all).any(|it| it.kind == ContactKind::Listen)
-                    })
-                };
-                let running = last.filter(|it| it.exit.is_none());
-                let is_down = !pod.ready && count_ready(&now) < count_ready(&before);
-                let is_unproven = running.is_some_and(|it| {
-                    longest_us.is_some_and(|us| now_us - it.started_us <= 2 * us)
-                });
-                let exit =
-                    exits.last().and_then(|it| it.exit).filter(|exit| exit.at_us >= first_us);
-                let (holds, detail) = match exit {
-                    _ if count_ready(&before) == 0 || is_periodic => return None,
-                    Some(exit) if repeats > 1 && (is_down || is_unproven) => {
-                        let detail = format!(
-                            "exited {repeats} times since the last step, last with status {}",
-                            exit.status
-                        );
-                        ((exit.status != 0).then_some(false), detail)
-                    }
-                    _ if is_down => {
-                        (Some(false), format!("is not up again: its status is `{}`", pod.status))
-                    }
-                    _ if is_unproven => (
-                        None,
-                        "has not yet run for long enough to show that it stays up".to_owned(),
-                    ),
-                    _ if running.is_some_and(|it| !listens(it))
-                        && own(pod).any(|it| it.started_us < first_us && listens(it)) =>
-                    {
-                        (
-                            None,
-                            "was restarted, and does not listen on a port as it did before"
-                                .to_owned(),
-                        )
-                    }
-                    _ => return None,
-                };
-                let started_us = own(pod).map(|it| it.started_us).find(|us| *us >= step_us);
-                let (container, detail) = (&pod.name, format!("{} {detail}", pod.name));
-                let (at_us, exit_status) =
-                    exit.map_or((now_us, None), |exit| (exit.at_us, Some(exit.status)));
-                Some(PendingService {
-                    since_us: started_us
-                        .or((running.is_some() || last.is_none()).then_some(step_us)),
-                    has_exited: exit.is_some(),
-                    observation: Observation { container, at_us, exit_status, holds, detail },
-                })
-            });
-        let is_stopped = |pod: &&'a Pod| {
-            let last = own(pod).next_back().filter(|it| it.terminator == Some(Terminator::Step));
-            pod.is_final && last.and_then(|it| it.exit).is_some_and(|exit| !exit.is_restarted)
-        };
-        let is_healed = !now.values().any(is_stopped) && !has_lasting_fault(events);
-        Self { is_healed, pending: pending.collect() }
+/// Returns the containers that have not recovered at `now_us`, except those that a step keeps down.
+pub(crate) fn pending<'a>(effects: &FaultEffects<'a>, now_us: u64) -> Vec<PendingContainer<'a>> {
+    let record = effects.record;
+    let Some(first_us) = effects.faults.first().map(|it| it.from_us) else { return Vec::new() };
+    let last_step =
+        record.events.iter().rfind(|it| matches!(it.event, Event::Fault { .. } | Event::Healed(_)));
+    let times =
+        RecoveryTimes { first_us, step_us: last_step.map_or(first_us, |it| it.at_us), now_us };
+    let (before, now) = (pods_at(&record.changes, first_us), pods_at(&record.changes, now_us + 1));
+    let (ready_before, ready_now) = (count_ready(&before), count_ready(&now));
+    let mut lives: BTreeMap<&Name, BTreeMap<&Name, Vec<&ProcessLife<'a>>>> = BTreeMap::new();
+    for process in effects.processes.iter().filter(|it| it.started_us <= now_us) {
+        let pod = process.pod.map_or(process.container, |pod| &pod.name);
+        lives.entry(pod).or_default().entry(process.container).or_default().push(process);
     }
+    let keeps_down = |it: &FaultInterval<'_>| {
+        it.is_outage()
+            && it.event.begins.is_some()
+            && it.restored_us.is_none()
+            && it.to_us.is_none()
+    };
+    let mut pending = Vec::new();
+    for pod in now.into_values().filter(|pod| !pod.is_terminating()) {
+        let is_kept_down = effects
+            .faults
+            .iter()
+            .any(|it| keeps_down(it) && effects.targets(it, pod.name.as_str()));
+        let Some(wanted) = ready_before.get(&pod.workload).filter(|_| !is_kept_down) else {
+            continue;
+        };
+        let is_down = !pod.ready && ready_now.get(&pod.workload) < Some(wanted);
+        let unstarted = || BTreeMap::from([(pod.host(), Vec::new())]);
+        for (container, own) in lives.remove(&pod.name).unwrap_or_else(unstarted) {
+            if !pod.is_final || was_stopped_in_crash_loop(&own) {
+                pending.extend(times.check(
+                    effects,
+                    container,
+                    &own,
+                    Some(pod).filter(|_| is_down),
+                ));
+            }
+        }
+    }
+    pending
+}
+
+struct RecoveryTimes {
+    /// The start of the first fault.
+    first_us: u64,
+    /// The last fault or repair.
+    step_us: u64,
+    now_us: u64,
+}
+
+impl RecoveryTimes {
+    /// Checks a container with these processes. `down` is its pod, if that should be ready and is not.
+    fn check<'a>(
+        &self,
+        effects: &FaultEffects<'a>,
+        container: &'a Name,
+        lives: &[&ProcessLife<'a>],
+        down: Option<&Pod>,
+    ) -> Option<PendingContainer<'a>> {
+        let ended = lives
+            .iter()
+            .filter(|it| it.ended_us() <= self.now_us && it.terminator != Some(Terminator::Step));
+        let (early, ended): (Vec<&ProcessLife<'_>>, Vec<_>) =
+            ended.partition(|it| it.ended_us() < self.first_us);
+        // A container that completed before the faults is restarted to repeat a job.
+        if early.iter().any(|it| it.exit.is_some_and(|exit| exit.status == 0)) {
+            return None;
+        }
+        let exit = ended.last().and_then(|it| it.exit);
+        let repeats = ended.iter().filter(|it| it.started_us >= self.step_us).count();
+        // A process stays up once it has run for twice as long as any failed attempt to start.
+        let attempts = ended.iter().filter(|it| {
+            it.started_us >= self.step_us || (it.started_us >= self.first_us && it.fault.is_none())
+        });
+        let longest_us = attempts.map(|it| it.ended_us() - it.started_us).max();
+        let running = lives.last().filter(|it| it.ended_us() > self.now_us);
+        let is_young =
+            running.zip(longest_us).is_some_and(|(it, us)| self.now_us - it.started_us <= 2 * us);
+        let listens =
+            |it: &&ProcessLife<'a>| effects.contacts(it).any(|it| it.kind == ContactKind::Listen);
+        let has_listened = lives.iter().any(|it| it.started_us < self.first_us && listens(it));
+        let (class, detail) = match (exit, down) {
+            (Some(exit), _) if repeats > 1 && (down.is_some() || is_young) => {
+                let class = if exit.status == 0 { Class::Unknown } else { Class::Violation };
+                (
+                    class,
+                    format!(
+                        "exited {repeats} times after the last step, last with status {}",
+                        exit.status
+                    ),
+                )
+            }
+            (_, Some(pod)) => {
+                (Class::Violation, format!("is not up again: its status is `{}`", pod.status))
+            }
+            _ if is_young => {
+                (Class::Unknown, "has not run for long enough to show that it stays up".into())
+            }
+            _ if has_listened && running.is_some_and(|it| !listens(it)) => (
+                Class::Unknown,
+                "was restarted, and does not listen on a port as it did before".into(),
+            ),
+            _ => return None,
+        };
+        let opportunity = lives.iter().find(|it| {
+            it.ended_us() > self.step_us && (it.fault.is_none() || it.ended_us() > self.now_us)
+        });
+        let (at_us, exit_status) =
+            exit.map_or((self.now_us, None), |it| (it.at_us, Some(it.status)));
+        Some(PendingContainer {
+            since_us: opportunity.map(|it| it.started_us).or(lives.is_empty().then_some(0)),
+            observation: Observation {
+                container,
+                at_us,
+                exit_status,
+                class,
+                detail: format!("{container} {detail}"),
+            },
+        })
+    }
+}
+
+/// Returns true if a step stopped a container after an exit that no fault caused.
+fn was_stopped_in_crash_loop(lives: &[&ProcessLife<'_>]) -> bool {
+    lives.iter().rev().take(2).any(|it| {
+        let has_failed = it.exit.is_some_and(|exit| exit.is_restarted && exit.status != 0);
+        has_failed && it.terminator.is_none() && it.fault.is_none()
+    }) && lives
+        .last()
+        .is_some_and(|it| it.terminator.is_some() || it.exit.is_some_and(|exit| exit.is_restarted))
+}
+
+/// Returns true if the run has a fault that healing does not undo.
+fn has_permanent_fault(effects: &FaultEffects<'_>) -> bool {
+    effects.record.fault_intervals().iter().any(|fault| match fault.event.event.fault() {
+        Some(Fault::Kubectl(KubectlVerb::Drain | KubectlVerb::Cordon)) => {
+            let mut later = effects.record.events.iter().filter(|it| it.at_us >= fault.from_us);
+            !later.any(|it| it.host == fault.event.host && it.event.is(KubectlVerb::Uncordon))
+        }
+        fault => matches!(fault, Some(Fault::Damage(_))),
+    })
 }
 
 /// Returns the pods that existed just before `at_us`.
@@ -166,14 +189,11 @@ fn pods_at(changes: &[StateChange], at_us: u64) -> BTreeMap<&Name, &Pod> {
     pods
 }
 
-/// Returns true if a fault was not ended, a node is still cordoned, or files were damaged.
-fn has_lasting_fault(events: &[TimedEvent]) -> bool {
-    let ended = BTreeSet::from_iter(events.iter().flat_map(|it| &it.ends));
-    events.iter().enumerate().any(|(index, step)| match step.event.fault() {
-        Some(Fault::Damage(_)) => true,
-        Some(Fault::Kubectl(KubectlVerb::Drain | KubectlVerb::Cordon)) => !events[index..]
-            .iter()
-            .any(|it| it.host == step.host && it.event.is(KubectlVerb::Uncordon)),
-        _ => step.begins.is_some_and(|id| !ended.contains(&id)),
-    })
+/// Returns the number of ready pods of each workload that has any.
+fn count_ready<'a>(pods: &BTreeMap<&Name, &'a Pod>) -> BTreeMap<&'a Name, usize> {
+    let mut counts = BTreeMap::new();
+    for pod in pods.values().filter(|pod| pod.ready) {
+        *counts.entry(&pod.workload).or_default() += 1;
+    }
+    counts
 }

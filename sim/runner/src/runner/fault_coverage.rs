@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use squall_record::{IneffectiveFault, Name, Pods, RunRecord};
+use squall_record::{ContactKind, IneffectiveFault, Name, Pods, RunRecord};
 
 use super::active_faults::ActiveFault;
 use crate::journal::micros;
@@ -107,7 +107,9 @@ impl FaultCoverage {
         record: &mut RunRecord,
     ) -> Option<IneffectiveFault> {
         record.contacts.as_ref()?;
-        let results = self.all.iter().map(|it| (it, it.ineffectiveness(observed_us, record)));
+        let pods = Pods::new(&record.changes);
+        let results =
+            self.all.iter().map(|it| (it, it.ineffectiveness(observed_us, record, &pods)));
         let results = Vec::from_iter(results);
         for phase in &mut record.summary.phases {
             let [from_us, to_us] = [phase.from_ms, phase.to_ms].map(|ms| ms * 1000);
@@ -146,11 +148,12 @@ impl TrackedFault {
         &self,
         observed_us: &BTreeMap<Name, u64>,
         record: &RunRecord,
+        pods: &Pods<'_>,
     ) -> Option<IneffectiveFault> {
         let is_observed = || {
-            let (pods, influenced) =
-                (Pods::new(&record.changes), record.influenced(&self.targets, self.from_us));
-            let mut contacts = record.contacts.iter().flatten().filter(|it| it.host != it.peer);
+            let influenced = record.influenced(pods, &self.targets, self.from_us);
+            let mut contacts =
+                record.contacts.iter().flatten().filter(|it| it.kind != ContactKind::Listen);
             let is_later = |host: &Name, at_us| {
                 at_us >= self.from_us && influenced.contains(pods.service(host.as_str()))
             };

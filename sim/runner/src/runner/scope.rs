@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use squall_record::{Access, Name, RunRecord, Scope, State, pod_name};
+use squall_record::{Access, Name, Pods, RunRecord, Scope};
 
 /// Returns the scope of a run. `access` covers the workload except for its operations.
 pub(super) fn from_record(
@@ -14,15 +14,11 @@ pub(super) fn from_record(
     let access = access.max(operations.map(|operation| operation.access()).max());
     let mut scope = Scope { access, ..Scope::default() };
     let Some(hosts) = reached_hosts else { return scope };
-    let pods = BTreeSet::from_iter(hosts.iter().map(|host| pod_name(host.as_str())));
-    let mut services = BTreeSet::new();
-    for change in &record.changes {
-        let State::Pod(pod) = &change.state else { continue };
-        services.insert(pod.workload.to_string());
-        if pods.contains(pod.name.as_str()) {
-            scope.reached.insert(pod.workload.to_string());
-        }
-    }
-    scope.unreached = &services - &scope.reached;
+    let pods = Pods::new(&record.changes);
+    let reached = hosts.iter().filter_map(|host| pods.get(host.as_str()));
+    scope.reached = reached.map(|pod| pod.workload.to_string()).collect();
+    let services =
+        record.pod_histories().into_keys().map(|pod| pods.service(pod.as_str()).to_owned());
+    scope.unreached = &services.collect() - &scope.reached;
     scope
 }

@@ -36,6 +36,8 @@ fn pod(member: &SupervisedContainer) -> Pod {
     let container = &member.container;
     Pod {
         name: Name::from(container.name.as_str()),
+        hostname: (container.hostname != container.name)
+            .then(|| container.hostname.as_str().into()),
         workload: Name::from(container.service.name.as_str()),
         node: None,
         status: status(member.phase, member.health).into(),

@@ -234,8 +234,10 @@ impl KubeState {
             there
         });
         for pod in self.pods() {
+            let name = self.shown(pod);
             let line = record::Pod {
-                name: self.shown(pod).into(),
+                hostname: (pod.hostname() != name).then(|| pod.hostname().into()),
+                name: name.into(),
                 workload: self.owners[pod.owner].shown.as_str().into(),
                 node: pod.node.map(|node| self.nodes[node].name.as_str().into()),
                 status: pod.status_column().into(),

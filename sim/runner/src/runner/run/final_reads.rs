@@ -80,9 +80,7 @@ impl ScenarioRun<'_> {
         let journal = &self.runner.journal;
         let record = RunRecord {
             requests: self.with_requests(<[RequestRecord]>::to_vec),
-            events: journal.with(|events, _| events.to_vec()),
-            changes: journal.with_states(|_, changes| changes.to_vec()),
-            ..RunRecord::default()
+            ..journal.timeline()
         };
         self.runner.scenario.invariants.iter().all(|invariant| {
             let Some(reads) = invariant.final_reads() else { return true };

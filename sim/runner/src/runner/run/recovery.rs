@@ -2,43 +2,46 @@
 
 use std::time::Duration;
 
+use squall_record::{FaultEffects, RunRecord};
 use tokio::time::sleep;
 
 use super::ScenarioRun;
 use crate::journal::micros;
-use crate::properties::recovery::Recovery;
+use crate::properties::recovery::pending;
 
-const POLL_INTERVAL: Duration = Duration::from_millis(500);
+/// The pause between checks doubles from the first value to the second.
+const PAUSES: (Duration, Duration) = (Duration::from_millis(250), Duration::from_secs(4));
 
 /// The longest restart backoff of Docker or the kubelet.
 const BACKOFF_MAX: Duration = Duration::from_secs(300);
 
 impl ScenarioRun<'_> {
-    /// Returns immediately if every service is up. Otherwise gives each the scenario's startup
-    /// timeout from its next start. If a service has exited while a fault is still active, heals all
-    /// faults first.
+    /// Returns immediately if every service has recovered. Otherwise heals all faults, and gives
+    /// each container the scenario's startup timeout.
     pub(super) async fn wait_for_services(&mut self) {
-        let runner = self.runner;
-        let (from, limit) = (runner.platform.now(), runner.scenario.system.startup_timeout);
-        let (mut may_heal, latest) = (true, from + BACKOFF_MAX + limit);
-        loop {
-            let (now, contacts) = (runner.platform.now(), runner.platform.contacts());
-            let (is_healed, has_exited, since) = runner.journal.with_states(|events, changes| {
-                let Recovery { is_healed, pending } =
-                    Recovery::new(events, changes, contacts.as_ref(), micros(now));
-                let since = pending.iter().map(|it| it.since_us.map_or(now, Duration::from_micros));
-                (is_healed, pending.iter().any(|it| it.has_exited), since.max())
-            });
-            let Some(deadline) = since.map(|since| latest.min(since.max(from) + limit)) else {
-                return;
-            };
-            if !is_healed && has_exited && std::mem::take(&mut may_heal) {
-                self.end_scenario().await;
-                self.heal_and_wait().await;
-            } else if !is_healed || now >= deadline {
-                return;
-            }
-            sleep(POLL_INTERVAL).await;
+        if self.last_opportunity().is_none() {
+            return;
         }
+        self.end_scenario().await;
+        self.heal_and_wait().await;
+        let platform = &self.runner.platform;
+        let (from, limit) = (platform.now(), self.runner.scenario.system.startup_timeout);
+        let mut pause = PAUSES.0;
+        while let Some(since) = self.last_opportunity()
+            && platform.now() < since.clamp(from, from + BACKOFF_MAX) + limit
+        {
+            sleep(pause).await;
+            pause = PAUSES.1.min(pause * 2);
+        }
+    }
+
+    /// Returns the latest time from which a container that has not recovered could have done so.
+    fn last_opportunity(&self) -> Option<Duration> {
+        let (journal, platform) = (&self.runner.journal, &self.runner.platform);
+        let record = RunRecord { contacts: platform.contacts(), ..journal.timeline() };
+        let (effects, now_us) = (FaultEffects::new(&record), micros(platform.now()));
+        let since_us =
+            pending(&effects, now_us).iter().map(|it| it.since_us.unwrap_or(now_us)).max();
+        since_us.map(Duration::from_micros)
     }
 }

@@ -1,0 +1,128 @@
+//! Tests that the default properties and fault coverage follow from what each fault affected.
+
+use squall_testing::has_program;
+
+use crate::workloads::Run;
+
+/// A check that passes, and that observes every container.
+const LOG_PROPERTY: &str = "properties: [{unreachable: a panic, log: panicked}]";
+
+/// Runs `script` as a container with `restart: always` and these further keys, next to an nginx
+/// emulator.
+fn run(name: &str, keys: &str, script: &str, scenario: &str) -> Option<Run> {
+    let services = format!(
+        "  web: {{image: nginx}}
+  tests: {{image: example/worker, restart: always, {keys} command: [sh, -c, {script:?}]}}\n"
+    );
+    Run::new(name, &services, scenario, &[])
+}
+
+fn with_steps(duration: &str, steps: &str) -> String {
+    format!("phases: [{{phase: a, for: {duration}, steps: [{steps}]}}]\n{LOG_PROPERTY}")
+}
+
+#[test]
+fn service_that_does_not_start_after_a_kill_fails_to_recover() {
+    let locked =
+        "test -e /tmp/lock && { echo stale lock file; exit 1; }; touch /tmp/lock; sleep 9999";
+    let kill = "{at: 2s, kill: tests, for: 1s}";
+    for (name, keys, steps) in [
+        ("stale", "", kill.to_owned()),
+        ("stale-hostname", "hostname: other,", kill.to_owned()),
+        ("stale-unhealed", "", format!("{kill}, {{at: 1s, kill: web}}")),
+        ("stale-stopped", "", format!("{kill}, {{at: 6s, stop: tests}}")),
+    ] {
+        let Some(run) = run(name, keys, locked, &with_steps("8s", &steps)) else { return };
+        let check = run.expect("failed", "services-recover");
+        assert_eq!(
+            check["property"]["example"]["details"].as_str().unwrap().lines().last(),
+            Some("stale lock file"),
+            "{name}"
+        );
+    }
+}
+
+#[test]
+fn service_that_starts_at_the_third_attempt_passes_with_a_note() {
+    let script =
+        "echo >> /tmp/starts; case `wc -l < /tmp/starts` in 2|3) exit 1;; esac; sleep 9999";
+    let scenario = with_steps("4s", "{at: 2s, kill: tests, for: 1s}");
+    let Some(run) = run("third-attempt", "hostname: other,", script, &scenario) else { return };
+    assert_eq!(run.expect("passed", "services-recover")["passed"], true);
+    assert!(run.0["notes"].to_string().contains("killed`, and 1 more"), "{}", run.0["notes"]);
+}
+
+#[test]
+fn exit_is_excused_only_by_a_fault_that_affected_the_process() {
+    if !has_program("curl") {
+        return;
+    }
+    let get = "curl -so /dev/null -m 1 http://web/";
+    let once = "test -e /tmp/once && sleep 9999; touch /tmp/once; sleep 1";
+    let kill = "{at: 3s, kill: web, for: 2s}";
+    let partition = "{at: 3s, partition: {between: tests, and: web}, for: 2s}";
+    let (client, survivor) = (
+        format!("while {get}; do sleep 0.5; done"),
+        format!("for i in 1 2 3 4 5 6 7; do {get}; sleep 1; done"),
+    );
+    for (name, work, step, verdict) in [
+        ("killed-server", &*client, kill, "passed"),
+        ("partitioned", &client, partition, "passed"),
+        ("unrelated", "sleep 3", kill, "failed"),
+        ("unrelated-partition", "sleep 3", partition, "failed"),
+        ("recovered", &survivor, kill, "inconclusive"),
+    ] {
+        let script = format!("{once}; {work}; exit 1");
+        let Some(run) = run(name, "", &script, &with_steps("15s", step)) else { return };
+        let check = run.expect(verdict, "no-unexpected-exit");
+        assert_eq!(
+            check["passed"].as_bool(),
+            (verdict != "inconclusive").then_some(verdict == "passed"),
+            "{name}"
+        );
+    }
+}
+
+#[test]
+fn crash_of_a_forked_worker_fails_the_run() {
+    for (name, worker) in [("own", "sh -c 'kill -SEGV $$$$'"), ("sent", "sleep 9 & kill -SEGV $$!")]
+    {
+        let script = format!("while sleep 2; do {worker}; done");
+        let Some(run) = run(name, "", &script, &with_steps("5s", "")) else { return };
+        assert_eq!(run.expect("failed", "no-crash")["passed"], false);
+    }
+}
+
+#[test]
+fn log_pattern_matches_coloured_text() {
+    let script = r"printf '\033[1;31mFATAL\033[0m: disk\r\n'; sleep 9999";
+    let scenario =
+        "phases: [{phase: a, for: 2s}]\nproperties: [{unreachable: x, log: '^FATAL: disk$'}]";
+    let Some(run) = run("coloured", "", script, scenario) else { return };
+    assert_eq!(run.expect("failed", "x")["property"]["example"]["details"], "FATAL: disk");
+}
+
+#[test]
+fn fault_is_tested_if_a_later_command_observes_its_target() {
+    if !has_program("curl") {
+        return;
+    }
+    for (name, fault, command, verdict) in [
+        ("observed", "kill: web", "curl -so /dev/null http://web/", "passed"),
+        ("observed-power", "power_off: web", "curl -so /dev/null http://web/", "passed"),
+        ("observed-inside", "kill: tests", "test -d /", "passed"),
+        ("unobserved", "kill: web", "test -d /", "inconclusive"),
+    ] {
+        let scenario = format!(
+            "phases: [{{phase: a, for: 30s, steps: [{{at: 1s, {fault}, for: 1s}}]}}]
+properties: [{{finally: it works, service: tests, command: {command}}}]"
+        );
+        let Some(run) = run(name, "", "sleep 9999", &scenario) else { return };
+        run.expect(verdict, "it works");
+        assert_eq!(
+            run.0["phases"][0]["ineffective_faults"].is_null(),
+            verdict == "passed",
+            "{name}"
+        );
+    }
+}
