@@ -12,4 +12,5 @@ mod shared;
 mod simulated;
 mod step_sequences;
 mod timing;
+mod verdicts;
 mod why;
