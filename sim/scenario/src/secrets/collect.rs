@@ -138,6 +138,14 @@ impl SecretCollector {
         variables
     }
 
+    /// Runs `scan` and discards the public names that it finds. A public name limits the masking of
+    /// an equal secret, so it must come from a manifest or a variable.
+    pub(super) fn without_public_names(&mut self, scan: impl FnOnce(&mut Self)) {
+        let public_names = std::mem::take(&mut self.public_names);
+        scan(self);
+        self.public_names = public_names;
+    }
+
     fn scan_system(&mut self, system: &PlannedSystem) {
         match system {
             PlannedSystem::Compose(plan) => {
@@ -174,10 +182,23 @@ impl SecretCollector {
         }
         self.variables.extend(overrides.clone());
         for (path, text) in &files {
-            self.scan_file(path, text);
-            for document in yaml_documents(path, text) {
-                self.scan_secret_objects(&document, source, &BaseDirectory::from_file(path));
-                self.scan_node("", &document);
+            let documents = yaml_documents(path, text);
+            let scan = |collector: &mut Self| {
+                collector.scan_file(path, text);
+                for document in &documents {
+                    collector.scan_secret_objects(
+                        document,
+                        source,
+                        &BaseDirectory::from_file(path),
+                    );
+                    collector.scan_node("", document);
+                }
+            };
+            // Planning also reads some mounted files.
+            if documents.iter().any(|root| root.get("services").or(root.get("kind")).is_some()) {
+                scan(self);
+            } else {
+                self.without_public_names(scan);
             }
         }
         // Compose names containers after the project's directory.
@@ -292,10 +313,7 @@ impl SecretCollector {
     /// Records a secret that may be a configuration file, whose values a program prints separately.
     fn add_secret_file(&mut self, name: &str, text: &str) {
         self.add_named(name, text);
-        // The names in a secret are not public.
-        let public_names = std::mem::take(&mut self.public_names);
         self.scan_mounted_file(name, text);
-        self.public_names = public_names;
     }
 
     /// Scans the entries of a ConfigMap, each of which may be a variable or a file.
@@ -303,7 +321,7 @@ impl SecretCollector {
         for (name, value) in entries(Some(data)) {
             let text = value.text().unwrap_or_default();
             if text.contains(['\n', ' ', '{']) {
-                self.scan_variable(name, text);
+                self.without_public_names(|collector| collector.scan_variable(name, text));
                 self.scan_mounted_file(name, text);
             } else {
                 self.scan_setting(name, text);

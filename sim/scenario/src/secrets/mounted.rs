@@ -7,7 +7,7 @@ use squall_yaml::{YamlNode, YamlValue};
 
 use super::collect::{SecretCollector, may_contain_secrets};
 use super::forms::is_location;
-use super::names::{is_public_name, is_secret_name};
+use super::names::is_secret_name;
 
 /// The extensions of configuration files. A file without an extension is also one.
 const CONFIGURATION_EXTENSIONS: &str =
@@ -35,9 +35,13 @@ impl SecretCollector {
         }
     }
 
+    pub(super) fn scan_mounted_file(&mut self, name: &str, text: &str) {
+        self.without_public_names(|collector| collector.scan_by_format(name, text));
+    }
+
     /// Scans a file according to its format. Source code and lock files are skipped, because their
     /// identifiers and checksums resemble secrets.
-    pub(super) fn scan_mounted_file(&mut self, name: &str, text: &str) {
+    fn scan_by_format(&mut self, name: &str, text: &str) {
         let extension = Path::new(name).extension().and_then(|extension| extension.to_str());
         let is_configuration = extension
             .is_none_or(|extension| CONFIGURATION_EXTENSIONS.split(' ').any(|it| it == extension));
@@ -90,10 +94,7 @@ impl SecretCollector {
             if skipped.ends_with(QUOTES) {
                 rest = rest.strip_prefix(QUOTES).unwrap_or(rest);
             }
-            if is_public_name(name) {
-                let value = rest.trim_start_matches([' ', '=', ':', '>', '"', '\'']);
-                self.scan_variable(name, leading_name(value));
-            } else if is_secret_name(name)
+            if is_secret_name(name)
                 && let Some((value, after)) = split_value(rest, follows_quote, is_inline)
             {
                 if !is_reference(value) {

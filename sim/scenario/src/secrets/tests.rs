@@ -164,6 +164,21 @@ fn values_in_mounted_files_and_config_maps_are_masked() {
 }
 
 #[test]
+fn mounted_file_does_not_make_a_secret_public() {
+    let compose = "services: {a: {image: a, volumes: ['./conf:/conf']}}\nsecrets: {s: {file: s}}";
+    for (name, text) in [
+        ("conf/userlist.txt", r#""app_user" "opensesame""#),
+        ("conf/.pgpass", "db:5432:app:app_user:opensesame"),
+        ("conf/a.yaml", "name: opensesame"),
+        ("conf/a.env", "DB_USER=opensesame"),
+        ("conf/a.conf", "url http://opensesame:x@a"),
+    ] {
+        let secrets = from_files(&[("compose.yaml", compose), ("s", "opensesame"), (name, text)]);
+        assert_eq!(secrets.masked("got opensesame"), "got ${s}", "{name}");
+    }
+}
+
+#[test]
 fn passwords_in_commands_are_masked() {
     for command in [
         "redis-cli -h visible -a opensesame ping",
