@@ -128,12 +128,7 @@ impl SecretCollector {
     /// Scans an environment file, and returns its variables.
     pub(super) fn scan_env_file(&mut self, text: &str) -> BTreeMap<String, String> {
         let variables = self.scan_assignments(text, true);
-        for (name, value) in &variables {
-            self.scan_setting(name, value);
-            if forms::may_be_password(value) && !is_identifier_name(name) {
-                self.add_named(name, value);
-            }
-        }
+        variables.iter().for_each(|(name, value)| self.scan_setting(name, value));
         self.scan_text(text);
         variables
     }

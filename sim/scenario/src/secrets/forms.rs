@@ -10,9 +10,6 @@ const TOKEN_BYTES_MIN: usize = 10;
 const TRANSITIONS_MIN: usize = 4;
 const BYTES_PER_TRANSITION: usize = 8;
 
-/// The length from which a run of letters and digits in an environment file is a password.
-const PASSWORD_BYTES_MIN: usize = 8;
-
 /// Returns the random-looking words of a text, such as API keys and JSON Web Tokens. A readable
 /// prefix such as `sk_live_` is omitted, because it would match as a truncated secret.
 pub(super) fn tokens(text: &str) -> impl Iterator<Item = &str> {
@@ -24,15 +21,6 @@ pub(super) fn tokens(text: &str) -> impl Iterator<Item = &str> {
         };
         &word[parts.take_while(is_readable).map(str::len).sum::<usize>()..]
     })
-}
-
-/// Returns true if a value may be a password, such as `swordfish99`. Names such as `replica01` have
-/// the same form, so this applies only to environment files.
-pub(super) fn may_be_password(value: &str) -> bool {
-    !value.contains(char::is_whitespace)
-        && !value.starts_with('-')
-        && !is_location(value)
-        && runs(value).any(|run| run.len() >= PASSWORD_BYTES_MIN && has_letter_and_digit(run))
 }
 
 /// Returns true for a URL, and for a lowercase host name, address, path, image or digest.

@@ -208,10 +208,12 @@ fn values_without_a_secret_name_are_masked_by_their_form() {
     let compose = "services: {a: {image: a, volumes: ['./a.json:/a.json'], \
         environment: {A: sk_live_4eC39HqLyjWD}, command: [tool, -k, 5f0c1d7e9a3b8c2d]}}";
     let json = r#"{"a": "Zq8Lm2Vx9Rt4Kp7W", "order_id": "7a1b2c3d4e5f"}"#;
-    let secrets =
-        from_files(&[("compose.yaml", compose), ("a.json", json), (".env", "B=swordfish99")]);
-    let text = "sk_live_4eC39HqLyjWD 5f0c1d7e9a3b8c2d Zq8Lm2Vx9Rt4Kp7W swordfish99 7a1b2c3d4e5f";
-    assert_eq!(secrets.masked(text), "sk_live_*** *** *** ${B} 7a1b2c3d4e5f");
+    let variables = "B=h7Tq2Wn9Xc4Lb8Rv\nC=datacenter1\nD=replica01\nE=300000ms";
+    let secrets = from_files(&[("compose.yaml", compose), ("a.json", json), (".env", variables)]);
+    let text = "sk_live_4eC39HqLyjWD 5f0c1d7e9a3b8c2d Zq8Lm2Vx9Rt4Kp7W h7Tq2Wn9Xc4Lb8Rv";
+    assert_eq!(secrets.masked(text), "sk_live_*** *** *** ***");
+    let text = "7a1b2c3d4e5f datacenter1 replica01 300000ms";
+    assert_eq!(secrets.masked(text), text);
 }
 
 #[test]
