@@ -17,6 +17,7 @@ use squall_yaml::{YamlNode, YamlValue};
 
 use super::Secrets;
 use super::forms;
+use super::mounted::FileKind;
 use super::names::{is_identifier_name, is_public_name, is_secret_name, is_word_of};
 use crate::file::write::write;
 use crate::file::{Scenario, SystemManifests};
@@ -88,6 +89,8 @@ pub(super) struct SecretCollector {
     pub(super) public_names: BTreeSet<String>,
     /// The variables for interpolation.
     variables: BTreeMap<String, String>,
+    /// The kind of the file that is being scanned.
+    pub(super) file_kind: FileKind,
 }
 
 impl SecretCollector {
@@ -122,7 +125,9 @@ impl SecretCollector {
     }
 
     pub(super) fn scan_tokens(&mut self, text: &str) {
-        forms::tokens(text).for_each(|token| self.add(token, UNNAMED));
+        if self.file_kind != FileKind::InDirectory {
+            forms::tokens(text).for_each(|token| self.add(token, UNNAMED));
+        }
     }
 
     /// Scans an environment file, and returns its variables.
@@ -308,7 +313,7 @@ impl SecretCollector {
     /// Records a secret that may be a configuration file, whose values a program prints separately.
     fn add_secret_file(&mut self, name: &str, text: &str) {
         self.add_named(name, text);
-        self.scan_mounted_file(name, text);
+        self.scan_mounted_file(name, text, FileKind::Secret);
     }
 
     /// Scans the entries of a ConfigMap, each of which may be a variable or a file.
@@ -317,7 +322,7 @@ impl SecretCollector {
             let text = value.text().unwrap_or_default();
             if text.contains(['\n', ' ', '{']) {
                 self.without_public_names(|collector| collector.scan_variable(name, text));
-                self.scan_mounted_file(name, text);
+                self.scan_mounted_file(name, text, FileKind::Individual);
             } else {
                 self.scan_setting(name, text);
             }
@@ -360,7 +365,7 @@ impl SecretCollector {
             let field = |key| text_at(config, key).map(|text| self.interpolated(text));
             paths.extend(field("file"));
             let content = field("content").unwrap_or_default();
-            self.scan_mounted_file(name, &content);
+            self.scan_mounted_file(name, &content, FileKind::Individual);
         }
         for generator in items(root.get("configMapGenerator")) {
             let files = items(generator.get("files")).iter().filter_map(YamlNode::text);
@@ -380,7 +385,7 @@ impl SecretCollector {
     }
 
     /// Records the passwords in URLs, ODBC connection strings and SQL, and PEM private keys.
-    fn scan_text(&mut self, text: &str) {
+    pub(super) fn scan_text(&mut self, text: &str) {
         forms::sql_passwords(text).for_each(|password| self.add(password, UNNAMED));
         for (name, rest) in text.split(';').skip(1).filter_map(|pair| pair.split_once('=')) {
             if name.trim().eq_ignore_ascii_case("pwd") && !rest.starts_with('$') {

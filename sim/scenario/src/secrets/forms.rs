@@ -28,6 +28,14 @@ pub(super) fn is_location(word: &str) -> bool {
     word.contains("://") || (word.contains(['.', '/', ':']) && !word.contains(char::is_uppercase))
 }
 
+/// Returns true for a version or a version range, such as `1.0.2`, `^2.1` or `v3.0.0-rc.1`.
+pub(super) fn is_version(value: &str) -> bool {
+    let numbers = value.trim_start_matches(['^', '~', '<', '>', '=', 'v']);
+    let numbers = numbers.split(['-', '+']).next().unwrap_or(numbers);
+    let is_number = |part: &str| matches!(part, "x" | "*") || part.parse::<u16>().is_ok();
+    numbers.contains('.') && numbers.split('.').all(is_number)
+}
+
 /// Returns the passwords in SQL statements such as `CREATE USER`.
 pub(super) fn sql_passwords(text: &str) -> impl Iterator<Item = &str> {
     text.match_indices(" '").filter_map(move |(index, opening)| {

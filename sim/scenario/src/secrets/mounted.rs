@@ -6,8 +6,8 @@ use squall_container::FileSource;
 use squall_yaml::{YamlNode, YamlValue};
 
 use super::collect::{SecretCollector, may_contain_secrets};
-use super::forms::is_location;
-use super::names::is_secret_name;
+use super::forms::{is_location, is_version};
+use super::names::{is_secret_name, is_word_of};
 
 /// The extensions of configuration files. A file without an extension is also one.
 const CONFIGURATION_EXTENSIONS: &str =
@@ -17,6 +17,18 @@ const CONFIGURATION_EXTENSIONS: &str =
 const FILE_MAX_BYTES: usize = 256 << 10;
 
 const QUOTES: [char; 2] = ['"', '\''];
+
+/// How a project uses a file, which determines the values in it that may be secrets.
+#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum FileKind {
+    /// A manifest, or a file that is mounted individually.
+    #[default]
+    Individual,
+    /// The contents of a secret, in which values with whitespace and versions are not ignored.
+    Secret,
+    /// A file in a mounted directory. It may be data, so it is not scanned for tokens.
+    InDirectory,
+}
 
 impl SecretCollector {
     /// Scans a file, or the files below a directory. They do not become inputs of the plan.
@@ -30,13 +42,23 @@ impl SecretCollector {
             let bytes = tree.contents(entry).filter(|bytes| bytes.len() <= FILE_MAX_BYTES);
             let name = entry.file_name().or(root.file_name()).and_then(|name| name.to_str());
             if let (Some(name), Some(Ok(text))) = (name, bytes.map(std::str::from_utf8)) {
-                self.scan_mounted_file(name, text);
+                let is_root = entry.as_os_str().is_empty();
+                let kind = if is_root { FileKind::Individual } else { FileKind::InDirectory };
+                self.scan_mounted_file(name, text, kind);
             }
         }
     }
 
-    pub(super) fn scan_mounted_file(&mut self, name: &str, text: &str) {
-        self.without_public_names(|collector| collector.scan_by_format(name, text));
+    pub(super) fn scan_mounted_file(&mut self, name: &str, text: &str, kind: FileKind) {
+        self.without_public_names(|collector| {
+            if name.ends_with(".env") || name.starts_with(".env.") {
+                collector.scan_env_file(text);
+            } else {
+                let previous = std::mem::replace(&mut collector.file_kind, kind);
+                collector.scan_by_format(name, text);
+                collector.file_kind = previous;
+            }
+        });
     }
 
     /// Scans a file according to its format. Source code and lock files are skipped, because their
@@ -45,20 +67,18 @@ impl SecretCollector {
         let extension = Path::new(name).extension().and_then(|extension| extension.to_str());
         let is_configuration = extension
             .is_none_or(|extension| CONFIGURATION_EXTENSIONS.split(' ').any(|it| it == extension));
-        if name.ends_with(".env") || name.starts_with(".env.") {
-            self.scan_env_file(text);
-        } else if extension == Some("sh") {
+        if matches!(extension, Some("sh" | "sql")) || may_contain_secrets(name) {
             self.scan_file(name, text);
+        }
+        if extension == Some("sh") {
             self.scan_script(text);
         } else if is_configuration && !text.starts_with("#!") && !name.contains("-lock.") {
-            self.scan_file(name, text);
+            self.scan_text(text);
             let is_yaml = matches!(extension, Some("json" | "yaml" | "yml"));
             match (is_yaml || text.starts_with('{')).then(|| squall_yaml::parse_all(name, text)) {
                 Some(Ok(roots)) => roots.iter().for_each(|root| self.scan_settings("", root)),
                 _ => text.lines().for_each(|line| self.scan_line(line)),
             }
-        } else if extension == Some("sql") || may_contain_secrets(name) {
-            self.scan_file(name, text);
         }
     }
 
@@ -71,16 +91,18 @@ impl SecretCollector {
             // In a Compose file, `secrets` lists names.
             YamlValue::List(_) if key == "secrets" => {}
             YamlValue::List(items) => items.iter().for_each(|item| self.scan_settings(key, item)),
-            YamlValue::Text(text) | YamlValue::Number(text) if !is_reference(text) => {
-                self.scan_setting(key, text);
-            }
+            YamlValue::Text(text) | YamlValue::Number(text) => self.scan_entry(key, text),
             _ => {}
         }
     }
 
     /// Scans a line of any other format.
     fn scan_line(&mut self, line: &str) {
-        self.scan_setting("", line);
+        // In `KEY=Some words`, the first word is not the value of a variable.
+        let assignment = line.trim_start().split_once('=').filter(|(key, _)| {
+            !key.starts_with('-') && key.chars().all(is_name_char) && is_secret_name(key)
+        });
+        self.scan_setting("", assignment.map_or(line, |(_, value)| value));
         let (mut rest, mut follows_quote, mut is_inline) = (line, false, false);
         while let Some(start) = rest.find(is_name_char) {
             let (skipped, text) = rest.split_at(start);
@@ -97,11 +119,23 @@ impl SecretCollector {
             if is_secret_name(name)
                 && let Some((value, after)) = split_value(rest, follows_quote, is_inline)
             {
-                if !is_reference(value) {
-                    self.scan_variable(name, value);
-                }
+                self.scan_entry(name, value);
                 rest = after;
             }
+        }
+    }
+
+    /// Scans a key and its value. Messages and dependencies can have keys such as
+    /// `invalid_credentials` and `cookie`, so the key of such a value is ignored.
+    fn scan_entry(&mut self, key: &str, value: &str) {
+        let value = value.trim();
+        let is_message =
+            value.contains(char::is_whitespace) && !key.eq_ignore_ascii_case("authorization");
+        let is_ordinary = self.file_kind != FileKind::Secret && (is_message || is_version(value));
+        if is_ordinary || is_word_of(key, value) {
+            self.scan_setting("", value);
+        } else if !is_reference(value) {
+            self.scan_setting(key, value);
         }
     }
 }

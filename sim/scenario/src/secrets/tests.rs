@@ -179,6 +179,24 @@ fn mounted_file_does_not_make_a_secret_public() {
 }
 
 #[test]
+fn ordinary_values_in_a_mounted_directory_are_not_masked() {
+    let locale = r#"{"invalid_credentials": "Invalid credentials", "old_token": "Token expired"}"#;
+    let secrets = from_files(&[
+        ("compose.yaml", "services: {a: {image: a, volumes: ['.:/app']}}"),
+        ("package.json", r#"{"dependencies": {"cookie": "1.0.2", "jsonwebtoken": "^9.0.1"}}"#),
+        ("en.json", locale),
+        ("en.properties", "wrong_password=Wrong password"),
+        ("fixtures.json", r#"{"owner": "507f1f77bcf86cd799439011", "cart_cookie": "cart"}"#),
+        ("npm-shrinkwrap.json", r#"{"integrity": "sha512-Zq8Lm2Vx9Rt4Kp7W"}"#),
+        ("client.json", r#"{"Authorization": "Bearer opensesame"}"#),
+    ]);
+    let text = "1.0.2 ^9.0.1 Invalid credentials Token expired Wrong password cart \
+        507f1f77bcf86cd799439011 sha512-Zq8Lm2Vx9Rt4Kp7W";
+    assert_eq!(secrets.masked(text), text);
+    assert_eq!(secrets.masked("opensesame"), "${Authorization}");
+}
+
+#[test]
 fn passwords_in_commands_are_masked() {
     for command in [
         "redis-cli -h visible -a opensesame ping",
