@@ -4,7 +4,7 @@
 //! can be masked too.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -91,6 +91,9 @@ pub(super) struct SecretCollector {
     variables: BTreeMap<String, String>,
     /// The kind of the file that is being scanned.
     pub(super) file_kind: FileKind,
+    /// The canonical paths of the mounted files and directories that have been scanned.
+    pub(super) scanned_paths: BTreeSet<(PathBuf, FileKind)>,
+    pub(super) scanned_bytes: usize,
 }
 
 impl SecretCollector {
@@ -379,9 +382,11 @@ impl SecretCollector {
             paths.extend(path.map(str::to_owned));
         }
         // Only a confined source rejects system directories.
-        for path in paths.iter().filter(|path| source.is_confined() || !path.starts_with('/')) {
-            self.scan_mount(source, &base.resolve(path));
-        }
+        paths.retain(|path| source.is_confined() || !path.starts_with('/'));
+        let mut paths = Vec::from_iter(paths.iter().map(|path| base.resolve(path)));
+        // Scan files first, because a directory can exhaust the limit.
+        paths.sort_by_cached_key(|path| source.is_dir(path));
+        paths.iter().for_each(|path| self.scan_mount(source, path));
     }
 
     /// Records the passwords in URLs, ODBC connection strings and SQL, and PEM private keys.

@@ -16,6 +16,10 @@ const CONFIGURATION_EXTENSIONS: &str =
 /// A larger file is considered data.
 const FILE_MAX_BYTES: usize = 256 << 10;
 
+/// The limit for all mounts together. Each file and directory also counts as `ENTRY_BYTES`.
+pub(super) const TOTAL_MAX_BYTES: usize = 32 << 20;
+const ENTRY_BYTES: usize = 1 << 10;
+
 const QUOTES: [char; 2] = ['"', '\''];
 
 /// How a project uses a file, which determines the values in it that may be secrets.
@@ -34,16 +38,21 @@ impl SecretCollector {
     /// Scans a file, or the files below a directory. They do not become inputs of the plan.
     pub(super) fn scan_mount(&mut self, source: &FileSource, path: &str) {
         let root = source.find(path);
-        if source.check(&root).is_err() {
+        if self.scanned_bytes >= TOTAL_MAX_BYTES || source.check(&root).is_err() {
             return;
         }
         let tree = source.view().tree(&root);
         for entry in tree.entries.keys() {
-            let bytes = tree.contents(entry).filter(|bytes| bytes.len() <= FILE_MAX_BYTES);
+            let is_root = entry.as_os_str().is_empty();
+            let kind = if is_root { FileKind::Individual } else { FileKind::InDirectory };
+            let is_new = self.scanned_paths.insert((tree.local_path(entry), kind));
+            if (is_root && !is_new) || self.scanned_bytes >= TOTAL_MAX_BYTES {
+                return;
+            }
+            let bytes = tree.contents(entry).filter(|it| is_new && it.len() <= FILE_MAX_BYTES);
+            self.scanned_bytes += ENTRY_BYTES + bytes.map_or(0, <[u8]>::len);
             let name = entry.file_name().or(root.file_name()).and_then(|name| name.to_str());
             if let (Some(name), Some(Ok(text))) = (name, bytes.map(std::str::from_utf8)) {
-                let is_root = entry.as_os_str().is_empty();
-                let kind = if is_root { FileKind::Individual } else { FileKind::InDirectory };
                 self.scan_mounted_file(name, text, kind);
             }
         }

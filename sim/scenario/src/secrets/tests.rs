@@ -197,6 +197,26 @@ fn ordinary_values_in_a_mounted_directory_are_not_masked() {
 }
 
 #[test]
+fn mounts_are_scanned_once_and_within_one_limit() {
+    let directory = tempfile::tempdir().unwrap();
+    let root = directory.path();
+    std::fs::create_dir(root.join("d")).unwrap();
+    std::fs::write(root.join("d/a.conf"), "password opensesame").unwrap();
+    std::os::unix::fs::symlink("d", root.join("link")).unwrap();
+    let scan = |scanned_bytes: usize, paths: &[&str]| {
+        let mut collector = SecretCollector::default();
+        collector.scanned_bytes += scanned_bytes;
+        for path in paths {
+            collector.scan_mount(&Default::default(), &format!("{}/{path}", root.display()));
+        }
+        (collector.values.len(), collector.scanned_bytes)
+    };
+    assert_eq!(scan(0, &["d"]).0, 1);
+    assert_eq!(scan(0, &["d", "d/", "d/.", "link"]), scan(0, &["d"]));
+    assert_eq!(scan(mounted::TOTAL_MAX_BYTES - 1, &["d", "d/a.conf"]).0, 0);
+}
+
+#[test]
 fn passwords_in_commands_are_masked() {
     for command in [
         "redis-cli -h visible -a opensesame ping",
