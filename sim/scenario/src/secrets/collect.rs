@@ -18,7 +18,7 @@ use squall_yaml::{YamlNode, YamlValue};
 use super::Secrets;
 use super::forms;
 use super::mounted::FileKind;
-use super::names::{is_identifier_name, is_public_name, is_secret_name, is_word_of};
+use super::names::{is_identifier_name, is_plural, is_public_name, is_secret_name, is_word_of};
 use crate::file::write::write;
 use crate::file::{Scenario, SystemManifests};
 use crate::plan::{ManifestSource, PlannedSystem};
@@ -105,7 +105,7 @@ impl SecretCollector {
                 self.add_public(value);
             }
             // A list such as `API_KEYS=a,b`.
-            if name.ends_with(['s', 'S']) && !name.to_ascii_lowercase().ends_with("ss") {
+            if is_plural(name) {
                 value.split(',').for_each(|item| self.add_named(name, item));
             }
             // The credentials of an `Authorization` header.
@@ -486,7 +486,7 @@ pub(super) fn may_contain_secrets(file_name: &str) -> bool {
         || is_secret_name(file_name.trim_end_matches(".txt"))
 }
 
-fn text_at<'a>(node: &'a YamlNode, key: &str) -> Option<&'a str> {
+pub(super) fn text_at<'a>(node: &'a YamlNode, key: &str) -> Option<&'a str> {
     node.get(key)?.text()
 }
 

@@ -7,8 +7,9 @@ use super::names::is_secret_name;
 
 /// The arguments that precede a password but do not name it, by the start of the program's name.
 /// Other programs use the same options for other purposes.
-const PASSWORD_OPTIONS: [(&str, &str, PasswordForm); 5] = [
-    ("redis- valkey- keydb-", "-a auth AUTH requirepass masterauth", PasswordForm::Next),
+const PASSWORD_OPTIONS: [(&str, &str, PasswordForm); 6] = [
+    ("redis- valkey- keydb-", "-a requirepass masterauth", PasswordForm::Next),
+    ("redis- valkey- keydb-", "auth AUTH", PasswordForm::AfterOptionalUser),
     ("mysql mariadb sshpass", "-p", PasswordForm::Attached),
     ("mongo sshpass", "-p", PasswordForm::Next),
     ("sqlcmd mosquitto_", "-P", PasswordForm::Next),
@@ -23,6 +24,8 @@ enum PasswordForm {
     Attached,
     /// `-u USER:PASSWORD`
     AfterUser,
+    /// `AUTH [USER] PASSWORD`
+    AfterOptionalUser,
 }
 
 impl SecretCollector {
@@ -53,8 +56,8 @@ impl SecretCollector {
                 continue;
             };
             for (index, word) in words.iter().enumerate().skip(start + 1) {
-                let next = words.get(index + 1).copied();
-                let found = options.split(' ').find_map(|option| form.find(option, word, next));
+                let rest = &words[index + 1..];
+                let found = options.split(' ').find_map(|option| form.find(option, word, rest));
                 if let Some(password) = found.filter(|found| !found.starts_with(['$', '`', '-'])) {
                     self.add(password, UNNAMED);
                 }
@@ -90,14 +93,18 @@ impl SecretCollector {
 
 impl PasswordForm {
     /// Returns the password, if `word` is `option` or starts with it.
-    fn find<'a>(self, option: &str, word: &'a str, next: Option<&'a str>) -> Option<&'a str> {
-        let attached = word.strip_prefix(option)?;
+    fn find<'a>(self, option: &str, word: &'a str, rest: &[&'a str]) -> Option<&'a str> {
+        let (attached, next) = (word.strip_prefix(option)?, rest.first().copied());
         match self {
             Self::Next => next.filter(|_| attached.is_empty()),
             Self::Attached => Some(attached),
             Self::AfterUser => {
                 let credentials = if attached.is_empty() { next? } else { attached };
                 credentials.split_once(':').map(|(_, password)| password)
+            }
+            Self::AfterOptionalUser => {
+                let second = rest.get(1).copied().filter(|word| !is_shell_syntax(word));
+                second.or(next).filter(|_| attached.is_empty())
             }
         }
     }
@@ -106,4 +113,9 @@ impl PasswordForm {
 fn is_program(word: &str, prefixes: &str) -> bool {
     let name = word.rsplit(['/', '(', '`']).next().unwrap_or(word);
     prefixes.split(' ').any(|prefix| name.starts_with(prefix))
+}
+
+/// Returns true for a redirection, a control operator or a comment.
+fn is_shell_syntax(word: &str) -> bool {
+    word.trim_start_matches(['1', '2']).starts_with(['<', '>', '&', '|', '#'])
 }

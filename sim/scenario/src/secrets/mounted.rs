@@ -5,9 +5,9 @@ use std::path::Path;
 use squall_container::FileSource;
 use squall_yaml::{YamlNode, YamlValue};
 
-use super::collect::{SecretCollector, may_contain_secrets};
+use super::collect::{SecretCollector, may_contain_secrets, text_at};
 use super::forms::{is_location, is_version};
-use super::names::{is_secret_name, is_word_of};
+use super::names::{is_secret_entry, is_secret_name, is_word_of};
 
 /// The extensions of configuration files. A file without an extension is also one.
 const CONFIGURATION_EXTENSIONS: &str =
@@ -95,7 +95,16 @@ impl SecretCollector {
     fn scan_settings(&mut self, key: &str, node: &YamlNode) {
         match &node.value {
             YamlValue::Map(entries) => {
-                entries.iter().for_each(|(name, value)| self.scan_settings(&name.text, value));
+                let name = text_at(node, "name").or(text_at(node, "key"));
+                if let (Some(name), Some(value)) = (name, text_at(node, "value")) {
+                    self.scan_entry(name, value);
+                }
+                for (name, value) in entries {
+                    self.scan_settings(&name.text, value);
+                    if let Some(text) = value.text().filter(|_| is_secret_entry(key, &name.text)) {
+                        self.scan_entry(key, text);
+                    }
+                }
             }
             // In a Compose file, `secrets` lists names.
             YamlValue::List(_) if key == "secrets" => {}
@@ -124,6 +133,8 @@ impl SecretCollector {
             rest = &text[name.len()..];
             if skipped.ends_with(QUOTES) {
                 rest = rest.strip_prefix(QUOTES).unwrap_or(rest);
+                // XML attributes, as in `name="password" value="…"`.
+                rest = rest.trim_start().strip_prefix("value").unwrap_or(rest);
             }
             if is_secret_name(name)
                 && let Some((value, after)) = split_value(rest, follows_quote, is_inline)

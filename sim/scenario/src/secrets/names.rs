@@ -71,6 +71,18 @@ pub(crate) fn is_secret_name(name: &str) -> bool {
         || ((is_in(SECRET_LAST_WORDS, last) || is_compound) && !is_ordinary)
 }
 
+/// Returns true if `key` holds a secret because it is in a map of secrets, such as `api_keys`.
+pub(super) fn is_secret_entry(map: &str, key: &str) -> bool {
+    is_plural(map)
+        && is_secret_name(map)
+        && is_secret_name(&format!("secret_{key}"))
+        && !is_identifier_name(key)
+}
+
+pub(super) fn is_plural(name: &str) -> bool {
+    name.ends_with(['s', 'S']) && !name.to_ascii_lowercase().ends_with("ss")
+}
+
 /// Returns true if an HTTP header, parameter or field with this name holds a credential.
 pub(super) fn is_credential_name(name: &str) -> bool {
     // The brackets of a form field such as `user[password]`.
