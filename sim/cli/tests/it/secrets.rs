@@ -182,3 +182,25 @@ phases: [{phase: run, for: 1s, steps: [{exec: {target: job, command: 'echo redis
     run(&project, "shrink x.yaml --max-runs 1 --output shrunk.yaml", 1);
     run(&project, "validate shrunk.yaml", 0);
 }
+
+#[test]
+fn masked_name_of_different_commands_cannot_be_listed_as_a_failure() {
+    let compose = "services: {job: {image: busybox, command: [sleep, '100']}}";
+    let project = directory_with("secrets-in-check-names", &[("compose.yaml", compose)]);
+    for list in [
+        "expected: {verdict: failed, failures: ['echo *** exits with 0']}",
+        "allow_failure: {rate: 1%, checks: 'echo *** exits with 0', reason: Known.}",
+    ] {
+        for (second, status) in [("5f0c1d7e9a3b8c2d", 0), ("7a1b2c3d4e5f6a7b", 254)] {
+            let scenario = format!(
+                "scenario: x\nsystem: {{compose: compose.yaml}}\n{list}
+phases:
+  - {{phase: a, for: 1s, steps: [{{exec: {{target: job, command: echo 5f0c1d7e9a3b8c2d}}}}]}}
+  - {{phase: b, for: 1s, steps: [{{exec: {{target: job, command: echo {second}}}}}]}}"
+            );
+            fs::write(project.join("x.yaml"), scenario).unwrap();
+            let text = run(&project, "validate x.yaml", status);
+            assert_eq!(text.contains("matches 2 commands"), status != 0, "{text}");
+        }
+    }
+}

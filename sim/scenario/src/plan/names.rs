@@ -3,6 +3,7 @@
 mod chaos;
 mod failpoint;
 
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use crate::THE_SYSTEM_STARTS;
@@ -51,6 +52,7 @@ pub(super) fn check(
         check_url(&request.url, outline, problems);
     }
     check_failure_names(scenario, secrets, problems);
+    check_masked_names(scenario, secrets, problems);
     for role in &scenario.roles {
         if outline.is_target(&role.name.value) || clients.contains(&role.name.value) {
             let message =
@@ -350,13 +352,32 @@ fn check_failure_names(scenario: &Scenario, secrets: &Secrets, problems: &mut Fi
     });
     let known = invariants.chain(expectations);
     let known: Vec<String> = known.map(|breach| breach.to_string()).collect();
-    let allowed = scenario.allow_failure.iter().flat_map(|failure| &failure.checks.0);
-    for name in scenario.expected_failures.iter().chain(allowed) {
+    for name in listed_failures(scenario) {
         if !known.contains(&name.value) {
             let message = format!("no invariant or expectation is named `{}`", name.value);
             problems.add_with_help(name.line, message, suggestion(&name.value, &known));
         }
     }
+}
+
+/// Checks that no listed name is the masked name of different commands, because it would accept the
+/// failure of any of them.
+fn check_masked_names(scenario: &Scenario, secrets: &Secrets, problems: &mut FileProblems) {
+    let commands =
+        BTreeSet::from_iter(scenario.exec_commands().filter_map(ExecStep::property_name));
+    for name in listed_failures(scenario) {
+        let count = commands.iter().filter(|command| secrets.masked(command) == name.value).count();
+        if count > 1 {
+            let message = format!("`{}` matches {count} commands after masking", name.value);
+            problems.add_with_help(name.line, message, "give each command a different `name:`");
+        }
+    }
+}
+
+/// Returns the names in `expected.failures` and `allow_failure.checks`.
+fn listed_failures(scenario: &Scenario) -> impl Iterator<Item = &Located<String>> {
+    let allowed = scenario.allow_failure.iter().flat_map(|failure| &failure.checks.0);
+    scenario.expected_failures.iter().chain(allowed)
 }
 
 /// Checks that a client's URL refers to a published port or a resolvable name.
