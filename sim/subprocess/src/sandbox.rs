@@ -15,7 +15,7 @@ use std::process::{Command, Stdio};
 use rustix::process::{getegid, geteuid};
 
 use crate::Subprocess;
-use crate::installation::{SYSTEM_DIRS, exec_chain, installation};
+use crate::installation::{LIBRARIES, SYSTEM_DIRS, exec_chain, installation};
 use crate::sys::{self, MountStep};
 
 /// The parts of `/dev` and `/etc` that programs need to start.
@@ -27,6 +27,9 @@ const SYSTEM_FILES: [&str; 6] = [
     "/etc/alternatives",
     "/etc/ld.so.cache",
 ];
+
+/// Installation prefixes that can also contain projects and their data, as in `/usr/src`.
+const SYSTEM_PREFIXES: [&str; 2] = ["/usr", "/usr/local"];
 
 /// The file in the home directory in which the shims of asdf and mise look up a program's version.
 const TOOL_VERSIONS: &str = ".tool-versions";
@@ -68,11 +71,13 @@ impl Sandbox {
         let home = home.unwrap_or_else(|| "/tmp".into());
         let homes = [home.clone()];
         let mut sandbox = Self { mounts: BTreeMap::new(), symlinks: BTreeMap::new(), home };
-        for path in SYSTEM_DIRS.into_iter().filter(|path| *path != "/etc").chain(SYSTEM_FILES) {
-            sandbox.expose(Path::new(path));
+        let directories = SYSTEM_DIRS.into_iter().filter(|path| *path != "/etc");
+        for path in directories.chain(SYSTEM_PREFIXES).chain(SYSTEM_FILES) {
+            sandbox.expose_installed(Path::new(path));
         }
         for file in exec_chain(program) {
-            installation(&file, &homes).iter().for_each(|path| sandbox.expose(path));
+            sandbox.expose(&file);
+            installation(&file, &homes).iter().for_each(|path| sandbox.expose_installed(path));
         }
         sandbox.expose(&homes[0].join(TOOL_VERSIONS));
         sandbox
@@ -87,8 +92,11 @@ impl Sandbox {
     }
 
     /// Replaces a directory with an empty one, except for the paths in it that are exposed.
+    /// Ignores other file types, including symlinks.
     pub fn hide(&mut self, directory: &Path) {
-        if let Ok(real) = directory.canonicalize() {
+        if directory.symlink_metadata().is_ok_and(|metadata| metadata.is_dir())
+            && let Ok(real) = directory.canonicalize()
+        {
             self.mounts.entry(real).or_insert(Mount::Hidden);
         }
     }
@@ -103,6 +111,18 @@ impl Sandbox {
         sys::confine(command, user_namespace().map_err(SandboxError)?, steps);
         Subprocess::spawn(command.env("HOME", &self.home), "")
             .map_err(|error| SandboxError(io::Error::other(error.reason)))
+    }
+
+    /// Like [`Self::expose`], but exposes only the programs and libraries of a system prefix.
+    fn expose_installed(&mut self, path: &Path) {
+        let real = path.canonicalize().unwrap_or_default();
+        if SYSTEM_PREFIXES.map(Path::new).contains(&real.as_path()) {
+            for name in ["bin", "sbin"].into_iter().chain(LIBRARIES) {
+                self.expose(&path.join(name));
+            }
+        } else {
+            self.expose(path);
+        }
     }
 
     fn add_symlinks(&mut self, path: &Path) {
@@ -182,4 +202,23 @@ fn user_namespace() -> io::Result<OwnedFd> {
         fs::write(&map, all).or_else(|_| fs::write(&map, format!("{own} {own} 1")))?;
     }
     Ok(File::open(process.join("ns/user"))?.into())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn succeeds(sandbox: &Sandbox, script: &str) -> bool {
+        let mut command = crate::command(&["/bin/bash", "-c", script]);
+        sandbox.spawn(&mut command, Path::new("/")).unwrap().wait(None).unwrap().status.success()
+    }
+
+    #[test]
+    fn only_programs_and_libraries_of_usr_are_visible() {
+        let sandbox = Sandbox::for_program(Path::new("/usr/bin/env"));
+        assert!(succeeds(&sandbox, "/usr/bin/env true"));
+        for path in ["/usr/share", "/usr/src", "/usr/local/share", "/usr/local/src"] {
+            assert!(succeeds(&sandbox, &format!("test ! -e {path}")), "{path}");
+        }
+    }
 }

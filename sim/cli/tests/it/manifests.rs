@@ -168,7 +168,7 @@ fn renderers_see_only_the_project() {
         ("k/kustomization.yaml", "namePrefix: a-\nbases: [../../private]"),
         ("k/web.yaml", WEB),
         (".git/web.yaml", WEB),
-        ("nested/.git/web.yaml", WEB),
+        ("../private/.git/web.yaml", WEB),
         ("../private/web.yaml", WEB),
     ];
     let project = Project::new("manifests-confined", &files);
@@ -178,13 +178,14 @@ fn renderers_see_only_the_project() {
         project.check(&format!("validate k{options}"), status, part);
     };
     check("touch /tmp/scratch ~/scratch && cat web.yaml", "", 0, "2 objects");
-    for directory in ["../../private", "link", "../.git", "../nested/.git"] {
+    for directory in ["../../private", "link", "../.git"] {
         let script = format!("umount {directory} 2>/dev/null; cat {directory}/web.yaml");
         check(&script, "", 254, "No such file");
     }
     check("touch new", "", 254, "Read-only file system");
     check("cat link/web.yaml", "", 254, "to allow it, pass `--allow-path");
     check("cat link/web.yaml", " --allow-path ../private", 0, "2 objects");
+    check("cat link/.git/web.yaml", " --allow-path ../private", 254, "No such file");
 
     project.install("helm", &format!("#!/bin/sh\ncat '{}/k/web.yaml'", project.0.display()));
     project.check("validate chart", 254, "No such file");

@@ -1,10 +1,8 @@
 //! Decides which local paths a project may read or write. `SECURITY.md` states the rule.
 
 use std::fs;
-use std::os::unix::fs::{MetadataExt, PermissionsExt};
+use std::os::unix::fs::PermissionsExt;
 use std::path::{Component, Path, PathBuf};
-
-use squall_view::has_dependencies;
 
 use crate::scripts::quoted;
 
@@ -85,7 +83,7 @@ impl ProjectBoundary {
     }
 
     /// Returns the files and directories that the project may use, with everything below them
-    /// except the [`Self::git_directories`].
+    /// except `.git`.
     pub fn paths(&self) -> Vec<PathBuf> {
         let mut paths = self.allowed.clone();
         if self.is_shared {
@@ -96,26 +94,6 @@ impl ProjectBoundary {
             paths.push(self.root.clone());
         }
         paths
-    }
-
-    /// Returns the `.git` directories below [`Self::paths`]. Nested file systems and directories of
-    /// dependencies are not searched.
-    pub fn git_directories(&self) -> Vec<PathBuf> {
-        let device = |path: &Path| fs::metadata(path).ok().map(|metadata| metadata.dev());
-        let (mut found, mut pending) = (Vec::new(), self.paths());
-        while let Some(directory) = pending.pop() {
-            let own_device = device(&directory);
-            let entries = fs::read_dir(&directory).into_iter().flatten().flatten();
-            for entry in entries.filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_dir())) {
-                let path = entry.path();
-                if path.ends_with(".git") {
-                    found.push(path);
-                } else if device(&path) == own_device && !has_dependencies(&path) {
-                    pending.push(path);
-                }
-            }
-        }
-        found
     }
 
     /// Checks that no symlink in a project redirects the output file `path` out of that project.

@@ -32,8 +32,10 @@ pub(super) fn read(file: &str, (program, command): (PathBuf, &str), reader: &mut
     let boundary = reader.source.boundary().cloned();
     let boundary = boundary.unwrap_or_else(|| ProjectBoundary::new(&directory, &[]));
     let mut sandbox = Sandbox::for_program(&program);
-    boundary.paths().iter().for_each(|path| sandbox.expose(path));
-    boundary.git_directories().iter().for_each(|path| sandbox.hide(path));
+    for path in boundary.paths() {
+        sandbox.expose(&path);
+        sandbox.hide(&path.join(".git"));
+    }
     let args = [command.to_owned(), directory.display().to_string()];
     let origin = Origin::new(file, 0);
     match subprocess::output(&sandbox, &program, &args, Path::new("/")) {
