@@ -91,6 +91,19 @@ impl Sandbox {
         }
     }
 
+    /// Recreates the symlinks in the absolute `path`, without making their targets visible.
+    pub fn add_symlinks(&mut self, path: &Path) {
+        let read = |link: &Path| {
+            let (target, directory) = (link.read_link().ok()?, link.parent()?.canonicalize().ok()?);
+            Some((directory.join(link.file_name()?), directory.join(&target), target))
+        };
+        for (link, next, target) in path.ancestors().filter_map(read) {
+            if self.symlinks.insert(link, target).is_none() {
+                self.add_symlinks(&next);
+            }
+        }
+    }
+
     /// Replaces a directory with an empty one, except for the paths in it that are exposed.
     /// Ignores other file types, including symlinks.
     pub fn hide(&mut self, directory: &Path) {
@@ -122,18 +135,6 @@ impl Sandbox {
             }
         } else {
             self.expose(path);
-        }
-    }
-
-    fn add_symlinks(&mut self, path: &Path) {
-        let read = |link: &Path| {
-            let (target, directory) = (link.read_link().ok()?, link.parent()?.canonicalize().ok()?);
-            Some((directory.join(link.file_name()?), directory.join(&target), target))
-        };
-        for (link, next, target) in path.ancestors().filter_map(read) {
-            if self.symlinks.insert(link, target).is_none() {
-                self.add_symlinks(&next);
-            }
         }
     }
 

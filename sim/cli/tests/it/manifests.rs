@@ -194,6 +194,21 @@ fn renderers_see_only_the_project() {
 }
 
 #[test]
+fn renderer_follows_a_symlink_to_an_allowed_path() {
+    let files = [
+        ("k/kustomization.yaml", "namePrefix: a-\nbases: [../../shared]"),
+        ("../mnt/shared/web.yaml", WEB),
+    ];
+    let project = Project::new("manifests-allowed-symlink", &files);
+    symlink("mnt/shared", project.0.join("../shared")).unwrap();
+    project.install("kustomize", "#!/bin/sh\ncat \"$2/../../shared/web.yaml\"");
+    project.check("validate k", 254, "No such file");
+    for path in ["../shared", "../mnt/shared"] {
+        project.check(&format!("validate k --allow-path {path}"), 0, "2 objects");
+    }
+}
+
+#[test]
 fn renderer_can_be_a_symlink_to_a_shim() {
     let files = [("kustomization.yaml", "namePrefix: a-"), ("web.yaml", WEB)];
     let project = Project::new("manifests-shim", &files);

@@ -24,7 +24,7 @@ pub(super) fn find_program() -> Option<(PathBuf, &'static str)> {
 /// Reads the objects of the kustomization in `file`.
 pub(super) fn read(file: &str, (program, command): (PathBuf, &str), reader: &mut ManifestReader) {
     let errors_before = reader.notes.problems.borrow().len();
-    let outside_paths = references::read(file, reader);
+    let found = references::read(file, reader);
     if reader.notes.problems.borrow().len() > errors_before {
         return;
     }
@@ -36,6 +36,8 @@ pub(super) fn read(file: &str, (program, command): (PathBuf, &str), reader: &mut
         sandbox.expose(&path);
         sandbox.hide(&path.join(".git"));
     }
+    // A symlink outside the project can lead to an allowed path.
+    found.allowed_paths.iter().for_each(|path| sandbox.add_symlinks(Path::new(path)));
     let args = [command.to_owned(), directory.display().to_string()];
     let origin = Origin::new(file, 0);
     match subprocess::output(&sandbox, &program, &args, Path::new("/")) {
@@ -45,7 +47,7 @@ pub(super) fn read(file: &str, (program, command): (PathBuf, &str), reader: &mut
             reader.notes.report_error(&origin, message, SandboxError::HELP);
         }
         Err(RenderError::Failed(cause)) => {
-            reader.notes.problems.borrow_mut().extend(outside_paths);
+            reader.notes.problems.borrow_mut().extend(found.outside_paths);
             reader.notes.report_error(&origin, format!("`kustomize build` failed: {cause}"), PIPE);
         }
     }

@@ -15,10 +15,19 @@ use crate::documents::ManifestReader;
 /// Keys whose values are configurations of plugins, inline or as paths. These can name more files.
 const PLUGIN_KEYS: [&str; 3] = ["generators", "transformers", "validators"];
 
-/// Reads the files of the kustomization in `file`. Returns errors for the relative paths that leave
-/// the project, which may explain a failed build.
-pub(super) fn read(file: &str, reader: &ManifestReader) -> Vec<Diagnostic> {
-    let mut scanner = Scanner { reader, pending: vec![file.to_owned()], outside_paths: Vec::new() };
+/// The existing paths that a kustomization names.
+#[derive(Default)]
+pub(super) struct References {
+    /// The paths that the project may use, with their symlinks unresolved.
+    pub(super) allowed_paths: BTreeSet<String>,
+    /// Errors for the relative paths that leave the project, which may explain a failed build.
+    pub(super) outside_paths: Vec<Diagnostic>,
+}
+
+/// Reads the files of the kustomization in `file`.
+pub(super) fn read(file: &str, reader: &ManifestReader) -> References {
+    let mut scanner =
+        Scanner { reader, pending: vec![file.to_owned()], found: References::default() };
     let mut visited = BTreeSet::new();
     while let Some(file) = scanner.pending.pop() {
         if visited.insert(file.clone())
@@ -30,14 +39,14 @@ pub(super) fn read(file: &str, reader: &ManifestReader) -> Vec<Diagnostic> {
             scanner.text(&file, &text, &base, &PLUGIN_KEYS);
         }
     }
-    scanner.outside_paths
+    scanner.found
 }
 
 struct Scanner<'a> {
     reader: &'a ManifestReader,
     /// The kustomizations that remain to be scanned.
     pending: Vec<String>,
-    outside_paths: Vec<Diagnostic>,
+    found: References,
 }
 
 impl Scanner<'_> {
@@ -92,10 +101,14 @@ impl Scanner<'_> {
         if let Err(error) = reader.source.check(Path::new(&path)) {
             // Absolute paths are usually those of a container.
             if !written.starts_with('/') {
-                self.outside_paths
+                self.found
+                    .outside_paths
                     .push(Diagnostic::at(origin.clone(), format!("{written}: {error}")));
             }
-        } else if reader.source.find(&path) != Path::new(&path) {
+            return None;
+        }
+        self.found.allowed_paths.insert(path.clone());
+        if reader.source.find(&path) != Path::new(&path) {
             let message =
                 format!("{written}: overriding this file is not supported with kustomize");
             reader.notes.report_error(origin, message, "");
