@@ -31,7 +31,7 @@ const SYSTEM_FILES: [&str; 6] = [
 /// Installation prefixes that can also contain projects and their data, as in `/usr/src`.
 const SYSTEM_PREFIXES: [&str; 2] = ["/usr", "/usr/local"];
 
-/// The file in the home directory in which the shims of asdf and mise look up a program's version.
+/// The file in the home directory in which the shims of asdf look up a program's version.
 const TOOL_VERSIONS: &str = ".tool-versions";
 
 /// Where the new root is constructed. This directory always exists and is never a mount's source.
@@ -43,6 +43,8 @@ pub struct Sandbox {
     mounts: BTreeMap<PathBuf, Mount>,
     /// The symlinks that lead to the mounts, with their targets.
     symlinks: BTreeMap<PathBuf, PathBuf>,
+    /// The canonical paths of the empty, writable directories.
+    temporary: PathBuf,
     home: PathBuf,
 }
 
@@ -66,21 +68,7 @@ enum Mount {
 impl Sandbox {
     /// Returns a sandbox with the system's programs and libraries, and the installation of `program`.
     pub fn for_program(program: &Path) -> Self {
-        // The home directory keeps its path, because shims locate their installation through it.
-        let home = std::env::home_dir().and_then(|home| home.canonicalize().ok());
-        let home = home.unwrap_or_else(|| "/tmp".into());
-        let homes = [home.clone()];
-        let mut sandbox = Self { mounts: BTreeMap::new(), symlinks: BTreeMap::new(), home };
-        let directories = SYSTEM_DIRS.into_iter().filter(|path| *path != "/etc");
-        for path in directories.chain(SYSTEM_PREFIXES).chain(SYSTEM_FILES) {
-            sandbox.expose_installed(Path::new(path));
-        }
-        for file in exec_chain(program) {
-            sandbox.expose(&file);
-            installation(&file, &homes).iter().for_each(|path| sandbox.expose_installed(path));
-        }
-        sandbox.expose(&homes[0].join(TOOL_VERSIONS));
-        sandbox
+        Self::new(program, Path::new("/tmp"))
     }
 
     /// Makes a file or directory visible, if it exists. `path` must be absolute.
@@ -126,6 +114,27 @@ impl Sandbox {
             .map_err(|error| SandboxError(io::Error::other(error.reason)))
     }
 
+    fn new(program: &Path, temporary_path: &Path) -> Self {
+        let temporary = temporary_path.canonicalize().unwrap_or_else(|_| temporary_path.to_owned());
+        // The home directory keeps its path, because shims locate their installation through it.
+        let home = std::env::home_dir().and_then(|home| home.canonicalize().ok());
+        let home = home.unwrap_or_else(|| temporary.clone());
+        let homes = [home.clone()];
+        let mut sandbox =
+            Self { mounts: BTreeMap::new(), symlinks: BTreeMap::new(), temporary, home };
+        sandbox.add_symlinks(temporary_path);
+        let directories = SYSTEM_DIRS.into_iter().filter(|path| *path != "/etc");
+        for path in directories.chain(SYSTEM_PREFIXES).chain(SYSTEM_FILES) {
+            sandbox.expose_installed(Path::new(path));
+        }
+        for file in exec_chain(program) {
+            sandbox.expose(&file);
+            installation(&file, &homes).iter().for_each(|path| sandbox.expose_installed(path));
+        }
+        sandbox.expose(&homes[0].join(TOOL_VERSIONS));
+        sandbox
+    }
+
     /// Like [`Self::expose`], but exposes only the programs and libraries of a system prefix.
     fn expose_installed(&mut self, path: &Path) {
         let real = path.canonicalize().unwrap_or_default();
@@ -140,7 +149,7 @@ impl Sandbox {
 
     fn steps(&self, working_directory: &Path) -> io::Result<Vec<MountStep>> {
         let mut steps = vec![MountStep::Tmpfs(CString::new(NEW_ROOT)?)];
-        for directory in [Path::new("/tmp"), self.home.as_path()] {
+        for directory in [&self.temporary, &self.home] {
             create_parents(&mut steps, directory)?;
             steps.push(MountStep::Directory(in_new_root(directory)?));
         }
@@ -221,5 +230,18 @@ mod tests {
         for path in ["/usr/share", "/usr/src", "/usr/local/share", "/usr/local/src"] {
             assert!(succeeds(&sandbox, &format!("test ! -e {path}")), "{path}");
         }
+    }
+
+    #[test]
+    fn temporary_directory_can_be_a_symlink() {
+        let directory = std::env::temp_dir().join(format!("squall-sandbox-{}", std::process::id()));
+        let link = directory.join("tmp");
+        fs::create_dir_all(directory.join("real/chart")).unwrap();
+        std::os::unix::fs::symlink(directory.join("real"), &link).unwrap();
+        let mut sandbox = Sandbox::new(Path::new("/bin/bash"), &link);
+        sandbox.expose(&link.join("chart"));
+        assert!(succeeds(&sandbox, &format!("cd '{}' && touch new && cd chart", link.display())));
+        assert!(!link.join("new").exists());
+        fs::remove_dir_all(directory).unwrap();
     }
 }
