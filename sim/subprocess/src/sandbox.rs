@@ -216,6 +216,8 @@ fn user_namespace() -> io::Result<OwnedFd> {
 
 #[cfg(test)]
 mod tests {
+    use std::os::fd::AsRawFd;
+
     use super::*;
 
     fn succeeds(sandbox: &Sandbox, script: &str) -> bool {
@@ -243,5 +245,14 @@ mod tests {
         assert!(succeeds(&sandbox, &format!("cd '{}' && touch new && cd chart", link.display())));
         assert!(!link.join("new").exists());
         fs::remove_dir_all(directory).unwrap();
+    }
+
+    #[test]
+    fn inherited_fds_are_closed() {
+        // `dup` does not set close-on-exec.
+        let fd = rustix::io::dup(File::open("/dev/null").unwrap()).unwrap();
+        let script = format!("true <&{}", fd.as_raw_fd());
+        assert!(crate::run(&["/bin/bash", "-c", script.as_str()], "").is_ok());
+        assert!(!succeeds(&Sandbox::for_program(Path::new("/bin/bash")), &script));
     }
 }

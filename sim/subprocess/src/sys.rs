@@ -76,7 +76,7 @@ pub(crate) fn confine(command: &mut Command, user_namespace: OwnedFd, steps: Vec
         set_capabilities(None, CapabilitySets { effective: kept, permitted: kept, inheritable })?;
         // Otherwise root would regain all capabilities in `execve`.
         set_no_new_privs(true)?;
-        io::Result::Ok(())
+        close_inherited_fds_on_exec()
     };
     // SAFETY: the hook only makes syscalls, and neither allocates nor takes a lock.
     unsafe { command.pre_exec(hook) };
@@ -109,6 +109,15 @@ impl MountStep {
         }
         Ok(())
     }
+}
+
+/// Sets close-on-exec on all fds except the standard streams. They cannot be closed yet, because
+/// one of them reports a failed `execve` to the parent.
+fn close_inherited_fds_on_exec() -> io::Result<()> {
+    // SAFETY: the syscall takes no pointers, and closes no fd.
+    let result =
+        unsafe { libc::syscall(libc::SYS_close_range, 3_u32, u32::MAX, libc::CLOSE_RANGE_CLOEXEC) };
+    if result == 0 { Ok(()) } else { Err(io::Error::last_os_error()) }
 }
 
 /// Makes a mount and the mounts below it read-only (mount_setattr(2)).
