@@ -111,12 +111,13 @@ impl ImageFinder {
         if let Some(image) = known.images.get(&name) {
             return Ok(image.clone());
         }
+        let pulled = || self.store.get_pulled(&name).map_err(|reason| self.store.failed(reason));
         let image = match self.in_sources(&name, &mut known.sources)? {
-            None => self.in_engine(&name, reference)?,
-            found => found,
-        };
-        let image = match image {
-            None => self.store.get_pulled(&name).map_err(|reason| self.store.failed(reason))?,
+            None => match self.in_engine(&name, reference) {
+                Ok(None) => pulled()?,
+                Err(error @ ImageError::EngineUnknown(_)) => Some(pulled()?.ok_or(error)?),
+                found => found?,
+            },
             found => found,
         };
         known.images.insert(name, image.clone());

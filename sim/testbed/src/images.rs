@@ -130,16 +130,21 @@ fn find(
         (found, _) => Ok(found),
     };
     let mut found = look()?;
-    let engine = finder.engine()?;
+    let policy = mode.policy(image, permissions);
+    let is_final = found.is_some() && policy != PullPolicy::Always;
     // A build takes precedence over a pull, because the user tests the project's current sources.
-    let build = image.build.as_ref().filter(|_| engine.is_some());
-    let policy = if build.is_some() { PullPolicy::Never } else { mode.policy(image, permissions) };
+    let build = match &image.build {
+        Some(build) if !is_final && finder.engine()?.is_some() => Some(build),
+        _ => None,
+    };
+    let policy = if build.is_some() { PullPolicy::Never } else { policy };
     if policy == PullPolicy::Always || (policy == PullPolicy::Missing && found.is_none()) {
         let pulled = finder.pull(&image.reference, policy == PullPolicy::Always);
         match pulled.inspect_err(on_pull_error) {
             Ok(pulled) => found = Some(pulled),
             // A manifest's `always` must not prevent offline use.
-            Err(ImageError::Pull { .. }) if found.is_some() && permissions.pull.is_none() => {}
+            Err(ImageError::Pull { .. } | ImageError::EngineUnknown(_))
+                if found.is_some() && permissions.pull.is_none() => {}
             Err(error) => return Err(error),
         }
     }
@@ -154,20 +159,22 @@ fn find(
         finder.build(std::slice::from_ref(&build.file), &build.project, &build.service)?;
         found = look()?;
     }
+    if let Some(found) = found {
+        return Ok(Ok(LocalImage { root: found.root, config: found.config }));
+    }
     let reference = &image.reference;
     let is_pull_implicitly_off = permissions.forbids_builds
         && permissions.pull.is_none()
         && mode.policy(image, &ProjectPermissions::default()) != PullPolicy::Never;
-    Ok(match (found, engine) {
-        (Some(found), _) => Ok(LocalImage { root: found.root, config: found.config }),
-        (None, _) if is_pull_implicitly_off => Err(format!(
+    Ok(Err(match finder.engine()? {
+        _ if is_pull_implicitly_off => format!(
             "the image {reference} is not available locally; with `--no-build`, pass `--pull missing` to pull it"
-        )),
-        (None, Some(engine)) => {
-            Err(format!("the image is not available locally; run `{engine} pull {reference}`"))
+        ),
+        Some(engine) => {
+            format!("the image is not available locally; run `{engine} pull {reference}`")
         }
-        (None, None) => Err(format!(
+        None => format!(
             "the image {reference} was not found locally, and neither Docker nor Podman is available"
-        )),
-    })
+        ),
+    }))
 }

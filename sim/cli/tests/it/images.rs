@@ -408,6 +408,21 @@ fn docker_is_not_queried_for_a_service_that_selects_its_emulator() {
 }
 
 #[test]
+fn docker_is_not_queried_for_an_image_in_an_archive() {
+    if !has_package("busybox-static", BUSYBOX) {
+        return;
+    }
+    let directory = project("archive-without-engine");
+    let script = "#!/bin/sh\ntouch asked\nkill -KILL $$\n";
+    let docker = write_executable(&directory, "docker", script);
+    let mut command = command(&directory, &["validate", "scenario.yaml"]);
+    command.env("SQUALL_IMAGES", directory.join("store")).env("SQUALL_ENGINES", &docker);
+    let output = command.output().unwrap();
+    assert!(output.status.success(), "{}", err(&output));
+    assert!(!directory.join("asked").exists());
+}
+
+#[test]
 fn non_root_user_can_write_to_an_empty_dir_and_to_a_claim_with_fs_group() {
     if !has_package("busybox-static", BUSYBOX) {
         return;

@@ -103,6 +103,19 @@ fn killed_engine_probe_is_an_error_instead_of_a_missing_image() {
 }
 
 #[test]
+#[cfg(feature = "registry")]
+fn pulled_image_is_found_although_the_engine_probe_is_killed() {
+    let place = TestDir::new();
+    let docker = fake_docker(&place, "kill -KILL $$");
+    let archive = place.write("a.tar", tar(&saved("a", vec![hello("pulled")])));
+    let finder = ImageFinder::new(place.store(), vec![archive]).with_engines(vec![docker]);
+    let (image, name) = (finder.find("a").unwrap().unwrap(), ImageName::parse("b").unwrap());
+    let _pull = finder.store.begin_pull(&name).unwrap();
+    finder.store.finish_pull(&name, &image).unwrap();
+    assert_eq!(text_of(finder.find("b").unwrap()), "pulled");
+}
+
+#[test]
 fn image_for_other_architecture_is_rejected() {
     let place = TestDir::new();
     let mut files = saved("a", vec![]);
