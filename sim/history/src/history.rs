@@ -25,6 +25,8 @@ pub struct Entry<'a> {
     pub completed_us: u64,
     /// The number of requests for the operation that may have had an effect, and at least 1.
     pub attempts: usize,
+    /// Whether the source is one execution of a command. A container's main process may restart.
+    pub is_command: bool,
 }
 
 impl<'a> History<'a> {
@@ -34,15 +36,17 @@ impl<'a> History<'a> {
         let entries = selected.filter_map(|(id, request)| {
             let operation = request.operation.as_deref()?;
             let attempts = count_attempts(&requests[..id], request, operation);
-            Some(Entry { id, operation, completed_us: request.ended_us(), attempts })
+            let is_command = matches!(request.outcome, HttpResult::Reported(_))
+                && operation.source != request.client;
+            Some(Entry { id, operation, completed_us: request.ended_us(), attempts, is_command })
         });
         let mut entries: Vec<Entry<'a>> = entries.collect();
         entries.sort_by_key(|entry| entry.invoke_index);
         Self { entries }
     }
 
-    /// Creates a history in which an operation's id is its index in `operations`, and its
-    /// latency is zero.
+    /// Creates a history of commands in which an operation's id is its index in `operations`, and
+    /// its latency is zero.
     pub fn from_operations(operations: &'a [Operation]) -> Self {
         let entries = operations.iter().enumerate();
         let entries = entries.map(|(id, operation)| Entry {
@@ -50,6 +54,7 @@ impl<'a> History<'a> {
             operation,
             completed_us: operation.invoked_us,
             attempts: 1,
+            is_command: true,
         });
         let mut entries: Vec<Entry<'a>> = entries.collect();
         entries.sort_by_key(|entry| entry.invoke_index);

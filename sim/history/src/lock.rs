@@ -24,6 +24,8 @@ struct Hold<'a> {
     release: Option<Entry<'a>>,
     earliest_end: u64,
     latest_end: u64,
+    /// Whether the holder invoked another `acquire`, which may mean that it has given up the lock.
+    is_renewed: bool,
 }
 
 fn try_check(history: &History<'_>, budget: &mut Budget) -> Result<Finding, String> {
@@ -85,8 +87,13 @@ fn holds<'a>(entries: &[Entry<'a>], budget: &mut Budget) -> Result<Vec<Hold<'a>>
             continue;
         }
         if let Some(hold) = open.get(&holder).map(|index| &mut holds[*index]) {
+            // If the process is unknown, a `release` from the same command shows that it was alive.
+            let is_unknown = hold.acquire.owner.id.or(entry.owner.id).is_none();
+            if is_release && is_unknown && entry.is_command && !hold.is_renewed {
+                hold.earliest_end = hold.latest_end;
+            }
+            hold.is_renewed |= !is_release;
             hold.release = (is_release && now < hold.earliest_end).then_some(*entry);
-            // Another `acquire` may mean that the process has given up the lock.
             hold.earliest_end = hold.earliest_end.min(now);
             if is_release || entry.owner.id == hold.acquire.owner.id {
                 let end = if is_release { now } else { entry.end_index() };
@@ -99,7 +106,13 @@ fn holds<'a>(entries: &[Entry<'a>], budget: &mut Budget) -> Result<Vec<Hold<'a>>
             let ends = [entry.owner.earliest_end_index, entry.owner.latest_end_index];
             let [earliest_end, latest_end] = ends.map(|end| end.unwrap_or(u64::MAX));
             open.insert(holder, holds.len());
-            holds.push(Hold { acquire: *entry, release: None, earliest_end, latest_end });
+            holds.push(Hold {
+                acquire: *entry,
+                release: None,
+                earliest_end,
+                latest_end,
+                is_renewed: false,
+            });
         }
     }
     holds.sort_by_key(|hold| hold.acquire.end_index());

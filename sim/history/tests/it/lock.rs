@@ -59,6 +59,23 @@ fn hold_ends_with_its_process() {
 }
 
 #[test]
+fn release_shows_that_an_unknown_process_of_a_command_was_alive() {
+    let history = "acquire ends=0-; acquire process=1; release";
+    assert_verdicts(
+        check_text,
+        &[
+            (history, "two-holders"),
+            ("acquire ends=0-; acquire process=1", "inconclusive"),
+            ("acquire ends=0-; acquire info; acquire process=1; release", "inconclusive"),
+        ],
+    );
+    let operations = parse(history);
+    let mut restartable = History::from_operations(&operations);
+    restartable.entries.iter_mut().for_each(|entry| entry.is_command = false);
+    assert_eq!(verdict(&check(&restartable, Limits::default())), "inconclusive");
+}
+
+#[test]
 fn hold_may_continue_after_an_indeterminate_renewal() {
     assert_verdicts(
         check_text,
