@@ -78,15 +78,26 @@ struct Checker {
 impl Checker {
     fn check_set(&mut self, set: &SetIndex<'_>, entries: &[Entry<'_>]) {
         let ending = self.options.ending;
-        let replicas = set.replicas.iter().filter(|one| ending.follows_faults(&one.last_read()));
-        let replicas: Vec<&Replica<'_>> = replicas.collect();
-        self.unread_nodes += set.replicas.len() - replicas.len();
+        let (replicas, unread): (Vec<&Replica<'_>>, Vec<_>) =
+            set.replicas.iter().partition(|one| ending.follows_faults(&one.last_read()));
+        self.unread_nodes += unread.len();
         let (had_doubt, mut unnamed_adds) = (self.doubt.is_some(), set.unnamed_adds);
         for element in &set.elements {
             if element.add.is_none_or(|add| ending.includes(&add)) {
                 self.check_missing(set, element, &replicas);
             }
             self.check_extra(set, element, &mut unnamed_adds);
+        }
+        for replica in unread {
+            let read = replica.last_read();
+            let mut missing = set.elements.iter().filter(|one| replica.last_count(one) == 0);
+            let is_due = |add: Entry<'_>| add.precedes(&read);
+            if let Some(element) = missing.find(|one| one.acknowledged.is_some_and(is_due)) {
+                self.doubt.get_or_insert_with(|| {
+                    let value = short(element.value);
+                    format!("{value} is missing from {read}; read that node after the last fault")
+                });
+            }
         }
         let unanswered = entries.iter().find(|read| {
             read.f.as_str() == "read"

@@ -131,7 +131,8 @@ fn every_element_of_the_scenario_needs_a_final_read() {
             ("add 1; add 2; add 3; read [1,2,3] at=11-12; add 4", "inconclusive"),
             ("add 1; add 2 key=b; read [1] at=11-12", "inconclusive"),
             ("add 1; add 2 at=21-22; read [1]; add 3", "valid"),
-            ("add 1; read [] node=a; read [1] node=b at=11-12", "valid"),
+            ("add 1; read [] node=a; read [1] node=b at=11-12", "inconclusive"),
+            ("add 1; read [1] node=a; add 2; read [1,2] node=b at=11-12", "valid"),
             ("add 1; read [1] node=b at=11-12; read fail node=a", "inconclusive"),
         ],
     );
