@@ -137,6 +137,9 @@ impl Checker {
             return;
         };
         let (read, value) = (replica.last_read(), Some(element.value));
+        let SetOptions { lag_us, ending, .. } = self.options;
+        let may_lag = lag_us.is_none() && ending.age_us(&known, &read) < DEFAULT_LAG_US;
+        let help = if may_lag { " (set `lag` if reads may be stale)" } else { "" };
         if let Some(add) = element.acknowledged {
             let earlier = replica.earlier_read(element);
             let operations: Vec<Entry<'_>> = [add, read].into_iter().chain(earlier).collect();
@@ -145,7 +148,7 @@ impl Checker {
             self.lost.add(value, &operations, depends_on_timing, || {
                 let seen = earlier.map(|one| format!(", was read at {},", seconds(one.invoked_us)));
                 format!(
-                    "{} was acknowledged at {}{} and is missing from {read}",
+                    "{} was acknowledged at {}{} and is missing from {read}{help}",
                     short(element.value),
                     seconds(add.completed_us),
                     seen.unwrap_or_default()
@@ -154,7 +157,7 @@ impl Checker {
         }
         if let Some(other) = holder.map(|replica| replica.last_read()) {
             self.divergent.add(value, &[known, other, read], spans_sources(&[known, read]), || {
-                format!("{} is in {other} and is missing from {read}", short(element.value))
+                format!("{} is in {other} and is missing from {read}{help}", short(element.value))
             });
         }
     }
@@ -171,11 +174,13 @@ impl Checker {
         let SetOptions { lag_us, ending, allow_truncated_reads, .. } = self.options;
         let read = replica.last_read();
         let is_overdue = ending.age_us(&known, &read) >= lag_us.unwrap_or(DEFAULT_LAG_US);
-        let is_skipped = replica.has_later_element(&known) && !replica.reorders;
+        let reorders = replica.reordered_add.is_some_and(|add| ending.follows_faults(&add));
+        let is_skipped = replica.has_later_element(&known) && !reorders;
+        let has_vanished = replica.earlier_read(element).is_some() && !replica.has_reappearance;
         // The last read of a workload that reads continuously need not have waited for recovery.
-        let is_lost_in_fault = !ending.follows_faults(&known)
-            && (!set.has_concurrent_reads || replica.earlier_read(element).is_some());
-        let is_lost = is_overdue || (lag_us.is_none() && (is_skipped || is_lost_in_fault));
+        let is_lost_in_fault = !ending.follows_faults(&known) && !set.has_concurrent_reads;
+        let is_evident = is_skipped || has_vanished || is_lost_in_fault;
+        let is_lost = is_overdue || (lag_us.is_none() && is_evident);
         let reason = if !is_lost {
             "which is either loss or lag; read again later, or set a shorter `lag`"
         } else if allow_truncated_reads && !replica.complete_read_lacks(element, &known) {

@@ -47,8 +47,10 @@ pub(super) struct Replica<'a> {
     pub(super) reads: Vec<Entry<'a>>,
     /// For each read, the highest invocation index of the adds of its elements.
     newest_adds: Vec<u64>,
-    /// Whether an element appeared only after one that was added later.
-    pub(super) reorders: bool,
+    /// The last add whose element appeared only after one that was added later.
+    pub(super) reordered_add: Option<Entry<'a>>,
+    /// Whether an element was read, was then missing, and was read again.
+    pub(super) has_reappearance: bool,
     /// The index of the last read that is shorter than the last one. No limit on the length of a
     /// read can have truncated it.
     complete_read: Option<usize>,
@@ -78,7 +80,12 @@ impl<'a> SetIndex<'a> {
             let size = |read: &Entry<'_>| read.operation.output.as_array().map_or(0, Vec::len);
             let last_size = size(&replica.last_read());
             replica.complete_read = replica.reads.iter().rposition(|read| size(read) < last_size);
-            replica.reorders = set.elements.iter().any(|element| replica.was_reordered(element));
+            let reordered = set.elements.iter().filter(|element| replica.was_reordered(element));
+            let last =
+                reordered.filter_map(|one| one.acknowledged).max_by_key(|add| add.invoke_index);
+            replica.reordered_add = last;
+            replica.has_reappearance =
+                replica.presence.iter().flatten().any(|one| one.since > one.first);
             set.replicas.push(replica);
         }
         Ok(set)

@@ -89,8 +89,12 @@ fn missing_element_is_lost_only_if_lag_cannot_explain_it() {
             ("add 1; add 2; add 3; read [1,2] at=64-65", "lost"),
             ("add 1; add 2; read [2]; read [1,2]; add 3; add 4; read [1,2,4]", "inconclusive"),
             ("add 1; read []; read [1]", "valid"),
+            ("add 1; read [1]; read []", "lost"),
+            ("add 1; read [1]; read []; read [1]; read []", "inconclusive"),
         ],
     );
+    let reason = detail(with(SetOptions::default())("add 1; add 2; read [2]"));
+    assert!(reason.ends_with("(set `lag` if reads may be stale)"), "{reason}");
     assert_verdicts(
         with(SetOptions { ending: healed_at(10), ..SetOptions::default() }),
         &[
@@ -106,6 +110,7 @@ fn missing_element_is_lost_only_if_lag_cannot_explain_it() {
         &[
             ("add 1; add 2; add 3; add 4; read [1,2,3]", "inconclusive"),
             ("add 1; add 2; read [2]", "inconclusive"),
+            ("add 1; read [1]; read []", "inconclusive"),
             ("add 1; add 2; read [1] at=8-9", "lost"),
         ],
     );
@@ -117,7 +122,8 @@ fn lag_during_an_early_partition_does_not_excuse_a_later_loss() {
     let visible = json!(Vec::from_iter((1..=25).filter(|element| *element != 2)));
     let history = format!("add 1; read [] at=30-31; read [1]; {adds}read {visible}");
     let options = SetOptions { ending: healed_at(31), ..SetOptions::default() };
-    assert_verdicts(with(options), &[(&history, "lost")]);
+    let reordered = "add 1; add 2; read [2]; read [1,2] at=32-33; add 3; add 4; read [1,2,4]";
+    assert_verdicts(with(options), &[(&history, "lost"), (reordered, "lost")]);
 }
 
 #[test]
