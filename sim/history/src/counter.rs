@@ -45,6 +45,7 @@ fn try_check(history: &History<'_>, options: CounterOptions) -> Result<Finding, 
         let bounds = Bounds::new(&adds)?;
         let final_read = reads.last().filter(|read| ending.follows_faults(read));
         let mut due = adds.iter().filter(|add| add.is_ok() && ending.includes(add));
+        let last_due_us = due.clone().map(|add| add.completed_us).max().unwrap_or(0);
         if let Some(add) = due.rfind(|add| final_read.is_none_or(|read| !add.precedes(read))) {
             doubt = Some(ending.unread(add, "read") + &read_error(&entries));
         }
@@ -69,11 +70,14 @@ fn try_check(history: &History<'_>, options: CounterOptions) -> Result<Finding, 
                 None if has_waited => from + bounds.lower(read, DEFAULT_LAG_US),
                 None => earlier.min(lower),
             };
+            // Whether `max_lag` has elapsed for every increment of the scenario.
+            let age_us = read.invoked_us.saturating_sub(last_due_us);
+            let is_settled = options.max_lag_us.is_some_and(|lag_us| age_us >= lag_us);
             let stale =
                 || format!("{read} returned {value}, but the acknowledged count is {lower}");
             if value < required {
                 low.add(None, &[*read], true, stale);
-            } else if is_final && value < lower {
+            } else if is_final && value < lower && !is_settled {
                 let help = "stop the writes and read again later, or set a shorter `max_lag`";
                 doubt = Some(format!("{}, which is either loss or lag; {help}", stale()));
             }

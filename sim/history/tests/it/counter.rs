@@ -49,3 +49,17 @@ fn final_read_follows_the_faults_and_the_increments_of_the_scenario() {
         ],
     );
 }
+
+#[test]
+fn increments_after_the_scenario_may_lag_by_max_lag() {
+    let ending = Ending { scenario_end_us: Some(20_000_000), ..Ending::default() };
+    let max_lag_us = Some(5_000_000);
+    assert_verdicts(
+        with(CounterOptions { max_lag_us, ending, ..CounterOptions::default() }),
+        &[
+            ("add 1; add 1 at=21-22; read 1", "valid"),
+            ("add 1; add 1 at=21-22; read 0", "low reads"),
+            ("add 1 at=19-20; add 1; read 1", "inconclusive"),
+        ],
+    );
+}
