@@ -12,7 +12,7 @@ mod tests;
 
 use std::collections::BTreeSet;
 
-use squall_history::{Anomaly, Ending, Finding, History, check_functions};
+use squall_history::{Anomaly, Ending, Entry, Finding, History, check_functions};
 use squall_record::{Cause, PlatformKind, ProcessAction};
 use squall_yaml::SingleOrMany;
 
@@ -43,7 +43,7 @@ pub fn check_history(
                 None => InvariantResult::pass(detail),
             }
         }
-        Finding::Invalid(anomalies) => failure(anomalies, timing_problem(run, &history)),
+        Finding::Invalid(anomalies) => failure(run, &history, anomalies),
         Finding::Inconclusive(reason) => InvariantResult::inconclusive(reason),
     };
     let result = result.metric("operations", history.entries.len());
@@ -105,9 +105,9 @@ fn select<'a>(
     ))
 }
 
-/// Describes the most severe anomaly that `timing_problem` cannot have caused, and counts the rest.
-fn failure(mut anomalies: Vec<Anomaly>, timing_problem: Option<String>) -> InvariantResult {
-    anomalies.sort_by_key(|anomaly| anomaly.depends_on_timing && timing_problem.is_some());
+/// Describes the most severe anomaly that timing cannot have caused, and counts the rest.
+fn failure(run: &RunRecord, history: &History<'_>, mut anomalies: Vec<Anomaly>) -> InvariantResult {
+    anomalies.sort_by_cached_key(|anomaly| timing_problem(run, history, anomaly).is_some());
     let mut anomalies = anomalies.into_iter();
     let first = anomalies.next().unwrap_or_default();
     let mut detail = format!("{} {}: {}", first.count, first.class, first.detail);
@@ -115,19 +115,23 @@ fn failure(mut anomalies: Vec<Anomaly>, timing_problem: Option<String>) -> Invar
     if !others.is_empty() {
         detail += &format!("; also {}", others.join(", "));
     }
-    let result = match timing_problem.filter(|_| first.depends_on_timing) {
+    let result = match timing_problem(run, history, &first) {
         Some(problem) => InvariantResult::inconclusive(format!("{problem}; unconfirmed: {detail}")),
         None => InvariantResult::fail(detail),
     };
     InvariantResult { cycle: first.cycle, ..result.blame(first.operations) }
 }
 
-/// Returns the reason why the order of operations from different sources is unreliable, if it is.
+/// Returns the reason why the order of operations that `anomaly` depends on is unreliable, if it is.
 /// A program's operations are timestamped when Squall receives its output.
-fn timing_problem(run: &RunRecord, history: &History<'_>) -> Option<String> {
-    let first = history.entries.first()?;
+fn timing_problem(run: &RunRecord, history: &History<'_>, anomaly: &Anomaly) -> Option<String> {
+    let first = history.entries.first().filter(|_| anomaly.depends_on_timing)?;
     history.entries.iter().find(|entry| entry.source != first.source)?;
-    let requests = history.entries.iter().map(|entry| &run.requests[entry.id]);
+    let (cited, mut others): (Vec<&Entry<'_>>, Vec<_>) =
+        history.entries.iter().partition(|entry| anomaly.operations.contains(&entry.id));
+    // A source that is not cited may have reported the explanation late.
+    others.retain(|entry| cited.iter().all(|one| one.source != entry.source));
+    let requests = cited.iter().chain(&others).map(|entry| &run.requests[entry.id]);
     let reported = requests.filter(|one| matches!(one.outcome, HttpResult::Reported(_)));
     if let Some(request) = reported.clone().find(|one| one.is_ok() && one.latency_us == 0) {
         return Some(format!(

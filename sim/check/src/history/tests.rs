@@ -83,6 +83,10 @@ fn unreliable_timestamps_make_only_timing_dependent_failures_inconclusive() {
         docker.requests.iter_mut().for_each(|one| one.outcome = HttpResult::Status(200));
         assert_eq!(evaluate(&strict_set(), &docker).passed, Some(false));
     }
+    let mut run =
+        reported(&[("a", "add", json!(1)), ("a", "add", json!(2)), ("b", "read", json!([1]))]);
+    run.requests[0].latency_us = 0;
+    assert_eq!(evaluate(&strict_set(), &run).passed, Some(false));
 }
 
 #[test]
