@@ -12,8 +12,8 @@ mod tests;
 
 use std::collections::BTreeSet;
 
-use squall_history::{Anomaly, Ending, Entry, Finding, History, check_functions};
-use squall_record::{Cause, PlatformKind, ProcessAction};
+use squall_history::{Anomaly, Entry, Finding, History, check_functions};
+use squall_record::PlatformKind;
 use squall_yaml::SingleOrMany;
 
 use crate::prelude::*;
@@ -48,21 +48,6 @@ pub fn check_history(
     };
     let result = result.metric("operations", history.entries.len());
     Ok(counts.fold(result, |result, (class, count)| result.metric(class, count)))
-}
-
-/// Returns when the faults and the scenario of a run ended. The runner heals every fault before it
-/// checks an invariant that needs final reads.
-fn ending(run: &RunRecord) -> Ending {
-    let last_us = |event: Event| Some(run.events.iter().rfind(|one| one.event == event)?.at_us);
-    let started_us = last_us(Event::ContainerStarted);
-    let mut steps = run.events.iter().filter(|one| one.event.cause() != Cause::Note);
-    let last_step = steps.rfind(|one| {
-        // `start` has no effect on a container that the control plane has restarted.
-        let has_no_effect = one.event.is(ProcessAction::Start) && started_us < Some(one.at_us);
-        !has_no_effect && !matches!(one.event, Event::Ran(_))
-    });
-    let healed_us = last_step.map(|one| one.at_us);
-    Ending { healed_us, scenario_end_us: last_us(Event::ScenarioEnded) }
 }
 
 /// Returns the operations of the sources that match `of`, if one with `functions` succeeded.

@@ -67,6 +67,7 @@ fn try_check(history: &History<'_>, options: CounterOptions) -> Result<Finding, 
             let required = match options.max_lag_us {
                 Some(lag_us) => from + bounds.lower(read, lag_us),
                 None if !is_final => continue,
+                None if ending.may_hide_writes => i128::MIN,
                 None if has_waited => from + bounds.lower(read, DEFAULT_LAG_US),
                 None => earlier.min(lower),
             };

@@ -92,6 +92,10 @@ impl<'a> Entry<'a> {
         self.outcome == Outcome::Ok
     }
 
+    pub(crate) fn is_read(&self) -> bool {
+        matches!(self.f.as_str(), "read" | "drain")
+    }
+
     /// Returns the index by which the operation has taken effect, or `u64::MAX` if there is none.
     pub(crate) fn end_index(&self) -> u64 {
         self.complete_index.filter(|_| self.is_ok()).unwrap_or(u64::MAX)

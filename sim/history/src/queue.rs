@@ -151,7 +151,8 @@ impl<'a> Queue<'a> {
             message.acknowledged(ending).skip(message.deliveries.len()).last()
         })?;
         let unread = || Some(ending.unread(&undelivered, "drain"));
-        let Some(&drain) = self.drains.last().filter(|one| ending.follows_faults(one)) else {
+        let last = self.drains.last().filter(|_| !ending.may_hide_writes);
+        let Some(&drain) = last.filter(|one| ending.follows_faults(one)) else {
             return unread();
         };
         let mut missing = Vec::new();

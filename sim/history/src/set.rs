@@ -1,7 +1,7 @@
 //! Checks a grow-only set: `add` inserts an element, and `read` returns an array of all elements.
 //!
-//! Reads may lag behind writes, so only final reads decide: the last read of each node, if it was
-//! invoked after all faults were healed.
+//! Reads may lag behind writes, so only final reads decide: the last read of each node, if it
+//! follows the faults as [`Ending`] defines.
 
 mod index;
 
@@ -83,7 +83,7 @@ impl Checker {
         self.unread_nodes += unread.len();
         let (had_doubt, mut unnamed_adds) = (self.doubt.is_some(), set.unnamed_adds);
         for element in &set.elements {
-            if element.add.is_none_or(|add| ending.includes(&add)) {
+            if element.acknowledged.or(element.add).is_none_or(|add| ending.includes(&add)) {
                 self.check_missing(set, element, &replicas);
             }
             self.check_extra(set, element, &mut unnamed_adds);
@@ -181,7 +181,9 @@ impl Checker {
         let is_lost_in_fault = !ending.follows_faults(&known) && !set.has_concurrent_reads;
         let is_evident = is_skipped || has_vanished || is_lost_in_fault;
         let is_lost = is_overdue || (lag_us.is_none() && is_evident);
-        let reason = if !is_lost {
+        let reason = if ending.may_hide_writes {
+            "which ran during a fault; read again after all faults are healed"
+        } else if !is_lost {
             "which is either loss or lag; read again later, or set a shorter `lag`"
         } else if allow_truncated_reads && !replica.complete_read_lacks(element, &known) {
             "which may be truncated, because no earlier read without the element is shorter; \

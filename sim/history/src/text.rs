@@ -15,7 +15,7 @@ pub(crate) fn short(value: &Value) -> String {
 
 /// Describes the last read if it did not succeed, as a clause to append to a reason.
 pub(crate) fn read_error(entries: &[Entry<'_>]) -> String {
-    let last = entries.iter().rfind(|one| matches!(one.f.as_str(), "read" | "drain"));
+    let last = entries.iter().rfind(|one| one.is_read());
     match last.filter(|read| !read.is_ok()) {
         Some(read) => match &read.error {
             Some(error) => format!("; {read} failed: {}", error.lines().next().unwrap_or_default()),

@@ -81,7 +81,7 @@ pub use request_trace::RequestTrace;
 pub use scope::{Access, Scope};
 pub use selection::{Selection, option_words};
 pub use squall_fault::{
-    ContactKind, Fault, FaultClass, KubectlVerb, LinkFault, ProcessAction, ProcessSignal,
+    ContactKind, Fault, FaultClass, HostFault, KubectlVerb, LinkFault, ProcessAction, ProcessSignal,
 };
 pub use summary::{
     Expectation, IgnoredSetting, IneffectiveFault, Invariant, Latency, MovedRequests, Phase,

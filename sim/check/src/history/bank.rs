@@ -1,11 +1,11 @@
 //! The `bank` invariant. See [`squall_history::bank`].
 
-use squall_history::Limits;
 use squall_history::bank::{BankOptions, FUNCTIONS, check};
+use squall_history::{Ending, Limits};
 use squall_yaml::SingleOrMany;
 
 use crate::FinalReads;
-use crate::history::{check_history, ending};
+use crate::history::check_history;
 use crate::prelude::*;
 
 /// The balances in every `read` add up to the same total, whichever `transfer` operations ran.
@@ -30,7 +30,9 @@ impl InvariantCheck for BankInvariant {
 
     fn check(&self, run: &CheckedRun<'_>) -> Result<InvariantResult, String> {
         let Self { total, non_negative, .. } = *self;
-        let options = BankOptions { total, non_negative, ending: ending(run) };
-        check_history(run, &self.of, FUNCTIONS, |all| check(all, options, Limits::default()))
+        check_history(run, &self.of, FUNCTIONS, |all| {
+            let ending = Ending::new(&run.events, all);
+            check(all, BankOptions { total, non_negative, ending }, Limits::default())
+        })
     }
 }

@@ -1,10 +1,11 @@
 //! The `counter` invariant. See [`squall_history::counter`].
 
+use squall_history::Ending;
 use squall_history::counter::{CounterOptions, FUNCTIONS, check};
 use squall_yaml::SingleOrMany;
 
 use crate::FinalReads;
-use crate::history::{check_history, ending};
+use crate::history::check_history;
 use crate::prelude::*;
 
 /// No `read` exceeds the sum of the `add` operations that may have taken effect, and the final
@@ -34,7 +35,9 @@ impl InvariantCheck for CounterInvariant {
     fn check(&self, run: &CheckedRun<'_>) -> Result<InvariantResult, String> {
         let Self { from, allow_duplicates, .. } = *self;
         let max_lag_us = self.max_lag.map(us);
-        let options = CounterOptions { from, max_lag_us, allow_duplicates, ending: ending(run) };
-        check_history(run, &self.of, FUNCTIONS, |all| check(all, options))
+        check_history(run, &self.of, FUNCTIONS, |all| {
+            let ending = Ending::new(&run.events, all);
+            check(all, CounterOptions { from, max_lag_us, allow_duplicates, ending })
+        })
     }
 }

@@ -1,11 +1,11 @@
 //! The `queue` invariant. See [`squall_history::queue`].
 
-use squall_history::Limits;
 use squall_history::queue::{FUNCTIONS, QueueOptions, check};
+use squall_history::{Ending, Limits};
 use squall_yaml::SingleOrMany;
 
 use crate::FinalReads;
-use crate::history::{check_history, ending};
+use crate::history::check_history;
 use crate::prelude::*;
 
 /// Every acknowledged `enqueue` is delivered once by a `dequeue` or `drain`, and nothing else is.
@@ -30,7 +30,9 @@ impl InvariantCheck for QueueInvariant {
 
     fn check(&self, run: &CheckedRun<'_>) -> Result<InvariantResult, String> {
         let Self { allow_duplicates, ordered, .. } = *self;
-        let options = QueueOptions { allow_duplicates, ordered, ending: ending(run) };
-        check_history(run, &self.of, FUNCTIONS, |all| check(all, options, Limits::default()))
+        check_history(run, &self.of, FUNCTIONS, |all| {
+            let ending = Ending::new(&run.events, all);
+            check(all, QueueOptions { allow_duplicates, ordered, ending }, Limits::default())
+        })
     }
 }

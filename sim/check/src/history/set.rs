@@ -1,11 +1,11 @@
 //! The `set` invariant. See [`squall_history::set`].
 
-use squall_history::Limits;
 use squall_history::set::{FUNCTIONS, SetOptions, check};
+use squall_history::{Ending, Limits};
 use squall_yaml::SingleOrMany;
 
 use crate::FinalReads;
-use crate::history::{check_history, ending};
+use crate::history::check_history;
 use crate::prelude::*;
 
 /// The final `read` of each node contains every acknowledged `add` once, and nothing that was not
@@ -39,14 +39,16 @@ impl InvariantCheck for SetInvariant {
     }
 
     fn check(&self, run: &CheckedRun<'_>) -> Result<InvariantResult, String> {
-        let options = SetOptions {
+        let options = |ending| SetOptions {
             lag_us: self.lag.map(us),
             allow_duplicates: self.allow_duplicates,
             allow_preexisting: self.allow_preexisting,
             allow_retry_duplicates: self.allow_retry_duplicates,
             allow_truncated_reads: self.allow_truncated_reads,
-            ending: ending(run),
+            ending,
         };
-        check_history(run, &self.of, FUNCTIONS, |all| check(all, options, Limits::default()))
+        check_history(run, &self.of, FUNCTIONS, |all| {
+            check(all, options(Ending::new(&run.events, all)), Limits::default())
+        })
     }
 }

@@ -12,7 +12,7 @@ pub(crate) const TINY_LIMITS: [Limits; 2] =
 
 /// Returns the ending of a run whose last fault was healed at `at_s`.
 pub(crate) fn healed_at(at_s: u64) -> Ending {
-    Ending { healed_us: Some(at_s * 1_000_000), scenario_end_us: None }
+    Ending { healed_us: Some(at_s * 1_000_000), ..Ending::default() }
 }
 
 /// Returns a successful operation. Times are both indexes and seconds.

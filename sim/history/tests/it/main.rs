@@ -3,6 +3,7 @@
 
 mod bank;
 mod counter;
+mod ending;
 mod fixtures;
 mod linearizable;
 mod lock;

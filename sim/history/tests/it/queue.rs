@@ -12,7 +12,7 @@ use crate::fixtures::*;
 const ORDERED: QueueOptions = QueueOptions {
     allow_duplicates: false,
     ordered: true,
-    ending: Ending { healed_us: None, scenario_end_us: None },
+    ending: Ending { healed_us: None, may_hide_writes: false, scenario_end_us: None },
 };
 
 fn with(options: QueueOptions) -> impl Fn(&str) -> Finding {
