@@ -4,12 +4,14 @@ use squall_fault::link::PacketLoss;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use squall_host::{Host, Program, ProgramInfo, Shutdown};
 use squall_record::{Cause, Event, PhaseView, RunRecord, Verdict};
 use squall_runner::journal::Journal;
 use squall_runner::runner::RunMeasurements;
 use squall_runner::{ProgressListener, Runner};
 use squall_scenario::Scenario;
 use squall_scenario::file::{ProcessAction, ScenarioStep};
+use squall_scenario::plan::WorkloadClient;
 
 use crate::fake::{Fake, Handle};
 
@@ -55,11 +57,20 @@ async fn run_with_listener(
     text: &str,
     progress: Arc<dyn ProgressListener>,
 ) -> RunRecord {
+    run_with_workloads(fake, text, progress, Vec::new()).await
+}
+
+async fn run_with_workloads(
+    fake: &Arc<Fake>,
+    text: &str,
+    progress: Arc<dyn ProgressListener>,
+    workloads: Vec<WorkloadClient>,
+) -> RunRecord {
     let (handle, journal) = (Handle(fake.clone()), Arc::new(Journal::new()));
     fake.state.lock().unwrap().log = Some(journal.clone());
     let runner = Runner {
         scenario: Arc::new(Scenario::read("x.yaml".into(), text).unwrap()),
-        workloads: Vec::new(),
+        workloads,
         platform: Arc::new(handle.clone()),
         system: Arc::new(handle),
         journal: journal.clone(),
@@ -976,4 +987,37 @@ invariants: [{{recovers: {{within: 1s}}}}, no-failed-request{counter}]
         let final_reads = record.requests.len() - without.requests.len();
         assert_eq!((final_reads > 0, final_reads == 1), (true, passed));
     }
+}
+
+/// Returns a scenario of five seconds with one increment and one read, which returns 10.
+fn counter_scenario(steps: &str, rest: &str) -> String {
+    format!(
+        "
+scenario: fake
+system: {{compose: c.yml}}
+clients:
+  - {{name: writer, post: 'http://localhost:8080/', think_time: 1m, operation: {{f: add, value: 1}}}}
+  - {{name: reader, get: 'http://localhost:8080/', think_time: 1m, operation: {{f: read, value: {{matches: '(10)'}}}}}}
+phases: [{{phase: p, for: 5s, steps: [{steps}]}}]
+invariants: [{{counter: {{from: 9, allow_duplicates: true}}}}]
+{rest}
+"
+    )
+}
+
+/// Runs a scenario with a partition, and a workload that never exits.
+async fn run_with_hung_workload(fake: &Arc<Fake>) -> RunRecord {
+    let program = Program::new(ProgramInfo::default(), |_: Host, _: Shutdown| {
+        std::future::pending::<Result<(), std::convert::Infallible>>()
+    });
+    let workload = WorkloadClient { name: "hung".to_owned().into(), program };
+    let text = counter_scenario("{at: 1s, partition: {between: a, and: b}}", "");
+    run_with_workloads(fake, &text, Arc::new(()), vec![workload]).await
+}
+
+#[tokio::test(start_paused = true)]
+async fn checker_does_not_heal_faults_while_a_workload_runs() {
+    let record = run_with_hung_workload(&Arc::new(Fake::new())).await;
+    let healed = record.events.iter().find(|one| one.is_repair()).unwrap();
+    assert!(healed.at_us > 600_000_000, "{healed:?}");
 }

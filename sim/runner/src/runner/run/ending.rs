@@ -49,16 +49,14 @@ impl ScenarioRun<'_> {
         }
     }
 
-    /// Heals all faults if a property or the final reads of a workload need that, and waits for
-    /// top-level workloads. Then stops starting commands, and kills the drivers if there is an
-    /// `eventually` but no `finally` property.
+    /// Heals all faults if a property needs that, and waits for top-level workloads. Then stops
+    /// starting commands, and kills the drivers if there is an `eventually` but no `finally`
+    /// property.
     pub(super) async fn prepare_ending(&mut self) {
         let has = |kind| self.runner.scenario.properties.iter().any(|one| one.kind == kind);
         let (has_eventually, has_finally) =
             (has(PropertyKind::Eventually), has(PropertyKind::Finally));
-        // A workload that outlasts the phases performs its own final reads.
-        let has_workloads = self.commands.has_workloads() || !self.runner.workloads.is_empty();
-        if has_eventually || has_finally || (has_workloads && self.needs_final_reads()) {
+        if has_eventually || has_finally {
             self.heal_all();
         }
         let commands = self.commands;
