@@ -198,11 +198,12 @@ impl Runner {
         let commands = CommandRunner::new(&self);
         let scenario_run = ScenarioRun::new(&self, &recorder, faults, &commands, of_scenario);
         reported.sessions = scenario_run.sessions.clone();
-        (reported.phases, reported.run_checks) = futures::join!(
+        let (phases, (run_errors, workload_deadline)) = futures::join!(
             self.check_phases(bounds, &recorder),
             scenario_run.run(&timeline, workloads, known),
         );
-        let ends = self.await_workloads(workloads, &calls).await;
+        (reported.phases, reported.run_checks) = (phases, run_errors);
+        let ends = self.await_workloads(workloads, &calls, workload_deadline).await;
         reported.run_checks.extend(ends);
         if self.scenario.antithesis.sdk == Some(true) && !self.platform.collects_all_messages() {
             let detail = "this platform collects SDK assertions only from commands, not from the main processes of containers";
@@ -269,9 +270,13 @@ impl Runner {
         Ok(())
     }
 
-    /// Waits for every workload to exit, and returns a check result for each.
-    async fn await_workloads(&self, hosts: &[HostId], calls: &[ResponseTally]) -> Vec<Invariant> {
-        let end = Instant::now() + WORKLOAD_TIMEOUT;
+    /// Waits until `end` for every workload to exit, and returns a check result for each.
+    async fn await_workloads(
+        &self,
+        hosts: &[HostId],
+        calls: &[ResponseTally],
+        end: Instant,
+    ) -> Vec<Invariant> {
         let mut results = Vec::new();
         for ((workload, host), calls) in self.workloads.iter().zip(hosts).zip(calls) {
             let name = &workload.name.value;

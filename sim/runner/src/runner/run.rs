@@ -19,11 +19,11 @@ use squall_container::hosts::HostId;
 use squall_record::{Expectation, Invariant};
 use tokio::sync::mpsc::UnboundedSender;
 use tokio::sync::oneshot;
-use tokio::time::{sleep, sleep_until, timeout, timeout_at};
+use tokio::time::{Instant, sleep, sleep_until, timeout, timeout_at};
 
 use super::commands::CommandRunner;
 use super::faults::{FaultInjector, RunningStep};
-use super::{Runner, run_check};
+use super::{Runner, WORKLOAD_TIMEOUT, run_check};
 use crate::client;
 use crate::recorder::Recorder;
 use squall_scenario::file::{Fault, PhaseLength, PropertySchedule, ScenarioStep, StepAction};
@@ -112,13 +112,13 @@ impl<'a> ScenarioRun<'a> {
     }
 
     /// Runs the whole scenario, sends the bounds of each phase to `known` in order, and returns the
-    /// run errors.
+    /// run errors and the time by which `workloads` must exit.
     pub(super) async fn run(
         mut self,
         timeline: &Timeline,
         workloads: &[HostId],
         known: UnboundedSender<PhaseBounds>,
-    ) -> Vec<Invariant> {
+    ) -> (Vec<Invariant>, Instant) {
         let events = timeline.parts.iter().flat_map(|part| &part.events);
         self.last_id = events.map(|event| event.id).max().unwrap_or_default();
         self.end = timeline.end;
@@ -140,18 +140,19 @@ impl<'a> ScenarioRun<'a> {
         futures::join!(self.finish_steps(scenario_end), async {
             while commands.next().await.is_some() {}
         });
+        let deadline = Instant::now() + WORKLOAD_TIMEOUT;
         self.run_ending().await;
-        self.run_final_reads(timeline, workloads).await;
+        self.run_final_reads(timeline, workloads, deadline).await;
         if self.runner.scenario.default_properties.services_recover {
             self.wait_for_services().await;
         }
-        self.run_errors
+        (self.run_errors, deadline)
     }
 
     /// Waits for the steps that are still in progress after the last phase.
     async fn finish_steps(&mut self, scenario_end: Duration) {
         self.run_errors.extend(unfinished_rollouts(self.runner).await);
-        let end = tokio::time::Instant::now() + STEP_TIMEOUT;
+        let end = Instant::now() + STEP_TIMEOUT;
         while let Ok(Some(done)) = timeout_at(end, self.step_futures.next()).await {
             let late = self.now() - scenario_end;
             let begun = &self.in_progress[&done.0];

@@ -1021,3 +1021,11 @@ async fn checker_does_not_heal_faults_while_a_workload_runs() {
     let healed = record.events.iter().find(|one| one.is_repair()).unwrap();
     assert!(healed.at_us > 600_000_000, "{healed:?}");
 }
+
+#[tokio::test(start_paused = true)]
+async fn hung_workload_is_awaited_once() {
+    let fake = Arc::new(Fake::new());
+    let record = run_with_hung_workload(&fake).await;
+    assert_eq!(record.summary.verdict, Verdict::Failed);
+    assert!(fake.began.elapsed() < Duration::from_secs(1200));
+}

@@ -13,7 +13,6 @@ use tokio::time::{Instant, sleep, timeout};
 use super::ending::wait_for_recovery;
 use super::{STEP_TIMEOUT, ScenarioRun};
 use crate::client;
-use crate::runner::WORKLOAD_TIMEOUT;
 
 /// The pause after the first attempt. It doubles after each further one.
 const FIRST_PAUSE: Duration = Duration::from_secs(1);
@@ -28,7 +27,12 @@ impl ScenarioRun<'_> {
 
     /// Waits for the clients and `workloads` to exit, heals all faults, and runs the clients that
     /// read until the checkers are decided or their lag has elapsed.
-    pub(super) async fn run_final_reads(&mut self, timeline: &Timeline, workloads: &[HostId]) {
+    pub(super) async fn run_final_reads(
+        &mut self,
+        timeline: &Timeline,
+        workloads: &[HostId],
+        deadline: Instant,
+    ) {
         if !self.needs_final_reads() {
             return;
         }
@@ -36,7 +40,7 @@ impl ScenarioRun<'_> {
         let started = self.clients.iter().zip(schedules).filter(|(_, turn)| !turn.is_empty());
         let started: Vec<HostId> = started.map(|(host, _)| *host).collect();
         // The caller reports a workload that does not exit.
-        self.wait_for_exits(workloads, WORKLOAD_TIMEOUT).await;
+        self.wait_for_exits(workloads, deadline.saturating_duration_since(Instant::now())).await;
         let are_idle = self.finish_clients(&started).await;
         self.end_scenario().await;
         self.heal_and_wait().await;
