@@ -27,6 +27,7 @@ struct Shared {
     /// The sessions of users that are not running, by client and user number.
     suspended: BTreeMap<(Name, u32), Session>,
     tallies: BTreeMap<Name, FlowTally>,
+    are_tallies_final: bool,
     /// The distinct values of each capture with `collect`, by variable name.
     collected: BTreeMap<String, Vec<Value>>,
 }
@@ -54,8 +55,16 @@ impl ClientSessions {
         results.flatten().collect()
     }
 
+    /// Excludes all later requests from [`Self::results`].
+    pub(crate) fn finish_tallies(&self) {
+        self.0.lock().are_tallies_final = true;
+    }
+
     pub(super) fn update_tally(&self, client: &Name, change: impl FnOnce(&mut FlowTally)) {
-        change(self.0.lock().tallies.entry(client.clone()).or_default());
+        let mut shared = self.0.lock();
+        if !shared.are_tallies_final {
+            change(shared.tallies.entry(client.clone()).or_default());
+        }
     }
 
     /// Retains a captured value. Stops at one more value than a read can request, so that the read

@@ -1029,3 +1029,20 @@ async fn hung_workload_is_awaited_once() {
     assert_eq!(record.summary.verdict, Verdict::Failed);
     assert!(fake.began.elapsed() < Duration::from_secs(1200));
 }
+
+#[tokio::test(start_paused = true)]
+async fn final_reads_do_not_complete_a_flow() {
+    let fake = Arc::new(Fake::new());
+    // Both requests of the scenario are rejected.
+    let rejected = (Duration::from_millis(10), 503);
+    fake.state.lock().unwrap().responses.extend([(1, rejected), (2, rejected)]);
+    let text =
+        counter_scenario("", "").replace("name: reader,", "name: reader, expect: {status: 200},");
+    let (record, _) = run_scenario(&fake, &text).await;
+    assert!(record.requests.last().unwrap().is_ok());
+    let invariants = &record.summary.invariants;
+    assert!(
+        invariants.iter().any(|one| one.detail.starts_with("reader completed no")),
+        "{invariants:?}"
+    );
+}

@@ -42,6 +42,7 @@ impl ScenarioRun<'_> {
         // The caller reports a workload that does not exit.
         self.wait_for_exits(workloads, deadline.saturating_duration_since(Instant::now())).await;
         let are_idle = self.finish_clients(&started).await;
+        self.sessions.finish_tallies();
         self.end_scenario().await;
         self.heal_and_wait().await;
         if are_idle {
