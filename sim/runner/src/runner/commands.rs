@@ -52,6 +52,9 @@ pub(super) struct CommandRunner<'a> {
     driver_slots: Semaphore,
     /// The name of the first command that did not run to completion.
     first_interrupted: Mutex<Option<String>>,
+    /// The `undo` commands that had not run when the scenario ended, each with whether the command
+    /// of its fault succeeded.
+    remaining_undos: Mutex<Vec<(ExecStep, bool)>>,
 }
 
 /// How long a command without `within` may continue after the last phase.
@@ -78,6 +81,7 @@ impl<'a> CommandRunner<'a> {
             driver_lock: RwLock::new(()),
             driver_slots: Semaphore::new(DRIVERS_MAX),
             first_interrupted: Mutex::default(),
+            remaining_undos: Mutex::default(),
         }
     }
 

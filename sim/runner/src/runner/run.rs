@@ -75,6 +75,8 @@ pub(super) struct ScenarioRun<'a> {
     begun: u32,
     /// The pending events, ordered by time and then by position in the file.
     pending: VecDeque<TimelineEvent>,
+    /// The undo events of started faults that have `for` or `undo`, but outlast the scenario.
+    unscheduled_undos: Vec<TimelineEvent>,
     /// The highest id of any event.
     last_id: usize,
     /// The latest end of the scenario.
@@ -104,6 +106,7 @@ impl<'a> ScenarioRun<'a> {
             in_progress: BTreeMap::new(),
             begun: 0,
             pending: VecDeque::new(),
+            unscheduled_undos: Vec::new(),
             last_id: 0,
             end: Duration::ZERO,
             failpoints: failpoints::Failpoints::default(),
@@ -321,6 +324,12 @@ impl<'a> ScenarioRun<'a> {
     fn execute(&mut self, event: &TimelineEvent) {
         if let Some(when) = &event.step.when {
             return self.execute_failpoint(event, when);
+        }
+        let has_undo = event.step.duration.is_some()
+            || matches!(&event.step.action, StepAction::Exec(exec) if !exec.undo.is_empty());
+        let is_temporary_fault = !event.undo && has_undo && event.step.action.is_fault();
+        if is_temporary_fault && self.pending.iter().all(|other| other.id != event.id) {
+            self.unscheduled_undos.push(TimelineEvent { undo: true, ..event.clone() });
         }
         self.recorder.addresses_changed();
         let steps = self.faults.apply(event);

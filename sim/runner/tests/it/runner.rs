@@ -1046,3 +1046,12 @@ async fn final_reads_do_not_complete_a_flow() {
         "{invariants:?}"
     );
 }
+
+#[tokio::test(start_paused = true)]
+async fn final_healing_undoes_a_command_fault_without_a_duration() {
+    let step = "{at: 1s, exec: {target: a, command: [break], affects: a, undo: [repair]}}";
+    let (record, _) = run_scenario(&Arc::new(Fake::new()), &counter_scenario(step, "")).await;
+    let lines = event_lines(&record);
+    assert!(lines.iter().any(|line| line.ends_with(" undone")), "{lines:?}");
+    assert!(lines.iter().any(|line| line.contains("`undo ")), "{lines:?}");
+}

@@ -26,6 +26,9 @@ impl ScenarioRun<'_> {
     pub(super) fn heal_all(&mut self) {
         self.cancel_failpoints();
         self.undo_started(|_| true);
+        for event in std::mem::take(&mut self.unscheduled_undos) {
+            self.execute(&event);
+        }
         let steps = self.faults.heal_remaining();
         self.begin(steps);
     }
@@ -33,6 +36,7 @@ impl ScenarioRun<'_> {
     /// Heals all faults, and waits until the containers that steps stopped have been started.
     pub(super) async fn heal_and_wait(&mut self) {
         self.heal_all();
+        self.commands.undo_remaining().await;
         while let Ok(Some(done)) = timeout(STEP_TIMEOUT, self.step_futures.next()).await {
             self.done(done);
         }
