@@ -136,10 +136,13 @@ impl<'a> FaultInjector<'a> {
         }
     }
 
-    /// Ends the faults that no step is going to end: heals links and hosts, and resumes, powers on
-    /// and starts containers.
-    pub(super) fn heal_remaining(&mut self) -> Vec<RunningStep> {
-        let mut steps = if self.active.all.is_empty() { vec![] } else { self.heal(HealScope::All) };
+    /// Ends the active faults of links and hosts.
+    pub(super) fn heal_active(&mut self) -> Vec<RunningStep> {
+        if self.active.all.is_empty() { vec![] } else { self.heal(HealScope::All) }
+    }
+
+    /// Resumes, powers on and starts the containers that steps have left paused or stopped.
+    pub(super) fn restore_containers(&mut self) -> Vec<RunningStep> {
         let (mut paused, mut powered_off) = (Vec::new(), Vec::new());
         for condition in self.conditions.keys() {
             match condition {
@@ -150,7 +153,7 @@ impl<'a> FaultInjector<'a> {
         }
         let stopped: Vec<_> =
             std::mem::take(&mut self.stopped).into_iter().map(Into::into).collect();
-        steps.extend(self.process(INSTANT_ID, ProcessAction::Unpause, true, &paused));
+        let mut steps = self.process(INSTANT_ID, ProcessAction::Unpause, true, &paused);
         steps.extend(self.process(INSTANT_ID, ProcessAction::Start, true, &stopped));
         steps.extend(self.power(&powered_off, true));
         steps

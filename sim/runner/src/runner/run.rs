@@ -144,8 +144,11 @@ impl<'a> ScenarioRun<'a> {
             while commands.next().await.is_some() {}
         });
         let deadline = Instant::now() + WORKLOAD_TIMEOUT;
+        let can_read = self.prepare_final_reads(timeline, workloads, deadline).await;
         self.run_ending().await;
-        self.run_final_reads(timeline, workloads, deadline).await;
+        if can_read {
+            self.run_final_reads().await;
+        }
         if self.runner.scenario.default_properties.services_recover {
             self.wait_for_services().await;
         }

@@ -983,7 +983,7 @@ invariants: [{{recovers: {{within: 1s}}}}, no-failed-request{counter}]
         assert_eq!(invariants[..2], without.summary.invariants[..2]);
         assert_eq!(record.summary.phases, without.summary.phases);
         assert_eq!(invariants[2].passed, Some(passed), "{invariants:?}");
-        assert!(record.events.iter().any(|one| one.event.is(ProcessAction::Start)));
+        assert!(!record.events.iter().any(|one| one.event.is(ProcessAction::Start)));
         let final_reads = record.requests.len() - without.requests.len();
         assert_eq!((final_reads > 0, final_reads == 1), (true, passed));
     }
@@ -1054,4 +1054,31 @@ async fn final_healing_undoes_a_command_fault_without_a_duration() {
     let lines = event_lines(&record);
     assert!(lines.iter().any(|line| line.ends_with(" undone")), "{lines:?}");
     assert!(lines.iter().any(|line| line.contains("`undo ")), "{lines:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn killed_containers_are_started_if_final_reads_fail() {
+    let text = counter_scenario("{at: 1s, kill: [a, b]}", "");
+    let (record, _) = run_scenario(&Arc::new(Fake::new()), &text).await;
+    let start = record.events.iter().find(|one| one.event.is(ProcessAction::Start)).unwrap();
+    let last = record.requests.last().unwrap();
+    assert!(last.is_ok() && last.sent_us > start.at_us, "{last:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn scenario_ends_before_the_finally_commands() {
+    let properties = "properties: [{finally: done, service: a, command: [check]}]";
+    let (record, _) = run_scenario(&Arc::new(Fake::new()), &counter_scenario("", properties)).await;
+    let lines = event_lines(&record);
+    let position = |text: &str| lines.iter().position(|line| line.contains(text)).unwrap();
+    assert!(position("the final checks follow") < position("exited with status 0"), "{lines:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn decided_checker_needs_no_further_reads() {
+    let text = counter_scenario("", "")
+        .replace("think_time: 1m, operation: {f: read", "rate: 1/s, operation: {f: read");
+    let (record, _) = run_scenario(&Arc::new(Fake::new()), &text).await;
+    let end = record.events.iter().find(|one| one.event == Event::ScenarioEnded).unwrap();
+    assert!(record.requests.iter().all(|one| one.sent_us <= end.at_us));
 }

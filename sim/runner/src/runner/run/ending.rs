@@ -19,23 +19,34 @@ const READY_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Minimum time between the last fault or repair and a property that is evaluated once. A container
 /// without a health check counts as ready before its program has recovered.
-const RECOVERY_TIME: Duration = Duration::from_secs(10);
+pub(super) const RECOVERY_TIME: Duration = Duration::from_secs(10);
 
 impl ScenarioRun<'_> {
     /// Undoes every fault that is active, whether or not its step has `for`.
     pub(super) fn heal_all(&mut self) {
+        self.heal_all_but_outages();
+        let steps = self.faults.restore_containers();
+        self.begin(steps);
+    }
+
+    /// Undoes every fault except the steps without `for` that stop or pause a container.
+    pub(super) fn heal_all_but_outages(&mut self) {
         self.cancel_failpoints();
         self.undo_started(|_| true);
         for event in std::mem::take(&mut self.unscheduled_undos) {
             self.execute(&event);
         }
-        let steps = self.faults.heal_remaining();
+        let steps = self.faults.heal_active();
         self.begin(steps);
     }
 
     /// Heals all faults, and waits until the containers that steps stopped have been started.
     pub(super) async fn heal_and_wait(&mut self) {
         self.heal_all();
+        self.wait_for_healing().await;
+    }
+
+    pub(super) async fn wait_for_healing(&mut self) {
         self.commands.undo_remaining().await;
         while let Ok(Some(done)) = timeout(STEP_TIMEOUT, self.step_futures.next()).await {
             self.done(done);
@@ -86,13 +97,17 @@ impl ScenarioRun<'_> {
     }
 }
 
-pub(super) async fn wait_for_recovery(runner: &crate::Runner) {
-    let last_change_us = runner.journal.with(|events, _| {
+/// Returns the time of the last fault or repair, if the run had a fault.
+pub(super) fn last_change_us(runner: &crate::Runner) -> Option<u64> {
+    runner.journal.with(|events, _| {
         let has_faults = events.iter().any(|event| event.is_fault());
         let last = events.iter().rev().find(|event| event.is_fault() || event.is_repair());
         last.filter(|_| has_faults).map(|event| event.at_us)
-    });
-    let Some(last_change_us) = last_change_us else {
+    })
+}
+
+pub(super) async fn wait_for_recovery(runner: &crate::Runner) {
+    let Some(last_change_us) = last_change_us(runner) else {
         return;
     };
     let elapsed_us = micros(runner.platform.now()).saturating_sub(last_change_us);

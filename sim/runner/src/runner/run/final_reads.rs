@@ -1,18 +1,21 @@
 //! Continues a run after its scenario until the history checkers have their final reads.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures::future::join_all;
-use squall_check::{CheckedRun, DEFAULT_LAG_US, check_run};
+use squall_check::{CheckedRun, DEFAULT_LAG_US, FinalReads, check_run};
 use squall_container::hosts::HostId;
 use squall_record::{HttpResult, RequestRecord, RunRecord};
 use squall_scenario::file::ScenarioClient;
+use squall_scenario::file::client::FlowRequest;
 use squall_scenario::timeline::{ClientSchedule, Timeline};
 use tokio::time::{Instant, sleep, timeout};
 
-use super::ending::wait_for_recovery;
+use super::ending::{RECOVERY_TIME, last_change_us, wait_for_recovery};
 use super::{STEP_TIMEOUT, ScenarioRun};
 use crate::client;
+use crate::journal::micros;
 
 /// The pause after the first attempt. It doubles after each further one.
 const FIRST_PAUSE: Duration = Duration::from_secs(1);
@@ -21,20 +24,19 @@ const FIRST_PAUSE: Duration = Duration::from_secs(1);
 const LAG_MAX: Duration = Duration::from_secs(300);
 
 impl ScenarioRun<'_> {
-    pub(super) fn needs_final_reads(&self) -> bool {
-        self.runner.scenario.invariants.iter().any(|one| one.final_reads().is_some())
-    }
-
-    /// Waits for the clients and `workloads` to exit, heals all faults, and runs the clients that
-    /// read until the checkers are decided or their lag has elapsed.
-    pub(super) async fn run_final_reads(
+    /// If a checker needs final reads, waits for the clients and `workloads` to exit, ends the
+    /// scenario, and heals its faults. Returns true if final reads can follow.
+    ///
+    /// A container that a step stopped without `for` stays down, because its restart could return
+    /// data that the remaining system has lost.
+    pub(super) async fn prepare_final_reads(
         &mut self,
         timeline: &Timeline,
         workloads: &[HostId],
         deadline: Instant,
-    ) {
-        if !self.needs_final_reads() {
-            return;
+    ) -> bool {
+        if self.runner.scenario.invariants.iter().all(|one| one.final_reads().is_none()) {
+            return false;
         }
         let schedules = timeline.parts.last().map_or(&[][..], |part| &part.schedules[..]);
         let started = self.clients.iter().zip(schedules).filter(|(_, turn)| !turn.is_empty());
@@ -44,54 +46,94 @@ impl ScenarioRun<'_> {
         let are_idle = self.finish_clients(&started).await;
         self.sessions.finish_tallies();
         self.end_scenario().await;
-        self.heal_and_wait().await;
-        if are_idle {
-            self.read_until_decided().await;
+        self.heal_all_but_outages();
+        self.wait_for_healing().await;
+        are_idle
+    }
+
+    /// Reads until the checkers are decided. If that finds no failure and leaves one inconclusive,
+    /// restores the containers that are down, and reads again.
+    pub(super) async fn run_final_reads(&mut self) {
+        let clients = self.runner.scenario.clients.iter().zip(self.clients);
+        let readers: Vec<(ScenarioClient, HostId)> =
+            clients.filter_map(|(client, host)| Some((to_reader(client)?, *host))).collect();
+        let has_programs = self.with_requests(|requests| requests.iter().any(is_from_main_process));
+        if (readers.is_empty() && !has_programs) || self.is_decided(RECOVERY_TIME) {
+            return;
+        }
+        if !self.read_until_decided(&readers).await {
+            return;
+        }
+        let results: Vec<_> = self.check().into_iter().map(|(passed, _)| passed).collect();
+        if results.contains(&None) && !results.contains(&Some(false)) {
+            self.heal_all();
+            if !self.step_futures.is_empty() {
+                self.wait_for_healing().await;
+                self.read_until_decided(&readers).await;
+            }
         }
     }
 
-    async fn read_until_decided(&mut self) {
+    /// Runs `readers` until the checkers are decided or their lag has elapsed. Returns false if one
+    /// does not exit.
+    async fn read_until_decided(&mut self, readers: &[(ScenarioClient, HostId)]) -> bool {
         let runner = self.runner;
-        let clients = runner.scenario.clients.iter().zip(self.clients.iter().copied());
-        let readers: Vec<_> = clients.filter(|(client, _)| is_reader(client)).collect();
         let hosts: Vec<HostId> = readers.iter().map(|(_, host)| *host).collect();
-        let has_programs = self.with_requests(|requests| requests.iter().any(is_from_main_process));
-        if readers.is_empty() && (!has_programs || self.is_decided()) {
-            return;
-        }
         wait_for_recovery(runner).await;
         let lags = runner.scenario.invariants.iter().filter_map(|one| one.final_reads()?.lag);
         let limit = lags.fold(Duration::from_micros(DEFAULT_LAG_US), |max, lag| max.max(lag.0));
         let (deadline, mut pause) = (Instant::now() + limit.min(LAG_MAX), FIRST_PAUSE);
         loop {
             let is_last = Instant::now() >= deadline;
-            for &(reader, host) in &readers {
+            for (reader, host) in readers {
                 let turn = ClientSchedule::Requests { count: reader.users, pause: Duration::ZERO };
                 let (shift, now) = (client::ClientShift::default(), Instant::now());
                 let program =
                     client::program(reader, &turn, shift, now, self.recorder, &self.sessions);
-                runner.platform.start_client(host, &program);
+                runner.platform.start_client(*host, &program);
             }
-            if !self.finish_clients(&hosts).await || is_last || self.is_decided() {
-                return;
+            let are_idle = self.finish_clients(&hosts).await;
+            if !are_idle || is_last || self.is_decided(Duration::ZERO) {
+                return are_idle;
             }
             sleep(pause.min(deadline.saturating_duration_since(Instant::now()))).await;
             pause *= 2;
         }
     }
 
-    /// Returns true if no invariant needs another read.
-    fn is_decided(&self) -> bool {
+    /// Returns true if no invariant needs another read, and the last read of each client and main
+    /// process began at least `delay` after the last fault or repair.
+    fn is_decided(&self, delay: Duration) -> bool {
+        let from_us = last_change_us(self.runner).map_or(0, |at_us| at_us + micros(delay));
+        let are_recent = self.with_requests(|requests| {
+            let reads = requests.iter().filter_map(|request| {
+                let one = request.operation.as_deref().filter(|one| is_read(one.f.as_str()))?;
+                (one.source == request.client).then_some((&one.source, one.invoked_us))
+            });
+            let mut last_us = BTreeMap::new();
+            last_us.extend(reads);
+            last_us.into_values().all(|at_us| at_us >= from_us)
+        });
+        are_recent
+            && self
+                .check()
+                .into_iter()
+                .all(|(passed, reads)| passed.is_some_and(|passed| passed || reads.lag.is_some()))
+    }
+
+    /// Returns the current result of each invariant that needs final reads.
+    fn check(&self) -> Vec<(Option<bool>, FinalReads)> {
         let journal = &self.runner.journal;
         let record = RunRecord {
             requests: self.with_requests(<[RequestRecord]>::to_vec),
             ..journal.timeline()
         };
-        self.runner.scenario.invariants.iter().all(|invariant| {
-            let Some(reads) = invariant.final_reads() else { return true };
+        let results = self.runner.scenario.invariants.iter().filter_map(|invariant| {
+            let reads = invariant.final_reads()?;
             let results = check_run(std::slice::from_ref(invariant), CheckedRun::new(&record));
-            results[0].passed.is_some_and(|passed| passed || reads.lag.is_some())
-        })
+            Some((results[0].passed, reads))
+        });
+        results.collect()
     }
 
     fn with_requests<T>(&self, read: impl FnOnce(&[RequestRecord]) -> T) -> T {
@@ -117,9 +159,17 @@ impl ScenarioRun<'_> {
     }
 }
 
-fn is_reader(client: &ScenarioClient) -> bool {
-    let mut operations = client.requests().filter_map(|request| request.operation.as_ref());
-    operations.any(|operation| matches!(operation.f.as_str(), "read" | "drain"))
+/// Returns the client that performs the final reads of `client`, if it has any.
+fn to_reader(client: &ScenarioClient) -> Option<ScenarioClient> {
+    client.requests().any(has_read).then(|| client.clone())
+}
+
+fn has_read(request: &FlowRequest) -> bool {
+    request.operation.as_ref().is_some_and(|operation| is_read(operation.f.as_str()))
+}
+
+fn is_read(f: &str) -> bool {
+    matches!(f, "read" | "drain")
 }
 
 /// Returns true if a container's main process reported the request. Unlike a command, it may still
