@@ -1082,3 +1082,22 @@ async fn decided_checker_needs_no_further_reads() {
     let end = record.events.iter().find(|one| one.event == Event::ScenarioEnded).unwrap();
     assert!(record.requests.iter().all(|one| one.sent_us <= end.at_us));
 }
+
+#[tokio::test(start_paused = true)]
+async fn final_reads_omit_the_writes_of_a_flow() {
+    let text = "
+scenario: fake
+system: {compose: c.yml}
+clients:
+  - name: user
+    think_time: 1m
+    flow:
+      - post: {url: 'http://localhost:8080/', operation: {f: add, value: 1}}
+      - get: {url: 'http://localhost:8080/', operation: {f: read, value: {matches: '(10)'}}}
+phases: [{phase: p, for: 5s, steps: [{at: 1s, kill: a}]}]
+invariants: [{counter: {from: 9}}]
+";
+    let (record, _) = run_scenario(&Arc::new(Fake::new()), text).await;
+    let operations = record.requests.iter().filter_map(|one| one.operation.as_deref());
+    assert_eq!(Vec::from_iter(operations.map(|one| one.f.as_str())), ["add", "read", "read"]);
+}

@@ -8,7 +8,7 @@ use squall_check::{CheckedRun, DEFAULT_LAG_US, FinalReads, check_run};
 use squall_container::hosts::HostId;
 use squall_record::{HttpResult, RequestRecord, RunRecord};
 use squall_scenario::file::ScenarioClient;
-use squall_scenario::file::client::FlowRequest;
+use squall_scenario::file::client::{FlowRequest, FlowStep, ResponseCheck};
 use squall_scenario::timeline::{ClientSchedule, Timeline};
 use tokio::time::{Instant, sleep, timeout};
 
@@ -159,9 +159,21 @@ impl ScenarioRun<'_> {
     }
 }
 
-/// Returns the client that performs the final reads of `client`, if it has any.
+/// Returns the client that performs the final reads of `client`, if it has any. It omits the writes
+/// of the flow, unless a read may depend on another step.
 fn to_reader(client: &ScenarioClient) -> Option<ScenarioClient> {
-    client.requests().any(has_read).then(|| client.clone())
+    let mut reader = client.requests().any(has_read).then(|| client.clone())?;
+    let are_independent = client.flow.iter().all(|step| match step {
+        FlowStep::Think(_) => true,
+        FlowStep::Request(request) if has_read(request) => {
+            request.expect == ResponseCheck::default()
+        }
+        FlowStep::Request(request) => request.operation.is_some() && request.capture.is_empty(),
+    });
+    if are_independent {
+        reader.flow.retain(|step| matches!(step, FlowStep::Request(request) if has_read(request)));
+    }
+    Some(reader)
 }
 
 fn has_read(request: &FlowRequest) -> bool {
