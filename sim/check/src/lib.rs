@@ -83,8 +83,8 @@ pub mod prelude {
     pub use squall_units::Time;
 
     pub use crate::{
-        CheckedRun, InvariantCheck, InvariantRequirements, InvariantResult, SpannedName, requests,
-        seconds, us,
+        CheckedRun, FinalReads, InvariantCheck, InvariantRequirements, InvariantResult,
+        SpannedName, requests, seconds, us,
     };
 }
 

@@ -4,7 +4,6 @@ use squall_history::Ending;
 use squall_history::counter::{CounterOptions, FUNCTIONS, check};
 use squall_yaml::SingleOrMany;
 
-use crate::FinalReads;
 use crate::history::check_history;
 use crate::prelude::*;
 

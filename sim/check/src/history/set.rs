@@ -4,7 +4,6 @@ use squall_history::set::{FUNCTIONS, SetOptions, check};
 use squall_history::{Ending, Limits};
 use squall_yaml::SingleOrMany;
 
-use crate::FinalReads;
 use crate::history::check_history;
 use crate::prelude::*;
 
