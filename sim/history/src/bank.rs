@@ -42,6 +42,8 @@ fn try_check(
             entries.iter().filter(|one| one.is_ok()).partition(|one| one.f.as_str() == "read");
         // The total, and the read that it is from.
         let mut expected = options.total.map(|total| (i128::from(total) * SCALE, None));
+        let included = transfers.iter().filter(|one| options.ending.includes(one));
+        let last_transfer = included.max_by_key(|one| one.end_index()).or(transfers.first());
         let mut has_final_read = false;
         for read in reads {
             let balances = balances(read)?;
@@ -63,8 +65,7 @@ fn try_check(
                 expected = Some((sum, Some(read)));
                 continue;
             };
-            let follows_transfer =
-                transfers.first().is_some_and(|one| one.invoke_index < read.end_index());
+            let follows_transfer = last_transfer.is_some_and(|one| one.precedes(&read));
             has_final_read |=
                 follows_transfer && !balances.is_empty() && options.ending.follows_faults(&read);
             if sum != total {
@@ -82,7 +83,7 @@ fn try_check(
             }
         }
         has_transfer |= !transfers.is_empty();
-        if let Some(transfer) = transfers.first().filter(|_| !has_final_read) {
+        if let Some(transfer) = last_transfer.filter(|_| !has_final_read) {
             doubt = Some(options.ending.unread(transfer, "read") + &read_error(&entries));
         }
     }

@@ -150,6 +150,8 @@ impl<'a> ScenarioRun<'a> {
             self.run_final_reads().await;
         }
         if self.runner.scenario.default_properties.services_recover {
+            self.wait_for_exits(workloads, deadline.saturating_duration_since(Instant::now()))
+                .await;
             self.wait_for_services().await;
         }
         (self.run_errors, deadline)

@@ -152,7 +152,7 @@ impl ScenarioRun<'_> {
         self.wait_for_exits(hosts, slack).await
     }
 
-    async fn wait_for_exits(&mut self, hosts: &[HostId], limit: Duration) -> bool {
+    pub(super) async fn wait_for_exits(&mut self, hosts: &[HostId], limit: Duration) -> bool {
         let exits: Vec<_> =
             hosts.iter().map(|host| self.runner.platform.client_exit(*host)).collect();
         timeout(limit, join_all(exits)).await.is_ok()
