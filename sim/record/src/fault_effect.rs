@@ -25,6 +25,13 @@ impl<'a> FaultEffects<'a> {
         faults.retain(|FaultInterval { event, .. }| {
             event.is_disruptive() && event.begins.is_none_or(|id| !ineffective.contains(&id))
         });
+        let scalings =
+            record.events.iter().filter(|it| matches!(it.event.fault(), Some(Fault::Scale(_))));
+        faults.extend(scalings.map(|event| {
+            let (from_us, to_us) = (event.at_us, Some(event.at_us));
+            FaultInterval { event, other_targets: Vec::new(), from_us, restored_us: None, to_us }
+        }));
+        faults.sort_by_key(|fault| fault.from_us);
         let pods = Pods::new(&record.changes);
         let mut processes = ProcessLife::all(record, &pods);
         let effects = Self { processes: Vec::new(), pods, faults, record };
@@ -109,9 +116,16 @@ impl<'a> FaultEffects<'a> {
         let is_stopped = fault.event.event.ends_processes() && process.terminator.is_some();
         let contacts = self.contacts(process).filter(|it| it.at_us >= fault.from_us);
         let is_unanswered = |failure: &Contact| {
-            !contacts.clone().any(|it| {
-                it.kind == Response && it.peer == failure.peer && it.at_us > failure.at_us
-            })
+            let service = self.pods.service(failure.peer.as_str());
+            let mut same =
+                contacts.clone().filter(|it| self.pods.service(it.peer.as_str()) == service);
+            let mut own = self.contacts(process).filter(|it| it.peer == failure.peer);
+            // A server need not hear from a failed client again.
+            if own.any(|it| it.kind == Served) {
+                !self.has_worked_since(process, failure.at_us)
+            } else {
+                !same.any(|it| it.kind == Response && it.at_us > failure.at_us)
+            }
         };
         let is_failure =
             |it: &&Contact| it.kind == Failure || (it.kind == Closed && it.at_us <= to_us);

@@ -6,6 +6,9 @@ use squall_fault::{Fault, ProcessAction, ProcessSignal};
 
 use crate::{Event, Name, Pod, Pods, RunRecord, State, TimedEvent};
 
+/// The status of a process that SIGKILL terminated.
+const KILLED: i32 = 137;
+
 /// One execution of a container. Times are microseconds since the start of the run.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ProcessLife<'a> {
@@ -95,8 +98,13 @@ impl<'a> LifeBuilder<'a> {
         let is_unstarted = matches!(event, Event::ContainerExited(_)) && !is_running;
         if *event == Event::ContainerStarted || is_unstarted {
             let previous = self.latest.insert(host, self.lives.len());
-            if let Some(exit) = previous.and_then(|index| self.lives[index].exit.as_mut()) {
-                exit.is_restarted = true;
+            if let Some(life) = previous.map(|index| &mut self.lives[index]) {
+                // The exit is not observable if the node lost power.
+                let exit = life.exit.unwrap_or_else(|| {
+                    life.terminator = life.terminator.or(Some(Terminator::Step));
+                    ProcessExit { at_us: *at_us, status: KILLED, is_restarted: true }
+                });
+                life.exit = Some(ProcessExit { is_restarted: true, ..exit });
             }
             let (pod, started_us) = (pods.get(host.as_str()), *at_us);
             let (signal, terminator, exit, fault) = (None, None, None, None);
@@ -116,11 +124,13 @@ impl<'a> LifeBuilder<'a> {
             Event::Unhealthy => life.terminator = life.terminator.or(Some(Terminator::Probe)),
             Event::OomKilled => life.terminator = life.terminator.or(Some(Terminator::OomKiller)),
             Event::ContainerExited(status) => {
-                life.exit = Some(ProcessExit { at_us: *at_us, status, is_restarted: true });
+                // A real platform can report the state before the event.
                 let state = life.pod.and_then(|pod| self.states.get(&pod.name));
+                let is_restarted = state.is_none_or(|pod| !pod.is_final);
+                life.exit = Some(ProcessExit { at_us: *at_us, status, is_restarted });
                 if state.is_some_and(|pod| pod.is_terminating()) {
                     life.terminator = Some(Terminator::Step);
-                } else if life.terminator == Some(Terminator::OomKiller) && status != 137 {
+                } else if life.terminator == Some(Terminator::OomKiller) && status != KILLED {
                     life.terminator = None; // it killed a child
                 }
                 if status == 0 && state.is_some_and(|pod| pod.status.as_str().starts_with("Init:"))
@@ -135,7 +145,9 @@ impl<'a> LifeBuilder<'a> {
     fn add_step(&mut self, step: &TimedEvent, pods: &Pods<'a>) {
         for &index in self.latest.values() {
             let life = &mut self.lives[index];
-            if !pods.is_among(life.container.as_str(), &step.targets) {
+            if *life.container != step.host
+                && !pods.is_among(life.container.as_str(), &step.targets)
+            {
                 continue;
             }
             // The control plane decides which pods these steps terminate.
@@ -164,7 +176,8 @@ impl<'a> LifeBuilder<'a> {
             State::PodGone { name } => (name, None),
             State::Endpoints { .. } => return,
         };
-        let is_new = state.is_some_and(|pod| self.states.insert(name, pod).is_none());
+        let previous = state.and_then(|pod| self.states.insert(name, pod));
+        let (is_new, was_final) = (previous.is_none(), previous.is_some_and(|pod| pod.is_final));
         self.latest.retain(|_, index| {
             let life = &mut self.lives[*index];
             let is_own = life.pod.is_some_and(|pod| pod.name == *name);
@@ -176,7 +189,8 @@ impl<'a> LifeBuilder<'a> {
                 life.terminator = Some(Terminator::Step);
             }
             if let (Some(exit), Some(pod), Some(own)) = (&mut life.exit, state, life.pod) {
-                let is_stopped = is_own && pod.is_final && !self.cancelled.contains(index);
+                let is_stopped =
+                    is_own && pod.is_final && !was_final && !self.cancelled.contains(index);
                 let is_replaced = is_new && own.node.is_some() && pod.workload == own.workload;
                 exit.is_restarted = (exit.is_restarted && !is_stopped) || is_replaced;
             }

@@ -570,7 +570,7 @@ impl HostManager for SimulatedPlatform {
     }
 
     fn note(&self, host: HostId, event: Event) {
-        if let Event::ContainerExited(_) = event {
+        if let Event::ContainerStarted | Event::ContainerExited(_) = event {
             self.contacts.lock().collect(self.network_of(host));
         }
         let now = self.control.now();

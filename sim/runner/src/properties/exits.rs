@@ -2,7 +2,9 @@
 
 use squall_check::targets::is_called;
 use squall_record::ContactKind::{self, Closed, Failure, Listen, Request, Response};
-use squall_record::{Contact, FaultEffects, ProcessExit, ProcessLife, Terminator, TimedEvent};
+use squall_record::{
+    Contact, FaultEffects, ProcessExit, ProcessLife, ProcessSignal, Terminator, TimedEvent,
+};
 use squall_scenario::file::Located;
 
 use super::defaults::Class::{self, Excused, Unknown, Violation};
@@ -44,15 +46,11 @@ impl<'a> ExitCase<'_, 'a> {
     /// Classifies a non-zero exit, and returns the end of its description.
     fn failure(&self) -> (Class, String) {
         let Self { effects, process, exit } = *self;
-        let fault_us = process.fault.map_or(0, |fault| fault.at_us);
-        let signal = process
-            .signal
-            .filter(|(_, us)| *us >= fault_us && !effects.has_worked_since(process, *us));
         let has_started = self.has(Listen) || self.has(Response);
         if !exit.is_restarted {
             let cause = process.fault.or_else(|| effects.preceding(process)).map(after);
             (Violation, format!("{} and was not restarted", cause.unwrap_or_default()))
-        } else if let Some((signal, _)) = signal {
+        } else if let Some(signal) = self.fatal_signal() {
             (Violation, format!(" after it received {signal}"))
         } else if let Some(fault) = process.fault {
             (Excused, after(fault))
@@ -84,6 +82,8 @@ impl<'a> ExitCase<'_, 'a> {
         // Kubernetes restarts all containers except those of jobs.
         if exit.is_restarted || process.pod.is_some_and(|pod| pod.node.is_some()) {
             return None;
+        } else if let Some(signal) = self.fatal_signal() {
+            return Some((Unknown, format!(" after it received {signal}, and was not restarted")));
         }
         let active = effects.faults.iter().rfind(|it| it.overlaps(exit.at_us, exit.at_us));
         let unobserved = active.filter(|_| effects.record.contacts.is_none()).map(|it| it.event);
@@ -103,6 +103,13 @@ impl<'a> ExitCase<'_, 'a> {
         let why = format!("{} and was not restarted, so the fault may have ended it", after(fault));
         (is_server || is_disconnected || is_premature || unobserved.is_some())
             .then_some((class, why))
+    }
+
+    /// Returns the signal that a step sent, if the process neither worked nor had a fault afterwards.
+    fn fatal_signal(&self) -> Option<ProcessSignal> {
+        let (signal, at_us) = self.process.signal?;
+        let is_last = self.process.fault.is_none_or(|fault| fault.at_us <= at_us);
+        (is_last && !self.effects.has_worked_since(self.process, at_us)).then_some(signal)
     }
 
     /// Returns true if the system was not up yet, or was failing all requests and later served one.

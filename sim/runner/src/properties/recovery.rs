@@ -21,7 +21,8 @@ pub(crate) struct PendingContainer<'a> {
 
 pub(super) fn observe<'a>(effects: &FaultEffects<'a>, end_us: u64) -> Vec<Observation<'a>> {
     let mut all = Vec::from_iter(pending(effects, end_us).into_iter().map(|it| it.observation));
-    for observation in all.iter_mut().filter(|_| has_permanent_fault(effects)) {
+    let is_excusable = !all.is_empty() && has_permanent_fault(effects);
+    for observation in all.iter_mut().filter(|_| is_excusable) {
         observation.class = Class::Unknown;
         observation.detail += ", possibly because files are damaged or a node is cordoned";
     }
@@ -61,7 +62,11 @@ pub(crate) fn pending<'a>(effects: &FaultEffects<'a>, now_us: u64) -> Vec<Pendin
         let is_down = !pod.ready && ready_now.get(&pod.workload) < Some(wanted);
         let unstarted = || BTreeMap::from([(pod.host(), Vec::new())]);
         for (container, own) in lives.remove(&pod.name).unwrap_or_else(unstarted) {
-            if !pod.is_final || was_stopped_in_crash_loop(&own) {
+            // The kubelet notices a killed container after a delay.
+            let is_killed =
+                own.last().is_some_and(|it| it.terminator.is_some() && it.ended_us() <= now_us);
+            let is_down = is_down || (is_killed && pod.ready);
+            if !pod.is_final || (pod.node.is_none() && was_stopped_in_crash_loop(&own)) {
                 pending.extend(times.check(
                     effects,
                     container,
@@ -136,13 +141,17 @@ impl RecoveryTimes {
             ),
             _ => return None,
         };
+        let awaits_restart = running.is_none() && repeats <= 1;
         let opportunity = lives.iter().find(|it| {
             it.ended_us() > self.step_us && (it.fault.is_none() || it.ended_us() > self.now_us)
         });
         let (at_us, exit_status) =
             exit.map_or((self.now_us, None), |it| (it.at_us, Some(it.status)));
         Some(PendingContainer {
-            since_us: opportunity.map(|it| it.started_us).or(lives.is_empty().then_some(0)),
+            since_us: opportunity
+                .filter(|_| !awaits_restart)
+                .map(|it| it.started_us)
+                .or(lives.is_empty().then_some(0)),
             observation: Observation {
                 container,
                 at_us,

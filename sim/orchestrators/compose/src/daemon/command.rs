@@ -129,6 +129,9 @@ impl Compose {
                 if let Err(reason) = self.inner.wait_for(&dependency).await {
                     return Err(format!("{service} cannot start: {reason}"));
                 }
+                for host in self.hosts(&service)? {
+                    self.inner.manager.note(host, squall_fault::ProcessAction::Restart.into());
+                }
                 self.restart(&service).await?;
             }
             Ok(())

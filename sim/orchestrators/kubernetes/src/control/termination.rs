@@ -97,6 +97,9 @@ impl ControlPlane {
                 exit.await.status()
             }
         };
+        if self.lock().pod(id).is_some_and(ClusterPod::terminating) {
+            self.manager.note(host, squall_record::Event::ContainerExited(status));
+        }
         self.change_pod(id, |pod| {
             let state = &mut pod.containers[index];
             state.process = false;
