@@ -45,8 +45,8 @@ pub struct Discovery {
     workload: ApiWorkload,
     /// The observed dependencies, as the calling and the called service.
     calls: BTreeSet<(String, String)>,
-    /// The services of which a container exited with status 0.
-    completed: BTreeSet<String>,
+    /// See [`squall_record::RunRecord::completed_jobs`].
+    completed_jobs: BTreeSet<String>,
     /// The time until all containers were ready.
     system_startup: Duration,
     /// The further time until the selected requests worked.

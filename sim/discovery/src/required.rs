@@ -23,7 +23,7 @@ enum ServiceKind {
 /// group, because requests need not reach a standby or a coordination service.
 pub(crate) fn groups(plan: &ScenarioPlan, discovery: &Discovery) -> Vec<BTreeSet<String>> {
     let units = plan.outline.units.iter().filter(|unit| faults::is_target(plan, unit));
-    let is_job = |name: &String| discovery.completed.contains(name) && !plan.is_server(name);
+    let is_job = |name: &String| discovery.completed_jobs.contains(name);
     let (mut own, mut clusters) = (Vec::new(), Vec::<BTreeSet<String>>::new());
     for name in units.map(|unit| &unit.name).filter(|name| !is_job(name)) {
         let mut group = BTreeSet::from([name.clone()]);

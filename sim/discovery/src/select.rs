@@ -54,11 +54,10 @@ pub(crate) fn select(
     let calls = calls.filter_map(|(from, to)| service(&from).zip(service(&to)));
     let warm_ups = selected.iter().map(|one| one.probed.works_after);
     let note = unresponsive_note(entries, &results.paths, record);
-    let exits = record.events.iter().filter(|timed| timed.event == Event::ContainerExited(0));
     Discovery {
         requests: requests.collect(),
         calls: calls.filter(|(from, to)| from != to).collect(),
-        completed: exits.filter_map(|timed| service(&timed.host)).collect(),
+        completed_jobs: record.completed_jobs(),
         system_startup: Duration::ZERO,
         warm_up: warm_ups.fold(results.api_works_after, Duration::max),
         container_startup: container_startup(record),

@@ -1,11 +1,12 @@
 //! What a run tested. Reports show it next to the verdict.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
 use crate::operation::Operation;
 use crate::untrusted::one_line;
+use crate::{ContactKind, Event, Pods, RunRecord, State};
 
 /// Maximum number of services, and of settings, that are named next to a verdict.
 const NAMES_MAX: usize = 5;
@@ -73,6 +74,31 @@ impl Scope {
         ];
         let text = Vec::from_iter(parts.into_iter().flatten()).join("; ");
         if text.is_empty() { text } else { format!(" [{text}]") }
+    }
+}
+
+impl RunRecord {
+    /// Returns the services that never listened, exited with status 0 before any step terminated a
+    /// process, and were not restarted by their restart policy.
+    pub fn completed_jobs(&self) -> BTreeSet<String> {
+        let pods = Pods::new(&self.changes);
+        let first_step = self.events.iter().find(|timed| timed.event.ends_processes());
+        let end_us = first_step.map_or(u64::MAX, |timed| timed.at_us);
+        let mut statuses = BTreeMap::new();
+        for timed in self.events.iter().filter(|timed| timed.at_us < end_us) {
+            if let Event::ContainerExited(status) = timed.event {
+                statuses.insert(pods.service(timed.host.as_str()), status);
+            }
+        }
+        for contact in self.contacts.iter().flatten().filter(|it| it.kind == ContactKind::Listen) {
+            statuses.remove(pods.service(contact.peer.as_str()));
+        }
+        let changes = self.changes.iter().filter(|change| change.at_us < end_us);
+        let stopped = changes.filter_map(|change| match &change.state {
+            State::Pod(pod) if pod.is_final => Some(pod.workload.as_str()),
+            _ => None,
+        });
+        stopped.filter(|service| statuses.get(service) == Some(&0)).map(str::to_owned).collect()
     }
 }
 

@@ -19,6 +19,6 @@ pub(super) fn from_record(
     scope.reached = reached.map(|pod| pod.workload.to_string()).collect();
     let services =
         record.pod_histories().into_keys().map(|pod| pods.service(pod.as_str()).to_owned());
-    scope.unreached = &services.collect() - &scope.reached;
+    scope.unreached = &services.collect() - &(&scope.reached | &record.completed_jobs());
     scope
 }
