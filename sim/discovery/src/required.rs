@@ -2,38 +2,41 @@
 
 use std::collections::BTreeSet;
 
-use squall_container::images::{self, ImageKind};
+use squall_container::images::{self, ImageKind, KnownImage};
 use squall_record::{ContainerInfo, Implementation};
-use squall_scenario::ScenarioPlan;
+use squall_scenario::{PlannedSystem, ScenarioPlan};
 
 use crate::{Discovery, faults};
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum ServiceKind {
-    /// A dashboard, a monitoring server, or a container for shell commands.
+    /// A dashboard or a monitoring server.
     Tool,
-    /// A well-known datastore or proxy.
+    Proxy,
+    /// Another well-known server, such as a datastore.
     ThirdParty,
     Own,
 }
 
 /// Returns groups of services. The workload must reach one service of each group.
 ///
-/// Each of the project's own services is a group. Third-party servers that call each other form one
-/// group, because requests need not reach a standby or a coordination service.
+/// Each proxy, and each of the project's own services, is a group. Other third-party servers that
+/// call each other form one group, because requests need not reach a standby or a coordination
+/// service.
 pub(crate) fn groups(plan: &ScenarioPlan, discovery: &Discovery) -> Vec<BTreeSet<String>> {
     let units = plan.outline.units.iter().filter(|unit| faults::is_target(plan, unit));
-    let is_job = |name: &String| discovery.completed_jobs.contains(name);
-    let (mut own, mut clusters) = (Vec::new(), Vec::<BTreeSet<String>>::new());
-    for name in units.map(|unit| &unit.name).filter(|name| !is_job(name)) {
+    let is_exempt = |name: &String| discovery.completed_jobs.contains(name) || plan.is_idle(name);
+    let (mut groups, mut clusters) = (Vec::new(), Vec::<BTreeSet<String>>::new());
+    let calls = cluster_calls(plan, discovery);
+    for name in units.map(|unit| &unit.name).filter(|name| !is_exempt(name)) {
         let mut group = BTreeSet::from([name.clone()]);
-        match service_kind(plan, name) {
+        match containers(plan, name).map(kind).max().unwrap_or(ServiceKind::Own) {
             ServiceKind::Tool => {}
-            ServiceKind::Own => own.push(group),
+            ServiceKind::Proxy | ServiceKind::Own => groups.push(group),
             ServiceKind::ThirdParty => {
                 let (connected, others): (Vec<_>, Vec<_>) =
                     clusters.into_iter().partition(|cluster| {
-                        discovery.calls.iter().any(|(from, to)| {
+                        calls.iter().any(|(from, to)| {
                             (from == name && cluster.contains(to))
                                 || (to == name && cluster.contains(from))
                         })
@@ -44,22 +47,49 @@ pub(crate) fn groups(plan: &ScenarioPlan, discovery: &Discovery) -> Vec<BTreeSet
             }
         }
     }
-    own.extend(clusters);
-    own
+    groups.extend(clusters);
+    groups
 }
 
-fn service_kind(plan: &ScenarioPlan, service: &str) -> ServiceKind {
-    let kind = |container: &ContainerInfo| {
-        let known = container.image.as_deref().and_then(images::known);
-        match (known.map(|image| (image.kind, image.is_monitoring)), container.implementation) {
-            (Some((ImageKind::Tool, _) | (_, true)), _) => ServiceKind::Tool,
-            (Some((ImageKind::Base, _)), _) if plan.is_server(service) => ServiceKind::Own,
-            (Some((ImageKind::Base, _)), _) => ServiceKind::Tool,
-            (Some(_), _) | (None, Implementation::Emulator) => ServiceKind::ThirdParty,
-            (None, _) => ServiceKind::Own,
-        }
+/// Returns the calls that may join two services in a group. Every request reaches its entry point,
+/// so an entry point joins only other instances of the same software.
+fn cluster_calls(plan: &ScenarioPlan, discovery: &Discovery) -> Vec<(String, String)> {
+    let entries = BTreeSet::from_iter(discovery.requests.iter().flat_map(|it| it.services.first()));
+    let software = |service: &str| {
+        BTreeSet::from_iter(containers(plan, service).filter_map(known).map(KnownImage::name))
     };
-    let containers = plan.outline.containers.iter();
-    let containers = containers.filter(|one| one.name.split('/').next() == Some(service));
-    containers.map(kind).max().unwrap_or(ServiceKind::Own)
+    let calls = discovery.calls.iter().filter(|(from, to)| {
+        !(entries.contains(from) || entries.contains(to)) || software(from) == software(to)
+    });
+    calls.cloned().collect()
+}
+
+/// Returns the containers of a service, except init containers.
+fn containers<'a>(
+    plan: &'a ScenarioPlan,
+    service: &str,
+) -> impl Iterator<Item = &'a ContainerInfo> + use<'a> {
+    let mut names = vec![service.to_owned()];
+    if let PlannedSystem::Kubernetes(system, _) = &plan.cluster {
+        let workloads = system.workloads.iter().filter(|one| one.name == service);
+        let mains = workloads.flat_map(|one| &one.template.containers);
+        names.extend(mains.map(|container| format!("{service}/{}", container.name)));
+    }
+    plan.outline.containers.iter().filter(move |one| names.contains(&one.name))
+}
+
+fn kind(container: &ContainerInfo) -> ServiceKind {
+    match known(container) {
+        Some(image) if image.kind == ImageKind::Tool || image.is_monitoring => ServiceKind::Tool,
+        Some(image) if image.is_proxy => ServiceKind::Proxy,
+        Some(image) if image.kind != ImageKind::Base => ServiceKind::ThirdParty,
+        _ => ServiceKind::Own,
+    }
+}
+
+/// Returns the container's well-known image, or the one that its emulator implements.
+fn known(container: &ContainerInfo) -> Option<&'static KnownImage> {
+    let is_emulated = container.implementation == Implementation::Emulator;
+    let by_image = container.image.as_deref().and_then(images::known);
+    by_image.or_else(|| images::known(&container.program).filter(|_| is_emulated))
 }

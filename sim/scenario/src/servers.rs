@@ -47,6 +47,24 @@ impl ScenarioPlan {
         }
     }
 
+    /// Returns true if the commands of the service or workload `name` only keep it running.
+    pub fn is_idle(&self, name: &str) -> bool {
+        match &self.cluster {
+            PlannedSystem::Compose(system) => {
+                system.services.iter().filter(|one| one.name == name).any(|one| {
+                    // An image's entrypoint precedes the command, and may start a server.
+                    let has_ports = !one.ports.is_empty() || !one.exposed.is_empty();
+                    is_idle(&one.launch.args)
+                        || (!has_ports && is_idle(&command_line(one.as_written())))
+                })
+            }
+            PlannedSystem::Kubernetes(system, _) => {
+                let mut workloads = system.workloads.iter().filter(|one| one.name == name);
+                workloads.any(|one| one.template.containers.iter().all(|it| is_idle(&it.args)))
+            }
+        }
+    }
+
     /// Returns true if the Compose service `name` is named like a test suite and may exit.
     pub fn is_test_suite(&self, name: &str) -> bool {
         let mut words = name.split(['-', '_', '.']);

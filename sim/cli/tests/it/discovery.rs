@@ -125,6 +125,25 @@ fn default_scenario_does_not_pass_with_a_dead_service_behind_a_static_page() {
 }
 
 #[test]
+fn only_completed_jobs_and_idle_containers_need_not_be_reached() {
+    let services = "web: {image: nginx, ports: ['80:80'], depends_on: [migrate]},
+        migrate: {image: busybox, command: 'true'},
+        shell: {image: busybox, command: 'sleep 9999', expose: [22]},
+        exits: {image: busybox, command: [sh, -c, 'sleep 5; true'], restart: always},
+        worker: {image: alpine, command: [sh, -c, 'sleep 1; sleep 9999']}";
+    let init = expect_status(&project("required", services, ""), "init --output -", 0);
+    assert_contains(&unwrapped(&out(&init)), &["reaches: {all: [exits, web, worker]}"]);
+}
+
+#[test]
+fn proxy_does_not_count_for_the_server_behind_it() {
+    let services = format!("{WEB}, api: {{image: nginx}}");
+    let servers = "server { listen 80; location / { proxy_pass http://api; } }";
+    let init = expect_status(&project("proxy", &services, servers), "init --output -", 0);
+    assert_contains(&unwrapped(&out(&init)), &["reaches: {all: [api, web]}"]);
+}
+
+#[test]
 fn crash_loop_is_reported_early_with_its_masked_error() {
     let services = "api: {image: busybox, ports: ['80:80'], restart: always, \
         environment: {DB_PASSWORD: hunter2x}, command: [sh, -c, \

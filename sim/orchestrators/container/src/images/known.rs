@@ -38,6 +38,8 @@ pub struct KnownImage {
     pub stop_signal: Option<&'static str>,
     /// Whether the server only observes other services.
     pub is_monitoring: bool,
+    /// Whether the server forwards requests to other services.
+    pub is_proxy: bool,
 }
 
 /// What a well-known image contains.
@@ -171,6 +173,7 @@ const BARE: KnownImage = KnownImage {
     port: None,
     stop_signal: None,
     is_monitoring: false,
+    is_proxy: false,
 };
 
 /// Builds the entry for software without an emulator. The first of `executables` that is installed
@@ -192,6 +195,10 @@ const fn real(
         port: Some(port),
         ..BARE
     }
+}
+
+const fn proxy(image: KnownImage) -> KnownImage {
+    KnownImage { is_proxy: true, ..image }
 }
 
 /// The emulator rejects configurations that would use these files.
@@ -216,6 +223,7 @@ const KNOWN: &[KnownImage] = &[
     KnownImage {
         names: &["nginx", "openresty/openresty", "openresty"],
         kind: ImageKind::Emulated(NGINX),
+        is_proxy: true,
         executables: &["nginx", "openresty"],
         default_args: FOREGROUND_ARGS,
         files: of_nginx!("nginx/default.conf"),
@@ -226,6 +234,7 @@ const KNOWN: &[KnownImage] = &[
     KnownImage {
         names: &["nginxinc/nginx-unprivileged", "bitnami/nginx", "bitnamilegacy/nginx", "bitnamisecure/nginx", "chainguard/nginx"],
         kind: ImageKind::Emulated(NGINX),
+        is_proxy: true,
         executables: &["nginx"],
         default_args: FOREGROUND_ARGS,
         files: of_nginx!("nginx/unprivileged.conf"),
@@ -237,6 +246,7 @@ const KNOWN: &[KnownImage] = &[
     KnownImage {
         names: &["haproxy", "haproxytech/haproxy-alpine", "haproxytech/haproxy-debian", "haproxytech/haproxy-ubuntu"],
         kind: ImageKind::Emulated("haproxy"),
+        is_proxy: true,
         executables: &["haproxy"],
         default_args: &["-f", "/usr/local/etc/haproxy/haproxy.cfg"],
         takes_options: true,
@@ -304,9 +314,9 @@ const KNOWN: &[KnownImage] = &[
     real(&["surrealdb/surrealdb"], &["surreal"], &["start"], 8000, &[]),
     real(&["amazon/dynamodb-local"], &["dynamodb-local"], &[], 8000, &[]),
     real(&["aerospike", "aerospike/aerospike-server"], &["asd"], &["--foreground"], 3000, &["/opt/aerospike/data"]),
-    real(&["edoburu/pgbouncer", "pgbouncer/pgbouncer", "pgbouncer"], &["pgbouncer"], &["/etc/pgbouncer/pgbouncer.ini"], 5432, &[]),
-    real(&["pgpool/pgpool", "pgpool"], &["pgpool"], &["-n"], 9999, &[]),
-    real(&["proxysql/proxysql"], &["proxysql"], &["-f"], 6033, &["/var/lib/proxysql"]),
+    proxy(real(&["edoburu/pgbouncer", "pgbouncer/pgbouncer", "pgbouncer"], &["pgbouncer"], &["/etc/pgbouncer/pgbouncer.ini"], 5432, &[])),
+    proxy(real(&["pgpool/pgpool", "pgpool"], &["pgpool"], &["-n"], 9999, &[])),
+    proxy(real(&["proxysql/proxysql"], &["proxysql"], &["-f"], 6033, &["/var/lib/proxysql"])),
 
     // Search engines.
     real(&["elasticsearch", "elasticsearch/elasticsearch"], &["elasticsearch"], &[], 9200, &["/usr/share/elasticsearch/data"]),
@@ -339,17 +349,17 @@ const KNOWN: &[KnownImage] = &[
     real(&["temporalio/auto-setup", "temporalio/server"], &["temporal-server"], &["start"], 7233, &[]),
 
     // Proxies and web servers.
-    real(&["traefik"], &["traefik"], &[], 80, &[]),
-    real(&["caddy"], &["caddy"], &["run", "--config", "/etc/caddy/Caddyfile", "--adapter", "caddyfile"], 80, &["/data", "/config"]),
-    real(&["envoyproxy/envoy", "envoy"], &["envoy"], &["-c", "/etc/envoy/envoy.yaml"], 10_000, &[]),
-    KnownImage { stop_signal: Some("SIGWINCH"), ..real(&["httpd", "apache"], &["httpd", "apache2"], &["-DFOREGROUND"], 80, &[]) },
-    real(&["sebp/lighttpd", "lighttpd"], &["lighttpd"], &["-D", "-f", "/etc/lighttpd/lighttpd.conf"], 80, &[]),
-    real(&["varnish"], &["varnishd"], &["-F", "-f", "/etc/varnish/default.vcl", "-a", "http=:80,HTTP"], 80, &["/var/lib/varnish"]),
-    real(&["squid", "sameersbn/squid"], &["squid"], &["-N"], 3128, &["/var/spool/squid"]),
-    real(&["kong", "kong/kong-gateway"], &["kong"], &["start"], 8000, &[]),
-    real(&["apache/apisix"], &["apisix"], &["start"], 9080, &[]),
-    real(&["devopsfaith/krakend", "krakend"], &["krakend"], &["run", "-c", "/etc/krakend/krakend.json"], 8080, &[]),
-    real(&["jwilder/nginx-proxy", "nginxproxy/nginx-proxy", "jc21/nginx-proxy-manager"], &["nginx-proxy"], &[], 80, &[]),
+    proxy(real(&["traefik"], &["traefik"], &[], 80, &[])),
+    proxy(real(&["caddy"], &["caddy"], &["run", "--config", "/etc/caddy/Caddyfile", "--adapter", "caddyfile"], 80, &["/data", "/config"])),
+    proxy(real(&["envoyproxy/envoy", "envoy"], &["envoy"], &["-c", "/etc/envoy/envoy.yaml"], 10_000, &[])),
+    proxy(KnownImage { stop_signal: Some("SIGWINCH"), ..real(&["httpd", "apache"], &["httpd", "apache2"], &["-DFOREGROUND"], 80, &[]) }),
+    proxy(real(&["sebp/lighttpd", "lighttpd"], &["lighttpd"], &["-D", "-f", "/etc/lighttpd/lighttpd.conf"], 80, &[])),
+    proxy(real(&["varnish"], &["varnishd"], &["-F", "-f", "/etc/varnish/default.vcl", "-a", "http=:80,HTTP"], 80, &["/var/lib/varnish"])),
+    proxy(real(&["squid", "sameersbn/squid"], &["squid"], &["-N"], 3128, &["/var/spool/squid"])),
+    proxy(real(&["kong", "kong/kong-gateway"], &["kong"], &["start"], 8000, &[])),
+    proxy(real(&["apache/apisix"], &["apisix"], &["start"], 9080, &[])),
+    proxy(real(&["devopsfaith/krakend", "krakend"], &["krakend"], &["run", "-c", "/etc/krakend/krakend.json"], 8080, &[])),
+    proxy(real(&["jwilder/nginx-proxy", "nginxproxy/nginx-proxy", "jc21/nginx-proxy-manager"], &["nginx-proxy"], &[], 80, &[])),
 
     // Name, secret, storage and identity services.
     real(&["consul", "hashicorp/consul"], &["consul"], &["agent", "-dev", "-client", "0.0.0.0"], 8500, &["/consul/data"]),
