@@ -143,6 +143,8 @@ pub struct ContainerCommand {
     pub id: u32,
     /// The program and its arguments.
     pub args: Vec<String>,
+    /// Whether the command injects or undoes a fault, and so is not part of the workload.
+    pub is_fault: bool,
 }
 
 /// A running command.

@@ -96,7 +96,11 @@ mod tests {
     use super::*;
 
     fn run(args: &[&str]) -> Output {
-        let command = ContainerCommand { id: 3, args: args.iter().map(|&it| it.into()).collect() };
+        let command = ContainerCommand {
+            id: 3,
+            args: args.iter().map(|&it| it.into()).collect(),
+            is_fault: false,
+        };
         let args = wrap(&command, true);
         Command::new(&args[0]).args(&args[1..]).output().unwrap()
     }

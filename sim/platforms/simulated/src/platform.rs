@@ -420,7 +420,7 @@ impl HostManager for SimulatedPlatform {
             disk: Some(DISK),
         };
         let joined = self.control.join(host, spec);
-        self.reach.add_host(joined, name, host);
+        self.reach.add_host(joined, name, self.network_of(host));
         self.contacts.lock().add_host(joined, name, self.network_of(host));
         let mut state = self.lock();
         if let Some(address) = state.hosts.get(&host).map(|host| host.address) {
@@ -624,11 +624,14 @@ impl Platform for SimulatedPlatform {
         let guest = self.guest(host);
         let has_started = Arc::new(AtomicBool::new(false));
         let (started, policies) = (has_started.clone(), self.policies_of(host));
-        let (reach, running) = (self.reach.clone(), self.reach.begin_command(host, &self.control));
+        let reach = (!command.is_fault).then(|| self.reach.clone());
+        let running = reach.as_ref().map(|reach| reach.begin_command(host, &self.control));
         let result = self.control.exec(host, move |handle| {
             let handle = policies(handle);
             started.store(true, Ordering::Relaxed);
-            reach.add_origin(host);
+            if let Some(reach) = reach {
+                reach.add_origin(host);
+            }
             Box::pin(async move {
                 let handle = handle.with_spec(&spec);
                 if guest.is_attached() {

@@ -25,7 +25,7 @@ pub(super) async fn in_guest(
     host: &Host,
     guest: &GuestHandle,
     has_image: bool,
-    ContainerCommand { id, args }: ContainerCommand,
+    ContainerCommand { id, args, .. }: ContainerCommand,
 ) -> Result<CommandOutput, CommandError> {
     let streams = [(); 2].map(|()| CommandStream::new(host, id));
     let outputs = streams.clone().map(StandardOutput::new);
@@ -85,7 +85,9 @@ pub(super) async fn check(
         }
         return Some(output);
     }
-    match in_guest(host, guest, true, ContainerCommand { id: MAIN_PROCESS, args }).await {
+    match in_guest(host, guest, true, ContainerCommand { id: MAIN_PROCESS, args, is_fault: false })
+        .await
+    {
         Ok(output) => Some(output),
         Err(CommandError::CannotStart(stderr)) => {
             Some(CommandOutput { stderr, ..CommandOutput::status(STATUS_NOT_FOUND) })

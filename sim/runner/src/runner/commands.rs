@@ -288,11 +288,12 @@ impl<'a> CommandRunner<'a> {
         let run = async {
             for (container, host) in self.containers(&exec.target)? {
                 let id = journal.reports().add_command(exec.label());
-                let command = ContainerCommand { id, args: exec.command.clone() };
+                let is_fault = exec.affects.is_some();
+                let command = ContainerCommand { id, args: exec.command.clone(), is_fault };
                 match platform.run_command(host, command).await {
                     Err(CommandError::NotRunning) => {}
                     result => {
-                        if exec.affects.is_none() {
+                        if !is_fault {
                             let observed_us = &mut journal.reports().observed_us;
                             observed_us.insert(container.clone(), micros(platform.now()));
                         }

@@ -112,7 +112,7 @@ impl DockerPlatform {
         &self,
         container: &DockerContainer,
         start_time: &str,
-        ContainerCommand { id, args }: ContainerCommand,
+        ContainerCommand { id, args, .. }: ContainerCommand,
         dropped: CancellationToken,
     ) -> Result<CommandOutput, CommandError> {
         let docker = &self.0.docker;
