@@ -134,7 +134,7 @@ impl Journal {
     }
 
     /// Returns a record that has only the events and state changes so far.
-    pub(crate) fn timeline(&self) -> RunRecord {
+    pub fn timeline(&self) -> RunRecord {
         let JournalContents { events, changes, .. } = &*self.0.lock();
         RunRecord { events: events.clone(), changes: changes.clone(), ..RunRecord::default() }
     }

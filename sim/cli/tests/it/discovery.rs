@@ -125,6 +125,19 @@ fn default_scenario_does_not_pass_with_a_dead_service_behind_a_static_page() {
 }
 
 #[test]
+fn container_that_never_listens_is_not_reached_through_a_shared_network_stack() {
+    let services = "web: {image: nginx, ports: ['80:80']},
+        api: {image: busybox, network_mode: 'service:web', command: [sh, -c, 'sleep 1; sleep 9999']}";
+    let project = project("shared-stack", services, "");
+    let scenario = "scenario: s\nsystem: {compose: compose.yaml}
+clients: [{name: load, get: 'http://localhost/', rate: 2/s}]
+phases: [{phase: p, for: 2s, expect: {success: 100%}}]";
+    fs::write(project.join("s.yaml"), scenario).unwrap();
+    let run = expect_status(&project, "run s.yaml", 0);
+    assert_contains(&unwrapped(&out(&run)), &["no request traced to api]"]);
+}
+
+#[test]
 fn only_completed_jobs_and_idle_containers_need_not_be_reached() {
     let services = "web: {image: nginx, ports: ['80:80'], depends_on: [migrate]},
         migrate: {image: busybox, command: 'true'},

@@ -282,7 +282,7 @@ fn run_plan(
             let names = host_names(&scenario, &*system, &platform);
             *sink.lock() = failpoints.event_counts(platform.now(), &names);
         }
-        outcome
+        (outcome, platform.contacts())
     })
     .map_err(|broken| RunError::Simulator {
         host: broken.host,
@@ -300,6 +300,8 @@ fn run_plan(
             });
         }
     }
+    let ((reported, without_shell), contacts) = outcome.value;
+    let timeline = RunRecord { contacts, ..journal.timeline() };
     let measured = RunMeasurements {
         seed: options.seed,
         virtual_time: outcome.elapsed,
@@ -307,9 +309,8 @@ fn run_plan(
         events: outcome.events,
         trace_hash: format!("{:016x}", outcome.trace_hash),
         epoch,
-        reached_hosts: reach.reached_hosts(),
+        reached_hosts: reach.reached_hosts(plan, &timeline),
     };
-    let (reported, without_shell) = outcome.value;
     let mut record = reported.into_record(measured, &journal);
     record.summary.invariants.extend(without_shell.into_iter().chain(plan.stubbed_tests_check()));
     for difference in &plan.outline.unsupported {

@@ -5,8 +5,8 @@
 //! host is busy while it runs a command, and from reading a call of the workload until it responds.
 //! The calls that a busy host makes may belong to the workload, and `calls` decides whether they do.
 //!
-//! Hosts that share a network stack count as one. This runs on the simulation thread, so it must
-//! not consume entropy, as a `HashMap` does.
+//! Hosts that share a network stack count as one, except those that never listened. This runs on
+//! the simulation thread, so it must not consume entropy, as a `HashMap` does.
 
 mod calls;
 
@@ -18,9 +18,13 @@ use squall_container::hosts::HostId;
 use squall_engine::Control;
 use squall_engine::observe::{NetworkEvent, NetworkEventKind, SocketCall, SocketOperation};
 use squall_host::Mutex;
-use squall_record::Name;
+use squall_record::{ContactKind, Name, Pods, RunRecord, pod_name};
+use squall_scenario::ScenarioPlan;
 
 use calls::{CallHistory, HostActivity};
+
+/// Contacts do not include listeners on ephemeral ports, which begin here.
+const EPHEMERAL_PORT_MIN: u16 = 32_768;
 
 /// Follows the workload through the system. Clones share their state.
 #[derive(Clone, Default)]
@@ -35,7 +39,8 @@ pub(crate) struct RunningCommand {
 
 #[derive(Default)]
 struct ReachState {
-    /// The name of each host, and the owner of its network stack. Other fields use only owners.
+    /// The name of each host, and the owner of its network stack. The fields after `origins` use only
+    /// owners.
     hosts: BTreeMap<HostId, (Name, HostId)>,
     addresses: BTreeMap<IpAddr, HostId>,
     /// The hosts on which a part of the workload ran.
@@ -69,15 +74,13 @@ impl ReachTracker {
     pub(crate) fn add_workload(&self, host: HostId) {
         let state = &mut *self.0.lock();
         let network = state.network(host);
-        state.origins.insert(network);
+        state.origins.insert(host);
         state.activities.entry(network).or_default().is_workload = true;
     }
 
     /// Records that a command has started on a host.
     pub(crate) fn add_origin(&self, host: HostId) {
-        let state = &mut *self.0.lock();
-        let network = state.network(host);
-        state.origins.insert(network);
+        self.0.lock().origins.insert(host);
     }
 
     pub(crate) fn begin_command(&self, host: HostId, control: &Control) -> RunningCommand {
@@ -102,9 +105,15 @@ impl ReachTracker {
     }
 
     /// Returns the names of the hosts that were reached, or `None` if there was no workload.
-    pub(crate) fn reached_hosts(&self) -> Option<BTreeSet<Name>> {
+    /// `timeline` has the state changes and the contacts of the run.
+    pub(crate) fn reached_hosts(
+        &self,
+        plan: &ScenarioPlan,
+        timeline: &RunRecord,
+    ) -> Option<BTreeSet<Name>> {
         let state = self.0.lock();
-        let mut reached = state.origins.clone();
+        let mut reached =
+            BTreeSet::from_iter(state.origins.iter().map(|host| state.network(*host)));
         let mut pending = Vec::from_iter(reached.iter().copied());
         while let Some(host) = pending.pop() {
             for ((caller, callee), calls) in &state.calls {
@@ -113,7 +122,10 @@ impl ReachTracker {
                 }
             }
         }
-        let hosts = state.hosts.values().filter(|(_, network)| reached.contains(network));
+        let unstarted = state.unstarted_pods(plan, timeline);
+        let hosts = state.hosts.values().filter(|(name, network)| {
+            reached.contains(network) && !unstarted.contains(pod_name(name.as_str()))
+        });
         (!reached.is_empty()).then(|| hosts.map(|(name, _)| name.clone()).collect())
     }
 }
@@ -130,6 +142,34 @@ impl Drop for RunningCommand {
 impl ReachState {
     fn network(&self, host: HostId) -> HostId {
         self.hosts.get(&host).map_or(host, |(_, network)| *network)
+    }
+
+    /// Returns the pods and Compose containers with a server that never listened. A container is a
+    /// server if it declares a port, or if it shares the network stack of another service and runs
+    /// no part of the workload.
+    fn unstarted_pods(&self, plan: &ScenarioPlan, timeline: &RunRecord) -> BTreeSet<&str> {
+        let pods = Pods::new(&timeline.changes);
+        let listens =
+            timeline.contacts.iter().flatten().filter(|it| it.kind == ContactKind::Listen);
+        let listeners = BTreeSet::from_iter(listens.map(|contact| contact.peer.as_str()));
+        let mut unstarted = BTreeSet::new();
+        for (host, (name, network)) in &self.hosts {
+            let name = name.as_str();
+            if listeners.contains(name) {
+                continue;
+            }
+            let container = name.split_once('/').map(|(_, container)| container);
+            let ports = plan.declared_ports(pods.service(name), container);
+            let is_shared = self.hosts.values().any(|(other, other_network)| {
+                other_network == network && pod_name(other.as_str()) != pod_name(name)
+            });
+            if ports.iter().any(|port| *port < EPHEMERAL_PORT_MIN)
+                || (is_shared && !self.origins.contains(host))
+            {
+                unstarted.insert(pod_name(name));
+            }
+        }
+        unstarted
     }
 
     fn record_call(&mut self, host: HostId, call: &SocketCall, now_ns: u64) {
