@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::operation::Operation;
 use crate::untrusted::one_line;
-use crate::{ContactKind, Event, Pods, RunRecord, State};
+use crate::{ContactKind, Event, Outcome, Pods, RunRecord, State};
 
 /// Maximum number of services, and of settings, that are named next to a verdict.
 const NAMES_MAX: usize = 5;
@@ -103,10 +103,12 @@ impl RunRecord {
 }
 
 impl Operation {
-    /// Returns the access that the history checkers define for the operation's function.
+    /// Returns the access that the history checkers define for the operation's function. A failed
+    /// operation has not written.
     pub fn access(&self) -> Access {
         let steps = self.input.as_array().map(Vec::as_slice).unwrap_or_default();
         match self.f.as_str() {
+            _ if self.outcome == Outcome::Failed => Access::ReadsOnly,
             "read" | "get" => Access::ReadsOnly,
             "add" | "append" | "cas" | "delete" | "enqueue" | "increment" | "transfer"
             | "write" => Access::Writes,

@@ -122,9 +122,8 @@ impl Recorder {
         Ticket(index)
     }
 
-    /// Records the HTTP method of a request that a client sends.
-    pub(crate) fn record_method(&self, method: &http::Method) {
-        let access = if method.is_safe() { Access::ReadsOnly } else { Access::Writes };
+    /// Records the access of a client's request.
+    pub(crate) fn record_access(&self, access: Access) {
         let inner = &mut *self.inner.lock();
         inner.access = inner.access.max(Some(access));
     }

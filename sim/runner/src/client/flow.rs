@@ -5,7 +5,9 @@ use std::sync::Arc;
 use bytes::Bytes;
 use serde_json::Value;
 use squall_host::{Host, Shutdown};
-use squall_record::{Failure, HttpExchange, HttpResult, Name, Operation, Outcome, PropertyExample};
+use squall_record::{
+    Access, Failure, HttpExchange, HttpResult, Name, Operation, Outcome, PropertyExample,
+};
 use squall_scenario::file::ScenarioClient;
 use squall_scenario::file::client::{
     FlowRequest, FlowStep, OperationValue, Pagination, StatusRange,
@@ -288,6 +290,11 @@ impl FlowRunner {
         let (cookies, mut captured) = (&mut session.cookies, None);
         let attempt = self.attempt(request, scope, cookies, is_repeated, &mut captured).await;
         self.recorder.record_outcome(ticket, attempt.result, &attempt.values);
+        let is_login = self.client.login.iter().any(|step| is_step(step, request));
+        let is_rejected = [attempt.effect, attempt.result.classify()].contains(&Outcome::Failed);
+        if !request.method.is_safe() && !is_login && !is_rejected {
+            self.recorder.record_access(Access::Writes);
+        }
         if let Some(exchange) = captured {
             let error = attempt.accepted.as_ref().err().map(|reason| capture::field(reason));
             self.recorder.record_exchange(ticket, HttpExchange { error, ..exchange });
@@ -309,7 +316,7 @@ impl FlowRunner {
             Err(why) => return Attempt::failed(Failure::Unexpected, Outcome::Failed, Some(why)),
         };
         *captured = self.recorder.records_exchanges().then(|| capture::request(&draft, cookies));
-        self.recorder.record_method(&draft.method);
+        self.recorder.record_access(Access::ReadsOnly);
         let exchange = match self.sender.call(draft.clone(), &request.expect, cookies).await {
             Ok(exchange) => exchange,
             Err(CallFailure { failure, redirects, detail }) => {
@@ -370,7 +377,7 @@ impl FlowRunner {
         let mut at_us = 0;
         self.recorder.update(ticket, |record| at_us = record.ended_us());
         let has_status = matches!(attempt.result, HttpResult::Status(_));
-        let is_request = |step: &FlowStep| matches!(step, FlowStep::Request(one) if std::ptr::eq(&**one, request));
+        let is_request = |step: &FlowStep| is_step(step, request);
         self.sessions.update_tally(&self.name, |tally| {
             tally.has_regular_response |= has_status && !attempt.is_unexpected;
             match attempt.result {
@@ -488,4 +495,8 @@ impl Attempt {
             body: Bytes::new(),
         }
     }
+}
+
+fn is_step(step: &FlowStep, request: &FlowRequest) -> bool {
+    matches!(step, FlowStep::Request(one) if std::ptr::eq(&**one, request))
 }

@@ -75,6 +75,7 @@ fn heartbeats_do_not_reach_a_service() {
     for (client, access) in [
         ("get: 'http://localhost:8080/', rate: 5/s", "reads only"),
         ("post: 'http://localhost:8080/', rate: 5/s", "with writes"),
+        ("post: 'http://localhost:8080/slow', rate: 5/s", "reads only"), // status 405
         ("get: 'http://localhost:8080/slow', users: 3, think_time: 1ms", "reads only"),
     ] {
         let summary = run("scope-heartbeats", client, "");
