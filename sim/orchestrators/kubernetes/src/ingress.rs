@@ -69,10 +69,7 @@ fn annotations(object: &ManifestObject, notes: &PlanningNotes) {
             if key.text == CLASS || !is_about {
                 continue;
             }
-            if crate::unmodeled::is_harmless_annotation(&key.text) {
-                let note = format!("annotations: {} does not affect HTTP requests", key.text);
-                notes.note_ignored(&place.key(&key.text).origin(), note);
-            } else {
+            if !crate::unmodeled::is_harmless_annotation(&key.text) {
                 let help = "replace the Ingress with an nginx Deployment that has the same rules";
                 place.key(&key.text).report_unmodeled("not simulated", help);
             }

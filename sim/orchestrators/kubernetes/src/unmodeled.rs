@@ -1,7 +1,7 @@
 //! Classifies the objects, values and annotations that a cluster accepts but Squall does not model.
 //!
-//! All of them are skipped. Those listed here as harmless get a note. Any other could change a
-//! verdict, and makes runs inconclusive.
+//! All of them are skipped. Any that is not listed here as harmless could change a verdict, and
+//! makes runs inconclusive.
 
 use squall_container::notes::PlanningNotes;
 use squall_host::{Diagnostic, Origin};
@@ -10,35 +10,29 @@ use squall_yaml::{YamlNode, YamlValue, nearest};
 use super::api::{KINDS, ResourceKind, Typed, UNSUPPORTED_KINDS};
 use super::documents::ManifestObject;
 
-const MONITORING: &str = "monitoring is not simulated";
-const ADMISSION: &str = "admission control is not simulated";
-const API_SERVER: &str = "there is no API server";
-const CLOUD: &str = "there is no cloud provider";
-const CERTIFICATES: &str = "no certificates are issued";
-
-/// Kinds that neither run workloads nor affect traffic, as (API group, kinds, reason). `*` matches
-/// all kinds. A pod that needs the Secret of a Certificate is reported separately.
+/// Kinds that neither run workloads nor affect traffic, as (API group, kinds). `*` matches all
+/// kinds. A pod that needs the Secret of a Certificate is reported separately.
 #[rustfmt::skip]
-const HARMLESS_KINDS: &[(&str, &str, &str)] = &[
-    ("", "Event PodTemplate", API_SERVER),
-    ("admissionregistration.k8s.io", "MutatingWebhookConfiguration ValidatingAdmissionPolicy ValidatingAdmissionPolicyBinding ValidatingWebhookConfiguration", ADMISSION),
-    ("apiextensions.k8s.io", "*", API_SERVER),
-    ("apiregistration.k8s.io", "*", API_SERVER),
-    ("cert-manager.io", "*", CERTIFICATES),
-    ("coordination.k8s.io", "*", API_SERVER),
-    ("flowcontrol.apiserver.k8s.io", "*", API_SERVER),
-    ("grafana.integreatly.org", "GrafanaDashboard GrafanaDatasource GrafanaFolder", MONITORING),
-    ("kind.x-k8s.io", "*", "it configures a tool"),
-    ("monitoring.coreos.com", "AlertmanagerConfig PodMonitor Probe PrometheusRule ScrapeConfig ServiceMonitor", MONITORING),
-    ("monitoring.googleapis.com", "*", MONITORING),
-    ("networking.gke.io", "FrontendConfig ManagedCertificate", CLOUD),
-    ("networking.k8s.io", "IngressClass", "a single controller serves every Ingress"),
-    ("operator.victoriametrics.com", "VMPodScrape VMRule VMServiceScrape", MONITORING),
-    ("policy", "PodSecurityPolicy", ADMISSION),
-    ("security.openshift.io", "SecurityContextConstraints", ADMISSION),
-    ("skaffold", "*", "it configures a tool"),
-    ("snapshot.storage.k8s.io", "VolumeSnapshotClass", "volumes have no snapshots"),
-    ("storage.k8s.io", "CSIDriver VolumeAttributesClass", "every claim is bound"),
+const HARMLESS_KINDS: &[(&str, &str)] = &[
+    ("", "Event PodTemplate"),
+    ("admissionregistration.k8s.io", "MutatingWebhookConfiguration ValidatingAdmissionPolicy ValidatingAdmissionPolicyBinding ValidatingWebhookConfiguration"),
+    ("apiextensions.k8s.io", "*"),
+    ("apiregistration.k8s.io", "*"),
+    ("cert-manager.io", "*"),
+    ("coordination.k8s.io", "*"),
+    ("flowcontrol.apiserver.k8s.io", "*"),
+    ("grafana.integreatly.org", "GrafanaDashboard GrafanaDatasource GrafanaFolder"),
+    ("kind.x-k8s.io", "*"),
+    ("monitoring.coreos.com", "AlertmanagerConfig PodMonitor Probe PrometheusRule ScrapeConfig ServiceMonitor"),
+    ("monitoring.googleapis.com", "*"),
+    ("networking.gke.io", "FrontendConfig ManagedCertificate"),
+    ("networking.k8s.io", "IngressClass"),
+    ("operator.victoriametrics.com", "VMPodScrape VMRule VMServiceScrape"),
+    ("policy", "PodSecurityPolicy"),
+    ("security.openshift.io", "SecurityContextConstraints"),
+    ("skaffold", "*"),
+    ("snapshot.storage.k8s.io", "VolumeSnapshotClass"),
+    ("storage.k8s.io", "CSIDriver VolumeAttributesClass"),
 ];
 
 /// Valid values of fields that support only other values, as (field, values, reason if harmless).
@@ -105,17 +99,14 @@ impl ObjectHeader<'_> {
         })
     }
 
-    /// Returns true, and adds a note, if this is a Helm hook that `helm install` does not run.
+    /// Returns true if this is a Helm hook that `helm install` does not run.
     pub(super) fn skip_hook(&self, notes: &PlanningNotes) -> bool {
         let annotations = self.node.get("metadata").and_then(|it| it.get("annotations"));
         let Some(events) = annotations.and_then(|it| it.get("helm.sh/hook")?.text()) else {
             return false;
         };
         let is_installed = events.split(',').any(|event| event.trim().ends_with("-install"));
-        if !is_installed {
-            let note = format!("helm.sh/hook: {} runs only on {events}", self.reference());
-            notes.note_ignored(&self.origin, note);
-        } else if ["Job", "Pod"].contains(&self.kind) {
+        if is_installed && ["Job", "Pod"].contains(&self.kind) {
             let note = format!("helm.sh/hook: {} starts with the other objects", self.reference());
             notes.note_ignored(&self.origin, note);
         }
@@ -135,18 +126,17 @@ impl SkippedObjects {
     /// Reports an object whose kind is not modeled. A kind that no cluster has is an error.
     pub(super) fn add(&mut self, object: &ObjectHeader<'_>, notes: &PlanningNotes) {
         let (group, kind, reference) = (object.group(), object.kind, object.reference());
-        let harmless = HARMLESS_KINDS.iter().find(|(known, kinds, _)| {
-            *known == group && (*kinds == "*" || contains_word(kinds, kind))
-        });
-        if let Some((_, _, reason)) = harmless {
+        let is_harmless = HARMLESS_KINDS
+            .iter()
+            .any(|(known, kinds)| *known == group && (*kinds == "*" || contains_word(kinds, kind)));
+        if is_harmless {
             self.may_create_secrets |= kind == "Certificate";
             let webhooks = items(object.node, "webhooks");
             let mut rules = webhooks.flat_map(|webhook| items(webhook, "rules"));
             if kind.starts_with("Mutating") && rules.any(|rule| lists(rule, "resources", "pods")) {
                 self.pod_webhooks.push((reference, object.origin.clone()));
             }
-            let note = format!("{kind}: {} is skipped: {reason}", object.name);
-            return notes.note_ignored(&object.origin, note);
+            return;
         }
         let builtin = UNSUPPORTED_KINDS.iter().find(|(name, _)| *name == kind);
         let similar = nearest(kind, KINDS.iter().map(|known| known.name));

@@ -102,8 +102,12 @@ fn only_annotations_that_affect_requests_make_runs_inconclusive() {
     let plan = |annotation| plan_with_noop_programs(&ingress(annotation, spec));
     let harmless = plan("nginx.ingress.kubernetes.io/ssl-redirect: 'false'");
     assert_eq!(harmless.unsupported, []);
-    for part in ["ssl-redirect", "tls: "] {
-        assert!(harmless.ignored.iter().any(|(note, _)| note.contains(part)), "{part}");
+    for (part, is_noted) in [("ssl-redirect", false), ("tls: ", true)] {
+        assert_eq!(
+            harmless.ignored.iter().any(|(note, _)| note.contains(part)),
+            is_noted,
+            "{part}"
+        );
     }
     let unsupported = plan("nginx.ingress.kubernetes.io/rewrite-target: /").unsupported;
     assert!(unsupported[0].message.ends_with("rewrite-target: not simulated"), "{unsupported:?}");

@@ -34,6 +34,14 @@ fn assert_noted(text: &str, part: &str) -> KubePlan {
 }
 
 #[track_caller]
+fn assert_not_reported(text: &str, part: &str) -> KubePlan {
+    let plan = plan_text(text, &[]).unwrap();
+    assert_eq!(plan.unsupported, [], "{text}");
+    assert!(!plan.ignored.iter().any(|(note, _)| note.contains(part)), "{:?}", plan.ignored);
+    plan
+}
+
+#[track_caller]
 fn assert_inconclusive(text: &str, part: &str) {
     let KubePlan { unsupported, warnings, .. } = plan_text(text, &[]).unwrap();
     assert!(unsupported.iter().any(|it| it.message.contains(part)), "{unsupported:?}\n{text}");
@@ -41,14 +49,14 @@ fn assert_inconclusive(text: &str, part: &str) {
 }
 
 #[test]
-fn objects_that_cannot_change_a_verdict_are_noted() {
+fn objects_that_cannot_change_a_verdict_are_not_reported() {
     for (api, kind) in [
         ("monitoring.coreos.com/v1", "ServiceMonitor"),
         ("admissionregistration.k8s.io/v1", "ValidatingWebhookConfiguration"),
         ("apiextensions.k8s.io/v1", "CustomResourceDefinition"),
         ("networking.k8s.io/v1", "IngressClass"),
     ] {
-        assert_noted(&object(api, kind, ""), &format!("{kind}: x is skipped"));
+        assert_not_reported(&object(api, kind, ""), kind);
     }
 }
 
@@ -75,7 +83,8 @@ fn only_hooks_that_run_on_install_are_started() {
     for (events, workloads) in [("test", 0), ("pre-delete", 0), ("'pre-upgrade, post-install'", 1)]
     {
         let text = pod(&format!("annotations: {{helm.sh/hook: {events}}}"), "", "");
-        assert_eq!(assert_noted(&text, "helm.sh/hook: Pod/p").workloads.len(), workloads);
+        let check = if workloads == 0 { assert_not_reported } else { assert_noted };
+        assert_eq!(check(&text, "helm.sh/hook: Pod/p").workloads.len(), workloads);
     }
 }
 
@@ -84,7 +93,7 @@ fn mutating_webhook_matters_only_if_a_pod_requests_an_injection() {
     let rules = "webhooks: [{rules: [{resources: [pods]}]}]";
     let webhook = object("admissionregistration.k8s.io/v1", "MutatingWebhookConfiguration", rules);
     let with = |value| pod(&format!("annotations: {{a.io/inject: '{value}'}}"), "", "") + &webhook;
-    assert_noted(&with(false), "MutatingWebhookConfiguration");
+    assert_not_reported(&with(false), "MutatingWebhookConfiguration");
     assert_inconclusive(&with(true), "may modify Pod p");
 }
 
