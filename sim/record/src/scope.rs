@@ -51,7 +51,20 @@ impl Scope {
         !self.reached.is_empty() || !self.unreached.is_empty()
     }
 
-    /// Adds the scope of another run.
+    /// Returns the lowest access of several scenarios, and the services that any of them did not
+    /// reach.
+    pub(crate) fn narrowest<'a>(scenarios: impl Iterator<Item = &'a Self>) -> Self {
+        let mut all = Self::default();
+        for scope in scenarios {
+            all.access = all.access.into_iter().chain(scope.access).min();
+            all.unreached.extend(scope.unreached.iter().cloned());
+            all.reached = &(&all.reached | &scope.reached) - &all.unreached;
+            all.unsimulated.extend(scope.unsimulated.iter().cloned());
+        }
+        all
+    }
+
+    /// Adds the scope of another run of the same scenario.
     pub fn extend(&mut self, other: &Self) {
         self.access = self.access.max(other.access);
         self.reached.extend(other.reached.iter().cloned());
@@ -136,6 +149,12 @@ mod tests {
         let names = |names: &str| BTreeSet::from_iter(names.split(' ').map(str::to_owned));
         let (reached, unreached) = (names(reached), names(unreached));
         Scope { access: Some(access), reached, unreached, ..Scope::default() }
+    }
+
+    #[test]
+    fn one_scenario_does_not_hide_the_scope_of_another() {
+        let scopes = [scope(Access::ReadsOnly, "api", "db"), scope(Access::Writes, "db", "queue")];
+        assert_eq!(Scope::narrowest(scopes.iter()), scope(Access::ReadsOnly, "api", "db queue"));
     }
 
     #[test]

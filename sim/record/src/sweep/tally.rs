@@ -24,7 +24,8 @@ pub struct SweepRunKey {
 pub struct SweepTally {
     counts: VerdictCounts,
     containers: ReplacedContainers,
-    scope: Scope,
+    /// By scenario label.
+    scopes: BTreeMap<String, Scope>,
     scenarios: BTreeMap<String, VerdictCounts>,
     failures: BTreeMap<Key, DistinctFailure>,
     /// By scenario label and property name.
@@ -49,8 +50,8 @@ impl SweepTally {
     pub fn add(&mut self, outcome: &SweepOutcome) {
         self.counts.add(outcome);
         self.containers.extend(&outcome.containers);
-        self.scope.extend(&outcome.scope);
         let label = outcome.label();
+        self.scopes.entry(label.clone()).or_default().extend(&outcome.scope);
         self.scenarios.entry(label.clone()).or_default().add(outcome);
         if let Some(allowance) = outcome.allow_failure.clone() {
             let none = AllowedRuns { runs: 0, allowance };
@@ -160,7 +161,7 @@ impl SweepTally {
             wall_ms,
             counts: self.counts,
             containers: self.containers.clone(),
-            scope: self.scope.clone(),
+            scope: Scope::narrowest(self.scopes.values()),
             scenarios: self.scenarios.clone(),
             failures: self.failures.values().cloned().collect(),
             properties,
