@@ -2,8 +2,7 @@
 
 use crate::prelude::*;
 
-/// The workload reached `all` of some services, and `any` of others. Otherwise the run is
-/// inconclusive.
+/// The workload reached `all` of some services, and `any` of others, or the run is inconclusive.
 #[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize, JsonSchema)]
 #[serde(default)]
 pub struct Reaches {
@@ -35,7 +34,8 @@ impl InvariantCheck for Reaches {
         }
         Err(format!(
             "no request was traced to {}; check the logs for a failed start, or provide requests: \
-             serve an OpenAPI document, pass `--test`, or edit the scenario from `squall init`",
+             serve an OpenAPI document, pass `--test`, or edit the scenario from `squall init`; \
+             queue consumers are never traced, so remove them from `reaches` in that scenario",
             missing.join(", ")
         ))
     }
