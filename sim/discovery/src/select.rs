@@ -14,9 +14,6 @@ use crate::probe::{ProbeResults, ProbedPath};
 use crate::run::describe_failures;
 use crate::{Discovery, SelectedRequest};
 
-/// Maximum number of selected requests.
-const REQUESTS_MAX: usize = 3;
-
 /// A request with a higher latency is selected only if no faster one works.
 const SLOW: Duration = Duration::from_secs(1);
 
@@ -84,7 +81,7 @@ fn cover<'a>(
         candidates.retain(|one| !is_unsuitable(one));
     }
     let (mut selected, mut covered) = (Vec::new(), BTreeSet::new());
-    while selected.len() < REQUESTS_MAX {
+    loop {
         // The minimum ignores background traffic that coincided with one sample.
         let gain = |one: &RequestCandidate<'_>| {
             let counts = one
