@@ -82,16 +82,16 @@ fn cover<'a>(
     }
     let (mut selected, mut covered) = (Vec::new(), BTreeSet::new());
     loop {
-        // The minimum ignores background traffic that coincided with one sample.
-        let gain = |one: &RequestCandidate<'_>| {
-            let counts = one
-                .samples
-                .iter()
-                .map(|sample| sample.iter().filter(|service| !covered.contains(*service)).count());
-            counts.min().unwrap_or(0)
+        let gains = |one: &RequestCandidate<'_>| {
+            let is_new = |service: &&String| !covered.contains(*service);
+            Vec::from_iter(one.samples.iter().map(|sample| sample.iter().filter(is_new).count()))
         };
-        let ranked = candidates.iter().enumerate();
-        let best = ranked.min_by_key(|(_, one)| (Reverse(gain(one)), is_redirect(one.probed)));
+        // The minimum ignores background traffic that coincided with one sample.
+        let gain = |one: &RequestCandidate<'_>| gains(one).into_iter().min().unwrap_or(0);
+        // The maximum breaks ties, because a server may respond to most samples from a cache.
+        let best = candidates.iter().enumerate().min_by_key(|(_, one)| {
+            (Reverse(gain(one)), is_redirect(one.probed), Reverse(gains(one).into_iter().max()))
+        });
         let Some((index, _)) = best.filter(|(_, one)| selected.is_empty() || gain(one) > 0) else {
             break;
         };
