@@ -60,6 +60,8 @@ struct Connection {
     awaits_response: bool,
     /// Whether the latest call may belong to the workload.
     is_candidate: bool,
+    /// Whether that call began as a background call.
+    is_background: bool,
     /// Whether that call keeps the server busy.
     is_being_served: bool,
 }
@@ -204,6 +206,7 @@ impl ReachState {
                 server,
                 awaits_response: false,
                 is_candidate: false,
+                is_background: false,
                 is_being_served: false,
             };
             self.connections.insert(key, connection);
@@ -221,11 +224,21 @@ impl ReachState {
         let calls = self.calls.entry((connection.client, connection.server));
         let calls = calls.or_insert_with(|| CallHistory::new(caller, now_ns));
         match (is_read, connection.awaits_response) {
-            (false, false) => connection.is_candidate = calls.record_call(caller, now_ns),
+            (false, false) => {
+                connection.is_candidate = calls.record_call(caller, now_ns);
+                connection.is_background = !connection.is_candidate;
+            }
             // In a multiplexed protocol, the previous message may have no response.
             (false, true) => connection.is_candidate |= caller.is_busy(),
-            (true, true) if connection.is_candidate => calls.record_response(caller, now_ns),
-            (true, _) => {}
+            (true, true) => {
+                if connection.is_background {
+                    calls.record_background_response(caller, now_ns);
+                }
+                if connection.is_candidate {
+                    calls.record_response(caller, now_ns);
+                }
+            }
+            (true, false) => {}
         }
         connection.awaits_response = !is_read;
     }

@@ -84,11 +84,14 @@ impl CallHistory {
         let is_candidate = caller.is_workload || (caller.is_busy() && !is_periodic);
         self.last_call_ns = now_ns;
         self.period_ns = (!is_candidate).then_some(interval_ns);
-        if !is_candidate {
-            self.background_calls += 1;
-            self.test(caller, now_ns);
-        }
         is_candidate
+    }
+
+    /// Records the response to a background call. Messages without a response are not counted,
+    /// because they cannot match either.
+    pub(super) fn record_background_response(&mut self, caller: &HostActivity, now_ns: u64) {
+        self.background_calls += 1;
+        self.test(caller, now_ns);
     }
 
     /// Records the response to a call that may belong to the workload.
@@ -141,14 +144,30 @@ mod tests {
                 caller.begin(ms * MS);
             }
             let is_query = offset_ms.is_some() && offset_ms == query_ms;
-            if (ms % 100 == 10 || is_query) && calls.record_call(&caller, ms * MS) {
-                calls.record_response(&caller, ms * MS);
+            if ms % 100 == 10 || is_query {
+                if calls.record_call(&caller, ms * MS) {
+                    calls.record_response(&caller, ms * MS);
+                } else {
+                    calls.record_background_response(&caller, ms * MS);
+                }
             }
             if offset_ms == Some(end_ms) {
                 caller.end(ms * MS);
             }
         }
         calls.belongs_to_workload()
+    }
+
+    #[test]
+    fn message_without_a_response_is_not_a_background_call() {
+        let mut caller = HostActivity::default();
+        let mut calls = CallHistory::new(&caller, 0);
+        caller.begin(0);
+        assert!(calls.record_call(&caller, MS));
+        calls.record_response(&caller, 2 * MS);
+        caller.end(3 * MS);
+        assert!(!calls.record_call(&caller, 4 * MS));
+        assert!(calls.belongs_to_workload());
     }
 
     #[test]
