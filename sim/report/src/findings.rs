@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use squall_record::{FaultInterval, Name, RequestRecord, RunRecord, State, pod_name};
+use squall_record::{FaultInterval, Name, Pods, RequestRecord, RunRecord};
 
 use crate::exposure::FaultExposure;
 use crate::operation;
@@ -124,14 +124,8 @@ fn services<'a, 'n>(
     record: &'a RunRecord,
     names: impl Iterator<Item = &'n Name>,
 ) -> BTreeSet<&'a str> {
-    let mut names = BTreeSet::from_iter(names.map(|name| pod_name(name.as_str()).to_owned()));
-    for change in &record.changes {
-        if let State::Pod(pod) = &change.state
-            && names.contains(pod.name.as_str())
-        {
-            names.insert(pod.workload.to_string());
-        }
-    }
+    let pods = Pods::new(&record.changes);
+    let names = BTreeSet::from_iter(names.map(|name| pods.service(name.as_str())));
     let scope = &record.summary.scope;
     let all = scope.reached.union(&scope.unreached).map(String::as_str);
     all.filter(|service| names.contains(*service)).collect()
