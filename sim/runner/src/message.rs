@@ -130,7 +130,7 @@ pub(crate) fn is_message(line: &str) -> bool {
         && (line.contains("\"antithesis_") || looks_like_operation(line))
 }
 
-fn looks_like_operation(line: &str) -> bool {
+pub(crate) fn looks_like_operation(line: &str) -> bool {
     let has = |key| line.contains(key);
     has("\"f\"") && has("\"type\"") && (has("\"process\"") || has("\"invoke\""))
 }

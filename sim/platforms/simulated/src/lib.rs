@@ -194,7 +194,7 @@ fn run_plan(
                     written.record_output(at, host, MAIN_PROCESS, &line.text, writer)
                 }
             }
-            if written.has_operations_from(host) {
+            if written.is_operation_from(host, &line.text) {
                 output_reach.add_workload(line.host);
             }
         }),

@@ -124,9 +124,10 @@ impl Reports {
 }
 
 impl Journal {
-    /// Returns true if the main process of a container has reported an operation.
-    pub fn has_operations_from(&self, host: &str) -> bool {
-        self.reports().reporters.contains(host)
+    /// Returns true if a recorded line has the form of an operation, and the main process of its
+    /// container has reported one.
+    pub fn is_operation_from(&self, host: &str, line: &str) -> bool {
+        message::looks_like_operation(line) && self.reports().reporters.contains(host)
     }
 
     /// Records a line of a container's output.
