@@ -1,6 +1,6 @@
 //! A common representation of expectations and invariants for all reports.
 
-use squall_record::{Invariant, Phase, Summary};
+use squall_record::{IneffectiveFault, Invariant, Phase, Summary};
 
 use crate::untrusted::printable;
 
@@ -70,12 +70,17 @@ pub(crate) fn not_passed(summary: &Summary) -> Vec<CheckRow<'_>> {
     all.filter(|one| one.passed != Some(true)).collect()
 }
 
-/// Returns the sorted names of the faults that had no effect, and that the run therefore did not
-/// test.
-pub(crate) fn untested_faults(summary: &Summary) -> Vec<&str> {
-    let all = summary.phases.iter().flat_map(|phase| &phase.ineffective_faults);
-    let mut names: Vec<&str> = all.map(|one| one.what.as_str()).collect();
-    names.sort_unstable();
-    names.dedup();
-    names
+/// Lists the faults that the run did not test: `db at 00:03.000, api at 00:09.000`.
+pub(crate) fn describe_untested(summary: &Summary) -> String {
+    let all = untested_faults(summary).into_iter();
+    Vec::from_iter(all.map(|one| format!("{} at {}", one.what, crate::time::clock(one.at_us))))
+        .join(", ")
+}
+
+/// Returns the faults that the run did not test, in time order.
+pub(crate) fn untested_faults(summary: &Summary) -> Vec<&IneffectiveFault> {
+    let mut all = Vec::from_iter(summary.phases.iter().flat_map(|phase| &phase.ineffective_faults));
+    all.sort_by_key(|one| (one.at_us, &one.what));
+    all.dedup();
+    all
 }

@@ -134,12 +134,15 @@ impl<W: Write> TextReport<W> {
         summary::write_checks(out, record, is_verbose)?;
         summary::write_notes(out, summary, is_verbose)?;
         writeln!(out, "\n{}", verdict_line(record))?;
-        let untested = crate::checks::untested_faults(summary).join(", ");
+        let untested = crate::checks::describe_untested(summary);
         if !untested.is_empty() {
             writeln!(
                 out,
                 "  {OPEN}faults without effect, not covered by the verdict: {untested}{OPEN:#}"
             )?;
+            for one in crate::checks::untested_faults(summary).iter().filter(|_| is_verbose) {
+                writeln!(out, "    {OPEN}inconclusive for {one}{OPEN:#}")?;
+            }
         } else if summary.faults_had_no_effect {
             writeln!(out, "  {OPEN}{}{OPEN:#}", crate::checks::NO_EFFECT)?;
         }

@@ -51,6 +51,11 @@ const SHEBANG_MAX_BYTES: u64 = 256;
 pub fn find(name: impl AsRef<Path>) -> Option<PathBuf> {
     let search = std::env::var_os("PATH")?;
     let directories = std::env::split_paths(&search).filter(|directory| directory.is_absolute());
+    // A sandbox does not contain the directories that `..` components pass through.
+    let directories = directories.filter_map(|directory| {
+        let has_parent = directory.components().any(|it| it == std::path::Component::ParentDir);
+        if has_parent { directory.canonicalize().ok() } else { Some(directory) }
+    });
     directories.map(|directory| directory.join(&name)).find(|path| is_executable_file(path))
 }
 

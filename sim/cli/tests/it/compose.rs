@@ -46,8 +46,9 @@ phases:
 ";
     let project = project("compose-shared", compose, scenario);
     images::save(&project.join("web.tar"));
-    let Some(text) = run_guests(&project, RUN, 0) else { return };
+    let Some(text) = run_guests(&project, RUN, 1) else { return };
     assert!(text.contains("localhost has written"), "{text}");
+    assert!(text.contains("failed: shared: services-recover is violated ["), "{text}");
 }
 
 #[test]

@@ -84,7 +84,7 @@ fn scenario_printed_by_init_gives_the_same_trace_as_running_the_compose_file() {
     assert!(text.contains("cannot evaluate reaches (no request was traced to spare;"), "{text}");
     let missed = "without web 100% of the requests fail, recovered ";
     assert!(text.contains(missed), "{text}");
-    assert!(text.contains("without spare inconclusive: it received no requests"), "{text}");
+    assert!(text.contains("without spare inconclusive: no check observed it afterwards"), "{text}");
 
     let generated = squall(&directory, &["init", "docker-compose.yml", "--output", "-"]);
     std::fs::write(directory.join("kept.yaml"), out(&generated)).unwrap();

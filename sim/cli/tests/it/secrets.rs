@@ -98,7 +98,7 @@ fn no_format_contains_secrets_or_unescaped_program_output() {
     let text = run(&project, &format!("run x.yaml --verbose --logs {reports}"), 1);
     for masked in [
         "${DB_PASSWORD} ${DB_PASSWORD} redis://app:***@cache",
-        "${key} Basic ${API_TOKEN} PGPASSWORD=${POSTGRES_PASSWORD} user=postgres",
+        "${key} Basic *** PGPASSWORD=${POSTGRES_PASSWORD} user=postgres",
         "<img src=x>",
     ] {
         assert!(text.contains(masked), "{masked}: {text}");

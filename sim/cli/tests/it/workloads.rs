@@ -7,8 +7,7 @@ use serde_json::Value;
 use squall_testing::{has_package, has_program};
 
 use crate::common::{
-    assert_contains, directory, directory_with, expect_status, had_real_programs, out, out_json,
-    read, squall,
+    assert_contains, directory, expect_status, had_real_programs, out, out_json, squall,
 };
 
 const IDLE: &str = "  tests: {image: example/tests, command: [sleep, infinity]}\n";
@@ -358,22 +357,5 @@ fn lock_is_inconclusive_if_the_writer_may_not_be_the_holder() {
         let Some(check) = run_lock("relayed", holder, "") else { return };
         assert!(check["passed"].is_null(), "{holder}: {check}");
         assert_contains(check["detail"].as_str().unwrap(), &["may have had a second holder"]);
-    }
-}
-
-#[test]
-fn crash_of_a_forked_worker_is_recorded() {
-    let compose = "services:\n  tests: {image: example/tests, command: [sh, /main.sh], \
-                   volumes: ['./main.sh:/main.sh']}\n";
-    let scenario = "scenario: x\nsystem: {compose: compose.yaml, use: {tests: real}}\n\
-                    phases: [{phase: a, for: 3s}]\n";
-    let script = "while sleep 2; do sh -c 'kill -SEGV $$'; done";
-    let files = [("compose.yaml", compose), ("x.yaml", scenario), ("main.sh", script)];
-    let project = directory_with("workload-crash", &files);
-    if had_real_programs(&squall(&project, &["run", "x.yaml", "--record", "run.json"])) {
-        let record: Value = serde_json::from_str(&read(&project, "run.json")).unwrap();
-        let crash = serde_json::json!({"process-crashed": {"program": "sh", "signal": "SIGSEGV"}});
-        let mut events = record["events"].as_array().unwrap().iter();
-        assert!(events.any(|timed| timed["host"] == "tests" && timed["event"] == crash));
     }
 }

@@ -15,7 +15,8 @@ fn assert_matches_linux(command: &[&str], output: &str) {
     let real = std::fs::read_to_string(file(output)).unwrap();
     let lines = run_twice(&[], &[GuestHost("one", command)]);
     let own = lines.iter().map(|line| line.split_once("one: ").unwrap().1);
-    let own: Vec<&str> = own.collect();
+    // Crashes are also reported to the runner.
+    let own: Vec<&str> = own.filter(|line| !line.starts_with(r#"{"squall_crash""#)).collect();
     // Pad the shorter output, so that missing lines count as differences.
     let count = real.lines().count().max(own.len());
     let (real, own) = (real.lines().map(Some), own.into_iter().map(Some));

@@ -131,7 +131,7 @@ fn write_not_passed(out: &mut impl Write, summary: &Summary) -> io::Result<()> {
     let all = checks::all_checks(summary).filter(|one| one.passed != Some(true));
     let mut all: Vec<CheckRow<'_>> = all.collect();
     all.sort_by_key(|one| one.passed.is_none());
-    let nothing_of = checks::untested_faults(summary);
+    let nothing_of = checks::describe_untested(summary);
     if all.is_empty() && nothing_of.is_empty() && !summary.faults_had_no_effect {
         return Ok(());
     }
@@ -151,8 +151,7 @@ fn write_not_passed(out: &mut impl Write, summary: &Summary) -> io::Result<()> {
         writeln!(out, "<li>and {more} more</li>")?;
     }
     if !nothing_of.is_empty() {
-        let names = nothing_of.join(", ");
-        let names = HtmlEscaped(&names);
+        let names = HtmlEscaped(&nothing_of);
         writeln!(
             out,
             "<li><span class=\"open\">INCONCLUSIVE</span> Faults without effect: {names}.</li>"

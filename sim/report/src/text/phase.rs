@@ -5,7 +5,7 @@ use std::io::{self, Write};
 
 use squall_record::{Cause, Latency, Name, PhaseView, Summary};
 
-use super::{BAD, GOOD, OPEN, PLAIN, QUIET, STRONG, TextTable, mark};
+use super::{BAD, GOOD, PLAIN, QUIET, STRONG, TextTable, mark};
 use crate::time::{clock, millis, span};
 use crate::untrusted::printable;
 use crate::{operation, sparkline};
@@ -57,11 +57,7 @@ pub(super) fn write(
         let expected = format!("expected {}", one.expected);
         table.row(style, [mark, &one.what, &expected, &one.actual]);
     }
-    table.write(out)?;
-    for one in &phase.ineffective_faults {
-        writeln!(out, "  {OPEN}inconclusive for {one}{OPEN:#}")?;
-    }
-    Ok(())
+    table.write(out)
 }
 
 /// Writes a table with one row per phase, if any phase has requests or expectations.

@@ -107,32 +107,32 @@ impl RecoveryTimes {
         }
         let exit = ended.last().and_then(|it| it.exit);
         let repeats = ended.iter().filter(|it| it.started_us >= self.step_us).count();
-        // A process stays up once it has run for twice as long as any failed attempt to start.
-        let attempts = ended.iter().filter(|it| {
-            it.started_us >= self.step_us || (it.started_us >= self.first_us && it.fault.is_none())
-        });
-        let longest_us = attempts.map(|it| it.ended_us() - it.started_us).max();
         let running = lives.last().filter(|it| it.ended_us() > self.now_us);
-        let is_young =
-            running.zip(longest_us).is_some_and(|(it, us)| self.now_us - it.started_us <= 2 * us);
+        // A process stays up once it has run for twice as long as every failed attempt to start. A
+        // process during which a fault began was not such an attempt.
+        let is_young_since = |from_us| {
+            let is_attempt = |it: &&&ProcessLife<'_>| {
+                let life = it.started_us..=it.ended_us();
+                it.started_us >= from_us
+                    && !effects.faults.iter().any(|fault| life.contains(&fault.from_us))
+            };
+            let longest_us =
+                ended.iter().filter(is_attempt).map(|it| it.ended_us() - it.started_us).max();
+            running.zip(longest_us).is_some_and(|(it, us)| self.now_us - it.started_us <= 2 * us)
+        };
         let listens =
             |it: &&ProcessLife<'a>| effects.contacts(it).any(|it| it.kind == ContactKind::Listen);
         let has_listened = lives.iter().any(|it| it.started_us < self.first_us && listens(it));
         let (class, detail) = match (exit, down) {
-            (Some(exit), _) if repeats > 1 && (down.is_some() || is_young) => {
+            (Some(exit), _) if repeats > 1 && (down.is_some() || is_young_since(self.step_us)) => {
                 let class = if exit.status == 0 { Class::Unknown } else { Class::Violation };
-                (
-                    class,
-                    format!(
-                        "exited {repeats} times after the last step, last with status {}",
-                        exit.status
-                    ),
-                )
+                let status = exit.status;
+                (class, format!("exited {repeats} times after healing, last with status {status}"))
             }
             (_, Some(pod)) => {
                 (Class::Violation, format!("is not up again: its status is `{}`", pod.status))
             }
-            _ if is_young => {
+            _ if is_young_since(self.first_us) => {
                 (Class::Unknown, "has not run for long enough to show that it stays up".into())
             }
             _ if has_listened && running.is_some_and(|it| !listens(it)) => (

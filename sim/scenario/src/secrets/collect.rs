@@ -323,7 +323,7 @@ impl SecretCollector {
     fn scan_config_map_data(&mut self, data: &YamlNode) {
         for (name, value) in entries(Some(data)) {
             let text = value.text().unwrap_or_default();
-            if text.contains(['\n', ' ', '{']) {
+            if text.contains(['\n', ' ', '{', '<']) {
                 self.without_public_names(|collector| collector.scan_variable(name, text));
                 self.scan_mounted_file(name, text, FileKind::Individual);
             } else {

@@ -25,7 +25,7 @@ pub(super) async fn run(context: &Context, host: &Host, index: usize) -> io::Res
     if case.exits_on_error {
         call(host, case.server(), "ping").await?;
     }
-    let mut random = SeededRandom::new(case.seed + context.elapsed_ms(), host.name());
+    let mut random = SeededRandom::new(case.seed + context.elapsed_ms(), &index.to_string());
     // The first function writes.
     let functions: &[&str] = match case.workload {
         Workload::Set | Workload::Counter => &["add", "add", "read"],
