@@ -25,7 +25,11 @@ enum ServiceKind {
 /// service.
 pub(crate) fn groups(plan: &ScenarioPlan, discovery: &Discovery) -> Vec<BTreeSet<String>> {
     let units = plan.outline.units.iter().filter(|unit| faults::is_target(plan, unit));
-    let is_exempt = |name: &String| discovery.completed_jobs.contains(name) || plan.is_idle(name);
+    // A server in a pipeline such as `api | tee log` exits with status 0 if it cannot start.
+    let is_job = |name: &String| {
+        discovery.completed_jobs.contains(name) && plan.declared_ports(name, None).is_empty()
+    };
+    let is_exempt = |name: &String| is_job(name) || plan.is_idle(name);
     let (mut groups, mut clusters) = (Vec::new(), Vec::<BTreeSet<String>>::new());
     let calls = cluster_calls(plan, discovery);
     for name in units.map(|unit| &unit.name).filter(|name| !is_exempt(name)) {

@@ -11,6 +11,7 @@ use crate::HostId;
 use crate::engine::Engine;
 use crate::kernel::packet::{Packet, PacketBody, TcpFlags};
 use crate::kernel::ports::EPHEMERAL;
+use crate::network::PacketOutcome;
 
 /// The latest contacts of all hosts. Hosts that share a network stack have those of its owner.
 /// Clones share their state.
@@ -40,8 +41,15 @@ impl Engine {
         self.control.contacts.record(host, peer, kind, Duration::from_nanos(self.elapsed_ns()));
     }
 
-    /// Records a packet between two hosts. `is_lost` is true if their link dropped it.
-    pub(crate) fn record_packet(&self, from: HostId, to: HostId, packet: &Packet, is_lost: bool) {
+    /// Records a packet between two hosts. `outcome` is what their link did with it.
+    pub(crate) fn record_packet(
+        &self,
+        from: HostId,
+        to: HostId,
+        packet: &Packet,
+        outcome: PacketOutcome,
+    ) {
+        let is_lost = outcome == PacketOutcome::Lost;
         let is_undelivered = is_lost || !self.hosts[to].is_online();
         let (flags, has_data) = match &packet.body {
             PacketBody::Arp(_) => (TcpFlags::default(), false),
@@ -61,7 +69,12 @@ impl Engine {
             self.record_contact(from, to, ContactKind::Request);
         } else if has_data && !is_undelivered {
             self.record_contact(from, to, ContactKind::Served);
-            self.record_contact(to, from, ContactKind::Response);
+            if let PacketOutcome::Arrives { at_ns } | PacketOutcome::Duplicated { at_ns, .. } =
+                outcome
+            {
+                let at = Duration::from_nanos(self.elapsed_ns() + (at_ns - self.now_ns));
+                self.control.contacts.record(to, from, ContactKind::Response, at);
+            }
         }
     }
 }

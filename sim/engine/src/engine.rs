@@ -16,6 +16,7 @@ use rustc_hash::FxHashMap;
 use slab::Slab;
 use squall_fault::ContactKind;
 use squall_host::Mutex;
+use squall_host::output::ProcessEvent;
 use squall_host::preemption::PreemptionLedger;
 
 use crate::alarm::{self, AlarmWaker};
@@ -142,6 +143,11 @@ impl Engine {
             preemptions: config.preemptions,
             packets: Vec::new(),
         }
+    }
+
+    pub(crate) fn observe_process(&mut self, id: HostId, event: ProcessEvent) {
+        let at = std::time::Duration::from_nanos(self.elapsed_ns());
+        (self.process_observer)(at, id, &self.hosts[id].name, event);
     }
 
     pub(crate) fn elapsed_ns(&self) -> u64 {
@@ -400,9 +406,13 @@ impl Engine {
         let timer_ns = kernel.io.timers.next_ns();
         let timer_ns = timer_ns.filter(|at_ns| host.timer_at_ns.is_none_or(|then| then > *at_ns));
         let listeners = std::mem::take(&mut kernel.io.listeners);
+        let has_unlistened = std::mem::take(&mut kernel.io.has_unlistened);
         let unrouted = std::mem::take(&mut kernel.io.unrouted);
         drop(kernel);
         host.timer_at_ns = timer_ns.or(host.timer_at_ns);
+        if has_unlistened {
+            self.record_contact(id, id, ContactKind::Unlisten);
+        }
         for listener in listeners {
             self.record_contact(id, HostId(listener), ContactKind::Listen);
         }
@@ -448,7 +458,7 @@ impl Engine {
             self.network.transmit(from, to, &packet, self.now_ns)
         });
         if let Some(to) = to.filter(|to| *to != from) {
-            self.record_packet(from, to, &packet, delivery == PacketOutcome::Lost);
+            self.record_packet(from, to, &packet, delivery);
         }
         let kind = match delivery {
             PacketOutcome::Arrives { .. } | PacketOutcome::Duplicated { .. } => TraceKind::Send,
@@ -497,7 +507,7 @@ impl Engine {
         for mut line in fresh.drain(..) {
             match line.stream {
                 LineStream::Writer(id) => writer = id,
-                LineStream::Process(event) => (self.process_observer)(line.host, event),
+                LineStream::Process(event) => self.observe_process(line.host, event),
                 stream => {
                     line.at_ns -= self.start_ns;
                     line.writer = std::mem::take(&mut writer);

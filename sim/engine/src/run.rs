@@ -72,7 +72,7 @@ impl Default for Config {
             stall_limit: Duration::from_secs(60), // a guest may compute for that long
             log_level: LevelFilter::INFO,
             reader: Box::new(|_, _| ()),
-            process_observer: Box::new(|_, _| ()),
+            process_observer: Box::new(|_, _, _, _| ()),
             trace: None,
             observer: None,
             preemptions: PreemptionLedger::default(),

@@ -19,6 +19,8 @@ pub enum ContactKind {
     Failure,
     /// Both mount the same shared volume.
     SharedVolume,
+    /// Its last listening TCP socket was closed. The peer is the host itself.
+    Unlisten,
     /// It began to listen on a TCP port. The peer is the listening container of the host.
     Listen,
 }

@@ -29,7 +29,7 @@ pub enum Event {
     /// A process in the container was killed for exceeding the memory limit.
     OomKilled,
     /// A process other than the container's main process was terminated by SIGSEGV, SIGABRT,
-    /// SIGBUS, SIGILL or SIGFPE. A SIGABRT from another process does not count.
+    /// SIGBUS, SIGILL, SIGFPE or SIGTRAP. A SIGABRT from another process does not count.
     ProcessCrashed {
         program: String,
         signal: String,

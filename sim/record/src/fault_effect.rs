@@ -109,11 +109,12 @@ impl<'a> FaultEffects<'a> {
         if fault.from_us > ended_us {
             return false;
         }
+        let is_kill = fault.event.event.ends_processes();
         // A process that starts after a kill is not its target.
-        let last_start_us = if fault.event.event.ends_processes() { fault.from_us } else { to_us };
+        let last_start_us = if is_kill { fault.from_us } else { to_us };
         let is_target =
             process.started_us <= last_start_us && self.targets(fault, process.container.as_str());
-        let is_stopped = fault.event.event.ends_processes() && process.terminator.is_some();
+        let is_stopped = is_kill && process.terminator.is_some();
         let contacts = self.contacts(process).filter(|it| it.at_us >= fault.from_us);
         let is_unanswered = |failure: &Contact| {
             let service = self.pods.service(failure.peer.as_str());
@@ -127,22 +128,43 @@ impl<'a> FaultEffects<'a> {
                 !same.any(|it| it.kind == Response && it.at_us > failure.at_us)
             }
         };
-        let is_failure =
-            |it: &&Contact| it.kind == Failure || (it.kind == Closed && it.at_us <= to_us);
+        let is_failure = |it: &&Contact| {
+            it.kind == Failure || (it.kind == Closed && is_kill && it.at_us <= to_us)
+        };
         (is_target && (is_stopped || !self.has_worked_since(process, to_us)))
             || contacts
                 .clone()
                 .filter(is_failure)
                 .any(|it| self.spans(fault, it) && is_unanswered(it))
-            || (ended_us <= to_us && self.depends_on_fault(fault, contacts.clone().collect()))
+            || (ended_us <= to_us
+                && self.depends_on_fault(fault, contacts.clone().collect(), ended_us))
     }
 
-    /// Returns true if one of `contacts` is with a target or over a link of the fault, or is with a
-    /// server for whose contacts that is true in turn.
-    fn depends_on_fault(&self, fault: &FaultInterval<'_>, mut contacts: Vec<&'a Contact>) -> bool {
+    /// Returns true if the fault had disturbed one of `contacts` by `at_us`, or in turn a contact of
+    /// a server among them. Latency, load and clock skew disturb only a request that is unanswered.
+    fn depends_on_fault(
+        &self,
+        fault: &FaultInterval<'_>,
+        mut contacts: Vec<&'a Contact>,
+        at_us: u64,
+    ) -> bool {
+        let only_delays = matches!(
+            fault.event.event.fault(),
+            Some(Fault::Link(_) | Fault::Host(HostFault::Clock(_) | HostFault::Stress(_)))
+        );
+        let is_disturbed = |contact: &Contact| {
+            let mut later = self
+                .record
+                .contacts_of(&contact.host, contact.at_us)
+                .take_while(|it| it.at_us <= at_us);
+            !only_delays
+                || contact.kind == Failure
+                || (contact.kind == Request
+                    && !later.any(|it| it.kind == Response && it.peer == contact.peer))
+        };
         let mut servers: BTreeSet<&Name> = BTreeSet::new();
         while let Some(contact) = contacts.pop() {
-            if self.spans(fault, contact) {
+            if self.spans(fault, contact) && is_disturbed(contact) {
                 return true;
             } else if matches!(contact.kind, Request | Response | Closed)
                 && servers.insert(&contact.peer)

@@ -111,6 +111,10 @@ pub struct RunRecord {
     /// Which hosts communicated. `None` on the real platforms, which cannot observe that.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub contacts: Option<BTreeSet<Contact>>,
+    /// When descendants of each container's main process were killed or exited with a non-zero
+    /// status, in time order. Recorded only in the simulation. Long lists lose part of their middle.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub child_failures_us: BTreeMap<Name, Vec<u64>>,
     pub log: Log,
     /// Simulated wall-clock time at the start of the run, in microseconds since the Unix epoch.
     #[serde(default)]

@@ -54,6 +54,7 @@ impl EditText for RunRecord {
             events,
             changes,
             contacts: _,
+            child_failures_us: _,
             log,
             epoch_us: _,
             origin,

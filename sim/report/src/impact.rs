@@ -64,7 +64,7 @@ fn while_down_clause(outages: &[FaultExposure<'_>], samples: &[&RequestRecord]) 
         [all @ .., last] if all.len() < NAMED_MAX => {
             format!(" while {} or {last} was down", all.join(", "))
         }
-        _ => format!(" while one of {} was down", names.len()),
+        _ => format!(" while some of {} services were down", names.len()),
     }
 }
 

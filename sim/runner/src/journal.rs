@@ -3,6 +3,7 @@
 //! The platform writes control plane events and process output, the runner writes faults, and the
 //! run record is built from the result. Lines and events are bounded; overflow is counted.
 
+mod children;
 mod messages;
 
 use std::collections::BTreeMap;
@@ -39,6 +40,7 @@ pub struct Journal(Mutex<JournalContents>, Mutex<Reports>);
 pub struct JournalContents {
     pub events: Vec<TimedEvent>,
     pub changes: Vec<StateChange>,
+    pub(crate) children: children::ChildLog,
     pub log: Log,
     /// Notes about things that the report's reader may not expect.
     pub notes: Vec<String>,
@@ -133,10 +135,15 @@ impl Journal {
         read(&inner.events, &inner.log)
     }
 
-    /// Returns a record that has only the events and state changes so far.
+    /// Returns a record that has only the events, state changes and failed children so far.
     pub fn timeline(&self) -> RunRecord {
-        let JournalContents { events, changes, .. } = &*self.0.lock();
-        RunRecord { events: events.clone(), changes: changes.clone(), ..RunRecord::default() }
+        let JournalContents { events, changes, children, .. } = &*self.0.lock();
+        RunRecord {
+            events: events.clone(),
+            changes: changes.clone(),
+            child_failures_us: children.failures_us.clone(),
+            ..RunRecord::default()
+        }
     }
 
     /// Returns a host's last log lines, and the error with which its process exited.

@@ -345,6 +345,7 @@ impl RunnerOutcome {
             events: kept.events,
             changes: kept.changes,
             contacts: self.contacts,
+            child_failures_us: kept.children.failures_us,
             log: kept.log,
             epoch_us: measured.epoch.as_micros() as u64,
             origin: Origin { description: self.scenario.description.clone(), ..Origin::default() },

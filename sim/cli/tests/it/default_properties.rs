@@ -43,6 +43,32 @@ fn service_that_does_not_start_after_a_kill_fails_to_recover() {
 }
 
 #[test]
+fn crash_loop_under_a_supervisor_does_not_pass() {
+    let child = "sh -c 'test -e /tmp/lock && exit 1; touch /tmp/lock; sleep 9999'";
+    let scenario = with_steps("8s", "{at: 2s, kill: tests, for: 1s}");
+    let Some(run) =
+        run("supervised", "", &format!("while :; do {child}; sleep 2; done"), &scenario)
+    else {
+        return;
+    };
+    assert!(run.expect("inconclusive", "services-recover")["passed"].is_null());
+}
+
+#[test]
+fn server_that_stops_listening_during_a_fault_does_not_pass() {
+    if !has_program("python3") {
+        return;
+    }
+    let server = "import socket, time; s = socket.create_server((str(), 80)); time.sleep(4)";
+    let scenario = with_steps("8s", "{at: 3s, kill: web, for: 2s}");
+    let Some(run) = run("closed", "", &format!("python3 -c '{server}'; sleep 9999"), &scenario)
+    else {
+        return;
+    };
+    assert!(run.expect("inconclusive", "services-recover")["passed"].is_null());
+}
+
+#[test]
 fn service_that_starts_at_the_third_attempt_passes_with_a_note() {
     let script =
         "echo >> /tmp/starts; case `wc -l < /tmp/starts` in 2|3) exit 1;; esac; sleep 9999";
@@ -71,6 +97,7 @@ fn exit_is_excused_only_by_a_fault_that_affected_the_process() {
         ("unrelated", "sleep 3", kill, "failed"),
         ("unrelated-partition", "sleep 3", partition, "failed"),
         ("recovered", &survivor, kill, "inconclusive"),
+        ("delayed", &survivor, "{at: 3s, latency: {delay: 1ms, target: web}}", "inconclusive"),
     ] {
         let script = format!("{once}; {work}; exit 1");
         let Some(run) = run(name, "", &script, &with_steps("15s", step)) else { return };

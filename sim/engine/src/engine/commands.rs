@@ -137,7 +137,7 @@ impl Engine {
         };
         spawn(&process);
         host.process = Some(process);
-        (self.process_observer)(id, ProcessEvent::Started { id: 0, parent: None });
+        self.observe_process(id, ProcessEvent::Started { id: 0, parent: None });
         if !is_powered {
             return self.end_process(id, &ProcessExit::Killed);
         }
@@ -167,7 +167,7 @@ impl Engine {
         host.wakers.clear();
         host.set_exit(exit);
         let is_success = matches!(exit, ProcessExit::Returned(Ok(())));
-        (self.process_observer)(id, ProcessEvent::Exited { id: 0, is_success });
+        self.observe_process(id, ProcessEvent::Exited { id: 0, is_success });
         self.check(id)?;
         let text = match exit {
             ProcessExit::Returned(Ok(())) => "status 0",

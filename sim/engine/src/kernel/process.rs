@@ -180,7 +180,10 @@ impl Kernel {
             }
             Some(KernelSocket::Listener(listener)) if listener.id == id => {
                 self.listeners.remove(&(listener.local.port(), listener.local.ip()));
+                let was_listening = self.is_listening(id);
                 self.sockets.remove(id.slot);
+                self.io.has_unlistened |=
+                    was_listening && !self.listeners.values().any(|id| self.is_listening(*id));
                 self.reset_unaccepted(id);
             }
             _ => {}

@@ -4,12 +4,13 @@
 use super::{ProcessId, Sandbox, ThreadId};
 use crate::tracee;
 
-const CRASH_SIGNALS: [(i32, &str); 5] = [
+const CRASH_SIGNALS: [(i32, &str); 6] = [
     (libc::SIGSEGV, "SIGSEGV"),
     (libc::SIGABRT, "SIGABRT"),
     (libc::SIGBUS, "SIGBUS"),
     (libc::SIGILL, "SIGILL"),
     (libc::SIGFPE, "SIGFPE"),
+    (libc::SIGTRAP, "SIGTRAP"),
 ];
 
 impl Sandbox {

@@ -148,6 +148,13 @@ impl FileSource {
 
     /// Reads a file as text. The error message does not include the path.
     pub fn read_text(&self, path: &str) -> Result<String, String> {
+        let text = launch::text(self.read_bytes(path)?).map_err(|error| error.to_string())?;
+        self.0.read.lock().insert(path.to_owned(), text.clone());
+        Ok(text)
+    }
+
+    /// Reads a file without making it an input of the plan.
+    pub fn read_bytes(&self, path: &str) -> Result<Vec<u8>, String> {
         let bytes = self.view().read(&self.find_inside(path)?).map_err(|error| match error.kind() {
             io::ErrorKind::NotFound => "no such file".to_owned(),
             io::ErrorKind::IsADirectory => "is a directory, not a file".to_owned(),
@@ -157,9 +164,7 @@ impl FileSource {
             ),
             _ => format!("cannot read: {error}"),
         })?;
-        let text = launch::text(bytes.to_vec()).map_err(|error| error.to_string())?;
-        self.0.read.lock().insert(path.to_owned(), text.clone());
-        Ok(text)
+        Ok(bytes.to_vec())
     }
 
     /// Returns true if the file has an execute bit set.

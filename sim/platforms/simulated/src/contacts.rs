@@ -69,7 +69,9 @@ impl ContactLog {
             shared.map(|hosts| ((hosts[0], ContactKind::SharedVolume), self.control.now()));
         for ((peer, kind), at) in self.control.contacts.latest(host).into_iter().chain(shared) {
             let peers = match kind {
-                ContactKind::Listen => self.names.get(&peer).map(std::slice::from_ref),
+                ContactKind::Listen | ContactKind::Unlisten => {
+                    self.names.get(&peer).map(std::slice::from_ref)
+                }
                 _ => self.users.get(&peer).map(Vec::as_slice),
             };
             for peer in peers.into_iter().flatten() {

@@ -200,7 +200,7 @@ fn run_plan(
         }),
         process_observer: Box::new({
             let journal = journal.clone();
-            move |host, event| journal.record_process(host, event)
+            move |at, host, name, event| journal.record_process(at, host, name, event)
         }),
         ..usual
     };

@@ -136,7 +136,8 @@ impl Journal {
     }
 
     /// Records the start or exit of a process. It must be called in order with the output.
-    pub fn record_process(&self, host: HostId, event: ProcessEvent) {
+    pub fn record_process(&self, at: Duration, host: HostId, name: &str, event: ProcessEvent) {
+        self.0.lock().children.record(micros(at), host, name, event);
         let reports = &mut *self.reports();
         match &reports.recorder {
             Some(recorder) => recorder.record_process(host, event),

@@ -74,7 +74,14 @@ pub(crate) fn evaluate(
 
 /// Decodes the exit status of a process that died of a signal which indicates a bug.
 pub(super) fn crash_signal(status: i32) -> Option<&'static str> {
-    let signals = [(4, "SIGILL"), (6, "SIGABRT"), (7, "SIGBUS"), (8, "SIGFPE"), (11, "SIGSEGV")];
+    let signals = [
+        (4, "SIGILL"),
+        (5, "SIGTRAP"),
+        (6, "SIGABRT"),
+        (7, "SIGBUS"),
+        (8, "SIGFPE"),
+        (11, "SIGSEGV"),
+    ];
     signals.into_iter().find(|(number, _)| status == 128 + number).map(|(_, name)| name)
 }
 

@@ -76,11 +76,14 @@ impl<'a> ExitCase<'_, 'a> {
         }
     }
 
-    /// Classifies a final exit with status 0, unless the container has evidently completed its work.
+    /// Classifies an exit with status 0, unless the container has evidently completed its work.
     fn success(&self) -> Option<(Class, String)> {
         let Self { effects, process, exit } = *self;
+        if exit.is_restarted {
+            return self.has(Listen).then(|| (Excused, " and was restarted".into()));
+        }
         // Kubernetes restarts all containers except those of jobs.
-        if exit.is_restarted || process.pod.is_some_and(|pod| pod.node.is_some()) {
+        if process.pod.is_some_and(|pod| pod.node.is_some()) {
             return None;
         } else if let Some(signal) = self.fatal_signal() {
             return Some((Unknown, format!(" after it received {signal}, and was not restarted")));

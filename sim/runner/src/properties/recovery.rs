@@ -101,8 +101,10 @@ impl RecoveryTimes {
             .filter(|it| it.ended_us() <= self.now_us && it.terminator != Some(Terminator::Step));
         let (early, ended): (Vec<&ProcessLife<'_>>, Vec<_>) =
             ended.partition(|it| it.ended_us() < self.first_us);
-        // A container that completed before the faults is restarted to repeat a job.
-        if early.iter().any(|it| it.exit.is_some_and(|exit| exit.status == 0)) {
+        // A container that completes regardless of the faults is restarted to repeat a job.
+        let is_success = |it: &&ProcessLife<'_>| it.exit.is_some_and(|exit| exit.status == 0);
+        let is_unaffected = lives.iter().all(|it| it.fault.is_none());
+        if early.iter().any(is_success) || (is_unaffected && ended.iter().any(is_success)) {
             return None;
         }
         let exit = ended.last().and_then(|it| it.exit);
@@ -123,9 +125,13 @@ impl RecoveryTimes {
         let listens =
             |it: &&ProcessLife<'a>| effects.contacts(it).any(|it| it.kind == ContactKind::Listen);
         let has_listened = lives.iter().any(|it| it.started_us < self.first_us && listens(it));
+        let children_us =
+            effects.record.child_failures_us.get(container).map_or(&[][..], Vec::as_slice);
         let (class, detail) = match (exit, down) {
             (Some(exit), _) if repeats > 1 && (down.is_some() || is_young_since(self.step_us)) => {
-                let class = if exit.status == 0 { Class::Unknown } else { Class::Violation };
+                let may_be_job =
+                    exit.status == 0 && (!has_listened || ended.last().is_some_and(listens));
+                let class = if may_be_job { Class::Unknown } else { Class::Violation };
                 let status = exit.status;
                 (class, format!("exited {repeats} times after healing, last with status {status}"))
             }
@@ -135,10 +141,14 @@ impl RecoveryTimes {
             _ if is_young_since(self.first_us) => {
                 (Class::Unknown, "has not run for long enough to show that it stays up".into())
             }
-            _ if has_listened && running.is_some_and(|it| !listens(it)) => (
-                Class::Unknown,
-                "was restarted, and does not listen on a port as it did before".into(),
-            ),
+            _ if has_listened && running.is_some_and(|it| !is_listening(effects, it)) => {
+                (Class::Unknown, "no longer listens on a port".into())
+            }
+            _ if is_recurring(children_us, self.step_us, self.now_us)
+                && !is_recurring(children_us, 0, self.first_us) =>
+            {
+                (Class::Unknown, "has child processes that keep failing after healing".into())
+            }
             _ => return None,
         };
         let awaits_restart = running.is_none() && repeats <= 1;
@@ -161,6 +171,22 @@ impl RecoveryTimes {
             },
         })
     }
+}
+
+fn is_listening<'a>(effects: &FaultEffects<'a>, process: &ProcessLife<'a>) -> bool {
+    let changes = effects
+        .contacts(process)
+        .filter(|it| matches!(it.kind, ContactKind::Listen | ContactKind::Unlisten));
+    changes.last().is_some_and(|it| it.kind == ContactKind::Listen)
+}
+
+/// Returns true if the sorted times between `from_us` and `to_us` continue until its end: the last
+/// one precedes it by at most twice the longest interval between them.
+fn is_recurring(times_us: &[u64], from_us: u64, to_us: u64) -> bool {
+    let [first, end] = [from_us, to_us].map(|us| times_us.partition_point(|it| *it < us));
+    let times_us = &times_us[first..end.max(first)];
+    let longest_us = times_us.windows(2).map(|pair| pair[1] - pair[0]).max();
+    times_us.last().zip(longest_us).is_some_and(|(last_us, us)| to_us - last_us <= 2 * us)
 }
 
 /// Returns true if a step stopped a container after an exit that no fault caused.

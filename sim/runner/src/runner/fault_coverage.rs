@@ -152,8 +152,11 @@ impl TrackedFault {
     ) -> Option<IneffectiveFault> {
         let is_observed = || {
             let influenced = record.influenced(pods, &self.targets, self.from_us);
-            let mut contacts =
-                record.contacts.iter().flatten().filter(|it| it.kind != ContactKind::Listen);
+            let mut contacts = record
+                .contacts
+                .iter()
+                .flatten()
+                .filter(|it| it.kind != ContactKind::Listen && it.host != it.peer);
             let is_later = |host: &Name, at_us| {
                 at_us >= self.from_us && influenced.contains(pods.service(host.as_str()))
             };

@@ -70,7 +70,7 @@ pub struct DefaultProperties {
     /// No container exits with a non-zero status, unless it was stopped, or it is restarted and a
     /// fault or the startup of a dependency explains the exit. Default: true.
     no_unexpected_exit: Either<bool, ExitSettings>,
-    /// No process dies of SIGSEGV, SIGABRT, SIGBUS, SIGILL or SIGFPE, unless a fault damaged its
+    /// No process dies of SIGSEGV, SIGABRT, SIGBUS, SIGILL, SIGFPE or SIGTRAP, unless a fault damaged its
     /// data. Default: true.
     pub no_crash: bool,
     /// No process is killed for exceeding its memory limit. Default: true.

@@ -308,7 +308,7 @@ impl SecretCollector {
             let text = value.text().unwrap_or_default();
             let decoded =
                 STANDARD.decode(text.replace(['\n', ' '], "")).ok().filter(|_| is_encoded);
-            let decoded = decoded.and_then(|bytes| String::from_utf8(bytes).ok());
+            let decoded = decoded.map(|bytes| String::from_utf8_lossy(&bytes).into_owned());
             self.add_secret_file(name, decoded.as_deref().unwrap_or(text));
         }
     }
@@ -335,7 +335,12 @@ impl SecretCollector {
     /// Scans a Compose file's `secrets`, `configs`, `env_file` and bind mounts, and a
     /// kustomization's generators. Planning does not necessarily read their files.
     fn scan_secret_objects(&mut self, root: &YamlNode, source: &FileSource, base: &BaseDirectory) {
-        let read = |path: &str| source.read_text(&base.resolve(path)).ok();
+        let read = |path: &str| {
+            let path = base.resolve(path);
+            let lossy =
+                || Some(String::from_utf8_lossy(&source.read_bytes(&path).ok()?).into_owned());
+            source.read_text(&path).ok().or_else(lossy)
+        };
         for (name, secret) in entries(root.get("secrets")) {
             let field = |key| text_at(secret, key).map(|text| self.interpolated(text));
             let value = (field("file").and_then(|path| read(&path)).or_else(|| field("content")))

@@ -137,6 +137,16 @@ fn passwords_in_connection_strings_and_response_bodies_are_masked() {
 }
 
 #[test]
+fn secret_that_is_not_utf8_is_masked() {
+    let directory = tempfile::tempdir().unwrap();
+    let compose = directory.path().join("compose.yaml");
+    std::fs::write(&compose, "services: {a: {image: a}}\nsecrets: {key: {file: k}}").unwrap();
+    std::fs::write(directory.path().join("k"), b"opensesame\xff\n").unwrap();
+    let secrets = Secrets::of_file(&compose, &Default::default());
+    assert_eq!(secrets.masked("opensesame\u{fffd}"), "${key}");
+}
+
+#[test]
 fn values_in_mounted_files_and_config_maps_are_masked() {
     let compose = "services: {a: {image: a, volumes: ['./conf:/conf']}}";
     for (name, text) in [
