@@ -20,7 +20,7 @@ phases:
 
 invariants:
   - recovers: {within: 40s}
-expected: {failures: [recovers]}
+expected: {failures: [recovers, services-recover]}
 
 variants:
   fixed:
