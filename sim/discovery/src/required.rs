@@ -26,9 +26,7 @@ enum ServiceKind {
 pub(crate) fn groups(plan: &ScenarioPlan, discovery: &Discovery) -> Vec<BTreeSet<String>> {
     let units = plan.outline.units.iter().filter(|unit| faults::is_target(plan, unit));
     // A server in a pipeline such as `api | tee log` exits with status 0 if it cannot start.
-    let is_job = |name: &String| {
-        discovery.completed_jobs.contains(name) && plan.declared_ports(name, None).is_empty()
-    };
+    let is_job = |name: &String| discovery.completed_jobs.contains(name) && !has_ports(plan, name);
     let is_exempt = |name: &String| is_job(name) || plan.is_idle(name);
     let (mut groups, mut clusters) = (Vec::new(), Vec::<BTreeSet<String>>::new());
     let calls = cluster_calls(plan, discovery);
@@ -96,4 +94,13 @@ fn known(container: &ContainerInfo) -> Option<&'static KnownImage> {
     let is_emulated = container.implementation == Implementation::Emulator;
     let by_image = container.image.as_deref().and_then(images::known);
     by_image.or_else(|| images::known(&container.program).filter(|_| is_emulated))
+}
+
+/// Returns true if a Compose file, and not only the image, declares a port for the service.
+fn has_ports(plan: &ScenarioPlan, name: &str) -> bool {
+    let PlannedSystem::Compose(system) = &plan.cluster else { return false };
+    let services = system.services.iter().filter(|service| service.name == name);
+    services
+        .map(|service| service.as_written())
+        .any(|it| !it.ports.is_empty() || !it.exposed.is_empty())
 }

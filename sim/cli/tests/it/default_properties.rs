@@ -59,12 +59,10 @@ fn server_that_stops_listening_during_a_fault_does_not_pass() {
     if !has_program("python3") {
         return;
     }
-    let server = "import socket, time; s = socket.create_server((str(), 80)); time.sleep(4)";
-    let scenario = with_steps("8s", "{at: 3s, kill: web, for: 2s}");
-    let Some(run) = run("closed", "", &format!("python3 -c '{server}'; sleep 9999"), &scenario)
-    else {
-        return;
-    };
+    let script = "python3 -m http.server 80 & sleep 4; kill $$!; sleep 9999";
+    let scenario = with_steps("8s", "{at: 3s, kill: web, for: 2s}")
+        + "\nclients: [{name: load, get: 'http://tests/none', rate: 1/s}]";
+    let Some(run) = run("closed", "", script, &scenario) else { return };
     assert!(run.expect("inconclusive", "services-recover")["passed"].is_null());
 }
 

@@ -104,7 +104,13 @@ impl RecoveryTimes {
         // A container that completes regardless of the faults is restarted to repeat a job.
         let is_success = |it: &&ProcessLife<'_>| it.exit.is_some_and(|exit| exit.status == 0);
         let is_unaffected = lives.iter().all(|it| it.fault.is_none());
-        if early.iter().any(is_success) || (is_unaffected && ended.iter().any(is_success)) {
+        let service = effects.pods.service(container.as_str());
+        let is_server = effects.record.contacts.iter().flatten().any(|it| {
+            it.kind == ContactKind::Served && effects.pods.service(it.host.as_str()) == service
+        });
+        if early.iter().any(is_success)
+            || (is_unaffected && !is_server && ended.iter().any(is_success))
+        {
             return None;
         }
         let exit = ended.last().and_then(|it| it.exit);
@@ -141,11 +147,15 @@ impl RecoveryTimes {
             _ if is_young_since(self.first_us) => {
                 (Class::Unknown, "has not run for long enough to show that it stays up".into())
             }
-            _ if has_listened && running.is_some_and(|it| !is_listening(effects, it)) => {
+            _ if is_server
+                && has_listened
+                && running.is_some_and(|it| !is_listening(effects, it)) =>
+            {
                 (Class::Unknown, "no longer listens on a port".into())
             }
-            _ if is_recurring(children_us, self.step_us, self.now_us)
-                && !is_recurring(children_us, 0, self.first_us) =>
+            _ if !is_unaffected
+                && children_us.first() > Some(&self.first_us)
+                && is_recurring(children_us, self.step_us, self.now_us) =>
             {
                 (Class::Unknown, "has child processes that keep failing after healing".into())
             }
