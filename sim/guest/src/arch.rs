@@ -15,9 +15,9 @@ mod native;
 
 pub(crate) use native::branch::{SETTLING_STEPS, branch_inputs, can_single_step};
 pub(crate) use native::cpu::{emulate_instruction, patch_code, patches_code, set_up_cpu};
-pub(crate) use native::fast_path::{FAST_SYSCALLS, patch_syscall_site};
+pub(crate) use native::fast_path::{HAS_FAST_PATH, patch_syscall_site};
 pub(crate) use native::store::{can_single_step_store, emulate_store};
 pub(crate) use native::{
     AUDIT_ARCH, CLONE_CHILD_TID_ARG, ELF_MACHINE, GUEST_CODE_ADDRESS, SHARED_DIRTY_KIB,
-    SYSCALL_NUMBERS_END, check_kernel, cpu_fingerprint,
+    SYSCALL_NUMBERS_END, SYSCALL_TABLE_COLUMN, check_kernel, cpu_fingerprint,
 };

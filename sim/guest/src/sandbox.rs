@@ -9,6 +9,7 @@
 //! | here | state and batches of ptrace stops |
 //! | `run_queue` | runnable threads and time slices |
 //! | `step` | running one thread to its next ptrace stop |
+//! | `classify` | which stops are scheduling points, and which are only observed |
 //! | `lifecycle` | clone, exec and exit |
 //! | `crash` | processes that are terminated by a signal such as SIGSEGV |
 //! | `wait` | blocking and waking threads |
@@ -31,6 +32,7 @@
 //! | `exec` | additional processes, as with `docker exec` |
 //! | `command`, `messages` | workload commands and Antithesis SDK messages |
 
+mod classify;
 mod command;
 mod crash;
 mod exec;
@@ -94,11 +96,9 @@ use crate::volume::VolumeMount;
 pub(crate) use exec::ExecSession;
 pub(crate) use ids::{FileMetadata, VirtualIds};
 use memory::{MemoryAccount, ProcessMemory};
-pub(crate) use mmap::MEMORY_SYSCALLS;
 use output::GuestOutput;
 pub use preempt::SearchEffort;
 use preempt::{NextSearch, PreemptionState};
-pub(crate) use read_write_open::READ_WRITE_OPEN_STOP;
 use run_queue::RunQueue;
 use timer::Timers;
 pub(crate) use wait::{FutexKey, ThreadWait};
@@ -107,7 +107,7 @@ use watchdog::Watchdog;
 /// Maximum ptrace stops per batch. A batch is the work done in one poll of the guest's task.
 const STOPS_PER_BATCH: u32 = 10;
 /// Virtual time charged per ptrace stop, including the computation before it.
-const STOP_NS: u64 = 1_000;
+pub(crate) const STOP_NS: u64 = 1_000;
 /// Virtual time charged for `execve`.
 const EXEC_NS: u64 = 500_000;
 const FORK_NS: u64 = 100_000;
@@ -347,7 +347,7 @@ impl Sandbox {
         let mut tracking_random = random.clone(); // tracking must not advance `random`
         if tracks_changes {
             store.start_tracking(tracking_random.branch())?;
-            plan.add_filter(crate::syscalls::changes::tracking_filter());
+            plan.add_filter(crate::syscalls::tracking_filter());
         }
         let pid = GuestHandle::current().cache.spawn(&plan, ProcessNamespaces::New);
         let pid = pid.map_err(Error::Start)?;

@@ -76,7 +76,7 @@ impl Sandbox {
         let exiting = || SpawnError::Process(rustix::io::Errno::SRCH.into());
         let init = self.processes[0].pidfd.as_ref().ok_or_else(exiting)?;
         if self.tracks_changes {
-            plan.add_filter(crate::syscalls::changes::tracking_filter());
+            plan.add_filter(crate::syscalls::tracking_filter());
         }
         let pid = GuestHandle::current().cache.spawn(&plan, ProcessNamespaces::Join(init))?;
         let process = self.add_process(pid, None);

@@ -8,8 +8,6 @@ use std::fs;
 use rustix::process::{PidfdGetfdFlags, pidfd_getfd};
 
 use super::{Sandbox, ThreadId};
-use crate::sysno;
-use crate::tracee::Syscall;
 
 /// Minimum number of buffers that are created between two checks.
 pub(super) const BUFFERS_PER_CHECK: usize = 64;
@@ -19,14 +17,6 @@ const PIPE_BYTES: u64 = 1 << 20;
 const SOCKET_BYTES: u64 = 256 << 10;
 /// Less queued data than this is ignored, so that memory usage is rarely measured.
 const IGNORED_BYTES: u64 = 4 << 20;
-
-/// Returns true if the syscall creates a pipe or a Unix socket.
-pub(super) fn creates_buffer(call: &Syscall) -> bool {
-    match call.number {
-        libc::SYS_socket => call.int(0) == libc::AF_UNIX,
-        number => matches!(number, sysno::SYS_pipe | libc::SYS_pipe2 | libc::SYS_socketpair),
-    }
-}
 
 impl Sandbox {
     /// Counts a buffer that the thread is about to create, and kills its process if the existing

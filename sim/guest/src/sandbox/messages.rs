@@ -4,7 +4,7 @@
 //! intercepted, so that it is read immediately before and after.
 
 use super::{Sandbox, SyscallResult};
-use crate::syscalls;
+use crate::syscalls::{self, Mode};
 use crate::tracee::Syscall;
 
 impl Sandbox {
@@ -29,7 +29,7 @@ impl Sandbox {
 
     /// Returns true for a syscall that is intercepted because it may truncate a message file.
     pub(crate) fn is_sdk_truncation(&self, call: &Syscall) -> bool {
-        self.messages.is_some() && syscalls::is_truncation(call)
+        self.messages.is_some() && syscalls::row(call.number).has_rule(Mode::Sdk, call)
     }
 }
 

@@ -1,4 +1,4 @@
-//! Observes the syscalls that map code, or create shared memory, kernel buffers or symlinks.
+//! Observes the syscalls that map code or create shared memory.
 //!
 //! Which of them stop depends on the local CPU, so they take no virtual time, are not traced and
 //! are not scheduling points.
@@ -6,50 +6,19 @@
 use std::fs::File;
 use std::os::unix::fs::MetadataExt;
 
-use super::{Sandbox, ThreadId, ThreadStatus, kernel_buffers};
+use super::{Sandbox, ThreadId};
 use crate::clock::{SCRATCH_ADDRESS, inject_from_scratch};
-use crate::sysno;
 use crate::tracee::{self, Registers, Syscall, ThreadStop};
 use crate::{arch, sys};
-
-/// The syscalls that are always observed. `mmap` is observed only for some arguments.
-pub(crate) const MEMORY_SYSCALLS: &[i64] =
-    numbers!(SYS_memfd_create SYS_shmget SYS_socketpair SYS_symlink SYS_symlinkat);
 
 /// `mmap` flags that allocate all pages at once.
 const POPULATE_FLAGS: u64 = (libc::MAP_POPULATE | libc::MAP_LOCKED) as u64;
 
 impl Sandbox {
-    /// Handles a seccomp stop with these registers, and returns the result of
-    /// [`Self::handle_stop`]. Returns `None` for all other syscalls.
-    pub(super) fn handle_memory_syscall(
-        &mut self,
-        thread: ThreadId,
-        entry: &Registers,
-    ) -> Option<bool> {
+    /// Handles the seccomp stop of such a syscall, and returns the result of [`Self::handle_stop`].
+    pub(super) fn handle_memory_syscall(&mut self, thread: ThreadId, entry: &Registers) -> bool {
         let (tid, call) = (self.threads[thread].tid, entry.syscall());
-        if kernel_buffers::creates_buffer(&call) {
-            self.count_kernel_buffer(thread);
-            if self.threads[thread].status == ThreadStatus::Dead {
-                return Some(true);
-            }
-        }
-        let is_symlink = matches!(call.number, sysno::SYS_symlink | libc::SYS_symlinkat);
-        if is_symlink {
-            self.observe_symlink(&tracee::read_c_string(tid, call.args[0]));
-            if self.tracks_changes {
-                self.clock.read_back();
-                self.track_change(thread, &call);
-            }
-        }
-        if is_symlink || call.number == libc::SYS_socketpair {
-            self.resume_transparently(thread);
-            return Some(false);
-        }
         let is_mmap = call.number == libc::SYS_mmap;
-        if !is_mmap && !MEMORY_SYSCALLS.contains(&call.number) {
-            return None;
-        }
         let [_, length, _, flags, fd, offset] = call.args;
         let has_flag = |flag: i32| is_mmap && flags as i32 & flag != 0;
         let has_file = is_mmap && !has_flag(libc::MAP_ANONYMOUS);
@@ -63,7 +32,7 @@ impl Sandbox {
                     self.track_change(thread, &call);
                 }
                 self.resume_transparently(thread);
-                return Some(false);
+                return false;
             }
             // The watchdog cannot interrupt the syscall below, so it must not allocate.
             tracee::set_registers(
@@ -73,7 +42,7 @@ impl Sandbox {
         }
         let Ok(exit) = tracee::run_to_syscall_stop(tid).and_then(|()| tracee::registers(tid))
         else {
-            return Some(self.handle_stop(thread, ThreadStop::Vanished));
+            return self.handle_stop(thread, ThreadStop::Vanished);
         };
         tracee::set_registers(tid, &exit.with_args_of(entry));
         let result = exit.result() as u64;
@@ -100,7 +69,7 @@ impl Sandbox {
             (_, Some(file)) => arch::patch_code(tid, &file, result..result + length, offset),
             _ => {}
         }
-        Some(self.handle_stop(thread, ThreadStop::Syscall))
+        self.handle_stop(thread, ThreadStop::Syscall)
     }
 
     /// Replaces a new anonymous shared mapping with that of a memfd. Otherwise its pages would be

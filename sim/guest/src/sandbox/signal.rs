@@ -4,14 +4,8 @@
 use super::{ProcessId, Sandbox, ThreadId, ThreadStatus};
 use crate::clock::{SCRATCH_ADDRESS, inject_from_scratch};
 use crate::entry::stop_signal;
+use crate::syscalls::{self, Property};
 use crate::{proc, sys, tracee};
-
-/// Syscalls that are restarted after a handler installed with `SA_RESTART` (signal(7)).
-const RESTARTED: &[i64] = numbers! {
-    SYS_write SYS_writev SYS_sendto SYS_sendmsg SYS_sendfile
-    SYS_read SYS_readv SYS_recvfrom SYS_recvmsg SYS_recvmmsg SYS_accept SYS_accept4 SYS_connect
-    SYS_wait4 SYS_waitid SYS_futex SYS_flock SYS_fcntl
-};
 
 /// Signals whose default action stops the process until SIGCONT.
 const STOP_SIGNALS: &[i32] = numbers!(SIGSTOP SIGTSTP SIGTTIN SIGTTOU);
@@ -165,7 +159,7 @@ impl Sandbox {
         // Syscalls with a timeout are not restarted. The deadline of a lock wait is only a retry
         // interval.
         let is_timed = own.wait.until_ns.is_some() && own.wait.lock_since.is_none();
-        let is_restarted = !is_timed && RESTARTED.contains(&number);
+        let is_restarted = !is_timed && syscalls::row(number).has(Property::Restarts);
         if has_written || is_restarted && flags & libc::SA_RESTART as u64 != 0 {
             self.restart(thread);
         } else {

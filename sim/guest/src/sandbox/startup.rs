@@ -15,6 +15,7 @@ use rustix::fs::{FileType, Stat};
 
 use super::{Sandbox, ThreadId, ThreadWait};
 use crate::handle::{StartupEvent, StartupOptions};
+use crate::syscalls::{self, Property};
 
 /// A unit of work in a program's startup.
 #[derive(Clone, Copy, Debug)]
@@ -144,7 +145,7 @@ impl Sandbox {
 
     /// Returns the wait for the time charged to a thread, if it is due before this syscall.
     pub(crate) fn startup_wait(&mut self, thread: ThreadId, syscall: i64) -> Option<ThreadWait> {
-        let is_last = matches!(syscall, libc::SYS_listen | libc::SYS_exit_group);
+        let is_last = syscalls::row(syscall).has(Property::EndsStartup);
         if self.threads[thread].startup_debt_ns < if is_last { 1 } else { WAIT_MIN_NS } {
             return None;
         }

@@ -1,12 +1,12 @@
 //! Runs one thread from one ptrace stop to the next.
 
+use super::classify::StopClass;
 use super::{
     EXEC_NS, FORK_NS, GuestThread, STOP_NS, Sandbox, SyscallResult, THREAD_NS, ThreadId,
     ThreadStatus,
 };
 use crate::arch;
-use crate::sys::ptrace::event_message;
-use crate::syscalls::{self, changes::TRACKING_STOP};
+use crate::syscalls;
 use crate::tracee::{self, Registers, RunUntil, Syscall, ThreadStop};
 
 impl Sandbox {
@@ -141,62 +141,51 @@ impl Sandbox {
     /// Handles a ptrace stop. Returns true if control goes back to the scheduler, or false if the
     /// thread was resumed.
     pub(super) fn handle_stop(&mut self, thread: ThreadId, stop: ThreadStop) -> bool {
-        if stop == ThreadStop::Syscall
-            && std::mem::take(&mut self.threads[thread].is_in_read_write_open)
-        {
-            self.check_read_write_open(thread);
-        }
-        if matches!(stop, ThreadStop::Syscall | ThreadStop::Signal(_)) && self.memory.is_near_limit
-        {
-            self.sample_memory(Some(thread));
-            if self.threads[thread].status == ThreadStatus::Dead {
-                return true;
-            }
-        }
-        if self.observe_stop(thread, stop) {
+        if self.check_stop(thread, stop) {
             return true;
         }
-        let is_memory_stop = stop == ThreadStop::Syscall
-            && !self.needs_syscall_stops(thread)
-            && !self.may_have_sync_fd(thread);
-        if stop == ThreadStop::Other || is_memory_stop || self.handle_file_stop(thread, stop) {
-            // These stops must have no effect, because some depend on wall-clock time.
-            self.resume_transparently(thread);
-            return false;
+        match self.classify_stop(thread, stop) {
+            StopClass::Ignored => {
+                self.resume_transparently(thread);
+                false
+            }
+            StopClass::Observed(entry) => self.observe_syscall(thread, &entry),
+            StopClass::Simulated(entry) => self.simulate_stop(thread, stop, entry),
         }
-        let (tid, process) = (self.threads[thread].tid, self.threads[thread].process);
-        let entry = if stop == ThreadStop::Seccomp { tracee::registers(tid).ok() } else { None };
-        if entry.is_some_and(|at| self.handle_read_write_open(thread, &at)) {
-            return false;
-        }
-        if let Some(is_over) = entry.and_then(|at| self.handle_memory_syscall(thread, &at)) {
-            return is_over;
+    }
+
+    /// Handles a stop that is part of the simulation, and returns the result of
+    /// [`Self::handle_stop`]. `entry` holds the registers at a seccomp stop.
+    fn simulate_stop(
+        &mut self,
+        thread: ThreadId,
+        stop: ThreadStop,
+        entry: Option<Registers>,
+    ) -> bool {
+        if entry.is_some_and(|at| self.account_syscall(thread, &at.syscall())) {
+            return true;
         }
         self.clock.read_back();
         if let Some(is_over) = self.handle_search_stop(thread, stop) {
             return is_over;
         }
+        let (tid, process) = (self.threads[thread].tid, self.threads[thread].process);
+        if let Some(entry) = entry.or_else(|| self.intercepted_entry(thread, stop)) {
+            self.record_syscall_entry(thread, entry);
+            return true;
+        }
         self.clock.advance(STOP_NS);
         match stop {
-            ThreadStop::Seccomp if self.record_syscall_entry(thread, entry) => return true,
             ThreadStop::Seccomp | ThreadStop::Other => {}
-            ThreadStop::Syscall => match self.threads[thread].exit_hook.take() {
-                Some(after) => {
+            ThreadStop::Syscall => {
+                if let Some(after) = self.threads[thread].exit_hook.take() {
                     if let Some(wait) = self.run_exit_hook(thread, after) {
                         self.block_thread(thread, wait);
                         return true;
                     }
                     self.maybe_start_search(thread, true);
                 }
-                None => {
-                    let entry = tracee::registers(tid)
-                        .ok()
-                        .filter(|at| self.is_intercepted_now(thread, at));
-                    if self.record_syscall_entry(thread, entry) {
-                        return true;
-                    }
-                }
-            },
+            }
             ThreadStop::Clone { child, is_vfork } => {
                 let child = self.handle_clone(thread, child);
                 self.clock.advance(match child {
@@ -244,31 +233,6 @@ impl Sandbox {
         false
     }
 
-    /// Handles a stop that serves only to observe file changes or to find synchronous writes, and
-    /// that must not affect the run. Returns false for any other stop.
-    fn handle_file_stop(&mut self, thread: ThreadId, stop: ThreadStop) -> bool {
-        let tid = self.threads[thread].tid;
-        match stop {
-            ThreadStop::Seccomp if self.tracks_changes => {
-                let is_tracking = event_message(tid).is_ok_and(|data| data == TRACKING_STOP);
-                if is_tracking && let Ok(registers) = tracee::registers(tid) {
-                    self.clock.read_back();
-                    self.track_change(thread, &registers.syscall());
-                }
-                is_tracking
-            }
-            ThreadStop::Syscall
-                if self.may_have_sync_fd(thread)
-                    && self.threads[thread].exit_hook.is_none()
-                    && !self.stops_at_every_syscall(thread) =>
-            {
-                self.count_sync_fd_stop(thread);
-                !tracee::registers(tid).is_ok_and(|at| self.is_intercepted_now(thread, &at))
-            }
-            _ => false,
-        }
-    }
-
     /// Resumes a thread with a signal. Returns true if the signal terminates its process.
     fn deliver(&mut self, thread: ThreadId, signal: i32) -> bool {
         self.record_signal_sender(thread, signal);
@@ -293,26 +257,13 @@ impl Sandbox {
         is_end
     }
 
-    /// Records the syscall at whose entry the thread is stopped, if any. Returns true if so.
-    fn record_syscall_entry(&mut self, thread: ThreadId, entry: Option<Registers>) -> bool {
-        let Some(registers) = entry else { return false };
+    /// Charges and records the intercepted syscall at whose entry the thread is stopped.
+    fn record_syscall_entry(&mut self, thread: ThreadId, registers: Registers) {
         let call = registers.syscall();
+        self.clock.advance(syscalls::row(call.number).cost_ns);
         self.trace(thread, &syscalls::SyscallDisplay(&call));
         let thread = &mut self.threads[thread];
         (thread.registers, thread.call) = (registers, Some(call));
-        true
-    }
-
-    /// Returns true at the entry of a syscall that is intercepted because of an active disk fault,
-    /// a synchronous fd or the process limit.
-    pub(super) fn is_intercepted_now(&self, thread: ThreadId, registers: &Registers) -> bool {
-        let call = registers.syscall();
-        let has_seccomp_stop = self.is_sdk_truncation(&call) || syscalls::has_sync_flag(&call);
-        registers.is_at_entry()
-            && !has_seccomp_stop
-            && (self.has_disk_fault && syscalls::is_disk_syscall(call.number)
-                || self.sync_write_target(thread, &call).is_some()
-                || self.is_at_process_limit() && syscalls::is_clone_syscall(call.number))
     }
 
     /// Runs the exit hook of a syscall that the kernel has executed.

@@ -10,10 +10,9 @@ use rustix::event::epoll::EventFlags;
 use rustix::fs::{FileType, OFlags};
 
 use super::{Sandbox, SyscallResult, ThreadId, ThreadWait};
-use crate::syscalls::SyscallBuffers;
+use crate::syscalls::{Property, SyscallBuffers, row};
 use crate::tracee::{self, Syscall, ThreadStop};
 
-const WRITES: &[i64] = numbers!(SYS_write SYS_sendto SYS_writev SYS_sendmsg SYS_sendfile);
 /// The kernel-internal errno of an interrupted syscall, visible to tracers.
 const ERESTARTSYS: i64 = 512;
 /// The bytes below the stack pointer that a function may use. arm64 has no red zone.
@@ -58,7 +57,7 @@ impl Sandbox {
         let mut words = call.split(' ');
         let number = words.next()?.parse().ok()?;
         let file = i32::from_str_radix(words.next()?.trim_start_matches("0x"), 16).ok()?;
-        if !WRITES.contains(&number) {
+        if !row(number).has(Property::BlocksWhenFull) {
             return None;
         }
         let file = self.socket_or_pipe(thread, file)?;
@@ -71,7 +70,7 @@ impl Sandbox {
     pub(super) fn interrupted_write(&self, thread: ThreadId) -> Option<OwnedFd> {
         let tid = self.threads[thread].tid;
         let (at, result) = tracee::interrupted_syscall(tid)?;
-        let call = Some(at.syscall()).filter(|it| WRITES.contains(&it.number))?;
+        let call = Some(at.syscall()).filter(|it| row(it.number).has(Property::BlocksWhenFull))?;
         let flags = match call.number {
             libc::SYS_sendto => call.int(3),
             libc::SYS_sendmsg => call.int(2),

@@ -1,6 +1,8 @@
 //! Decodes the buffer arguments of the read and write syscall families. Their layouts differ, so
 //! only this module parses them.
 
+use super::row::BufferLayout;
+use super::{Property, row};
 use crate::tracee::{self, Syscall};
 
 const IOV_MAX: u64 = 1_024;
@@ -13,17 +15,10 @@ impl SyscallBuffers {
     /// Returns the buffers of a read or write syscall, or `None` for any other syscall.
     pub(crate) fn from_syscall(tid: i32, call: &Syscall) -> Option<Self> {
         let [_, at, count, ..] = call.args;
-        Some(match call.number {
-            libc::SYS_read | libc::SYS_pread64 | libc::SYS_recvfrom => Self::single(at, count),
-            libc::SYS_write | libc::SYS_pwrite64 | libc::SYS_sendto => Self::single(at, count),
-            libc::SYS_readv | libc::SYS_preadv | libc::SYS_preadv2 => {
-                Self::from_iovecs(tid, at, count)
-            }
-            libc::SYS_writev | libc::SYS_pwritev | libc::SYS_pwritev2 => {
-                Self::from_iovecs(tid, at, count)
-            }
-            libc::SYS_recvmsg | libc::SYS_sendmsg => Self::from_msghdr(tid, at),
-            _ => return None,
+        Some(match row(call.number).buffers? {
+            BufferLayout::Single => Self::single(at, count),
+            BufferLayout::Iovecs => Self::from_iovecs(tid, at, count),
+            BufferLayout::Msghdr => Self::from_msghdr(tid, at),
         })
     }
 
@@ -83,10 +78,7 @@ impl SyscallBuffers {
 
 /// Returns true if a read or write syscall uses and advances the file offset.
 pub(super) fn moves_offset(call: &Syscall) -> bool {
-    const MOVING: &[i64] = numbers!(SYS_read SYS_readv SYS_write SYS_writev);
-    const OPTIONAL_OFFSET: &[i64] = numbers!(SYS_preadv2 SYS_pwritev2);
-    let has_none = call.args[3] as i64 == -1;
-    MOVING.contains(&call.number) || OPTIONAL_OFFSET.contains(&call.number) && has_none
+    !row(call.number).has(Property::HasOffset) || call.args[3] as i64 == -1
 }
 
 #[cfg(test)]

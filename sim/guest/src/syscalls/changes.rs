@@ -12,44 +12,10 @@ use std::{fs, io};
 use rustix::fs::{FileType, OFlags};
 use squall_disk::rollback::TreeChange;
 
-use super::{SyscallBuffers, bpf_instruction, buffers::moves_offset};
+use super::{Operation, SyscallBuffers, buffers::moves_offset, row};
 use crate::safe_open::GuestRoot;
 use crate::sandbox::{Sandbox, ThreadId};
-use crate::sysno;
 use crate::tracee::{self, Syscall};
-
-/// The `SECCOMP_RET_DATA` of a stop that only this filter requested. The main filter is installed
-/// later, so its data takes precedence.
-pub(crate) const TRACKING_STOP: u64 = 1;
-
-const TRACKED: &[i64] = numbers! {
-    SYS_write SYS_pwrite64 SYS_writev SYS_pwritev SYS_pwritev2 SYS_sendfile SYS_splice
-    SYS_copy_file_range SYS_ftruncate SYS_truncate SYS_fallocate SYS_creat SYS_rename SYS_renameat
-    SYS_renameat2 SYS_unlink SYS_unlinkat SYS_rmdir SYS_mkdir SYS_mkdirat SYS_link SYS_linkat
-    SYS_mknod SYS_mknodat
-};
-
-/// Builds the seccomp(2) program that stops the syscalls which can change a file.
-pub(crate) fn tracking_filter() -> Vec<u8> {
-    let load = |at| bpf_instruction(libc::BPF_LD | libc::BPF_W | libc::BPF_ABS, at, 0, 0);
-    let jump = |test, value, yes, no| bpf_instruction(libc::BPF_JMP | test, value, yes, no);
-    let [allow, stop] = [libc::SECCOMP_RET_ALLOW, libc::SECCOMP_RET_TRACE | TRACKING_STOP as u32]
-        .map(|action| bpf_instruction(libc::BPF_RET, action, 0, 0));
-    let creates = (libc::O_CREAT | libc::O_TRUNC) as u32;
-    let mut program = vec![load(0)];
-    for (number, argument, test, value, [yes, no]) in [
-        (libc::SYS_openat, 2, libc::BPF_JSET, creates, [stop, allow]),
-        (sysno::SYS_open, 1, libc::BPF_JSET, creates, [stop, allow]),
-    ] {
-        let is_number = jump(libc::BPF_JEQ, number as u32, 0, 4);
-        program.extend([is_number, load(16 + 8 * argument), jump(test, value, 0, 1), yes, no]);
-    }
-    for number in TRACKED {
-        program.extend([jump(libc::BPF_JEQ, *number as u32, 0, 1), stop]);
-    }
-    program.push(allow);
-    program.concat()
-}
 
 impl Sandbox {
     /// Records the file change, if any, of a syscall that the kernel is about to execute.
@@ -100,19 +66,21 @@ impl Sandbox {
 
     fn decode_fd_change(&self, thread: ThreadId, call: &Syscall) -> Option<TreeChange> {
         let [_, second, third, fourth, _, sixth] = call.args;
-        let path = |index| Some(self.regular_file(thread, call.int(index))?.1);
-        Some(match call.number {
-            libc::SYS_ftruncate => match path(0)? {
+        let row = row(call.number);
+        let file = row.file().filter(|file| file.path_index().is_none())?;
+        let path = || Some(self.regular_file(thread, file.fd(call))?.1);
+        Some(match row.operation {
+            Operation::Truncate => match path()? {
                 // The removal must not be undone without the truncation.
                 path if is_deleted(&path) => TreeChange::Commit,
                 path => TreeChange::Resize { path, len: second },
             },
-            libc::SYS_fallocate if call.int(1) != libc::FALLOC_FL_KEEP_SIZE => {
+            Operation::Allocate if call.int(1) != libc::FALLOC_FL_KEEP_SIZE => {
                 let len = if call.int(1) == 0 { 0 } else { fourth };
-                TreeChange::Allocate { path: path(0)?, zeroed: third..third.saturating_add(len) }
+                TreeChange::Allocate { path: path()?, zeroed: third..third.saturating_add(len) }
             }
-            libc::SYS_mmap if call.int(2) & libc::PROT_WRITE != 0 => {
-                TreeChange::Map { path: path(4)?, range: sixth..sixth.saturating_add(second) }
+            Operation::Map if call.int(2) & libc::PROT_WRITE != 0 => {
+                TreeChange::Map { path: path()?, range: sixth..sixth.saturating_add(second) }
             }
             _ => return None,
         })
@@ -121,21 +89,18 @@ impl Sandbox {
 
 /// Returns the fd that a syscall writes to.
 pub(super) fn written_fd(call: &Syscall) -> Option<i32> {
-    const TO_FIRST: &[i64] =
-        numbers!(SYS_write SYS_pwrite64 SYS_writev SYS_pwritev SYS_pwritev2 SYS_sendfile);
-    match call.number {
-        libc::SYS_splice | libc::SYS_copy_file_range => Some(call.int(2)),
-        number => TO_FIRST.contains(&number).then(|| call.int(0)),
-    }
+    let row = row(call.number);
+    row.file().filter(|_| row.operation == Operation::Write).map(|file| file.fd(call))
 }
 
 /// Returns the flags of a syscall that opens a file.
 pub(crate) fn open_flags(tid: i32, call: &Syscall) -> Option<i32> {
-    match call.number {
-        sysno::SYS_open => Some(call.int(1)),
-        libc::SYS_openat => Some(call.int(2)),
-        libc::SYS_openat2 => Some(tracee::read_words::<1>(tid, call.args[2])[0] as i32),
-        sysno::SYS_creat => Some(libc::O_CREAT | libc::O_TRUNC),
+    match row(call.number).operation {
+        Operation::Open(Some(flags)) => Some(call.int(flags)),
+        Operation::Open(None) if call.number == libc::SYS_openat2 => {
+            Some(tracee::read_words::<1>(tid, call.args[2])[0] as i32)
+        }
+        Operation::Open(None) => Some(libc::O_CREAT | libc::O_TRUNC),
         _ => None,
     }
 }
@@ -156,32 +121,23 @@ fn is_deleted(path: &Path) -> bool {
 
 /// Decodes a syscall with path arguments. Fails if it may change a file that cannot be identified.
 fn decode_path_change(tid: i32, call: &Syscall) -> io::Result<Option<TreeChange>> {
-    // Each path as the argument indices of its directory fd and its name.
-    let arguments: &[(Option<usize>, usize)] = match call.number {
-        sysno::SYS_open | sysno::SYS_creat | libc::SYS_truncate | sysno::SYS_mknod => &[(None, 0)],
-        sysno::SYS_unlink | sysno::SYS_rmdir | sysno::SYS_mkdir => &[(None, 0)],
-        libc::SYS_openat | libc::SYS_openat2 | libc::SYS_mknodat => &[(Some(0), 1)],
-        libc::SYS_unlinkat | libc::SYS_mkdirat => &[(Some(0), 1)],
-        sysno::SYS_link | sysno::SYS_symlink => &[(None, 1)],
-        libc::SYS_symlinkat => &[(Some(1), 2)],
-        libc::SYS_linkat => &[(Some(2), 3)],
-        sysno::SYS_rename => &[(None, 0), (None, 1)],
-        libc::SYS_renameat | libc::SYS_renameat2 => &[(Some(0), 1), (Some(2), 3)],
-        _ => return Ok(None),
-    };
+    let row = row(call.number);
+    if row.change_condition().is_none() || row.file().and_then(|it| it.path_index()).is_none() {
+        return Ok(None);
+    }
     let flags = open_flags(tid, call);
     if flags.is_some_and(|flags| flags & (libc::O_CREAT | libc::O_TRUNC) == 0) {
         return Ok(None);
     }
     let new_len = match flags {
         Some(flags) => (flags & libc::O_TRUNC != 0).then_some(0),
-        None => (call.number == libc::SYS_truncate).then_some(call.args[1]),
+        None => (row.operation == Operation::Truncate).then_some(call.args[1]),
     };
     let root = GuestRoot::new(format!("/proc/{tid}/root").as_ref())?;
     let (mut paths, mut replaces) = (Vec::new(), false);
-    for (directory, name) in arguments {
-        let directory = directory.map_or(libc::AT_FDCWD, |index| call.int(index));
-        let path = absolute_path(tid, directory, call.args[*name])?;
+    for file in row.files {
+        let Some(name) = file.path(call) else { continue };
+        let path = absolute_path(tid, file.fd(call), name)?;
         if (flags.is_some() || new_len.is_some())
             && let Ok(path) = root.real_path(&path)
         {

@@ -3,20 +3,13 @@
 use std::path::{Path, PathBuf};
 
 use squall_fault::failpoint::SyscallClass;
-use squall_host::disk::ExternalAccess;
 
 use super::changes::written_fd;
-use super::files::{decode_modification, fd_path, on_disk};
+use super::files::{file_path, on_disk};
+use super::{Operation, row};
 use crate::events::SyscallEvent;
 use crate::sandbox::{Sandbox, ThreadId};
 use crate::tracee::Syscall;
-
-const SENDS: &[i64] = numbers!(SYS_sendto SYS_sendmsg SYS_sendmmsg);
-const MODIFICATIONS: &[i64] = numbers! {
-    SYS_ftruncate SYS_truncate SYS_unlink SYS_unlinkat SYS_rmdir SYS_rename SYS_renameat
-    SYS_renameat2
-};
-const LOCK_COMMANDS: &[i32] = numbers!(F_SETLK F_SETLKW F_OFD_SETLK F_OFD_SETLKW);
 
 /// Returns true if the syscall writes to an fd, which may be stdout or stderr.
 pub(crate) fn is_write(call: &Syscall) -> bool {
@@ -29,29 +22,19 @@ pub(crate) fn decode(
     thread: ThreadId,
     call: &Syscall,
 ) -> Option<SyscallEvent> {
-    if let Some(fd) = written_fd(call).or(SENDS.contains(&call.number).then(|| call.int(0))) {
-        return decode_write(sandbox, thread, fd);
-    }
-    let first_fd = || fd_path(sandbox, thread, call.int(0));
-    let (class, path) = match call.number {
-        libc::SYS_fsync | libc::SYS_fdatasync => (SyscallClass::Sync, first_fd()?),
-        libc::SYS_msync if call.int(2) & libc::MS_SYNC == 0 => return None,
-        libc::SYS_sync | libc::SYS_syncfs | libc::SYS_msync => (SyscallClass::Sync, "/".into()),
-        libc::SYS_flock => (SyscallClass::Lock, first_fd()?),
-        libc::SYS_fcntl if LOCK_COMMANDS.contains(&call.int(1)) => {
-            (SyscallClass::Lock, first_fd()?)
+    let row = row(call.number);
+    let class = match row.operation {
+        Operation::Write | Operation::Send => {
+            return decode_write(sandbox, thread, row.file()?.fd(call));
         }
-        number if MODIFICATIONS.contains(&number) => {
-            let (access, path) = decode_modification(sandbox, thread, call);
-            let class = match access {
-                ExternalAccess::Truncate => SyscallClass::Truncate,
-                ExternalAccess::Remove => SyscallClass::Remove,
-                _ => SyscallClass::Rename,
-            };
-            (class, path?)
-        }
+        Operation::Sync(condition) if condition.holds(call) => SyscallClass::Sync,
+        Operation::Lock(condition) if condition.holds(call) => SyscallClass::Lock,
+        Operation::Truncate => SyscallClass::Truncate,
+        Operation::Remove => SyscallClass::Remove,
+        Operation::Rename => SyscallClass::Rename,
         _ => return None,
     };
+    let path = if row.files.is_empty() { "/".into() } else { file_path(sandbox, thread, call)? };
     Some(SyscallEvent::File(class, path_text(&path)))
 }
 

@@ -12,7 +12,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::arch::{FAST_SYSCALLS, patch_syscall_site};
+use crate::arch::{HAS_FAST_PATH, patch_syscall_site};
 use crate::sandbox::{Sandbox, SyscallResult, ThreadId};
 use crate::tracee::Syscall;
 
@@ -42,7 +42,7 @@ impl Sandbox {
 
     /// Passes through a syscall that the fast path could have executed.
     pub(super) fn count_unnecessary_stop(&mut self, thread: ThreadId) -> SyscallResult {
-        if FAST_SYSCALLS.is_empty() {
+        if !HAS_FAST_PATH {
             return SyscallResult::PassThrough;
         }
         let own = &self.threads[thread];

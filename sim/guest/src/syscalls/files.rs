@@ -11,7 +11,7 @@ use bytes::Bytes;
 use squall_host::disk::ExternalAccess;
 
 use super::buffers::{SyscallBuffers, moves_offset};
-use super::user;
+use super::{Operation, row, user};
 use crate::clock::S;
 use crate::filesystem::GuestFiles;
 use crate::proc;
@@ -20,23 +20,17 @@ use crate::sandbox::{
     CompletionHook, HandlerResult, Sandbox, SyscallResult, ThreadId, ThreadWait, fail,
 };
 use crate::settings::GuestUser;
-use crate::sysno;
 use crate::tracee::{self, Syscall};
 
 /// Handles `chmod` and `utime` variants by recording the virtual time of the change. gunicorn
 /// workers use such timestamps as a heartbeat, and health checks use them to detect progress.
 pub(super) fn touch(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> SyscallResult {
     let pid = sandbox.process(thread).pid;
-    let (directory, name) = match call.number {
-        sysno::SYS_chmod | sysno::SYS_utime | sysno::SYS_utimes => (libc::AT_FDCWD, call.args[0]),
-        libc::SYS_fchmod => (call.int(0), 0),
-        _ => (call.int(0), call.args[1]),
-    };
-    let file = match name {
-        0 => Some(format!("/proc/{pid}/fd/{directory}")),
-        name => resolve_path_arg(sandbox, thread, directory, name)
+    let file = row(call.number).file().and_then(|file| match file.path(call) {
+        None | Some(0) => Some(format!("/proc/{pid}/fd/{}", file.fd(call))),
+        Some(_) => file_path(sandbox, thread, call)
             .map(|path| format!("/proc/{pid}/root{}", path.display())),
-    };
+    });
     SyscallResult::PassThroughThen(Box::new(move |sandbox, _, result| {
         let about = file.filter(|_| result == 0).and_then(|file| fs::metadata(file).ok());
         if let Some(about) = about {
@@ -161,16 +155,8 @@ fn is_mounted(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall, system: u
     if let Some(known) = sandbox.metadata.is_bind_mount_by_device.get(&system) {
         return *known;
     }
-    let (directory, name) = match call.number {
-        sysno::SYS_stat | sysno::SYS_lstat => (libc::AT_FDCWD, Some(call.args[0])),
-        libc::SYS_fstat => (call.int(0), None),
-        _ => (call.int(0), Some(call.args[1])),
-    };
     let pid = sandbox.process(thread).pid;
-    let path = match name {
-        Some(name) => resolve_path_arg(sandbox, thread, directory, name),
-        None => fd_path(sandbox, thread, directory),
-    };
+    let path = file_path(sandbox, thread, call);
     let mount = |path: &Path, is_link| {
         GuestRoot::new(format!("/proc/{pid}/root").as_ref()).ok()?.mount_ids(path, is_link)
     };
@@ -231,16 +217,14 @@ pub(super) fn disk_fd_path(sandbox: &Sandbox, thread: ThreadId, fd: i32) -> Opti
     fd_path(sandbox, thread, fd).filter(|path| !sandbox.is_on_tmpfs(thread, path))
 }
 
-/// Resolves a path argument against a directory fd or the working directory.
-fn resolve_path_arg(
-    sandbox: &Sandbox,
-    thread: ThreadId,
-    directory: i32,
-    name: u64,
-) -> Option<PathBuf> {
+/// Returns the path of a syscall's file, or `None` if it is not on the disk. For a rename, this is
+/// the new name.
+pub(super) fn file_path(sandbox: &Sandbox, thread: ThreadId, call: &Syscall) -> Option<PathBuf> {
+    let file = row(call.number).file()?;
+    let Some(name) = file.path(call) else { return fd_path(sandbox, thread, file.fd(call)) };
     let name = tracee::read_c_string(sandbox.threads[thread].tid, name);
     let pid = sandbox.process(thread).pid;
-    let directory = match directory {
+    let directory = match file.fd(call) {
         _ if name.starts_with('/') => PathBuf::new(),
         libc::AT_FDCWD => fs::read_link(format!("/proc/{pid}/cwd")).ok()?,
         directory => fs::read_link(format!("/proc/{pid}/fd/{directory}")).ok()?,
@@ -323,7 +307,8 @@ pub(super) fn write(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> 
 /// Handles a read during a disk fault: the kernel executes it, then the simulated disk sees the
 /// data.
 pub(super) fn read(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> HandlerResult {
-    let path = disk_fd_path(sandbox, thread, call.int(0)).ok_or(SyscallResult::PassThrough)?;
+    let path = sandbox.has_disk_fault.then(|| disk_fd_path(sandbox, thread, call.int(0)));
+    let path = path.flatten().ok_or(SyscallResult::PassThrough)?;
     let call = *call;
     Ok(SyscallResult::PassThroughThen(Box::new(move |sandbox, thread, result| {
         let Ok(length @ 1..) = usize::try_from(result) else {
@@ -417,36 +402,14 @@ fn sort_dirents(listed: &[u8], mut number: impl FnMut(u64) -> u64) -> Vec<u8> {
     ordered
 }
 
-/// Returns the operation and the path of a truncation, removal or rename.
-pub(super) fn decode_modification(
-    sandbox: &Sandbox,
-    thread: ThreadId,
-    call: &Syscall,
-) -> (ExternalAccess, Option<PathBuf>) {
-    let [first, second, _, fourth, ..] = call.args;
-    let here = libc::AT_FDCWD;
-    match call.number {
-        libc::SYS_ftruncate => (ExternalAccess::Truncate, fd_path(sandbox, thread, call.int(0))),
-        libc::SYS_truncate => {
-            (ExternalAccess::Truncate, resolve_path_arg(sandbox, thread, here, first))
-        }
-        libc::SYS_unlinkat => {
-            (ExternalAccess::Remove, resolve_path_arg(sandbox, thread, call.int(0), second))
-        }
-        sysno::SYS_unlink | sysno::SYS_rmdir => {
-            (ExternalAccess::Remove, resolve_path_arg(sandbox, thread, here, first))
-        }
-        // Disk rules match the new name.
-        sysno::SYS_rename => {
-            (ExternalAccess::Rename, resolve_path_arg(sandbox, thread, here, second))
-        }
-        _ => (ExternalAccess::Rename, resolve_path_arg(sandbox, thread, call.int(2), fourth)),
-    }
-}
-
 /// Handles truncation, removal and renaming during a disk fault.
 pub(super) fn modify(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> HandlerResult {
-    let (access, path) = decode_modification(sandbox, thread, call);
+    let access = match row(call.number).operation {
+        Operation::Truncate => ExternalAccess::Truncate,
+        Operation::Remove => ExternalAccess::Remove,
+        _ => ExternalAccess::Rename,
+    };
+    let path = sandbox.has_disk_fault.then(|| file_path(sandbox, thread, call)).flatten();
     let path = path.filter(|path| !sandbox.is_on_tmpfs(thread, path));
     let path = path.ok_or(SyscallResult::PassThrough)?;
     let decide = |_: &mut Sandbox, _, result: DiskResult| match result {

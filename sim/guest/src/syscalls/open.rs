@@ -2,7 +2,7 @@
 
 use std::str;
 
-use super::procfs;
+use super::{procfs, row};
 use crate::sandbox::{Sandbox, SyscallResult, ThreadId};
 use crate::tracee::{self, Syscall};
 
@@ -13,7 +13,9 @@ pub(super) fn open(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> S
 /// Handles `readlink`: virtualizes the inode number in /proc/[pid]/fd links such as
 /// `socket:[4711]`.
 pub(super) fn readlink(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> SyscallResult {
-    let first = usize::from(call.number == libc::SYS_readlinkat);
+    let Some(first) = row(call.number).file().and_then(|file| file.path_index()) else {
+        return SyscallResult::PassThrough;
+    };
     let [name, place, room] = [0, 1, 2].map(|index| call.args[first + index]);
     let tid = sandbox.threads[thread].tid;
     let path = tracee::read_c_string(tid, name);

@@ -10,24 +10,26 @@ use std::sync::atomic::Ordering;
 use rustix::fs::PROC_SUPER_MAGIC;
 use squall_fault::SeededRandom;
 
+use super::changes::open_flags;
+use super::row;
 use crate::arch::SHARED_DIRTY_KIB;
 use crate::clock::S;
 use crate::machine::procfs::{self, ProcContents, ProcPath, ProcState};
 use crate::proc;
 use crate::sandbox::{Sandbox, SyscallResult, ThreadId};
 use crate::sockets::listing::{SocketFamily, route};
-use crate::sysno;
 use crate::tracee::{self, Syscall};
 
 /// Handles a read-only open. Returns `None` if its path does not lead to /proc.
 pub(super) fn open(sandbox: &Sandbox, thread: ThreadId, call: &Syscall) -> Option<SyscallResult> {
     let tid = sandbox.threads[thread].tid;
-    let path_index = usize::from(call.number != sysno::SYS_open);
-    let path = tracee::read_c_string(tid, call.args[path_index]);
+    let file = row(call.number).file()?;
+    let address = file.path(call)?;
+    let path = tracee::read_c_string(tid, address);
     let starts_in_procfs = || {
-        let directory = match call.int(0) {
-            fd if path_index == 1 && fd != libc::AT_FDCWD => format!("/proc/{tid}/fd/{fd}"),
-            _ => format!("/proc/{tid}/cwd"),
+        let directory = match file.fd(call) {
+            libc::AT_FDCWD => format!("/proc/{tid}/cwd"),
+            fd => format!("/proc/{tid}/fd/{fd}"),
         };
         rustix::fs::statfs(directory).is_ok_and(|it| it.f_type == PROC_SUPER_MAGIC)
     };
@@ -36,14 +38,11 @@ pub(super) fn open(sandbox: &Sandbox, thread: ThreadId, call: &Syscall) -> Optio
     if !is_suspect && (path.starts_with('/') || !starts_in_procfs()) {
         return None;
     }
-    let flags = match call.number {
-        libc::SYS_openat2 => tracee::read_words::<1>(tid, call.args[2])[0],
-        _ => call.args[path_index + 1],
-    };
-    if flags as i32 & (libc::O_ACCMODE | libc::O_PATH) != libc::O_RDONLY {
+    let flags = open_flags(tid, call)?;
+    if flags & (libc::O_ACCMODE | libc::O_PATH) != libc::O_RDONLY {
         return None;
     }
-    let empty_string = call.args[path_index] + path.len() as u64;
+    let empty_string = address + path.len() as u64;
     Some(SyscallResult::PassThroughThen(Box::new(move |sandbox, thread, result| {
         let contents = match i32::try_from(result).ok()? {
             fd @ 0.. => sandbox.contents_of_proc_fd(thread, fd)?,
@@ -120,8 +119,8 @@ impl Sandbox {
 
     /// Creates a memfd in the guest, and returns its fd or a negative errno. `name` points to a
     /// string in guest memory.
-    fn open_memfd(&self, thread: ThreadId, name: u64, open_flags: u64, contents: &[u8]) -> i64 {
-        let flags = if open_flags as i32 & libc::O_CLOEXEC == 0 { 0 } else { libc::MFD_CLOEXEC };
+    fn open_memfd(&self, thread: ThreadId, name: u64, open_flags: i32, contents: &[u8]) -> i64 {
+        let flags = if open_flags & libc::O_CLOEXEC == 0 { 0 } else { libc::MFD_CLOEXEC };
         let fd = self.inject_syscall(thread, libc::SYS_memfd_create, [name, flags.into()]);
         if let Some(file) = self.dup_guest_fd(thread, fd as i32) {
             let _ = File::from(file).write_all_at(contents, 0); // a small write to a memfd does not fail

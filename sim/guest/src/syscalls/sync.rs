@@ -17,7 +17,7 @@ use crate::sandbox::{HandlerResult, Sandbox, SyscallResult, ThreadId, ThreadWait
 use crate::tracee::Syscall;
 
 /// The `pwritev2` flags that make one write synchronous.
-pub(super) const SYNC_WRITE_FLAGS: i32 = libc::RWF_SYNC | libc::RWF_DSYNC;
+const SYNC_WRITE_FLAGS: i32 = libc::RWF_SYNC | libc::RWF_DSYNC;
 /// Number of syscall stops between checks of whether a process still has a synchronous fd.
 const STOPS_PER_FD_CHECK: u32 = 1_024;
 
@@ -54,7 +54,7 @@ fn syncs_only_tmpfs(sandbox: &Sandbox, thread: ThreadId, call: &Syscall) -> bool
 }
 
 /// Returns true for a `pwritev2` whose flags make it synchronous.
-pub(crate) fn has_sync_flag(call: &Syscall) -> bool {
+fn has_sync_flag(call: &Syscall) -> bool {
     call.number == libc::SYS_pwritev2 && call.int(5) & SYNC_WRITE_FLAGS != 0
 }
 

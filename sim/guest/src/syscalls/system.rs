@@ -57,9 +57,10 @@ pub(super) fn simulated_file_system(
     call: &Syscall,
 ) -> Option<u64> {
     let tid = sandbox.threads[thread].tid;
-    let path = match call.number {
-        libc::SYS_fstatfs => std::fs::read_link(format!("/proc/{tid}/fd/{}", call.int(0))).ok()?,
-        _ => tracee::read_c_string(tid, call.args[0]).into(),
+    let file = super::row(call.number).file()?;
+    let path = match file.path(call) {
+        Some(address) => tracee::read_c_string(tid, address).into(),
+        None => std::fs::read_link(format!("/proc/{tid}/fd/{}", file.fd(call))).ok()?,
     };
     sysfs::file_system_magic(&path)
 }

@@ -12,7 +12,7 @@ use crate::sys::arch::native::can_trap_counter;
 
 /// arm64 has no fast path: every read and poll makes a ptrace stop.
 pub(super) mod fast_path {
-    pub(crate) const FAST_SYSCALLS: &[i64] = &[];
+    pub(crate) const HAS_FAST_PATH: bool = false;
 
     pub(crate) fn patch_syscall_site(_tid: i32, _site: u64, _number: u32) -> Option<()> {
         None
@@ -23,6 +23,8 @@ pub(super) mod fast_path {
 pub(crate) const AUDIT_ARCH: u32 = 0xc000_00b7;
 /// No other ABI shares [`AUDIT_ARCH`].
 pub(crate) const SYSCALL_NUMBERS_END: u32 = 1 << 31;
+/// The index of this architecture in the numbers of a syscall table row.
+pub(crate) const SYSCALL_TABLE_COLUMN: usize = 1;
 /// The index of the `child_tid` argument of clone(2).
 pub(crate) const CLONE_CHILD_TID_ARG: usize = 4;
 pub(crate) const ELF_MACHINE: u16 = libc::EM_AARCH64;

@@ -7,8 +7,7 @@ use crate::sys::arch::native::code::fast_syscall_offset;
 use crate::sys::page_bytes;
 use crate::{proc, tracee};
 
-/// The syscalls that the seccomp filter allows in the shared code page.
-pub(crate) const FAST_SYSCALLS: &[i64] = numbers!(SYS_recvfrom SYS_epoll_wait);
+pub(crate) const HAS_FAST_PATH: bool = true;
 
 /// Number of bytes of code on each side of a `syscall` instruction that a short jump can reach.
 const REACH: usize = 120;

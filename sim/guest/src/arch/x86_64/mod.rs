@@ -15,6 +15,8 @@ use crate::sys::arch::native::has_cpuid_faulting;
 pub(crate) const AUDIT_ARCH: u32 = 0xc000_003e;
 /// Higher syscall numbers belong to the x32 ABI.
 pub(crate) const SYSCALL_NUMBERS_END: u32 = 0x4000_0000;
+/// The index of this architecture in the numbers of a syscall table row.
+pub(crate) const SYSCALL_TABLE_COLUMN: usize = 0;
 /// The index of the `child_tid` argument of clone(2).
 pub(crate) const CLONE_CHILD_TID_ARG: usize = 3;
 pub(crate) const ELF_MACHINE: u16 = libc::EM_X86_64;

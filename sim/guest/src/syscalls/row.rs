@@ -1,0 +1,193 @@
+//! The columns of the syscall table.
+
+use super::rule::{ALWAYS, Action, Condition, Mode, Rule, Test, has};
+use crate::sandbox::{STOP_NS, Sandbox, SyscallResult, ThreadId};
+use crate::tracee::Syscall;
+
+/// Everything that the simulator knows about one syscall.
+#[derive(Clone, Copy)]
+pub(crate) struct SyscallRow {
+    pub(crate) name: &'static str,
+    /// The number on x86-64 and on arm64, where the syscall exists.
+    pub(super) numbers: [Option<usize>; 2],
+    pub(crate) support: Support,
+    /// The first rule that applies determines the action. If none does, the syscall is allowed.
+    pub(super) rules: &'static [Rule],
+    /// Runs if the syscall is intercepted.
+    pub(super) handler: fn(&mut Sandbox, ThreadId, &Syscall) -> SyscallResult,
+    /// Indices of the integer arguments, which traces show. The others are pointers, whose values
+    /// depend on irrelevant details such as path lengths.
+    pub(super) traced: &'static [usize],
+    /// Virtual time charged if the syscall is intercepted.
+    pub(crate) cost_ns: u64,
+    pub(crate) operation: Operation,
+    /// The files that the operation applies to. The last one is its destination.
+    pub(super) files: &'static [FileArgument],
+    pub(super) buffers: Option<BufferLayout>,
+    properties: &'static [Property],
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Support {
+    Full,
+    /// Works, with this limitation.
+    Partial(&'static str),
+    /// Fails with ENOSYS as on an older kernel, and libc has a fallback.
+    Absent,
+    /// Fails, as it does under Docker's default seccomp profile.
+    Denied,
+    /// Fails with ENOSYS, although it works in Docker. Holds the limitation and what to do.
+    Unsupported(&'static str),
+}
+
+/// The effect of a syscall, as far as disk faults, power loss, failpoints and limits depend on it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Operation {
+    Other,
+    /// Holds the index of the flags, if they are an argument.
+    Open(Option<usize>),
+    Write,
+    Send,
+    Truncate,
+    Allocate,
+    /// Creates a directory, a hard link or a special file.
+    Create,
+    Symlink,
+    Remove,
+    Rename,
+    Sync(Condition),
+    Lock(Condition),
+    /// Creates a pipe or a Unix socket.
+    CreateBuffer(Condition),
+    /// Maps code or creates shared memory.
+    Map,
+}
+
+/// The indices of the arguments that identify a file.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum FileArgument {
+    Fd(usize),
+    /// A path that is relative to the working directory.
+    Path(usize),
+    /// A directory fd, and a path that is relative to it.
+    At(usize, usize),
+}
+
+/// The form of the buffers that the second and third arguments describe.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum BufferLayout {
+    Single,
+    Iovecs,
+    Msghdr,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Property {
+    /// Restarted after a handler installed with `SA_RESTART` (signal(7)).
+    Restarts,
+    /// Typical of busy-waiting. Any other syscall resets a thread's `idle_calls`.
+    Idle,
+    /// Sleeps in the kernel while the buffer of a socket or pipe is full.
+    BlocksWhenFull,
+    /// The fourth argument is a file offset, or -1 for the current one.
+    HasOffset,
+    /// Waits until all startup time that the thread has been charged has elapsed.
+    EndsStartup,
+}
+
+impl SyscallRow {
+    /// Returns the action for a syscall, given the active modes.
+    pub(crate) fn action(&self, call: &Syscall, is_active: impl Fn(Mode) -> bool) -> Action {
+        let applies = |rule: &&Rule| rule.condition.holds(call) && rule.mode.is_none_or(&is_active);
+        self.rules.iter().find(applies).map_or(Action::Allow, |rule| rule.action)
+    }
+
+    /// Returns true if a rule of `mode` applies to the syscall while that mode is active.
+    pub(crate) fn has_rule(&self, mode: Mode, call: &Syscall) -> bool {
+        self.rules.iter().any(|rule| rule.mode == Some(mode) && rule.condition.holds(call))
+    }
+
+    pub(crate) fn has(&self, property: Property) -> bool {
+        self.properties.contains(&property)
+    }
+
+    /// Returns the condition under which the syscall makes a change that a power loss can revert.
+    pub(crate) fn change_condition(&self) -> Option<Condition> {
+        use Operation::{Allocate, Create, Open, Remove, Rename, Symlink, Truncate, Write};
+        match self.operation {
+            Open(Some(flags)) => Some(has!(flags, O_CREAT | O_TRUNC)),
+            Open(None) | Write | Truncate | Allocate | Create | Symlink | Remove | Rename => {
+                Some(ALWAYS)
+            }
+            _ => None,
+        }
+    }
+
+    /// Returns the syscall's file, or its destination if it has two.
+    pub(super) fn file(&self) -> Option<FileArgument> {
+        self.files.last().copied()
+    }
+
+    pub(super) const fn new(support: Support, rules: &'static [Rule]) -> Self {
+        Self {
+            name: "?",
+            numbers: [None; 2],
+            support,
+            rules,
+            handler: |_, _, _| SyscallResult::PassThrough,
+            traced: &[],
+            cost_ns: 0,
+            operation: Operation::Other,
+            files: &[],
+            buffers: None,
+            properties: &[],
+        }
+        .costs(STOP_NS)
+    }
+
+    pub(super) const fn costs(self, cost_ns: u64) -> Self {
+        Self { cost_ns, ..self }
+    }
+
+    pub(super) const fn partial(self, limitation: &'static str) -> Self {
+        Self { support: Support::Partial(limitation), ..self }
+    }
+
+    pub(super) const fn does(self, operation: Operation) -> Self {
+        Self { operation, ..self }
+    }
+
+    pub(super) const fn on(self, files: &'static [FileArgument]) -> Self {
+        Self { files, ..self }
+    }
+
+    pub(super) const fn buffers(self, layout: BufferLayout) -> Self {
+        Self { buffers: Some(layout), ..self }
+    }
+
+    pub(super) const fn with(self, properties: &'static [Property]) -> Self {
+        Self { properties, ..self }
+    }
+}
+
+impl FileArgument {
+    /// Returns the fd of the file, or that of the directory at which its path starts.
+    pub(super) fn fd(self, call: &Syscall) -> i32 {
+        match self {
+            Self::Fd(index) | Self::At(index, _) => call.int(index),
+            Self::Path(_) => libc::AT_FDCWD,
+        }
+    }
+
+    pub(super) fn path_index(self) -> Option<usize> {
+        match self {
+            Self::Fd(_) => None,
+            Self::Path(index) | Self::At(_, index) => Some(index),
+        }
+    }
+
+    /// Returns the address of the path.
+    pub(super) fn path(self, call: &Syscall) -> Option<u64> {
+        self.path_index().map(|index| call.args[index])
+    }
+}

@@ -1,0 +1,562 @@
+//! The syscall table, with a row for every syscall of x86-64 and arm64.
+//!
+//! The seccomp filters and the book's syscall page are derived from it. To make a syscall a
+//! scheduling point, start its row with `INTERCEPTED`, and set its virtual time with `costs`.
+
+use super::row::BufferLayout::{Iovecs, Msghdr, Single};
+use super::row::FileArgument::{At, Fd, Path};
+use super::row::Operation::{
+    Allocate, Create, CreateBuffer, Lock, Map, Open, Remove, Rename, Send, Symlink, Sync, Truncate,
+    Write,
+};
+use super::row::Property::{BlocksWhenFull, EndsStartup, HasOffset, Idle, Restarts};
+use super::row::{Support, SyscallRow};
+use super::rule::Action::{Allow, Fail, Intercept, Observe};
+use super::rule::Mode::{CodePatching, DiskFault, ProcessLimit, Sdk, SyncFd};
+use super::rule::{ALWAYS, Condition, Rule, Test, has, is};
+use super::{
+    files, net, open, pass_through, process, sync, system, thread, time, timer, user, wait,
+};
+use crate::arch;
+use crate::sandbox::Sandbox;
+use crate::sockets::interface::{FIRST_IOCTL, LAST_IOCTL};
+
+/// Returns the row of a syscall number. A number that is not in the table is unsupported.
+pub(crate) fn row(number: i64) -> &'static SyscallRow {
+    static BY_NUMBER: [&SyscallRow; NUMBERS_END] = index(arch::SYSCALL_TABLE_COLUMN); // process-wide: a constant
+    usize::try_from(number).ok().and_then(|number| BY_NUMBER.get(number)).unwrap_or(&&UNKNOWN)
+}
+
+/// One more than the highest syscall number.
+pub(super) const NUMBERS_END: usize = 472;
+
+macro_rules! table {
+    (@number _) => { None };
+    (@number $number:literal) => { Some($number) };
+    ($($x86:tt $arm:tt $name:ident: $row:expr $(=> $handler:path[$($traced:literal)*])?;)*) => {
+        pub(super) const ROWS: &[SyscallRow] = &[$({
+            let mut row = $row;
+            row.name = stringify!($name);
+            row.numbers = [table!(@number $x86), table!(@number $arm)];
+            $(
+                row.handler = |sandbox, thread, call| $handler(sandbox, thread, call).into();
+                row.traced = &[$($traced),*];
+            )?
+            row
+        }),*];
+    };
+}
+
+// The numbers on x86-64 and arm64, the name, the row, and the handler with its traced arguments.
+table! {
+      0  63 read:                    INTERCEPTED.on(&[Fd(0)]).buffers(Single).with(&[Restarts]) => wait::read[0 2];
+      1  64 write:                   stops(WRITE).does(Write).on(&[Fd(0)]).buffers(Single).with(&[Restarts, BlocksWhenFull]) => files::write[0 2];
+      2   _ open:                    stops(&open_rules(1)).does(Open(Some(1))).on(&[Path(0)]) => open::open[1 2];
+      3  57 close:                   KERNEL;
+      4   _ stat:                    INTERCEPTED.on(&[Path(0)]) => files::stat[];
+      5  80 fstat:                   INTERCEPTED.on(&[Fd(0)]) => files::stat[0];
+      6   _ lstat:                   INTERCEPTED.on(&[Path(0)]) => files::stat[];
+      7   _ poll:                    INTERCEPTED => wait::poll[1 2];
+      8  62 lseek:                   KERNEL;
+      9 222 mmap:                    stops(MMAP).does(Map).on(&[Fd(4)]).partial("Disk faults do not affect mapped files.");
+     10 226 mprotect:                KERNEL;
+     11 215 munmap:                  KERNEL;
+     12 214 brk:                     KERNEL;
+     13 134 rt_sigaction:            INTERCEPTED => process::rt_sigaction[0];
+     14 135 rt_sigprocmask:          KERNEL;
+     15 139 rt_sigreturn:            KERNEL;
+     16  29 ioctl:                   stops(IOCTL) => net::ioctl[0 1];
+     17  67 pread64:                 stops(DISK).on(&[Fd(0)]).buffers(Single).with(&[HasOffset]) => files::read[0 2 3];
+     18  68 pwrite64:                stops(WRITE).does(Write).on(&[Fd(0)]).buffers(Single).with(&[HasOffset]) => files::write[0 2 3];
+     19  65 readv:                   INTERCEPTED.on(&[Fd(0)]).buffers(Iovecs).with(&[Restarts]) => wait::read[0 2];
+     20  66 writev:                  stops(WRITE).does(Write).on(&[Fd(0)]).buffers(Iovecs).with(&[Restarts, BlocksWhenFull]) => files::write[0 2];
+     21   _ access:                  KERNEL;
+     22   _ pipe:                    INTERCEPTED.does(CreateBuffer(ALWAYS)) => system::pipe[];
+     23   _ select:                  INTERCEPTED => wait::select[0];
+     24 124 sched_yield:             INTERCEPTED.with(&[Idle]) => thread::sched_yield[];
+     25 216 mremap:                  KERNEL;
+     26 227 msync:                   INTERCEPTED.does(Sync(has!(2, MS_SYNC))) => sync::fsync[1 2];
+     27 232 mincore:                 KERNEL.partial("Reports the local machine's page cache.");
+     28 233 madvise:                 KERNEL;
+     29 194 shmget:                  OBSERVED.does(Map);
+     30 196 shmat:                   KERNEL;
+     31 195 shmctl:                  KERNEL.partial(REAL_IPC_TIMES);
+     32  23 dup:                     KERNEL;
+     33   _ dup2:                    KERNEL;
+     34   _ pause:                   INTERCEPTED => process::suspend[];
+     35 101 nanosleep:               INTERCEPTED => time::sleep[];
+     36 102 getitimer:               INTERCEPTED => timer::itimer[0];
+     37   _ alarm:                   INTERCEPTED => timer::itimer[0];
+     38 103 setitimer:               INTERCEPTED => timer::itimer[0];
+     39 172 getpid:                  KERNEL;
+     40  71 sendfile:                stops(COPY).does(Write).on(&[Fd(0)]).with(&[Restarts, BlocksWhenFull]).partial(NO_DISK_FAULTS) => pass_through[0 1 3];
+     41 198 socket:                  INTERCEPTED.does(CreateBuffer(is!(0, AF_UNIX))) => net::socket[0 1 2];
+     42 203 connect:                 INTERCEPTED.with(&[Restarts]) => net::connect[0 2];
+     43 202 accept:                  INTERCEPTED.with(&[Restarts]) => wait::read[0];
+     44 206 sendto:                  stops(SENDTO).does(Send).on(&[Fd(0)]).buffers(Single).with(&[Restarts, BlocksWhenFull]) => net::sendto[0 2 3];
+     45 207 recvfrom:                stops(FAST_PATH).buffers(Single).with(&[Restarts]) => wait::read[0 2 3];
+     46 211 sendmsg:                 INTERCEPTED.does(Send).on(&[Fd(0)]).buffers(Msghdr).with(&[Restarts, BlocksWhenFull]) => net::sendmsg[0 2];
+     47 212 recvmsg:                 INTERCEPTED.buffers(Msghdr).with(&[Restarts]) => wait::read[0 2];
+     48 210 shutdown:                INTERCEPTED => net::shutdown[0 1];
+     49 200 bind:                    INTERCEPTED => net::bind[0 2];
+     50 201 listen:                  INTERCEPTED.with(&[EndsStartup]) => net::listen[0 1];
+     51 204 getsockname:             INTERCEPTED => net::getsockname[0];
+     52 205 getpeername:             INTERCEPTED => net::getsockname[0];
+     53 199 socketpair:              OBSERVED.does(CreateBuffer(ALWAYS));
+     54 208 setsockopt:              INTERCEPTED => net::setsockopt[0 1 2 4];
+     55 209 getsockopt:              INTERCEPTED => net::getsockopt[0 1 2];
+     56 220 clone:                   stops(CLONE).partial("Docker also allows `CLONE_PARENT`, `CLONE_PTRACE`, `CLONE_UNTRACED` and any exit signal.") => process::deny_clone[0];
+     57   _ fork:                    stops(FORK) => process::deny_clone[];
+     58   _ vfork:                   stops(FORK) => process::deny_clone[];
+     59 221 execve:                  KERNEL;
+     60  93 exit:                    INTERCEPTED => Sandbox::exit_thread[0];
+     61 260 wait4:                   INTERCEPTED.with(&[Restarts]) => process::wait[0 2];
+     62 129 kill:                    INTERCEPTED => process::kill[0 1];
+     63 160 uname:                   INTERCEPTED => system::uname[];
+     64 190 semget:                  KERNEL;
+     65 193 semop:                   KERNEL;
+     66 191 semctl:                  KERNEL.partial(REAL_IPC_TIMES);
+     67 197 shmdt:                   KERNEL;
+     68 186 msgget:                  KERNEL;
+     69 189 msgsnd:                  KERNEL;
+     70 188 msgrcv:                  KERNEL;
+     71 187 msgctl:                  KERNEL.partial(REAL_IPC_TIMES);
+     72  25 fcntl:                   stops(FCNTL).does(Lock(is!(1, F_SETLK | F_SETLKW | F_OFD_SETLK | F_OFD_SETLKW))).on(&[Fd(0)]).with(&[Restarts]) => files::lock[0 1];
+     73  32 flock:                   INTERCEPTED.does(Lock(ALWAYS)).on(&[Fd(0)]).with(&[Restarts]) => files::lock[0 1];
+     74  82 fsync:                   INTERCEPTED.does(Sync(ALWAYS)).on(&[Fd(0)]) => sync::fsync[0];
+     75  83 fdatasync:               INTERCEPTED.does(Sync(ALWAYS)).on(&[Fd(0)]) => sync::fsync[0];
+     76  45 truncate:                stops(TRUNCATE).does(Truncate).on(&[Path(0)]) => files::modify[1];
+     77  46 ftruncate:               stops(TRUNCATE).does(Truncate).on(&[Fd(0)]) => files::modify[0 1];
+     78   _ getdents:                KERNEL.partial("Returns the real order and inode numbers, unlike `getdents64`.");
+     79  17 getcwd:                  KERNEL;
+     80  49 chdir:                   KERNEL;
+     81  50 fchdir:                  KERNEL;
+     82   _ rename:                  stops(DISK).does(Rename).on(&[Path(0), Path(1)]) => files::modify[];
+     83   _ mkdir:                   KERNEL.does(Create).on(&[Path(0)]);
+     84   _ rmdir:                   stops(DISK).does(Remove).on(&[Path(0)]) => files::modify[];
+     85   _ creat:                   stops(CREAT).does(Open(None)).on(&[Path(0)]);
+     86   _ link:                    KERNEL.does(Create).on(&[Path(1)]);
+     87   _ unlink:                  stops(DISK).does(Remove).on(&[Path(0)]) => files::modify[];
+     88   _ symlink:                 OBSERVED.does(Symlink).on(&[Path(1)]);
+     89   _ readlink:                INTERCEPTED.on(&[Path(0)]) => open::readlink[2];
+     90   _ chmod:                   INTERCEPTED.on(&[Path(0)]) => files::touch[1];
+     91  52 fchmod:                  INTERCEPTED.on(&[Fd(0)]) => files::touch[0 1];
+     92   _ chown:                   INTERCEPTED.on(&[Path(0)]) => user::chown[1 2];
+     93  55 fchown:                  INTERCEPTED.on(&[Fd(0)]) => user::chown[0 1 2];
+     94   _ lchown:                  INTERCEPTED.on(&[Path(0)]) => user::chown[1 2];
+     95 166 umask:                   KERNEL;
+     96 169 gettimeofday:            INTERCEPTED.with(&[Idle]) => time::gettimeofday[];
+     97 163 getrlimit:               stops(&rlimit_rules(0)) => system::rlimit[0];
+     98 165 getrusage:               INTERCEPTED => time::getrusage[0];
+     99 179 sysinfo:                 INTERCEPTED => system::sysinfo[];
+    100 153 times:                   INTERCEPTED => time::times[];
+    101 117 ptrace:                  KERNEL.partial("Attaching fails with `EPERM`, because every guest is already traced.");
+    102 174 getuid:                  INTERCEPTED => user::get[];
+    103 116 syslog:                  DENIED;
+    104 176 getgid:                  INTERCEPTED => user::get[];
+    105 146 setuid:                  INTERCEPTED => user::set[0];
+    106 144 setgid:                  INTERCEPTED => user::set[0];
+    107 175 geteuid:                 INTERCEPTED => user::get[];
+    108 177 getegid:                 INTERCEPTED => user::get[];
+    109 154 setpgid:                 KERNEL;
+    110 173 getppid:                 KERNEL;
+    111   _ getpgrp:                 KERNEL;
+    112 157 setsid:                  KERNEL;
+    113 145 setreuid:                INTERCEPTED => user::set[0 1];
+    114 143 setregid:                INTERCEPTED => user::set[0 1];
+    115 158 getgroups:               KERNEL.partial(REAL_IDS);
+    116 159 setgroups:               INTERCEPTED => user::set[0];
+    117 147 setresuid:               INTERCEPTED => user::set[0 1 2];
+    118 148 getresuid:               INTERCEPTED => user::get[];
+    119 149 setresgid:               INTERCEPTED => user::set[0 1 2];
+    120 150 getresgid:               INTERCEPTED => user::get[];
+    121 155 getpgid:                 KERNEL;
+    122 151 setfsuid:                KERNEL.partial(REAL_IDS);
+    123 152 setfsgid:                KERNEL.partial(REAL_IDS);
+    124 156 getsid:                  KERNEL;
+    125  90 capget:                  KERNEL;
+    126  91 capset:                  KERNEL;
+    127 136 rt_sigpending:           KERNEL;
+    128 137 rt_sigtimedwait:         INTERCEPTED => process::suspend[];
+    129 138 rt_sigqueueinfo:         INTERCEPTED => process::kill[0 1];
+    130 133 rt_sigsuspend:           INTERCEPTED => process::suspend[];
+    131 132 sigaltstack:             KERNEL;
+    132   _ utime:                   INTERCEPTED.on(&[Path(0)]) => files::touch[];
+    133   _ mknod:                   KERNEL.does(Create).on(&[Path(0)]);
+    134   _ uselib:                  DENIED;
+    135  92 personality:             KERNEL.partial("Can enable ASLR, after which the run may not replay.");
+    136   _ ustat:                   DENIED;
+    137  43 statfs:                  INTERCEPTED.on(&[Path(0)]) => files::statfs[];
+    138  44 fstatfs:                 INTERCEPTED.on(&[Fd(0)]) => files::statfs[0];
+    139   _ sysfs:                   DENIED;
+    140 141 getpriority:             KERNEL;
+    141 140 setpriority:             KERNEL.partial(NO_SCHEDULING_EFFECT);
+    142 118 sched_setparam:          KERNEL.partial(NO_SCHEDULING_EFFECT);
+    143 121 sched_getparam:          KERNEL;
+    144 119 sched_setscheduler:      KERNEL.partial(NO_SCHEDULING_EFFECT);
+    145 120 sched_getscheduler:      KERNEL;
+    146 125 sched_get_priority_max:  KERNEL;
+    147 126 sched_get_priority_min:  KERNEL;
+    148 127 sched_rr_get_interval:   KERNEL.partial("Reports the local kernel's time slice.");
+    149 228 mlock:                   KERNEL.partial(REAL_MEMLOCK);
+    150 229 munlock:                 KERNEL;
+    151 230 mlockall:                KERNEL.partial(REAL_MEMLOCK);
+    152 231 munlockall:              KERNEL;
+    153  58 vhangup:                 DENIED;
+    154   _ modify_ldt:              KERNEL;
+    155  41 pivot_root:              DENIED;
+    156   _ _sysctl:                 DENIED;
+    157 167 prctl:                   KERNEL;
+    158   _ arch_prctl:              KERNEL;
+    159 171 adjtimex:                KERNEL.partial(REAL_CLOCK);
+    160 164 setrlimit:               stops(&rlimit_rules(0)) => system::rlimit[0];
+    161  51 chroot:                  KERNEL;
+    162  81 sync:                    INTERCEPTED.does(Sync(ALWAYS)) => sync::fsync[];
+    163  89 acct:                    DENIED;
+    164 170 settimeofday:            DENIED;
+    165  40 mount:                   DENIED;
+    166  39 umount2:                 DENIED;
+    167 224 swapon:                  DENIED;
+    168 225 swapoff:                 DENIED;
+    169 142 reboot:                  DENIED;
+    170 161 sethostname:             DENIED;
+    171 162 setdomainname:           DENIED;
+    172   _ iopl:                    DENIED;
+    173   _ ioperm:                  DENIED;
+    174   _ create_module:           DENIED;
+    175 105 init_module:             DENIED;
+    176 106 delete_module:           DENIED;
+    177   _ get_kernel_syms:         DENIED;
+    178   _ query_module:            DENIED;
+    179  60 quotactl:                DENIED;
+    180  42 nfsservctl:              DENIED;
+    181   _ getpmsg:                 DENIED;
+    182   _ putpmsg:                 DENIED;
+    183   _ afs_syscall:             DENIED;
+    184   _ tuxcall:                 DENIED;
+    185   _ security:                DENIED;
+    186 178 gettid:                  KERNEL;
+    187 213 readahead:               KERNEL;
+    188   5 setxattr:                KERNEL;
+    189   6 lsetxattr:               KERNEL;
+    190   7 fsetxattr:               KERNEL;
+    191   8 getxattr:                KERNEL;
+    192   9 lgetxattr:               KERNEL;
+    193  10 fgetxattr:               KERNEL;
+    194  11 listxattr:               KERNEL;
+    195  12 llistxattr:              KERNEL;
+    196  13 flistxattr:              KERNEL;
+    197  14 removexattr:             KERNEL;
+    198  15 lremovexattr:            KERNEL;
+    199  16 fremovexattr:            KERNEL;
+    200 130 tkill:                   INTERCEPTED => process::kill[0 1];
+    201   _ time:                    INTERCEPTED.with(&[Idle]) => time::time[];
+    202  98 futex:                   INTERCEPTED.with(&[Restarts]) => thread::futex[1 2];
+    203 122 sched_setaffinity:       KERNEL.partial("Applies to the local machine's CPUs.");
+    204 123 sched_getaffinity:       INTERCEPTED => system::sched_getaffinity[0 1];
+    205   _ set_thread_area:         KERNEL;
+    206   0 io_setup:                unsupported(AIO);
+    207   1 io_destroy:              unsupported(AIO);
+    208   4 io_getevents:            unsupported(AIO);
+    209   2 io_submit:               unsupported(AIO);
+    210   3 io_cancel:               unsupported(AIO);
+    211   _ get_thread_area:         KERNEL;
+    212  18 lookup_dcookie:          DENIED;
+    213   _ epoll_create:            KERNEL;
+    214   _ epoll_ctl_old:           KERNEL;
+    215   _ epoll_wait_old:          KERNEL;
+    216 234 remap_file_pages:        KERNEL;
+    217  61 getdents64:              INTERCEPTED.on(&[Fd(0)]) => files::getdents[0 2];
+    218  96 set_tid_address:         KERNEL;
+    219 128 restart_syscall:         KERNEL;
+    220 192 semtimedop:              KERNEL.partial(REAL_TIMEOUT);
+    221 223 fadvise64:               KERNEL;
+    222 107 timer_create:            INTERCEPTED => timer::create[0];
+    223 110 timer_settime:           INTERCEPTED => timer::settime[0 1];
+    224 108 timer_gettime:           INTERCEPTED => timer::settime[0];
+    225 109 timer_getoverrun:        INTERCEPTED => timer::settime[0];
+    226 111 timer_delete:            INTERCEPTED => timer::settime[0];
+    227 112 clock_settime:           DENIED;
+    228 113 clock_gettime:           INTERCEPTED.with(&[Idle]) => time::clock_gettime[0];
+    229 114 clock_getres:            KERNEL.partial("Reports the resolution of the local machine's clock.");
+    230 115 clock_nanosleep:         INTERCEPTED => time::sleep[0 1];
+    231  94 exit_group:              INTERCEPTED.with(&[EndsStartup]) => Sandbox::exit_group[0];
+    232   _ epoll_wait:              stops(FAST_PATH) => wait::epoll[0 2 3];
+    233  21 epoll_ctl:               KERNEL;
+    234 131 tgkill:                  INTERCEPTED => process::kill[0 1 2];
+    235   _ utimes:                  INTERCEPTED.on(&[Path(0)]) => files::touch[];
+    236   _ vserver:                 DENIED;
+    237 235 mbind:                   DENIED;
+    238 237 set_mempolicy:           DENIED;
+    239 236 get_mempolicy:           DENIED;
+    240 180 mq_open:                 KERNEL;
+    241 181 mq_unlink:               KERNEL;
+    242 182 mq_timedsend:            KERNEL.partial(REAL_TIMEOUT);
+    243 183 mq_timedreceive:         KERNEL.partial(REAL_TIMEOUT);
+    244 184 mq_notify:               KERNEL;
+    245 185 mq_getsetattr:           KERNEL;
+    246 104 kexec_load:              DENIED;
+    247  95 waitid:                  INTERCEPTED.with(&[Restarts]) => process::wait[0 1 3];
+    248 217 add_key:                 DENIED;
+    249 218 request_key:             DENIED;
+    250 219 keyctl:                  DENIED;
+    251  30 ioprio_set:              KERNEL.partial(NO_SCHEDULING_EFFECT);
+    252  31 ioprio_get:              KERNEL;
+    253   _ inotify_init:            KERNEL;
+    254  27 inotify_add_watch:       KERNEL;
+    255  28 inotify_rm_watch:        KERNEL;
+    256 238 migrate_pages:           DENIED;
+    257  56 openat:                  stops(&open_rules(2)).does(Open(Some(2))).on(&[At(0, 1)]) => open::open[0 2 3];
+    258  34 mkdirat:                 KERNEL.does(Create).on(&[At(0, 1)]);
+    259  33 mknodat:                 KERNEL.does(Create).on(&[At(0, 1)]);
+    260  54 fchownat:                INTERCEPTED.on(&[At(0, 1)]) => user::chown[0 2 3 4];
+    261   _ futimesat:               KERNEL.on(&[At(0, 1)]).partial(NO_TIMESTAMP);
+    262  79 newfstatat:              INTERCEPTED.on(&[At(0, 1)]) => files::stat[0 3];
+    263  35 unlinkat:                stops(DISK).does(Remove).on(&[At(0, 1)]) => files::modify[0 2];
+    264  38 renameat:                stops(DISK).does(Rename).on(&[At(0, 1), At(2, 3)]) => files::modify[0 2];
+    265  37 linkat:                  KERNEL.does(Create).on(&[At(2, 3)]);
+    266  36 symlinkat:               OBSERVED.does(Symlink).on(&[At(1, 2)]);
+    267  78 readlinkat:              INTERCEPTED.on(&[At(0, 1)]) => open::readlink[0 3];
+    268  53 fchmodat:                INTERCEPTED.on(&[At(0, 1)]) => files::touch[0 2];
+    269  48 faccessat:               KERNEL;
+    270  72 pselect6:                INTERCEPTED => wait::select[0];
+    271  73 ppoll:                   INTERCEPTED => wait::poll[1];
+    272  97 unshare:                 DENIED;
+    273  99 set_robust_list:         KERNEL;
+    274 100 get_robust_list:         KERNEL;
+    275  76 splice:                  stops(COPY).does(Write).on(&[Fd(2)]).partial(NO_DISK_FAULTS) => pass_through[0 2 4];
+    276  77 tee:                     KERNEL;
+    277  84 sync_file_range:         KERNEL.partial("Takes no time, and disk faults do not affect it.");
+    278  75 vmsplice:                KERNEL;
+    279 239 move_pages:              DENIED;
+    280  88 utimensat:               INTERCEPTED.on(&[At(0, 1)]) => files::touch[0 3];
+    281  22 epoll_pwait:             INTERCEPTED => wait::epoll[0 2 3];
+    282   _ signalfd:                INTERCEPTED => process::signalfd[0];
+    283  85 timerfd_create:          INTERCEPTED => timer::timerfd_create[0 1];
+    284   _ eventfd:                 KERNEL;
+    285  47 fallocate:               KERNEL.does(Allocate).on(&[Fd(0)]);
+    286  86 timerfd_settime:         INTERCEPTED => timer::timerfd_settime[0 1];
+    287  87 timerfd_gettime:         INTERCEPTED => timer::timerfd_settime[0];
+    288 242 accept4:                 INTERCEPTED.with(&[Restarts]) => wait::read[0 3];
+    289  74 signalfd4:               INTERCEPTED => process::signalfd[0 3];
+    290  19 eventfd2:                KERNEL;
+    291  20 epoll_create1:           KERNEL;
+    292  24 dup3:                    KERNEL;
+    293  59 pipe2:                   INTERCEPTED.does(CreateBuffer(ALWAYS)) => system::pipe[1];
+    294  26 inotify_init1:           KERNEL;
+    295  69 preadv:                  stops(DISK).on(&[Fd(0)]).buffers(Iovecs).with(&[HasOffset]) => files::read[0 2 3];
+    296  70 pwritev:                 stops(WRITE).does(Write).on(&[Fd(0)]).buffers(Iovecs).with(&[HasOffset]) => files::write[0 2 3];
+    297 240 rt_tgsigqueueinfo:       INTERCEPTED => process::kill[0 1 2];
+    298 241 perf_event_open:         DENIED_AS_ABSENT;
+    299 243 recvmmsg:                INTERCEPTED.with(&[Restarts]) => net::recvmmsg[0 2 3];
+    300 262 fanotify_init:           DENIED;
+    301 263 fanotify_mark:           KERNEL;
+    302 261 prlimit64:               stops(&rlimit_rules(1)) => system::rlimit[0 1];
+    303 264 name_to_handle_at:       KERNEL.partial(REAL_MOUNTS);
+    304 265 open_by_handle_at:       DENIED;
+    305 266 clock_adjtime:           KERNEL.partial(REAL_CLOCK);
+    306 267 syncfs:                  INTERCEPTED.does(Sync(ALWAYS)) => sync::fsync[0];
+    307 269 sendmmsg:                INTERCEPTED.does(Send).on(&[Fd(0)]) => net::sendmsg[0 2 3];
+    308 268 setns:                   DENIED;
+    309 168 getcpu:                  INTERCEPTED => system::getcpu[];
+    310 270 process_vm_readv:        KERNEL;
+    311 271 process_vm_writev:       KERNEL;
+    312 272 kcmp:                    DENIED;
+    313 273 finit_module:            DENIED;
+    314 274 sched_setattr:           KERNEL.partial(NO_SCHEDULING_EFFECT);
+    315 275 sched_getattr:           KERNEL;
+    316 276 renameat2:               stops(DISK).does(Rename).on(&[At(0, 1), At(2, 3)]) => files::modify[0 2 4];
+    317 277 seccomp:                 stops(SECCOMP).partial("Docker allows listeners.");
+    318 278 getrandom:               INTERCEPTED => system::getrandom[1 2];
+    319 279 memfd_create:            OBSERVED.does(Map);
+    320 294 kexec_file_load:         DENIED;
+    321 280 bpf:                     DENIED;
+    322 281 execveat:                KERNEL;
+    323 282 userfaultfd:             DENIED_AS_ABSENT;
+    324 283 membarrier:              KERNEL;
+    325 284 mlock2:                  KERNEL.partial(REAL_MEMLOCK);
+    326 285 copy_file_range:         stops(COPY).does(Write).on(&[Fd(2)]).partial(NO_DISK_FAULTS) => pass_through[0 2 4];
+    327 286 preadv2:                 stops(DISK).on(&[Fd(0)]).buffers(Iovecs).with(&[HasOffset]) => files::read[0 2 3 5];
+    328 287 pwritev2:                stops(PWRITEV2).does(Write).on(&[Fd(0)]).buffers(Iovecs).with(&[HasOffset]) => files::write[0 2 3 5];
+    329 288 pkey_mprotect:           KERNEL.partial(REAL_SUPPORT);
+    330 289 pkey_alloc:              KERNEL.partial(REAL_SUPPORT);
+    331 290 pkey_free:               KERNEL.partial(REAL_SUPPORT);
+    332 291 statx:                   INTERCEPTED.on(&[At(0, 1)]) => files::stat[0 2 3];
+    333 292 io_pgetevents:           unsupported(AIO);
+    334 293 rseq:                    ABSENT;
+    335   _ uretprobe:               KERNEL;
+    336   _ uprobe:                  KERNEL;
+    424 424 pidfd_send_signal:       INTERCEPTED => process::kill[0 1];
+    425 425 io_uring_setup:          DENIED_AS_ABSENT;
+    426 426 io_uring_enter:          DENIED_AS_ABSENT;
+    427 427 io_uring_register:       DENIED_AS_ABSENT;
+    428 428 open_tree:               DENIED;
+    429 429 move_mount:              DENIED;
+    430 430 fsopen:                  DENIED;
+    431 431 fsconfig:                DENIED;
+    432 432 fsmount:                 DENIED;
+    433 433 fspick:                  DENIED;
+    434 434 pidfd_open:              KERNEL;
+    435 435 clone3:                  ABSENT;
+    436 436 close_range:             KERNEL;
+    437 437 openat2:                 INTERCEPTED.does(Open(None)).on(&[At(0, 1)]) => open::open[0 3];
+    438 438 pidfd_getfd:             DENIED;
+    439 439 faccessat2:              KERNEL;
+    440 440 process_madvise:         DENIED;
+    441 441 epoll_pwait2:            INTERCEPTED => wait::epoll[0 2];
+    442 442 mount_setattr:           DENIED;
+    443 443 quotactl_fd:             DENIED;
+    444 444 landlock_create_ruleset: KERNEL.partial(REAL_SUPPORT);
+    445 445 landlock_add_rule:       KERNEL.partial(REAL_SUPPORT);
+    446 446 landlock_restrict_self:  KERNEL.partial(REAL_SUPPORT);
+    447 447 memfd_secret:            KERNEL.partial(REAL_SUPPORT);
+    448 448 process_mrelease:        KERNEL;
+    449 449 futex_waitv:             unsupported(FUTEX2);
+    450 450 set_mempolicy_home_node: DENIED;
+    451 451 cachestat:               unsupported("the page cache is not simulated; configure the program not to query it");
+    452 452 fchmodat2:               KERNEL.on(&[At(0, 1)]).partial(NO_TIMESTAMP);
+    453 453 map_shadow_stack:        ABSENT;
+    454 454 futex_wake:              unsupported(FUTEX2);
+    455 455 futex_wait:              unsupported(FUTEX2);
+    456 456 futex_requeue:           unsupported(FUTEX2);
+    457 457 statmount:               KERNEL.partial(REAL_MOUNTS);
+    458 458 listmount:               KERNEL.partial(REAL_MOUNTS);
+    459 459 lsm_get_self_attr:       DENIED;
+    460 460 lsm_set_self_attr:       DENIED;
+    461 461 lsm_list_modules:        DENIED;
+    462 462 mseal:                   ABSENT;
+    463 463 setxattrat:              KERNEL.partial(REAL_SUPPORT);
+    464 464 getxattrat:              KERNEL.partial(REAL_SUPPORT);
+    465 465 listxattrat:             KERNEL.partial(REAL_SUPPORT);
+    466 466 removexattrat:           KERNEL.partial(REAL_SUPPORT);
+    467 467 open_tree_attr:          DENIED;
+    468 468 file_getattr:            DENIED_AS_ABSENT;
+    469 469 file_setattr:            DENIED_AS_ABSENT;
+    470 470 listns:                  DENIED_AS_ABSENT;
+    471 471 rseq_slice_yield:        ABSENT;
+}
+
+const KERNEL: SyscallRow = stops(&[]);
+const INTERCEPTED: SyscallRow = stops(&[Intercept.always()]);
+const OBSERVED: SyscallRow = stops(&[Observe.always()]);
+const ABSENT: SyscallRow = SyscallRow::new(Support::Absent, NO_SUCH_SYSCALL);
+const DENIED: SyscallRow = SyscallRow::new(Support::Denied, &[Fail(libc::EPERM).always()]);
+const DENIED_AS_ABSENT: SyscallRow = SyscallRow::new(Support::Denied, NO_SUCH_SYSCALL);
+const UNKNOWN: SyscallRow = unsupported(
+    "Squall does not know this syscall; use a build of the program for an older kernel",
+);
+
+const fn stops(rules: &'static [Rule]) -> SyscallRow {
+    SyscallRow::new(Support::Full, rules)
+}
+
+const fn unsupported(limitation: &'static str) -> SyscallRow {
+    SyscallRow::new(Support::Unsupported(limitation), NO_SUCH_SYSCALL)
+}
+
+const NO_SUCH_SYSCALL: &[Rule] = &[Fail(libc::ENOSYS).always()];
+const DISK: &[Rule] = &[Intercept.during(DiskFault)];
+const COPY: &[Rule] = &[Intercept.during(SyncFd)];
+const WRITE: &[Rule] = &[Intercept.during(DiskFault), Intercept.during(SyncFd)];
+const PWRITEV2: &[Rule] = &[
+    Intercept.when(has!(5, RWF_SYNC | RWF_DSYNC)),
+    Intercept.during(DiskFault),
+    Intercept.during(SyncFd),
+];
+const CREAT: &[Rule] = &[Intercept.during(Sdk)];
+const TRUNCATE: &[Rule] = &[Intercept.during(Sdk), Intercept.during(DiskFault)];
+const FCNTL: &[Rule] = &[Intercept.when(is!(1, F_SETLKW | F_OFD_SETLKW))];
+const FAST_PATH: &[Rule] =
+    &[Allow.when(Condition(Test::FromFastPath, "on the fast path")), Intercept.always()];
+const SENDTO: &[Rule] =
+    &[Allow.when(Condition(Test::OneOf(4, !0, &[0]), "without an address")), Intercept.always()];
+const MMAP: &[Rule] = &[
+    Observe.when(has!(3, MAP_SHARED)),
+    Allow.when(has!(3, MAP_ANONYMOUS)),
+    Observe.when(has!(2, PROT_EXEC)).during(CodePatching),
+];
+const IOCTL: &[Rule] = &[
+    Intercept.when(Condition(Test::Between(1, FIRST_IOCTL, LAST_IOCTL), "for network interfaces")),
+    Fail(libc::EPERM).when(is!(1, TIOCSTI | TIOCLINUX)), // these inject terminal input
+];
+/// A listener takes precedence over the tracer, and can continue a syscall.
+const SECCOMP: &[Rule] = &[Fail(libc::EINVAL).when(has!(1, SECCOMP_FILTER_FLAG_NEW_LISTENER))];
+/// Always intercepting a fork would be nondeterministic, because the kernel restarts it when a
+/// signal arrives.
+const FORK: &[Rule] = &[Intercept.during(ProcessLimit)];
+const CLONE: &[Rule] = &[
+    Intercept.during(ProcessLimit),
+    Allow.when(Condition(
+        Test::OneOf(0, !ALLOWED_CLONE_FLAGS as u32, &[0, libc::SIGCHLD as u32]),
+        "for an ordinary thread or child process",
+    )),
+    Fail(libc::EPERM).always(),
+];
+
+/// The `clone` flags that a guest may use. The others create a namespace, or change the child's
+/// tracer (`CLONE_UNTRACED`, `CLONE_PTRACE`) or parent (`CLONE_PARENT`).
+const ALLOWED_CLONE_FLAGS: i32 = libc::CLONE_VM
+    | libc::CLONE_FS
+    | libc::CLONE_FILES
+    | libc::CLONE_SIGHAND
+    | libc::CLONE_PIDFD
+    | libc::CLONE_VFORK
+    | libc::CLONE_THREAD
+    | libc::CLONE_SYSVSEM
+    | libc::CLONE_SETTLS
+    | libc::CLONE_PARENT_SETTID
+    | libc::CLONE_CHILD_CLEARTID
+    | libc::CLONE_DETACHED
+    | libc::CLONE_CHILD_SETTID
+    | libc::CLONE_IO;
+
+/// An open needs no stop if no file can be read through its fd.
+const fn open_rules(flags: usize) -> [Rule; 5] {
+    [
+        Intercept.when(has!(flags, O_DSYNC)),
+        Intercept.when(has!(flags, O_TRUNC)).during(Sdk),
+        Allow.when(has!(flags, O_WRONLY | O_DIRECTORY | O_PATH)),
+        Observe.when(has!(flags, O_RDWR)),
+        Intercept.always(),
+    ]
+}
+
+/// The kernel applies these limits to all processes of the local user.
+const fn rlimit_rules(resource: usize) -> [Rule; 1] {
+    [Intercept.when(is!(resource, RLIMIT_NPROC | RLIMIT_SIGPENDING))]
+}
+
+const AIO: &str = "Linux AIO is not simulated; configure the program to use synchronous I/O";
+const FUTEX2: &str = "the futex2 interface is not simulated; configure the program to use `futex`";
+const REAL_TIMEOUT: &str = "The timeout runs in wall-clock time, while virtual time continues.";
+const REAL_CLOCK: &str = "Reports the time and the state of the local machine's clock.";
+const REAL_IPC_TIMES: &str = "The timestamps of `IPC_STAT` are wall-clock times.";
+const NO_SCHEDULING_EFFECT: &str = "Has no effect on the simulated schedule.";
+const NO_DISK_FAULTS: &str = "Disk faults do not affect it, unless it is a synchronous write.";
+const NO_TIMESTAMP: &str = "Does not set the timestamps that `stat` reports to the virtual time.";
+const REAL_MOUNTS: &str = "Reports the sandbox's real mounts and identifiers.";
+const REAL_MEMLOCK: &str = "Subject to the local machine's memory locking limit.";
+const REAL_IDS: &str = "Uses the real IDs, if Squall has neither root privileges nor `newuidmap`.";
+const REAL_SUPPORT: &str = "Available only if the local machine supports it.";
+
+/// Indexes the rows by one of their numbers. Panics unless each assigned number has exactly one row.
+const fn index(column: usize) -> [&'static SyscallRow; NUMBERS_END] {
+    let (mut rows, mut counts) = ([&UNKNOWN; NUMBERS_END], [0; NUMBERS_END]);
+    let mut next = 0;
+    while next < ROWS.len() {
+        if let Some(number) = ROWS[next].numbers[column] {
+            rows[number] = &ROWS[next];
+            counts[number] += 1;
+        }
+        next += 1;
+    }
+    let mut number = 0;
+    while number < NUMBERS_END {
+        let is_assigned = !matches!((column, number), (0, 337..424) | (1, 244..260 | 295..424));
+        assert!(counts[number] == is_assigned as u8, "each syscall needs exactly one row");
+        number += 1;
+    }
+    rows
+}
+
+const _: [[&SyscallRow; NUMBERS_END]; 2] = [index(0), index(1)];
