@@ -8,6 +8,7 @@
 //! | `table` | a row for every syscall |
 //! | `row`, `rule` | the columns of the table; the conditions under which a syscall stops |
 //! | `filter`, `bpf` | the seccomp filters and their assembler |
+//! | `docs` | the book's syscall page |
 //! | `time` | clocks and sleeps |
 //! | `timer` | interval timers, POSIX timers and timerfd |
 //! | `wait` | `read`, `accept`, `poll`, `select`, `epoll_wait` |
@@ -32,6 +33,8 @@ mod bpf;
 mod buffers;
 pub(crate) mod changes;
 pub(crate) mod docker_socket;
+#[cfg(test)]
+mod docs;
 pub(crate) mod events;
 pub(crate) mod fast_path;
 mod files;

@@ -1,0 +1,119 @@
+//! Generates the book's syscall page from the table.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use super::row::{Support, SyscallRow};
+use super::rule::{Action, Mode, Rule};
+use super::table::{ROWS, row};
+use crate::sandbox::STOP_NS;
+
+const INTRODUCTION: &str = "\
+<!-- Generated from sim/guest/src/syscalls/table.rs by `cargo xtask docs`. -->
+
+# Syscalls
+
+This page lists every Linux syscall of x86-64 and arm64, and how Squall handles it for a [guest](guests.md).
+
+- An **intercepted** syscall is a scheduling point. It takes virtual time, appears in the trace, and may be emulated.
+- An **observed** syscall is inspected and then runs on the kernel. It takes no virtual time and does not affect the schedule.
+- A **native** syscall runs on the kernel, and takes no virtual time.
+
+Where several cases are listed, the first that applies is used. If none applies, the syscall is native.
+If the host can lose power, the syscalls that change files are also observed.
+On x86-64, Squall patches call sites in glibc, musl and Go in memory, so that socket reads and polls that do not block
+take a *fast path* without a ptrace stop.
+";
+
+fn describe_rule(rule: &Rule, cost_ns: u64) -> String {
+    let action = match rule.action {
+        Action::Allow => "native".to_owned(),
+        Action::Observe => "observed".to_owned(),
+        Action::Intercept if cost_ns == STOP_NS => "intercepted".to_owned(),
+        Action::Intercept => format!("intercepted ({} µs)", cost_ns as f64 / 1e3),
+        Action::Fail(libc::EPERM) => "`EPERM`".to_owned(),
+        Action::Fail(libc::EINVAL) => "`EINVAL`".to_owned(),
+        Action::Fail(libc::ENOSYS) => "`ENOSYS`".to_owned(),
+        Action::Fail(errno) => format!("errno {errno}"),
+    };
+    let mode = rule.mode.map_or("", |mode| match mode {
+        Mode::Sdk => "if the guest has the Antithesis SDK",
+        Mode::CodePatching => "if the CPU cannot trap `cpuid`",
+        Mode::DiskFault => "during a disk fault",
+        Mode::ProcessLimit => "at the `processes` limit",
+        Mode::SyncFd => "for a file with `O_SYNC` or `O_DSYNC`",
+    });
+    let parts = [&action, rule.condition.1, mode].into_iter().filter(|part| !part.is_empty());
+    Vec::from_iter(parts).join(" ")
+}
+
+fn describe_rules(row: &SyscallRow) -> String {
+    let rules = Vec::from_iter(row.rules.iter().map(|rule| describe_rule(rule, row.cost_ns)));
+    if rules.is_empty() { "native".to_owned() } else { rules.join("; ") }
+}
+
+/// Returns a table of the rows that `describe` accepts, grouped by their description.
+fn table(columns: &[&str], describe: impl Fn(&SyscallRow) -> Option<String>) -> String {
+    let mut groups: BTreeMap<String, Vec<String>> = BTreeMap::new();
+    for row in ROWS {
+        if let Some(description) = describe(row) {
+            groups.entry(description).or_default().push(format!("`{}`", row.name));
+        }
+    }
+    let mut text =
+        format!("| Syscalls | {} |\n|---|{}\n", columns.join(" | "), "---|".repeat(columns.len()));
+    for (description, mut names) in groups {
+        names.sort();
+        text += &format!("| {} | {description} |\n", names.join(" "));
+    }
+    text
+}
+
+fn page() -> String {
+    let level =
+        |level| table(&["Handling"], |it| (it.support == level).then(|| describe_rules(it)));
+    let [full, absent, denied] = [Support::Full, Support::Absent, Support::Denied].map(level);
+    let partial = table(&["Handling", "Limitation"], |row| match row.support {
+        Support::Partial(text) => Some(format!("{} | {text}", describe_rules(row))),
+        _ => None,
+    });
+    let limitation = |row: &SyscallRow| match row.support {
+        Support::Unsupported(text) => Some(text.to_owned()),
+        _ => None,
+    };
+    let (unsupported, unknown) = (table(&["Limitation"], limitation), limitation(row(-1)).unwrap());
+    let stop_us = STOP_NS / 1_000;
+    format!(
+        "{INTRODUCTION}
+## Supported
+
+An intercepted syscall takes {stop_us} µs unless another time is given. See also the general [limitations](limits.md).
+
+{full}
+## Partially supported
+
+{partial}
+## Unsupported
+
+These work in Docker, but fail with `ENOSYS` in a guest.
+
+{unsupported}| any number that is not on this page | {unknown} |
+
+## Absent
+
+These fail as on an older kernel, and libc uses a fallback.
+
+{absent}
+## Denied
+
+Docker's default seccomp profile denies these too.
+
+{denied}"
+    )
+}
+
+#[test]
+fn syscall_page_is_current() {
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/src/syscalls.md");
+    squall_testing::assert_snapshot(&path, &page());
+}
