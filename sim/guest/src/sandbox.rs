@@ -12,6 +12,7 @@
 //! | `classify` | which stops are scheduling points, and which are only observed |
 //! | `lifecycle` | clone, exec and exit |
 //! | `crash` | processes that are terminated by a signal such as SIGSEGV |
+//! | `unsupported` | processes that make an unsupported syscall |
 //! | `wait` | blocking and waking threads |
 //! | `signal` | signal delivery to blocked threads |
 //! | `startup` | the time that a program needs to load its code |
@@ -55,6 +56,7 @@ mod spin;
 mod startup;
 mod step;
 pub(crate) mod timer;
+mod unsupported;
 mod wait;
 mod watchdog;
 mod write;
@@ -250,6 +252,8 @@ pub(crate) struct GuestProcess {
     status: i32,
     /// Whether another process sent the last SIGABRT that the process received.
     is_aborted_externally: bool,
+    /// Describes the first unsupported syscall of the program, until it is asked to terminate.
+    unsupported_call: Option<String>,
     is_start_reported: bool,
     memory: ProcessMemory,
 }

@@ -64,7 +64,7 @@ pub(crate) use buffers::SyscallBuffers;
 pub(crate) use files::shared_file_mappings;
 pub(crate) use filter::{seccomp_filter, tracking_filter};
 pub(crate) use pi_futex::FUTEX_OWNER_DIED;
-pub(crate) use row::{Operation, Property};
+pub(crate) use row::{Operation, Property, Support};
 pub(crate) use rule::{Action, Mode};
 pub(crate) use table::row;
 pub(crate) use wait::{is_read_closed, is_ready};

@@ -48,6 +48,8 @@ pub struct JournalContents {
     pub startups: BTreeMap<String, Startup>,
     /// See [`squall_record::Summary::unsupported`].
     pub unsupported: Vec<String>,
+    /// The first unsupported syscall of each container.
+    pub unsupported_calls: BTreeMap<String, String>,
     /// See [`squall_record::Summary::nondeterminism`].
     pub nondeterminism: Vec<String>,
 }

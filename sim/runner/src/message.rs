@@ -21,6 +21,8 @@ pub(crate) enum Message {
     },
     /// Behaviour that the program does not emulate.
     Unsupported(String),
+    /// A syscall that is not supported. The program may have a fallback.
+    UnsupportedCall(String),
     /// A source of nondeterminism that the program used.
     Nondeterminism(String),
     /// An SDK message that carries no verdict, such as guidance.
@@ -86,6 +88,9 @@ impl Message {
         }
         if let Some(Value::String(what)) = json.remove("squall_unsupported") {
             return Ok(Self::Unsupported(what));
+        }
+        if let Some(Value::String(what)) = json.remove("squall_unsupported_call") {
+            return Ok(Self::UnsupportedCall(what));
         }
         if let Some(Value::String(what)) = json.remove("squall_nondeterminism") {
             return Ok(Self::Nondeterminism(what));

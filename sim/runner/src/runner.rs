@@ -30,6 +30,7 @@ mod phases;
 mod roles;
 mod run;
 mod scope;
+mod unsupported;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -355,6 +356,7 @@ impl RunnerOutcome {
             record.summary.scope = scope::from_record(&record, self.access, reached_hosts);
         }
         notes::explain_failed_startup(&mut record);
+        unsupported::attribute_failed_startup(&kept.unsupported_calls, &mut record);
         let extra_notes = notes::crashed_containers(&record)
             .into_iter()
             .chain(notes::failures_without_faults(&record))

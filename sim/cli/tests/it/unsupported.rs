@@ -158,3 +158,33 @@ fn every_verdict_names_the_substitutes_and_the_scope() {
         assert!(text.contains(replaced) && text.contains(scope), "{file}");
     }
 }
+
+#[test]
+fn unsupported_syscall_is_inconclusive_only_if_its_caller_fails() {
+    if !has_program("python3") {
+        return;
+    }
+    let io_setup = if cfg!(target_arch = "x86_64") { 206 } else { 0 };
+    let unhealthy = ", healthcheck: {test: [CMD, 'false'], interval: 1s}";
+    for (name, then, settings, status) in [
+        ("fallback", "time.sleep(999)", "", 0),
+        ("exit", "os._exit(1)", "", 2),
+        ("crash", "ctypes.string_at(0)", "", 2),
+        ("unready", "time.sleep(999)", unhealthy, 2),
+    ] {
+        let script =
+            format!("import ctypes, os, time; ctypes.CDLL(None).syscall({io_setup}); {then}");
+        let service =
+            format!("  aio: {{image: example/aio, command: [python3, -c, '{script}']{settings}}}");
+        let nginx = "events {} http { server { return 200; } }";
+        let name = format!("unsupported-syscall-{name}");
+        let project = project(&name, nginx, &service, "use: {web: emulator, aio: real}", CLIENT);
+        let output = squall(&project, &["run", "x.yaml"]);
+        if !had_real_programs(&output) {
+            return;
+        }
+        let text = unwrapped(&common::combined(&output));
+        assert_eq!(output.status.code(), Some(status), "{text}");
+        assert!(text.contains("`python3` made the unsupported syscall `io_setup`"), "{text}");
+    }
+}

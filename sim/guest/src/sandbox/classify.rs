@@ -5,7 +5,7 @@
 
 use super::{Sandbox, ThreadId, ThreadStatus};
 use crate::syscalls::changes::open_flags;
-use crate::syscalls::{self, Action, Mode, Operation};
+use crate::syscalls::{self, Action, Mode, Operation, Support};
 use crate::tracee::{self, Registers, Syscall, ThreadStop};
 
 pub(super) enum StopClass {
@@ -65,6 +65,9 @@ impl Sandbox {
         }
         if row.operation == Operation::Map {
             return self.handle_memory_syscall(thread, entry);
+        }
+        if let Support::Unsupported(limitation) = row.support {
+            self.reject_syscall(thread, entry, limitation);
         }
         if self.tracks_changes && row.change_condition().is_some_and(|it| it.holds(&call)) {
             self.clock.read_back();

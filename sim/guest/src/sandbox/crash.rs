@@ -31,16 +31,21 @@ impl Sandbox {
     /// Reports that `signal` has terminated a process, if that is a crash.
     pub(super) fn report_crash(&self, process: ProcessId, signal: i32) {
         let own = &self.processes[process];
-        if let Some(name) = crash_signal_name(signal)
-            && !(signal == libc::SIGABRT && own.is_aborted_externally)
-        {
+        if let Some(name) = self.crash_signal_name(process, signal) {
             let crash =
                 serde_json::json!({"squall_crash": {"program": own.program, "signal": name}});
             self.host.out.message(own.command_id, &crash.to_string());
         }
     }
-}
 
-fn crash_signal_name(signal: i32) -> Option<&'static str> {
-    CRASH_SIGNALS.iter().find(|(number, _)| *number == signal).map(|(_, name)| *name)
+    /// Returns the name of `signal`, if the termination of the process by it is a crash.
+    pub(super) fn crash_signal_name(
+        &self,
+        process: ProcessId,
+        signal: i32,
+    ) -> Option<&'static str> {
+        let is_external = signal == libc::SIGABRT && self.processes[process].is_aborted_externally;
+        let (_, name) = CRASH_SIGNALS.iter().find(|(number, _)| *number == signal)?;
+        (!is_external).then_some(name)
+    }
 }

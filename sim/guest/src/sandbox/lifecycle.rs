@@ -51,6 +51,7 @@ impl Sandbox {
             startup: like.map(|parent| parent.startup.fork()).unwrap_or_default(),
             status: 0,
             is_aborted_externally: false,
+            unsupported_call: None,
             is_start_reported: false,
             memory: super::ProcessMemory::default(),
         };
@@ -132,6 +133,7 @@ impl Sandbox {
         let program = proc::read(format_args!("{tid}/comm")).unwrap_or_default();
         own.program = program.trim().to_owned();
         own.syscall_sites.clear();
+        own.unsupported_call = None;
         self.threads[thread].next_search = super::NextSearch::default();
         self.preemption.forget(process);
         self.set_up_program(tid);
@@ -198,8 +200,11 @@ impl Sandbox {
 
     /// Handles `exit`. A thread group leader is held as a zombie until the other threads have
     /// exited.
-    pub(crate) fn exit_thread(&mut self, thread: ThreadId, _: &Syscall) -> SyscallResult {
+    pub(crate) fn exit_thread(&mut self, thread: ThreadId, call: &Syscall) -> SyscallResult {
         let process = self.threads[thread].process;
+        if call.args[0] as u8 != 0 && self.threads_of(process).len() == 1 {
+            self.report_failure_after_unsupported_call(thread);
+        }
         self.preemption.record_thread_exit();
         let is_first = self.threads[thread].tid == self.processes[process].pid;
         if !is_first || self.threads_of(process).len() == 1 {
@@ -211,7 +216,10 @@ impl Sandbox {
     }
 
     /// Handles `exit_group`.
-    pub(crate) fn exit_group(&mut self, thread: ThreadId, _: &Syscall) -> SyscallResult {
+    pub(crate) fn exit_group(&mut self, thread: ThreadId, call: &Syscall) -> SyscallResult {
+        if call.args[0] as u8 != 0 {
+            self.report_failure_after_unsupported_call(thread);
+        }
         self.resume(thread, RunUntil::SeccompStop, 0);
         self.reap(self.threads[thread].process);
         SyscallResult::Exited

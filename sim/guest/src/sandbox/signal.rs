@@ -57,6 +57,7 @@ fn is_dying(pid: i32) -> bool {
 impl Sandbox {
     /// Sends the stop signal to the init process, as `docker stop` does.
     pub(crate) fn terminate(&mut self) {
+        self.processes.iter_mut().for_each(|process| process.unsupported_call = None);
         let of_image = || stop_signal(&self.processes[0].program);
         let signal = self.stop_signal.unwrap_or_else(of_image);
         self.send_signal(0, signal);

@@ -243,6 +243,11 @@ impl Sandbox {
             signal => signal,
         };
         let is_end = self.is_fatal_signal(thread, signal);
+        if signal == libc::SIGTERM {
+            self.processes[process].unsupported_call = None;
+        } else if is_end && self.crash_signal_name(process, signal).is_some() {
+            self.report_failure_after_unsupported_call(thread);
+        }
         if is_end && process == 0 {
             self.kill_all(128 + signal);
             return true;

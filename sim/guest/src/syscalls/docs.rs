@@ -95,7 +95,9 @@ An intercepted syscall takes {stop_us} µs unless another time is given. See als
 {partial}
 ## Unsupported
 
-These work in Docker, but fail with `ENOSYS` in a guest.
+These work in Docker, but fail with `ENOSYS` in a guest. A run that uses one has a note that names the program and the syscall.
+The run is inconclusive if that process then crashes or exits unsuccessfully without being asked to terminate,
+or if the system does not start and the container is not ready.
 
 {unsupported}| any number that is not on this page | {unknown} |
 

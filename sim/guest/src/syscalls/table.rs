@@ -451,7 +451,7 @@ const fn stops(rules: &'static [Rule]) -> SyscallRow {
 }
 
 const fn unsupported(limitation: &'static str) -> SyscallRow {
-    SyscallRow::new(Support::Unsupported(limitation), NO_SUCH_SYSCALL)
+    SyscallRow::new(Support::Unsupported(limitation), OBSERVED.rules)
 }
 
 const NO_SUCH_SYSCALL: &[Rule] = &[Fail(libc::ENOSYS).always()];

@@ -205,6 +205,10 @@ impl Journal {
             Ok(Message::Unsupported(what)) => {
                 push_distinct(&mut self.0.lock().unsupported, format!("{host}: {what}"));
             }
+            Ok(Message::UnsupportedCall(what)) => {
+                self.add_note(format!("{host}: {what}"));
+                self.0.lock().unsupported_calls.entry(host.to_owned()).or_insert(what);
+            }
             Ok(Message::Nondeterminism(what)) => {
                 push_distinct(&mut self.0.lock().nondeterminism, format!("{host}: {what}"));
             }
