@@ -49,6 +49,7 @@ pub struct Mapping {
     /// Permissions such as `rw-s`. The last character is `s` for shared or `p` for private.
     pub permissions: String,
     pub offset: u64,
+    pub device: u64,
     pub inode: u64,
     /// Path of the mapped file, or empty for an anonymous mapping.
     pub path: String,
@@ -57,6 +58,10 @@ pub struct Mapping {
 /// Returns a process's memory mappings, in address order.
 pub fn mappings(pid: i32) -> Vec<Mapping> {
     let number = |text: &str| u64::from_str_radix(text, 16).ok();
+    let device = |text: &str| {
+        let (major, minor) = text.split_once(':')?;
+        Some(libc::makedev(number(major)? as u32, number(minor)? as u32))
+    };
     let mapping = |line: &str| {
         let mut fields = line.split_whitespace();
         let (start, end) = fields.next()?.split_once('-')?;
@@ -65,7 +70,8 @@ pub fn mappings(pid: i32) -> Vec<Mapping> {
             end: number(end)?,
             permissions: fields.next()?.to_owned(),
             offset: number(fields.next()?)?,
-            inode: fields.nth(1)?.parse().ok()?,
+            device: device(fields.next()?)?,
+            inode: fields.next()?.parse().ok()?,
             path: fields.next().unwrap_or_default().to_owned(),
         })
     };
