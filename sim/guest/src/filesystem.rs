@@ -21,9 +21,9 @@ use tokio::sync::mpsc;
 
 use crate::affinity::ReservedCpu;
 use crate::clock;
+use crate::console::ExecSession;
 use crate::rootfs::ProjectLayers;
 use crate::safe_open::GuestRoot;
-use crate::sandbox::ExecSession;
 use crate::settings::GuestLimits;
 use crate::sys::host_ns;
 use crate::volume::{VolumeMount, VolumeUsers};

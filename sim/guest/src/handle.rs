@@ -19,7 +19,7 @@ use crate::container::{is_executable, search_paths};
 use crate::damage::GuestDisk;
 use crate::events::EventObserver;
 use crate::safe_open::GuestRoot;
-use crate::sandbox::SearchEffort;
+use crate::scheduler::preempt::SearchEffort;
 use crate::spawn::SpawnError;
 
 tokio::task_local!(static HANDLE: GuestHandle);

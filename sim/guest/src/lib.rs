@@ -20,9 +20,15 @@
 //! | `config`, `image` | resolving the command and user on the local machine, or in an image |
 //! | `container` | the container settings that apply to every guest |
 //! | `entry` | entrypoint scripts of locally installed programs |
-//! | `run` | the task that drives a sandbox within the simulation |
-//! | `sandbox` | the scheduler: threads, processes, blocking, signals, preemption |
+//! | `run`, `error` | the task that drives a sandbox within the simulation, and its error |
+//! | `driver`, `watchdog` | running threads from one ptrace stop to the next |
 //! | `syscalls` | the seccomp filter and the syscall handlers |
+//! | `sandbox` | a running guest: owns the next five components, and has the operations that span them |
+//! | `limits` | the limits on memory, kernel buffers, processes and disk space |
+//! | `scheduler` | threads, blocking, signal delivery, timers, preemption |
+//! | `files` | file metadata, change tracking, disk fault state, synchronous fds |
+//! | `output` | the log, the output of commands, and SDK messages |
+//! | `processes` | the process table |
 //! | `sockets`, `netlink` | emulated sockets and their relay to the simulated network |
 //! | `poller` | readiness of the fds that a sandbox watches |
 //! | `clock` | the virtual clock and the vDSO patch |
@@ -125,22 +131,29 @@ mod confine;
 mod console;
 mod container;
 mod damage;
+mod driver;
 mod elf;
 mod entry;
+mod error;
 mod events;
+mod files;
 mod filesystem;
 mod fingerprint;
 mod handle;
 mod image;
+mod limits;
 mod machine;
 mod mounts;
 mod netlink;
+mod output;
 mod poller;
+mod processes;
 mod program;
 mod rootfs;
 mod run;
 mod safe_open;
 mod sandbox;
+mod scheduler;
 pub mod settings;
 mod shell;
 mod snapshot;
@@ -149,6 +162,7 @@ mod spawn;
 mod syscalls;
 mod userns;
 mod volume;
+mod watchdog;
 
 use std::time::Duration;
 
@@ -161,14 +175,15 @@ pub use config::Config;
 pub use confine::PathCheck;
 pub use console::Console;
 pub use entry::postgres_bin_dirs;
+pub use error::Error;
 pub use events::{EventHold, EventObserver, GuestEvent, SyscallEvent};
 pub use fingerprint::machine_fingerprint;
 pub use handle::{GuestCommand, GuestHandle, SleepFn, StartupCallback, StartupEvent};
 pub use mounts::VisibleFiles;
 pub use mounts::cache::MountCache;
 pub use mounts::inputs::GuestInputs;
-pub use run::{Error, run};
-pub use sandbox::SearchEffort;
+pub use run::run;
+pub use scheduler::preempt::SearchEffort;
 pub use settings::Guest;
 pub use shell::{ShellError, shell};
 pub use snapshot::{restore, save};

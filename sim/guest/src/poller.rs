@@ -8,12 +8,13 @@ use std::mem::MaybeUninit;
 use std::os::fd::{AsFd, OwnedFd};
 use std::sync::MutexGuard;
 
-use rustix::event::Timespec;
 use rustix::event::epoll::{self, EventFlags};
+use rustix::event::{PollFd, PollFlags, Timespec, poll as real_poll};
 use squall_host::Mutex;
 
-use crate::sandbox::ThreadId;
-use crate::sockets::SocketId;
+use crate::processes::ThreadId;
+
+pub(crate) type SocketId = u64;
 
 /// Maximum number of events per `epoll_wait`.
 const EVENTS_MAX: usize = 256;
@@ -100,4 +101,25 @@ impl Poller {
     pub(crate) fn pending(&self) -> MutexGuard<'_, PendingEvents> {
         self.pending.lock()
     }
+}
+
+/// Returns true if any of the fds has one of its events.
+pub(crate) fn has_events<'f>(files: impl IntoIterator<Item = (&'f OwnedFd, EventFlags)>) -> bool {
+    // poll and epoll use the same event bits.
+    let flags = |events: EventFlags| PollFlags::from_bits_truncate(events.bits() as u16);
+    let polled = files.into_iter().map(|(file, events)| PollFd::new(file, flags(events)));
+    let mut polled: Vec<PollFd<'_>> = polled.collect();
+    // A signal interrupts `poll` even if its timeout is zero.
+    let count = rustix::io::retry_on_intr(|| real_poll(&mut polled, Some(&Timespec::default())));
+    count.is_ok_and(|count| count > 0)
+}
+
+/// Returns true if the fd is readable.
+pub(crate) fn is_ready(file: &OwnedFd) -> bool {
+    has_events([(file, EventFlags::IN)])
+}
+
+/// Returns true if the peer has shut down writing (`POLLRDHUP`).
+pub(crate) fn is_read_closed(file: &OwnedFd) -> bool {
+    has_events([(file, EventFlags::RDHUP)])
 }

@@ -32,7 +32,6 @@ use crate::safe_open::GuestRoot;
 use crate::settings::GuestUser;
 use crate::snapshot::copy_ownership;
 use crate::spawn::SpawnPlan;
-use crate::syscalls;
 use crate::userns::is_real_root;
 
 pub(crate) use container_files::reset_layer;
@@ -155,7 +154,11 @@ impl SandboxDirectory<'_> {
     }
 
     /// Prepares the root file system and returns the plan that spawns the guest.
-    pub(crate) fn build_rootfs(&self, resident: &SandboxSetup<'_>) -> io::Result<SpawnPlan> {
+    pub(crate) fn build_rootfs(
+        &self,
+        resident: &SandboxSetup<'_>,
+        filter: Vec<u8>,
+    ) -> io::Result<SpawnPlan> {
         let SandboxSetup { config, host, address, .. } = resident;
         let layer = self.layer()?;
         let files = self.directory.join("files");
@@ -182,7 +185,7 @@ impl SandboxDirectory<'_> {
         interface::configure_interfaces(&mut plan, *address);
         procfs::mask_kernel_entries(&mut plan, config.limits.machine_size())?;
         redirect_stdin_to_null(&mut plan);
-        reset_and_exec(&mut plan, config);
+        reset_and_exec(&mut plan, config, filter);
         Ok(plan)
     }
 
@@ -463,7 +466,7 @@ fn redirect_stdin_to_null(plan: &mut SpawnPlan) {
 }
 
 /// Resets all inherited process state, installs the seccomp filter, and executes the program.
-fn reset_and_exec(plan: &mut SpawnPlan, config: &Config) {
+fn reset_and_exec(plan: &mut SpawnPlan, config: &Config, filter: Vec<u8>) {
     let on_exec = libc::CLOSE_RANGE_CLOEXEC.into();
     let all = [3, u64::from(u32::MAX), on_exec];
     plan.require("close inherited fds", libc::SYS_close_range, all);
@@ -489,7 +492,6 @@ fn reset_and_exec(plan: &mut SpawnPlan, config: &Config) {
     let mut env = config.env.clone();
     env.extend(config.sdk_command_id.into_iter().flat_map(squall_antithesis::environment));
     let env = plan.add_c_string_array(env.iter().map(|(name, value)| format!("{name}={value}")));
-    let filter = syscalls::seccomp_filter(config.sdk_command_id.is_some());
     let count = filter.len() as u64 / 8;
     let filter = plan.add_bytes(filter);
     let filter = plan.add_bytes([count.to_ne_bytes(), filter.to_ne_bytes()].concat()); // struct sock_fprog
@@ -534,24 +536,32 @@ fn become_user(plan: &mut SpawnPlan, GuestUser { uid, gid }: GuestUser, groups: 
 }
 
 /// Returns the plan that spawns a command in an existing sandbox, with its own input and output.
-pub(crate) fn exec_plan(config: &Config, [read, written]: [OwnedFd; 2]) -> SpawnPlan {
+pub(crate) fn exec_plan(
+    config: &Config,
+    [read, written]: [OwnedFd; 2],
+    filter: Vec<u8>,
+) -> SpawnPlan {
     let mut plan = SpawnPlan::default();
     plan.require("create a session", libc::SYS_setsid, []);
     // Make the input the controlling terminal, if it is a terminal.
     plan.attempt(libc::SYS_ioctl, [0, libc::TIOCSCTTY, 0]);
     let directory = plan.add_c_string("/proc/1/cwd");
     plan.attempt(libc::SYS_chdir, [directory]);
-    reset_and_exec(&mut plan, config);
+    reset_and_exec(&mut plan, config, filter);
     plan.redirect(read, &[0]).redirect(written, &[1, 2])
 }
 
 /// Returns the plan that spawns a command in the container's working directory.
-pub(crate) fn command_plan(config: &Config, [stdout, stderr]: [OwnedFd; 2]) -> SpawnPlan {
+pub(crate) fn command_plan(
+    config: &Config,
+    [stdout, stderr]: [OwnedFd; 2],
+    filter: Vec<u8>,
+) -> SpawnPlan {
     let mut plan = SpawnPlan::default();
     plan.require("create a session", libc::SYS_setsid, []);
     enter_workdir(&mut plan, config);
     redirect_stdin_to_null(&mut plan);
-    reset_and_exec(&mut plan, config);
+    reset_and_exec(&mut plan, config, filter);
     plan.redirect(stdout, &[1]).redirect(stderr, &[2])
 }
 

@@ -13,11 +13,11 @@ use squall_view::ProjectView;
 use tokio::sync::oneshot;
 
 use crate::config::Config;
-use crate::console::Console;
+use crate::console::{Console, ExecSession};
+use crate::error::Error;
 use crate::filesystem::GuestFiles;
 use crate::mounts::cache::MountCache;
-use crate::run::{Error, run_with};
-use crate::sandbox::ExecSession;
+use crate::run::run_with;
 use crate::settings::Guest;
 
 /// Bash's `command_not_found_handle` function for the shell.

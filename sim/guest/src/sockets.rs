@@ -19,7 +19,7 @@ pub(crate) mod route;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io;
-use std::net::{IpAddr, Ipv4Addr, SocketAddr, SocketAddrV4};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, SocketAddrV4};
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 use std::path::Path;
 use std::pin::pin;
@@ -33,14 +33,15 @@ use rustix::net::RecvFlags;
 use squall_host::net::{ListedSocket, Net, TcpListener, TcpStream, UdpSocket};
 
 use crate::poller::Poller;
-use crate::syscalls::address::LOCALHOST_V6;
+pub(crate) use crate::poller::SocketId;
 use events::ReadySockets;
 use listen::bind_listener;
 use options::OptionValues;
 use relay::StreamRelay;
 use rendezvous::SocketRendezvous;
 
-pub(crate) type SocketId = u64;
+/// The IPv4 address that represents `::1`, which must be distinct from `127.0.0.1`.
+pub(crate) const LOCALHOST_V6: Ipv4Addr = Ipv4Addr::new(127, 0, 0, 6);
 
 /// Maximum number of failed sockets retained so that the guest can still query their error.
 const FAILED_MAX: usize = 1_024;
@@ -163,6 +164,14 @@ fn v4(address: SocketAddr) -> SocketAddrV4 {
     match address {
         SocketAddr::V4(address) => address,
         SocketAddr::V6(address) => SocketAddrV4::new(Ipv4Addr::UNSPECIFIED, address.port()),
+    }
+}
+
+pub(crate) fn to_v6(ip: Ipv4Addr) -> Ipv6Addr {
+    match ip {
+        Ipv4Addr::UNSPECIFIED => Ipv6Addr::UNSPECIFIED,
+        LOCALHOST_V6 => Ipv6Addr::LOCALHOST,
+        _ => ip.to_ipv6_mapped(),
     }
 }
 

@@ -40,34 +40,33 @@ pub(crate) mod fast_path;
 mod files;
 mod filter;
 mod net;
-mod open;
+pub(crate) mod open;
 mod pi_futex;
 mod process;
 pub(crate) mod procfs;
 mod row;
 mod rule;
-mod sync;
+pub(crate) mod sync;
 mod system;
 mod table;
 mod thread;
 mod time;
 mod timer;
 mod user;
-mod wait;
+pub(crate) mod wait;
 
 use std::fmt::{self, Display, Formatter};
 
 use crate::arch;
-use crate::sandbox::{Sandbox, SyscallResult, ThreadId, messages};
+use crate::processes::ThreadId;
+use crate::sandbox::{Sandbox, SyscallResult};
 use crate::tracee::Syscall;
 pub(crate) use buffers::SyscallBuffers;
-pub(crate) use files::shared_file_mappings;
+use files::is_sdk_truncation;
 pub(crate) use filter::{seccomp_filter, tracking_filter};
-pub(crate) use pi_futex::FUTEX_OWNER_DIED;
 pub(crate) use row::{Operation, Property, Support};
 pub(crate) use rule::{Action, Mode};
 pub(crate) use table::row;
-pub(crate) use wait::{is_read_closed, is_ready};
 
 /// Describes a syscall that the seccomp filter rejected because of its ABI, for the log.
 pub(crate) fn describe_unsupported_abi(number: u32, architecture: u32) -> String {
@@ -84,16 +83,16 @@ pub(crate) fn describe_unsupported_abi(number: u32, architecture: u32) -> String
 pub(crate) fn dispatch(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> SyscallResult {
     let row = row(call.number);
     if !row.has(Property::Idle) {
-        sandbox.threads[thread].idle_calls = 0;
+        sandbox.scheduler[thread].idle_calls = 0;
     }
-    if let Some(wait) = sandbox.startup_wait(thread, call.number) {
+    if let Some(wait) = sandbox.startup_wait(thread, row.has(Property::EndsStartup)) {
         return SyscallResult::Block(wait);
     }
-    if sandbox.is_sdk_truncation(call) {
+    if is_sdk_truncation(sandbox, call) {
         let is_on_disk = row.has_rule(Mode::DiskFault, call);
         return match is_on_disk.then(|| files::modify(sandbox, thread, call)) {
             Some(Ok(blocked)) => blocked,
-            _ => messages::observe_truncation(*call),
+            _ => files::observe_truncation(*call),
         };
     }
     (row.handler)(sandbox, thread, call)

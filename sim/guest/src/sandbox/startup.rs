@@ -13,9 +13,11 @@ use std::time::Duration;
 
 use rustix::fs::{FileType, Stat};
 
-use super::{Sandbox, ThreadId, ThreadWait};
+use super::Sandbox;
+use crate::files::ids::FileId;
 use crate::handle::{StartupEvent, StartupOptions};
-use crate::syscalls::{self, Property};
+use crate::processes::{ProcessId, ThreadId};
+use crate::scheduler::wait::ThreadWait;
 
 /// A unit of work in a program's startup.
 #[derive(Clone, Copy, Debug)]
@@ -64,42 +66,45 @@ pub(crate) struct SandboxStartup {
     /// The work of the container's own processes until one of them listens, and its total time.
     work: [u64; COSTS_NS.len()],
     charged_ns: u64,
+    processes: Vec<ProcessStartup>,
+    /// The time that each thread has been charged and has not yet waited for.
+    debts_ns: BTreeMap<ThreadId, u64>,
 }
 
 /// The startup state of a process.
 #[derive(Default)]
-pub(crate) struct ProcessStartup {
+struct ProcessStartup {
     /// True unless the process descends from a health check or another command.
     is_main: bool,
     has_accepted: bool,
     runtime: LanguageRuntime,
-    /// The files that the process has read, by device and inode. True if a file contains classes.
-    files: BTreeMap<(u64, u64), bool>,
+    /// The files that the process has read. True if a file contains classes.
+    files: BTreeMap<FileId, bool>,
 }
 
-impl ProcessStartup {
-    /// Returns the state of a child process.
-    pub(super) fn fork(&self) -> Self {
-        Self { files: BTreeMap::new(), ..*self }
+impl SandboxStartup {
+    pub(super) fn add_process(&mut self, parent: Option<ProcessId>) {
+        let fork = |parent| ProcessStartup { files: BTreeMap::new(), ..self.processes[parent] };
+        self.processes.push(parent.map(fork).unwrap_or_default());
     }
 }
 
 impl Sandbox {
     /// Begins the startup of the first process.
-    pub(super) fn begin_startup(&mut self, options: StartupOptions) {
+    pub(crate) fn begin_startup(&mut self, options: StartupOptions) {
         let fixed_ns = options.fixed.map_or(0, |time| time.as_nanos() as u64);
-        let started_ns = self.clock.now_ns;
-        self.startup =
-            SandboxStartup { options, started_ns, charged_ns: fixed_ns, ..Default::default() };
-        self.processes[0].startup.is_main = true;
-        self.threads[0].startup_debt_ns = fixed_ns;
+        let startup = &mut self.startup;
+        (startup.options, startup.started_ns, startup.charged_ns) =
+            (options, self.clock.now_ns, fixed_ns);
+        startup.processes[0].is_main = true;
+        startup.debts_ns.insert(0, fixed_ns);
     }
 
     /// Charges a thread for the program that it has just executed.
     pub(super) fn charge_exec(&mut self, thread: ThreadId) {
-        let process = &mut self.processes[self.threads[thread].process];
-        process.startup = ProcessStartup { is_main: process.startup.is_main, ..Default::default() };
-        let link = PathBuf::from(format!("/proc/{}/exe", process.pid));
+        let process = &mut self.startup.processes[self.scheduler[thread].process];
+        *process = ProcessStartup { is_main: process.is_main, ..Default::default() };
+        let link = PathBuf::from(format!("/proc/{}/exe", self.process(thread).pid));
         if let (Ok(path), Ok(metadata)) = (fs::read_link(&link), fs::metadata(&link)) {
             self.charge_native(thread, file_name(&path), metadata.len() / 1_000);
         }
@@ -107,12 +112,12 @@ impl Sandbox {
 
     /// Charges a thread for a read, if the file contains code.
     pub(crate) fn charge_read(&mut self, thread: ThreadId, file: &OwnedFd, stat: &Stat) {
-        let process = &mut self.processes[self.threads[thread].process].startup;
+        let process = &mut self.startup.processes[self.scheduler[thread].process];
         let is_file = FileType::from_raw_mode(stat.st_mode).is_file() && stat.st_size > 0;
         if !is_file || process.has_accepted || process.files.len() >= FILES_MAX {
             return;
         }
-        let key = (stat.st_dev, stat.st_ino);
+        let key = self.files.ids().file(stat.st_dev, stat.st_ino);
         if let Some(has_classes) = process.files.get(&key).copied() {
             return self.charge(thread, Work::ClassRead, has_classes.into());
         }
@@ -144,16 +149,17 @@ impl Sandbox {
     }
 
     /// Returns the wait for the time charged to a thread, if it is due before this syscall.
-    pub(crate) fn startup_wait(&mut self, thread: ThreadId, syscall: i64) -> Option<ThreadWait> {
-        let is_last = syscalls::row(syscall).has(Property::EndsStartup);
-        if self.threads[thread].startup_debt_ns < if is_last { 1 } else { WAIT_MIN_NS } {
+    /// `is_last` is true if the syscall ends the startup.
+    pub(crate) fn startup_wait(&mut self, thread: ThreadId, is_last: bool) -> Option<ThreadWait> {
+        let debt_ns = *self.startup.debts_ns.get(&thread)?;
+        if debt_ns < if is_last { 1 } else { WAIT_MIN_NS } {
             return None;
         }
-        if self.threads[thread].process == 0 && !self.startup.is_listening {
+        if self.scheduler[thread].process == 0 && !self.startup.is_listening {
             self.report_startup(None); // the program may never listen
         }
-        let debt_ns = std::mem::take(&mut self.threads[thread].startup_debt_ns);
-        if self.process(thread).startup.is_main {
+        self.startup.debts_ns.remove(&thread);
+        if self.startup.processes[self.scheduler[thread].process].is_main {
             self.startup.options.report(StartupEvent::Loading(Duration::from_nanos(debt_ns)));
         }
         let until_ns = Some(self.clock.now_ns.saturating_add(debt_ns));
@@ -162,16 +168,22 @@ impl Sandbox {
 
     /// Reports the startup time when the container first listens on a TCP port.
     pub(crate) fn on_listen(&mut self, thread: ThreadId) {
-        if self.process(thread).startup.is_main && !self.startup.is_listening {
+        if self.startup.processes[self.scheduler[thread].process].is_main
+            && !self.startup.is_listening
+        {
             self.startup.is_listening = true;
-            self.trace(thread, &format_args!("startup work {:?}", self.startup.work));
+            self.scheduler.trace(
+                &self.processes,
+                thread,
+                &format_args!("startup work {:?}", self.startup.work),
+            );
             self.report_startup(Some(self.clock.now_ns - self.startup.started_ns));
         }
     }
 
     /// Stops charging a process, which may now read files on behalf of its clients.
     pub(crate) fn on_accept(&mut self, thread: ThreadId) {
-        let process = &mut self.processes[self.threads[thread].process].startup;
+        let process = &mut self.startup.processes[self.scheduler[thread].process];
         process.has_accepted = true;
         process.files.clear();
     }
@@ -195,7 +207,7 @@ impl Sandbox {
             "jvm" => LanguageRuntime::Jvm,
             _ => return,
         };
-        let process = &mut self.processes[self.threads[thread].process].startup;
+        let process = &mut self.startup.processes[self.scheduler[thread].process];
         match (std::mem::replace(&mut process.runtime, runtime) == runtime, runtime) {
             (false, LanguageRuntime::JavaScript) => self.charge(thread, Work::JavaScriptRuntime, 1),
             (false, LanguageRuntime::Jvm) => self.charge(thread, Work::Jvm, 1),
@@ -204,14 +216,15 @@ impl Sandbox {
     }
 
     fn charge(&mut self, thread: ThreadId, work: Work, count: u64) {
-        let is_initial = self.process(thread).startup.is_main && !self.startup.is_listening;
+        let is_initial = self.startup.processes[self.scheduler[thread].process].is_main
+            && !self.startup.is_listening;
         let StartupOptions { fixed, cpu_limit_millis, .. } = self.startup.options;
         if is_initial && fixed.is_some() {
             return;
         }
         let cpu_millis = cpu_limit_millis.unwrap_or(1_000).clamp(10, 1_000);
         let cost_ns = (COSTS_NS[work as usize] * 1_000).saturating_mul(count) / cpu_millis;
-        self.threads[thread].startup_debt_ns += cost_ns;
+        *self.startup.debts_ns.entry(thread).or_default() += cost_ns;
         if is_initial {
             self.startup.work[work as usize] += count;
             self.startup.charged_ns += cost_ns;

@@ -6,9 +6,9 @@ use std::net::{Ipv4Addr, SocketAddrV4};
 use squall_host::net::ListedSocket;
 
 use super::interface::gateway;
+use super::to_v6;
 use super::{GuestSocket, GuestSockets, SocketState, v4};
-use crate::sandbox::VirtualIds;
-use crate::syscalls::address::to_v6;
+use crate::files::ids::VirtualIds;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum SocketFamily {

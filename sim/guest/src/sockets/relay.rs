@@ -14,7 +14,7 @@ use squall_host::net::{TcpStream, UdpSocket};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 use super::{GuestSocket, OptionValues, ReconnectBehavior, SocketState, errno, rendezvous, v4};
-use crate::syscalls::is_read_closed;
+use crate::poller::is_read_closed;
 
 /// Size of the relay buffer, in bytes. It holds the largest datagram.
 pub(super) const BUFFER_SIZE: usize = 65_536;

@@ -3,10 +3,8 @@
 
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddrV4};
 
+use crate::sockets::{LOCALHOST_V6, to_v6};
 use crate::tracee;
-
-/// The IPv4 address that represents `::1`, which must be distinct from `127.0.0.1`.
-pub(crate) const LOCALHOST_V6: Ipv4Addr = Ipv4Addr::new(127, 0, 0, 6);
 
 /// Reads a `sockaddr_in` or `sockaddr_in6` (ip(7), ipv6(7)). Returns an errno for any other
 /// address.
@@ -97,14 +95,6 @@ fn from_v6(ip: Ipv6Addr) -> Option<Ipv4Addr> {
         Ipv6Addr::UNSPECIFIED => Some(Ipv4Addr::UNSPECIFIED),
         Ipv6Addr::LOCALHOST => Some(LOCALHOST_V6),
         _ => ip.to_ipv4_mapped(),
-    }
-}
-
-pub(crate) fn to_v6(ip: Ipv4Addr) -> Ipv6Addr {
-    match ip {
-        Ipv4Addr::UNSPECIFIED => Ipv6Addr::UNSPECIFIED,
-        LOCALHOST_V6 => Ipv6Addr::LOCALHOST,
-        _ => ip.to_ipv6_mapped(),
     }
 }
 

@@ -12,79 +12,90 @@ use std::{fs, io};
 use rustix::fs::{FileType, OFlags};
 use squall_disk::rollback::TreeChange;
 
-use super::{Operation, SyscallBuffers, buffers::moves_offset, row};
+use super::buffers::moves_offset;
+use super::{Operation, SyscallBuffers, row};
+use crate::processes::ThreadId;
 use crate::safe_open::GuestRoot;
-use crate::sandbox::{Sandbox, ThreadId};
+use crate::sandbox::Sandbox;
 use crate::tracee::{self, Syscall};
 
-impl Sandbox {
-    /// Records the file change, if any, of a syscall that the kernel is about to execute.
-    pub(crate) fn track_change(&self, thread: ThreadId, call: &Syscall) {
-        if self.files.is_full() {
-            self.files.record(TreeChange::Commit); // frees the space of removed files
+/// Records the file change, if any, of a syscall that the kernel is about to execute.
+pub(crate) fn track_change(sandbox: &Sandbox, thread: ThreadId, call: &Syscall) {
+    if sandbox.files.store().is_full() {
+        sandbox.files.store().record(TreeChange::Commit); // frees the space of removed files
+    }
+    let change = match written_fd(call) {
+        Some(fd) => decode_write(sandbox, thread, call, fd),
+        None => decode_fd_change(sandbox, thread, call),
+    };
+    let change = change.or_else(|| {
+        decode_path_change(sandbox.scheduler[thread].tid, call).unwrap_or(Some(TreeChange::SyncAll))
+    });
+    change.into_iter().for_each(|change| sandbox.files.store().record(change));
+}
+
+/// Returns a duplicate of a guest fd and its path, if it is a regular file.
+pub(super) fn regular_file(
+    sandbox: &Sandbox,
+    thread: ThreadId,
+    fd: i32,
+) -> Option<(OwnedFd, PathBuf)> {
+    let file = sandbox.dup_guest_fd(thread, fd)?;
+    let is_file = FileType::from_raw_mode(rustix::fs::fstat(&file).ok()?.st_mode).is_file();
+    let path = is_file.then(|| current_path(&file))??;
+    Some((file, path))
+}
+
+pub(super) fn decode_write(
+    sandbox: &Sandbox,
+    thread: ThreadId,
+    call: &Syscall,
+    fd: i32,
+) -> Option<TreeChange> {
+    let (file, path) = regular_file(sandbox, thread, fd)?;
+    let (tid, flags) = (sandbox.scheduler[thread].tid, rustix::fs::fcntl_getfl(&file).ok()?);
+    if flags.bits() as i32 & libc::O_DSYNC != 0
+        && !sandbox.files.may_have_sync_fd(sandbox.scheduler[thread].process)
+    {
+        return Some(sync_change(path)); // another process passed this fd
+    }
+    let [_, _, _, fourth, fifth, _] = call.args;
+    let (offset, len) = match call.number {
+        libc::SYS_sendfile => (None, fourth),
+        libc::SYS_splice | libc::SYS_copy_file_range => {
+            ((fourth != 0).then(|| tracee::read_words::<1>(tid, fourth)[0]), fifth)
         }
-        let change = match written_fd(call) {
-            Some(fd) => self.decode_write(thread, call, fd),
-            None => self.decode_fd_change(thread, call),
-        };
-        let change = change.or_else(|| {
-            decode_path_change(self.threads[thread].tid, call).unwrap_or(Some(TreeChange::SyncAll))
-        });
-        change.into_iter().for_each(|change| self.files.record(change));
-    }
-
-    /// Returns a duplicate of a guest fd and its path, if it is a regular file.
-    pub(super) fn regular_file(&self, thread: ThreadId, fd: i32) -> Option<(OwnedFd, PathBuf)> {
-        let file = self.dup_guest_fd(thread, fd)?;
-        let is_file = FileType::from_raw_mode(rustix::fs::fstat(&file).ok()?.st_mode).is_file();
-        let path = is_file.then(|| current_path(&file))??;
-        Some((file, path))
-    }
-
-    fn decode_write(&self, thread: ThreadId, call: &Syscall, fd: i32) -> Option<TreeChange> {
-        let (file, path) = self.regular_file(thread, fd)?;
-        let (tid, flags) = (self.threads[thread].tid, rustix::fs::fcntl_getfl(&file).ok()?);
-        if flags.bits() as i32 & libc::O_DSYNC != 0 && !self.may_have_sync_fd(thread) {
-            return Some(sync_change(path)); // another process passed this fd
+        _ => {
+            let len = SyscallBuffers::from_syscall(tid, call)?.total_len();
+            ((!moves_offset(call)).then_some(fourth), len)
         }
-        let [_, _, _, fourth, fifth, _] = call.args;
-        let (offset, len) = match call.number {
-            libc::SYS_sendfile => (None, fourth),
-            libc::SYS_splice | libc::SYS_copy_file_range => {
-                ((fourth != 0).then(|| tracee::read_words::<1>(tid, fourth)[0]), fifth)
-            }
-            _ => {
-                let len = SyscallBuffers::from_syscall(tid, call)?.total_len();
-                ((!moves_offset(call)).then_some(fourth), len)
-            }
-        };
-        let is_append = flags.contains(OFlags::APPEND)
-            || call.number == libc::SYS_pwritev2 && call.int(5) & libc::RWF_APPEND != 0;
-        let offset = offset.or_else(|| rustix::fs::tell(&file).ok()).filter(|_| !is_append);
-        Some(TreeChange::Write { path, offset, len })
-    }
+    };
+    let is_append = flags.contains(OFlags::APPEND)
+        || call.number == libc::SYS_pwritev2 && call.int(5) & libc::RWF_APPEND != 0;
+    let offset = offset.or_else(|| rustix::fs::tell(&file).ok()).filter(|_| !is_append);
+    Some(TreeChange::Write { path, offset, len })
+}
 
-    fn decode_fd_change(&self, thread: ThreadId, call: &Syscall) -> Option<TreeChange> {
-        let [_, second, third, fourth, _, sixth] = call.args;
-        let row = row(call.number);
-        let file = row.file().filter(|file| file.path_index().is_none())?;
-        let path = || Some(self.regular_file(thread, file.fd(call))?.1);
-        Some(match row.operation {
-            Operation::Truncate => match path()? {
-                // The removal must not be undone without the truncation.
-                path if is_deleted(&path) => TreeChange::Commit,
-                path => TreeChange::Resize { path, len: second },
-            },
-            Operation::Allocate if call.int(1) != libc::FALLOC_FL_KEEP_SIZE => {
-                let len = if call.int(1) == 0 { 0 } else { fourth };
-                TreeChange::Allocate { path: path()?, zeroed: third..third.saturating_add(len) }
-            }
-            Operation::Map if call.int(2) & libc::PROT_WRITE != 0 => {
-                TreeChange::Map { path: path()?, range: sixth..sixth.saturating_add(second) }
-            }
-            _ => return None,
-        })
-    }
+fn decode_fd_change(sandbox: &Sandbox, thread: ThreadId, call: &Syscall) -> Option<TreeChange> {
+    let [_, second, third, fourth, _, sixth] = call.args;
+    let row = row(call.number);
+    let file = row.file().filter(|file| file.path_index().is_none())?;
+    let path = || Some(regular_file(sandbox, thread, file.fd(call))?.1);
+    Some(match row.operation {
+        Operation::Truncate => match path()? {
+            // The removal must not be undone without the truncation.
+            path if is_deleted(&path) => TreeChange::Commit,
+            path => TreeChange::Resize { path, len: second },
+        },
+        Operation::Allocate if call.int(1) != libc::FALLOC_FL_KEEP_SIZE => {
+            let len = if call.int(1) == 0 { 0 } else { fourth };
+            TreeChange::Allocate { path: path()?, zeroed: third..third.saturating_add(len) }
+        }
+        Operation::Map if call.int(2) & libc::PROT_WRITE != 0 => {
+            TreeChange::Map { path: path()?, range: sixth..sixth.saturating_add(second) }
+        }
+        _ => return None,
+    })
 }
 
 /// Returns the fd that a syscall writes to.

@@ -10,8 +10,9 @@ use std::path::Path;
 use rustix::net::sockopt::socket_type;
 use rustix::net::{SocketType, getpeername};
 
+use crate::processes::ThreadId;
 use crate::safe_open::GuestRoot;
-use crate::sandbox::{Sandbox, ThreadId};
+use crate::sandbox::Sandbox;
 use crate::sockets::SocketState;
 use crate::tracee::{self, Syscall};
 
@@ -21,7 +22,7 @@ pub const DOCKER_API: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::new(127, 0, 0, 
 /// If a `connect` call names the Docker socket, turns its Unix socket into an emulated TCP socket
 /// that is connecting to [`DOCKER_API`], and returns true.
 pub(super) fn redirect(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> bool {
-    if sandbox.docker_sockets.is_empty() || !is_docker_socket(sandbox, thread, call) {
+    if sandbox.config.docker_sockets.is_empty() || !is_docker_socket(sandbox, thread, call) {
         return false;
     }
     let Some(file) = sandbox.dup_guest_fd(thread, call.int(0)) else { return false };
@@ -35,7 +36,7 @@ pub(super) fn redirect(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) 
 }
 
 fn is_docker_socket(sandbox: &Sandbox, thread: ThreadId, call: &Syscall) -> bool {
-    let tid = sandbox.threads[thread].tid;
+    let tid = sandbox.scheduler[thread].tid;
     // struct sockaddr_un: the family, then a path of up to 108 bytes.
     let address = tracee::read(tid, call.args[1], call.args[2].min(110) as usize);
     let Some(path) = address.strip_prefix(&(libc::AF_UNIX as u16).to_ne_bytes()) else {
@@ -51,5 +52,5 @@ fn is_docker_socket(sandbox: &Sandbox, thread: ThreadId, call: &Syscall) -> bool
         root.real_path(path).ok().or_else(in_directory).unwrap_or_else(|| path.to_owned())
     };
     let path = resolve(&path);
-    sandbox.docker_sockets.iter().any(|socket| resolve(socket) == path)
+    sandbox.config.docker_sockets.iter().any(|socket| resolve(socket) == path)
 }

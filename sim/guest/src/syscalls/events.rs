@@ -4,11 +4,13 @@ use std::path::{Path, PathBuf};
 
 use squall_fault::failpoint::SyscallClass;
 
-use super::changes::written_fd;
-use super::files::{file_path, on_disk};
+use super::changes::{regular_file, written_fd};
+use super::files::file_path;
 use super::{Operation, row};
 use crate::events::SyscallEvent;
-use crate::sandbox::{Sandbox, ThreadId};
+use crate::files::on_disk;
+use crate::processes::ThreadId;
+use crate::sandbox::Sandbox;
 use crate::tracee::Syscall;
 
 /// Returns true if the syscall writes to an fd, which may be stdout or stderr.
@@ -44,7 +46,7 @@ fn decode_write(sandbox: &mut Sandbox, thread: ThreadId, fd: i32) -> Option<Sysc
         let (local_port, peer) = (socket.local.port(), socket.connected_to()?);
         return Some(SyscallEvent::Send { local_port, peer });
     }
-    let path = on_disk(sandbox.regular_file(thread, fd)?.1)?;
+    let path = on_disk(regular_file(sandbox, thread, fd)?.1)?;
     Some(SyscallEvent::File(SyscallClass::Write, path_text(&path)))
 }
 

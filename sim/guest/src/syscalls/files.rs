@@ -1,6 +1,5 @@
 //! File syscalls: deterministic metadata, locks, and file I/O during disk faults.
 
-use std::collections::BTreeSet;
 use std::fs;
 use std::mem::offset_of;
 use std::os::unix::fs::MetadataExt;
@@ -11,14 +10,14 @@ use bytes::Bytes;
 use squall_host::disk::ExternalAccess;
 
 use super::buffers::{SyscallBuffers, moves_offset};
-use super::{Operation, row, user};
+use super::{Mode, Operation, row, user};
 use crate::clock::S;
+use crate::files::on_disk;
 use crate::filesystem::GuestFiles;
-use crate::proc;
-use crate::safe_open::GuestRoot;
-use crate::sandbox::{
-    CompletionHook, HandlerResult, Sandbox, SyscallResult, ThreadId, ThreadWait, fail,
-};
+use crate::processes::ThreadId;
+use crate::sandbox::{CompletionHook, HandlerResult, Sandbox, SyscallResult, fail};
+use crate::scheduler::lock::nonblocking_command;
+use crate::scheduler::wait::ThreadWait;
 use crate::settings::GuestUser;
 use crate::tracee::{self, Syscall};
 
@@ -35,7 +34,7 @@ pub(super) fn touch(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> 
         let about = file.filter(|_| result == 0).and_then(|file| fs::metadata(file).ok());
         if let Some(about) = about {
             let now_ns = sandbox.clock.read_ns(libc::CLOCK_REALTIME);
-            sandbox.metadata.touched.insert((about.dev(), about.ino()), now_ns);
+            sandbox.files.touch(about.dev(), about.ino(), now_ns);
         }
         None
     }))
@@ -84,30 +83,29 @@ pub(super) fn stat(_: &mut Sandbox, _: ThreadId, call: &Syscall) -> SyscallResul
         if result != 0 {
             return None;
         }
-        let tid = sandbox.threads[thread].tid;
+        let tid = sandbox.scheduler[thread].tid;
         let (mut about, system);
         if is_statx {
             about = tracee::read_words::<19>(tid, place).to_vec();
             // statx splits the device number into major and minor. The mount ID follows.
             system = libc::makedev(about[17] as u32, (about[17] >> 32) as u32);
-            let shown = sandbox.metadata.ids.device(system);
+            let shown = sandbox.files.ids().device(system);
             (about[17], about[18]) = (shown << 32, shown);
         } else {
             about = tracee::read_words::<15>(tid, place).to_vec();
             system = about[0];
-            about[0] = sandbox.metadata.ids.device(system);
+            about[0] = sandbox.files.ids().device(system);
         }
-        let touched_ns = sandbox.metadata.touched.get(&(system, about[inode_at])).copied();
-        about[inode_at] = sandbox.metadata.ids.inode(system, about[inode_at]);
+        let touched_ns = sandbox.files.touched_ns(system, about[inode_at]);
+        about[inode_at] = sandbox.files.ids().inode(system, about[inode_at]);
         if user::ids_are_emulated() && field(&about, uid_at) == 0 {
             let GuestUser { uid, gid } = sandbox.process(thread).user;
             set_field(&mut about, uid_at, uid);
             set_field(&mut about, gid_at, gid);
         }
         let (user, group) = (field(&about, uid_at), field(&about, gid_at));
-        let volume = sandbox.metadata.volume_creation_times.get(&system);
-        let made = volume.copied().unwrap_or(sandbox.files.created);
-        let owners = [user, group].map(|it| sandbox.metadata.ids.owner(it));
+        let made = sandbox.files.creation_time(system);
+        let owners = [user, group].map(|it| sandbox.files.ids().owner(it));
         // A file created or chowned in this run may really belong to the overflow uid. The third
         // timestamp is the ctime.
         let is_in_run = |seconds: u64, ns: u64| (seconds as i64, (ns & LOW) as i64) >= made.real;
@@ -149,28 +147,12 @@ fn is_procfs(sandbox: &Sandbox, thread: ThreadId, system: u64) -> bool {
 /// Returns true if the syscall's file is in a bind-mounted directory. The result is
 /// cached per device.
 fn is_mounted(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall, system: u64) -> bool {
-    if sandbox.metadata.mounted.is_empty() {
-        return false;
-    }
-    if let Some(known) = sandbox.metadata.is_bind_mount_by_device.get(&system) {
-        return *known;
+    if let Some(known) = sandbox.files.is_bind_mount(system) {
+        return known;
     }
     let pid = sandbox.process(thread).pid;
     let path = file_path(sandbox, thread, call);
-    let mount = |path: &Path, is_link| {
-        GuestRoot::new(format!("/proc/{pid}/root").as_ref()).ok()?.mount_ids(path, is_link)
-    };
-    let path: Option<PathBuf> = path.map(|path| path.components().collect()); // the name may be empty
-    let found = path.and_then(|path| {
-        let found = [false, true].into_iter().filter_map(|is_link| mount(&path, is_link));
-        found.into_iter().find(|(own, _)| *own == system)
-    });
-    let Some((_, found)) = found else { return false };
-    let mut mounts =
-        sandbox.metadata.mounted.iter().filter_map(|directory| mount(directory, false));
-    let is_mounted = mounts.any(|(_, own)| own == found);
-    sandbox.metadata.is_bind_mount_by_device.insert(system, is_mounted);
-    is_mounted
+    sandbox.files.find_bind_mount(pid, path, system)
 }
 
 /// The data as returned by the simulated disk, or an errno.
@@ -193,17 +175,8 @@ pub(super) fn submit_to_disk(
         Box::new(move |sandbox: &mut Sandbox, thread| decide(sandbox, thread, result))
             as CompletionHook
     };
-    sandbox.jobs.push((thread, Box::pin(job)));
+    sandbox.scheduler.add_job(thread, Box::pin(job));
     ThreadWait::default()
-}
-
-/// Returns the path if it is on the disk, that is, absolute and outside /dev, /proc and /sys. The
-/// SDK library is exempt too, because a failure to load it would discard messages. So are memfds.
-pub(super) fn on_disk(path: PathBuf) -> Option<PathBuf> {
-    let exempt = ["/dev", "/proc", "/sys", squall_antithesis::LIBRARY_PATH];
-    let is_elsewhere = exempt.iter().any(|prefix| path.starts_with(prefix))
-        || path.as_os_str().as_encoded_bytes().starts_with(b"/memfd:");
-    (path.is_absolute() && !is_elsewhere).then_some(path)
 }
 
 /// Returns the path of a guest fd, or `None` if it is not a file on the disk.
@@ -214,7 +187,8 @@ pub(super) fn fd_path(sandbox: &Sandbox, thread: ThreadId, descriptor: i32) -> O
 
 /// Like [`fd_path`], but also returns `None` for a file on a tmpfs.
 pub(super) fn disk_fd_path(sandbox: &Sandbox, thread: ThreadId, fd: i32) -> Option<PathBuf> {
-    fd_path(sandbox, thread, fd).filter(|path| !sandbox.is_on_tmpfs(thread, path))
+    fd_path(sandbox, thread, fd)
+        .filter(|path| !sandbox.limits.is_on_tmpfs(sandbox.process(thread), path))
 }
 
 /// Returns the path of a syscall's file, or `None` if it is not on the disk. For a rename, this is
@@ -222,7 +196,7 @@ pub(super) fn disk_fd_path(sandbox: &Sandbox, thread: ThreadId, fd: i32) -> Opti
 pub(super) fn file_path(sandbox: &Sandbox, thread: ThreadId, call: &Syscall) -> Option<PathBuf> {
     let file = row(call.number).file()?;
     let Some(name) = file.path(call) else { return fd_path(sandbox, thread, file.fd(call)) };
-    let name = tracee::read_c_string(sandbox.threads[thread].tid, name);
+    let name = tracee::read_c_string(sandbox.scheduler[thread].tid, name);
     let pid = sandbox.process(thread).pid;
     let directory = match file.fd(call) {
         _ if name.starts_with('/') => PathBuf::new(),
@@ -230,14 +204,6 @@ pub(super) fn file_path(sandbox: &Sandbox, thread: ThreadId, call: &Syscall) -> 
         directory => fs::read_link(format!("/proc/{pid}/fd/{directory}")).ok()?,
     };
     on_disk(directory.join(name))
-}
-
-/// Returns the disk files that a process has mapped with `MAP_SHARED`, as databases do.
-pub(crate) fn shared_file_mappings(pid: i32) -> BTreeSet<String> {
-    let shared = proc::mappings(pid).into_iter();
-    let shared = shared.filter(|mapping| mapping.permissions.ends_with('s'));
-    let files = shared.filter(|mapping| on_disk(mapping.path.as_str().into()).is_some());
-    files.map(|mapping| mapping.path).collect()
 }
 
 /// Handles `statfs` with fixed values, because real free space and tmpfs IDs vary between runs.
@@ -250,7 +216,7 @@ pub(super) fn statfs(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) ->
         if result != 0 {
             return None;
         }
-        let tid = sandbox.threads[thread].tid;
+        let tid = sandbox.scheduler[thread].tid;
         // struct statfs: f_type, f_bsize, f_blocks, f_bfree, f_bavail, f_files, f_ffree, f_fsid.
         let [_, block_bytes, blocks, _, available] = tracee::read_words(tid, place);
         let all = if blocks == 0 { 0 } else { SIZE_BYTES / block_bytes.max(1) };
@@ -264,7 +230,7 @@ pub(super) fn statfs(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) ->
 
 /// Handles `flock` and the blocking lock commands of `fcntl`.
 pub(super) fn lock(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> SyscallResult {
-    let at_once = crate::sandbox::lock::nonblocking_command(call.number, call.int(1));
+    let at_once = nonblocking_command(call.number, call.int(1));
     if at_once == call.int(1) {
         return SyscallResult::PassThrough;
     }
@@ -272,24 +238,30 @@ pub(super) fn lock(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> S
     let path = fd_path(sandbox, thread, call.int(0)).unwrap_or_default();
     let volumes = sandbox.host.disk.volumes(&|| Arc::new(GuestFiles::new()));
     let is_shared = volumes.iter().any(|volume| path.starts_with(&volume.directory));
-    sandbox.modify_syscall(thread, |call| call.args[1] = at_once as u64);
+    sandbox.scheduler.modify_syscall(thread, |call| call.args[1] = at_once as u64);
     SyscallResult::PassThroughThen(Box::new(move |sandbox, thread, result| {
-        sandbox.wait_for_lock(thread, result, is_shared)
+        sandbox.scheduler.wait_for_lock(
+            &sandbox.processes,
+            &sandbox.clock,
+            thread,
+            result,
+            is_shared,
+        )
     }))
 }
 
 /// Handles a write during a disk fault: the simulated disk sees it first, then the kernel executes
 /// it.
 pub(super) fn write(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> HandlerResult {
-    let path = sandbox.has_disk_fault.then(|| disk_fd_path(sandbox, thread, call.int(0)));
+    let path = sandbox.files.has_disk_fault().then(|| disk_fd_path(sandbox, thread, call.int(0)));
     let path = path.flatten().ok_or(SyscallResult::PassThrough)?;
-    let tid = sandbox.threads[thread].tid;
+    let tid = sandbox.scheduler[thread].tid;
     let buffers = SyscallBuffers::from_syscall(tid, call).ok_or(SyscallResult::PassThrough)?;
     let data = buffers.read(tid, usize::MAX);
     let own = data.clone();
     let decide = move |sandbox: &mut Sandbox, _, result: DiskResult| match result {
         // The tmpfs has been resized, so the kernel determines what still fits.
-        Err(libc::ENOSPC) if sandbox.files.is_full() => SyscallResult::PassThrough,
+        Err(libc::ENOSPC) if sandbox.files.store().is_full() => SyscallResult::PassThrough,
         Err(errno) => fail(errno),
         Ok(data) if data == own => SyscallResult::PassThrough,
         Ok(data) => {
@@ -307,14 +279,14 @@ pub(super) fn write(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> 
 /// Handles a read during a disk fault: the kernel executes it, then the simulated disk sees the
 /// data.
 pub(super) fn read(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> HandlerResult {
-    let path = sandbox.has_disk_fault.then(|| disk_fd_path(sandbox, thread, call.int(0)));
+    let path = sandbox.files.has_disk_fault().then(|| disk_fd_path(sandbox, thread, call.int(0)));
     let path = path.flatten().ok_or(SyscallResult::PassThrough)?;
     let call = *call;
     Ok(SyscallResult::PassThroughThen(Box::new(move |sandbox, thread, result| {
         let Ok(length @ 1..) = usize::try_from(result) else {
             return None;
         };
-        let tid = sandbox.threads[thread].tid;
+        let tid = sandbox.scheduler[thread].tid;
         let buffers = SyscallBuffers::from_syscall(tid, &call)?;
         let data = buffers.read(tid, length);
         let decide = move |sandbox: &mut Sandbox, thread, result: DiskResult| match result {
@@ -327,7 +299,7 @@ pub(super) fn read(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> H
                     // A failed read must not advance the file offset.
                     let back = -(length as i64) as u64;
                     let back = [call.args[0], back, libc::SEEK_CUR as u64];
-                    sandbox.inject_syscall(thread, libc::SYS_lseek, back);
+                    sandbox.scheduler.inject_syscall(thread, libc::SYS_lseek, back);
                 }
                 fail(errno)
             }
@@ -341,16 +313,17 @@ pub(super) fn read(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> H
 /// `stat`. The real order and numbers differ between machines, and programs such as `cp` depend on
 /// them.
 pub(super) fn getdents(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> SyscallResult {
-    let disturbed = sandbox.has_disk_fault.then(|| disk_fd_path(sandbox, thread, call.int(0)));
+    let disturbed =
+        sandbox.files.has_disk_fault().then(|| disk_fd_path(sandbox, thread, call.int(0)));
     let call = *call;
     let list = move |sandbox: &mut Sandbox, thread: ThreadId| {
         let file = format!("/proc/{}/fd/{}", sandbox.process(thread).pid, call.int(0));
         let system = fs::metadata(file).map_or(0, |about| about.dev());
         SyscallResult::PassThroughThen(Box::new(move |sandbox, thread, result| {
-            let tid = sandbox.threads[thread].tid;
+            let tid = sandbox.scheduler[thread].tid;
             let length = usize::try_from(result).ok()?;
             let listed = tracee::read(tid, call.args[1], length);
-            let listed = sort_dirents(&listed, |file| sandbox.metadata.ids.inode(system, file));
+            let listed = sort_dirents(&listed, |file| sandbox.files.ids().inode(system, file));
             tracee::write(tid, call.args[1], &listed);
             None
         }))
@@ -409,8 +382,8 @@ pub(super) fn modify(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) ->
         Operation::Remove => ExternalAccess::Remove,
         _ => ExternalAccess::Rename,
     };
-    let path = sandbox.has_disk_fault.then(|| file_path(sandbox, thread, call)).flatten();
-    let path = path.filter(|path| !sandbox.is_on_tmpfs(thread, path));
+    let path = sandbox.files.has_disk_fault().then(|| file_path(sandbox, thread, call)).flatten();
+    let path = path.filter(|path| !sandbox.limits.is_on_tmpfs(sandbox.process(thread), path));
     let path = path.ok_or(SyscallResult::PassThrough)?;
     let decide = |_: &mut Sandbox, _, result: DiskResult| match result {
         Ok(_) => SyscallResult::PassThrough,
@@ -418,6 +391,20 @@ pub(super) fn modify(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) ->
     };
     let wait = submit_to_disk(sandbox, thread, (access, &path), Vec::new(), decide);
     Ok(SyscallResult::Block(wait))
+}
+
+/// Executes a truncation, then lets the reader observe the shorter file.
+pub(crate) fn observe_truncation(call: Syscall) -> SyscallResult {
+    SyscallResult::PassThroughThen(Box::new(move |sandbox, thread, result| {
+        sandbox.output.forward_messages();
+        let fd = match call.number {
+            libc::SYS_truncate => return None,
+            libc::SYS_ftruncate => call.int(0),
+            _ => result as i32,
+        };
+        sandbox.output.message_watcher()?.force_append(sandbox.dup_guest_fd(thread, fd)?);
+        None
+    }))
 }
 
 #[cfg(test)]
@@ -446,4 +433,9 @@ mod tests {
         assert_eq!(sort_dirents(&listed.concat(), |file| file + 100), expected.concat());
         assert!(sort_dirents(&[], |file| file).is_empty());
     }
+}
+
+/// Returns true for a syscall that is intercepted because it may truncate a message file.
+pub(super) fn is_sdk_truncation(sandbox: &Sandbox, call: &Syscall) -> bool {
+    sandbox.output.message_watcher().is_some() && row(call.number).has_rule(Mode::Sdk, call)
 }

@@ -6,34 +6,36 @@ use rustix::event::epoll::EventFlags;
 use rustix::fs::FileType;
 
 use super::buffers::SyscallBuffers;
-use super::wait::{self, is_nonblocking, is_ready};
+use super::time::block_unless_expired;
+use super::wait::{self, is_nonblocking, timeout_ns};
 use super::{address, docker_socket};
+use crate::poller::is_ready;
 use crate::proc;
-use crate::sandbox::{HandlerResult, Sandbox, SyscallResult, ThreadId, ThreadWait, fail};
+use crate::processes::ThreadId;
+use crate::sandbox::{HandlerResult, Sandbox, SyscallResult, fail};
+use crate::scheduler::wait::ThreadWait;
 use crate::sockets::options::OptionValues;
 use crate::sockets::{GuestSocket, ReconnectBehavior, SocketId, SocketState, interface};
 use crate::sys::probe_socket::ProbeSocket;
 use crate::tracee::{self, Syscall};
 
-impl Sandbox {
-    /// Looks up the emulated socket behind the syscall's fd. For any other fd, the syscall passes
-    /// through to the kernel.
-    fn socket(
-        &self,
-        thread: ThreadId,
-        call: &Syscall,
-    ) -> Result<(SocketId, OwnedFd), SyscallResult> {
-        let file = self.dup_guest_fd(thread, call.int(0)).ok_or(SyscallResult::PassThrough)?;
-        let id = self.sockets.find(&file).ok_or(SyscallResult::PassThrough)?;
-        Ok((id, file))
-    }
+/// Returns the open(2) flags of a guest fd, including `O_CLOEXEC`.
+fn file_flags(sandbox: &Sandbox, thread: ThreadId, descriptor: u64) -> u64 {
+    let about = proc::fdinfo(sandbox.process(thread).pid, descriptor);
+    let flags = proc::field(&about, "flags:");
+    flags.map_or(0, |flags| u64::from_str_radix(flags, 8).unwrap_or(0))
+}
 
-    /// Returns the open(2) flags of a guest fd, including `O_CLOEXEC`.
-    pub(super) fn file_flags(&self, thread: ThreadId, descriptor: u64) -> u64 {
-        let about = proc::fdinfo(self.process(thread).pid, descriptor);
-        let flags = proc::field(&about, "flags:");
-        flags.map_or(0, |flags| u64::from_str_radix(flags, 8).unwrap_or(0))
-    }
+/// Looks up the emulated socket behind the syscall's fd. For any other fd, the syscall passes
+/// through to the kernel.
+fn emulated_socket(
+    sandbox: &Sandbox,
+    thread: ThreadId,
+    call: &Syscall,
+) -> Result<(SocketId, OwnedFd), SyscallResult> {
+    let file = sandbox.dup_guest_fd(thread, call.int(0)).ok_or(SyscallResult::PassThrough)?;
+    let id = sandbox.sockets.find(&file).ok_or(SyscallResult::PassThrough)?;
+    Ok((id, file))
 }
 
 pub(super) fn socket(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> SyscallResult {
@@ -70,20 +72,20 @@ pub(super) fn socket(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) ->
 /// Replaces the thread's pending syscall with `socket(AF_UNIX, kind, 0)`.
 fn replace_with_unix_socket(sandbox: &Sandbox, thread: ThreadId, kind: u64) {
     let socket = Syscall::new(libc::SYS_socket, [libc::AF_UNIX as u64, kind]);
-    sandbox.modify_syscall(thread, |call| *call = socket);
+    sandbox.scheduler.modify_syscall(thread, |call| *call = socket);
 }
 
 pub(super) fn bind(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> HandlerResult {
-    let (socket, file) = sandbox.socket(thread, call)?;
+    let (socket, file) = emulated_socket(sandbox, thread, call)?;
     let place = (call.args[1], call.args[2]);
     if let Some(SocketState::Route(port)) = sandbox.sockets.get(socket).map(|own| &mut own.state) {
         // struct sockaddr_nl: `nl_pid` follows the family. If it is 0, the socket keeps its port
         // ID.
-        let asked = tracee::read_u32(sandbox.threads[thread].tid, place.0 + 4);
+        let asked = tracee::read_u32(sandbox.scheduler[thread].tid, place.0 + 4);
         *port = asked.filter(|asked| *asked != 0).unwrap_or(*port);
         return Ok(SyscallResult::Return(0));
     }
-    let address = match address::read(sandbox.threads[thread].tid, place) {
+    let address = match address::read(sandbox.scheduler[thread].tid, place) {
         Err(libc::ENETUNREACH) => Err(libc::EADDRNOTAVAIL),
         address => address,
     };
@@ -92,7 +94,7 @@ pub(super) fn bind(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> H
 }
 
 pub(super) fn listen(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> HandlerResult {
-    let (socket, file) = sandbox.socket(thread, call)?;
+    let (socket, file) = emulated_socket(sandbox, thread, call)?;
     let listens = sandbox.sockets.listen(socket, &file, call.args[1] as u32);
     listens.map_err(fail)?;
     sandbox.on_listen(thread);
@@ -102,7 +104,7 @@ pub(super) fn listen(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) ->
 /// Handles `shutdown`: passes it through if the socket is connected or listening, and returns
 /// ENOTCONN otherwise.
 pub(super) fn shutdown(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> HandlerResult {
-    let (id, _) = sandbox.socket(thread, call)?;
+    let (id, _) = emulated_socket(sandbox, thread, call)?;
     let socket = sandbox.sockets.get(id).ok_or(SyscallResult::PassThrough)?;
     let is_open = match socket.state {
         SocketState::Listening { .. } | SocketState::Connecting { .. } => true,
@@ -114,7 +116,7 @@ pub(super) fn shutdown(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) 
 pub(super) fn connect(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> HandlerResult {
     // A Unix socket never fails with EINPROGRESS, so the call blocks until it is connected.
     let is_unix = docker_socket::redirect(sandbox, thread, call);
-    let (id, file) = sandbox.socket(thread, call)?;
+    let (id, file) = emulated_socket(sandbox, thread, call)?;
     let may_wait = is_unix || !is_nonblocking(file.as_fd());
     let socket = sandbox.sockets.get(id).ok_or(SyscallResult::PassThrough)?;
     match &mut socket.state {
@@ -122,7 +124,7 @@ pub(super) fn connect(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -
             let is_udp = socket.is_udp();
             // AF_UNSPEC disconnects a UDP socket.
             let place = (call.args[1], call.args[2]);
-            let address = match address::read(sandbox.threads[thread].tid, place) {
+            let address = match address::read(sandbox.scheduler[thread].tid, place) {
                 Err(libc::EAFNOSUPPORT) => {
                     socket.peer = None;
                     return Ok(SyscallResult::Return(0));
@@ -165,13 +167,13 @@ pub(super) fn connect(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -
             return Ok(reconnect(sandbox, thread, call, own));
         }
     }
-    let timeout_ns = sandbox.timeout_ns(&file, libc::SO_SNDTIMEO);
+    let timeout_ns = timeout_ns(sandbox, &file, libc::SO_SNDTIMEO);
     let wait = ThreadWait {
-        until_ns: timeout_ns.map(|ns| sandbox.until_ns(thread, ns)),
+        until_ns: timeout_ns.map(|ns| sandbox.scheduler.until_ns(&sandbox.clock, thread, ns)),
         files: vec![(file, EventFlags::OUT)],
         ..ThreadWait::default()
     };
-    Ok(sandbox.block_unless_expired(wait, fail(libc::EINPROGRESS)))
+    Ok(block_unless_expired(sandbox, wait, fail(libc::EINPROGRESS)))
 }
 
 /// Retries `connect` after a failure. TCP sockets allow this but Unix sockets do not, so the fd is
@@ -184,13 +186,13 @@ fn reconnect(
 ) -> SyscallResult {
     let descriptor = call.args[0];
     let kept =
-        sandbox.file_flags(thread, descriptor) & (libc::SOCK_NONBLOCK | libc::SOCK_CLOEXEC) as u64;
+        file_flags(sandbox, thread, descriptor) & (libc::SOCK_NONBLOCK | libc::SOCK_CLOEXEC) as u64;
     replace_with_unix_socket(sandbox, thread, libc::SOCK_STREAM as u64 | kept);
     SyscallResult::PassThroughThen(Box::new(move |sandbox, thread, result| {
         let new = u64::try_from(result).ok()?;
         let on_exec = kept & libc::SOCK_CLOEXEC as u64;
-        sandbox.inject_syscall(thread, libc::SYS_dup3, [new, descriptor, on_exec]);
-        sandbox.inject_syscall(thread, libc::SYS_close, [new]);
+        sandbox.scheduler.inject_syscall(thread, libc::SYS_dup3, [new, descriptor, on_exec]);
+        sandbox.scheduler.inject_syscall(thread, libc::SYS_close, [new]);
         let file = sandbox.dup_guest_fd(thread, descriptor as i32)?;
         let state = SocketState::New(None);
         sandbox.sockets.add(&file, state, is_ipv6).ok()?;
@@ -223,13 +225,13 @@ pub(super) fn recvmmsg(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) 
         SyscallResult::PassThroughThen(after) => Some(after),
         step => return step,
     };
-    sandbox.modify_syscall(thread, |call| *call = one);
+    sandbox.scheduler.modify_syscall(thread, |call| *call = one);
     SyscallResult::PassThroughThen(Box::new(move |sandbox, thread, result| {
         if let Ok(length) = u32::try_from(result) {
             // struct mmsghdr: a 56-byte struct msghdr, then `msg_len`.
-            let tid = sandbox.threads[thread].tid;
+            let tid = sandbox.scheduler[thread].tid;
             tracee::write(tid, place + 56, &length.to_ne_bytes());
-            sandbox.set_result(thread, 1);
+            sandbox.scheduler.set_result(thread, 1);
         }
         after.and_then(|after| after(sandbox, thread, result))
     }))
@@ -258,7 +260,7 @@ fn address_args(tid: i32, call: &Syscall) -> (u64, u64) {
 /// Passes the syscall to the kernel without its address argument. TCP sockets ignore that argument,
 /// but the underlying Unix socket would not.
 fn without_address(sandbox: &Sandbox, thread: ThreadId, call: &Syscall) -> SyscallResult {
-    let tid = sandbox.threads[thread].tid;
+    let tid = sandbox.scheduler[thread].tid;
     let (address, length) = address_args(tid, call);
     if address == 0 {
         return SyscallResult::PassThrough;
@@ -268,7 +270,7 @@ fn without_address(sandbox: &Sandbox, thread: ThreadId, call: &Syscall) -> Sysca
     if has_header {
         tracee::write_words(tid, header, &[0])
     } else {
-        sandbox.modify_syscall(thread, |call| call.args[4] = 0)
+        sandbox.scheduler.modify_syscall(thread, |call| call.args[4] = 0)
     }
     let is_read = [libc::SYS_recvfrom, libc::SYS_recvmsg].contains(&call.number);
     SyscallResult::PassThroughThen(Box::new(move |_, _, result| {
@@ -293,7 +295,7 @@ pub(super) fn receive(
         SocketState::Listening { backlog, .. } if backlog.is_empty() => fail(libc::EAGAIN),
         SocketState::Listening { .. } => accept(sandbox, thread, call, id, file)?,
         SocketState::Route(_) => {
-            let tid = sandbox.threads[thread].tid;
+            let tid = sandbox.scheduler[thread].tid;
             let (address, length) = address_args(tid, call);
             SyscallResult::PassThroughThen(Box::new(move |_, _, result| {
                 if result >= 0 {
@@ -303,7 +305,7 @@ pub(super) fn receive(
             }))
         }
         SocketState::Udp { .. } => {
-            let tid = sandbox.threads[thread].tid;
+            let tid = sandbox.scheduler[thread].tid;
             let (address, length) = address_args(tid, call);
             let is_ipv6 = socket.is_ipv6;
             let reports = if is_ipv6 {
@@ -325,7 +327,7 @@ pub(super) fn receive(
                     _ if is_peek => senders.front().copied(),
                     _ => senders.pop_front(),
                 };
-                let (tid, from) = (sandbox.threads[thread].tid, from?);
+                let (tid, from) = (sandbox.scheduler[thread].tid, from?);
                 address::write(tid, address, length, (from, is_ipv6));
                 if let Some(header) = header {
                     let own = sandbox.sockets.host_address;
@@ -371,14 +373,14 @@ fn accept(
     Ok(SyscallResult::PassThroughThen(Box::new(move |sandbox, thread, result| {
         let theirs = sandbox.dup_guest_fd(thread, result as i32)?;
         let peer = sandbox.sockets.accept(listener, file.as_fd(), &theirs)?;
-        address::write(sandbox.threads[thread].tid, address, length, peer);
+        address::write(sandbox.scheduler[thread].tid, address, length, peer);
         None
     })))
 }
 
 pub(super) fn sendto(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> HandlerResult {
-    let tid = sandbox.threads[thread].tid;
-    let (id, _) = sandbox.socket(thread, call)?;
+    let tid = sandbox.scheduler[thread].tid;
+    let (id, _) = emulated_socket(sandbox, thread, call)?;
     let buffers = SyscallBuffers::from_syscall(tid, call).ok_or(SyscallResult::PassThrough)?;
     let socket = sandbox.sockets.get(id).ok_or(SyscallResult::PassThrough)?;
     if let SocketState::Route(_) = socket.state {
@@ -403,8 +405,8 @@ fn send_netlink_requests(sandbox: &mut Sandbox, id: SocketId, requests: &[u8]) -
 /// Handles `sendmsg` and `sendmmsg`. Datagrams with an address go directly to the simulated
 /// network.
 pub(super) fn sendmsg(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> HandlerResult {
-    let tid = sandbox.threads[thread].tid;
-    let (id, _) = sandbox.socket(thread, call)?;
+    let tid = sandbox.scheduler[thread].tid;
+    let (id, _) = emulated_socket(sandbox, thread, call)?;
     let is_one = call.number == libc::SYS_sendmsg;
     let socket = sandbox.sockets.get(id).ok_or(SyscallResult::PassThrough)?;
     if let SocketState::Route(_) = socket.state
@@ -448,11 +450,11 @@ pub(super) fn getsockname(
     thread: ThreadId,
     call: &Syscall,
 ) -> HandlerResult {
-    let (id, _) = sandbox.socket(thread, call)?;
+    let (id, _) = emulated_socket(sandbox, thread, call)?;
     let socket = sandbox.sockets.get(id).ok_or(SyscallResult::PassThrough)?;
     if let SocketState::Route(port) = socket.state {
         let is_own = call.number == libc::SYS_getsockname;
-        let (tid, port) = (sandbox.threads[thread].tid, if is_own { port } else { 0 });
+        let (tid, port) = (sandbox.scheduler[thread].tid, if is_own { port } else { 0 });
         address::write_netlink_address(tid, call.args[1], call.args[2], port);
         return Ok(SyscallResult::Return(0));
     }
@@ -461,7 +463,7 @@ pub(super) fn getsockname(
         _ => socket.connected_to(),
     };
     let address = address.ok_or_else(|| fail(libc::ENOTCONN))?;
-    let (address, tid) = ((address, socket.is_ipv6), sandbox.threads[thread].tid);
+    let (address, tid) = ((address, socket.is_ipv6), sandbox.scheduler[thread].tid);
     address::write(tid, call.args[1], call.args[2], address);
     Ok(SyscallResult::Return(0))
 }
@@ -474,7 +476,7 @@ pub(super) fn ioctl(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> 
     {
         return Err(SyscallResult::PassThrough);
     }
-    let (tid, own) = (sandbox.threads[thread].tid, sandbox.sockets.host_address);
+    let (tid, own) = (sandbox.scheduler[thread].tid, sandbox.sockets.host_address);
     let [_, request, place, ..] = call.args;
     if request != libc::SIOCGIFCONF {
         let asked = tracee::read(tid, place, interface::IFREQ_SIZE);
@@ -502,13 +504,13 @@ const MULTICAST_JOIN_OPTIONS: [(i32, i32); 4] = [
 const MCAST_JOIN_GROUP: i32 = 42;
 
 pub(super) fn setsockopt(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> HandlerResult {
-    let (id, _) = sandbox.socket(thread, call)?;
+    let (id, _) = emulated_socket(sandbox, thread, call)?;
     let name = (call.int(1), call.int(2));
     // The simulated network has no multicast.
     if MULTICAST_JOIN_OPTIONS.contains(&name) {
         return Err(fail(libc::ENODEV));
     }
-    let tid = sandbox.threads[thread].tid;
+    let tid = sandbox.scheduler[thread].tid;
     let [.., place, length, _] = call.args;
     let socket = sandbox.sockets.get(id).ok_or(SyscallResult::PassThrough)?;
     if let Some(sample) = ProbeSocket::new(socket.is_ipv6, socket.is_udp()) {
@@ -523,8 +525,8 @@ pub(super) fn setsockopt(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall
 }
 
 pub(super) fn getsockopt(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> HandlerResult {
-    let (id, _) = sandbox.socket(thread, call)?;
-    let tid = sandbox.threads[thread].tid;
+    let (id, _) = emulated_socket(sandbox, thread, call)?;
+    let tid = sandbox.scheduler[thread].tid;
     let room = tracee::read_u32(tid, call.args[4]).unwrap_or(0) as usize;
     let socket = sandbox.sockets.get(id).ok_or(SyscallResult::PassThrough)?;
     let name = (call.int(1), call.int(2));

@@ -1,17 +1,21 @@
 //! Syscalls for child processes and signals.
 
-use super::time::read_ns;
-use crate::sandbox::{GuestThread, Sandbox, SyscallResult, ThreadId, ThreadWait, fail, signal};
+use super::time::{block_unless_expired, read_ns};
+use crate::processes::ThreadId;
+use crate::sandbox::{Sandbox, SyscallResult, fail};
+use crate::scheduler::child::with_wnohang;
+use crate::scheduler::signal;
+use crate::scheduler::wait::ThreadWait;
 use crate::sysno;
 use crate::tracee::{self, Syscall};
 
 /// Fails `clone` or `fork` with EAGAIN because the sandbox is at its process limit.
 pub(super) fn deny_clone(sandbox: &mut Sandbox, _: ThreadId, _: &Syscall) -> SyscallResult {
     sandbox.forget_reaped_zombies();
-    if !sandbox.is_at_process_limit() {
+    if !sandbox.limits.is_at_process_limit(&sandbox.scheduler, &sandbox.processes) {
         return SyscallResult::PassThrough;
     }
-    sandbox.warn_process_limit();
+    sandbox.output.log().warn_denied(sandbox.limits.process_limit_warning());
     fail(libc::EAGAIN)
 }
 
@@ -22,46 +26,15 @@ pub(super) fn wait(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> S
     if asked == call.args {
         return SyscallResult::PassThrough;
     }
-    sandbox.modify_syscall(thread, |call| call.args = asked);
+    sandbox.scheduler.modify_syscall(thread, |call| call.args = asked);
     SyscallResult::PassThroughThen(Box::new(move |sandbox, thread, result| {
-        let is_none = !sandbox.has_found_child(thread, result);
+        let is_none = !sandbox.scheduler.has_found_child(thread, result);
         is_none.then(|| ThreadWait {
             for_child: true,
             needs_restart: true,
             ..ThreadWait::default()
         })
     }))
-}
-
-/// Adds `WNOHANG` to the arguments of `wait4` or `waitid`.
-fn with_wnohang(number: i64, mut args: [u64; 6]) -> [u64; 6] {
-    let options = if number == libc::SYS_wait4 { 2 } else { 3 };
-    args[options] |= libc::WNOHANG as u64;
-    args
-}
-
-impl Sandbox {
-    /// Returns true if a `WNOHANG` wait found a child.
-    fn has_found_child(&self, thread: ThreadId, result: i64) -> bool {
-        let GuestThread { tid, registers, .. } = &self.threads[thread];
-        let Syscall { number, args } = registers.syscall();
-        let is_wait4 = number == libc::SYS_wait4;
-        // waitid(2) sets `si_signo` only if it found a child.
-        let signal = || tracee::read_u32(*tid, args[2]).unwrap_or(0);
-        let is_none = result == 0 && (is_wait4 || signal() == 0);
-        if !is_none {
-            let usage = args[if is_wait4 { 3 } else { 4 }];
-            tracee::write_words(*tid, usage, &[0; 18]); // zero the rusage, which holds real CPU times
-        }
-        !is_none
-    }
-
-    /// Retries a blocked thread's `wait4` or `waitid`, and returns its result if it found a child.
-    pub(crate) fn poll_child(&self, thread: ThreadId) -> Option<i64> {
-        let Syscall { number, args } = self.threads[thread].registers.syscall();
-        let result = self.inject_syscall(thread, number, with_wnohang(number, args));
-        self.has_found_child(thread, result).then_some(result)
-    }
 }
 
 /// Handles the `kill` family. The kernel sends the signal; we then wake the target's blocked
@@ -89,22 +62,20 @@ pub(super) fn rt_sigaction(
     thread: ThreadId,
     call: &Syscall,
 ) -> SyscallResult {
-    let (tid, process) = (sandbox.threads[thread].tid, sandbox.threads[thread].process);
+    let (tid, process) = (sandbox.scheduler[thread].tid, sandbox.scheduler[thread].process);
     let signal = call.args[0] as usize;
-    if call.args[1] != 0
-        && let Some(action) = sandbox.processes[process].actions.get_mut(signal)
-    {
+    if call.args[1] != 0 {
         let [handler, flags] = tracee::read_words(tid, call.args[1]);
-        *action = (handler, flags);
+        sandbox.processes[process].set_action(signal, (handler, flags));
     }
     SyscallResult::PassThrough
 }
 
 pub(super) fn suspend(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> SyscallResult {
-    if sandbox.threads[thread].is_woken {
+    if sandbox.scheduler[thread].is_woken {
         return SyscallResult::PassThrough;
     }
-    let tid = sandbox.threads[thread].tid;
+    let tid = sandbox.scheduler[thread].tid;
     let set = || tracee::read_words::<1>(tid, call.args[0])[0];
     if call.number == libc::SYS_rt_sigtimedwait && signal::pending(tid) & set() != 0 {
         return SyscallResult::PassThrough;
@@ -115,15 +86,15 @@ pub(super) fn suspend(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -
         _ => (Some(!set()), read_ns(tid, call.args[2])),
     };
     let wait = ThreadWait {
-        until_ns: wait_ns.map(|ns| sandbox.until_ns(thread, ns)),
+        until_ns: wait_ns.map(|ns| sandbox.scheduler.until_ns(&sandbox.clock, thread, ns)),
         mask,
         ..ThreadWait::default()
     };
-    sandbox.block_unless_expired(wait, fail(libc::EAGAIN))
+    block_unless_expired(sandbox, wait, fail(libc::EAGAIN))
 }
 
 pub(super) fn signalfd(sandbox: &mut Sandbox, thread: ThreadId, _: &Syscall) -> SyscallResult {
-    let process = sandbox.threads[thread].process;
+    let process = sandbox.scheduler[thread].process;
     sandbox.processes[process].has_signalfd = true;
     SyscallResult::PassThrough
 }

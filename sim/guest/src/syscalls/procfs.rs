@@ -16,13 +16,14 @@ use crate::arch::SHARED_DIRTY_KIB;
 use crate::clock::S;
 use crate::machine::procfs::{self, ProcContents, ProcPath, ProcState};
 use crate::proc;
-use crate::sandbox::{Sandbox, SyscallResult, ThreadId};
+use crate::processes::ThreadId;
+use crate::sandbox::{Sandbox, SyscallResult};
 use crate::sockets::listing::{SocketFamily, route};
 use crate::tracee::{self, Syscall};
 
 /// Handles a read-only open. Returns `None` if its path does not lead to /proc.
 pub(super) fn open(sandbox: &Sandbox, thread: ThreadId, call: &Syscall) -> Option<SyscallResult> {
-    let tid = sandbox.threads[thread].tid;
+    let tid = sandbox.scheduler[thread].tid;
     let file = row(call.number).file()?;
     let address = file.path(call)?;
     let path = tracee::read_c_string(tid, address);
@@ -34,7 +35,7 @@ pub(super) fn open(sandbox: &Sandbox, thread: ThreadId, call: &Syscall) -> Optio
         rustix::fs::statfs(directory).is_ok_and(|it| it.f_type == PROC_SUPER_MAGIC)
     };
     let is_suspect =
-        names_procfs(&path) || sandbox.files.has_procfs_symlink.load(Ordering::Relaxed);
+        names_procfs(&path) || sandbox.files.store().has_procfs_symlink.load(Ordering::Relaxed);
     if !is_suspect && (path.starts_with('/') || !starts_in_procfs()) {
         return None;
     }
@@ -45,11 +46,11 @@ pub(super) fn open(sandbox: &Sandbox, thread: ThreadId, call: &Syscall) -> Optio
     let empty_string = address + path.len() as u64;
     Some(SyscallResult::PassThroughThen(Box::new(move |sandbox, thread, result| {
         let contents = match i32::try_from(result).ok()? {
-            fd @ 0.. => sandbox.contents_of_proc_fd(thread, fd)?,
+            fd @ 0.. => contents_of_proc_fd(sandbox, thread, fd)?,
             // A simulated file exists even if the real kernel lacks it.
             errno if errno == -libc::ENOENT => {
                 let file = ProcPath::System(path.strip_prefix("/proc/")?);
-                Some(sandbox.proc_contents(thread, file, None))
+                Some(proc_contents(sandbox, thread, file, None))
                     .filter(|it| matches!(it, ProcContents::Simulated(_)))?
             }
             _ => return None,
@@ -58,15 +59,15 @@ pub(super) fn open(sandbox: &Sandbox, thread: ThreadId, call: &Syscall) -> Optio
             return None;
         }
         if result >= 0 {
-            sandbox.inject_syscall(thread, libc::SYS_close, [result as u64]);
+            sandbox.scheduler.inject_syscall(thread, libc::SYS_close, [result as u64]);
         }
         let result = match contents {
             ProcContents::Simulated(bytes) => {
-                sandbox.open_memfd(thread, empty_string, flags, &bytes)
+                open_memfd(sandbox, thread, empty_string, flags, &bytes)
             }
             _ => -i64::from(libc::ENOENT),
         };
-        sandbox.set_result(thread, result);
+        sandbox.scheduler.set_result(thread, result);
         None
     })))
 }
@@ -89,153 +90,158 @@ pub(crate) fn random_uuid(random: &mut SeededRandom) -> String {
     )
 }
 
-impl Sandbox {
-    /// Handles the creation of a symlink. If it may lead into /proc, the result of every later
-    /// read-only open is checked.
-    pub(crate) fn observe_symlink(&self, target: &str) {
-        // Entrypoint scripts often link log files to these.
-        let is_output = target.ends_with("/fd/1") || target.ends_with("/fd/2");
-        if names_procfs(target) && !is_output {
-            self.files.has_procfs_symlink.store(true, Ordering::Relaxed);
-        }
+/// Handles the creation of a symlink. If it may lead into /proc, the result of every later
+/// read-only open is checked.
+pub(crate) fn observe_symlink(sandbox: &Sandbox, target: &str) {
+    // Entrypoint scripts often link log files to these.
+    let is_output = target.ends_with("/fd/1") || target.ends_with("/fd/2");
+    if names_procfs(target) && !is_output {
+        sandbox.files.store().has_procfs_symlink.store(true, Ordering::Relaxed);
     }
+}
 
-    /// Returns true if an fd from an `O_RDWR` open refers to a simulated or hidden file in /proc.
-    pub(crate) fn is_refused_proc_fd(&mut self, thread: ThreadId, fd: i32) -> bool {
-        // The thread may have its own fd table, which `dup_guest_fd` does not use.
-        let link = format!("/proc/{}/fd/{fd}", self.threads[thread].tid);
-        if !rustix::fs::statfs(&link).is_ok_and(|it| it.f_type == PROC_SUPER_MAGIC) {
-            return false;
-        }
-        let path = fs::read_link(&link).unwrap_or_default();
-        let path = path.to_string_lossy();
-        let name = path.strip_prefix("/proc/");
-        if name.is_some_and(|name| ProcPath::parse(name).is_process_setting()) {
-            return false;
-        }
-        let contents = self.contents_of_proc_path(thread, &path, None);
-        !matches!(contents, Some(ProcContents::Real | ProcContents::Nondeterministic))
+/// Returns true if an fd from an `O_RDWR` open refers to a simulated or hidden file in /proc.
+pub(crate) fn is_refused_proc_fd(sandbox: &mut Sandbox, thread: ThreadId, fd: i32) -> bool {
+    // The thread may have its own fd table, which `dup_guest_fd` does not use.
+    let link = format!("/proc/{}/fd/{fd}", sandbox.scheduler[thread].tid);
+    if !rustix::fs::statfs(&link).is_ok_and(|it| it.f_type == PROC_SUPER_MAGIC) {
+        return false;
     }
+    let path = fs::read_link(&link).unwrap_or_default();
+    let path = path.to_string_lossy();
+    let name = path.strip_prefix("/proc/");
+    if name.is_some_and(|name| ProcPath::parse(name).is_process_setting()) {
+        return false;
+    }
+    let contents = contents_of_proc_path(sandbox, thread, &path, None);
+    !matches!(contents, Some(ProcContents::Real | ProcContents::Nondeterministic))
+}
 
-    /// Creates a memfd in the guest, and returns its fd or a negative errno. `name` points to a
-    /// string in guest memory.
-    fn open_memfd(&self, thread: ThreadId, name: u64, open_flags: i32, contents: &[u8]) -> i64 {
-        let flags = if open_flags & libc::O_CLOEXEC == 0 { 0 } else { libc::MFD_CLOEXEC };
-        let fd = self.inject_syscall(thread, libc::SYS_memfd_create, [name, flags.into()]);
-        if let Some(file) = self.dup_guest_fd(thread, fd as i32) {
-            let _ = File::from(file).write_all_at(contents, 0); // a small write to a memfd does not fail
+/// Creates a memfd in the guest, and returns its fd or a negative errno. `name` points to a
+/// string in guest memory.
+fn open_memfd(
+    sandbox: &Sandbox,
+    thread: ThreadId,
+    name: u64,
+    open_flags: i32,
+    contents: &[u8],
+) -> i64 {
+    let flags = if open_flags & libc::O_CLOEXEC == 0 { 0 } else { libc::MFD_CLOEXEC };
+    let fd = sandbox.scheduler.inject_syscall(thread, libc::SYS_memfd_create, [name, flags.into()]);
+    if let Some(file) = sandbox.dup_guest_fd(thread, fd as i32) {
+        let _ = File::from(file).write_all_at(contents, 0); // a small write to a memfd does not fail
+    }
+    fd
+}
+
+/// Returns what the guest must read from an fd, or `None` if it is not a file in /proc.
+fn contents_of_proc_fd(sandbox: &mut Sandbox, thread: ThreadId, fd: i32) -> Option<ProcContents> {
+    let file = File::from(sandbox.dup_guest_fd(thread, fd)?);
+    if rustix::fs::fstatfs(&file).ok()?.f_type != PROC_SUPER_MAGIC
+        || !file.metadata().ok()?.is_file()
+    {
+        return None;
+    }
+    let path = fs::read_link(format!("/proc/self/fd/{}", file.as_raw_fd())).ok()?;
+    contents_of_proc_path(sandbox, thread, &path.to_string_lossy(), Some(&file))
+}
+
+/// Applies the allowlist to an absolute path without symlinks, and reports nondeterminism.
+fn contents_of_proc_path(
+    sandbox: &mut Sandbox,
+    thread: ThreadId,
+    path: &str,
+    file: Option<&File>,
+) -> Option<ProcContents> {
+    let contents =
+        proc_contents(sandbox, thread, ProcPath::parse(path.strip_prefix("/proc/")?), file);
+    if contents == ProcContents::Nondeterministic {
+        let program = &sandbox.process(thread).program;
+        sandbox
+            .host
+            .out
+            .report_nondeterminism(&format!("`{program}` read {path}, which is not simulated"));
+    }
+    Some(contents)
+}
+
+fn proc_contents(
+    sandbox: &mut Sandbox,
+    thread: ThreadId,
+    path: ProcPath<'_>,
+    file: Option<&File>,
+) -> ProcContents {
+    let real = || {
+        let mut bytes = Vec::new();
+        let _ = file.map(|mut file| file.read_to_end(&mut bytes)); // fails if its process has exited
+        bytes
+    };
+    let real_text = || String::from_utf8_lossy(&real()).into_owned();
+    let pid = sandbox.process(thread).pid;
+    let (ids, sockets) = (sandbox.files.ids(), &mut sandbox.sockets);
+    let mut socket_table = |family| {
+        sockets.proc_net_table(real_text().lines().next().unwrap_or_default(), family, ids)
+    };
+    let text = match path {
+        ProcPath::Net("tcp") => socket_table(SocketFamily::Tcp),
+        ProcPath::Net("tcp6") => socket_table(SocketFamily::Tcp6),
+        ProcPath::Net("udp") => socket_table(SocketFamily::Udp),
+        ProcPath::Net("udp6") => socket_table(SocketFamily::Udp6),
+        ProcPath::Net("unix") => sockets.proc_net_unix(&real_text(), ids),
+        ProcPath::Net("route") => route(sockets.host_address),
+        ProcPath::System("sys/kernel/random/boot_id") => sandbox.boot_id.clone(),
+        ProcPath::System("sys/kernel/random/uuid") => random_uuid(&mut sandbox.random),
+        ProcPath::Process("mountinfo") => {
+            procfs::mountinfo(&real_text(), |major, minor| ids.device(libc::makedev(major, minor)))
         }
-        fd
-    }
-
-    /// Returns what the guest must read from an fd, or `None` if it is not a file in /proc.
-    fn contents_of_proc_fd(&mut self, thread: ThreadId, fd: i32) -> Option<ProcContents> {
-        let file = File::from(self.dup_guest_fd(thread, fd)?);
-        if rustix::fs::fstatfs(&file).ok()?.f_type != PROC_SUPER_MAGIC
-            || !file.metadata().ok()?.is_file()
-        {
-            return None;
+        ProcPath::Process("mounts") => {
+            procfs::mounts(&proc::read(format_args!("{pid}/mountinfo")).unwrap_or_default())
         }
-        let path = fs::read_link(format!("/proc/self/fd/{}", file.as_raw_fd())).ok()?;
-        self.contents_of_proc_path(thread, &path.to_string_lossy(), Some(&file))
-    }
-
-    /// Applies the allowlist to an absolute path without symlinks, and reports nondeterminism.
-    fn contents_of_proc_path(
-        &mut self,
-        thread: ThreadId,
-        path: &str,
-        file: Option<&File>,
-    ) -> Option<ProcContents> {
-        let contents =
-            self.proc_contents(thread, ProcPath::parse(path.strip_prefix("/proc/")?), file);
-        if contents == ProcContents::Nondeterministic {
-            let program = &self.process(thread).program;
-            self.host
-                .out
-                .report_nondeterminism(&format!("`{program}` read {path}, which is not simulated"));
+        ProcPath::Process("maps") => {
+            real_text().lines().map(|line| rewrite_maps_line(sandbox, line)).collect()
         }
-        Some(contents)
-    }
-
-    fn proc_contents(
-        &mut self,
-        thread: ThreadId,
-        path: ProcPath<'_>,
-        file: Option<&File>,
-    ) -> ProcContents {
-        let real = || {
-            let mut bytes = Vec::new();
-            let _ = file.map(|mut file| file.read_to_end(&mut bytes)); // fails if its process has exited
-            bytes
-        };
-        let real_text = || String::from_utf8_lossy(&real()).into_owned();
-        let pid = self.process(thread).pid;
-        let (ids, sockets) = (&mut self.metadata.ids, &mut self.sockets);
-        let mut socket_table = |family| {
-            sockets.proc_net_table(real_text().lines().next().unwrap_or_default(), family, ids)
-        };
-        let text = match path {
-            ProcPath::Net("tcp") => socket_table(SocketFamily::Tcp),
-            ProcPath::Net("tcp6") => socket_table(SocketFamily::Tcp6),
-            ProcPath::Net("udp") => socket_table(SocketFamily::Udp),
-            ProcPath::Net("udp6") => socket_table(SocketFamily::Udp6),
-            ProcPath::Net("unix") => sockets.proc_net_unix(&real_text(), ids),
-            ProcPath::Net("route") => route(sockets.host_address),
-            ProcPath::System("sys/kernel/random/boot_id") => self.boot_id.clone(),
-            ProcPath::System("sys/kernel/random/uuid") => random_uuid(&mut self.random),
-            ProcPath::Process("mountinfo") => procfs::mountinfo(&real_text(), |major, minor| {
-                ids.device(libc::makedev(major, minor))
-            }),
-            ProcPath::Process("mounts") => {
-                procfs::mounts(&proc::read(format_args!("{pid}/mountinfo")).unwrap_or_default())
-            }
-            ProcPath::Process("maps") => {
-                real_text().lines().map(|line| self.rewrite_maps_line(line)).collect()
-            }
-            ProcPath::Process("smaps" | "smaps_rollup") => {
-                real_text().lines().map(|line| self.rewrite_smaps_line(line)).collect()
-            }
-            _ => {
-                let boot_time_ns =
-                    self.clock.read_ns(libc::CLOCK_REALTIME).saturating_sub(self.clock.now_ns);
-                let (size, uptime_s) = (self.limits.machine_size(), self.clock.now_ns / S);
-                return path
-                    .contents(&ProcState { size, uptime_s, boot_time_s: boot_time_ns / S }, real);
-            }
-        };
-        text.into()
-    }
-
-    /// Rewrites a line of /proc/[pid]/maps with virtual device and inode numbers.
-    fn rewrite_maps_line(&mut self, line: &str) -> String {
-        let mut fields = line.split_whitespace();
-        let mut next = || fields.next().unwrap_or_default();
-        let [place, rights, offset, system, inode] = [next(), next(), next(), next(), next()];
-        let path = fields.collect::<Vec<_>>().join(" ");
-        let hex = |text| u32::from_str_radix(text, 16).unwrap_or(0);
-        let (major, minor) = system.split_once(':').unwrap_or(("", ""));
-        let real = libc::makedev(hex(major), hex(minor));
-        let (system, inode) = match inode.parse().unwrap_or(0) {
-            0 => (0, 0),
-            inode => (self.metadata.ids.device(real), self.metadata.ids.inode(real, inode)),
-        };
-        let own = format!("{place} {rights} {offset} 00:{system:02x} {inode}");
-        format!("{own:<72} {path}\n")
-    }
-
-    /// Rewrites a line of /proc/[pid]/smaps. Residency depends on the local machine's load, so it
-    /// is replaced with constants.
-    fn rewrite_smaps_line(&mut self, line: &str) -> String {
-        match line.split_once(':') {
-            Some((key, value)) if key.ends_with("Size") || !value.ends_with(" kB") => {
-                if key.contains('-') { self.rewrite_maps_line(line) } else { format!("{line}\n") }
-            }
-            Some((key, _)) => {
-                let kib = if key == "Shared_Dirty" { SHARED_DIRTY_KIB } else { 0 };
-                format!("{:<16}{kib:>8} kB\n", format!("{key}:"))
-            }
-            None => format!("{line}\n"),
+        ProcPath::Process("smaps" | "smaps_rollup") => {
+            real_text().lines().map(|line| rewrite_smaps_line(sandbox, line)).collect()
         }
+        _ => {
+            let boot_time_ns =
+                sandbox.clock.read_ns(libc::CLOCK_REALTIME).saturating_sub(sandbox.clock.now_ns);
+            let (size, uptime_s) = (sandbox.config.limits.machine_size(), sandbox.clock.now_ns / S);
+            return path
+                .contents(&ProcState { size, uptime_s, boot_time_s: boot_time_ns / S }, real);
+        }
+    };
+    text.into()
+}
+
+/// Rewrites a line of /proc/[pid]/maps with virtual device and inode numbers.
+fn rewrite_maps_line(sandbox: &mut Sandbox, line: &str) -> String {
+    let mut fields = line.split_whitespace();
+    let mut next = || fields.next().unwrap_or_default();
+    let [place, rights, offset, system, inode] = [next(), next(), next(), next(), next()];
+    let path = fields.collect::<Vec<_>>().join(" ");
+    let hex = |text| u32::from_str_radix(text, 16).unwrap_or(0);
+    let (major, minor) = system.split_once(':').unwrap_or(("", ""));
+    let real = libc::makedev(hex(major), hex(minor));
+    let (system, inode) = match inode.parse().unwrap_or(0) {
+        0 => (0, 0),
+        inode => (sandbox.files.ids().device(real), sandbox.files.ids().inode(real, inode)),
+    };
+    let own = format!("{place} {rights} {offset} 00:{system:02x} {inode}");
+    format!("{own:<72} {path}\n")
+}
+
+/// Rewrites a line of /proc/[pid]/smaps. Residency depends on the local machine's load, so it
+/// is replaced with constants.
+fn rewrite_smaps_line(sandbox: &mut Sandbox, line: &str) -> String {
+    match line.split_once(':') {
+        Some((key, value)) if key.ends_with("Size") || !value.ends_with(" kB") => {
+            if key.contains('-') { rewrite_maps_line(sandbox, line) } else { format!("{line}\n") }
+        }
+        Some((key, _)) => {
+            let kib = if key == "Shared_Dirty" { SHARED_DIRTY_KIB } else { 0 };
+            format!("{:<16}{kib:>8} kB\n", format!("{key}:"))
+        }
+        None => format!("{line}\n"),
     }
 }

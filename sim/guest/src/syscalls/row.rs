@@ -1,7 +1,8 @@
 //! The columns of the syscall table.
 
 use super::rule::{ALWAYS, Action, Condition, Mode, Rule, Test, has};
-use crate::sandbox::{STOP_NS, Sandbox, SyscallResult, ThreadId};
+use crate::processes::ThreadId;
+use crate::sandbox::{STOP_NS, Sandbox, SyscallResult};
 use crate::tracee::Syscall;
 
 /// Everything that the simulator knows about one syscall.

@@ -2,7 +2,8 @@
 
 use crate::clock::S;
 use crate::machine::{kernel, sysfs};
-use crate::sandbox::{Sandbox, SyscallResult, ThreadId};
+use crate::processes::ThreadId;
+use crate::sandbox::{Sandbox, SyscallResult};
 use crate::tracee::{self, Syscall};
 
 /// Pipe capacity in bytes. It is large so that writes rarely block in the kernel, which the
@@ -15,18 +16,18 @@ pub(super) fn getrandom(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall)
     let length = call.args[1].min(MAX);
     let words = (0..length.div_ceil(8)).flat_map(|_| sandbox.random.next().to_le_bytes());
     let bytes: Vec<u8> = words.take(length as usize).collect();
-    tracee::write(sandbox.threads[thread].tid, call.args[0], &bytes);
+    tracee::write(sandbox.scheduler[thread].tid, call.args[0], &bytes);
     SyscallResult::Return(length as i64)
 }
 
 pub(super) fn sysinfo(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> SyscallResult {
     let mut words = [0_u64; 14];
     // struct sysinfo: uptime, totalram, freeram; then procs and mem_unit.
-    let size = sandbox.limits.machine_size();
+    let size = sandbox.config.limits.machine_size();
     (words[0], words[4], words[5]) =
         (sandbox.clock.now_ns / S, size.total_bytes(), size.free_bytes());
     (words[10], words[13]) = (50, 1);
-    tracee::write_words(sandbox.threads[thread].tid, call.args[0], &words);
+    tracee::write_words(sandbox.scheduler[thread].tid, call.args[0], &words);
     SyscallResult::Return(0)
 }
 
@@ -41,7 +42,7 @@ pub(super) fn uname(_: &mut Sandbox, _: ThreadId, call: &Syscall) -> SyscallResu
         let fields = fields.map(|text| format!("{text:\0<FIELD_BYTES$}")).concat();
         if result == 0 {
             tracee::write(
-                sandbox.threads[thread].tid,
+                sandbox.scheduler[thread].tid,
                 address + 2 * FIELD_BYTES as u64,
                 fields.as_bytes(),
             );
@@ -56,7 +57,7 @@ pub(super) fn simulated_file_system(
     thread: ThreadId,
     call: &Syscall,
 ) -> Option<u64> {
-    let tid = sandbox.threads[thread].tid;
+    let tid = sandbox.scheduler[thread].tid;
     let file = super::row(call.number).file()?;
     let path = match file.path(call) {
         Some(address) => tracee::read_c_string(tid, address).into(),
@@ -76,7 +77,7 @@ pub(super) fn rlimit(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) ->
         libc::RLIMIT_NPROC => libc::RLIM_INFINITY,
         _ => kernel::PENDING_SIGNALS_MAX,
     };
-    tracee::write_words(sandbox.threads[thread].tid, address, &[limit; 2]);
+    tracee::write_words(sandbox.scheduler[thread].tid, address, &[limit; 2]);
     SyscallResult::Return(0)
 }
 
@@ -86,12 +87,12 @@ pub(super) fn sched_getaffinity(
     thread: ThreadId,
     call: &Syscall,
 ) -> SyscallResult {
-    tracee::write_words(sandbox.threads[thread].tid, call.args[2], &[1]);
+    tracee::write_words(sandbox.scheduler[thread].tid, call.args[2], &[1]);
     SyscallResult::Return(8)
 }
 
 pub(super) fn getcpu(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> SyscallResult {
-    let tid = sandbox.threads[thread].tid;
+    let tid = sandbox.scheduler[thread].tid;
     tracee::write(tid, call.args[0], &[0; 4]);
     tracee::write(tid, call.args[1], &[0; 4]);
     SyscallResult::Return(0)
@@ -101,7 +102,7 @@ pub(super) fn pipe(_: &mut Sandbox, _: ThreadId, call: &Syscall) -> SyscallResul
     let ends = call.args[0];
     SyscallResult::PassThroughThen(Box::new(move |sandbox, thread, result| {
         if result == 0 {
-            let end = tracee::read_u32(sandbox.threads[thread].tid, ends)?;
+            let end = tracee::read_u32(sandbox.scheduler[thread].tid, ends)?;
             let end = sandbox.dup_guest_fd(thread, end as i32)?;
             let _ = rustix::pipe::fcntl_setpipe_size(end, PIPE_CAPACITY); // a smaller pipe is slower but still correct
         }

@@ -1,47 +1,55 @@
 //! The `futex` and `sched_yield` syscalls.
 
-use super::time::read_ns;
+use super::pi_futex::{lock_pi, unlock_pi};
+use super::time::{block_unless_expired, read_ns};
 use crate::proc;
-use crate::sandbox::{FutexKey, ProcessId, Sandbox, SyscallResult, ThreadId, ThreadWait, fail};
+use crate::processes::{ProcessId, ThreadId};
+use crate::sandbox::{Sandbox, SyscallResult, fail};
+use crate::scheduler::wait::{FutexKey, ThreadWait};
 use crate::tracee::{self, Syscall};
 
 /// Ends the thread's time slice. Repeated yields indicate busy-waiting, so they advance the clock
 /// by growing steps.
 pub(super) fn sched_yield(sandbox: &mut Sandbox, thread: ThreadId, _: &Syscall) -> SyscallResult {
-    let yields = &mut sandbox.threads[thread].idle_calls;
+    let yields = &mut sandbox.scheduler[thread].idle_calls;
     *yields += 1;
     let ns = 1_000 << (*yields / 64).min(10);
     sandbox.clock.advance(ns);
-    sandbox.run_queue.end_time_slice();
+    sandbox.scheduler.end_time_slice();
     SyscallResult::Return(0)
 }
 
-/// Returns the key of a process-shared futex: its inode and offset, since each process may map it
+/// Returns the key of a process-shared futex: its file and offset, since each process may map it
 /// at a different address.
-fn shared_key(sandbox: &Sandbox, process: ProcessId, address: u64) -> FutexKey {
+fn shared_key(sandbox: &mut Sandbox, process: ProcessId, address: u64) -> FutexKey {
     let mut mappings = proc::mappings(sandbox.processes[process].pid).into_iter();
     let shared = mappings.find(|mapping| {
         (mapping.start..mapping.end).contains(&address) && mapping.permissions.ends_with('s')
     });
     shared.map_or(FutexKey::Private(process, address), |mapping| {
-        FutexKey::Shared(mapping.inode, mapping.offset + address - mapping.start)
+        let file = sandbox.files.ids().file(mapping.device, mapping.inode);
+        FutexKey::Shared(file, mapping.offset + address - mapping.start)
     })
 }
 
 pub(super) fn futex(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> SyscallResult {
-    let (tid, process) = (sandbox.threads[thread].tid, sandbox.threads[thread].process);
+    let (tid, process) = (sandbox.scheduler[thread].tid, sandbox.scheduler[thread].process);
     let [address, _, value, time, other, change] = call.args;
     let is_private = call.int(1) & libc::FUTEX_PRIVATE_FLAG != 0;
-    let key = |sandbox: &Sandbox, address| {
+    let key = |sandbox: &mut Sandbox, address| {
         if is_private {
             FutexKey::Private(process, address)
         } else {
             shared_key(sandbox, process, address)
         }
     };
+    let wake = |sandbox: &mut Sandbox, address, count| {
+        let key = key(sandbox, address);
+        sandbox.scheduler.wake_futex(key, count)
+    };
     match call.int(1) & !(libc::FUTEX_PRIVATE_FLAG | libc::FUTEX_CLOCK_REALTIME) {
         operation @ (libc::FUTEX_WAIT | libc::FUTEX_WAIT_BITSET) => {
-            if sandbox.threads[thread].is_woken {
+            if sandbox.scheduler[thread].is_woken {
                 return SyscallResult::Return(0);
             }
             let clock = if call.int(1) & libc::FUTEX_CLOCK_REALTIME != 0 {
@@ -50,8 +58,8 @@ pub(super) fn futex(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> 
                 libc::CLOCK_MONOTONIC
             };
             let until_ns = read_ns(tid, time).map(|ns| match operation {
-                libc::FUTEX_WAIT => sandbox.until_ns(thread, ns),
-                _ => sandbox.until_clock_ns(thread, clock, ns),
+                libc::FUTEX_WAIT => sandbox.scheduler.until_ns(&sandbox.clock, thread, ns),
+                _ => sandbox.scheduler.until_clock_ns(&sandbox.clock, thread, clock, ns),
             });
             if tracee::read_u32(tid, address) != Some(value as u32) {
                 return fail(libc::EAGAIN);
@@ -61,24 +69,22 @@ pub(super) fn futex(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> 
                 until_ns,
                 ..ThreadWait::default()
             };
-            sandbox.block_unless_expired(wait, fail(libc::ETIMEDOUT))
+            block_unless_expired(sandbox, wait, fail(libc::ETIMEDOUT))
         }
-        libc::FUTEX_WAKE => {
-            SyscallResult::Return(sandbox.wake_futex(key(sandbox, address), value as u32 as usize))
-        }
+        libc::FUTEX_WAKE => SyscallResult::Return(wake(sandbox, address, value as u32 as usize)),
         // Bitsets are not tracked, so wake all waiters (spurious wakeups are allowed) unless any
         // waiter matches.
         libc::FUTEX_WAKE_BITSET => {
             let is_any_host = change as i32 == libc::FUTEX_BITSET_MATCH_ANY;
             let count = if is_any_host { value as u32 as usize } else { usize::MAX };
-            SyscallResult::Return(sandbox.wake_futex(key(sandbox, address), count))
+            SyscallResult::Return(wake(sandbox, address, count))
         }
         libc::FUTEX_CMP_REQUEUE if tracee::read_u32(tid, address) != Some(change as u32) => {
             fail(libc::EAGAIN)
         }
         // Requeueing is only an optimization, so wake all waiters instead.
         libc::FUTEX_REQUEUE | libc::FUTEX_CMP_REQUEUE => {
-            SyscallResult::Return(sandbox.wake_futex(key(sandbox, address), usize::MAX))
+            SyscallResult::Return(wake(sandbox, address, usize::MAX))
         }
         libc::FUTEX_WAKE_OP => {
             let old = tracee::read_u32(tid, other).unwrap_or(0);
@@ -102,19 +108,19 @@ pub(super) fn futex(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> 
                 4 => old as i32 > against as i32,
                 _ => old as i32 >= against as i32,
             };
-            let mut woken = sandbox.wake_futex(key(sandbox, address), value as u32 as usize);
+            let mut woken = wake(sandbox, address, value as u32 as usize);
             if is_true {
-                woken += sandbox.wake_futex(key(sandbox, other), time as u32 as usize);
+                woken += wake(sandbox, other, time as u32 as usize);
             }
             SyscallResult::Return(woken)
         }
         libc::FUTEX_LOCK_PI | libc::FUTEX_LOCK_PI2 | libc::FUTEX_TRYLOCK_PI => {
             let lock = (address, key(sandbox, address));
-            sandbox.lock_pi(thread, call, lock)
+            lock_pi(sandbox, thread, call, lock)
         }
         libc::FUTEX_UNLOCK_PI => {
             let lock = (address, key(sandbox, address));
-            sandbox.unlock_pi(thread, lock)
+            unlock_pi(sandbox, thread, lock)
         }
         // Obsolete operations that no libc uses.
         _ => fail(libc::ENOSYS),

@@ -1,16 +1,16 @@
 //! Syscalls for interval timers, POSIX timers and timerfd.
 
 use super::time::ns;
-use super::wait::is_ready;
 use crate::clock::S;
-use crate::sandbox::timer::{ITIMER, SignalTimer, TimerFd, TimerSchedule, eventfd_id};
-use crate::sandbox::{HandlerResult, Sandbox, SyscallResult, ThreadId, fail};
+use crate::processes::ThreadId;
+use crate::sandbox::{HandlerResult, Sandbox, SyscallResult, fail};
+use crate::scheduler::timer::{ITIMER, SignalTimer, TimerSchedule};
 use crate::sysno;
 use crate::tracee::{self, Syscall};
 
 /// Handles `alarm`, `setitimer` and `getitimer` for `ITIMER_REAL`. The CPU-time timers never fire.
 pub(super) fn itimer(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> SyscallResult {
-    let (tid, process) = (sandbox.threads[thread].tid, sandbox.threads[thread].process);
+    let (tid, process) = (sandbox.scheduler[thread].tid, sandbox.scheduler[thread].process);
     let is_alarm = call.number == sysno::SYS_alarm;
     let is_read = call.number == libc::SYS_getitimer;
     let place = call.args[if is_read { 1 } else { 2 }];
@@ -19,7 +19,7 @@ pub(super) fn itimer(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) ->
         return SyscallResult::Return(0);
     }
     let now_ns = sandbox.clock.now_ns;
-    let alarm = sandbox.timers.alarms.get(&(process, ITIMER));
+    let alarm = sandbox.scheduler.timers().alarm((process, ITIMER));
     let old = alarm.map(|alarm| alarm.schedule).unwrap_or_default();
     let left_ns = old.left_ns(now_ns);
     // The two buffers may alias, so read the new value before writing the old one.
@@ -41,7 +41,7 @@ pub(super) fn itimer(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) ->
         signal: libc::SIGALRM,
         ..SignalTimer::default()
     };
-    sandbox.timers.alarms.insert((process, ITIMER), alarm);
+    sandbox.scheduler.timers().set_alarm((process, ITIMER), alarm);
     SyscallResult::Return(if is_alarm {
         // Round to seconds, but never down to zero.
         ((left_ns + S / 2) / S).max((left_ns > 0).into()) as i64
@@ -57,7 +57,7 @@ fn swap_schedule(
     call: &Syscall,
     (old, is_set): (TimerSchedule, bool),
 ) -> Option<TimerSchedule> {
-    let tid = sandbox.threads[thread].tid;
+    let tid = sandbox.scheduler[thread].tid;
     let now_ns = sandbox.clock.now_ns;
     let place = call.args[if is_set { 3 } else { 1 }];
     // The two buffers may alias, so read the new value before writing the old one.
@@ -89,19 +89,17 @@ pub(super) fn timerfd_create(
     call: &Syscall,
 ) -> SyscallResult {
     let flags = call.args[1];
-    sandbox.modify_syscall(thread, |call| *call = Syscall::new(libc::SYS_eventfd2, [0, flags]));
+    sandbox
+        .scheduler
+        .modify_syscall(thread, |call| *call = Syscall::new(libc::SYS_eventfd2, [0, flags]));
     // Some programs create a new timerfd for each wait.
-    if sandbox.timers.fds.len() >= 16 && sandbox.timers.fds.len().is_power_of_two() {
-        sandbox.forget_closed_timers();
+    let count = sandbox.scheduler.timers().timerfd_count();
+    if count >= 16 && count.is_power_of_two() {
+        sandbox.scheduler.forget_closed_timers(&sandbox.processes);
     }
     SyscallResult::PassThroughThen(Box::new(|sandbox, thread, result| {
-        let timer = TimerFd {
-            file: sandbox.dup_guest_fd(thread, result as i32)?,
-            number: eventfd_id(sandbox.process(thread).pid, result)?,
-            schedule: TimerSchedule::default(),
-            unread: 0,
-        };
-        sandbox.timers.fds.push(timer);
+        let process = &sandbox.processes[sandbox.scheduler[thread].process];
+        sandbox.scheduler.timers().add_timerfd(process, result as i32)?;
         None
     }))
 }
@@ -111,26 +109,22 @@ pub(super) fn timerfd_settime(
     thread: ThreadId,
     call: &Syscall,
 ) -> HandlerResult {
-    let index = sandbox.find_timerfd(sandbox.process(thread).pid, call.int(0));
+    let pid = sandbox.process(thread).pid;
+    let index = sandbox.scheduler.timers().find_timerfd(pid, call.int(0));
     let index = index.ok_or_else(|| fail(libc::EINVAL))?;
     let is_set = call.number == libc::SYS_timerfd_settime;
-    let old = sandbox.timers.fds[index].schedule;
+    let old = sandbox.scheduler.timers().timerfd_schedule(index);
     if let Some(new) = swap_schedule(sandbox, thread, call, (old, is_set)) {
-        let timer = &mut sandbox.timers.fds[index];
-        // Setting a timer discards its unread expirations.
-        if is_ready(&timer.file) {
-            let _ = rustix::io::read(&timer.file, &mut [0_u8; 8]);
-        }
-        timer.schedule = new;
+        sandbox.scheduler.timers().set_timerfd(index, new);
     }
     Ok(SyscallResult::Return(0))
 }
 
 /// Handles `timer_create`. Timers on CPU-time clocks never fire.
 pub(super) fn create(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> HandlerResult {
-    let (tid, process) = (sandbox.threads[thread].tid, sandbox.threads[thread].process);
-    let taken = |number: &i32| sandbox.timers.alarms.contains_key(&(process, *number));
-    let number = (0..i32::MAX).find(|number| !taken(number));
+    let (tid, process) = (sandbox.scheduler[thread].tid, sandbox.scheduler[thread].process);
+    let number =
+        (0..i32::MAX).find(|number| sandbox.scheduler.timers().alarm((process, *number)).is_none());
     let number = number.ok_or_else(|| fail(libc::EAGAIN))?;
     let mut alarm =
         SignalTimer { signal: libc::SIGALRM, value: number as u64, ..SignalTimer::default() };
@@ -142,7 +136,7 @@ pub(super) fn create(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) ->
         match (how >> 32) as i32 {
             libc::SIGEV_SIGNAL => {}
             libc::SIGEV_THREAD_ID => {
-                let thread = sandbox.outer_tid(process, target as i32);
+                let thread = sandbox.scheduler.outer_tid(process, target as i32);
                 alarm.thread = Some(thread.ok_or_else(|| fail(libc::EINVAL))?);
             }
             _ => alarm.signal = 0,
@@ -151,7 +145,7 @@ pub(super) fn create(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) ->
     if let libc::CLOCK_PROCESS_CPUTIME_ID | libc::CLOCK_THREAD_CPUTIME_ID = call.int(0) {
         alarm.signal = 0;
     }
-    sandbox.timers.alarms.insert((process, number), alarm);
+    sandbox.scheduler.timers().set_alarm((process, number), alarm);
     tracee::write(tid, call.args[2], &number.to_ne_bytes());
     Ok(SyscallResult::Return(0))
 }
@@ -159,18 +153,18 @@ pub(super) fn create(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) ->
 /// Handles `timer_settime`, `timer_gettime`, `timer_delete` and `timer_getoverrun`. No signal is
 /// ever skipped, so the overrun count is 0.
 pub(super) fn settime(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> SyscallResult {
-    let name = (sandbox.threads[thread].process, call.int(0));
-    let Some(alarm) = sandbox.timers.alarms.get(&name).filter(|_| name.1 != ITIMER) else {
+    let name = (sandbox.scheduler[thread].process, call.int(0));
+    let Some(alarm) = sandbox.scheduler.timers().alarm(name).filter(|_| name.1 != ITIMER) else {
         return fail(libc::EINVAL);
     };
     match call.number {
         libc::SYS_timer_getoverrun => {}
-        libc::SYS_timer_delete => drop(sandbox.timers.alarms.remove(&name)),
+        libc::SYS_timer_delete => sandbox.scheduler.timers().remove_alarm(name),
         number => {
             let is_set = number == libc::SYS_timer_settime;
             let new = swap_schedule(sandbox, thread, call, (alarm.schedule, is_set));
-            if let (Some(alarm), Some(new)) = (sandbox.timers.alarms.get_mut(&name), new) {
-                alarm.schedule = new;
+            if let Some(schedule) = new {
+                sandbox.scheduler.timers().set_alarm(name, SignalTimer { schedule, ..alarm });
             }
         }
     }

@@ -3,7 +3,8 @@
 //! Servers start as root and drop privileges, and some refuse to run as root. So `setuid` appears
 //! to succeed, and files appear to belong to the current user.
 
-use crate::sandbox::{Sandbox, SyscallResult, ThreadId};
+use crate::processes::ThreadId;
+use crate::sandbox::{Sandbox, SyscallResult};
 use crate::settings::GuestUser;
 use crate::tracee::{self, Syscall};
 
@@ -17,7 +18,7 @@ pub(super) fn set(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> Sy
     if !ids_are_emulated() {
         return SyscallResult::PassThrough;
     }
-    let process = sandbox.threads[thread].process;
+    let process = sandbox.scheduler[thread].process;
     let user = &mut sandbox.processes[process].user;
     let (own, wanted) = match call.number {
         libc::SYS_setuid => (&mut user.uid, call.args[0]),
@@ -42,7 +43,7 @@ pub(super) fn get(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> Sy
         [libc::SYS_getgid, libc::SYS_getegid, libc::SYS_getresgid].contains(&call.number);
     let own = if is_group { gid } else { uid };
     if [libc::SYS_getresuid, libc::SYS_getresgid].contains(&call.number) {
-        let tid = sandbox.threads[thread].tid;
+        let tid = sandbox.scheduler[thread].tid;
         call.args[..3].iter().for_each(|at| tracee::write(tid, *at, &own.to_ne_bytes()));
         return SyscallResult::ReturnAsKernel(0);
     }

@@ -3,154 +3,121 @@
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 
 use rustix::event::epoll::EventFlags;
-use rustix::event::{PollFd, PollFlags, Timespec, poll as real_poll};
 use rustix::fs::FileType;
 use rustix::net::sockopt::{Timeout, socket_timeout};
-use rustix::process::{PidfdGetfdFlags, pidfd_getfd};
 
+use super::fast_path::{self, count_unnecessary_stop};
 use super::time::{from_ms, ns, read_ns};
-use super::{fast_path, files, net};
-use crate::proc;
-use crate::sandbox::{HandlerResult, Sandbox, SyscallResult, ThreadId, ThreadWait, fail, signal};
+use super::{files, net};
+use crate::poller::{has_events, is_ready};
+use crate::processes::ThreadId;
+use crate::sandbox::{HandlerResult, Sandbox, SyscallResult, fail};
+use crate::scheduler::signal;
+use crate::scheduler::wait::ThreadWait;
 use crate::sockets::SocketId;
-use crate::sysno;
 use crate::tracee::{self, Syscall};
+use crate::{proc, sysno};
 
 /// Size of `struct epoll_event`. Its last eight bytes are the data.
 const EPOLL_EVENT_SIZE: usize = size_of::<libc::epoll_event>();
 
-impl Sandbox {
-    /// Duplicates a guest's fd into this process with pidfd_getfd(2).
-    pub(crate) fn dup_guest_fd(&self, thread: ThreadId, descriptor: i32) -> Option<OwnedFd> {
-        if descriptor < 0 {
-            return None;
-        }
-        let pidfd = self.process(thread).pidfd.as_ref()?;
-        pidfd_getfd(pidfd, descriptor, PidfdGetfdFlags::empty()).ok()
-    }
-
-    /// Returns a socket's `SO_RCVTIMEO` or `SO_SNDTIMEO`. For Unix sockets the value comes from the
-    /// kernel.
-    pub(crate) fn timeout_ns(&mut self, file: &OwnedFd, option: i32) -> Option<u64> {
-        let socket = self.sockets.find(file);
-        self.socket_timeout_ns(file, socket, option)
-    }
-
-    fn socket_timeout_ns(
-        &mut self,
-        file: &OwnedFd,
-        socket: Option<SocketId>,
-        option: i32,
-    ) -> Option<u64> {
-        if let Some(id) = socket {
-            return self.sockets.get(id)?.options.timeout_ns(option);
-        }
-        let which = match option {
-            libc::SO_RCVTIMEO => Timeout::Recv,
-            _ => Timeout::Send,
-        };
-        let timeout = socket_timeout(file, which).ok()?;
-        timeout.map(|time| time.as_nanos() as u64)
-    }
-
-    /// Returns the signal mask of a signalfd(2), or 0 for other fds. A signalfd polls as ready only
-    /// in the signalled process, not in ours.
-    fn signalfd_mask(&self, thread: ThreadId, descriptor: i32) -> u64 {
-        let process = self.process(thread);
-        if !process.has_signalfd {
-            return 0;
-        }
-        let about = proc::fdinfo(process.pid, descriptor);
-        let mask = proc::field(&about, "sigmask:");
-        mask.map_or(0, |mask| u64::from_str_radix(mask, 16).unwrap_or(0))
-    }
-
-    /// Returns the combined mask of the signalfds in an epoll set, and an event for each that is
-    /// ready. This is needed because the kernel reports signalfds only to the signalled process,
-    /// and drops them from the ready list when the simulator polls.
-    fn poll_signalfds(&self, thread: ThreadId, epoll: i32) -> (u64, Vec<[u8; EPOLL_EVENT_SIZE]>) {
-        let process = self.process(thread);
-        if !process.has_signalfd {
-            return (0, Vec::new());
-        }
-        let pending = signal::pending(self.threads[thread].tid);
-        if pending == 0 {
-            return (u64::MAX, Vec::new()); // look up the masks only once a signal is pending
-        }
-        let about = proc::fdinfo(process.pid, epoll);
-        let (mut all, mut events) = (0, Vec::new());
-        for line in about.lines().filter(|line| line.starts_with("tfd:")) {
-            // `tfd: 6 events: 19 data: 55e… pos:0 …` (proc_pid_fdinfo(5))
-            let words: Vec<&str> = line.split_whitespace().collect();
-            let [_, descriptor, _, _, _, data, ..] = words[..] else {
-                continue;
-            };
-            let reads = self.signalfd_mask(thread, descriptor.parse().unwrap_or(-1));
-            all |= reads;
-            if pending & reads != 0 {
-                let data = u64::from_str_radix(data, 16).unwrap_or(0);
-                let mut event = [0; EPOLL_EVENT_SIZE];
-                event[..4].copy_from_slice(&EventFlags::IN.bits().to_ne_bytes());
-                event[EPOLL_EVENT_SIZE - 8..].copy_from_slice(&data.to_ne_bytes());
-                events.push(event);
-            }
-        }
-        (all, events)
-    }
-
-    /// Decides how a wait for fds proceeds. Returns `None` if the timeout has expired.
-    fn wait_for_files(
-        &mut self,
-        thread: ThreadId,
-        is_ready: bool,
-        wait_ns: Option<u64>,
-        wait: ThreadWait,
-    ) -> Option<SyscallResult> {
-        let until_ns = wait_ns.map(|ns| self.until_ns(thread, ns));
-        // A signal is pending: the kernel delivers it under this mask, or reports the signalfd as
-        // ready.
-        let is_signalled =
-            self.threads[thread].is_woken && (wait.mask.is_some() || wait.signalfd_mask != 0);
-        if is_signalled || is_ready {
-            return Some(SyscallResult::PassThrough);
-        }
-        if until_ns.is_some_and(|until_ns| until_ns <= self.clock.now_ns) {
-            return None;
-        }
-        Some(SyscallResult::Block(ThreadWait { until_ns, ..wait }))
-    }
-
-    /// Returns whether an fd is ready, if the thread has just been woken by one or by its timeout.
-    fn take_known_readiness(&mut self, thread: ThreadId) -> Option<bool> {
-        // Another thread may have reused the fd number during the wait.
-        let has_same_fds = self.process(thread).last_thread == Some(thread);
-        self.known_readiness.remove(&thread).filter(|_| has_same_fds)
-    }
+/// Returns a socket's `SO_RCVTIMEO` or `SO_SNDTIMEO`. For Unix sockets the value comes from the
+/// kernel.
+pub(crate) fn timeout_ns(sandbox: &mut Sandbox, file: &OwnedFd, option: i32) -> Option<u64> {
+    let socket = sandbox.sockets.find(file);
+    socket_timeout_ns(sandbox, file, socket, option)
 }
 
-/// Returns true if any of the fds has one of its events.
-fn has_events<'f>(files: impl IntoIterator<Item = (&'f OwnedFd, EventFlags)>) -> bool {
-    // poll and epoll use the same event bits.
-    let flags = |events: EventFlags| PollFlags::from_bits_truncate(events.bits() as u16);
-    let polled = files.into_iter().map(|(file, events)| PollFd::new(file, flags(events)));
-    let mut polled: Vec<PollFd<'_>> = polled.collect();
-    // A signal interrupts `poll` even if its timeout is zero.
-    let count = rustix::io::retry_on_intr(|| real_poll(&mut polled, Some(&Timespec::default())));
-    count.is_ok_and(|count| count > 0)
+fn socket_timeout_ns(
+    sandbox: &mut Sandbox,
+    file: &OwnedFd,
+    socket: Option<SocketId>,
+    option: i32,
+) -> Option<u64> {
+    if let Some(id) = socket {
+        return sandbox.sockets.get(id)?.options.timeout_ns(option);
+    }
+    let which = match option {
+        libc::SO_RCVTIMEO => Timeout::Recv,
+        _ => Timeout::Send,
+    };
+    let timeout = socket_timeout(file, which).ok()?;
+    timeout.map(|time| time.as_nanos() as u64)
+}
+
+/// Returns the signal mask of a signalfd(2), or 0 for other fds. A signalfd polls as ready only
+/// in the signalled process, not in ours.
+pub(crate) fn signalfd_mask(sandbox: &Sandbox, thread: ThreadId, descriptor: i32) -> u64 {
+    let process = sandbox.process(thread);
+    if !process.has_signalfd {
+        return 0;
+    }
+    let about = proc::fdinfo(process.pid, descriptor);
+    let mask = proc::field(&about, "sigmask:");
+    mask.map_or(0, |mask| u64::from_str_radix(mask, 16).unwrap_or(0))
+}
+
+/// Returns the combined mask of the signalfds in an epoll set, and an event for each that is
+/// ready. This is needed because the kernel reports signalfds only to the signalled process,
+/// and drops them from the ready list when the simulator polls.
+fn poll_signalfds(
+    sandbox: &Sandbox,
+    thread: ThreadId,
+    epoll: i32,
+) -> (u64, Vec<[u8; EPOLL_EVENT_SIZE]>) {
+    let process = sandbox.process(thread);
+    if !process.has_signalfd {
+        return (0, Vec::new());
+    }
+    let pending = signal::pending(sandbox.scheduler[thread].tid);
+    if pending == 0 {
+        return (u64::MAX, Vec::new()); // look up the masks only once a signal is pending
+    }
+    let about = proc::fdinfo(process.pid, epoll);
+    let (mut all, mut events) = (0, Vec::new());
+    for line in about.lines().filter(|line| line.starts_with("tfd:")) {
+        // `tfd: 6 events: 19 data: 55e… pos:0 …` (proc_pid_fdinfo(5))
+        let words: Vec<&str> = line.split_whitespace().collect();
+        let [_, descriptor, _, _, _, data, ..] = words[..] else {
+            continue;
+        };
+        let reads = signalfd_mask(sandbox, thread, descriptor.parse().unwrap_or(-1));
+        all |= reads;
+        if pending & reads != 0 {
+            let data = u64::from_str_radix(data, 16).unwrap_or(0);
+            let mut event = [0; EPOLL_EVENT_SIZE];
+            event[..4].copy_from_slice(&EventFlags::IN.bits().to_ne_bytes());
+            event[EPOLL_EVENT_SIZE - 8..].copy_from_slice(&data.to_ne_bytes());
+            events.push(event);
+        }
+    }
+    (all, events)
+}
+
+/// Decides how a wait for fds proceeds. Returns `None` if the timeout has expired.
+fn wait_for_files(
+    sandbox: &mut Sandbox,
+    thread: ThreadId,
+    is_ready: bool,
+    wait_ns: Option<u64>,
+    wait: ThreadWait,
+) -> Option<SyscallResult> {
+    let until_ns = wait_ns.map(|ns| sandbox.scheduler.until_ns(&sandbox.clock, thread, ns));
+    // A signal is pending: the kernel delivers it under this mask, or reports the signalfd as
+    // ready.
+    let is_signalled =
+        sandbox.scheduler[thread].is_woken && (wait.mask.is_some() || wait.signalfd_mask != 0);
+    if is_signalled || is_ready {
+        return Some(SyscallResult::PassThrough);
+    }
+    if until_ns.is_some_and(|until_ns| until_ns <= sandbox.clock.now_ns) {
+        return None;
+    }
+    Some(SyscallResult::Block(ThreadWait { until_ns, ..wait }))
 }
 
 fn is_any_ready(files: &[(OwnedFd, EventFlags)]) -> bool {
     !files.is_empty() && has_events(files.iter().map(|(file, events)| (file, *events)))
-}
-
-/// Returns true if the fd is readable.
-pub(crate) fn is_ready(file: &OwnedFd) -> bool {
-    has_events([(file, EventFlags::IN)])
-}
-
-/// Returns true if the peer has shut down writing (`POLLRDHUP`).
-pub(crate) fn is_read_closed(file: &OwnedFd) -> bool {
-    has_events([(file, EventFlags::RDHUP)])
 }
 
 /// Returns true if the fd has `O_NONBLOCK` set.
@@ -164,9 +131,9 @@ pub(super) fn read(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> H
     if call.number == libc::SYS_read && call.args[2] == 0 {
         return Err(SyscallResult::PassThrough); // a zero-length read never blocks
     }
-    let known_readiness = sandbox.take_known_readiness(thread);
+    let known_readiness = sandbox.scheduler.take_known_readiness(thread);
     let is_plain = fast_path::is_plain_read(call) && sandbox.reads_pass_through();
-    if known_readiness == Some(true) && is_plain && !sandbox.has_disk_fault {
+    if known_readiness == Some(true) && is_plain && !sandbox.files.has_disk_fault() {
         return Err(SyscallResult::PassThrough);
     }
     let file = sandbox.dup_guest_fd(thread, call.int(0)).ok_or(SyscallResult::PassThrough)?;
@@ -180,32 +147,34 @@ pub(super) fn read(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> H
         && net::receive_flags(call) & libc::MSG_DONTWAIT == 0
         && !is_nonblocking(file.as_fd());
     if may_wait && !is_ready(&file) {
-        let timeout_ns = sandbox.socket_timeout_ns(&file, socket, libc::SO_RCVTIMEO);
-        let signalfd_mask = sandbox.signalfd_mask(thread, call.int(0));
+        let timeout_ns = socket_timeout_ns(sandbox, &file, socket, libc::SO_RCVTIMEO);
+        let signalfd_mask = signalfd_mask(sandbox, thread, call.int(0));
         let files = vec![(file, EventFlags::IN)];
         let wait = ThreadWait { files, signalfd_mask, ..ThreadWait::default() };
-        return sandbox.wait_for_files(thread, false, timeout_ns, wait).ok_or(fail(libc::EAGAIN));
+        return wait_for_files(sandbox, thread, false, timeout_ns, wait).ok_or(fail(libc::EAGAIN));
     }
     if is_plain && socket.is_some() {
-        return Ok(sandbox.count_unnecessary_stop(thread));
+        return Ok(count_unnecessary_stop(sandbox, thread));
     }
     Ok(match socket {
         Some(id)
-            if sandbox.request_ns > 0 && is_ready(&file) && sandbox.sockets.has_request(id) =>
+            if !sandbox.config.cpu_per_request.is_zero()
+                && is_ready(&file)
+                && sandbox.sockets.has_request(id) =>
         {
-            sandbox.clock.advance(sandbox.request_ns);
+            sandbox.clock.advance(sandbox.config.cpu_per_request.as_nanos() as u64);
             SyscallResult::Retry
         }
         Some(id) => net::receive(sandbox, thread, call, id, &file)?,
-        None if sandbox.has_disk_fault => files::read(sandbox, thread, call)?,
+        None if sandbox.files.has_disk_fault() => files::read(sandbox, thread, call)?,
         None => SyscallResult::PassThrough,
     })
 }
 
 pub(super) fn poll(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> HandlerResult {
-    let tid = sandbox.threads[thread].tid;
+    let tid = sandbox.scheduler[thread].tid;
     let [list, count, time, mask, ..] = call.args;
-    let known_readiness = sandbox.take_known_readiness(thread);
+    let known_readiness = sandbox.scheduler.take_known_readiness(thread);
     if known_readiness == Some(true) {
         return Err(SyscallResult::PassThrough);
     }
@@ -224,14 +193,14 @@ pub(super) fn poll(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> H
         let file = sandbox.dup_guest_fd(thread, descriptor).ok_or(SyscallResult::PassThrough)?;
         let events = u16::from_le_bytes([low, high]);
         files.push((file, EventFlags::from_bits_truncate(events.into())));
-        reads_signals |= sandbox.signalfd_mask(thread, descriptor);
+        reads_signals |= signalfd_mask(sandbox, thread, descriptor);
     }
     let is_poll = call.number == sysno::SYS_poll;
     let wait_ns = if is_poll { from_ms(time) } else { read_ns(tid, time) };
     let mask = (!is_poll && mask != 0).then(|| tracee::read_words::<1>(tid, mask)[0]);
     let is_ready = is_any_ready(&files);
     let wait = ThreadWait { files, mask, signalfd_mask: reads_signals, ..ThreadWait::default() };
-    let step = sandbox.wait_for_files(thread, is_ready, wait_ns, wait);
+    let step = wait_for_files(sandbox, thread, is_ready, wait_ns, wait);
     step.ok_or_else(|| poll_timeout(tid, list, &mut entries))
 }
 
@@ -243,7 +212,7 @@ fn poll_timeout(tid: i32, address: u64, entries: &mut [u8]) -> SyscallResult {
 }
 
 pub(super) fn select(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> HandlerResult {
-    let tid = sandbox.threads[thread].tid;
+    let tid = sandbox.scheduler[thread].tid;
     let [count, reads, writes, others, time, mask] = call.args;
     let length = (count as usize).div_ceil(64) * 8;
     let (mut files, mut reads_signals) = (Vec::new(), 0);
@@ -263,7 +232,7 @@ pub(super) fn select(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) ->
             let file =
                 sandbox.dup_guest_fd(thread, descriptor).ok_or(SyscallResult::PassThrough)?;
             files.push((file, events));
-            reads_signals |= sandbox.signalfd_mask(thread, descriptor);
+            reads_signals |= signalfd_mask(sandbox, thread, descriptor);
         }
     }
     let is_select = call.number == sysno::SYS_select;
@@ -279,11 +248,12 @@ pub(super) fn select(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) ->
         mask => Some(tracee::read_words::<1>(tid, mask)[0]).filter(|set| *set != 0),
     };
     let mask = mask.map(|set| tracee::read_words::<1>(tid, set)[0]);
-    let is_ready = sandbox.take_known_readiness(thread).unwrap_or_else(|| is_any_ready(&files));
+    let is_ready =
+        sandbox.scheduler.take_known_readiness(thread).unwrap_or_else(|| is_any_ready(&files));
     let wait = ThreadWait { files, mask, signalfd_mask: reads_signals, ..ThreadWait::default() };
-    let step = sandbox.wait_for_files(thread, is_ready, wait_ns, wait);
+    let step = wait_for_files(sandbox, thread, is_ready, wait_ns, wait);
     if !matches!(step, Some(SyscallResult::Block(_))) {
-        sandbox.write_remaining_time(thread, call.number);
+        sandbox.scheduler.write_remaining_time(&sandbox.clock, thread, call.number);
     }
     step.ok_or_else(|| {
         for set in [reads, writes, others] {
@@ -294,7 +264,7 @@ pub(super) fn select(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) ->
 }
 
 pub(super) fn epoll(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> HandlerResult {
-    let tid = sandbox.threads[thread].tid;
+    let tid = sandbox.scheduler[thread].tid;
     let [_, _, _, time, mask, _] = call.args;
     let wait_ns = match call.number {
         libc::SYS_epoll_pwait2 => read_ns(tid, time),
@@ -302,7 +272,7 @@ pub(super) fn epoll(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> 
     };
     let has_mask = call.number != sysno::SYS_epoll_wait && mask != 0;
     let mask = has_mask.then(|| tracee::read_words::<1>(tid, mask)[0]);
-    let (reads_signals, events) = sandbox.poll_signalfds(thread, call.int(0));
+    let (reads_signals, events) = poll_signalfds(sandbox, thread, call.int(0));
     if !events.is_empty() {
         let events: Vec<u8> =
             events.into_iter().flatten().take(EPOLL_EVENT_SIZE * call.args[2] as usize).collect();
@@ -312,15 +282,15 @@ pub(super) fn epoll(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> 
     if wait_ns == Some(0) {
         let is_plain = call.number != libc::SYS_epoll_pwait2 && !has_mask;
         return Ok(if is_plain && !sandbox.process(thread).has_signalfd {
-            sandbox.count_unnecessary_stop(thread)
+            count_unnecessary_stop(sandbox, thread)
         } else {
             SyscallResult::PassThrough
         });
     }
     let mut new_file = None;
-    let has_events = match sandbox.take_known_readiness(thread) {
+    let has_events = match sandbox.scheduler.take_known_readiness(thread) {
         Some(is_ready) => is_ready,
-        None => match sandbox.last_epoll(thread, call.int(0)) {
+        None => match sandbox.scheduler.last_epoll(&sandbox.processes, thread, call.int(0)) {
             Some(file) => is_ready(file),
             None => {
                 let file = sandbox.dup_guest_fd(thread, call.int(0));
@@ -329,13 +299,13 @@ pub(super) fn epoll(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> 
         },
     };
     if mask.is_none() {
-        sandbox.threads[thread].is_woken = false; // the signal that woke the thread is no longer pending for this epoll set
+        sandbox.scheduler[thread].is_woken = false; // the signal that woke the thread is no longer pending for this epoll set
     }
     let wait =
         ThreadWait { for_epoll: true, mask, signalfd_mask: reads_signals, ..ThreadWait::default() };
-    let step = sandbox.wait_for_files(thread, has_events, wait_ns, wait);
+    let step = wait_for_files(sandbox, thread, has_events, wait_ns, wait);
     if new_file.is_some() && matches!(step, Some(SyscallResult::Block(_))) {
-        sandbox.set_last_epoll(thread, new_file);
+        sandbox.scheduler.set_last_epoll(thread, new_file);
     }
     step.ok_or(SyscallResult::Return(0))
 }

@@ -8,6 +8,7 @@ mod faults;
 mod frameworks;
 mod harness;
 mod introspection;
+mod layers;
 mod limits;
 mod linux;
 mod machine;

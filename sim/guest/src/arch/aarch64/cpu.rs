@@ -5,7 +5,6 @@ use std::fs::File;
 use std::ops::Range;
 
 use crate::clock::{S, inject_from_scratch};
-use crate::sandbox::{Sandbox, ThreadId};
 use crate::sys::arch::native::{disable_pointer_authentication, instruction_at};
 use crate::tracee;
 
@@ -30,18 +29,18 @@ pub(crate) fn patches_code() -> bool {
 pub(crate) fn patch_code(_tid: i32, _file: &File, _addresses: Range<u64>, _offset: u64) {}
 
 /// Emulates the instruction that raised SIGSEGV. Returns false if the signal has another cause.
-pub(crate) fn emulate_instruction(sandbox: &Sandbox, thread: ThreadId) -> bool {
-    let tid = sandbox.threads[thread].tid;
+/// Calls `restore_handler` if the instruction may run while SIGSEGV is blocked.
+pub(crate) fn emulate_instruction(tid: i32, now_ns: u64, restore_handler: impl FnOnce()) -> bool {
     let Ok(mut at) = tracee::registers(tid) else { return false };
     let instruction = instruction_at(tid, at.pc);
     let value = match instruction & !31 {
         CNTFRQ_EL0 => S,
-        CNTVCT_EL0 | CNTVCTSS_EL0 => sandbox.clock.now_ns,
+        CNTVCT_EL0 | CNTVCTSS_EL0 => now_ns,
         _ => return false,
     };
     at.set_operand(instruction, value);
     at.pc += 4;
     tracee::set_registers(tid, &at);
-    sandbox.restore_sigsegv_handler(thread);
+    restore_handler();
     true
 }

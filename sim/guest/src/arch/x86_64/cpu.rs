@@ -17,7 +17,6 @@ use crate::clock::inject_from_scratch;
 use crate::machine::arch::native::cpu::SimulatedCpu;
 use crate::machine::arch::native::cpuid_sites::{self, CpuidSite};
 use crate::safe_open::GuestRoot;
-use crate::sandbox::{Sandbox, ThreadId};
 use crate::sys::arch::native::{ARCH_SET_CPUID, has_cpuid_faulting};
 use crate::{proc, tracee};
 
@@ -70,10 +69,10 @@ pub(crate) fn patch_code(tid: i32, file: &File, addresses: Range<u64>, offset: u
 }
 
 /// Emulates the instruction that raised SIGSEGV. Returns false if the signal has another cause.
-pub(crate) fn emulate_instruction(sandbox: &Sandbox, thread: ThreadId) -> bool {
-    let tid = sandbox.threads[thread].tid;
+/// Calls `restore_handler` if the instruction may run while SIGSEGV is blocked.
+pub(crate) fn emulate_instruction(tid: i32, now_ns: u64, restore_handler: impl FnOnce()) -> bool {
     let Ok(mut at) = tracee::registers(tid) else { return false };
-    let counter = (sandbox.clock.now_ns & 0xffff_ffff, sandbox.clock.now_ns >> 32);
+    let counter = (now_ns & 0xffff_ffff, now_ns >> 32);
     match tracee::read(tid, at.rip, 3)[..] {
         [0x0f, 0x31, ..] => (at.rip, (at.rax, at.rdx)) = (at.rip + 2, counter),
         // `rdtscp` also returns the CPU number.
@@ -82,7 +81,7 @@ pub(crate) fn emulate_instruction(sandbox: &Sandbox, thread: ThreadId) -> bool {
             let result = SimulatedCpu::get().cpuid(at.rax as u32, at.rcx as u32);
             [at.rax, at.rbx, at.rcx, at.rdx] = result.map(u64::from);
             at.rip += 2;
-            sandbox.restore_sigsegv_handler(thread);
+            restore_handler();
         }
         _ => return false,
     }

@@ -1,0 +1,182 @@
+//! Runs the threads of a sandbox in batches, and passes their ptrace stops to the syscall handlers.
+//!
+//! | file | contents |
+//! |---|---|
+//! | `start` | creating a sandbox |
+//! | `step` | running one thread to its next ptrace stop |
+//! | `classify` | which stops are scheduling points, and which are only observed |
+//! | `watchdog` | threads that do not reach a ptrace stop |
+//! | `unsupported` | processes that make an unsupported syscall |
+//! | `write` | writes that block on a full buffer |
+//! | `failpoint` | observing events, and blocking threads at failpoints |
+//! | `mmap` | syscalls that map code or create shared memory |
+//! | `read_write_open` | `O_RDWR` opens of files in /proc |
+//! | `exec`, `command` | additional processes, as with `docker exec` |
+
+mod classify;
+pub(crate) mod command;
+pub(crate) mod exec;
+mod failpoint;
+mod mmap;
+mod read_write_open;
+pub(crate) mod start;
+mod step;
+mod unsupported;
+mod watchdog;
+mod write;
+
+use std::task::{Context, Poll};
+use std::time::Duration;
+
+use crate::sandbox::{STOP_NS, Sandbox};
+use crate::scheduler::thread::ThreadStatus;
+use crate::sys;
+use failpoint::update_observation;
+use watchdog::wake_sleepers;
+
+/// Maximum ptrace stops per batch. A batch is the work done in one poll of the guest's task.
+const STOPS_PER_BATCH: u32 = 10;
+
+/// Virtual time charged for `execve`.
+const EXEC_NS: u64 = 500_000;
+
+const FORK_NS: u64 = 100_000;
+
+const THREAD_NS: u64 = 10_000;
+
+/// Virtual time charged per byte relayed through a socket.
+const BYTE_NS: u64 = 1;
+
+/// Maximum virtual time that a guest consumes in one poll of its task.
+const BATCH_MAX_NS: u64 = 50_000;
+
+pub(crate) enum BatchResult {
+    Busy,
+    /// All threads are blocked. Holds the time until the next deadline, if any.
+    Idle(Option<Duration>),
+    /// The init process exited with this status.
+    Exited(i32),
+}
+
+/// Returns the guest's CPU time beyond what the engine already charges for one poll.
+pub(crate) fn uncharged_cpu_time(sandbox: &Sandbox) -> Duration {
+    let turn = Duration::from_nanos(u64::from(STOPS_PER_BATCH) * STOP_NS);
+    sandbox.ahead().saturating_sub(turn)
+}
+
+/// Runs threads one at a time until all are blocked or the per-poll limit on ptrace stops or
+/// virtual time is reached.
+fn run_batch(sandbox: &mut Sandbox, cx: &mut Context<'_>) -> BatchResult {
+    let _uncopied = crate::fork_lock::block_forks();
+    sandbox.clock.sync_with_host();
+    sandbox.files.check_disk_fault(&sandbox.host, &sandbox.processes);
+    update_observation(sandbox);
+    sandbox.files.report_unapplied_power_losses(&sandbox.host);
+    for process in sandbox.output.cancelled_commands(&sandbox.processes, cx) {
+        sandbox.kill(process);
+    }
+    relay_sockets(sandbox, cx);
+    let begun_ns = sandbox.clock.now_ns;
+    finish_jobs(sandbox, cx);
+    sandbox.watchdog.arm();
+    sandbox.sample_memory(None);
+    wake_sleepers(sandbox);
+    wake_polled(sandbox);
+    if sandbox.scheduler.expire(&sandbox.processes, &sandbox.clock) {
+        wake_polled(sandbox);
+    }
+    let first_run = sandbox.scheduler.runs();
+    for _ in 0..STOPS_PER_BATCH {
+        let Some(thread) = sandbox.scheduler.next_thread(&mut sandbox.random) else {
+            break;
+        };
+        sys::arch::instruction_traps::enable();
+        sandbox.output.forward_messages();
+        sandbox.output.set_writer(&sandbox.processes, sandbox.scheduler[thread].process);
+        step::step(sandbox, thread);
+        if sandbox.failpoints.is_frozen() {
+            break;
+        }
+        wake_sleepers(sandbox);
+        if sandbox.exit.is_some() || sandbox.clock.now_ns - begun_ns > BATCH_MAX_NS {
+            break;
+        }
+    }
+    sandbox.output.forward_messages();
+    if sandbox.scheduler.runs() != first_run {
+        sandbox.poller.poll();
+    }
+    let has_relayed = relay_sockets(sandbox, cx);
+    finish_jobs(sandbox, cx); // this also registers the waker for new jobs
+    let has_output = std::mem::take(&mut sandbox.poller.pending().has_output);
+    if has_output {
+        sandbox.output.log().forward();
+    }
+    let may_have_drained = has_relayed || has_output || sandbox.output.has_commands();
+    sandbox.output.forward_command_output(&sandbox.processes, sandbox.exit.is_some());
+    let has_woken = wake_sleepers(sandbox); // a full pipe may have been drained
+    if may_have_drained {
+        sandbox.poller.poll();
+    }
+    fill_urandom(sandbox);
+    sandbox.scheduler.wake_ready_files();
+    sandbox.scheduler.wake_spinners(&sandbox.processes);
+    sandbox.watchdog.disarm();
+    if let Some(status) = sandbox.exit {
+        sandbox.output.log().end_line();
+        check_disk_space(sandbox);
+        return BatchResult::Exited(status);
+    }
+    if sandbox.limits.is_disk_check_due(sandbox.clock.now_ns) {
+        check_disk_space(sandbox);
+    }
+    if has_woken || !sandbox.scheduler.is_idle() {
+        return BatchResult::Busy;
+    }
+    let now_ns = sandbox.clock.now_ns;
+    let time = sandbox.scheduler.next_due_ns();
+    BatchResult::Idle(time.map(|due_ns| Duration::from_nanos(due_ns.saturating_sub(now_ns))))
+}
+
+/// Returns true if any socket was ready.
+fn relay_sockets(sandbox: &mut Sandbox, cx: &mut Context<'_>) -> bool {
+    let bytes = sandbox.sockets.relay_all(cx);
+    sandbox.clock.advance(bytes.unwrap_or(0) * BYTE_NS);
+    bytes.is_some()
+}
+
+/// Polls the pending host operations and wakes the threads whose operation has completed.
+fn finish_jobs(sandbox: &mut Sandbox, cx: &mut Context<'_>) {
+    for (thread, mut job) in sandbox.scheduler.take_jobs() {
+        match job.as_mut().poll(cx) {
+            Poll::Pending => sandbox.scheduler.add_job(thread, job),
+            Poll::Ready(_) if sandbox.scheduler[thread].status() != ThreadStatus::Blocked => {}
+            Poll::Ready(decide) => {
+                sandbox.scheduler.stop_waiting(thread);
+                sandbox.scheduler[thread].decided = Some(decide(sandbox, thread));
+                sandbox.scheduler.enqueue(thread);
+            }
+        }
+    }
+}
+
+/// Polls, and wakes the threads whose fds are ready. No events of threads may be pending.
+fn wake_polled(sandbox: &mut Sandbox) {
+    sandbox.poller.poll();
+    fill_urandom(sandbox);
+    sandbox.scheduler.wake_just_polled();
+}
+
+/// Refills the FIFO that serves as `/dev/urandom`, if a poll has found space in it.
+fn fill_urandom(sandbox: &mut Sandbox) {
+    if std::mem::take(&mut sandbox.poller.pending().has_urandom_space) {
+        sandbox.urandom.fill(&mut sandbox.random);
+        sandbox.poller.poll();
+    }
+}
+
+fn check_disk_space(sandbox: &mut Sandbox) {
+    if let Some(warning) = sandbox.limits.check_disk(&sandbox.files, sandbox.clock.now_ns) {
+        sandbox.output.log().warn_denied(warning);
+    }
+}

@@ -1,0 +1,154 @@
+//! Separates the ptrace stops that are part of the simulation from those that only observe a guest.
+//!
+//! Which stops of the second kind occur depends on the local machine, on wall-clock time and on the
+//! scenario's faults. They therefore take no virtual time, are not traced and do not switch threads.
+
+use super::failpoint::observe_stop;
+use super::mmap::handle_memory_syscall;
+use super::read_write_open::check_read_write_open;
+use crate::processes::ThreadId;
+use crate::sandbox::Sandbox;
+use crate::scheduler::thread::ThreadStatus;
+use crate::syscalls::changes::{open_flags, track_change};
+use crate::syscalls::open::observe_open;
+use crate::syscalls::procfs::observe_symlink;
+use crate::syscalls::sync::sync_write_target;
+use crate::syscalls::{self, Action, Mode, Operation, Support};
+use crate::tracee::{self, Registers, Syscall, ThreadStop};
+
+pub(super) enum StopClass {
+    /// The stop needs no further handling.
+    Ignored,
+    /// The seccomp stop of a syscall that is only observed.
+    Observed(Registers),
+    /// The stop takes virtual time. A seccomp stop has registers, and is a scheduling point.
+    Simulated(Option<Registers>),
+}
+
+/// Runs the checks that apply to stops of every class. Returns true if one has killed or blocked
+/// the thread. Failpoints come last, because they need the final result of a live thread.
+pub(super) fn check_stop(sandbox: &mut Sandbox, thread: ThreadId, stop: ThreadStop) -> bool {
+    if stop == ThreadStop::Syscall
+        && std::mem::take(&mut sandbox.scheduler[thread].is_in_read_write_open)
+    {
+        check_read_write_open(sandbox, thread);
+    }
+    if matches!(stop, ThreadStop::Syscall | ThreadStop::Signal(_))
+        && sandbox.limits.is_near_memory_limit()
+    {
+        sandbox.sample_memory(Some(thread));
+        if sandbox.scheduler[thread].status() == ThreadStatus::Dead {
+            return true;
+        }
+    }
+    observe_stop(sandbox, thread, stop)
+}
+
+pub(super) fn classify_stop(
+    sandbox: &mut Sandbox,
+    thread: ThreadId,
+    stop: ThreadStop,
+) -> StopClass {
+    match stop {
+        ThreadStop::Other => StopClass::Ignored,
+        ThreadStop::Seccomp => match tracee::registers(sandbox.scheduler[thread].tid) {
+            Ok(at) if filter_action(sandbox, &at.syscall()) != Action::Intercept => {
+                StopClass::Observed(at)
+            }
+            entry => StopClass::Simulated(entry.ok()),
+        },
+        ThreadStop::Syscall if sandbox.needs_syscall_stops(thread) => StopClass::Simulated(None),
+        ThreadStop::Syscall
+            if sandbox.files.may_have_sync_fd(sandbox.scheduler[thread].process) =>
+        {
+            sandbox.files.count_sync_fd_stop(&sandbox.processes, sandbox.scheduler[thread].process);
+            let entry = intercepted_entry(sandbox, thread, stop);
+            entry.map_or(StopClass::Ignored, |_| StopClass::Simulated(None))
+        }
+        ThreadStop::Syscall => StopClass::Ignored,
+        _ => StopClass::Simulated(None),
+    }
+}
+
+/// Handles a [`StopClass::Observed`], and returns the result of `handle_stop`.
+pub(super) fn observe_syscall(sandbox: &mut Sandbox, thread: ThreadId, entry: &Registers) -> bool {
+    let call = entry.syscall();
+    let row = syscalls::row(call.number);
+    if account_syscall(sandbox, thread, &call) {
+        return true;
+    }
+    if row.operation == Operation::Map {
+        return handle_memory_syscall(sandbox, thread, entry);
+    }
+    if let Support::Unsupported(limitation) = row.support {
+        super::unsupported::reject_syscall(sandbox, thread, entry, limitation);
+    }
+    if sandbox.files.tracks_changes() && row.change_condition().is_some_and(|it| it.holds(&call)) {
+        sandbox.clock.read_back();
+        track_change(sandbox, thread, &call);
+    }
+    if let Some(flags) = open_flags(sandbox.scheduler[thread].tid, &call) {
+        observe_open(sandbox, thread, flags);
+    }
+    sandbox.resume_transparently(thread);
+    false
+}
+
+/// Records the kernel buffer or symlink that a syscall creates, whether it is observed or
+/// intercepted. Returns true if the thread was killed for exceeding a limit.
+pub(super) fn account_syscall(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> bool {
+    match syscalls::row(call.number).operation {
+        Operation::CreateBuffer(condition) if condition.holds(call) => {
+            sandbox.count_kernel_buffer(thread);
+        }
+        Operation::Symlink => {
+            observe_symlink(
+                sandbox,
+                &tracee::read_c_string(sandbox.scheduler[thread].tid, call.args[0]),
+            );
+        }
+        _ => {}
+    }
+    sandbox.scheduler[thread].status() == ThreadStatus::Dead
+}
+
+/// Returns the registers at a syscall-entry stop for which [`is_intercepted_now`] holds.
+pub(super) fn intercepted_entry(
+    sandbox: &Sandbox,
+    thread: ThreadId,
+    stop: ThreadStop,
+) -> Option<Registers> {
+    if stop != ThreadStop::Syscall || sandbox.scheduler[thread].exit_hook.is_some() {
+        return None;
+    }
+    let registers = tracee::registers(sandbox.scheduler[thread].tid).ok()?;
+    is_intercepted_now(sandbox, thread, &registers).then_some(registers)
+}
+
+/// Returns true at the entry of a syscall that is intercepted only because of a mode that the
+/// seccomp filter does not include.
+pub(super) fn is_intercepted_now(
+    sandbox: &Sandbox,
+    thread: ThreadId,
+    registers: &Registers,
+) -> bool {
+    let call = registers.syscall();
+    let is_active = |mode| match mode {
+        Mode::DiskFault => sandbox.files.has_disk_fault(),
+        Mode::ProcessLimit => {
+            sandbox.limits.is_at_process_limit(&sandbox.scheduler, &sandbox.processes)
+        }
+        Mode::SyncFd => sync_write_target(sandbox, thread, &call).is_some(),
+        Mode::Sdk | Mode::CodePatching => {
+            mode.is_in_filter(sandbox.output.message_watcher().is_some())
+        }
+    };
+    registers.is_at_entry()
+        && filter_action(sandbox, &call) != Action::Intercept
+        && syscalls::row(call.number).action(&call, is_active) == Action::Intercept
+}
+
+fn filter_action(sandbox: &Sandbox, call: &Syscall) -> Action {
+    syscalls::row(call.number)
+        .action(call, |mode| mode.is_in_filter(sandbox.output.message_watcher().is_some()))
+}

@@ -1,0 +1,45 @@
+//! Requests through a [`GuestHandle`](crate::GuestHandle): commands, signals and program lookups.
+
+use std::io;
+
+use super::exec::spawn_process;
+use crate::config::Config;
+use crate::handle::{CommandRequest, GuestRequest, has_programs};
+use crate::output::pipe::GuestOutput;
+use crate::rootfs;
+use crate::sandbox::Sandbox;
+use crate::spawn::{SpawnError, SpawnPlan};
+
+/// Handles a request. `container` is the configuration of the main process.
+pub(crate) fn handle_request(sandbox: &mut Sandbox, container: &Config, request: GuestRequest) {
+    sandbox.clock.sync_with_host(); // the sandbox may have been idle
+    match request {
+        GuestRequest::Run(command) => start_command(sandbox, container, command),
+        GuestRequest::Signal(signal) => {
+            sandbox.scheduler.send_signal(&sandbox.processes, &sandbox.clock, 0, signal)
+        }
+        GuestRequest::FindPrograms(names, sender) => {
+            let result = has_programs(sandbox.processes[0].pid, container, &names);
+            let _ = sender.send(result); // the caller may be gone
+        }
+    }
+}
+
+fn start_command(sandbox: &mut Sandbox, container: &Config, (command, sender): CommandRequest) {
+    let program = command.args.first().cloned().unwrap_or_default();
+    let sdk_command_id = container.sdk_command_id.and(Some(command.id));
+    let config = Config { program, args: command.args, sdk_command_id, ..container.clone() };
+    let prepare = || -> io::Result<([GuestOutput; 2], SpawnPlan)> {
+        let [stdout, stderr] = command.outputs.map(GuestOutput::for_command);
+        let (stdout, stderr) = (stdout?, stderr?);
+        let filter = crate::syscalls::seccomp_filter(sdk_command_id.is_some());
+        Ok(([stdout.0, stderr.0], rootfs::command_plan(&config, [stdout.1, stderr.1], filter)))
+    };
+    let started = prepare().map_err(SpawnError::Process).and_then(|(outputs, plan)| {
+        Ok((outputs, spawn_process(sandbox, plan, config.user, command.id)?))
+    });
+    match started {
+        Ok((outputs, process)) => sandbox.output.add_command(process, outputs, sender),
+        Err(error) => drop(sender.send(Err(error))), // the caller may be gone
+    }
+}

@@ -1,0 +1,140 @@
+//! Creates a sandbox and starts its first process.
+
+use std::fs::{File, OpenOptions};
+use std::io;
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use rustix::event::epoll::EventFlags;
+use rustix::pipe::{PipeFlags, fcntl_setpipe_size, pipe_with};
+use squall_antithesis::{MESSAGE_DIRECTORY, MessageWatcher};
+use squall_fault::SeededRandom;
+use squall_host::Host;
+
+use super::step::wait_for_stop;
+use crate::clock::{GuestClock, S};
+use crate::config::Config;
+use crate::error::Error;
+use crate::files::Files;
+use crate::filesystem::{GuestFiles, volumes};
+use crate::handle::GuestHandle;
+use crate::limits::Limits;
+use crate::output::Outputs;
+use crate::poller::{EventSource, Poller};
+use crate::processes::Processes;
+use crate::rootfs::{SandboxDirectory, SandboxSetup};
+use crate::sandbox::Sandbox;
+use crate::sandbox::failpoint::FailpointState;
+use crate::sandbox::startup::SandboxStartup;
+use crate::sandbox::urandom::Urandom;
+use crate::scheduler::Scheduler;
+use crate::sockets::GuestSockets;
+use crate::spawn::ProcessNamespaces;
+use crate::sys;
+use crate::sys::subprocess::GuestCountGuard;
+use crate::volume::VolumeMount;
+use crate::watchdog::Watchdog;
+
+/// Capacity of the guest's stdout and stderr pipe, in bytes.
+const OUTPUT_CAPACITY: usize = 1 << 20;
+
+pub(crate) fn start(
+    config: &Config,
+    host: &Host,
+    address: Option<IpAddr>,
+) -> Result<Sandbox, Error> {
+    raise_fd_limit();
+    let store = GuestFiles::from_annex(host.disk.external_store(&|| Arc::new(GuestFiles::new())));
+    let mut random = SeededRandom::from_state(sys::entropy());
+    let prepared = prepare(config, host, address, &store, &mut random);
+    let (clock, urandom, output, mut plan) = prepared?;
+    let tracks_changes = host.disk.may_lose_power();
+    let mut tracking_random = random.clone(); // tracking must not advance `random`
+    if tracks_changes {
+        store.start_tracking(tracking_random.branch())?;
+        plan.add_filter(crate::syscalls::tracking_filter());
+    }
+    let pid = GuestHandle::current().cache.spawn(&plan, ProcessNamespaces::New);
+    let pid = pid.map_err(Error::Start)?;
+
+    let poller = Arc::new(Poller::new()?);
+    poller.watch(&output, EventSource::Output, EventFlags::IN)?;
+    poller.watch(&urandom, EventSource::Urandom, EventFlags::OUT)?;
+    let message_directory = format!("/proc/{pid}/root{MESSAGE_DIRECTORY}");
+    let messages =
+        config.sdk_command_id.map(|_| MessageWatcher::create(message_directory.as_ref()));
+    let handle = GuestHandle::current();
+    // The order of the fields determines which random numbers each receives.
+    let mut sandbox = Sandbox {
+        config: config.clone(),
+        host: host.clone(),
+        boot_id: crate::syscalls::procfs::random_uuid(&mut random),
+        clock,
+        sockets: GuestSockets::new(host.net.clone(), address, &store.directory, poller.clone())?,
+        files: Files::new(config, host, store),
+        processes: Processes::new(config.has_init),
+        scheduler: Scheduler::new(host.clone(), poller.clone(), handle.search_effort, &mut random),
+        poller,
+        watchdog: Watchdog::new()?,
+        startup: SandboxStartup::default(),
+        exit: None,
+        urandom: Urandom::new(urandom, &mut random),
+        output: Outputs::new(output, host.out.clone(), messages.transpose()?),
+        exec_sessions: Vec::new(),
+        limits: Limits::new(config, pid),
+        failpoints: FailpointState::new(handle.observer),
+        _counted: GuestCountGuard::acquire(),
+        random,
+    };
+    let first = sandbox.add_process(pid, None);
+    sandbox.processes[first].user = config.user;
+    sandbox.scheduler.add_thread(pid, first);
+    if tracks_changes {
+        let mounts =
+            VolumeMount::track_all(host, sandbox.files.store(), pid, &mut tracking_random)?;
+        *sandbox.files.store().volume_mounts.lock() = mounts;
+    }
+    sandbox.begin_startup(GuestHandle::current().startup);
+
+    sandbox.watchdog.arm();
+    wait_for_stop(&mut sandbox, 0); // wait for the exec stop
+    sandbox.watchdog.disarm();
+    Ok(sandbox)
+}
+
+#[allow(clippy::type_complexity)]
+pub(super) fn prepare(
+    config: &Config,
+    host: &Host,
+    address: Option<IpAddr>,
+    store: &GuestFiles,
+    random: &mut SeededRandom,
+) -> io::Result<(GuestClock, File, File, crate::spawn::SpawnPlan)> {
+    store.apply_pending_faults()?;
+    store.set_capacity(config.limits.disk_bytes);
+    let cache = &GuestHandle::current().cache.layers;
+    let room = SandboxDirectory { directory: &store.directory, mounts: &config.mounts, cache };
+    room.clear()?;
+    let open = |path| OpenOptions::new().read(true).write(true).open(path);
+    let uptime_ns = random.between(1_000 * S, 100_000 * S);
+    let clock = GuestClock::new(&open(room.clock_path())?, uptime_ns)?;
+    let urandom = open(room.urandom_path())?;
+    rustix::io::ioctl_fionbio(&urandom, true)?;
+    let (output, written) = pipe_with(PipeFlags::CLOEXEC)?;
+    fcntl_setpipe_size(&output, OUTPUT_CAPACITY)?;
+    rustix::io::ioctl_fionbio(&output, true)?;
+    let resident = SandboxSetup { config, host, address, volumes: volumes(host)?, files: store };
+    let filter = crate::syscalls::seccomp_filter(config.sdk_command_id.is_some());
+    let plan = room.build_rootfs(&resident, filter)?;
+    // The child needs the pipe's write end. Our copy is closed when the plan is dropped.
+    Ok((clock, urandom, output.into(), plan.redirect(written, &[1, 2])))
+}
+
+/// Raises our fd limit: each guest socket, and each fd a guest blocks on, needs an fd in this
+/// process.
+fn raise_fd_limit() {
+    use rustix::process::{Resource, getrlimit, setrlimit};
+    let mut limit = getrlimit(Resource::Nofile);
+    limit.current = limit.maximum;
+    let _ = setrlimit(Resource::Nofile, limit); // best effort
+}

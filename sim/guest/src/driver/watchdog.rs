@@ -1,0 +1,147 @@
+//! A watchdog for threads that do not reach a ptrace stop because they sleep in the kernel or
+//! compute indefinitely.
+//!
+//! Only syscalls known to block are intercepted, so a thread can still sleep elsewhere, for example
+//! in a write to a full pipe. Whether it sleeps depends only on what the threads have done so far,
+//! so the run stays deterministic; only the detection takes wall-clock time. The thread is left in
+//! the kernel and becomes runnable again once another thread unblocks it.
+
+use std::time::Duration;
+
+use super::step::{handle_stop, wait_for_stop};
+use super::write::{block_in_write, interrupted_write, take_over_write};
+use crate::proc;
+use crate::processes::ThreadId;
+use crate::sandbox::Sandbox;
+use crate::scheduler::spin::counting::MIN_ITERATIONS;
+use crate::scheduler::thread::ThreadStatus;
+use crate::tracee::{self, ThreadStop};
+
+/// Maximum length of a detectable spin loop, in instructions.
+const LOOP_MAX: usize = 1 << 15;
+/// CPU time without a syscall after which a thread is assumed to loop forever.
+const COMPUTING_MAX: Duration = Duration::from_secs(20);
+
+/// Returns the syscall and arguments in which a thread is sleeping, from /proc/[tid]/syscall.
+fn sleeping_syscall(tid: i32) -> Option<String> {
+    let call = match proc::state(tid)? {
+        'S' => proc::read(format_args!("{tid}/syscall"))?,
+        _ => return None,
+    };
+    (!call.starts_with("running")).then_some(call)
+}
+
+/// Checks a thread that has not stopped for a while, and may park it. Returns a ptrace stop if
+/// one occurs during the check.
+pub(super) fn check_running_thread(sandbox: &mut Sandbox, thread: ThreadId) -> Option<ThreadStop> {
+    sandbox.sample_running_thread(thread);
+    if sandbox.scheduler[thread].status() != ThreadStatus::Ready {
+        return None; // it was killed for exceeding a limit
+    }
+    // The timer is periodic, so it usually interrupts a thread that has only just been resumed.
+    let has_blocked_in_write = sandbox.scheduler[thread].written.is_some();
+    if sandbox.watchdog.take_is_first_check() && !has_blocked_in_write {
+        return None;
+    }
+    reap_exec_siblings(sandbox, thread);
+    let asleep_in = sleeping_syscall(sandbox.scheduler[thread].tid);
+    // Require the same syscall twice in a row, because the sleep may be transient.
+    if sandbox.watchdog.record_sleep(asleep_in.clone())
+        && let Some(call) = &asleep_in
+    {
+        let stop = take_over_write(sandbox, thread, call);
+        if stop.is_none() && sandbox.scheduler[thread].status() == ThreadStatus::Ready {
+            sandbox.scheduler.suspend(thread, ThreadStatus::InKernel);
+        }
+        return stop;
+    }
+    let pid = sandbox.process(thread).pid;
+    let computed = sandbox.watchdog.computed(pid);
+    // Abort the whole run. Killing only the guest would look like a crash, and it could be
+    // restarted.
+    assert!(
+        computed < COMPUTING_MAX,
+        "`{}` ran for {COMPUTING_MAX:?} without a system call. It may be busy-waiting for another thread in a way \
+             that cannot be replayed deterministically: add a sleep or `sched_yield` to the loop. The assertion is",
+        sandbox.process(thread).program
+    );
+    if asleep_in.is_some() || !sandbox.watchdog.is_spin_check_due(computed) {
+        return None;
+    }
+
+    // Single-stepping this far costs about a tenth of the CPU time used so far.
+    let step_us = (4 * sandbox.watchdog.step_time).as_micros().max(100);
+    let longest = ((computed.as_micros() / step_us) as usize).min(LOOP_MAX);
+    let longest = longest.max(MIN_ITERATIONS * sandbox.scheduler[thread].loop_length());
+    let stop = detect_spin_loop(sandbox, thread, longest);
+    sandbox.watchdog.record_spin_check(pid, computed);
+    stop
+}
+
+/// Reaps the sibling threads that an `execve` has killed. The `execve` blocks until the tracer
+/// does so.
+fn reap_exec_siblings(sandbox: &mut Sandbox, thread: ThreadId) {
+    let process = sandbox.scheduler[thread].process;
+    let first = sandbox.processes[process].pid;
+    for other in sandbox.scheduler.threads_of(process) {
+        let tid = sandbox.scheduler[other].tid;
+        if other != thread
+            && tid != first
+            && matches!(tracee::wait(tid, true), Some(ThreadStop::Exited { .. }))
+        {
+            sandbox.mark_dead(other);
+        }
+    }
+}
+
+/// Reschedules threads whose sleep in the kernel has ended. Returns true if there were any.
+pub(super) fn wake_sleepers(sandbox: &mut Sandbox) -> bool {
+    let sleeps = |thread: &ThreadId| sandbox.scheduler[*thread].status() == ThreadStatus::InKernel;
+    let sleepers: Vec<ThreadId> =
+        sandbox.scheduler.live_threads().iter().copied().filter(sleeps).collect();
+    let mut has_woken = false;
+    for thread in sleepers {
+        let tid = sandbox.scheduler[thread].tid;
+        let stop = tracee::wait(tid, true);
+        if stop.is_none() && sleeping_syscall(tid).is_some() {
+            continue;
+        }
+        has_woken = true;
+        sandbox.output.read_messages();
+        sandbox.output.set_writer(&sandbox.processes, sandbox.scheduler[thread].process);
+        sandbox.scheduler.on_kernel_wakeup(thread);
+        sandbox.watchdog.reset(false);
+        if !stop.is_some_and(|stop| handle_stop(sandbox, thread, stop)) {
+            wait_for_stop(sandbox, thread);
+        }
+        if sandbox.scheduler[thread].status() == ThreadStatus::Ready {
+            sandbox.scheduler.enqueue(thread);
+        }
+    }
+    has_woken
+}
+
+/// Interrupts a running thread and parks it if it is in a spin loop of at most `longest`
+/// instructions. Otherwise resumes it, or returns the unrelated ptrace stop that occurred.
+fn detect_spin_loop(sandbox: &mut Sandbox, thread: ThreadId, longest: usize) -> Option<ThreadStop> {
+    let stop = tracee::interrupt(sandbox.scheduler[thread].tid);
+    if let Some(file) = interrupted_write(sandbox, thread) {
+        return block_in_write(sandbox, thread, file, stop);
+    }
+    if stop != ThreadStop::Other {
+        return Some(stop);
+    }
+    match sandbox.scheduler.park_if_spinning(
+        &sandbox.processes,
+        &mut sandbox.clock,
+        &mut sandbox.random,
+        thread,
+        longest,
+        &mut sandbox.watchdog.step_time,
+    ) {
+        Ok(true) => {}
+        Ok(false) => sandbox.resume_transparently(thread),
+        Err(stop) => return Some(stop),
+    }
+    None
+}

@@ -1,0 +1,71 @@
+//! Limits on a guest's memory, kernel buffers, process count and disk space, which protect the local
+//! machine. The caller kills the processes that exceed them.
+
+pub(crate) mod kernel_buffers;
+mod memory;
+pub(crate) mod shared_memory;
+
+use squall_units::Bytes;
+
+use crate::config::Config;
+use crate::files::Files;
+use crate::processes::Processes;
+use crate::scheduler::Scheduler;
+use crate::settings::GuestLimits;
+use kernel_buffers::BUFFERS_PER_CHECK;
+use memory::MemoryAccount;
+
+pub(crate) struct Limits {
+    settings: GuestLimits,
+    memory: MemoryAccount,
+    /// How many more pipes and Unix sockets can be created before their contents are measured.
+    buffers_until_check: usize,
+    next_disk_check_ns: u64,
+}
+
+/// Returns the hint on how to raise a limit.
+fn raise_limit_hint(setting: &str) -> String {
+    format!("to raise the limit, set `{setting}` next to its `command` in the scenario file")
+}
+
+impl Limits {
+    /// Returns true if the sandbox may have reached its limit of processes and threads. Zombies
+    /// count, as in a pids cgroup.
+    pub(crate) fn is_at_process_limit<C>(
+        &self,
+        scheduler: &Scheduler<C>,
+        processes: &Processes,
+    ) -> bool {
+        scheduler.live_threads().len() + processes.zombie_count()
+            >= self.settings.processes as usize
+    }
+
+    /// `pid` is the first process, which has not run yet.
+    pub(crate) fn new(config: &Config, pid: i32) -> Self {
+        Self {
+            settings: config.limits,
+            memory: MemoryAccount::new(config, pid),
+            buffers_until_check: BUFFERS_PER_CHECK,
+            next_disk_check_ns: 0,
+        }
+    }
+
+    pub(crate) fn is_disk_check_due(&self, now_ns: u64) -> bool {
+        now_ns >= self.next_disk_check_ns
+    }
+
+    /// Returns a warning if the disk is full, since the guest may not report the error itself.
+    pub(crate) fn check_disk(&mut self, files: &Files, now_ns: u64) -> Option<String> {
+        const INTERVAL_NS: u64 = 100_000_000;
+        self.next_disk_check_ns = now_ns + INTERVAL_NS;
+        files.store().is_used_up().then(|| {
+            let (most, raise) = (Bytes(self.settings.disk_bytes), raise_limit_hint("disk"));
+            format!("the disk of this container is full: its size is {most}; {raise}")
+        })
+    }
+
+    pub(crate) fn process_limit_warning(&self) -> String {
+        let (most, raise) = (self.settings.processes, raise_limit_hint("processes"));
+        format!("this container has reached its limit of {most} processes and threads; {raise}")
+    }
+}

@@ -1,0 +1,64 @@
+//! The output of a sandbox: its log, the output of its commands, and its SDK messages.
+//!
+//! Writes are not intercepted. Only one thread runs at a time, so new data is attributed to the
+//! process that ran last.
+
+mod command;
+mod messages;
+pub(crate) mod pipe;
+
+use std::collections::BTreeSet;
+use std::fs::File;
+
+use squall_antithesis::{MessageWatcher, SdkMessage};
+use squall_host::output::{ProcessEvent, StandardOutput};
+
+use crate::processes::{ProcessId, Processes};
+use command::RunningCommand;
+use pipe::GuestOutput;
+
+pub(crate) struct Outputs {
+    out: StandardOutput,
+    log: GuestOutput,
+    commands: Vec<RunningCommand>,
+    messages: Option<MessageWatcher>,
+    /// Messages that have been read and not forwarded, each with its writer.
+    unsent_messages: Vec<(ProcessId, SdkMessage)>,
+    /// The process that is running, or that ran last.
+    writer: ProcessId,
+    /// The processes whose start has been reported.
+    started: BTreeSet<ProcessId>,
+}
+
+impl Outputs {
+    pub(crate) fn new(pipe: File, out: StandardOutput, messages: Option<MessageWatcher>) -> Self {
+        Self {
+            log: GuestOutput::new(pipe, out.clone()),
+            out,
+            commands: Vec::new(),
+            messages,
+            unsent_messages: Vec::new(),
+            writer: 0,
+            started: BTreeSet::new(),
+        }
+    }
+
+    /// Returns the stdout and stderr of the container.
+    pub(crate) fn log(&mut self) -> &mut GuestOutput {
+        &mut self.log
+    }
+
+    /// Records that a thread of `process` is about to run. Message files must have been read.
+    pub(crate) fn set_writer(&mut self, processes: &Processes, process: ProcessId) {
+        if std::mem::replace(&mut self.writer, process) == process {
+            return;
+        }
+        // The start is reported now, so that it follows the parent's output from before the fork.
+        if process != 0 && self.started.insert(process) {
+            let parent = processes[process].parent.map(|parent| parent as u32);
+            self.out.report_process(ProcessEvent::Started { id: process as u32, parent });
+        }
+        self.log.set_writer(process);
+        self.set_command_writer(processes, process);
+    }
+}

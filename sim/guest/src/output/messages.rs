@@ -1,0 +1,34 @@
+//! Forwards the Antithesis SDK messages of a guest to the runner.
+//!
+//! Files are read before a thread runs and after each batch. Syscalls that truncate a file are
+//! intercepted, so that it is read immediately before and after.
+
+use squall_antithesis::MessageWatcher;
+
+use super::Outputs;
+
+impl Outputs {
+    pub(crate) fn forward_messages(&mut self) {
+        self.read_messages();
+        for (writer, message) in self.unsent_messages.drain(..) {
+            self.out.set_writer(writer as u32);
+            self.out.message(message.command_id, &message.json);
+        }
+    }
+
+    /// Reads new messages, and attributes them to the process that ran last.
+    pub(crate) fn read_messages(&mut self) {
+        let Some(watcher) = &mut self.messages else { return };
+        let (was_full, messages) = (watcher.was_full(), watcher.read());
+        if !was_full && watcher.was_full() {
+            self.out.message(0, r#"{"squall_output_full":{}}"#);
+        }
+        let writer = self.writer;
+        self.unsent_messages.extend(messages.into_iter().map(|message| (writer, message)));
+    }
+
+    /// Returns the watcher of the message files, if the guest has the SDK.
+    pub(crate) fn message_watcher(&self) -> Option<&MessageWatcher> {
+        self.messages.as_ref()
+    }
+}

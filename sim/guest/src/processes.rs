@@ -1,0 +1,214 @@
+//! The process table of a sandbox: identities, signal dispositions and exit statuses.
+
+mod crash;
+
+use std::collections::BTreeMap;
+use std::ops::{Index, IndexMut};
+use std::os::fd::OwnedFd;
+
+use rustix::process::{PidfdGetfdFlags, pidfd_getfd};
+
+use crate::proc;
+use crate::settings::GuestUser;
+
+pub(crate) type ProcessId = usize;
+pub(crate) type ThreadId = usize;
+
+/// Signals whose default action does not terminate the process.
+const NON_FATAL_SIGNALS: &[i32] =
+    numbers!(SIGCHLD SIGURG SIGWINCH SIGCONT SIGSTOP SIGTSTP SIGTTIN SIGTTOU);
+
+/// Synchronous fault signals: the only ones that kill a PID namespace's init process when it has no
+/// handler.
+const FAULT_SIGNALS: &[i32] = numbers!(SIGSEGV SIGILL SIGFPE SIGBUS SIGTRAP SIGSYS);
+
+/// Signals whose default action stops the process until SIGCONT.
+pub(crate) const STOP_SIGNALS: &[i32] = numbers!(SIGSTOP SIGTSTP SIGTTIN SIGTTOU);
+
+/// All processes that a sandbox has had, indexed by [`ProcessId`]. Process 0 is the main process.
+#[derive(Default)]
+pub(crate) struct Processes {
+    table: Vec<GuestProcess>,
+    /// The pids of exited processes that their parents may not have reaped yet.
+    zombies: Vec<i32>,
+    /// Exit status of the process that exited most recently.
+    last_status: i32,
+    /// The signal that terminated that process, until its exit has been handled.
+    last_signal: Option<i32>,
+    /// See [`crate::Config::has_init`].
+    has_init: bool,
+}
+
+pub(crate) struct GuestProcess {
+    /// The pid in the simulator's PID namespace. `inner_pid` is the pid in the sandbox's namespace.
+    pub(crate) pid: i32,
+    pub(crate) inner_pid: i32,
+    pub(crate) parent: Option<ProcessId>,
+    pub(crate) program: String,
+    /// The emulated uid and gid, used when Squall is not root.
+    pub(crate) user: GuestUser,
+    /// The id of the command that this process descends from, or 0.
+    pub(crate) command_id: u32,
+    pub(crate) has_signalfd: bool,
+    /// Describes the first unsupported syscall of the program, until it is asked to terminate.
+    pub(crate) unsupported_call: Option<String>,
+    /// The process's pidfd, or `None` once it has exited.
+    pidfd: Option<OwnedFd>,
+    /// Handler address and `sa_flags`, indexed by signal number.
+    actions: [(u64, u64); 65],
+    /// The number of unnecessary stops, by the address of the `syscall` instruction.
+    syscall_sites: BTreeMap<u64, u8>,
+    status: i32,
+    /// Whether another process sent the last SIGABRT that the process received.
+    is_aborted_externally: bool,
+}
+
+impl Processes {
+    pub(crate) fn new(has_init: bool) -> Self {
+        Self { has_init, ..Self::default() }
+    }
+
+    pub(crate) fn add(&mut self, pid: i32, parent: Option<ProcessId>) -> ProcessId {
+        let own = rustix::process::Pid::from_raw(pid);
+        let pidfd = own.and_then(|pid| {
+            let flags = rustix::process::PidfdFlags::empty();
+            rustix::process::pidfd_open(pid, flags).ok()
+        });
+        let like = parent.map(|parent| &self.table[parent]);
+        let process = GuestProcess {
+            pid,
+            inner_pid: namespace_pid(pid).unwrap_or(0),
+            pidfd,
+            parent,
+            actions: like.map_or([(0, 0); 65], |like| like.actions),
+            has_signalfd: like.is_some_and(|like| like.has_signalfd),
+            program: like.map(|like| like.program.clone()).unwrap_or_default(),
+            syscall_sites: like.map(|like| like.syscall_sites.clone()).unwrap_or_default(),
+            user: like.map_or(GuestUser::ROOT, |like| like.user),
+            command_id: like.map_or(0, |like| like.command_id),
+            status: 0,
+            is_aborted_externally: false,
+            unsupported_call: None,
+        };
+        self.table.push(process);
+        self.table.len() - 1
+    }
+
+    pub(crate) fn ids(&self) -> std::ops::Range<ProcessId> {
+        0..self.table.len()
+    }
+
+    pub(crate) fn live(&self) -> impl Iterator<Item = &GuestProcess> {
+        self.table.iter().filter(|process| process.is_alive())
+    }
+
+    /// Returns true if this signal terminates the process.
+    pub(crate) fn is_fatal_signal(&self, process: ProcessId, signal: i32) -> bool {
+        let process = &self.table[process];
+        let action = process.actions.get(signal as usize).map_or(0, |action| action.0);
+        let reaches = process.inner_pid != 1 || self.has_init || FAULT_SIGNALS.contains(&signal);
+        signal != 0
+            && !NON_FATAL_SIGNALS.contains(&signal)
+            && action == libc::SIG_DFL as u64
+            && reaches
+    }
+
+    pub(crate) fn record_exit_status(&mut self, status: i32, by_signal: bool) {
+        self.last_status = status;
+        self.last_signal = by_signal.then_some(status - 128);
+    }
+
+    /// Marks a process as exited with the last recorded status. Returns that status, and the signal
+    /// that terminated the process.
+    pub(crate) fn mark_exited(&mut self, process: ProcessId) -> (i32, Option<i32>) {
+        let process = &mut self.table[process];
+        (process.pidfd, process.status) = (None, self.last_status);
+        self.zombies.push(process.pid);
+        (self.last_status, self.last_signal.take())
+    }
+
+    /// Returns an upper bound on the number of zombies, which is exact after
+    /// [`Self::forget_reaped_zombies`].
+    pub(crate) fn zombie_count(&self) -> usize {
+        self.zombies.len()
+    }
+
+    pub(crate) fn forget_reaped_zombies(&mut self) {
+        self.zombies.retain(|pid| proc::state(*pid) == Some('Z'));
+    }
+}
+
+impl Index<ProcessId> for Processes {
+    type Output = GuestProcess;
+
+    fn index(&self, process: ProcessId) -> &GuestProcess {
+        &self.table[process]
+    }
+}
+
+impl IndexMut<ProcessId> for Processes {
+    fn index_mut(&mut self, process: ProcessId) -> &mut GuestProcess {
+        &mut self.table[process]
+    }
+}
+
+impl GuestProcess {
+    pub(crate) fn is_alive(&self) -> bool {
+        self.pidfd.is_some()
+    }
+
+    pub(crate) fn pidfd(&self) -> Option<&OwnedFd> {
+        self.pidfd.as_ref()
+    }
+
+    pub(crate) fn exit_status(&self) -> Option<i32> {
+        (!self.is_alive()).then_some(self.status)
+    }
+
+    /// Duplicates one of the process's fds into this process with pidfd_getfd(2).
+    pub(crate) fn dup_fd(&self, fd: i32) -> Option<OwnedFd> {
+        pidfd_getfd(self.pidfd().filter(|_| fd >= 0)?, fd, PidfdGetfdFlags::empty()).ok()
+    }
+
+    /// Returns the handler address and the `sa_flags` of a signal.
+    pub(crate) fn action(&self, signal: i32) -> (u64, u64) {
+        self.actions[signal as usize]
+    }
+
+    pub(crate) fn set_action(&mut self, signal: usize, action: (u64, u64)) {
+        if let Some(own) = self.actions.get_mut(signal) {
+            *own = action;
+        }
+    }
+
+    /// Returns true if this signal stops the process until SIGCONT. The init process is never
+    /// stopped.
+    pub(crate) fn is_stopped_by(&self, signal: i32) -> bool {
+        let is_default = self.action(signal).0 == libc::SIG_DFL as u64;
+        STOP_SIGNALS.contains(&signal) && is_default && self.inner_pid != 1
+    }
+
+    /// Counts an unnecessary stop at the `syscall` instruction at `site`, and returns the total.
+    pub(crate) fn count_stop_at(&mut self, site: u64) -> u8 {
+        let stops = self.syscall_sites.entry(site).or_default();
+        *stops = stops.saturating_add(1);
+        *stops
+    }
+
+    /// Resets the state that `execve` discards, and reads the name of the new program.
+    pub(crate) fn on_exec(&mut self) {
+        let handled = self.actions.iter_mut().filter(|action| action.0 != libc::SIG_IGN as u64);
+        handled.for_each(|action| *action = (0, 0));
+        let program = proc::read(format_args!("{}/comm", self.pid)).unwrap_or_default();
+        self.program = program.trim().to_owned();
+        self.syscall_sites.clear();
+        self.unsupported_call = None;
+    }
+}
+
+/// Returns the pid or tid of a task in the sandbox's PID namespace.
+pub(crate) fn namespace_pid(tid: i32) -> Option<i32> {
+    let status = proc::read(format_args!("{tid}/status"))?;
+    let numbers = proc::field(&status, "NSpid:")?;
+    numbers.split_whitespace().last()?.parse().ok()
+}

@@ -1,0 +1,36 @@
+//! Reports the crashes of processes other than the main process, whose exit status is the
+//! container's.
+
+use super::GuestProcess;
+use crate::tracee;
+
+const CRASH_SIGNALS: [(i32, &str); 6] = [
+    (libc::SIGSEGV, "SIGSEGV"),
+    (libc::SIGABRT, "SIGABRT"),
+    (libc::SIGBUS, "SIGBUS"),
+    (libc::SIGILL, "SIGILL"),
+    (libc::SIGFPE, "SIGFPE"),
+    (libc::SIGTRAP, "SIGTRAP"),
+];
+
+impl GuestProcess {
+    /// Records whether another process sent a SIGABRT that is about to be delivered to the thread
+    /// `tid`. Supervisors such as Gunicorn terminate an unresponsive worker in this way.
+    pub(crate) fn record_signal_sender(&mut self, tid: i32, signal: i32) {
+        if signal != libc::SIGABRT {
+            return;
+        }
+        let sender = tracee::signal_sender(tid);
+        // A handler may raise the signal again, which does not change its origin.
+        if sender != Some(self.inner_pid) {
+            self.is_aborted_externally = sender.is_some();
+        }
+    }
+
+    /// Returns the message that reports the termination by `signal`, if that is a crash.
+    pub(crate) fn crash_message(&self, signal: i32) -> Option<String> {
+        let (_, name) = CRASH_SIGNALS.iter().find(|(number, _)| *number == signal)?;
+        let crash = serde_json::json!({"squall_crash": {"program": self.program, "signal": name}});
+        (signal != libc::SIGABRT || !self.is_aborted_externally).then(|| crash.to_string())
+    }
+}

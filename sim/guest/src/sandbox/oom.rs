@@ -1,0 +1,75 @@
+//! Kills the processes that exceed the limits on memory and kernel buffers.
+
+use super::Sandbox;
+use crate::limits::kernel_buffers::BufferExcess;
+use crate::processes::{ProcessId, ThreadId};
+use crate::tracee;
+
+impl Sandbox {
+    /// Counts a buffer that the thread is about to create, and kills its process if the existing
+    /// ones exceed a limit.
+    pub(crate) fn count_kernel_buffer(&mut self, thread: ThreadId) {
+        let Some(excess) =
+            self.limits.check_kernel_buffers(&self.scheduler, &self.processes, &self.sockets)
+        else {
+            return;
+        };
+        if let BufferExcess::Count = excess {
+            self.host.out.report_unsupported(
+                "more than 2,048 open pipes or 8,192 open Unix sockets in one container; use fewer",
+            );
+        }
+        self.oom_kill(self.scheduler[thread].process);
+    }
+
+    /// Checks the memory usage if that is due, and kills processes until it is within the limit.
+    /// `running` is the thread that is running or has just stopped.
+    pub(crate) fn sample_memory(&mut self, running: Option<ThreadId>) {
+        let was_near_limit = self.limits.is_near_memory_limit();
+        let is_due = if was_near_limit {
+            running.is_some()
+        } else {
+            self.limits.is_sample_due(self.watchdog.armed_time())
+        };
+        if !is_due {
+            return;
+        }
+        let running = running.map(|thread| self.scheduler[thread].process);
+        while self.exit.is_none()
+            && let Some(victim) = self.limits.check_memory(
+                &self.scheduler,
+                &self.processes,
+                running,
+                self.watchdog.armed_time(),
+            )
+        {
+            if !was_near_limit {
+                let what = "memory grew too fast to kill a process at a reproducible point";
+                self.host.out.report_nondeterminism(what);
+            }
+
+            self.oom_kill(victim);
+        }
+    }
+
+    /// Like [`Self::sample_memory`], for a thread that is not stopped.
+    pub(crate) fn sample_running_thread(&mut self, thread: ThreadId) {
+        let was_near_limit = self.limits.is_near_memory_limit();
+        self.sample_memory(Some(thread));
+        if self.limits.is_near_memory_limit() && !was_near_limit {
+            tracee::request_interrupt(self.scheduler[thread].tid); // it must stop at its next syscall
+        }
+    }
+
+    fn oom_kill(&mut self, victim: ProcessId) {
+        let warning = self.limits.oom_warning(&self.processes[victim].program);
+        self.output.log().forward(); // the victim's output precedes the warning
+        self.output.log().warn_denied(warning);
+        self.host.out.message(self.processes[victim].command_id, r#"{"squall_oom_kill":{}}"#);
+        if victim == 0 {
+            self.kill_all(128 + libc::SIGKILL);
+        } else {
+            self.kill(victim);
+        }
+    }
+}

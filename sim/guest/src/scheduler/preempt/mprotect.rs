@@ -1,0 +1,165 @@
+//! Write-protects a guest process's memory and restores access.
+//!
+//! Only the process itself can call `mprotect`, so one of its threads runs an injected loop. That
+//! costs one ptrace stop, regardless of the number of mappings.
+
+use crate::arch::GUEST_CODE_ADDRESS;
+use crate::clock;
+use crate::proc::{self, Mapping};
+use crate::processes::GuestProcess;
+use crate::sys::guest_code::mprotect_loop_offset;
+use crate::sys::page_bytes;
+use crate::tracee::{self, Registers, Syscall};
+
+/// Writable library mappings below this size are not write-protected. Most library mappings are
+/// that small and hold none of the program's own data.
+const LIBRARY_MIN: u64 = 64 << 10;
+/// Maximum number of `mprotect` calls per code injection, limited by the space for their arguments.
+const CHANGES_MAX: usize = 128;
+
+/// The memory of a process that is currently write-protected.
+pub(super) struct ProtectedMemory {
+    /// All memory mappings of the process before write protection. They stay valid until the next
+    /// syscall.
+    mappings: Vec<Mapping>,
+    ranges: Vec<MemoryRange>,
+    /// A page that stays writable until another page is unprotected.
+    writable_page: Option<MemoryRange>,
+}
+
+/// An address range that is normally writable.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) struct MemoryRange {
+    start: u64,
+    end: u64,
+    /// The range's protection flags, without `PROT_WRITE`.
+    protection: i32,
+}
+
+impl ProtectedMemory {
+    /// Write-protects all memory that threads may share, except the stack of the stopped thread
+    /// `tid`. Returns `None` if that is not possible now.
+    pub(super) fn protect_all(process: &GuestProcess, tid: i32) -> Option<Self> {
+        // The kernel resets the handler of a forced signal that is blocked or ignored
+        // (force_sig_info_to_task in kernel/signal.c), and the JVM depends on its SIGSEGV handler.
+        let blocked = tracee::blocked_signals(tid).ok()?;
+        let is_unwanted = |signal: i32| {
+            blocked >> (signal - 1) & 1 == 1 || process.action(signal).0 == libc::SIG_IGN as u64
+        };
+        if is_unwanted(libc::SIGSEGV) || is_unwanted(libc::SIGTRAP) {
+            return None;
+        }
+        let stack = tracee::registers(tid).ok().filter(Registers::can_run_injected_code)?.sp();
+        let mappings = proc::mappings(process.pid);
+        let has_room =
+            mappings.iter().any(|one| (one.start..one.end).contains(&clock::SCRATCH_ADDRESS));
+        let ranges = shareable_ranges(&mappings, stack);
+        if !has_room || ranges.is_empty() {
+            return None;
+        }
+        protect_preserving_signals(tid, ranges.iter().map(MemoryRange::read_only_args));
+        Some(Self { mappings, ranges, writable_page: None })
+    }
+
+    pub(super) fn size_bytes(&self) -> u64 {
+        self.ranges.iter().map(|range| range.end - range.start).sum()
+    }
+
+    /// Returns true if the instruction address is in libc or the dynamic linker.
+    pub(super) fn is_in_libc(&self, at: u64) -> bool {
+        let code = self.mappings.iter().find(|one| (one.start..one.end).contains(&at));
+        code.is_some_and(|code| {
+            ["/libc.", "/libc-", "/libpthread", "/ld-"].iter().any(|name| code.path.contains(name))
+        })
+    }
+
+    /// Returns the page that contains `address`, if it is protected.
+    pub(super) fn page(&self, address: u64) -> Option<MemoryRange> {
+        let range = self.ranges.iter().find(|range| (range.start..range.end).contains(&address))?;
+        let start = address - address % page_bytes();
+        Some(MemoryRange { start, end: start + page_bytes(), ..*range })
+    }
+
+    /// Makes a page writable, and protects the page that was left writable before.
+    pub(super) fn unprotect_page(&mut self, tid: i32, page: MemoryRange) {
+        let lent = self.writable_page.take();
+        protect(tid, lent.iter().map(MemoryRange::read_only_args).chain([page.writable_args()]));
+    }
+
+    /// Makes a page writable until another page is unprotected.
+    pub(super) fn leave_writable(&mut self, tid: i32, page: MemoryRange) {
+        self.unprotect_page(tid, page);
+        self.writable_page = Some(page);
+    }
+
+    /// Protects the page that was left writable, if any.
+    pub(super) fn protect_writable_page(&mut self, tid: i32) {
+        protect(tid, self.writable_page.take().iter().map(MemoryRange::read_only_args));
+    }
+
+    pub(super) fn restore(self, tid: i32) {
+        protect_preserving_signals(tid, self.ranges.iter().map(MemoryRange::writable_args));
+    }
+}
+
+impl MemoryRange {
+    /// Returns true if the stack pointer is in this range.
+    pub(super) fn is_stack(self, pointer: u64) -> bool {
+        (self.start..=self.end).contains(&pointer)
+    }
+
+    pub(super) fn write_protect(self, tid: i32) {
+        protect(tid, [self.read_only_args()]);
+    }
+
+    /// Returns the mprotect(2) arguments that write-protect this range.
+    fn read_only_args(&self) -> [u64; 3] {
+        [self.start, self.end - self.start, self.protection as u64]
+    }
+
+    fn writable_args(&self) -> [u64; 3] {
+        Self { protection: self.protection | libc::PROT_WRITE, ..*self }.read_only_args()
+    }
+}
+
+fn shareable_ranges(mappings: &[Mapping], stack: u64) -> Vec<MemoryRange> {
+    let mut of_library = 0;
+    let is_wanted = |one: &&Mapping| {
+        // A library's writable data has two mappings: file-backed `.data`, then anonymous `.bss`.
+        let is_of_library =
+            one.path.contains(".so") || one.path.is_empty() && one.start == of_library;
+        if is_of_library {
+            of_library = one.end;
+        }
+        let is_large = one.end - one.start >= LIBRARY_MIN;
+        one.permissions.starts_with("rw")
+            && (is_large || !is_of_library)
+            && !one.path.starts_with("/dev/")
+            && !(one.start..one.end).contains(&stack)
+    };
+    let range = |one: &Mapping| MemoryRange {
+        start: one.start,
+        end: one.end,
+        protection: libc::PROT_READ
+            | if one.permissions.contains('x') { libc::PROT_EXEC } else { 0 },
+    };
+    mappings.iter().filter(is_wanted).map(range).collect()
+}
+
+/// Applies memory protection changes at any ptrace stop, preserving pending signals and any signal
+/// about to be delivered.
+fn protect_preserving_signals(tid: i32, changes: impl IntoIterator<Item = [u64; 3]>) {
+    let _ = tracee::preserving_signals(tid, || protect(tid, changes)); // fails only if the thread was killed
+}
+
+/// Applies protection changes through a thread that was just running, and so has no pending
+/// signals.
+fn protect(tid: i32, changes: impl IntoIterator<Item = [u64; 3]>) {
+    for some in Vec::from_iter(changes).chunks(CHANGES_MAX) {
+        tracee::write_words(tid, clock::SCRATCH_ADDRESS, some.as_flattened());
+        let args = [0, 0, 0, clock::SCRATCH_ADDRESS, some.len() as u64];
+        let (code, call) =
+            (GUEST_CODE_ADDRESS + mprotect_loop_offset(), Syscall::new(libc::SYS_mprotect, args));
+        let _ = tracee::run_injected_code(tid, code, call); // fails only if the thread was killed
+    }
+}

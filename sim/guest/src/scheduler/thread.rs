@@ -1,0 +1,184 @@
+//! The state of a guest thread.
+
+use std::collections::BTreeSet;
+use std::os::fd::OwnedFd;
+
+use super::Scheduler;
+use super::preempt::NextSearch;
+use super::spin::counting::LoopTrace;
+use super::syscall::{SyscallExitHook, SyscallResult};
+use super::wait::{FutexKey, ThreadWait};
+use crate::processes::{ProcessId, Processes, ThreadId, namespace_pid};
+use crate::tracee::{self, Registers, Syscall};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum ThreadStatus {
+    Ready,
+    /// Blocked on the conditions in [`GuestThread::wait`].
+    Blocked,
+    /// Suspended in `vfork` until this child calls `execve` or exits.
+    Vfork(ProcessId),
+    /// Sleeping in the kernel, in a syscall that is not intercepted.
+    InKernel,
+    /// In group-stop, after a signal such as SIGSTOP.
+    Stopped,
+    /// Parked in a spin loop. Holds the scheduler's run counter (`Scheduler::runs`) at the last check
+    /// of the loop.
+    Spinning(u64),
+    /// Preempted between syscalls, until this monotonic time in nanoseconds.
+    Preempted(u64),
+    /// A thread group leader that has exited before the other threads.
+    Zombie,
+    Dead,
+}
+
+pub(crate) struct GuestThread<C> {
+    pub(crate) tid: i32,
+    pub(crate) process: ProcessId,
+    pub(super) status: ThreadStatus,
+    /// The registers at the entry of the thread's last intercepted syscall.
+    pub(crate) registers: Registers,
+    /// Whether that syscall is restarted after a handler installed with `SA_RESTART`.
+    pub(crate) is_restartable: bool,
+    /// The intercepted syscall that is waiting for its handler's decision.
+    pub(crate) call: Option<Syscall>,
+    /// The result of the pending syscall, if it was determined while the thread was blocked.
+    pub(crate) decided: Option<SyscallResult<C>>,
+    pub(crate) exit_hook: Option<SyscallExitHook<C>>,
+    /// The result of the syscall at whose exit the thread is stopped.
+    pub(crate) exit_result: i64,
+    /// Whether the thread is executing an `O_RDWR` open, whose result must be checked.
+    pub(crate) is_in_read_write_open: bool,
+    pub(super) wait: ThreadWait,
+    /// Our duplicate of the epoll fd that the thread last blocked on. The poller keeps watching it.
+    pub(super) last_epoll: Option<OwnedFd>,
+    /// Deadline of the pending syscall, fixed the first time its handler runs.
+    pub(super) until_ns: Option<u64>,
+    /// Whether the thread was woken by its wait condition or by a signal.
+    pub(crate) is_woken: bool,
+    /// Whether the process was signalled while this thread was not blocked.
+    pub(super) has_unchecked_signal: bool,
+    /// Address at which the kernel clears the tid on exit (`CLONE_CHILD_CLEARTID`).
+    pub(crate) clear_tid: u64,
+    /// Number of consecutive clock reads and yields.
+    pub(crate) idle_calls: u32,
+    /// Bytes written so far by a write that is blocked on a full buffer.
+    pub(crate) written: Option<u64>,
+    /// Whether the thread is parked in a detected spin loop.
+    pub(super) is_in_loop: bool,
+    /// Length of the thread's last spin loop, in instructions.
+    pub(super) loop_length: usize,
+    /// One iteration of that loop, if it counts its iterations.
+    pub(super) counting_loop: Option<LoopTrace>,
+    pub(super) next_search: NextSearch,
+}
+
+impl<C> GuestThread<C> {
+    pub(crate) fn status(&self) -> ThreadStatus {
+        self.status
+    }
+
+    pub(crate) fn wait(&self) -> &ThreadWait {
+        &self.wait
+    }
+
+    pub(crate) fn has_spun(&self) -> bool {
+        self.loop_length > 0
+    }
+
+    pub(crate) fn loop_length(&self) -> usize {
+        self.loop_length
+    }
+
+    /// Returns true if the thread was parked in a spin loop, which must be checked before it runs.
+    pub(crate) fn take_is_in_loop(&mut self) -> bool {
+        std::mem::take(&mut self.is_in_loop)
+    }
+
+    /// Discards the deadline of a syscall that has completed.
+    pub(crate) fn clear_deadline(&mut self) {
+        self.until_ns = None;
+    }
+}
+
+impl<C> Scheduler<C> {
+    pub(crate) fn add_thread(&mut self, tid: i32, process: ProcessId) -> ThreadId {
+        let thread = self.threads.len();
+        self.threads.push(GuestThread {
+            tid,
+            process,
+            status: ThreadStatus::Ready,
+            registers: tracee::Registers::default(),
+            is_restartable: false,
+            call: None,
+            decided: None,
+            exit_hook: None,
+            exit_result: 0,
+            is_in_read_write_open: false,
+            wait: ThreadWait::default(),
+            last_epoll: None,
+            until_ns: None,
+            is_woken: false,
+            has_unchecked_signal: false,
+            clear_tid: 0,
+            idle_calls: 0,
+            written: None,
+            is_in_loop: false,
+            loop_length: 0,
+            counting_loop: None,
+            next_search: NextSearch::default(),
+        });
+        self.live_threads.push(thread);
+        self.run_queue.push(thread);
+        thread
+    }
+
+    pub(crate) fn threads_of(&self, process: ProcessId) -> Vec<ThreadId> {
+        let threads = self.live_threads.iter().copied();
+        threads.filter(|thread| self.threads[*thread].process == process).collect()
+    }
+
+    /// Returns a thread's tid in the sandbox's PID namespace.
+    pub(crate) fn inner_tid(&self, thread: ThreadId) -> u32 {
+        namespace_pid(self.threads[thread].tid).unwrap_or(0) as u32
+    }
+
+    /// Translates a tid from the sandbox's PID namespace to the simulator's.
+    pub(crate) fn outer_tid(&self, process: ProcessId, inner: i32) -> Option<i32> {
+        let threads = self.threads_of(process).into_iter();
+        let mut tids = threads.map(|thread| self.threads[thread].tid);
+        tids.find(|tid| namespace_pid(*tid) == Some(inner))
+    }
+
+    pub(crate) fn release_vfork(&mut self, processes: &Processes, process: ProcessId) {
+        let Some(parent) = processes[process].parent else {
+            return;
+        };
+        for thread in self.threads_of(parent) {
+            if self.threads[thread].status == ThreadStatus::Vfork(process) {
+                self.enqueue(thread);
+            }
+        }
+    }
+
+    /// Removes a thread that has exited, and wakes the threads that wait for that.
+    pub(crate) fn remove_thread(&mut self, thread: ThreadId) {
+        self.stop_waiting(thread);
+        self.set_last_epoll(thread, None);
+        self.known_readiness.clear();
+        self.threads[thread].status = ThreadStatus::Dead;
+        self.live_threads.retain(|other| *other != thread);
+        self.run_queue.remove(thread);
+        let process = self.threads[thread].process;
+        let address = self.threads[thread].clear_tid;
+        if address != 0 {
+            // The kernel has cleared the tid word, so wake the threads that are joining this one.
+            self.wake_futex(FutexKey::Private(process, address), usize::MAX);
+        }
+        self.wake_robust_futex_waiters();
+    }
+
+    pub(crate) fn live_processes(&self) -> BTreeSet<ProcessId> {
+        self.live_threads.iter().map(|thread| self.threads[*thread].process).collect()
+    }
+}
