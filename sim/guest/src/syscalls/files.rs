@@ -407,6 +407,11 @@ pub(crate) fn observe_truncation(call: Syscall) -> SyscallResult {
     }))
 }
 
+/// Returns true for a syscall that is intercepted because it may truncate a message file.
+pub(super) fn is_sdk_truncation(sandbox: &Sandbox, call: &Syscall) -> bool {
+    sandbox.output.message_watcher().is_some() && row(call.number).has_rule(Mode::Sdk, call)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -433,9 +438,4 @@ mod tests {
         assert_eq!(sort_dirents(&listed.concat(), |file| file + 100), expected.concat());
         assert!(sort_dirents(&[], |file| file).is_empty());
     }
-}
-
-/// Returns true for a syscall that is intercepted because it may truncate a message file.
-pub(super) fn is_sdk_truncation(sandbox: &Sandbox, call: &Syscall) -> bool {
-    sandbox.output.message_watcher().is_some() && row(call.number).has_rule(Mode::Sdk, call)
 }
