@@ -30,6 +30,7 @@ use crate::output::Outputs;
 use crate::poller::Poller;
 use crate::processes::{GuestProcess, ProcessId, Processes, ThreadId};
 use crate::scheduler::Scheduler;
+use crate::scheduler::wait::ThreadWait;
 use crate::sockets::GuestSockets;
 use crate::sys::subprocess::GuestCountGuard;
 use crate::tracee::RunUntil;
@@ -96,6 +97,13 @@ impl Sandbox {
 
     pub(crate) fn process(&self, thread: ThreadId) -> &GuestProcess {
         &self.processes[self.scheduler[thread].process]
+    }
+
+    /// Returns the wait of a thread that computes for `time_ns`. Other threads run meanwhile, as on
+    /// a machine with enough cores. The caller blocks the thread on it.
+    pub(crate) fn compute(&mut self, _thread: ThreadId, time_ns: u64) -> ThreadWait {
+        let until_ns = Some(self.clock.now_ns.saturating_add(time_ns));
+        ThreadWait { until_ns, is_uninterruptible: true, ..ThreadWait::default() }
     }
 
     fn stops_at_every_syscall(&self, thread: ThreadId) -> bool {

@@ -162,8 +162,7 @@ impl Sandbox {
         if self.startup.processes[self.scheduler[thread].process].is_main {
             self.startup.options.report(StartupEvent::Loading(Duration::from_nanos(debt_ns)));
         }
-        let until_ns = Some(self.clock.now_ns.saturating_add(debt_ns));
-        Some(ThreadWait { until_ns, is_uninterruptible: true, ..ThreadWait::default() })
+        Some(self.compute(thread, debt_ns))
     }
 
     /// Reports the startup time when the container first listens on a TCP port.
