@@ -15,6 +15,7 @@
 //! | `fast_path` | reads and polls without a ptrace stop |
 //! | `net` | socket syscalls |
 //! | `address` | `sockaddr` encoding |
+//! | `memory` | arguments in guest memory |
 //! | `buffers` | buffer arguments of reads and writes |
 //! | `thread` | `futex` and `sched_yield` |
 //! | `pi_futex` | priority-inheritance futexes |
@@ -39,6 +40,7 @@ pub(crate) mod events;
 pub(crate) mod fast_path;
 mod files;
 mod filter;
+mod memory;
 mod net;
 pub(crate) mod open;
 mod pi_futex;

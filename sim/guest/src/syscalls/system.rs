@@ -1,9 +1,10 @@
 //! Syscalls for randomness, system and CPU information, and pipes.
 
+use super::memory::GuestMemory;
 use crate::clock::S;
 use crate::machine::{kernel, sysfs};
 use crate::processes::ThreadId;
-use crate::sandbox::{Sandbox, SyscallResult};
+use crate::sandbox::{HandlerResult, Sandbox, SyscallResult};
 use crate::tracee::{self, Syscall};
 
 /// Pipe capacity in bytes. It is large so that writes rarely block in the kernel, which the
@@ -20,15 +21,15 @@ pub(super) fn getrandom(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall)
     SyscallResult::Return(length as i64)
 }
 
-pub(super) fn sysinfo(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> SyscallResult {
+pub(super) fn sysinfo(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> HandlerResult {
     let mut words = [0_u64; 14];
     // struct sysinfo: uptime, totalram, freeram; then procs and mem_unit.
     let size = sandbox.config.limits.machine_size();
     (words[0], words[4], words[5]) =
         (sandbox.clock.now_ns / S, size.total_bytes(), size.free_bytes());
     (words[10], words[13]) = (50, 1);
-    tracee::write_words(sandbox.scheduler[thread].tid, call.args[0], &words);
-    SyscallResult::Return(0)
+    GuestMemory::of(sandbox, thread).write_words(call.args[0], &words)?;
+    Ok(SyscallResult::Return(0))
 }
 
 /// Handles `uname`. The kernel supplies the hostname.

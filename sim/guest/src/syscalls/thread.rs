@@ -1,12 +1,13 @@
 //! The `futex` and `sched_yield` syscalls.
 
+use super::memory::GuestMemory;
 use super::pi_futex::{lock_pi, unlock_pi};
-use super::time::{block_unless_expired, read_ns};
+use super::time::block_unless_expired;
 use crate::proc;
 use crate::processes::{ProcessId, ThreadId};
-use crate::sandbox::{Sandbox, SyscallResult, fail};
+use crate::sandbox::{HandlerResult, Sandbox, SyscallResult, fail};
 use crate::scheduler::wait::{FutexKey, ThreadWait};
-use crate::tracee::{self, Syscall};
+use crate::tracee::Syscall;
 
 /// Ends the thread's time slice. Repeated yields indicate busy-waiting, so they advance the clock
 /// by growing steps.
@@ -32,8 +33,8 @@ fn shared_key(sandbox: &mut Sandbox, process: ProcessId, address: u64) -> FutexK
     })
 }
 
-pub(super) fn futex(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> SyscallResult {
-    let (tid, process) = (sandbox.scheduler[thread].tid, sandbox.scheduler[thread].process);
+pub(super) fn futex(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> HandlerResult {
+    let (memory, process) = (GuestMemory::of(sandbox, thread), sandbox.scheduler[thread].process);
     let [address, _, value, time, other, change] = call.args;
     let is_private = call.int(1) & libc::FUTEX_PRIVATE_FLAG != 0;
     let key = |sandbox: &mut Sandbox, address| {
@@ -47,22 +48,22 @@ pub(super) fn futex(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> 
         let key = key(sandbox, address);
         sandbox.scheduler.wake_futex(key, count)
     };
-    match call.int(1) & !(libc::FUTEX_PRIVATE_FLAG | libc::FUTEX_CLOCK_REALTIME) {
+    Ok(match call.int(1) & !(libc::FUTEX_PRIVATE_FLAG | libc::FUTEX_CLOCK_REALTIME) {
         operation @ (libc::FUTEX_WAIT | libc::FUTEX_WAIT_BITSET) => {
             if sandbox.scheduler[thread].is_woken {
-                return SyscallResult::Return(0);
+                return Ok(SyscallResult::Return(0));
             }
             let clock = if call.int(1) & libc::FUTEX_CLOCK_REALTIME != 0 {
                 libc::CLOCK_REALTIME
             } else {
                 libc::CLOCK_MONOTONIC
             };
-            let until_ns = read_ns(tid, time).map(|ns| match operation {
+            let until_ns = memory.read_timeout_ns(time)?.map(|ns| match operation {
                 libc::FUTEX_WAIT => sandbox.scheduler.until_ns(&sandbox.clock, thread, ns),
                 _ => sandbox.scheduler.until_clock_ns(&sandbox.clock, thread, clock, ns),
             });
-            if tracee::read_u32(tid, address) != Some(value as u32) {
-                return fail(libc::EAGAIN);
+            if memory.read_u32(address)? != value as u32 {
+                return Err(fail(libc::EAGAIN));
             }
             let wait = ThreadWait {
                 futex: Some(key(sandbox, address)),
@@ -79,15 +80,13 @@ pub(super) fn futex(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> 
             let count = if is_any_host { value as u32 as usize } else { usize::MAX };
             SyscallResult::Return(wake(sandbox, address, count))
         }
-        libc::FUTEX_CMP_REQUEUE if tracee::read_u32(tid, address) != Some(change as u32) => {
-            fail(libc::EAGAIN)
-        }
+        libc::FUTEX_CMP_REQUEUE if memory.read_u32(address)? != change as u32 => fail(libc::EAGAIN),
         // Requeueing is only an optimization, so wake all waiters instead.
         libc::FUTEX_REQUEUE | libc::FUTEX_CMP_REQUEUE => {
             SyscallResult::Return(wake(sandbox, address, usize::MAX))
         }
         libc::FUTEX_WAKE_OP => {
-            let old = tracee::read_u32(tid, other).unwrap_or(0);
+            let old = memory.read_u32(other)?;
             let operand = (change >> 12 & 0xfff) as u32;
             let is_shift = change >> 31 & 1 == 1; // `FUTEX_OP_ARG_SHIFT`
             let operand = if is_shift { 1 << (operand & 31) } else { operand };
@@ -98,7 +97,7 @@ pub(super) fn futex(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> 
                 3 => old & !operand,
                 _ => old ^ operand,
             };
-            tracee::write(tid, other, &new.to_ne_bytes());
+            memory.write(other, &new.to_ne_bytes())?;
             let against = (change & 0xfff) as u32;
             let is_true = match change >> 24 & 0xf {
                 0 => old == against,
@@ -124,5 +123,5 @@ pub(super) fn futex(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> 
         }
         // Obsolete operations that no libc uses.
         _ => fail(libc::ENOSYS),
-    }
+    })
 }
