@@ -22,8 +22,8 @@ pub(super) enum Need {
     Debian(&'static str, &'static str),
     /// A module of Debian's Python, and the Debian package that has it.
     Python(&'static str, &'static str),
-    /// A program that `install` has installed, and its conda-forge package. Another copy is not
-    /// used, because its version may differ.
+    /// A program that `install` has installed or a path in its prefix, and the conda-forge package
+    /// that has it. Another copy is not used, because its version may differ.
     Conda(&'static str, &'static str),
     /// A condition that no package satisfies, and a command that succeeds if it holds.
     Condition { what: &'static str, probe: &'static str },
@@ -46,6 +46,7 @@ pub(super) fn missing(shell: &Shell, needs: impl Iterator<Item = Need>) -> io::R
         let probe = match need {
             Need::Debian(path, _) if path.starts_with('/') => format!("test -e {path}"),
             Need::Debian(program, _) => format!("command -v {program}"),
+            Need::Conda(path, _) if path.contains('/') => format!("test -e conda/{path}"),
             Need::Conda(program, _) => format!("test -x conda/bin/{program}"),
             Need::Python(module, _) => format!("test -e /usr/lib/python3/dist-packages/{module}"),
             Need::Condition { probe, .. } => probe.to_owned(),

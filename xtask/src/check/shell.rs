@@ -26,6 +26,7 @@ impl<'a> Shell<'a> {
         let directory = workspace.target.join("checks");
         fs::create_dir_all(&directory)?;
         let mut path = directory.join("conda/bin:").into_os_string();
+        path.push(directory.join("conda/lib/dotnet:"));
         path.push(env::var_os("PATH").unwrap_or_default());
         path.push(":/usr/sbin");
         Ok(Self { workspace, directory, path, is_verbose })

@@ -276,6 +276,14 @@ pub(super) const CHECKS: &[Check] = &[
         command: "tests/real/guests.sh",
     },
     Check {
+        name: "frameworks",
+        summary: "Services in five web frameworks survive a database kill, deterministically",
+        tier: Tier::Release,
+        needs: &[&[SQUALL], FRAMEWORKS],
+        timeout: Duration::from_mins(30),
+        command: "tests/real/frameworks.sh",
+    },
+    Check {
         name: "published-bugs",
         summary: "The shrunk scenarios of published bugs fail, and pass with the fixes",
         tier: Tier::Release,
@@ -418,9 +426,11 @@ const MONGODB: Need = Conda("mongod", "mongodb");
 const NGINX: Need = Debian("nginx", "nginx-light");
 const NODE: Need = Debian("node", "nodejs");
 const OPENSSL: Need = Debian("openssl", "openssl");
+const PHP_FPM: Need = Debian("php-fpm8.2", "php-fpm");
 const PIKA: Need = Python("pika", "python3-pika");
 const POSTGRES: Need = Debian("/usr/lib/postgresql/15/bin/postgres", "postgresql-15");
 const PSYCOPG: Need = Python("psycopg2", "python3-psycopg2");
+const PUMA: Need = Debian("puma", "puma");
 const PYTHON: Need = Debian("/usr/bin/python3", "python3");
 const RABBITMQ: Need = Debian("rabbitmq-server", "rabbitmq-server");
 const REDIS: Need = Debian("redis-server", "redis-server");
@@ -472,9 +482,9 @@ const SLOW_TEST_PROGRAMS: &[Need] = &[
     GO,
     HAPROXY,
     JDK,
+    PHP_FPM,
     Debian("/usr/share/nodejs/express", "node-express"),
     Debian("objdump", "binutils"),
-    Debian("php-fpm8.2", "php-fpm"),
     Python("fastapi", "python3-fastapi"),
     Python("uvicorn", "python3-uvicorn"),
     Conda("helm", "kubernetes-helm"),
@@ -509,6 +519,8 @@ const OUTAGE_PROGRAMS: &[Need] = &[
 
 /// The programs of `tests/real/guests/programs` that no outage uses.
 const TESTED_PROGRAMS: &[Need] = &[
+    PHP_FPM,
+    PUMA,
     Debian("/usr/lib/galera", "galera-4"),
     Debian("/usr/share/doc/ruby-sinatra", "ruby-sinatra"),
     Debian("/usr/share/tomcat10", "tomcat10"),
@@ -526,12 +538,31 @@ const TESTED_PROGRAMS: &[Need] = &[
     Debian("named", "bind9"),
     Debian("nats-server", "nats-server"),
     Debian("nc", "netcat-openbsd"),
-    Debian("php-fpm8.2", "php-fpm"),
-    Debian("puma", "puma"),
     Debian("rsync", "rsync"),
     Debian("slapd", "slapd"),
     Debian("unbound", "unbound"),
     Debian("varnishd", "varnish"),
     Python("django", "python3-django"),
     Python("kazoo", "python3-kazoo"),
+];
+
+/// The programs and libraries of `tests/real/frameworks`.
+const FRAMEWORKS: &[Need] = &[
+    JDK,
+    NGINX,
+    PHP_FPM,
+    POSTGRES,
+    PUMA,
+    Debian("/usr/share/doc/erlang-mochiweb", "erlang-mochiweb"),
+    Debian("/usr/share/doc/erlang-p1-pgsql", "erlang-p1-pgsql"),
+    Debian("/usr/share/doc/erlang-poolboy", "erlang-poolboy"),
+    Debian("/usr/share/doc/php-pgsql", "php-pgsql"),
+    Debian("/usr/share/doc/ruby-activerecord", "ruby-activerecord"),
+    Debian("/usr/share/doc/ruby-pg", "ruby-pg"),
+    Debian("/usr/share/doc/ruby-railties", "ruby-railties"),
+    Debian("/usr/share/java/HikariCP.jar", "libhikaricp-java"),
+    Debian("/usr/share/java/postgresql.jar", "libpostgresql-jdbc-java"),
+    Debian("elixir", "elixir"),
+    Conda("lib/dotnet/sdk", "dotnet-sdk=10"),
+    Conda("lib/dotnet/shared/Microsoft.AspNetCore.App", "dotnet-aspnetcore=10"),
 ];
