@@ -7,6 +7,7 @@ mod common;
 mod compare;
 mod compose;
 mod confinement;
+mod container;
 mod default_properties;
 mod discovery;
 mod docs;

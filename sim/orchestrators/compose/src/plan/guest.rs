@@ -28,6 +28,8 @@ impl ServicePlanner<'_> {
         }
         spec.docker_sockets = service.docker_sockets.iter().map(|it| it.value.clone()).collect();
         spec.directories.retain(|path| service.mounts.iter().all(|it| it.value.target != *path));
+        let binds = service.mounts.iter().filter(|it| self.bind_source(&it.value).is_some());
+        let bind_targets: Vec<String> = binds.map(|it| it.value.target.clone()).collect();
         for mount in &service.mounts {
             let ComposeMount { source, target, is_read_only, .. } = &mount.value;
             let target = target.trim_end_matches('/').to_owned();
@@ -48,6 +50,17 @@ impl ServicePlanner<'_> {
                     }
                 }
                 spec.binds.extend(local.map(|local| (target.clone(), local)));
+            }
+            let is_parent = |path: &String| Path::new(&target).starts_with(path);
+            if matches!(source, MountSource::Volume(_))
+                && plan.implementation.is_real()
+                && plan.volumes.iter().all(|(shared, _)| *shared != mount.value.target)
+                && bind_targets.iter().any(is_parent)
+            {
+                let what = format!(
+                    "volumes: {target} starts with the files of the enclosing bind mount, not with those of the image"
+                );
+                self.notes.note_ignored(&mount.origin, what);
             }
             if *is_read_only {
                 spec.read_only_mounts.push(target.clone());

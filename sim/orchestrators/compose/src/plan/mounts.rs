@@ -97,7 +97,9 @@ impl<'a> ContainerMounts<'a> {
                 self.cover(target, origin);
                 return self.memory_directories.push(directory.clone());
             }
-            MountSource::Volume(name) if is_shared(self.project, &value.source) => {
+            MountSource::Volume(name)
+                if !name.is_empty() && is_shared(self.project, &value.source) =>
+            {
                 return self.volumes.push((directory.clone(), name.clone()));
             }
             // An unshared volume is stored on the host's own disk.

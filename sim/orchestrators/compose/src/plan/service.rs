@@ -72,6 +72,7 @@ impl ServicePlanner<'_> {
         let mut mounts = ContainerMounts::new(self.project, self.notes, from);
         mounts.copy(&image, !role.lacks_image_commands);
         mounts.has_binds = is_guest;
+        mounts.kept_directories.extend(image.volumes.iter().cloned());
         service.mounts.iter().for_each(|mount| mounts.mount(mount));
         let is_read_only = |mount: &&WithOrigin<ComposeMount>| {
             mount.value.is_read_only && images::is_template_target(&mount.value.target)

@@ -33,16 +33,6 @@ pub(super) fn resolve(project: &mut ComposeProject, problems: &mut FileProblems)
     }
     (0..project.services.len()).for_each(|index| join_namespace(project, index, problems));
     inherit_mounts(project);
-    for service in project.services.iter_mut().chain(&mut project.inactive) {
-        let is_anonymous = |mount: &mut WithOrigin<ComposeMount>| mount.value.is_anonymous();
-        for WithOrigin { value, origin } in service.mounts.extract_if(.., is_anonymous) {
-            let what = format!(
-                "volumes: the anonymous volume at {} is simulated as a directory on the container's disk",
-                value.target
-            );
-            project.without_effect.push((what, origin));
-        }
-    }
 }
 
 /// Adds the mounts of each service's `volumes_from` sources to it, except at its own mount points.

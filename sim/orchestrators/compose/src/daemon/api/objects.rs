@@ -334,6 +334,11 @@ impl<'a> ApiView<'a> {
         let mounts = container.service.mounts.iter().filter_map(|mount| {
             let mut json = match &mount.value.source {
                 MountSource::Path(path) => json!({ "Type": "bind", "Source": path }),
+                MountSource::Volume(name) if name.is_empty() => {
+                    let (service, target) = (&container.service.name, &mount.value.target);
+                    let name = self.log.id(&format!("volume {service} {} {target}", container.number));
+                    json!({ "Type": "volume", "Name": name })
+                }
                 MountSource::Volume(name) => {
                     json!({ "Type": "volume", "Name": format!("{}_{name}", self.state.plan.project) })
                 }
