@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use squall_host::container::ContainerSettings;
 use squall_host::launch::SourceFile;
 use squall_host::{Diagnostics, ProcessSpec};
 use squall_view::Tree;
@@ -49,7 +50,8 @@ pub struct Config {
     pub(crate) covered: Vec<PathBuf>,
     /// The user's supplementary groups.
     pub(crate) groups: Vec<u32>,
-    /// tmpfs directories, emptied at each start.
+    pub(crate) container: ContainerSettings,
+    /// The mount points of the tmpfs mounts other than /dev/shm.
     pub(crate) tmpfs: Vec<String>,
     /// Files and directories mounted read-only.
     pub(crate) read_only_paths: Vec<String>,
@@ -284,7 +286,9 @@ impl Config {
         let mut config = Self::for_container(&spec, mounts, &accounts, user, &cache.view);
         config.program = program.to_string_lossy().into_owned();
         config.cpu_per_request = guest.cpu_per_request.0;
-        config.limits = GuestLimits { memory_bytes: config.limits.memory_bytes, ..limits };
+        let processes = guest.processes.unwrap_or(config.limits.processes);
+        config.limits =
+            GuestLimits { memory_bytes: config.limits.memory_bytes, processes, ..limits };
         config.notes.extend(notes);
         Some(config)
     }

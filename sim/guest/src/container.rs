@@ -7,6 +7,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
 use squall_host::ProcessSpec;
+use squall_host::container::{Capabilities, SHM_DIRECTORY};
 use squall_view::ProjectView;
 
 use crate::config::{Config, no_rdrand};
@@ -39,6 +40,13 @@ impl Config {
         let mut limits = Guest::default().limits();
         limits.cpu_millis = spec.cpu_limit_millis;
         limits.memory_bytes = spec.memory_limit_bytes.unwrap_or(limits.memory_bytes);
+        limits.processes = limits.processes.min(spec.container.pids_limit.unwrap_or(u32::MAX));
+        let mut container = spec.container.clone();
+        if mounts.image.is_none() {
+            // The installed program and its files may need other capabilities than the image's.
+            container.capabilities = Capabilities::default();
+        }
+        let tmpfs = spec.container.tmpfs_mounts.keys().filter(|path| *path != SHM_DIRECTORY);
         let is_directory = |path: &&String| {
             !mounts.is_bound_file(Path::new(path)) && spec.files.read(path).is_err()
         };
@@ -59,16 +67,24 @@ impl Config {
             mounts,
             trees: BTreeMap::new(),
             limits,
-            tmpfs: spec.tmpfs_mounts.clone(),
+            container,
+            tmpfs: tmpfs.cloned().collect(),
             read_only_paths: spec.read_only_mounts.clone(),
             is_read_only: spec.has_read_only_root,
             volumes,
             writable_volumes: spec.writable_volumes.iter().map(PathBuf::from).collect(),
             executable_mounts: spec.executable_mounts.iter().map(PathBuf::from).collect(),
-            has_init: spec.has_init,
+            has_init: spec.container.has_init,
             docker_sockets: spec.docker_sockets.iter().map(PathBuf::from).collect(),
             sdk_command_id: spec.has_sdk.then_some(0),
         };
+        for name in &spec.container.groups {
+            match name.parse().ok().or_else(|| accounts.group(name)) {
+                Some(gid) if config.groups.contains(&gid) => {}
+                Some(gid) => config.groups.push(gid),
+                None => config.notes.push(format!("it is not in the unknown group `{name}`")),
+            }
+        }
         if let (Some(name), None) = (&spec.stop_signal, config.stop_signal) {
             config.notes.push(format!("unknown stop signal `{name}`: using the image's default"));
         }

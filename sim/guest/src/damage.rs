@@ -22,8 +22,8 @@ use crate::filesystem::GuestFiles;
 use crate::rootfs::reset_layer;
 
 /// Paths in the upper layer that Squall writes.
-const GENERATED: [&str; 5] =
-    ["/proc", "/etc/hosts", "/etc/hostname", "/etc/resolv.conf", "/etc/shadow"];
+const GENERATED: [&str; 6] =
+    ["/.dockerenv", "/proc", "/etc/hosts", "/etc/hostname", "/etc/resolv.conf", "/etc/shadow"];
 /// Directories whose files are candidates only if a pattern matches them.
 const NOT_DATA: [&str; 4] = ["/etc", "/run", "/var/run", "/var/log"];
 /// Maximum number of bit positions in the description of a bit flip.

@@ -2,8 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use squall_host::container::RLIMITS;
+
 use crate::machine::arch::missing_features;
-use crate::machine::kernel::RLIMITS;
 use crate::{arch, proc, sys};
 
 /// Returns the properties of the local machine that can change a run with guests, by name. A seed

@@ -3,7 +3,7 @@
 //! | module | contents |
 //! |---|---|
 //! | [`arch`] | the simulated x86-64 or arm64 CPU |
-//! | [`kernel`] | the kernel's identity and the resource limits |
+//! | [`kernel`] | the kernel's identity |
 //! | [`procfs`], [`sysfs`] | the contents of /proc and /sys, including the cgroup |
 //!
 //! Out of scope: intercepting instructions and syscalls.

@@ -18,15 +18,15 @@ use std::os::unix::fs::{MetadataExt, PermissionsExt, symlink};
 use std::path::{Path, PathBuf};
 
 use rustix::fs::{CWD, FileType, Mode};
-use rustix::process::geteuid;
+use rustix::process::{Resource, geteuid, getrlimit};
 use squall_antithesis::{DIRECTORY_MAX_BYTES, EXECUTABLES, MESSAGE_DIRECTORY};
 use squall_host::Host;
+use squall_host::container::{RLIMITS, SHM_DIRECTORY};
 use squall_host::net::Net;
 
 use crate::clock;
 use crate::config::Config;
 use crate::filesystem::{GuestFiles, disk_mount_point, remove_all};
-use crate::machine::kernel::RLIMITS;
 use crate::mounts::VisibleFiles;
 use crate::safe_open::GuestRoot;
 use crate::settings::GuestUser;
@@ -47,8 +47,6 @@ pub(crate) struct SandboxSetup<'a> {
     pub(crate) files: &'a GuestFiles,
 }
 
-/// Docker's default capabilities, by number (capabilities(7)).
-const CAPABILITIES_KEPT: [u64; 13] = [0, 1, 3, 4, 5, 6, 7, 8, 10, 13, 18, 29, 31];
 const CAPABILITY_LAST: u64 = 40;
 
 /// The directory that backs a sandbox. Its `files` subdirectory is the persistent upper layer;
@@ -184,7 +182,11 @@ impl SandboxDirectory<'_> {
         self.plan_mounts(&mut plan, resident)?;
         interface::configure_interfaces(&mut plan, *address);
         procfs::mask_kernel_entries(&mut plan, config.limits.machine_size())?;
-        redirect_stdin_to_null(&mut plan);
+        if config.container.has_open_stdin {
+            redirect_stdin_to_empty_fifo(&mut plan);
+        } else {
+            redirect_stdin_to_null(&mut plan);
+        }
         reset_and_exec(&mut plan, config, filter);
         Ok(plan)
     }
@@ -208,7 +210,7 @@ impl SandboxDirectory<'_> {
         mount(plan, "mount /proc", "proc", "root/proc", "proc", 0, "");
         sysfs::mount_sysfs(plan, self.directory, resident.config.limits)?;
         bind(plan, "mount /dev", "dev", "root/dev");
-        mount_tmpfs(plan, "root/dev/shm", resident.config);
+        mount_tmpfs(plan, Path::new(SHM_DIRECTORY), "root/dev/shm", resident.config);
         for node in ["null", "zero", "full", "tty"] {
             let what = format!("mount /dev/{node}");
             let (real, own) = (format!("/dev/{node}"), format!("root/dev/{node}"));
@@ -267,7 +269,9 @@ impl SandboxDirectory<'_> {
             }
             let (what, mount_point) = (format!("mount {path}"), format!("root{path}"));
             match (external.get(target), self.mounts.directories.get(target)) {
-                _ if tmpfs.contains(&target) => mount_tmpfs(plan, &mount_point, setup.config),
+                _ if tmpfs.contains(&target) => {
+                    mount_tmpfs(plan, target, &mount_point, setup.config)
+                }
                 (Some(source), _) => bind(plan, what, &source.to_string_lossy(), &mount_point),
                 (None, Some(source)) => {
                     let mut lower = vec![source.clone()];
@@ -403,12 +407,24 @@ fn mount(
     plan.require(what, libc::SYS_mount, [from, to, kind, flags, data]);
 }
 
-/// Adds a tmpfs mount to the plan. Its files count towards the memory limit, which is reached
-/// before its size.
-fn mount_tmpfs(plan: &mut SpawnPlan, to: &str, config: &Config) {
+/// Adds the container's tmpfs at `target` to the plan. Its files count towards the memory limit.
+fn mount_tmpfs(plan: &mut SpawnPlan, target: &Path, to: &str, config: &Config) {
+    let tmpfs = config.container.tmpfs_mounts.iter().find(|(path, _)| Path::new(path) == target);
+    let tmpfs = tmpfs.map(|(_, options)| *options).unwrap_or_default();
     let size_bytes = config.limits.memory_bytes.saturating_add(1);
-    let options = format!("size={size_bytes},nr_inodes=1m,mode=1777");
-    mount(plan, "mount a tmpfs", "tmpfs", to, "tmpfs", 0, &options);
+    let size_bytes = size_bytes.min(tmpfs.size_bytes.unwrap_or(u64::MAX));
+    let image_mode = || {
+        let image = config.mounts.image.as_ref().filter(|_| !target.starts_with("/dev"))?;
+        Some(GuestRoot::new(image).ok()?.metadata(target).ok()?.mode() & 0o7777)
+    };
+    let mode = tmpfs.mode.or_else(image_mode).unwrap_or(0o1777);
+    // Without root, file ownership is emulated.
+    let owner = geteuid().is_root().then(|| format!(",uid={},gid={}", tmpfs.uid, tmpfs.gid));
+    let options =
+        format!("size={size_bytes},nr_inodes=1m,mode={mode:o}{}", owner.unwrap_or_default());
+    let no_exec = if tmpfs.is_executable { 0 } else { libc::MS_NOEXEC };
+    let flags = libc::MS_NOSUID | libc::MS_NODEV | no_exec;
+    mount(plan, "mount a tmpfs", "tmpfs", to, "tmpfs", flags, &options);
 }
 
 /// Adds the creation of a mount point to the plan, for a file system that exists only in the child.
@@ -465,6 +481,17 @@ fn redirect_stdin_to_null(plan: &mut SpawnPlan) {
     plan.attempt_on_last_fd(libc::SYS_dup3, [0, 0]);
 }
 
+/// Makes reads from stdin block: the fd is also the FIFO's only writer.
+fn redirect_stdin_to_empty_fifo(plan: &mut SpawnPlan) {
+    let (path, here) = (plan.add_c_string("/dev/squall-stdin"), libc::AT_FDCWD as u64);
+    let what = "create the standard input";
+    plan.require(what, libc::SYS_mknodat, [here, path, u64::from(libc::S_IFIFO | 0o666), 0]);
+    plan.require(what, libc::SYS_openat, [here, path, libc::O_RDWR as u64]);
+    plan.attempt_on_last_fd(libc::SYS_dup3, [0, 0]);
+    plan.attempt(libc::SYS_fchmod, [0, 0o666]); // the local umask still applies to `mknodat`
+    plan.attempt(libc::SYS_unlinkat, [here, path, 0]);
+}
+
 /// Resets all inherited process state, installs the seccomp filter, and executes the program.
 fn reset_and_exec(plan: &mut SpawnPlan, config: &Config, filter: Vec<u8>) {
     let on_exec = libc::CLOSE_RANGE_CLOEXEC.into();
@@ -484,10 +511,7 @@ fn reset_and_exec(plan: &mut SpawnPlan, config: &Config, filter: Vec<u8>) {
     plan.attempt(libc::SYS_umask, [0o022]);
     // Whether the kernel finds a huge page depends on the machine, and changes memory usage.
     plan.attempt(libc::SYS_prctl, [libc::PR_SET_THP_DISABLE as u64, 1]);
-    for (what, _, soft, hard) in RLIMITS {
-        let limit = plan.add_bytes([soft, hard].map(u64::to_ne_bytes).concat());
-        plan.attempt(libc::SYS_prlimit64, [0, u64::from(what), limit, 0]);
-    }
+    set_resource_limits(plan, config);
     let args = plan.add_c_string_array(config.args.iter().cloned());
     let mut env = config.env.clone();
     env.extend(config.sdk_command_id.into_iter().flat_map(squall_antithesis::environment));
@@ -497,10 +521,13 @@ fn reset_and_exec(plan: &mut SpawnPlan, config: &Config, filter: Vec<u8>) {
     let filter = plan.add_bytes([count.to_ne_bytes(), filter.to_ne_bytes()].concat()); // struct sock_fprog
     if config.user != GuestUser::ROOT && geteuid().is_root() {
         become_user(plan, config.user, &config.groups);
+    } else if !config.groups.is_empty() && geteuid().is_root() {
+        set_groups(plan, &config.groups);
     }
     let set = [libc::SECCOMP_SET_MODE_FILTER.into(), 0, filter];
     plan.require("install the seccomp filter", libc::SYS_seccomp, set);
-    for capability in (0..=CAPABILITY_LAST).filter(|one| !CAPABILITIES_KEPT.contains(one)) {
+    let kept = config.container.capabilities;
+    for capability in (0..=CAPABILITY_LAST).filter(|number| !kept.contains(*number)) {
         plan.attempt(libc::SYS_prctl, [libc::PR_CAPBSET_DROP as u64, capability]);
     }
     // Search PATH for a plain name, as execvp(3) does. The empty path then fails with ENOENT.
@@ -515,6 +542,27 @@ fn reset_and_exec(plan: &mut SpawnPlan, config: &Config, filter: Vec<u8>) {
     plan.require(what, libc::SYS_execve, [path, args, env]);
 }
 
+fn set_resource_limits(plan: &mut SpawnPlan, config: &Config) {
+    for (resource, name, soft, hard) in RLIMITS {
+        let mut set = |limits: [u64; 2]| {
+            let limits = plan.add_bytes(limits.map(u64::to_ne_bytes).concat());
+            plan.attempt(libc::SYS_prlimit64, [0, u64::from(resource), limits, 0]);
+        };
+        let configured = config.container.ulimits.get(name).copied();
+        // The soft limit applies even if the local hard limit is lower and cannot be raised.
+        if let (Some((soft, _)), "nofile") = (configured, name) {
+            let local = getrlimit(Resource::Nofile).maximum.unwrap_or(u64::MAX);
+            set([soft.min(local), local]);
+        }
+        set(configured.unwrap_or((soft, hard)).into());
+    }
+}
+
+fn set_groups(plan: &mut SpawnPlan, groups: &[u32]) {
+    let list = plan.add_bytes(groups.iter().flat_map(|group| group.to_ne_bytes()).collect());
+    plan.require("set the supplementary groups", libc::SYS_setgroups, [groups.len() as u64, list]);
+}
+
 /// Adds the user switch to the plan. It precedes the seccomp filter, which would intercept these
 /// syscalls. The capabilities needed for the remaining setup are kept until `execve`.
 fn become_user(plan: &mut SpawnPlan, GuestUser { uid, gid }: GuestUser, groups: &[u32]) {
@@ -523,12 +571,10 @@ fn become_user(plan: &mut SpawnPlan, GuestUser { uid, gid }: GuestUser, groups: 
     let what = format!("become user {uid}");
     let header = plan.add_bytes([VERSION, 0].map(u32::to_ne_bytes).concat());
     let kept = plan.add_bytes([KEPT, KEPT, 0, 0, 0, 0].map(u32::to_ne_bytes).concat());
-    let count = groups.len() as u64;
-    let groups = plan.add_bytes(groups.iter().flat_map(|group| group.to_ne_bytes()).collect());
     // Allow the user to open /dev/stdout and /dev/stderr, as under Docker.
     plan.attempt(libc::SYS_fchown, [1, uid.into(), u32::MAX.into()]);
     plan.attempt(libc::SYS_fchown, [2, uid.into(), u32::MAX.into()]);
-    plan.require(what.clone(), libc::SYS_setgroups, [count, groups]);
+    set_groups(plan, groups);
     plan.require(what.clone(), libc::SYS_setgid, [gid.into()]);
     plan.require(what.clone(), libc::SYS_prctl, [libc::PR_SET_KEEPCAPS as u64, 1]);
     plan.require(what.clone(), libc::SYS_setuid, [uid.into()]);

@@ -137,7 +137,7 @@ impl UserAccounts {
         Some(GuestUser { gid, ..user })
     }
 
-    fn group(&self, name: &str) -> Option<u32> {
+    pub(crate) fn group(&self, name: &str) -> Option<u32> {
         let mut groups = self.groups.lines().map(|line| line.split(':'));
         let mut group =
             groups.find_map(|mut group| (group.next() == Some(name)).then_some(group))?;

@@ -80,7 +80,7 @@ pub(crate) fn service(name: &str, origin: Origin) -> squall_compose::ComposeServ
     squall_compose::ComposeService {
         name: name.to_owned(),
         image: None,
-        init: None,
+        runtime: squall_compose::RuntimeSettings::default(),
         build: None,
         implementation_name: None,
         command: None,
@@ -113,7 +113,6 @@ pub(crate) fn service(name: &str, origin: Origin) -> squall_compose::ComposeServ
         pull_policy: squall_container::PullPolicy::Never,
         extra_hosts: Vec::new(),
         exposed: Vec::new(),
-        is_interactive: false,
         working_dir: None,
         user: None,
         read_only: None,

@@ -15,6 +15,7 @@ use bytes::Bytes;
 use futures::future::BoxFuture;
 
 use crate::Host;
+use crate::container::ContainerSettings;
 use crate::diagnostic::{Diagnostic, Diagnostics, Origin};
 use crate::shutdown::Shutdown;
 
@@ -49,8 +50,6 @@ pub struct ProcessSpec {
     pub binds: BTreeMap<String, PathBuf>,
     /// True if a guest's root filesystem is read-only.
     pub has_read_only_root: bool,
-    /// tmpfs mount points, which are empty each time a guest starts.
-    pub tmpfs_mounts: Vec<String>,
     /// Mounted files and directories that are read-only for a guest.
     pub read_only_mounts: Vec<String>,
     /// A guest's volumes that start empty with mode 0777, such as a Kubernetes `emptyDir`.
@@ -59,8 +58,8 @@ pub struct ProcessSpec {
     pub executable_mounts: Vec<String>,
     /// The paths at which a guest finds the Docker socket.
     pub docker_sockets: Vec<String>,
-    /// Whether the container has an init process that forwards signals to a guest.
-    pub has_init: bool,
+    /// The settings that the container runtime applies to a guest.
+    pub container: ContainerSettings,
     /// The image that provides a guest's root filesystem. If `None`, the local machine's is used.
     pub image: Option<Arc<ImageFiles>>,
     /// The service's place in its system, from the Compose or Kubernetes files. Empty in

@@ -17,6 +17,7 @@
 //! | [`assertions`] | assertions that become properties of a run |
 //! | [`pattern`] | wildcard matching for paths and text |
 //! | [`launch`] | arguments, environment and files; loading a program |
+//! | [`container`] | the settings of a container runtime, and their defaults |
 //! | [`environment`] | environment variable parsing |
 //! | [`duration`] | Go-style durations |
 //! | [`diagnostic`] | input errors with file and line |
@@ -39,6 +40,7 @@ pub mod background;
 pub mod command;
 #[cfg(feature = "http")]
 pub mod connect;
+pub mod container;
 pub mod cpu;
 pub mod disk;
 pub mod dns;

@@ -33,3 +33,32 @@ fn anonymous_volume_survives_recreate() {
     ];
     expect("passed", "anonymous", "volumes: [/data]", &phases);
 }
+
+#[test]
+fn dev_shm_has_64_mib_unless_it_is_configured() {
+    let phases = [script("fill", "fallocate -l 65M /dev/shm/file")];
+    expect("failed", "shm", "", &phases);
+    expect("passed", "shm-size", "shm_size: 66m", &phases);
+    expect("passed", "shm-host", "ipc: host", &phases);
+}
+
+#[test]
+fn runtime_settings_apply_to_commands() {
+    let keys =
+        "tmpfs: ['/small:size=1m,mode=750', '/bin2:exec'], ulimits: {nofile: 99}, pids_limit: 30";
+    let checks = [
+        "test -f /.dockerenv; test $(ulimit -n) = 99; test $(cat /sys/fs/cgroup/pids.max) = 30",
+        "test $(stat -c %a /small) = 750; fallocate -l 2M /small/file && exit 1",
+        "cp /bin/true /small; cp /bin/true /bin2; /small/true && exit 1; /bin2/true",
+    ];
+    expect("passed", "settings", keys, &[script("check", &checks.join("; "))]);
+}
+
+#[test]
+fn open_stdin_blocks_the_reader() {
+    let services = "  tests: {image: example/tests, command: [cat], stdin_open: true}\n";
+    let scenario = format!("phases: [{}]", script("check", "sleep 1; grep cat /proc/1/comm"));
+    if let Some(run) = Run::new("container-stdin", services, &scenario, &[]) {
+        run.expect("passed", "exits with 0");
+    }
+}

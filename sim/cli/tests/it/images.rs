@@ -45,7 +45,7 @@ const COMPOSE: &str = "services:
     environment: {GREETING: file}
     ports: ['8080:8000']
     read_only: true
-    tmpfs: [/tmp]
+    tmpfs: ['/tmp:mode=1777']
     volumes: ['./note:/srv/note:ro']
   client:
     image: acme/web:1

@@ -71,6 +71,9 @@ pub(super) fn populate(layer: &GuestRoot, setup: &SandboxSetup<'_>) -> io::Resul
     }
     config.docker_sockets.iter().try_for_each(|path| layer.socket(path))?;
     if is_first_start {
+        if config.container.has_dockerenv {
+            layer.write(Path::new("/.dockerenv"), b"", 0o755)?;
+        }
         grant_write_access(layer, config)?;
         layer.write(Path::new(STARTED_MARKER), b"", 0o600)?;
     }

@@ -165,11 +165,9 @@ pub(crate) fn simulate_with(
         .iter()
         .map(|GuestHost(name, command)| {
             let command: Vec<String> = command.iter().map(|word| (*word).to_owned()).collect();
-            let spec = ProcessSpec {
-                tmpfs_mounts: course.tmpfs.clone(),
-                binds: course.binds.clone(),
-                ..ProcessSpec::default()
-            };
+            let mut spec = ProcessSpec { binds: course.binds.clone(), ..ProcessSpec::default() };
+            let tmpfs = course.tmpfs.iter().map(|path| (path.clone(), Default::default()));
+            spec.container.tmpfs_mounts.extend(tmpfs);
             let guest = Guest::from_command(&command, &directory, &spec);
             let mut guest = guest.unwrap_or_else(|error| panic!("{error}"));
             guest.cpu_per_request = course.cpu_per_request;

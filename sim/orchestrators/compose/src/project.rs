@@ -13,6 +13,7 @@ mod mounts;
 mod paths;
 mod ports;
 mod references;
+mod runtime;
 mod scalars;
 mod service;
 mod size;

@@ -340,7 +340,7 @@ pub struct PodContainer {
     pub topology: Arc<ServiceTopology>,
 }
 
-/// A container's user and read-only paths. Enforced only for real programs.
+/// A container's user, read-only paths and runtime settings. Enforced only for real programs.
 #[derive(Clone, Debug, Default)]
 pub struct PodContainerAccess {
     pub(super) user: Option<String>,
@@ -348,8 +348,7 @@ pub struct PodContainerAccess {
     pub(super) read_only_mounts: Vec<String>,
     pub(super) writable_volumes: Vec<String>,
     pub(super) executable_mounts: Vec<String>,
-    /// Whether the pod's pause container is pid 1.
-    pub(super) has_init: bool,
+    pub(super) container: squall_host::container::ContainerSettings,
 }
 
 /// The startup settings that a container takes from its real image rather than from the manifest.

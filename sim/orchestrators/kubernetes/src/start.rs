@@ -72,7 +72,7 @@ impl PodContainer {
             // Without an image, the container's user already owns its volumes.
             writable_volumes: deployed.map_or(Vec::new(), |_| self.access.writable_volumes.clone()),
             executable_mounts: self.access.executable_mounts.clone(),
-            has_init: self.access.has_init,
+            container: self.access.container.clone(),
             args,
             env,
             files: Files::mounted(files).covering(self.covered.clone()),

@@ -3,12 +3,12 @@
 use std::path::{Path, PathBuf};
 
 use squall_container::dockerfile::{DockerfileImage, absolute};
-use squall_container::{BaseDirectory, commands};
+use squall_container::{BaseDirectory, ContainerImplementation, commands};
 
 use super::ServicePlan;
 use super::mounts::{is_shared_writable, is_system_path};
 use super::service::ServicePlanner;
-use crate::project::{ComposeMount, ComposeService, MountSource};
+use crate::project::{ComposeMount, ComposeService, MountSource, RuntimeSettings};
 
 impl ServicePlanner<'_> {
     /// Adds the settings that only guests use to a service's plan.
@@ -16,16 +16,8 @@ impl ServicePlanner<'_> {
         let spec = &mut plan.launch;
         spec.user = service.user.as_ref().map(|user| user.value.clone()).or(spec.user.take());
         spec.has_read_only_root = service.read_only.is_some();
-        match &service.init {
-            Some(origin) if plan.implementation.is_real() => {
-                spec.has_init = true;
-                let what = "init: signals are simulated, but orphaned processes are not reaped; \
-                    without the image, `sh -c` may still take the whole grace period to stop";
-                self.notes.note_ignored(origin, what);
-            }
-            Some(origin) => self.notes.note_ignored(origin, "init"),
-            None => {}
-        }
+        spec.container = service.runtime.container.clone();
+        self.note_ignored_runtime_keys(&service.runtime, &plan.implementation);
         spec.docker_sockets = service.docker_sockets.iter().map(|it| it.value.clone()).collect();
         spec.directories.retain(|path| service.mounts.iter().all(|it| it.value.target != *path));
         let binds = service.mounts.iter().filter(|it| self.bind_source(&it.value).is_some());
@@ -33,6 +25,12 @@ impl ServicePlanner<'_> {
         for mount in &service.mounts {
             let ComposeMount { source, target, is_read_only, .. } = &mount.value;
             let target = target.trim_end_matches('/').to_owned();
+            if let MountSource::Memory(options) = source {
+                spec.container.tmpfs_mounts.insert(target.clone(), *options);
+                if options.size_bytes.is_some() && !plan.implementation.is_real() {
+                    self.notes.note_ignored(&mount.origin, "tmpfs: size");
+                }
+            }
             if let MountSource::Path(path) = source {
                 let local = self.bind_source(&mount.value);
                 if plan.implementation.is_real() {
@@ -66,6 +64,21 @@ impl ServicePlanner<'_> {
                 spec.read_only_mounts.push(target.clone());
             }
             spec.directories.push(target);
+        }
+    }
+
+    fn note_ignored_runtime_keys(
+        &self,
+        runtime: &RuntimeSettings,
+        implementation: &ContainerImplementation,
+    ) {
+        if !implementation.is_real() {
+            runtime.keys.iter().for_each(|key| self.notes.note_ignored(&key.origin, key.value));
+        } else if let Some(origin) = &runtime.tty {
+            self.notes.note_ignored(origin, "tty: the standard streams are not a terminal");
+        }
+        if let (Some(origin), None) = (&runtime.cap_drop, implementation.local_image()) {
+            self.notes.note_ignored(origin, "cap_drop");
         }
     }
 

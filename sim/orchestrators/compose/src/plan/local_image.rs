@@ -50,7 +50,6 @@ impl ServicePlanner<'_> {
                 stop_signal: service.stop_signal.clone().or(image.stop_signal.clone()),
                 memory_limit_bytes: service.memory_limit_bytes,
                 cpu_limit_millis: service.cpu_limit.map(|cores| (cores * 1e3).round() as u64),
-                tmpfs_mounts: mounts.memory_directories,
                 user: image.user.as_ref().map(|user| user.value.clone()),
                 image: Some(Arc::new(ImageFiles { root: local.root.clone() })),
                 topology: initial_topology(service, &reference, &resolved.command),

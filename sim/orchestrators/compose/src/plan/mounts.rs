@@ -93,7 +93,7 @@ impl<'a> ContainerMounts<'a> {
                 let shown = format!("{} ({target})", self.project.file);
                 return self.put(target, &shown, text);
             }
-            MountSource::Memory => {
+            MountSource::Memory(_) => {
                 self.cover(target, origin);
                 return self.memory_directories.push(directory.clone());
             }

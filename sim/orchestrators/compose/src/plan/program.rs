@@ -85,7 +85,7 @@ impl<'a> ServicePlanner<'a> {
             hooks: hooks.map(|it| it.with(it.value.command.clone())).collect(),
             is_job: service.is_job_among(&project.services),
             is_dependency: dependencies.any(|it| it.required && it.service == service.name),
-            is_interactive: service.is_interactive,
+            is_interactive: service.runtime.container.has_open_stdin,
         }
     }
 

@@ -125,7 +125,6 @@ impl ServicePlanner<'_> {
                 stop_signal: service.stop_signal.clone().or(image.stop_signal.clone()),
                 memory_limit_bytes: service.memory_limit_bytes,
                 cpu_limit_millis: service.cpu_limit.map(|cores| (cores * 1e3).round() as u64),
-                tmpfs_mounts: mounts.memory_directories.clone(),
                 topology: initial_topology(service, &image.base, &resolved.command),
                 ..ProcessSpec::default()
             },

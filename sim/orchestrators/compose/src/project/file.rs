@@ -11,7 +11,8 @@ use squall_yaml::{Either, Located, OrderedMap, SingleOrMany, WithoutEffect};
 use super::forms::{CommandWords, HealthcheckTest, NamedEntries, PortEntries, VolumeEntry};
 use super::model::{ComposeRestartPolicy, DependencyCondition};
 use super::scalars::{
-    Address, Cores, NetworkMode, Pause, Pull, Size, StopSignal, Subnet, Time, Truth, VariableValue,
+    Address, Cores, FileMode, Limit, NetworkMode, Pause, Pull, Size, StopSignal, Subnet, Time,
+    Truth, VariableValue,
 };
 
 /// A key that cannot hide a failure, and is ignored without a note. Other ignored keys are named
@@ -81,6 +82,7 @@ mappings! {
         expose: Vec<Located<PortEntries>>,
         external_links: Vec<Located<String>>,
         extra_hosts: NamedEntries<SingleOrMany<Address>>,
+        group_add: Option<Located<Vec<String>>>,
         healthcheck: Option<Located<Healthcheck>>,
         hostname: Option<String>,
         image: Option<Located<String>>,
@@ -94,6 +96,7 @@ mappings! {
         network_mode: Option<Located<NetworkMode>>,
         networks: NamedEntries<Attachment>,
         pid: Option<Located<String>>,
+        pids_limit: Option<Located<Limit>>,
         ports: Vec<Located<PortEntries>>,
         post_start: Vec<Located<Hook>>,
         pre_start: Present,
@@ -104,12 +107,14 @@ mappings! {
         restart: Option<ComposeRestartPolicy>,
         scale: Option<Located<u32>>,
         secrets: Vec<Located<Either<String, ContentMount>>>,
+        shm_size: Option<Located<Size>>,
         stdin_open: Option<Truth>,
         stop_grace_period: Option<Time>,
         stop_signal: Option<StopSignal>,
         sysctls: NamedEntries<Option<String>>,
         tmpfs: SingleOrMany<Located<String>>,
-        tty: Option<Truth>,
+        tty: Option<Located<Truth>>,
+        ulimits: OrderedMap<Located<String>, Either<Limit, Ulimit>>,
         use_api_socket: Option<Located<Truth>>,
         user: Option<Located<String>>,
         volumes: Vec<Located<VolumeEntry>>,
@@ -119,10 +124,9 @@ mappings! {
         x_squall: Option<Extension>,
         // These keys configure the kernel, the Docker daemon or other tools.
         .. blkio_config cgroup cgroup_parent cpu_count cpu_percent cpu_period cpu_quota cpu_rt_period
-        cpu_rt_runtime cpu_shares cpuset credential_spec device_cgroup_rules devices dns_opt dns_search domainname gpus group_add
+        cpu_rt_runtime cpu_shares cpuset credential_spec device_cgroup_rules devices dns_opt dns_search domainname gpus
         isolation mac_address mem_reservation mem_swappiness memswap_limit oom_kill_disable
-        oom_score_adj pids_limit privileged runtime security_opt shm_size storage_opt
-        ulimits userns_mode uts
+        oom_score_adj privileged runtime security_opt storage_opt userns_mode uts
         annotations: Irrelevant attach: Irrelevant develop: Irrelevant logging: Irrelevant platform: Irrelevant
         pull_refresh_after: Irrelevant provider: Provider
     }
@@ -176,8 +180,11 @@ mappings! {
     Limits {
         cpus: Option<Cores>,
         memory: Option<Size>,
-        .. pids devices
+        pids: Option<Located<Limit>>,
+        .. devices
     }
+
+    Ulimit(soft: Limit, hard: Limit) {}
 
     Reservations { .. cpus memory pids devices generic_resources }
 
@@ -259,7 +266,13 @@ mappings! {
         bind: Option<Bind>,
         read_only: Option<Truth>,
         volume: VolumeOptions,
-        .. tmpfs image consistency
+        tmpfs: Tmpfs,
+        .. image consistency
+    }
+
+    Tmpfs {
+        size: Option<Size>,
+        mode: Option<FileMode>,
     }
 
     VolumeOptions {

@@ -2,6 +2,7 @@
 
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
+use squall_host::container::TmpfsOptions;
 use squall_yaml::{Either, Located, OrderedMap, SingleOrMany};
 
 use super::file::{self, LongVolume, VolumeType};
@@ -158,6 +159,11 @@ impl TryFrom<Either<String, LongVolume>> for VolumeEntry {
             Either::Right(long) => long,
         };
         let create = |bind: file::Bind| bind.create_host_path.is_none_or(|create| create.0);
+        let tmpfs = MountSource::Memory(TmpfsOptions {
+            size_bytes: long.tmpfs.size.map(|size| size.0).filter(|bytes| *bytes > 0),
+            mode: long.tmpfs.mode.map(|mode| mode.0).filter(|mode| *mode != 0),
+            ..TmpfsOptions::default()
+        });
         let (source, unsupported) = match (long.r#type, long.source) {
             (VolumeType::Bind, Some(path)) => (MountSource::Path(path), None),
             (VolumeType::Bind, None) => return Err("a bind mount requires `source:`".to_owned()),
@@ -165,8 +171,8 @@ impl TryFrom<Either<String, LongVolume>> for VolumeEntry {
                 let subpath = long.volume.subpath.map(|_| "`subpath`");
                 (MountSource::Volume(name.unwrap_or_default()), subpath)
             }
-            (VolumeType::Tmpfs, _) => (MountSource::Memory, None),
-            (VolumeType::Image, _) => (MountSource::Memory, Some("the mount of type `image`")),
+            (VolumeType::Tmpfs, _) => (tmpfs, None),
+            (VolumeType::Image, _) => (tmpfs, Some("the mount of type `image`")),
         };
         let mount = ComposeMount {
             source,

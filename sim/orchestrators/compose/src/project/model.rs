@@ -9,6 +9,7 @@ use std::time::Duration;
 use ipnet::Ipv4Net;
 use serde::Deserialize;
 use squall_container::{FileSource, Healthcheck, ImageBuild, PullPolicy, WithOrigin, images};
+use squall_host::container::{ContainerSettings, TmpfsOptions};
 use squall_host::{Diagnostic, Diagnostics, Origin};
 
 /// A parsed `docker-compose.yml`.
@@ -113,16 +114,24 @@ pub struct ComposeService {
     pub user: Option<WithOrigin<String>>,
     /// The location of `read_only: true`, if set.
     pub read_only: Option<Origin>,
-    /// The location of `init: true`, if set.
-    pub init: Option<Origin>,
-    /// Whether `tty:` or `stdin_open:` is set. If neither is, an interactive shell exits
-    /// immediately.
-    pub is_interactive: bool,
+    pub runtime: RuntimeSettings,
     pub working_dir: Option<String>,
     pub post_start: Vec<WithOrigin<ComposeHook>>,
     pub pre_stop: Vec<WithOrigin<ComposeHook>>,
     /// Settings that are not simulated and can decide a verdict.
     pub unsupported: Vec<WithOrigin<String>>,
+}
+
+/// The keys that the container runtime applies, other than mounts.
+#[derive(Clone, Debug, Default)]
+pub struct RuntimeSettings {
+    pub container: ContainerSettings,
+    /// The keys that are set. They have an effect only on real programs.
+    pub keys: Vec<WithOrigin<&'static str>>,
+    /// The location of `cap_drop:`, which has an effect only on a program from its image.
+    pub cap_drop: Option<Origin>,
+    /// The location of `tty: true`, if set.
+    pub tty: Option<Origin>,
 }
 
 /// One entry of `volumes_from:`.
@@ -265,5 +274,5 @@ pub enum MountSource {
     /// empty. An anonymous volume that `volumes_from:` shares is named `SERVICE:TARGET`.
     Volume(String),
     /// A tmpfs, which is empty at each start.
-    Memory,
+    Memory(TmpfsOptions),
 }

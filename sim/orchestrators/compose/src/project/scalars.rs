@@ -38,6 +38,10 @@ scalars! {
     #[derive(Default)]
     Pause(Duration) = parse_check_duration, "a duration", "10s";
     Size(u64) = values::size_bytes, "a size", "512m";
+    /// A maximum, or `None` for no limit.
+    #[derive(Default)]
+    Limit(Option<u64>) = limit, "a number", "1024";
+    FileMode(u32) = file_mode, "a file mode", "0o1777";
     /// A CPU limit in cores, or `None` for no limit.
     Cores(Option<f64>) = cores, "a number of cores", "0.5";
     /// A boolean. Accepts Compose's string spellings, because a quoted value may come from a
@@ -95,6 +99,18 @@ fn parse_check_duration(text: &str) -> Result<Duration, String> {
         pause if pause.is_zero() || pause >= Duration::from_millis(1) => Ok(pause),
         _ => Err(format!("invalid duration `{text}`: must be at least 1 ms")),
     }
+}
+
+fn limit(text: &str) -> Result<Option<u64>, String> {
+    let number: i64 = text.trim().parse().map_err(|_| format!("invalid limit `{text}`"))?;
+    Ok(u64::try_from(number).ok())
+}
+
+/// Parses a mode as Compose does: it is octal only with a leading zero.
+fn file_mode(text: &str) -> Result<u32, String> {
+    let radix = if text.starts_with('0') { 8 } else { 10 };
+    let mode = u32::from_str_radix(text.trim_start_matches("0o"), radix);
+    mode.map(|mode| mode & 0o7777).map_err(|_| format!("invalid file mode `{text}`"))
 }
 
 fn cores(text: &str) -> Result<Option<f64>, String> {

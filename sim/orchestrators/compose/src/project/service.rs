@@ -68,6 +68,7 @@ impl ServiceReader<'_> {
     pub(super) fn service(&mut self, name: &InFile<String>, own: file::Service) -> ComposeService {
         let (line, path) = (name.line, format!("services.{}", name.value));
         self.note_unsimulated_keys(&own);
+        let runtime = self.runtime_settings(&own);
         let limits = own.deploy.resources.limits;
         let memory = own.mem_limit.or(limits.memory);
         if own.image.is_none() && own.build.is_none() {
@@ -89,31 +90,13 @@ impl ServiceReader<'_> {
             self.note_ignored(key.line, "use_api_socket: the simulated Docker API is read-only");
             docker_sockets.push(self.at(key.line, DOCKER_SOCKET.to_owned()));
         }
-        for directory in own.tmpfs.0.iter().filter(|directory| directory.value.contains("size=")) {
-            self.note_ignored(directory.line, "tmpfs: size");
-        }
-        let in_memory = own.tmpfs.0.into_iter().map(|directory| {
-            let target = directory.value.split(':').next().unwrap_or_default();
-            let mount = ComposeMount {
-                source: MountSource::Memory,
-                target: target.to_owned(),
-                create: false,
-                is_read_only: false,
-            };
-            self.at(directory.line, mount)
-        });
-        mounts.extend(in_memory);
+        mounts.extend(own.tmpfs.0.iter().map(|entry| self.tmpfs_mount(entry)));
         mounts.extend(self.contents(&path, "configs", "/", own.configs));
         mounts.extend(self.contents(&path, "secrets", "/run/secrets/", own.secrets));
         // Of several mounts with the same target, the last one applies.
         let unique = mounts.into_iter().rev().unique_by(|mount| mount.value.target.clone());
         let mut mounts: Vec<_> = unique.collect();
         mounts.reverse();
-        for (names, key) in [(own.cap_add, "cap_add"), (own.cap_drop, "cap_drop")] {
-            if let Some(names) = names {
-                self.note_ignored(names.line, key);
-            }
-        }
         let [command, entrypoint] = [own.command, own.entrypoint]
             .map(|words| words.map(|words| self.at(words.line, words.value.0)));
         let policy = own.deploy.restart_policy;
@@ -183,8 +166,7 @@ impl ServiceReader<'_> {
             extra_hosts: self.hosts(own.extra_hosts),
             user: own.user.map(|user| self.located(user)),
             read_only: own.read_only.filter(|it| it.value.0).map(|it| self.sources.origin(it.line)),
-            init: own.init.filter(|it| it.value.0).map(|it| self.sources.origin(it.line)),
-            is_interactive: [own.stdin_open, own.tty].into_iter().flatten().any(|it| it.0),
+            runtime,
             working_dir: own.working_dir,
             post_start: own
                 .post_start

@@ -402,7 +402,7 @@ fn ignored_keys_are_accepted_and_listed() {
         "services:\n  s:\n    image: nginx\n    labels: [a=b]\n    logging: {driver: none}\n    user: root\n    ulimits: {nofile: 1}\n    cap_add: [ALL]\n    dns: 1.1.1.1\n    expose: ['80']\n    init: true\n    x-anything: {a: [b]}\nx-top: 1\n",
     );
     let keys: Vec<&str> = plan.ignored.iter().map(|(what, _)| what.as_str()).collect();
-    assert_eq!(keys, ["ulimits", "dns", "cap_add", "user", "init"]);
+    assert_eq!(keys, ["dns", "cap_add", "user", "ulimits", "init"]);
     assert!(plan.ignored.iter().all(|(_, origin)| origin.line > 3));
 }
 

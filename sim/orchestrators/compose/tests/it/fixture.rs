@@ -110,7 +110,7 @@ fn ignored_settings_are_listed_with_location() {
     let listed: Vec<String> =
         plan.ignored.iter().map(|(what, origin)| format!("{origin}: {what}")).collect();
     for part in [
-        "docker-compose.yml:82: ulimits",
+        "docker-compose.yml:83: ulimits",
         "docker-compose.yml:84: cap_add",
         "nginx/nginx.conf:6: workers",
         "nginx/nginx.conf:7: `tidy` is not run: there are",

@@ -208,7 +208,7 @@ fn service_values(service: &ComposeService, root: &BaseDirectory) -> Vec<(&'stat
             MountSource::Path(path) => local(path),
             MountSource::Content(text) => format!("text {text}"),
             MountSource::Volume(name) => format!("volume {name}"),
-            MountSource::Memory => "tmpfs".to_owned(),
+            MountSource::Memory(_) => "tmpfs".to_owned(),
         };
         format!("{source}:{}{}", mount.target, flag(mount.is_read_only, ":ro"))
     });
@@ -251,7 +251,7 @@ fn service_values(service: &ComposeService, root: &BaseDirectory) -> Vec<(&'stat
         ("healthcheck", healthcheck),
         ("hostname", optional(service.hostname.as_ref())),
         ("image", text(&service.image)),
-        ("interactive", service.is_interactive.to_string()),
+        ("interactive", service.runtime.container.has_open_stdin.to_string()),
         ("labels", pairs(&service.labels)),
         ("memory", optional(service.memory_limit_bytes)),
         ("mounts", sorted(mounts)),

@@ -6,7 +6,7 @@ use crate::fields::FieldHandling::{Ignored, Irrelevant, Only, Supported, Unsuppo
 use crate::fields::{FieldHandling, key, keys, types};
 
 pub(super) const USERS: FieldHandling = Ignored(
-    "users and privileges are not simulated, except runAsUser, runAsGroup and readOnlyRootFilesystem for real programs",
+    "users and privileges are not simulated, except the user, groups and readOnlyRootFilesystem of real programs, and the capabilities that a container with its image drops",
 );
 pub(super) const NO_PREEMPTION: FieldHandling = Ignored("pods are never preempted");
 pub(super) const IMAGES: FieldHandling =

@@ -85,7 +85,7 @@ types! {
 
     EmptyDirVolumeSource {
         medium = Ignored("all volumes are equally fast"),
-        sizeLimit = Ignored("a disk fills up only through a fault"),
+        sizeLimit = Ignored("a volume fills up only through a fault, except for /dev/shm of a real program"),
     }
 
     PersistentVolumeClaimVolumeSource {

@@ -1,7 +1,8 @@
-//! The user and read-only paths of a container that runs a guest, from an image or from the local
-//! machine.
+//! The user, read-only paths and runtime settings of a container that runs a guest, from an image or
+//! from the local machine.
 
-use squall_yaml::YamlNode;
+use squall_host::container::{Capabilities, ContainerSettings, SHM_DIRECTORY};
+use squall_yaml::{YamlNode, YamlValue};
 
 use super::template::PodContext;
 use super::volumes::PodVolumes;
@@ -40,6 +41,38 @@ pub(super) fn access(
         read_only_mounts,
         writable_volumes,
         executable_mounts,
-        has_init: false,
+        container: runtime_settings(container, volumes, place, pod),
     }
+}
+
+fn runtime_settings(
+    container: &api::Container,
+    volumes: &PodVolumes<'_>,
+    place: &FieldPath<'_>,
+    pod: &PodContext<'_>,
+) -> ContainerSettings {
+    let [added, dropped] = ["add", "drop"]
+        .map(|key| scalars(pod.security(place, "capabilities").and_then(|node| node.get(key))));
+    let is_set = |key| place.key(key).node().and_then(YamlNode::text) == Some("true");
+    let groups = ["fsGroup", "supplementalGroups"].map(|key| scalars(pod.security(place, key)));
+    let mut settings = ContainerSettings {
+        capabilities: Capabilities::new(&added, &dropped),
+        groups: groups.concat(),
+        has_open_stdin: is_set("stdin") || is_set("tty"),
+        ..ContainerSettings::default()
+    };
+    let mut mounts = container.volumeMounts.iter();
+    if let Some(mount) = mounts.find(|it| it.mountPath.trim_end_matches('/') == SHM_DIRECTORY) {
+        settings.set_shm_size(volumes.memory_sizes_bytes.get(mount.name.as_str()).copied());
+    }
+    settings
+}
+
+/// Returns the text of a scalar, or of each item of a list.
+fn scalars(node: Option<&YamlNode>) -> Vec<String> {
+    let items: Vec<&YamlNode> = match node.map(|node| &node.value) {
+        Some(YamlValue::List(items)) => items.iter().collect(),
+        _ => node.into_iter().collect(),
+    };
+    items.into_iter().filter_map(YamlNode::text).map(str::to_owned).collect()
 }

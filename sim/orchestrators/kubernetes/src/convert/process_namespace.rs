@@ -11,7 +11,7 @@ const PROCESS_TOOLS: [&str; 7] = ["kill", "killall", "pkill", "pgrep", "pidof", 
 
 pub(super) fn share(template: &mut PodTemplate, place: &FieldPath<'_>) {
     for container in template.init.iter_mut().chain(&mut template.containers) {
-        container.access.has_init = true;
+        container.access.container.has_init = true;
     }
     let sidecars = template.init.iter().filter(|init| init.sidecar);
     let concurrent: Vec<_> = template.containers.iter().chain(sidecars).collect();

@@ -14,6 +14,7 @@ use super::template::PodContext;
 use crate::api;
 use crate::field_path::FieldPath;
 use crate::plan::{EnvValue, FileValue, PodMount, WorkloadKind};
+use crate::quantity::ResourceQuantity;
 
 /// Files keyed by their path in a volume or container.
 pub(super) type VolumeFiles = BTreeMap<String, FileValue>;
@@ -27,6 +28,8 @@ pub(super) struct PodVolumes<'a> {
     /// The volumes that any user can write to: an `emptyDir`, or a claim if `fsGroup` is set.
     writable: BTreeSet<&'a str>,
     pub(super) claims: BTreeMap<String, String>,
+    /// The `sizeLimit` of each `emptyDir` with `medium: Memory`.
+    pub(super) memory_sizes_bytes: BTreeMap<&'a str, u64>,
 }
 
 #[derive(Debug)]
@@ -46,6 +49,7 @@ impl<'a> PodVolumes<'a> {
         let mut claims = BTreeMap::new();
         let mut executable = BTreeSet::new();
         let mut writable = BTreeSet::new();
+        let mut memory_sizes_bytes = BTreeMap::new();
         let fs_group = place.at("securityContext.fsGroup");
         let has_fs_group = fs_group.node().and_then(YamlNode::text).is_some();
         // A claim template overrides a volume with the same name (StatefulSetSpec).
@@ -59,6 +63,13 @@ impl<'a> PodVolumes<'a> {
             }
             if has_executables(&place) {
                 executable.insert(volume.name.as_str());
+            }
+            let text = |keys| place.at(keys).node().and_then(YamlNode::text);
+            if text("emptyDir.medium") == Some("Memory")
+                && let Some(size) = text("emptyDir.sizeLimit").and_then(ResourceQuantity::parse)
+                && !size.is_zero()
+            {
+                memory_sizes_bytes.insert(volume.name.as_str(), size.whole());
             }
             let reader = Reader { files: VolumeFiles::new(), volume: &volume.name, seen };
             let read = reader.read(volume, &place);
@@ -77,7 +88,7 @@ impl<'a> PodVolumes<'a> {
         }
         volumes.extend(templates.iter().map(|name| (name.as_str(), Volume::Disk)));
         writable.extend(templates.iter().filter(|_| has_fs_group).map(String::as_str));
-        Self { volumes, executable, writable, claims }
+        Self { volumes, executable, writable, claims, memory_sizes_bytes }
     }
 
     /// Returns the mount points of manifest-provided files, which are read-only.

@@ -342,7 +342,7 @@ impl<'a> ApiView<'a> {
                 MountSource::Volume(name) => {
                     json!({ "Type": "volume", "Name": format!("{}_{name}", self.state.plan.project) })
                 }
-                MountSource::Content(_) | MountSource::Memory => return None,
+                MountSource::Content(_) | MountSource::Memory(_) => return None,
             };
             json["Destination"] = mount.value.target.clone().into();
             json["RW"] = (!mount.value.is_read_only).into();
