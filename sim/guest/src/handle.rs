@@ -28,6 +28,8 @@ tokio::task_local!(static HANDLE: GuestHandle);
 #[derive(Clone, Default)]
 pub struct GuestHandle {
     has_sdk: bool,
+    /// The container's host name, which may be unknown when the program is loaded.
+    hostname: Option<String>,
     /// The words of the commands that may run. Those that name a local program make it visible.
     programs: Arc<[String]>,
     commands: Arc<Mutex<Option<mpsc::Sender<GuestRequest>>>>,
@@ -94,7 +96,8 @@ impl GuestHandle {
     pub fn new(spec: &ProcessSpec, programs: Arc<[String]>) -> Self {
         let startup =
             StartupOptions { cpu_limit_millis: spec.cpu_limit_millis, ..StartupOptions::default() };
-        Self { has_sdk: spec.has_sdk, programs, startup, ..Self::default() }
+        let hostname = spec.container.hostname.clone();
+        Self { has_sdk: spec.has_sdk, hostname, programs, startup, ..Self::default() }
     }
 
     /// Sets the cache that the guest shares with the others of its run. Default: a new one.
@@ -206,6 +209,10 @@ impl GuestHandle {
     pub(crate) fn attach(config: &mut Config) -> mpsc::Receiver<GuestRequest> {
         let handle = Self::current();
         config.sdk_command_id = config.sdk_command_id.or(handle.has_sdk.then_some(0));
+        if let Some(name) = &handle.hostname {
+            config.env.entry("HOSTNAME".to_owned()).or_insert_with(|| name.clone());
+            config.container.hostname = Some(name.clone());
+        }
         handle.programs.iter().for_each(|name| config.add_program(name));
         let (sender, receiver) = mpsc::channel(1);
         *handle.commands.lock() = Some(sender);

@@ -47,6 +47,12 @@ pub(crate) struct SandboxSetup<'a> {
     pub(crate) files: &'a GuestFiles,
 }
 
+impl SandboxSetup<'_> {
+    fn hostname(&self) -> &str {
+        self.config.container.hostname.as_deref().unwrap_or(self.host.name())
+    }
+}
+
 const CAPABILITY_LAST: u64 = 40;
 
 /// The directory that backs a sandbox. Its `files` subdirectory is the persistent upper layer;
@@ -168,9 +174,9 @@ impl SandboxDirectory<'_> {
             }
             layer.write(&path, content, 0o644).map(drop)
         };
-        put("etc/hosts", hosts(host.name(), *address).as_bytes())?;
+        put("etc/hosts", hosts(resident).as_bytes())?;
         put("etc/resolv.conf", resolv_conf(&host.net).as_bytes())?;
-        put("etc/hostname", format!("{}\n", host.name()).as_bytes())?;
+        put("etc/hostname", format!("{}\n", resident.hostname()).as_bytes())?;
         container_files::populate(&layer, resident)?;
         let has_sdk = config.sdk_command_id.is_some();
         for (path, content) in EXECUTABLES.iter().filter(|_| has_sdk) {
@@ -194,7 +200,7 @@ impl SandboxDirectory<'_> {
     fn plan_mounts(&self, plan: &mut SpawnPlan, resident: &SandboxSetup<'_>) -> io::Result<()> {
         // Signals to the guest's process group must not reach our parent.
         plan.require("create a session", libc::SYS_setsid, []);
-        let name = resident.host.name();
+        let name = resident.hostname();
         let length = name.len() as u64;
         let name = plan.add_c_string(name);
         plan.attempt(libc::SYS_sethostname, [name, length]);
@@ -621,8 +627,12 @@ fn set_mode(path: &Path, mode: u32) -> io::Result<()> {
     fs::set_permissions(path, fs::Permissions::from_mode(mode))
 }
 
-fn hosts(name: &str, address: Option<IpAddr>) -> String {
-    let own = address.map(|address| format!("{address} {name}\n"));
+fn hosts(setup: &SandboxSetup<'_>) -> String {
+    let name = setup.hostname();
+    let own = setup.address.map(|address| match &setup.config.container.domain_name {
+        Some(domain) => format!("{address} {name}.{domain} {name}\n"),
+        None => format!("{address} {name}\n"),
+    });
     format!("127.0.0.1 localhost\n{}", own.unwrap_or_default())
 }
 

@@ -55,6 +55,10 @@ const CAPABILITIES: [(&str, u32); 13] = [
 /// The runtime settings of one container.
 #[derive(Clone, Debug)]
 pub struct ContainerSettings {
+    /// The result of `gethostname(2)`, if it is not the name of the simulated host.
+    pub hostname: Option<String>,
+    /// The domain that qualifies the host name in `/etc/hosts`.
+    pub domain_name: Option<String>,
     /// The tmpfs mounts by mount point, including [`SHM_DIRECTORY`]. They are empty at each start.
     pub tmpfs_mounts: BTreeMap<String, TmpfsOptions>,
     /// Maximum number of processes, threads and zombies.
@@ -96,6 +100,8 @@ impl Default for ContainerSettings {
     fn default() -> Self {
         let shm = TmpfsOptions { size_bytes: Some(64 << 20), ..TmpfsOptions::default() };
         Self {
+            hostname: None,
+            domain_name: None,
             tmpfs_mounts: BTreeMap::from([(SHM_DIRECTORY.to_owned(), shm)]),
             pids_limit: None,
             ulimits: BTreeMap::new(),

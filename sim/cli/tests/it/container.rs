@@ -62,3 +62,17 @@ fn open_stdin_blocks_the_reader() {
         run.expect("passed", "exits with 0");
     }
 }
+
+#[test]
+fn hostname_is_the_container_id_and_changes_only_on_recreate() {
+    let check = "uname -n | grep -Ex '[0-9a-f]{12}'; test $(printenv HOSTNAME) = $(uname -n); \
+                 test $(cat /etc/hostname) = $(uname -n); : >/etc/hosts; getent ahostsv4 $(uname -n)";
+    let phases = [
+        script("write", &format!("{check}; touch /data/$(uname -n)")),
+        step("restart"),
+        script("same", "test -e /data/$(uname -n)"),
+        step("recreate"),
+        script("new", &format!("{check}; test ! -e /data/$(uname -n); test -e /data/*")),
+    ];
+    expect("passed", "hostname", "volumes: [/data]", &phases);
+}

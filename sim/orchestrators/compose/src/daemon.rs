@@ -12,6 +12,7 @@ mod command;
 mod container;
 mod health;
 mod hooks;
+mod identity;
 mod namespace;
 mod states;
 mod up;
@@ -26,6 +27,7 @@ use squall_container::HostManager;
 use squall_container::hosts::{
     HostConfig, HostId, NetworkAttachment, ResolverOptions, SharedDirectory,
 };
+use squall_fault::SeededRandom;
 use squall_host::Mutex;
 use squall_record::{Event, Pod};
 use tokio::sync::watch;
@@ -64,6 +66,8 @@ struct ComposeState {
     recorded: BTreeMap<String, Pod>,
     /// The state of the Docker API, if a container mounts its socket.
     events: Option<EventLog>,
+    /// The source of container ids.
+    ids: SeededRandom,
 }
 
 /// Timing parameters of the emulated Docker daemon.
@@ -75,6 +79,8 @@ pub struct DaemonTiming {
     pub process_start: (Duration, Duration),
     /// Seed for the start delays.
     pub seed: u64,
+    /// Seed for the container ids.
+    pub id_seed: u64,
 }
 
 impl DaemonTiming {
@@ -85,6 +91,7 @@ impl DaemonTiming {
             startup_timeout,
             process_start: (Duration::from_millis(350), Duration::from_millis(770)),
             seed,
+            id_seed: seed,
         }
     }
 }
@@ -135,9 +142,10 @@ impl Compose {
         }
         let mut docker_host = None;
         let mut members = Vec::new();
+        let mut ids = SeededRandom::new(daemon.id_seed, "container ids");
         for container in &plan.containers {
             let host = add_host(&*manager, container, &members, &mut docker_host);
-            members.push(SupervisedContainer::new(container.clone(), host, &daemon));
+            members.push(SupervisedContainer::new(container.clone(), host, &daemon, &mut ids));
         }
         let events = plan.uses_docker_api().then(|| EventLog::new(daemon.seed));
         let (changed, _) = watch::channel(0);
@@ -151,6 +159,7 @@ impl Compose {
                     members,
                     recorded: BTreeMap::new(),
                     events,
+                    ids,
                 }),
                 changed,
             }),

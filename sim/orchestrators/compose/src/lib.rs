@@ -16,6 +16,8 @@
 //! - A container's process starts after 0.45 to 0.87 s, regardless of concurrent starts.
 //! - The Docker daemon never fails. Its API is read-only and has no logs, statistics, images or volumes.
 //! - A container has one IPv4 address, on all its networks.
+//! - Without `hostname:`, an emulator or a Rust service has its container's name as its host name, and
+//!   keeps it on `recreate`. Only a real program gets the container's id.
 //! - When the owner of a shared network namespace stops, the other processes in it are killed.
 //!   Docker keeps them running without a network.
 

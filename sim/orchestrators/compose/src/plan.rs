@@ -146,8 +146,10 @@ impl ServicePlan {
     /// Loads the program for the container with this name.
     fn load_program(&self, name: &str) -> Result<(ProcessSpec, Program), Diagnostics> {
         let mut process = self.launch.clone();
-        let hostname = self.hostname.as_deref().unwrap_or(name);
-        process.env.entry("HOSTNAME".to_owned()).or_insert_with(|| hostname.to_owned());
+        if !self.has_generated_hostname() {
+            let hostname = self.hostname.as_deref().unwrap_or(name);
+            process.env.entry("HOSTNAME".to_owned()).or_insert_with(|| hostname.to_owned());
+        }
         let program = self.load.load(&process).map_err(|Diagnostics(list)| {
             let list = list.into_iter();
             Diagnostics(
@@ -155,6 +157,12 @@ impl ServicePlan {
             )
         })?;
         Ok((process, program))
+    }
+
+    /// Returns true if the daemon chooses the host name when it creates a container. Emulators and
+    /// Rust services are loaded before the run, so they use the container's name instead.
+    pub(crate) fn has_generated_hostname(&self) -> bool {
+        self.hostname.is_none() && self.implementation.is_real()
     }
 
     /// Returns the stop signal that the Compose file or the image sets, if any.
@@ -175,7 +183,7 @@ pub struct ContainerPlan {
     /// The replica number, starting at 1.
     pub number: u32,
     pub service: Arc<ServicePlan>,
-    /// The result of `gethostname(2)` in the container.
+    /// The name of the simulated host: `hostname`, or the container name.
     pub hostname: String,
     pub address: Ipv4Addr,
     /// All DNS names that resolve to the container while it runs.
@@ -394,7 +402,6 @@ impl ComposePlan {
                 format!("{name}: the subnet of the network `{network}` has no free address");
             Diagnostic::at(service.origin.clone(), message)
         })?;
-        // Docker defaults to the container id. The name is more readable.
         let hostname = service.hostname.clone().unwrap_or_else(|| name.clone());
         let (launch, loaded) = service.load_program(&name)?;
         let mut names = Vec::new();

@@ -523,6 +523,8 @@ pub struct PodIdentity {
     pub uid: String,
     /// The result of `gethostname(2)` in the pod.
     pub hostname: String,
+    /// The name of the governing Service, which qualifies the host name.
+    pub subdomain: Option<String>,
     pub address: Ipv4Addr,
     pub node: String,
     pub node_address: Ipv4Addr,

@@ -8,6 +8,7 @@ use std::time::Duration;
 use squall_container::limits::ExpansionBudget;
 use squall_container::notes::with_default_origin;
 use squall_container::{images, scripts};
+use squall_host::container::ContainerSettings;
 use squall_host::launch::MountedFile;
 use squall_host::{Diagnostic, Diagnostics, Files, ProcessSpec, Program};
 
@@ -59,6 +60,7 @@ impl PodContainer {
             }
         };
         let deployed = self.deployed.as_ref();
+        let subdomain = pod.subdomain.as_ref().filter(|name| !name.is_empty());
         let launch = ProcessSpec {
             image: deployed.map(|deployed| deployed.files.clone()),
             working_dir: match deployed {
@@ -72,7 +74,12 @@ impl PodContainer {
             // Without an image, the container's user already owns its volumes.
             writable_volumes: deployed.map_or(Vec::new(), |_| self.access.writable_volumes.clone()),
             executable_mounts: self.access.executable_mounts.clone(),
-            container: self.access.container.clone(),
+            container: ContainerSettings {
+                hostname: Some(pod.hostname.clone()),
+                domain_name: subdomain
+                    .map(|name| format!("{name}.{}.svc.cluster.local", pod.namespace)),
+                ..self.access.container.clone()
+            },
             args,
             env,
             files: Files::mounted(files).covering(self.covered.clone()),

@@ -249,8 +249,10 @@ fn run_plan(
         let startup_timeout = scenario.system.startup_timeout;
         let system: Arc<dyn SystemUnderTest> = match cluster {
             PlannedSystem::Compose(plan) => {
-                let compose =
-                    Compose::new(plan, platform.clone(), DaemonTiming::new(startup_timeout, seed));
+                // A warm start continues with the containers of the first startup.
+                let id_seed = if warm.is_some() { warm::SEED } else { seed };
+                let daemon = DaemonTiming { id_seed, ..DaemonTiming::new(startup_timeout, seed) };
+                let compose = Compose::new(plan, platform.clone(), daemon);
                 docker_api::start(&platform, &compose);
                 Arc::new(ComposeSystem::new(compose, warm, times))
             }

@@ -29,6 +29,9 @@ use crate::platform::{NameResolution, SimulatedPlatform};
 use crate::programs::with_versions;
 use crate::{A_DAY, ContainerExec};
 
+/// The seed of the first startup.
+pub(crate) const SEED: u64 = 0;
+
 /// How long the system runs before its files are saved for a warm start. Services need this time to
 /// initialize their databases.
 const SETTLE: Duration = Duration::from_secs(10);
@@ -85,10 +88,11 @@ fn boot(
     let (plan, root) = (plan.clone(), root.to_owned());
     let outcome = squall_engine::run(config, async move |control| {
         let (journal, names) = (Arc::new(Journal::new()), NameResolution::default());
-        let platform = SimulatedPlatform::new(control.clone(), exec, journal, cpu, names, 0);
+        let platform = SimulatedPlatform::new(control.clone(), exec, journal, cpu, names, SEED);
         let words = crate::command_words::from_compose(&plan);
         let platform = Arc::new(platform.with_sdk(has_sdk).with_command_words(words));
-        let compose = Compose::new(plan, platform.clone(), DaemonTiming::new(startup_timeout, 0));
+        let compose =
+            Compose::new(plan, platform.clone(), DaemonTiming::new(startup_timeout, SEED));
         crate::docker_api::start(&platform, &compose);
         compose.up().await?;
         sleep(SETTLE).await;

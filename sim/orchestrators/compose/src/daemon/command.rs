@@ -96,11 +96,7 @@ impl Compose {
         self.mark_dependents(target);
         self.stop(target).await?;
         for host in self.hosts(target)? {
-            if let Some(member) = self.inner.lock().member_mut(host) {
-                member.recreations += 1;
-                let kept = &member.container.service.kept_directories;
-                self.inner.manager.reset_disk(host, kept);
-            }
+            self.inner.replace_container(host);
             self.inner.start_manually(host).await?;
         }
         self.restart_dependents(target).await
@@ -203,7 +199,9 @@ impl Compose {
                     &state.members,
                     &mut state.docker_host,
                 );
-                state.members.push(SupervisedContainer::new(container, host, &self.inner.daemon));
+                let member =
+                    SupervisedContainer::new(container, host, &self.inner.daemon, &mut state.ids);
+                state.members.push(member);
                 to_start.push(host);
             }
             (to_start, removed)
@@ -237,6 +235,16 @@ impl Compose {
 }
 
 impl ComposeSupervisor {
+    /// Replaces a stopped container with a new one that has the same volumes.
+    fn replace_container(&self, host: HostId) {
+        let mut state = self.lock();
+        let state = &mut *state;
+        if let Some(member) = state.members.iter_mut().find(|member| member.host == host) {
+            member.assign_id(&mut state.ids);
+            self.manager.reset_disk(host, &member.container.service.kept_directories);
+        }
+    }
+
     /// Marks a container as manually stopped and cancels a pending restart. Returns true if the
     /// container is still up.
     fn mark_manually_stopped(&self, host: HostId) -> bool {

@@ -54,8 +54,8 @@ pub(super) struct SupervisedContainer {
     /// Whether the container was paused after its last successful healthcheck. Docker reports it as
     /// unhealthy.
     pub(super) was_paused: bool,
-    /// The number of times that the container was recreated.
-    pub(super) recreations: u32,
+    /// Docker's id of the container; see [`super::identity`].
+    pub(super) id: String,
     pub(super) started_at: Option<Instant>,
     pub(super) monitor: Option<AbortHandle>,
     /// The process's last output before a nonzero exit.
@@ -72,10 +72,15 @@ pub(super) struct SupervisedContainer {
 }
 
 impl SupervisedContainer {
-    pub(super) fn new(container: ContainerPlan, host: HostId, daemon: &DaemonTiming) -> Self {
+    pub(super) fn new(
+        container: ContainerPlan,
+        host: HostId,
+        daemon: &DaemonTiming,
+        ids: &mut SeededRandom,
+    ) -> Self {
         // Avoid the container name as a label: its project prefix may depend on the directory name.
         let label = format!("{}-{}", container.service.name, container.number);
-        Self {
+        let mut member = Self {
             random: SeededRandom::new(daemon.seed, &label),
             healthcheck_shift: Some(
                 SeededRandom::new(daemon.seed, &format!("healthcheck of {label}")).unit(),
@@ -93,14 +98,16 @@ impl SupervisedContainer {
             is_detached: false,
             is_restart_pending: false,
             was_paused: false,
-            recreations: 0,
+            id: String::new(),
             started_at: None,
             monitor: None,
             last_output: String::new(),
             generation: 0,
             recorded: None,
             backoff: Duration::ZERO,
-        }
+        };
+        member.assign_id(ids);
+        member
     }
 
     pub(super) fn status(&self) -> ContainerStatus {
@@ -246,7 +253,8 @@ impl ComposeSupervisor {
     /// Starts the process of a container whose network is up.
     fn run(self: &Arc<Self>, host: HostId) {
         let mut state = self.lock();
-        let Some(member) = state.member_mut(host) else {
+        let spec = state.member(host).map(|member| state.process_spec(member));
+        let (Some(spec), Some(member)) = (spec, state.member_mut(host)) else {
             return;
         };
         member.generation += 1;
@@ -263,7 +271,7 @@ impl ComposeSupervisor {
             let inside = format!("/tmpfs/{generation}{directory}");
             self.manager.bind(host, directory, host, &inside);
         }
-        self.manager.start(host, &container.loaded, &container.launch);
+        self.manager.start(host, &container.loaded, &spec);
         self.report_detached(&state, host);
         drop(state);
         self.start_monitor(host);

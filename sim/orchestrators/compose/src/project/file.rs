@@ -76,6 +76,7 @@ mappings! {
         depends_on: NamedEntries<Dependency>,
         deploy: Deploy,
         dns: SingleOrMany<Located<String>>,
+        domainname: Option<Located<String>>,
         entrypoint: Option<Located<CommandWords>>,
         env_file: SingleOrMany<Located<Either<String, EnvFile>>>,
         environment: NamedEntries<VariableValue>,
@@ -124,7 +125,7 @@ mappings! {
         x_squall: Option<Extension>,
         // These keys configure the kernel, the Docker daemon or other tools.
         .. blkio_config cgroup cgroup_parent cpu_count cpu_percent cpu_period cpu_quota cpu_rt_period
-        cpu_rt_runtime cpu_shares cpuset credential_spec device_cgroup_rules devices dns_opt dns_search domainname gpus
+        cpu_rt_runtime cpu_shares cpuset credential_spec device_cgroup_rules devices dns_opt dns_search gpus
         isolation mac_address mem_reservation mem_swappiness memswap_limit oom_kill_disable
         oom_score_adj privileged runtime security_opt storage_opt userns_mode uts
         annotations: Irrelevant attach: Irrelevant develop: Irrelevant logging: Irrelevant platform: Irrelevant

@@ -16,6 +16,10 @@ impl ServiceReader<'_> {
     pub(super) fn runtime_settings(&mut self, own: &file::Service) -> RuntimeSettings {
         let mut container = ContainerSettings { has_dockerenv: true, ..Default::default() };
         let mut keys = Vec::new();
+        if let Some(name) = own.domainname.as_ref().filter(|name| !name.value.is_empty()) {
+            container.domain_name = Some(name.value.clone());
+            keys.push(self.at(name.line, "domainname"));
+        }
         if let Some(size) = own.shm_size.as_ref().filter(|size| size.value.0 > 0) {
             container.set_shm_size(Some(size.value.0));
             keys.push(self.at(size.line, "shm_size"));

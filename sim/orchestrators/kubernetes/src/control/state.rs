@@ -17,7 +17,7 @@ use super::random::RandomStreams;
 use crate::ClusterParameters;
 use crate::plan::{
     DisruptionBudget, KubePlan, KubeService, NetworkPolicies, PodIdentity, PodTemplate,
-    ResourceRequests,
+    ResourceRequests, WorkloadKind,
 };
 
 pub(super) struct KubeState {
@@ -202,6 +202,10 @@ impl KubeState {
             namespace: pod.namespace.clone(),
             uid: pod.uid.clone(),
             hostname: pod.hostname().to_owned(),
+            subdomain: match &self.owners[pod.owner].workload.kind {
+                WorkloadKind::StatefulSet(set) => Some(set.service.clone()),
+                _ => pod.template.subdomain.clone(),
+            },
             address: pod.address.unwrap_or(Ipv4Addr::UNSPECIFIED),
             node: self.nodes[node].name.clone(),
             node_address: nodes::address(node),

@@ -154,6 +154,7 @@ pub(super) fn first_pod(
     };
     PodIdentity {
         hostname: hostname.unwrap_or(&name).to_owned(),
+        subdomain: None,
         name,
         namespace: namespace.to_owned(),
         uid: String::new(),

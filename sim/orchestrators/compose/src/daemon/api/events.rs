@@ -39,7 +39,6 @@ pub(super) struct ContainerRecord {
     pub(super) created_at: SystemTime,
     pub(super) started_at: Option<SystemTime>,
     pub(super) finished_at: Option<SystemTime>,
-    recreations: u32,
     /// The container's labels, name and image.
     attributes: Value,
 }
@@ -55,7 +54,7 @@ impl ComposeState {
     pub(in crate::daemon) fn publish_events(&mut self) {
         let Some(log) = &mut self.events else { return };
         let is_current = |host: &HostId, record: &ContainerRecord| {
-            self.members.iter().any(|it| it.host == *host && it.recreations == record.recreations)
+            self.members.iter().any(|it| it.host == *host && it.id == record.id)
         };
         let removed = log.records.extract_if(.., |host, record| !is_current(host, record));
         for (_, record) in Vec::from_iter(removed) {
@@ -117,7 +116,7 @@ impl EventLog {
         let now = SystemTime::now();
         let (mut record, is_new) = match self.records.remove(&member.host) {
             Some(record) => (record, false),
-            None => (self.create(plan, member), true),
+            None => (Self::create(plan, member), true),
         };
         let (status, exit_code) = match member.phase {
             ContainerPhase::Running => ("running", 0),
@@ -177,20 +176,19 @@ impl EventLog {
         self.records.insert(member.host, record);
     }
 
-    fn create(&self, plan: &ComposePlan, member: &SupervisedContainer) -> ContainerRecord {
+    fn create(plan: &ComposePlan, member: &SupervisedContainer) -> ContainerRecord {
         let container = &member.container;
         let mut attributes = labels(plan, container);
         attributes["image"] = image(plan, container).into();
         attributes["name"] = container.name.clone().into();
         ContainerRecord {
-            id: self.id(&format!("container {} {}", member.host.0, member.recreations)),
+            id: member.id.clone(),
             status: "created",
             health: None,
             exit_code: 0,
             created_at: SystemTime::now(),
             started_at: None,
             finished_at: None,
-            recreations: member.recreations,
             attributes,
         }
     }

@@ -78,7 +78,7 @@ impl<'a> ApiView<'a> {
         let missing = || ApiError::Docker(404, format!("No such container: {name}"));
         let (member, record) = self.find_container(name).ok_or_else(missing)?;
         let (container, plan) = (&member.container, &self.state.plan);
-        let (service, spec) = (&container.service, &container.launch);
+        let (service, spec) = (&container.service, self.state.process_spec(member));
         let mut state = json!({
             "Status": record.status,
             "Running": !matches!(record.status, "created" | "exited"),
@@ -136,7 +136,7 @@ impl<'a> ApiView<'a> {
             },
             "Mounts": self.mounts(container),
             "Config": {
-                "Hostname": container.hostname,
+                "Hostname": self.state.hostname(member),
                 "User": spec.user.as_deref().unwrap_or_default(),
                 "ExposedPorts": exposed,
                 "Env": spec.env.iter().map(|(name, value)| format!("{name}={value}")).collect_vec(),

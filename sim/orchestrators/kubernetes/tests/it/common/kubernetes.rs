@@ -43,6 +43,7 @@ pub(crate) fn identity(name: &str) -> PodIdentity {
         namespace: "shop".to_owned(),
         uid: "uid".to_owned(),
         hostname: name.to_owned(),
+        subdomain: None,
         address: Ipv4Addr::new(10, 42, 0, 9),
         node: "node-1".to_owned(),
         node_address: Ipv4Addr::new(172, 18, 0, 2),
