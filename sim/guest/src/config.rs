@@ -285,6 +285,11 @@ impl Config {
         };
         let mut config = Self::for_container(&spec, mounts, &accounts, user, &cache.view);
         config.program = program.to_string_lossy().into_owned();
+        if config.container.has_init {
+            // Otherwise the name of pid 1 selects the signal.
+            let name = program.file_name().unwrap_or_default().to_string_lossy();
+            config.stop_signal.get_or_insert(entry::stop_signal(&name));
+        }
         config.cpu_per_request = guest.cpu_per_request.0;
         let processes = guest.processes.unwrap_or(config.limits.processes);
         config.limits =

@@ -3,6 +3,7 @@
 //! network.
 
 mod container_files;
+mod init;
 mod interface;
 mod procfs;
 mod project;
@@ -193,7 +194,11 @@ impl SandboxDirectory<'_> {
         } else {
             redirect_stdin_to_null(&mut plan);
         }
-        reset_and_exec(&mut plan, config, filter);
+        if config.container.has_init {
+            reset_and_exec(&mut plan, &init::install(self.directory, config)?, filter);
+        } else {
+            reset_and_exec(&mut plan, config, filter);
+        }
         Ok(plan)
     }
 

@@ -76,3 +76,10 @@ fn hostname_is_the_container_id_and_changes_only_on_recreate() {
     ];
     expect("passed", "hostname", "volumes: [/data]", &phases);
 }
+
+#[test]
+fn orphans_fill_the_pids_limit_unless_an_init_process_reaps_them() {
+    let phases = [script("orphans", "for i in $(seq 20); do (sleep 0.1 &); sleep 1; done")];
+    expect("failed", "zombies", "pids_limit: 12", &phases);
+    expect("passed", "init", "pids_limit: 12, init: true", &phases);
+}

@@ -1,7 +1,8 @@
 //! Applies `shareProcessNamespace`.
 //!
-//! The pause container is then pid 1, so a signal without a handler terminates a container's
-//! program. That is simulated. Containers still do not see each other's processes.
+//! The pause container is then pid 1, so it reaps orphans, and a signal without a handler terminates
+//! a container's program. An init process in each container has the same effects. Containers still
+//! do not see each other's processes.
 
 use crate::field_path::FieldPath;
 use crate::plan::{FileValue, LifecycleHook, PodContainer, PodTemplate, ProbeCheck};
@@ -21,8 +22,7 @@ pub(super) fn share(template: &mut PodTemplate, place: &FieldPath<'_>) {
             "container {container} uses `{access}`, but simulated containers do not see each other's processes"
         )),
         None => place.note_ignored(
-            "containers do not see each other's processes, orphaned processes are not reaped, and an \
-             emulated shell still ignores SIGTERM",
+            "containers do not see each other's processes, and an emulated shell still ignores SIGTERM",
         ),
     }
 }

@@ -1,0 +1,1 @@
+../../antithesis/c/compile.rs
