@@ -123,6 +123,8 @@
 //! - Each container of a pod has its own `/dev/shm`. Guests have no `/dev/mqueue` and no `CAP_MKNOD`,
 //!   and their `/etc/hosts` is a regular file without IPv6 entries.
 //! - Without root or `newuidmap`, the `uid` and `gid` options of a tmpfs have no effect.
+//! - The kernel delivers data between the ends of a pseudoterminal asynchronously, so a run in which a
+//!   guest waits for such data may not replay.
 
 macro_rules! numbers {
     ($($name:ident)*) => { &[$($crate::sysno::$name),*] };

@@ -106,8 +106,10 @@ impl SandboxDirectory<'_> {
         let mode = Mode::from_raw_mode(0o666);
         rustix::fs::mknodat(CWD, self.urandom_path(), FileType::Fifo, mode, 0)?;
         set_mode(&self.urandom_path(), 0o666)?;
+        fs::create_dir(self.directory.join("dev/pts"))?;
         fs::create_dir(self.directory.join("dev/shm"))?;
         let links = [
+            ("pts/ptmx", "ptmx"),
             ("urandom", "random"),
             ("/proc/self/fd", "fd"),
             ("/proc/self/fd/0", "stdin"),
@@ -221,6 +223,7 @@ impl SandboxDirectory<'_> {
         mount(plan, "mount /proc", "proc", "root/proc", "proc", 0, "");
         sysfs::mount_sysfs(plan, self.directory, resident.config.limits)?;
         bind(plan, "mount /dev", "dev", "root/dev");
+        mount_devpts(plan);
         mount_tmpfs(plan, Path::new(SHM_DIRECTORY), "root/dev/shm", resident.config);
         for node in ["null", "zero", "full", "tty"] {
             let what = format!("mount /dev/{node}");
@@ -436,6 +439,15 @@ fn mount_tmpfs(plan: &mut SpawnPlan, target: &Path, to: &str, config: &Config) {
     let no_exec = if tmpfs.is_executable { 0 } else { libc::MS_NOEXEC };
     let flags = libc::MS_NOSUID | libc::MS_NODEV | no_exec;
     mount(plan, "mount a tmpfs", "tmpfs", to, "tmpfs", flags, &options);
+}
+
+/// Adds a private instance of /dev/pts to the plan. Its pseudo-terminals count towards the local
+/// machine's `kernel.pty.max`.
+fn mount_devpts(plan: &mut SpawnPlan) {
+    let tty_group = if geteuid().is_root() { ",gid=5" } else { "" };
+    let options = format!("newinstance,ptmxmode=0666,mode=0620,max=256{tty_group}");
+    let flags = libc::MS_NOSUID | libc::MS_NOEXEC;
+    mount(plan, "mount /dev/pts", "devpts", "root/dev/pts", "devpts", flags, &options);
 }
 
 /// Adds the creation of a mount point to the plan, for a file system that exists only in the child.

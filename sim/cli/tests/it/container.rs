@@ -83,3 +83,8 @@ fn orphans_fill_the_pids_limit_unless_an_init_process_reaps_them() {
     expect("failed", "zombies", "pids_limit: 12", &phases);
     expect("passed", "init", "pids_limit: 12, init: true", &phases);
 }
+
+#[test]
+fn pseudo_terminal_can_be_opened() {
+    expect("passed", "pty", "", &[script("open", "exec 3<>/dev/ptmx; test -c /dev/pts/0")]);
+}

@@ -88,7 +88,7 @@ fn parse_mount(line: &str) -> Option<Mount<'_>> {
     };
     let kind = match file_system.split(' ').next()? {
         _ if path == "/sys" => "sysfs",
-        kind @ ("overlay" | "proc" | "tmpfs") => kind,
+        kind @ ("devpts" | "overlay" | "proc" | "tmpfs") => kind,
         "devtmpfs" => "tmpfs",
         _ => "ext4",
     };
