@@ -224,6 +224,17 @@ pub(super) const CHECKS: &[Check] = &[
         command: "sim/report/tests/page/run.sh; services/apps/splitdim/tests/page/run.sh",
     },
     Check {
+        name: "container",
+        summary: "A process observes the same container as on Docker, except for listed differences",
+        tier: Tier::Nightly,
+        needs: &[&[SQUALL, ROOT, PYTHON], DOCKER],
+        timeout: Duration::from_mins(15),
+        command: "
+            unset SQUALL_ENGINES SQUALL_PULL
+            docker image inspect debian:bookworm-slim >/dev/null || docker pull debian:bookworm-slim
+            tests/real/container/compare.py",
+    },
+    Check {
         name: "docker",
         summary: "Every fault can be injected on Docker, and the main reference scenario passes there",
         tier: Tier::Nightly,
