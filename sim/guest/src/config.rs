@@ -62,8 +62,6 @@ pub struct Config {
     pub(crate) writable_volumes: Vec<PathBuf>,
     /// Mount points whose files have mode 0755, such as a ConfigMap with that `defaultMode`.
     pub(crate) executable_mounts: Vec<PathBuf>,
-    /// Whether signals reach the program as if an init process forwarded them (`init: true`).
-    pub(crate) has_init: bool,
     /// The paths at which the simulated Docker socket is mounted.
     pub(crate) docker_sockets: Vec<PathBuf>,
     /// The command id for the Antithesis SDK variables, or `None` for a guest without the SDK.

@@ -74,7 +74,6 @@ impl Config {
             volumes,
             writable_volumes: spec.writable_volumes.iter().map(PathBuf::from).collect(),
             executable_mounts: spec.executable_mounts.iter().map(PathBuf::from).collect(),
-            has_init: spec.container.has_init,
             docker_sockets: spec.docker_sockets.iter().map(PathBuf::from).collect(),
             sdk_command_id: spec.has_sdk.then_some(0),
         };

@@ -69,6 +69,7 @@ pub(crate) fn uncharged_cpu_time(sandbox: &Sandbox) -> Duration {
 fn run_batch(sandbox: &mut Sandbox, cx: &mut Context<'_>) -> BatchResult {
     let _uncopied = crate::fork_lock::block_forks();
     sandbox.clock.sync_with_host();
+    sandbox.limits.expire_runtime_setups(sandbox.clock.now_ns);
     sandbox.files.check_disk_fault(&sandbox.host, &sandbox.processes);
     update_observation(sandbox);
     sandbox.files.report_unapplied_power_losses(&sandbox.host);

@@ -125,6 +125,9 @@
 //! - Without root or `newuidmap`, the `uid` and `gid` options of a tmpfs have no effect.
 //! - The kernel delivers data between the ends of a pseudoterminal asynchronously, so a run in which a
 //!   guest waits for such data may not replay.
+//! - In a container with a `pids_limit`, a health check or another command starts after an assumed 20 to
+//!   120 ms, during which it uses six pids. The delay counts towards its timeout. The command starts
+//!   even if fewer pids are free, whereas on Docker it fails.
 
 macro_rules! numbers {
     ($($name:ident)*) => { &[$($crate::sysno::$name),*] };

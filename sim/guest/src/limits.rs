@@ -15,12 +15,18 @@ use crate::settings::GuestLimits;
 use kernel_buffers::BUFFERS_PER_CHECK;
 use memory::MemoryAccount;
 
+/// The threads that runc has in the container's pids cgroup before it executes a command, in
+/// addition to the command's own. Measured with runc 1.1.
+const RUNTIME_THREADS: usize = 5;
+
 pub(crate) struct Limits {
     settings: GuestLimits,
     memory: MemoryAccount,
     /// How many more pipes and Unix sockets can be created before their contents are measured.
     buffers_until_check: usize,
     next_disk_check_ns: u64,
+    /// For each command that the container runtime is starting, the end of its setup.
+    runtime_setups_ns: Vec<u64>,
 }
 
 /// Returns the hint on how to raise a limit.
@@ -36,8 +42,18 @@ impl Limits {
         scheduler: &Scheduler<C>,
         processes: &Processes,
     ) -> bool {
-        scheduler.live_threads().len() + processes.zombie_count()
+        let runtime_threads = self.runtime_setups_ns.len() * RUNTIME_THREADS;
+        scheduler.live_threads().len() + processes.zombie_count() + runtime_threads
             >= self.settings.processes as usize
+    }
+
+    /// Counts the container runtime's threads towards the process limit until this time.
+    pub(crate) fn add_runtime_setup(&mut self, until_ns: u64) {
+        self.runtime_setups_ns.push(until_ns);
+    }
+
+    pub(crate) fn expire_runtime_setups(&mut self, now_ns: u64) {
+        self.runtime_setups_ns.retain(|until_ns| *until_ns > now_ns);
     }
 
     /// `pid` is the first process, which has not run yet.
@@ -47,6 +63,7 @@ impl Limits {
             memory: MemoryAccount::new(config, pid),
             buffers_until_check: BUFFERS_PER_CHECK,
             next_disk_check_ns: 0,
+            runtime_setups_ns: Vec::new(),
         }
     }
 
@@ -66,6 +83,8 @@ impl Limits {
 
     pub(crate) fn process_limit_warning(&self) -> String {
         let (most, raise) = (self.settings.processes, raise_limit_hint("processes"));
-        format!("this container has reached its limit of {most} processes and threads; {raise}")
+        format!(
+            "this container has reached its limit of {most} processes and threads; {raise}, or raise its `pids_limit`"
+        )
     }
 }

@@ -35,8 +35,6 @@ pub(crate) struct Processes {
     last_status: i32,
     /// The signal that terminated that process, until its exit has been handled.
     last_signal: Option<i32>,
-    /// See [`crate::Config::has_init`].
-    has_init: bool,
 }
 
 pub(crate) struct GuestProcess {
@@ -64,10 +62,6 @@ pub(crate) struct GuestProcess {
 }
 
 impl Processes {
-    pub(crate) fn new(has_init: bool) -> Self {
-        Self { has_init, ..Self::default() }
-    }
-
     pub(crate) fn add(&mut self, pid: i32, parent: Option<ProcessId>) -> ProcessId {
         let own = rustix::process::Pid::from_raw(pid);
         let pidfd = own.and_then(|pid| {
@@ -106,7 +100,7 @@ impl Processes {
     pub(crate) fn is_fatal_signal(&self, process: ProcessId, signal: i32) -> bool {
         let process = &self.table[process];
         let action = process.actions.get(signal as usize).map_or(0, |action| action.0);
-        let reaches = process.inner_pid != 1 || self.has_init || FAULT_SIGNALS.contains(&signal);
+        let reaches = process.inner_pid != 1 || FAULT_SIGNALS.contains(&signal);
         signal != 0
             && !NON_FATAL_SIGNALS.contains(&signal)
             && action == libc::SIG_DFL as u64

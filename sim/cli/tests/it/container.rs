@@ -88,3 +88,12 @@ fn orphans_fill_the_pids_limit_unless_an_init_process_reaps_them() {
 fn pseudo_terminal_can_be_opened() {
     expect("passed", "pty", "", &[script("open", "exec 3<>/dev/ptmx; test -c /dev/pts/0")]);
 }
+
+#[test]
+fn starting_health_check_counts_towards_the_pids_limit() {
+    let forks = "set +x; for i in $(seq 60); do sleep 0.01; done";
+    let check = "healthcheck: {test: [CMD, sleep, '0'], interval: 100ms}";
+    let phases = [script("fork", forks)];
+    expect("failed", "runtime-threads", &format!("pids_limit: 8, {check}"), &phases);
+    expect("passed", "runtime-room", &format!("pids_limit: 16, {check}"), &phases);
+}

@@ -39,7 +39,12 @@ fn start_command(sandbox: &mut Sandbox, container: &Config, (command, sender): C
         Ok((outputs, spawn_process(sandbox, plan, config.user, command.id)?))
     });
     match started {
-        Ok((outputs, process)) => sandbox.output.add_command(process, outputs, sender),
+        Ok((outputs, process)) => {
+            if config.container.pids_limit.is_some() {
+                sandbox.charge_runtime_setup(process);
+            }
+            sandbox.output.add_command(process, outputs, sender);
+        }
         Err(error) => drop(sender.send(Err(error))), // the caller may be gone
     }
 }

@@ -72,7 +72,7 @@ pub(crate) fn start(
         clock,
         sockets: GuestSockets::new(host.net.clone(), address, &store.directory, poller.clone())?,
         files: Files::new(config, host, store),
-        processes: Processes::new(config.has_init),
+        processes: Processes::default(),
         scheduler: Scheduler::new(host.clone(), poller.clone(), handle.search_effort, &mut random),
         poller,
         watchdog: Watchdog::new()?,

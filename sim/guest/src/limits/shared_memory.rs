@@ -35,6 +35,12 @@ impl Limits {
             root.ok().and_then(|root| path.ancestors().find_map(|it| root.mount_ids(it, true)));
         ids.is_some_and(|(device, _)| mounts.contains_key(&device))
     }
+
+    /// Returns true if an `f_fsid` from statfs(2) is that of a tmpfs mount of the container.
+    pub(crate) fn is_tmpfs_id(&self, id: u64) -> bool {
+        let mut mounts = self.memory.shared.mounts.values();
+        id != 0 && mounts.any(|root| fstatvfs(root).is_ok_and(|stat| stat.f_fsid == id))
+    }
 }
 
 impl SharedMemory {

@@ -44,6 +44,9 @@ const COSTS_NS: [u64; 9] =
 const NATIVE_MAX_KB: u64 = 100_000;
 /// A thread waits once it has been charged this much, which limits the number of waits.
 const WAIT_MIN_NS: u64 = 5_000_000;
+/// The assumed range of the time that runc needs to start a command. It is several times longer on
+/// a busy machine.
+const RUNTIME_SETUP_NS: (u64, u64) = (20_000_000, 120_000_000);
 /// Maximum number of files that are charged per process.
 const FILES_MAX: usize = 50_000;
 
@@ -98,6 +101,15 @@ impl Sandbox {
             (options, self.clock.now_ns, fixed_ns);
         startup.processes[0].is_main = true;
         startup.debts_ns.insert(0, fixed_ns);
+    }
+
+    /// Delays a new command by the setup of the container runtime, whose threads use pids meanwhile.
+    pub(crate) fn charge_runtime_setup(&mut self, process: ProcessId) {
+        let setup_ns = self.random.between(RUNTIME_SETUP_NS.0, RUNTIME_SETUP_NS.1);
+        self.limits.add_runtime_setup(self.clock.now_ns + setup_ns);
+        for thread in self.scheduler.threads_of(process) {
+            *self.startup.debts_ns.entry(thread).or_default() += setup_ns;
+        }
     }
 
     /// Charges a thread for the program that it has just executed.

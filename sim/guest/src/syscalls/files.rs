@@ -206,7 +206,8 @@ pub(super) fn file_path(sandbox: &Sandbox, thread: ThreadId, call: &Syscall) -> 
     on_disk(directory.join(name))
 }
 
-/// Handles `statfs` with fixed values, because real free space and tmpfs IDs vary between runs.
+/// Handles `statfs` with fixed values, because real free space and tmpfs IDs vary between runs. The
+/// container's tmpfs mounts have their real size and free space.
 pub(super) fn statfs(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> SyscallResult {
     const SIZE_BYTES: u64 = 1 << 36;
     const FILES: u64 = 1 << 22;
@@ -218,9 +219,11 @@ pub(super) fn statfs(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) ->
         }
         let tid = sandbox.scheduler[thread].tid;
         // struct statfs: f_type, f_bsize, f_blocks, f_bfree, f_bavail, f_files, f_ffree, f_fsid.
-        let [_, block_bytes, blocks, _, available] = tracee::read_words(tid, place);
+        let [_, block_bytes, blocks, _, available, _, _, id] = tracee::read_words(tid, place);
         let all = if blocks == 0 { 0 } else { SIZE_BYTES / block_bytes.max(1) };
         let free = if available == 0 { 0 } else { all / 2 };
+        let (all, free) =
+            if sandbox.limits.is_tmpfs_id(id) { (blocks, available) } else { (all, free) };
         let shown = [all, free, free, FILES, FILES / 2, 0];
         tracee::write_words(tid, place + 2 * 8, &shown);
         tracee::write_words(tid, place, magic.as_slice());
