@@ -246,6 +246,33 @@ pub(super) const CHECKS: &[Check] = &[
             "$SQUALL" run scenarios/postgres-compose/kill-follower.yaml --on docker"#,
     },
     Check {
+        name: "cpython",
+        summary: "CPython's tests of sockets, threads, processes and files pass in a guest as on Docker",
+        tier: Tier::Nightly,
+        needs: &[&[SQUALL, PYTHON, Debian("/etc/services", "netbase"), CPYTHON_TESTS], DOCKER],
+        timeout: Duration::from_mins(30),
+        command: "/usr/bin/python3 -B tests/real/conformance/run.py cpython",
+    },
+    Check {
+        name: "libuv",
+        summary: "libuv's tests pass in a guest as on Docker",
+        tier: Tier::Nightly,
+        needs: &[
+            &[SQUALL, PYTHON, CC, Debian("cmake", "cmake"), Debian("dpkg-source", "dpkg-dev")],
+            DOCKER,
+        ],
+        timeout: Duration::from_mins(30),
+        command: "/usr/bin/python3 -B tests/real/conformance/run.py libuv",
+    },
+    Check {
+        name: "ltp",
+        summary: "Syscall tests of the Linux Test Project pass in a guest as on Docker",
+        tier: Tier::Nightly,
+        needs: &[&[SQUALL, PYTHON, LTP], DOCKER],
+        timeout: Duration::from_mins(30),
+        command: "/usr/bin/python3 -B tests/real/conformance/run.py ltp",
+    },
+    Check {
         name: "packages",
         summary: "The crates, the release archive and the GitHub action can be installed",
         tier: Tier::Nightly,
@@ -421,10 +448,16 @@ pub(super) const CHECKS: &[Check] = &[
 ];
 
 const ROOT: Need = Condition { what: "root", probe: r#"[ "$(id -u)" = 0 ]"# };
+const LTP: Need = Condition {
+    what: "the Linux Test Project in $LTPROOT or /opt/ltp",
+    probe: r#"test -d "${LTPROOT:-/opt/ltp}/testcases/bin""#,
+};
 
 const BUSYBOX: Need = Debian("/bin/busybox", "busybox-static");
 const CC: Need = Debian("cc", "gcc");
 const COMPOSE: Need = Conda("docker-compose", "docker-compose>=5.3");
+const CPYTHON_TESTS: Need =
+    Debian("/usr/lib/python3.11/test/test_os.py", "libpython3.11-testsuite");
 const CURL: Need = Debian("curl", "curl");
 const ETCD: Need = Debian("etcd", "etcd-server");
 const FLASK: Need = Python("flask", "python3-flask");
