@@ -52,8 +52,8 @@ impl Engine {
         let is_lost = outcome == PacketOutcome::Lost;
         let is_undelivered = is_lost || !self.hosts[to].is_online();
         let (flags, has_data) = match &packet.body {
-            PacketBody::Arp(_) => (TcpFlags::default(), false),
-            PacketBody::Udp(_) => (TcpFlags::default(), true),
+            PacketBody::Arp(_) | PacketBody::PortUnreachable => (TcpFlags::default(), false),
+            PacketBody::Udp { .. } => (TcpFlags::default(), true),
             PacketBody::Tcp(segment) => (segment.flags, !segment.data.is_empty()),
         };
         if is_undelivered {

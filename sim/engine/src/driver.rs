@@ -10,7 +10,7 @@ use std::time::Duration;
 use futures::future::BoxFuture;
 use squall_host::net::{
     DriverListener, DriverStream, DriverUdp, KeepaliveSettings, ListedSocket, Net, NetDriver,
-    TcpListener, TcpStream, UdpSocket,
+    TcpListener, TcpStream, UdpOptions, UdpSocket,
 };
 use squall_host::{Mutex, dns};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
@@ -59,7 +59,11 @@ impl NetDriver for SimulatedNet {
     }
 
     fn udp(&self, address: SocketAddr) -> io::Result<UdpSocket> {
-        let (id, local) = self.lock_kernel().udp(address)?;
+        self.udp_with_options(address, UdpOptions::default())
+    }
+
+    fn udp_with_options(&self, address: SocketAddr, options: UdpOptions) -> io::Result<UdpSocket> {
+        let (id, local) = self.lock_kernel().udp(address, options)?;
         let socket = self.open(id);
         Ok(UdpSocket::from_driver(Bound { socket, local }))
     }
@@ -304,6 +308,10 @@ impl DriverUdp for Bound {
     ) -> Poll<io::Result<SocketAddr>> {
         let Socket { kernel, id } = &self.socket;
         kernel.lock().poll_recv_from(*id, cx, buf)
+    }
+
+    fn set_peer(&self, peer: Option<SocketAddr>) {
+        self.socket.kernel.lock().set_udp_peer(self.socket.id, peer);
     }
 
     fn local_addr(&self) -> io::Result<SocketAddr> {

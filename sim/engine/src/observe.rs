@@ -86,6 +86,8 @@ pub enum PacketKind {
     /// A TCP ACK without data.
     Ack,
     Datagram,
+    /// The ICMP error for a datagram to a closed port.
+    PortUnreachable,
     ArpRequest,
     /// An ARP reply.
     ArpReply,
@@ -111,7 +113,8 @@ impl<'a> From<&'a Packet> for TracedPacket<'a> {
                 };
                 (kind, segment.sequence, segment.sent_ns, &segment.data)
             }
-            PacketBody::Udp(data) => (PacketKind::Datagram, 0, 0, data),
+            PacketBody::Udp { data, .. } => (PacketKind::Datagram, 0, 0, data),
+            PacketBody::PortUnreachable => (PacketKind::PortUnreachable, 0, 0, &[]),
             PacketBody::Arp(ArpOperation::Request) => (PacketKind::ArpRequest, 0, 0, &[]),
             PacketBody::Arp(ArpOperation::Reply) => (PacketKind::ArpReply, 0, 0, &[]),
         };

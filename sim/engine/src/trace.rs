@@ -136,7 +136,8 @@ fn packet_hash(packet: &Packet) -> u64 {
             let data = if segment.data.is_empty() { 0 } else { xxh3_64(&segment.data) };
             ports ^ numbers ^ flags ^ data
         }
-        PacketBody::Udp(data) => ports ^ xxh3_64(data),
+        PacketBody::Udp { data, .. } => ports ^ xxh3_64(data),
+        PacketBody::PortUnreachable => ports,
         PacketBody::Arp(ArpOperation::Request) => S,
         PacketBody::Arp(ArpOperation::Reply) => S + 1,
     }

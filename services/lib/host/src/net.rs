@@ -49,6 +49,14 @@ pub trait NetDriver: Send + Sync + 'static {
     ///
     /// See [`Net::udp`].
     fn udp(&self, address: SocketAddr) -> io::Result<UdpSocket>;
+    /// Binds a UDP socket that may share its port. The default implementation ignores the options.
+    ///
+    /// # Errors
+    ///
+    /// See [`Net::udp`].
+    fn udp_with_options(&self, address: SocketAddr, _options: UdpOptions) -> io::Result<UdpSocket> {
+        self.udp(address)
+    }
     /// Resolves a name like `getaddrinfo`. Returns addresses in the order in which to try them.
     ///
     /// # Errors
@@ -64,6 +72,26 @@ pub trait NetDriver: Send + Sync + 'static {
     /// See [`Net::tcp_sockets`]. Empty by default; on a real host, use `ss`.
     fn tcp_sockets(&self) -> Vec<ListedSocket> {
         Vec::new()
+    }
+}
+
+/// The properties of a UDP socket that determine whether others can bind its port.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct UdpOptions {
+    /// `SO_REUSEADDR`: the newest socket receives the datagrams.
+    pub reuses_address: bool,
+    /// `SO_REUSEPORT`: datagrams are distributed by their source.
+    pub reuses_port: bool,
+    /// Whether the address represents an IPv6 address, which does not conflict with IPv4 ones.
+    pub is_ipv6_only: bool,
+}
+
+impl UdpOptions {
+    /// Returns true if two sockets may bind the same port.
+    pub fn may_share_port(self, other: Self) -> bool {
+        (self.reuses_address && other.reuses_address)
+            || (self.reuses_port && other.reuses_port)
+            || self.is_ipv6_only != other.is_ipv6_only
     }
 }
 
@@ -193,6 +221,19 @@ impl Net {
     /// Fails if the port is in use or the address is not local.
     pub fn udp(&self, address: SocketAddr) -> io::Result<UdpSocket> {
         self.0.udp(address)
+    }
+
+    /// Like [`Net::udp`], for a socket that may share its port. Only the simulator supports that.
+    ///
+    /// # Errors
+    ///
+    /// Fails like [`Net::udp`].
+    pub fn udp_with_options(
+        &self,
+        address: SocketAddr,
+        options: UdpOptions,
+    ) -> io::Result<UdpSocket> {
+        self.0.udp_with_options(address, options)
     }
 
     /// Resolves `name` to a non-empty list of addresses, like `getaddrinfo`. An IP literal resolves
@@ -501,6 +542,8 @@ pub trait DriverUdp: Send + Sync + 'static {
         cx: &mut Context<'_>,
         buf: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<SocketAddr>>;
+    /// See [`UdpSocket::set_peer`]. The default implementation does nothing.
+    fn set_peer(&self, _peer: Option<SocketAddr>) {}
     /// Returns the local address (`getsockname`).
     ///
     /// # Errors
@@ -538,6 +581,15 @@ impl UdpSocket {
             std::future::poll_fn(|cx| on!(&self.0, socket => socket.poll_recv_from(cx, &mut buf)))
                 .await?;
         Ok((buf.filled().len(), from))
+    }
+
+    /// Connects or disconnects a simulated socket. While connected, it receives only from `peer`,
+    /// and [`UdpSocket::recv_from`] fails once after the peer has refused a datagram. A real socket
+    /// is not affected.
+    pub fn set_peer(&self, peer: Option<SocketAddr>) {
+        if let Kind::Driver(socket) = &self.0 {
+            socket.set_peer(peer);
+        }
     }
 
     /// Returns the bound address.

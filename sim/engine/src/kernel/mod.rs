@@ -10,6 +10,7 @@ mod port_history;
 pub(crate) mod ports;
 mod process;
 mod redirect;
+mod udp;
 mod wheel;
 mod wire;
 
@@ -18,7 +19,6 @@ use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::task::Waker;
 
-use bytes::Bytes;
 use rustc_hash::FxHashMap;
 use slab::Slab;
 
@@ -31,6 +31,7 @@ use packet::Packet;
 pub use port_history::WrongPort;
 use ports::EPHEMERAL;
 use squall_fault::SeededRandom;
+use udp::{DatagramSocket, UdpTable};
 
 /// A socket's slot in the socket table, plus a serial number that is never reused on this host.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -97,7 +98,7 @@ impl Default for SocketPair {
 /// Socket slots by address pair. Never iterated, so the order does not matter.
 type ConnectionTable = FxHashMap<SocketPair, usize>;
 
-/// Listeners or UDP sockets by their addresses.
+/// Listeners by their addresses.
 type BoundSockets = BTreeMap<(u16, IpAddr), SocketId>;
 
 /// Returns the socket bound to `at`, or else to the wildcard address with the same port.
@@ -126,21 +127,12 @@ struct ListeningSocket {
 }
 
 #[derive(Debug)]
-struct DatagramSocket {
-    id: SocketId,
-    local: SocketAddr,
-    queue: VecDeque<(SocketAddr, Bytes)>,
-    queued: usize,
-    waker: Option<Waker>,
-}
-
-#[derive(Debug)]
 pub(crate) struct Kernel {
     pub(crate) addresses: Vec<IpAddr>,
     sockets: Slab<KernelSocket>,
     connections: ConnectionTable,
     listeners: BoundSockets,
-    udp: BoundSockets,
+    udp: UdpTable,
     neighbours: BTreeMap<IpAddr, NeighbourEntry>,
     /// Published ports and virtual addresses, each with its real destinations.
     routes: Vec<(SocketAddr, Vec<SocketAddr>)>,
@@ -169,7 +161,7 @@ impl Kernel {
             sockets: Slab::new(),
             connections: FxHashMap::default(),
             listeners: BTreeMap::new(),
-            udp: BTreeMap::new(),
+            udp: UdpTable::default(),
             neighbours: BTreeMap::new(),
             routes: Vec::new(),
             former_routes: BTreeMap::new(),
@@ -200,7 +192,7 @@ impl Kernel {
         self.sockets.clear();
         self.connections.clear();
         self.listeners.clear();
-        self.udp.clear();
+        self.udp = UdpTable::default();
         self.neighbours.clear();
         self.segments_max.clear();
         self.redirects = redirect::PortRedirects::default();

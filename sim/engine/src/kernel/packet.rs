@@ -1,5 +1,5 @@
-//! The packets exchanged between hosts: TCP segments, UDP datagrams and ARP. They are typed values,
-//! not encoded bytes.
+//! The packets exchanged between hosts: TCP segments, UDP datagrams, ICMP errors and ARP. They are
+//! typed values, not encoded bytes.
 
 use std::fmt;
 use std::net::{IpAddr, SocketAddr};
@@ -21,7 +21,14 @@ pub(crate) struct Packet {
 #[derive(Clone, Debug)]
 pub(crate) enum PacketBody {
     Tcp(TcpSegment),
-    Udp(Bytes),
+    Udp {
+        data: Bytes,
+        /// Whether the sender is connected to the target. Otherwise it would ignore an ICMP error,
+        /// so none is sent.
+        is_connected: bool,
+    },
+    /// An ICMP error, with the addresses of the rejected datagram reversed.
+    PortUnreachable,
     Arp(ArpOperation),
 }
 
@@ -105,7 +112,8 @@ impl fmt::Display for Packet {
                 write!(f, " seq {} ack {}", segment.sequence, segment.acknowledged)?;
                 write!(f, " win {} len {}", segment.window, segment.data.len())
             }
-            PacketBody::Udp(data) => write!(f, "udp {source} > {target} len {}", data.len()),
+            PacketBody::Udp { data, .. } => write!(f, "udp {source} > {target} len {}", data.len()),
+            PacketBody::PortUnreachable => write!(f, "icmp {source} > {target} port unreachable"),
             PacketBody::Arp(ArpOperation::Request) => {
                 write!(f, "arp who-has {} tell {}", target.ip(), source.ip())
             }

@@ -3,7 +3,7 @@
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
-use super::{BoundSockets, Kernel, SocketPair};
+use super::{Kernel, SocketPair};
 use crate::errno;
 
 /// The default `ip_local_port_range`.
@@ -42,19 +42,23 @@ impl Kernel {
         own.copied().ok_or_else(|| errno(libc::ENETUNREACH))
     }
 
-    /// Returns the address to bind for `local`, avoiding conflicts with `others`, the bound sockets
-    /// of the same protocol. Port 0 selects a free port.
-    pub(super) fn bind(&self, local: SocketAddr, others: &BoundSockets) -> io::Result<SocketAddr> {
+    /// Returns true if binding the address `new` conflicts with a socket on `bound` and the same
+    /// port.
+    pub(super) fn overlaps(&self, new: IpAddr, bound: IpAddr) -> bool {
         let any = IpAddr::from(Ipv4Addr::UNSPECIFIED);
+        let is_own = bound == Ipv4Addr::LOCALHOST || self.addresses.contains(&bound);
+        bound == new || bound == any || (new == any && is_own)
+    }
+
+    /// Returns the address to bind for `local`. Port 0 selects a port that is not taken.
+    pub(super) fn bind(
+        &self,
+        local: SocketAddr,
+        is_taken: impl Fn(u16) -> bool,
+    ) -> io::Result<SocketAddr> {
         if !local.ip().is_unspecified() && !self.is_local(local.ip()) {
             return Err(errno(libc::EADDRNOTAVAIL));
         }
-        let is_taken = |port| {
-            let is_taken = |ip| others.contains_key(&(port, ip));
-            let own = self.addresses.iter().copied();
-            let mut all = own.chain([IpAddr::from(Ipv4Addr::LOCALHOST)]);
-            is_taken(local.ip()) || is_taken(any) || (local.ip() == any && all.any(is_taken))
-        };
         // Bound ports differ from one bind to the next, as on Linux.
         let span = u64::from(EPHEMERAL.end() - EPHEMERAL.start());
         let first = EPHEMERAL.start() + (self.next_serial.wrapping_mul(7_919) % span) as u16;

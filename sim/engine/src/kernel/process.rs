@@ -2,17 +2,14 @@
 
 use std::collections::VecDeque;
 use std::io;
-use std::net::SocketAddr;
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::task::{Context, Poll};
 
-use bytes::Bytes;
 use squall_host::net::ListedSocket;
-use tokio::io::ReadBuf;
 
-use super::packet::{Packet, PacketBody};
 use super::{
-    DatagramSocket, Kernel, KernelSocket, ListeningSocket, SocketId, SocketPair, StackOutput,
-    TcpConnection, TcpState,
+    Kernel, KernelSocket, ListeningSocket, SocketId, SocketPair, StackOutput, TcpConnection,
+    TcpState,
 };
 use crate::errno;
 use crate::observe::SocketOperation;
@@ -23,7 +20,12 @@ impl Kernel {
         local: SocketAddr,
         backlog: u32,
     ) -> io::Result<(SocketId, SocketAddr)> {
-        let local = self.bind(local, &self.listeners)?;
+        let is_taken = |port| {
+            let bound = self.listeners.range((port, IpAddr::from(Ipv4Addr::UNSPECIFIED))..);
+            let mut bound = bound.take_while(|((other, _), _)| *other == port);
+            bound.any(|((_, ip), _)| self.overlaps(local.ip(), *ip))
+        };
+        let local = self.bind(local, is_taken)?;
         let id = self.next_id()?;
         let listener = ListeningSocket {
             id,
@@ -101,71 +103,6 @@ impl Kernel {
         }
     }
 
-    pub(crate) fn udp(&mut self, local: SocketAddr) -> io::Result<(SocketId, SocketAddr)> {
-        let local = self.bind(local, &self.udp)?;
-        let id = self.next_id()?;
-        let socket = DatagramSocket { id, local, queue: VecDeque::new(), queued: 0, waker: None };
-        self.sockets.insert(KernelSocket::Udp(socket));
-        self.udp.insert((local.port(), local.ip()), id);
-        Ok((id, local))
-    }
-
-    pub(crate) fn send_to(
-        &mut self,
-        id: SocketId,
-        data: &[u8],
-        target: SocketAddr,
-    ) -> io::Result<usize> {
-        self.update_time();
-        let Some(KernelSocket::Udp(socket)) = self.sockets.get(id.slot) else {
-            return Err(errno(libc::EBADF));
-        };
-        let mut source = socket.local;
-        let target = self.route(target)?;
-        if source.ip().is_unspecified() {
-            source.set_ip(self.source_for(target)?);
-        }
-        let body = PacketBody::Udp(Bytes::copy_from_slice(data));
-        self.io.record_call(SocketPair(source, target), SocketOperation::Write);
-        self.io.packets.push(Packet { source, target, body });
-        Ok(data.len())
-    }
-
-    pub(crate) fn poll_recv_from(
-        &mut self,
-        id: SocketId,
-        cx: &Context<'_>,
-        buf: &mut ReadBuf<'_>,
-    ) -> Poll<io::Result<SocketAddr>> {
-        let Some(KernelSocket::Udp(socket)) = self.sockets.get_mut(id.slot) else {
-            return Poll::Ready(Err(errno(libc::EBADF)));
-        };
-        match socket.queue.pop_front() {
-            Some((from, data)) => {
-                socket.queued -= data.len();
-                let mut local = socket.local;
-                if local.ip().is_unspecified()
-                    && let Some(own) = self.addresses.first()
-                {
-                    local.set_ip(*own);
-                }
-                self.io.record_call(SocketPair(local, from), SocketOperation::Read);
-                buf.put_slice(&data[..data.len().min(buf.remaining())]);
-                // A response from a route's destination appears to come from the routed address.
-                let shown = self
-                    .routes
-                    .iter()
-                    .find(|(_, to)| to.contains(&from))
-                    .map_or(from, |(shown, _)| *shown);
-                Poll::Ready(Ok(shown))
-            }
-            None => {
-                socket.waker = Some(cx.waker().clone());
-                Poll::Pending
-            }
-        }
-    }
-
     /// Closes a socket of any type.
     pub(crate) fn close(&mut self, id: SocketId) {
         self.update_time();
@@ -174,10 +111,7 @@ impl Kernel {
                 connection.close(&mut self.io);
                 self.reap(id);
             }
-            Some(KernelSocket::Udp(socket)) if socket.id == id => {
-                self.udp.remove(&(socket.local.port(), socket.local.ip()));
-                self.sockets.remove(id.slot);
-            }
+            Some(KernelSocket::Udp(socket)) if socket.id == id => self.close_udp(id),
             Some(KernelSocket::Listener(listener)) if listener.id == id => {
                 self.listeners.remove(&(listener.local.port(), listener.local.ip()));
                 let was_listening = self.is_listening(id);

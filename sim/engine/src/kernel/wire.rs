@@ -3,8 +3,6 @@
 
 use std::net::{IpAddr, SocketAddr};
 
-use bytes::Bytes;
-
 use super::neighbour::{self, NeighbourActions};
 use super::packet::{ArpOperation, Packet, PacketBody, SEGMENT_HEADERS, TcpFlags, TcpSegment};
 use super::{
@@ -12,8 +10,6 @@ use super::{
     StackOutput, TcpConnection, TcpState, find_bound,
 };
 
-/// Size in bytes of a UDP receive buffer (`rmem_default`). Datagrams that do not fit are dropped.
-const UDP_QUEUE_MAX: usize = 212_992;
 /// The smallest MSS that a path MTU can force: the payload of the minimum IPv4 MTU (68 bytes).
 const SEGMENT_MIN: u16 = 16;
 
@@ -24,7 +20,12 @@ impl Kernel {
             PacketBody::Tcp(segment) => {
                 self.deliver_segment(packet.source, packet.target, &segment)
             }
-            PacketBody::Udp(data) => self.deliver_datagram(packet.source, packet.target, data),
+            PacketBody::Udp { data, is_connected } => {
+                self.deliver_datagram(packet.source, packet.target, data, is_connected)
+            }
+            PacketBody::PortUnreachable => {
+                self.deliver_port_unreachable(packet.source, packet.target)
+            }
             PacketBody::Arp(arp) => self.deliver_arp(packet.source.ip(), packet.target.ip(), arp),
         }
     }
@@ -121,17 +122,6 @@ impl Kernel {
             listener.pending = listener.pending.saturating_sub(1);
             listener.ready.push_back(id);
             self.io.wakers.extend(listener.waker.take());
-        }
-    }
-
-    fn deliver_datagram(&mut self, source: SocketAddr, target: SocketAddr, data: Bytes) {
-        if let Some(id) = find_bound(&self.udp, target)
-            && let Some(KernelSocket::Udp(socket)) = self.sockets.get_mut(id.slot)
-            && socket.queued + data.len() <= UDP_QUEUE_MAX
-        {
-            socket.queued += data.len();
-            socket.queue.push_back((source, data));
-            self.io.wakers.extend(socket.waker.take());
         }
     }
 

@@ -73,7 +73,9 @@ impl LinkChannel {
                 return PacketOutcome::Arrives { at_ns };
             }
             PacketBody::Tcp(segment) => (segment.bytes(), false),
-            PacketBody::Udp(data) => (IP_HEADER + 8 + data.len() as u64, true),
+            PacketBody::Udp { data, .. } => (IP_HEADER + 8 + data.len() as u64, true),
+            // The error quotes the IP and UDP headers of the datagram.
+            PacketBody::PortUnreachable => (2 * (IP_HEADER + 8), true),
         };
         self.packets.fetch_add(1, Ordering::Relaxed);
         let mtu = self.link.mtu.max(MTU_MIN);

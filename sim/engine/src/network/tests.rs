@@ -22,7 +22,8 @@ const HEADERS: usize = 28;
 
 fn datagram(length: usize) -> Packet {
     let address: SocketAddr = "10.0.0.1:1".parse().unwrap();
-    Packet { source: address, target: address, body: PacketBody::Udp(Bytes::from(vec![0; length])) }
+    let body = PacketBody::Udp { data: Bytes::from(vec![0; length]), is_connected: false };
+    Packet { source: address, target: address, body }
 }
 
 fn network(link: Link) -> NetworkLinks {

@@ -16,7 +16,7 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use squall_engine::SeededRandom;
 use squall_host::net::{
-    DriverUdp, ListedSocket, Net, NetDriver, TcpListener, TcpStream, UdpSocket,
+    DriverUdp, ListedSocket, Net, NetDriver, TcpListener, TcpStream, UdpOptions, UdpSocket,
 };
 use squall_host::output::StandardOutput;
 use squall_host::{Host, Mutex};
@@ -109,7 +109,11 @@ impl NetDriver for PolicyNet {
     }
 
     fn udp(&self, address: SocketAddr) -> io::Result<UdpSocket> {
-        let (socket, sender) = (self.net.udp(address)?, self.sender.clone());
+        self.udp_with_options(address, UdpOptions::default())
+    }
+
+    fn udp_with_options(&self, address: SocketAddr, options: UdpOptions) -> io::Result<UdpSocket> {
+        let (socket, sender) = (self.net.udp_with_options(address, options)?, self.sender.clone());
         Ok(UdpSocket::from_driver(PolicyUdp { socket, sender, peers: Mutex::default() }))
     }
 
@@ -179,6 +183,10 @@ impl DriverUdp for PolicyUdp {
         }
         peers.insert(from);
         Poll::Ready(Ok(from))
+    }
+
+    fn set_peer(&self, peer: Option<SocketAddr>) {
+        self.socket.set_peer(peer);
     }
 
     fn local_addr(&self) -> io::Result<SocketAddr> {

@@ -97,7 +97,7 @@ fn visible_packets(exchange: &TracedExchange, until_us: u64) -> Vec<(&CapturedPa
             PacketKind::ArpRequest => count(PacketKind::Syn) == 0,
             PacketKind::Syn | PacketKind::SynAck => is_hard,
             PacketKind::Data => is_new_speaker || is_lost || is_repeated,
-            PacketKind::Datagram => true,
+            PacketKind::Datagram | PacketKind::PortUnreachable => true,
             PacketKind::Fin | PacketKind::Reset => {
                 !is_answered && Some(packet.source) != exchange.caller
             }
@@ -119,6 +119,7 @@ fn packet_label(packet: &CapturedPacket, asked: &Name) -> String {
         (None, PacketKind::SynAck) => "SYN ACK".to_owned(),
         (None, PacketKind::Fin) => "FIN".to_owned(),
         (None, PacketKind::Reset) => "RST".to_owned(),
+        (None, PacketKind::PortUnreachable) => "ICMP port unreachable".to_owned(),
         (None, PacketKind::ArpRequest) => format!("ARP who-has {asked}"),
         (None, _) => String::new(),
     }
