@@ -10,7 +10,7 @@ use std::time::Duration;
 use futures::future::BoxFuture;
 use squall_host::net::{
     DriverListener, DriverStream, DriverUdp, KeepaliveSettings, ListedSocket, Net, NetDriver,
-    TcpListener, TcpStream, UdpOptions, UdpSocket,
+    PendingConnection, TcpListener, TcpStream, UdpOptions, UdpSocket,
 };
 use squall_host::{Mutex, dns};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
@@ -47,15 +47,18 @@ impl NetDriver for SimulatedNet {
 
     fn connect(&self, address: SocketAddr) -> BoxFuture<'static, io::Result<TcpStream>> {
         let driver = self.clone();
+        let any = SocketAddr::new(Ipv4Addr::UNSPECIFIED.into(), 0);
         Box::pin(async move {
-            let id = driver.lock_kernel().connect(address)?;
-            let socket = driver.open(id);
-            let connected = |cx: &mut Context<'_>| {
-                socket.poll(|connection, io| connection.poll_connected(cx, io))
-            };
-            std::future::poll_fn(connected).await?;
-            Ok(TcpStream::from_driver(socket))
+            let (id, _) = driver.lock_kernel().connect(any, address)?;
+            driver.open(id).connected().await
         })
+    }
+
+    fn start_connection(&self, local: SocketAddr, remote: SocketAddr) -> PendingConnection {
+        let started = self.lock_kernel().connect(local, remote);
+        let local = started.as_ref().map_or(local, |(_, local)| *local);
+        let socket = started.map(|(id, _)| self.open(id));
+        PendingConnection { local, stream: Box::pin(async move { socket?.connected().await }) }
     }
 
     fn udp(&self, address: SocketAddr) -> io::Result<UdpSocket> {
@@ -173,6 +176,13 @@ impl Drop for Socket {
 }
 
 impl Socket {
+    /// Waits for the handshake of an outgoing connection.
+    async fn connected(self) -> io::Result<TcpStream> {
+        std::future::poll_fn(|cx| self.poll(|connection, io| connection.poll_connected(cx, io)))
+            .await?;
+        Ok(TcpStream::from_driver(self))
+    }
+
     /// Runs `f` on the connection. Fails with `ECONNRESET` if the kernel lost the connection in a
     /// power loss.
     fn with<R>(&self, f: impl FnOnce(&mut TcpConnection, &mut StackOutput) -> R) -> io::Result<R> {

@@ -43,6 +43,10 @@ pub trait NetDriver: Send + Sync + 'static {
     ///
     /// Returns the operating system's error: refused, unreachable or timed out.
     fn connect(&self, address: SocketAddr) -> BoxFuture<'static, io::Result<TcpStream>>;
+    /// See [`Net::start_connection`]. The default implementation ignores `local`.
+    fn start_connection(&self, local: SocketAddr, remote: SocketAddr) -> PendingConnection {
+        PendingConnection { local, stream: self.connect(remote) }
+    }
     /// Binds a UDP socket.
     ///
     /// # Errors
@@ -73,6 +77,14 @@ pub trait NetDriver: Send + Sync + 'static {
     fn tcp_sockets(&self) -> Vec<ListedSocket> {
         Vec::new()
     }
+}
+
+/// A TCP connection whose handshake has started.
+pub struct PendingConnection {
+    /// The local address. The port is 0 if it is not known yet.
+    pub local: SocketAddr,
+    /// Completes like [`Net::connect`].
+    pub stream: BoxFuture<'static, io::Result<TcpStream>>,
 }
 
 /// The properties of a UDP socket that determine whether others can bind its port.
@@ -187,6 +199,12 @@ impl Net {
     /// Fails if the connection is refused, the address is unreachable or the kernel times out.
     pub async fn connect(&self, address: SocketAddr) -> io::Result<TcpStream> {
         self.0.connect(address).await
+    }
+
+    /// Starts a TCP connection from `local`, like `bind` and a non-blocking `connect`. The address
+    /// and the port of `local` may be unspecified. Only the simulator applies them.
+    pub fn start_connection(&self, local: SocketAddr, remote: SocketAddr) -> PendingConnection {
+        self.0.start_connection(local, remote)
     }
 
     /// Resolves `name` and tries its addresses in order until one accepts.

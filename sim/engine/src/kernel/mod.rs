@@ -95,7 +95,7 @@ impl Default for SocketPair {
     }
 }
 
-/// Socket slots by address pair. Never iterated, so the order does not matter.
+/// Socket slots by address pair. Nothing depends on its order.
 type ConnectionTable = FxHashMap<SocketPair, usize>;
 
 /// Listeners by their addresses.

@@ -3,7 +3,7 @@
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
-use super::{Kernel, SocketPair};
+use super::{Kernel, SocketPair, find_bound};
 use crate::errno;
 
 /// The default `ip_local_port_range`.
@@ -77,7 +77,9 @@ impl Kernel {
     ) -> io::Result<SocketAddr> {
         let is_free = |port: &u16| {
             let local = SocketAddr::new(source, *port);
-            !self.connections.contains_key(&SocketPair(local, remote))
+            let is_reserved =
+                find_bound(&self.listeners, local).is_some_and(|id| !self.is_listening(id));
+            !is_reserved && !self.connections.contains_key(&SocketPair(local, remote))
         };
         let port = ports_from(self.next_port).find(is_free);
         let port = port.ok_or_else(|| errno(libc::EADDRNOTAVAIL))?;

@@ -20,10 +20,13 @@ impl Kernel {
         local: SocketAddr,
         backlog: u32,
     ) -> io::Result<(SocketId, SocketAddr)> {
+        // A socket that is only bound may connect later, so it avoids the ports of connections.
+        let avoids_connections = backlog == 0 && local.port() == 0;
         let is_taken = |port| {
             let bound = self.listeners.range((port, IpAddr::from(Ipv4Addr::UNSPECIFIED))..);
             let mut bound = bound.take_while(|((other, _), _)| *other == port);
             bound.any(|((_, ip), _)| self.overlaps(local.ip(), *ip))
+                || avoids_connections && self.connections.keys().any(|ends| ends.0.port() == port)
         };
         let local = self.bind(local, is_taken)?;
         let id = self.next_id()?;
@@ -75,16 +78,32 @@ impl Kernel {
         }
     }
 
-    pub(crate) fn connect(&mut self, target: SocketAddr) -> io::Result<SocketId> {
+    /// Starts a connection from `local`, whose address and port may be unspecified. Returns it with
+    /// its local address.
+    pub(crate) fn connect(
+        &mut self,
+        mut local: SocketAddr,
+        target: SocketAddr,
+    ) -> io::Result<(SocketId, SocketAddr)> {
         self.update_time();
         let remote = self.route(target)?;
-        let source = self.source_for(remote)?;
-        let local = self.free_port(source, remote)?;
+        // A route may lead from a loopback address to another host.
+        if local.ip().is_unspecified() || local.ip().is_loopback() && !self.is_local(remote.ip()) {
+            local.set_ip(self.source_for(remote)?);
+        }
+        if local.port() == 0 {
+            local = self.free_port(local.ip(), remote)?;
+        } else {
+            self.evict_time_wait(SocketPair(local, remote));
+            if self.connections.contains_key(&SocketPair(local, remote)) {
+                return Err(errno(libc::EADDRNOTAVAIL));
+            }
+        }
         let id = self.next_id()?;
         let mut connection = TcpConnection::connect(id, SocketPair(local, remote), &mut self.io);
         connection.requested_peer = Some(target);
         self.add(connection);
-        Ok(id)
+        Ok((id, local))
     }
 
     /// Runs `f` on a connection. Returns `None` if the kernel's state was wiped after the

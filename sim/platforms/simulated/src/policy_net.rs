@@ -16,7 +16,8 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use squall_engine::SeededRandom;
 use squall_host::net::{
-    DriverUdp, ListedSocket, Net, NetDriver, TcpListener, TcpStream, UdpOptions, UdpSocket,
+    DriverUdp, ListedSocket, Net, NetDriver, PendingConnection, TcpListener, TcpStream, UdpOptions,
+    UdpSocket,
 };
 use squall_host::output::StandardOutput;
 use squall_host::{Host, Mutex};
@@ -100,12 +101,18 @@ impl NetDriver for PolicyNet {
     fn connect(&self, address: SocketAddr) -> BoxFuture<'static, io::Result<TcpStream>> {
         let (net, sender) = (self.net.clone(), self.sender.clone());
         Box::pin(async move {
-            if let Some(address) = sender.route(address, false) {
-                return net.connect(address).await;
+            match sender.route(address, false) {
+                Some(address) => net.connect(address).await,
+                None => time_out().await,
             }
-            sleep(CONNECT_TIMEOUT).await;
-            Err(io::Error::from_raw_os_error(libc::ETIMEDOUT))
         })
+    }
+
+    fn start_connection(&self, local: SocketAddr, remote: SocketAddr) -> PendingConnection {
+        match self.sender.route(remote, false) {
+            Some(remote) => self.net.start_connection(local, remote),
+            None => PendingConnection { local, stream: Box::pin(time_out()) },
+        }
     }
 
     fn udp(&self, address: SocketAddr) -> io::Result<UdpSocket> {
@@ -147,6 +154,12 @@ impl NetDriver for PolicyNet {
     fn tcp_sockets(&self) -> Vec<ListedSocket> {
         self.net.tcp_sockets()
     }
+}
+
+/// Completes like a connection attempt whose packets are dropped.
+async fn time_out() -> io::Result<TcpStream> {
+    sleep(CONNECT_TIMEOUT).await;
+    Err(io::Error::from_raw_os_error(libc::ETIMEDOUT))
 }
 
 struct PolicyUdp {
