@@ -8,6 +8,7 @@
 //! send buffer with padding. A listener is readable because we write one byte per pending
 //! connection.
 
+mod bind;
 mod events;
 pub(crate) mod interface;
 mod listen;
@@ -16,29 +17,29 @@ pub(crate) mod options;
 mod relay;
 mod rendezvous;
 pub(crate) mod route;
+pub(crate) mod udp;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, SocketAddrV4};
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 use std::path::Path;
-use std::pin::pin;
 use std::sync::Arc;
-use std::task::{Context, Poll, Waker};
+use std::task::{Context, Waker};
 
 use futures::future::BoxFuture;
 use rustix::event::epoll::EventFlags;
 use rustix::fs::{FileType, Stat};
 use rustix::net::RecvFlags;
-use squall_host::net::{ListedSocket, Net, TcpListener, TcpStream, UdpSocket};
+use squall_host::net::{Net, PendingConnection, TcpListener, TcpStream};
 
 use crate::poller::Poller;
 pub(crate) use crate::poller::SocketId;
 use events::ReadySockets;
-use listen::bind_listener;
 use options::OptionValues;
 use relay::StreamRelay;
 use rendezvous::SocketRendezvous;
+use udp::UdpState;
 
 /// The IPv4 address that represents `::1`, which must be distinct from `127.0.0.1`.
 pub(crate) const LOCALHOST_V6: Ipv4Addr = Ipv4Addr::new(127, 0, 0, 6);
@@ -48,7 +49,10 @@ const FAILED_MAX: usize = 1_024;
 
 pub(crate) struct GuestSocket {
     pub(crate) state: SocketState,
+    /// The address on the simulated host.
     pub(crate) local: SocketAddrV4,
+    /// The IP address that the guest passed to `bind`.
+    bound_ip: Ipv4Addr,
     pub(crate) peer: Option<SocketAddrV4>,
     /// The pending error, which `SO_ERROR` returns once.
     pub(crate) errno: i32,
@@ -64,12 +68,12 @@ pub(crate) struct GuestSocket {
 
 impl GuestSocket {
     pub(crate) fn is_udp(&self) -> bool {
-        matches!(self.state, SocketState::Udp { .. })
+        matches!(self.state, SocketState::Udp(_))
     }
 
     /// Returns true if the socket preserves message boundaries.
     fn has_datagrams(&self) -> bool {
-        matches!(self.state, SocketState::Udp { .. } | SocketState::Route(_))
+        matches!(self.state, SocketState::Udp(_) | SocketState::Route(_))
     }
 
     /// Returns true if a read must consume our state along with the kernel's, or return an error
@@ -77,10 +81,18 @@ impl GuestSocket {
     fn needs_read_emulation(&self) -> bool {
         match &self.state {
             SocketState::Listening { backlog, .. } => !backlog.is_empty(),
-            SocketState::Udp { senders, .. } => !senders.is_empty(),
+            SocketState::Udp(udp) => udp.first().is_some() || self.errno != 0,
             SocketState::Failed(_) => ![0, libc::EPIPE].contains(&self.errno),
             _ => false,
         }
+    }
+
+    /// Returns and clears the pending error. `theirs` is the guest's end.
+    pub(crate) fn take_error(&mut self, theirs: &OwnedFd) -> Option<i32> {
+        let errno = Some(std::mem::take(&mut self.errno)).filter(|errno| *errno != 0)?;
+        let _ = rustix::net::sockopt::socket_error(theirs); // clears that of the Unix socket
+        self.update_readiness(theirs);
+        Some(errno)
     }
 
     /// Returns the peer address while the socket is connected.
@@ -108,23 +120,12 @@ pub(crate) enum SocketState {
         theirs: OwnedFd,
     },
     Open(StreamRelay),
-    Udp {
-        socket: Option<UdpSocket>,
-        /// Source addresses of the datagrams that the guest has not read yet.
-        senders: VecDeque<SocketAddrV4>,
-    },
+    Udp(UdpState),
     /// An rtnetlink(7) socket with this port ID. We emulate the kernel side.
     Route(u32),
     /// A failed connection whose fd the guest may still hold.
     Failed(ReconnectBehavior),
     Closed,
-}
-
-impl SocketState {
-    /// Returns the state of an unbound UDP socket.
-    pub(crate) fn udp() -> Self {
-        Self::Udp { socket: None, senders: VecDeque::new() }
-    }
 }
 
 /// What the next `connect` on a failed socket does.
@@ -152,9 +153,6 @@ pub(crate) struct GuestSockets {
     emulated_reads: BTreeSet<SocketId>,
     buffer: Vec<u8>,
 }
-
-/// Maximum UDP payload of an IPv4 packet, in bytes.
-const DATAGRAM_MAX: usize = 65_507;
 
 pub(crate) fn errno(error: &io::Error) -> i32 {
     error.raw_os_error().unwrap_or(libc::EIO)
@@ -223,7 +221,7 @@ impl GuestSockets {
     }
 
     /// Returns a socket by ID, or EBADF.
-    fn get_or_ebadf(&mut self, id: SocketId) -> Result<&mut GuestSocket, i32> {
+    pub(crate) fn get_or_ebadf(&mut self, id: SocketId) -> Result<&mut GuestSocket, i32> {
         self.get(id).ok_or(libc::EBADF)
     }
 
@@ -279,6 +277,7 @@ impl GuestSockets {
         let socket = GuestSocket {
             state,
             local: ANY,
+            bound_ip: Ipv4Addr::UNSPECIFIED,
             peer: None,
             errno: 0,
             options: OptionValues::default(),
@@ -306,127 +305,31 @@ impl GuestSockets {
         Ok(())
     }
 
-    /// Binds a socket. The address is reserved immediately, before `listen`.
-    pub(crate) fn bind(
-        &mut self,
-        id: SocketId,
-        theirs: &OwnedFd,
-        mut address: SocketAddrV4,
-    ) -> Result<(), i32> {
-        const IPV6_ONLY: options::OptionName = (libc::IPPROTO_IPV6, libc::IPV6_V6ONLY);
-        let own = self.get_or_ebadf(id)?;
-        if address.ip().is_unspecified() && own.options.is_set(IPV6_ONLY) {
-            address.set_ip(LOCALHOST_V6); // `::1` is the only IPv6 address
-        }
-        if own.local.port() != 0 {
-            return Err(libc::EINVAL); // already bound
-        }
-        // Pair it now, so that we notice when it is closed.
-        self.pair(id, theirs).map_err(|error| errno(&error))?;
-        let taken = self.retry_if_addr_in_use(|own| own.take_address(id, address));
-        if taken == Err(libc::EADDRINUSE) && self.may_share(id, address) {
-            self.get_or_ebadf(id)?.local = address;
-            return Ok(());
-        }
-        taken
-    }
-
-    /// Runs `take`. On EADDRINUSE, processes pending closes and tries once more.
-    fn retry_if_addr_in_use<T>(
-        &mut self,
-        take: impl Fn(&mut Self) -> Result<T, i32>,
-    ) -> Result<T, i32> {
-        match take(self) {
-            Err(libc::EADDRINUSE) => {
-                self.process_closes();
-                take(self)
-            }
-            taken => taken,
-        }
-    }
-
     fn process_closes(&mut self) {
         self.ready.poll();
         self.relay_all(&mut Context::from_waker(Waker::noop()));
     }
 
-    fn take_address(&mut self, id: SocketId, address: SocketAddrV4) -> Result<(), i32> {
-        let net = self.net.clone();
-        let socket = self.get_or_ebadf(id)?;
-        let local = match &mut socket.state {
-            SocketState::New(bound) => {
-                // Without SO_REUSEADDR or SO_REUSEPORT, a connection occupies its port until
-                // TIME_WAIT ends.
-                let minds = !socket.options.reuses_address() && !socket.options.shares_port();
-                let (ip, port) = (IpAddr::from(*address.ip()), address.port());
-                let has_it = |other: &ListedSocket| {
-                    let is_here = ip.is_unspecified() || other.local.ip() == ip;
-                    other.remote.is_some() && other.local.port() == port && is_here
-                };
-                if minds && net.tcp_sockets().iter().any(has_it) {
-                    return Err(libc::EADDRINUSE);
-                }
-                let (listener, local) = bind_listener(address, |address| net.bind(address))?;
-                *bound = Some(listener);
-                Ok(local.into())
-            }
-            SocketState::Udp { socket, .. } => {
-                let open =
-                    |address: SocketAddrV4| net.udp(address.into()).map_err(|error| errno(&error));
-                match open(address) {
-                    // On Linux the port would be free for IPv6, as in [`bind_listener`].
-                    Err(libc::EADDRINUSE) if *address.ip() == LOCALHOST_V6 => {
-                        *socket = Some(open(SocketAddrV4::new(LOCALHOST_V6, 0))?);
-                        Ok(address.into())
-                    }
-                    udp => socket.insert(udp?).local_addr(),
-                }
-            }
-            _ => return Err(libc::EINVAL),
-        };
-        socket.local = local.map_or(address, v4);
-        self.ready.mark_ready(id); // schedule a poll
-        Ok(())
-    }
-
-    /// Starts a TCP connection. For UDP, only records the peer address.
+    /// Starts a TCP connection.
     pub(crate) fn connect(
         &mut self,
         id: SocketId,
         theirs: OwnedFd,
         peer: SocketAddrV4,
     ) -> Result<(), i32> {
-        let peer = if peer.ip().is_unspecified() {
-            SocketAddrV4::new(Ipv4Addr::LOCALHOST, peer.port())
-        } else {
-            peer
-        };
-        let net = self.net.clone();
-        let own = if peer.ip().is_loopback() { Ipv4Addr::LOCALHOST } else { self.host_address };
-        let socket = self.get_or_ebadf(id)?;
-        socket.peer = Some(peer);
-        socket.local.set_ip(own);
-        if socket.is_udp() {
-            return match socket.local.port() {
-                0 => self.bind_any(id),
-                _ => Ok(()),
-            };
+        let peer = self.destination(id, peer)?;
+        let is_remote = !peer.ip().is_loopback() && *peer.ip() != self.host_address;
+        if is_remote && self.get_or_ebadf(id)?.bound_ip.is_loopback() {
+            return Err(libc::EINVAL);
         }
         self.pair(id, &theirs).map_err(|error| errno(&error))?;
         rendezvous::make_unwritable(theirs.as_fd());
-        self.get_or_ebadf(id)?.state = SocketState::Connecting {
-            connection: Box::pin(async move { net.connect(peer.into()).await }),
-            theirs,
-        };
+        let socket = self.all.get_mut(&id).ok_or(libc::EBADF)?;
+        let PendingConnection { local, stream } =
+            self.net.start_connection(socket.visible_local().into(), peer.into());
+        (socket.local, socket.peer) = (v4(local), Some(peer));
+        socket.state = SocketState::Connecting { connection: stream, theirs };
         self.ready.mark_ready(id);
-        Ok(())
-    }
-
-    /// Binds a UDP socket to an ephemeral port.
-    fn bind_any(&mut self, id: SocketId) -> Result<(), i32> {
-        let ip = *self.get_or_ebadf(id)?.local.ip();
-        self.take_address(id, ANY)?;
-        self.get_or_ebadf(id)?.local.set_ip(ip);
         Ok(())
     }
 
@@ -456,35 +359,6 @@ impl GuestSockets {
         self.pair(id, theirs).ok()?;
         self.ready.mark_ready(id);
         Some((v4(peer), is_ipv6))
-    }
-
-    pub(crate) fn send_datagram(
-        &mut self,
-        id: SocketId,
-        bytes: &[u8],
-        to: SocketAddrV4,
-    ) -> Result<(), i32> {
-        const BROADCAST: options::OptionName = (libc::SOL_SOCKET, libc::SO_BROADCAST);
-        if bytes.len() > DATAGRAM_MAX {
-            return Err(libc::EMSGSIZE);
-        }
-        if to.port() == 0 {
-            return Err(libc::EINVAL);
-        }
-        if to.ip().is_broadcast() && !self.get_or_ebadf(id)?.options.is_set(BROADCAST) {
-            return Err(libc::EACCES);
-        }
-        if self.get_or_ebadf(id)?.local.port() == 0 {
-            self.bind_any(id)?;
-        }
-        let SocketState::Udp { socket: Some(udp), .. } = &self.get_or_ebadf(id)?.state else {
-            return Err(libc::EINVAL);
-        };
-        let sending = pin!(udp.send_to(bytes, to.into()));
-        match sending.poll(&mut Context::from_waker(Waker::noop())) {
-            Poll::Ready(Err(error)) => Err(errno(&error)),
-            Poll::Ready(Ok(_)) | Poll::Pending => Ok(()), // a full queue drops the datagram
-        }
     }
 
     /// Returns true if the incoming data starts a new request, meaning that the guest has replied
@@ -533,24 +407,23 @@ impl GuestSockets {
             let Some(socket) = self.all.get_mut(&id) else {
                 continue;
             };
-            let datagrams = socket.relay(&mut self.buffer);
+            let requests = socket.relay(&mut self.buffer);
             if let SocketState::Open(exchange) = &mut socket.state {
                 bytes += std::mem::take(&mut exchange.bytes);
             }
             let is_over = match socket.state {
                 SocketState::Closed => true,
-                SocketState::Udp { .. } | SocketState::Route(_) => socket.is_closed_by_guest, // datagrams already written are still sent
+                SocketState::Udp(_) | SocketState::Route(_) => socket.is_closed_by_guest, // datagrams already written are still sent
                 _ => false,
             };
             if socket.needs_read_emulation() {
                 self.emulated_reads.insert(id);
             }
-            let peer = socket.peer;
-            for datagram in datagrams {
-                self.handle_netlink_requests(id, &datagram);
-                if let Some(peer) = peer {
-                    let _ = self.send_datagram(id, &datagram, peer); // UDP may drop datagrams
-                }
+            if socket.is_udp() {
+                self.send_written_datagrams(id);
+            }
+            for request in requests {
+                self.handle_netlink_requests(id, &request);
             }
             if is_over {
                 self.forget(id);

@@ -14,6 +14,7 @@
 //! | `wait` | `read`, `accept`, `poll`, `select`, `epoll_wait` |
 //! | `fast_path` | reads and polls without a ptrace stop |
 //! | `net` | socket syscalls |
+//! | `datagram` | sends and receives on UDP sockets |
 //! | `address` | `sockaddr` encoding |
 //! | `memory` | arguments in guest memory |
 //! | `buffers` | buffer arguments of reads and writes |
@@ -33,6 +34,7 @@ pub(crate) mod address;
 mod bpf;
 mod buffers;
 pub(crate) mod changes;
+mod datagram;
 pub(crate) mod docker_socket;
 #[cfg(test)]
 mod docs;

@@ -29,7 +29,7 @@ pub(super) fn bind_listener(
         listener.map_err(|error| errno(&error.source))
     };
     match listen(address) {
-        // On Linux the port would be free for IPv6. Here the IPv4 listener serves both.
+        // On Linux the port would be free for IPv6. Here the IPv4 listener accepts for both.
         Err(libc::EADDRINUSE) if *address.ip() == LOCALHOST_V6 => {
             Ok((listen(SocketAddrV4::new(LOCALHOST_V6, 0))?, address))
         }
@@ -38,6 +38,16 @@ pub(super) fn bind_listener(
             let local = listener.local_addr().map_or(address, v4);
             Ok((listener, local))
         }
+    }
+}
+
+impl GuestSocket {
+    /// Returns true if this TCP socket may bind the address of `other`: through `SO_REUSEPORT`, or
+    /// through `SO_REUSEADDR` until that listens.
+    pub(super) fn may_share_with(&self, other: &Self) -> bool {
+        let both = |wants: fn(&OptionValues) -> bool| wants(&self.options) && wants(&other.options);
+        let is_free = matches!(other.state, SocketState::New(_));
+        both(OptionValues::shares_port) || is_free && both(OptionValues::reuses_address)
     }
 }
 
@@ -52,6 +62,7 @@ impl GuestSockets {
         match &socket.state {
             SocketState::Listening { .. } => return Ok(()), // a new backlog is ignored
             SocketState::New(_) => {}
+            SocketState::Udp(_) | SocketState::Route(_) => return Err(libc::EOPNOTSUPP),
             _ => return Err(libc::EINVAL),
         }
         let (address, net) = (socket.local, self.net.clone());
@@ -77,8 +88,7 @@ impl GuestSockets {
         Ok(())
     }
 
-    /// Returns true if other sockets are bound to this address and may share it: through
-    /// `SO_REUSEPORT`, or through `SO_REUSEADDR` until one listens.
+    /// Returns true if other sockets are bound to this address and may share it.
     pub(super) fn may_share(&self, id: SocketId, address: SocketAddrV4) -> bool {
         let bound = self.all.iter().filter(|(other, socket)| {
             let is_bound =
@@ -90,23 +100,22 @@ impl GuestSockets {
         let Some(own) = own.filter(|_| others.peek().is_some()) else {
             return false;
         };
-        others.all(|other| {
-            let both =
-                |wants: fn(&OptionValues) -> bool| wants(&own.options) && wants(&other.options);
-            let is_free = matches!(other.state, SocketState::New(_));
-            both(OptionValues::shares_port) || is_free && both(OptionValues::reuses_address)
-        })
+        others.all(|other| own.may_share_with(other))
     }
 
     /// Returns the listeners in this listener's `SO_REUSEPORT` group, including itself.
     fn reuseport_group(&self, id: SocketId) -> Vec<SocketId> {
-        let Some(own) = self.all.get(&id).filter(|own| own.options.shares_port()) else {
-            return vec![id];
-        };
-        let sharers = self.all.iter().filter(|(_, socket)| {
-            matches!(socket.state, SocketState::Listening { .. }) && socket.local == own.local
+        match self.all.get(&id).filter(|own| own.options.shares_port()) {
+            Some(own) => self.listeners_on(own.local),
+            None => vec![id],
+        }
+    }
+
+    fn listeners_on(&self, address: SocketAddrV4) -> Vec<SocketId> {
+        let listeners = self.all.iter().filter(|(_, socket)| {
+            matches!(socket.state, SocketState::Listening { .. }) && socket.local == address
         });
-        sharers.map(|(id, _)| *id).collect()
+        listeners.map(|(id, _)| *id).collect()
     }
 
     /// Moves incoming connections to the accept queues and makes those listeners readable.
@@ -118,7 +127,11 @@ impl GuestSockets {
             && let Poll::Ready(Ok((stream, peer))) =
                 listener.poll_accept(&mut Context::from_waker(&socket.waker))
         {
-            let chosen = sharers[usize::from(peer.port()) % sharers.len()];
+            // See [`bind_listener`].
+            let local = stream.local_addr().map(v4).ok().filter(|it| *it.ip() == LOCALHOST_V6);
+            let ipv6 = local.map(|local| self.listeners_on(local)).filter(|ids| !ids.is_empty());
+            let group = ipv6.as_ref().unwrap_or(&sharers);
+            let chosen = group[usize::from(peer.port()) % group.len()];
             if let Some(GuestSocket {
                 state: SocketState::Listening { backlog, .. },
                 ours: Some(ours),

@@ -40,7 +40,7 @@ impl GuestSocket {
     pub(crate) fn kernel_state(&self) -> u8 {
         match &self.state {
             SocketState::Open(_) => TCP_ESTABLISHED,
-            SocketState::Udp { .. } if self.peer.is_some() => TCP_ESTABLISHED,
+            SocketState::Udp(_) if self.peer.is_some() => TCP_ESTABLISHED,
             SocketState::Connecting { .. } => TCP_SYN_SENT,
             SocketState::Listening { .. } => TCP_LISTEN,
             _ => TCP_CLOSE,
@@ -49,9 +49,8 @@ impl GuestSocket {
 
     /// Returns true if this socket corresponds to an entry in the host's socket table.
     fn matches_entry(&self, listed: &ListedSocket) -> bool {
-        let has_no_port = self.local.port() == 0; // true while connecting
         let remote = self.peer.filter(|_| self.kernel_state() != TCP_LISTEN);
-        listed.remote.map(v4) == remote && (has_no_port || v4(listed.local) == self.local)
+        listed.remote.map(v4) == remote && v4(listed.local) == self.local
     }
 }
 
@@ -73,11 +72,10 @@ impl GuestSockets {
             let is_udp_bound = socket.is_udp() && socket.local.port() != 0;
             let is_shown = is_udp_bound || socket.kernel_state() != TCP_CLOSE && !socket.is_udp();
             if is_shown && SocketFamily::from_socket(socket) == family {
-                let state = known.as_ref().map_or(socket.kernel_state(), |known| known.state);
-                let local = known.map_or(socket.local, |known| v4(known.local));
+                let state = known.map_or(socket.kernel_state(), |known| known.state);
                 let remote = socket.peer.filter(|_| state != TCP_LISTEN);
                 let inode = numbers.inode(self.sockfs_device, socket.inode);
-                lines.push((local, remote, state, inode));
+                lines.push((socket.visible_local(), remote, state, inode));
             }
         }
         if family == SocketFamily::Tcp {

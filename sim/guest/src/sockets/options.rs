@@ -104,6 +104,10 @@ impl OptionValues {
         self.is_set((libc::SOL_SOCKET, libc::SO_REUSEADDR))
     }
 
+    pub(crate) fn is_ipv6_only(&self) -> bool {
+        self.is_set((libc::IPPROTO_IPV6, libc::IPV6_V6ONLY))
+    }
+
     /// Returns true if `SO_REUSEPORT` is set.
     pub(crate) fn shares_port(&self) -> bool {
         self.is_set((libc::SOL_SOCKET, libc::SO_REUSEPORT))

@@ -1,16 +1,14 @@
 //! Relays data between a guest's socket and the simulated host's socket.
 
-use std::collections::VecDeque;
-use std::net::SocketAddrV4;
 use std::os::fd::{AsFd, OwnedFd};
-use std::pin::{Pin, pin};
+use std::pin::Pin;
 use std::task::{Context, Poll};
 
 use bytes::{Buf, BytesMut};
 use rustix::event::epoll::EventFlags;
 use rustix::io::Errno;
 use rustix::net::{RecvFlags, Shutdown, recv, send, shutdown};
-use squall_host::net::{TcpStream, UdpSocket};
+use squall_host::net::TcpStream;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 use super::{GuestSocket, OptionValues, ReconnectBehavior, SocketState, errno, rendezvous, v4};
@@ -213,8 +211,7 @@ impl StreamRelay {
 }
 
 impl GuestSocket {
-    /// Relays a socket's pending data. Outgoing datagrams are returned rather than sent, because
-    /// the socket may first need to be bound to a port.
+    /// Relays a socket's pending data. Returns the requests that the guest wrote to a netlink socket.
     pub(super) fn relay(&mut self, piece: &mut [u8]) -> Vec<Vec<u8>> {
         let is_gone = self.is_closed_by_guest;
         let waker = self.waker.clone();
@@ -259,11 +256,8 @@ impl GuestSocket {
                     Err(errno) => self.fail(errno),
                 }
             }
-            SocketState::Udp { socket, senders } => {
-                if let Some(socket) = socket {
-                    receive(socket, senders, &mut cx, ours, piece, self.peer);
-                }
-                sent = read_guest_datagrams(ours, is_gone, piece);
+            SocketState::Udp(udp) => {
+                self.errno = udp.receive(&mut cx, ours, piece).unwrap_or(self.errno);
             }
             SocketState::Route(_) => sent = read_guest_datagrams(ours, is_gone, piece),
         }
@@ -286,7 +280,11 @@ impl GuestSocket {
 }
 
 /// Reads the datagrams that the guest has written.
-fn read_guest_datagrams(ours: &OwnedFd, is_gone: bool, piece: &mut [u8]) -> Vec<Vec<u8>> {
+pub(super) fn read_guest_datagrams(
+    ours: &OwnedFd,
+    is_gone: bool,
+    piece: &mut [u8],
+) -> Vec<Vec<u8>> {
     let mut sent: Vec<Vec<u8>> = Vec::new();
     // A zero-length read is an empty datagram, or EOF if it repeats.
     let is_end = |sent: &[Vec<u8>]| is_gone || sent.last().is_some_and(Vec::is_empty);
@@ -296,28 +294,4 @@ fn read_guest_datagrams(ours: &OwnedFd, is_gone: bool, piece: &mut [u8]) -> Vec<
         sent.push(piece[..length].to_vec());
     }
     sent
-}
-
-/// Relays datagrams from the network to the guest. A connected socket receives only from its peer.
-fn receive(
-    socket: &UdpSocket,
-    senders: &mut VecDeque<SocketAddrV4>,
-    cx: &mut Context<'_>,
-    ours: &OwnedFd,
-    piece: &mut [u8],
-    peer: Option<SocketAddrV4>,
-) {
-    loop {
-        let received = pin!(socket.recv_from(&mut *piece)).poll(cx);
-        let Poll::Ready(Ok((length, from))) = received else {
-            return;
-        };
-        if peer.is_some_and(|peer| peer != v4(from)) {
-            continue;
-        }
-        // Drop the datagram if the buffer is full.
-        if send(ours, &piece[..length], rendezvous::NONBLOCKING).is_ok() {
-            senders.push_back(v4(from));
-        }
-    }
 }

@@ -3,36 +3,53 @@
 
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddrV4};
 
-use crate::sockets::{LOCALHOST_V6, to_v6};
+use crate::sockets::{GuestSocket, LOCALHOST_V6, to_v6};
 use crate::tracee;
 
-/// Reads a `sockaddr_in` or `sockaddr_in6` (ip(7), ipv6(7)). Returns an errno for any other
-/// address.
-pub(super) fn read(tid: i32, (at, length): (u64, u64)) -> Result<SocketAddrV4, i32> {
-    let bytes = tracee::read(tid, at, length.min(28) as usize);
-    let [family, _, port_high, port_low, rest @ ..] = &bytes[..] else {
+/// Size of `struct sockaddr_storage`, in bytes.
+const ADDRESS_MAX: u32 = 128;
+
+/// Reads a `sockaddr_in` or `sockaddr_in6` (ip(7), ipv6(7)) for a socket. Returns an errno for any
+/// other address.
+pub(super) fn read(
+    tid: i32,
+    (at, length): (u64, u64),
+    socket: &GuestSocket,
+) -> Result<SocketAddrV4, i32> {
+    let length = Some(length as u32).filter(|it| *it <= ADDRESS_MAX).ok_or(libc::EINVAL)? as usize;
+    let bytes = tracee::read(tid, at, length);
+    if bytes.len() < length {
+        return Err(libc::EFAULT);
+    }
+    let [family, _, port_high, port_low, a, b, c, d, rest @ ..] = &bytes[..] else {
         return Err(libc::EINVAL);
     };
-    let ip = match (i32::from(*family), rest) {
-        (libc::AF_INET, [a, b, c, d, zeros @ ..]) if zeros.len() >= 8 => {
-            Ipv4Addr::new(*a, *b, *c, *d)
-        }
-        (libc::AF_INET, _) => return Err(libc::EINVAL),
-        (libc::AF_INET6, [_, _, _, _, ip @ ..]) => {
-            let ip = ip.first_chunk::<16>().ok_or(libc::EINVAL)?;
+    let takes_ipv4 = !socket.is_ipv6 || socket.is_udp();
+    let ip = match (i32::from(*family), rest.first_chunk::<16>()) {
+        _ if rest.len() < 8 => return Err(libc::EINVAL),
+        (libc::AF_INET, _) if takes_ipv4 => Ipv4Addr::new(*a, *b, *c, *d),
+        (libc::AF_UNSPEC, _) if !socket.is_ipv6 => Ipv4Addr::new(*a, *b, *c, *d),
+        (_, None) if socket.is_ipv6 => return Err(libc::EINVAL),
+        (libc::AF_INET6, Some(ip)) if socket.is_ipv6 => {
             from_v6(Ipv6Addr::from(*ip)).ok_or(libc::ENETUNREACH)?
         }
         _ => return Err(libc::EAFNOSUPPORT),
     };
-    let port = u16::from_be_bytes([*port_high, *port_low]);
-    Ok(SocketAddrV4::new(ip, port))
+    Ok(SocketAddrV4::new(ip, u16::from_be_bytes([*port_high, *port_low])))
+}
+
+/// Returns true if the family of an address is `AF_UNSPEC`, with which `connect` disconnects.
+pub(super) fn is_unspecified(tid: i32, (at, length): (u64, u64)) -> bool {
+    length >= 2 && tracee::read(tid, at, 2) == [0, 0]
 }
 
 /// Writes a socket address, truncated to the guest's buffer, and its full length.
-pub(super) fn write(tid: i32, at: u64, length_at: u64, (address, is_ipv6): (SocketAddrV4, bool)) {
-    if at == 0 {
-        return;
-    }
+pub(super) fn write(
+    tid: i32,
+    at: u64,
+    length_at: u64,
+    (address, is_ipv6): (SocketAddrV4, bool),
+) -> Result<(), i32> {
     let (family, size) = if is_ipv6 { (libc::AF_INET6, 28) } else { (libc::AF_INET, 16) };
     let mut bytes = [(family as u16).to_ne_bytes(), address.port().to_be_bytes()].concat();
     if is_ipv6 {
@@ -42,43 +59,20 @@ pub(super) fn write(tid: i32, at: u64, length_at: u64, (address, is_ipv6): (Sock
         bytes.extend(address.ip().octets());
     }
     bytes.resize(size, 0);
-    write_bytes(tid, at, length_at, &bytes);
+    write_bytes(tid, at, length_at, &bytes)
 }
 
-/// Writes the `IP_PKTINFO` control message of a datagram: its arrival interface and destination
-/// address. `place` and `room` are `msg_control` and `msg_controllen` of the `struct msghdr`.
-pub(super) fn write_pktinfo(
-    tid: i32,
-    (header, [place, room]): (u64, [u64; 2]),
-    (from, own): (Ipv4Addr, Ipv4Addr),
-    is_ipv6: bool,
-) {
-    let to = if from.is_loopback() { from } else { own };
-    let is_from_here = from.is_loopback() || from == own;
-    let index = (if is_from_here { 1_u32 } else { 2 }).to_ne_bytes();
-    let (level, kind, about) = if is_ipv6 {
-        let about = [&to_v6(to).octets()[..], &index].concat();
-        (libc::IPPROTO_IPV6, libc::IPV6_PKTINFO, about)
-    } else {
-        let about = [index, to.octets(), to.octets()].concat();
-        (libc::IPPROTO_IP, libc::IP_PKTINFO, about)
-    };
-    // struct cmsghdr: length including the data, then level and type.
-    let length = (16 + about.len()).to_ne_bytes();
-    let names = [level, kind].map(i32::to_ne_bytes);
-    let mut message = [&length[..], names.as_flattened(), &about].concat();
-    message.resize(message.len().next_multiple_of(8), 0);
-    if message.len() as u64 <= room {
-        tracee::write(tid, place, &message);
-        tracee::write_words(tid, header + 40, &[message.len() as u64]);
-    }
+/// Reads the size of a guest's buffer from a `socklen_t`.
+pub(super) fn read_length(tid: i32, at: u64) -> Result<usize, i32> {
+    let length = tracee::read_u32(tid, at).ok_or(libc::EFAULT)?;
+    usize::try_from(length as i32).map_err(|_| libc::EINVAL)
 }
 
-fn write_bytes(tid: i32, at: u64, length_at: u64, bytes: &[u8]) {
-    let length = bytes.len() as u32;
-    let room = tracee::read_u32(tid, length_at).unwrap_or(length);
-    tracee::write(tid, at, &bytes[..length.min(room) as usize]);
-    tracee::write(tid, length_at, &length.to_ne_bytes());
+fn write_bytes(tid: i32, at: u64, length_at: u64, bytes: &[u8]) -> Result<(), i32> {
+    let room = read_length(tid, length_at)?;
+    let is_written = tracee::try_write(tid, at, &bytes[..bytes.len().min(room)])
+        && tracee::try_write(tid, length_at, &(bytes.len() as u32).to_ne_bytes());
+    is_written.then_some(()).ok_or(libc::EFAULT)
 }
 
 /// Writes a `sockaddr_nl` (netlink(7)). The kernel's port ID is 0.
@@ -86,7 +80,7 @@ pub(super) fn write_netlink_address(tid: i32, at: u64, length_at: u64, port: u32
     if at != 0 {
         let family = [libc::AF_NETLINK as u16, 0].map(u16::to_ne_bytes);
         let bytes = [family.as_flattened(), &port.to_ne_bytes(), &[0; 4]].concat();
-        write_bytes(tid, at, length_at, &bytes);
+        let _ = write_bytes(tid, at, length_at, &bytes); // an invalid buffer is not reported
     }
 }
 

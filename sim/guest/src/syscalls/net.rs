@@ -3,18 +3,21 @@
 use std::os::fd::{AsFd, OwnedFd};
 
 use rustix::event::epoll::EventFlags;
-use rustix::fs::FileType;
+use rustix::fs::{FileType, Stat};
+use rustix::net::sockopt::socket_acceptconn;
 
 use super::buffers::SyscallBuffers;
 use super::time::block_unless_expired;
 use super::wait::{self, is_nonblocking, timeout_ns};
-use super::{address, docker_socket};
+use super::{address, datagram, docker_socket};
+use crate::clock::S;
 use crate::poller::is_ready;
 use crate::proc;
 use crate::processes::ThreadId;
 use crate::sandbox::{HandlerResult, Sandbox, SyscallResult, fail};
 use crate::scheduler::wait::ThreadWait;
 use crate::sockets::options::OptionValues;
+use crate::sockets::udp::UdpState;
 use crate::sockets::{GuestSocket, ReconnectBehavior, SocketId, SocketState, interface};
 use crate::sys::probe_socket::ProbeSocket;
 use crate::tracee::{self, Syscall};
@@ -50,14 +53,19 @@ pub(super) fn socket(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) ->
         libc::AF_UNIX => return SyscallResult::PassThrough,
         _ => return fail(libc::EAFNOSUPPORT),
     }
-    let (kind, state) = match call.int(1) & KIND as i32 {
+    let (kind, state) = match (call.int(1) & KIND as i32, call.int(2)) {
         _ if is_netlink => {
             let port = sandbox.sockets.route_port(sandbox.process(thread).inner_pid);
             (libc::SOCK_SEQPACKET, SocketState::Route(port))
         }
-        libc::SOCK_STREAM => (libc::SOCK_STREAM, SocketState::New(None)),
-        libc::SOCK_DGRAM => (libc::SOCK_SEQPACKET, SocketState::udp()),
-        _ => return fail(libc::EPERM),
+        // Multipath TCP falls back to TCP.
+        (libc::SOCK_STREAM, 0 | libc::IPPROTO_TCP | libc::IPPROTO_MPTCP) => {
+            (libc::SOCK_STREAM, SocketState::New(None))
+        }
+        (libc::SOCK_DGRAM, 0 | libc::IPPROTO_UDP) => {
+            (libc::SOCK_SEQPACKET, SocketState::Udp(UdpState::default()))
+        }
+        (kind, protocol) => return fail(absent_protocol_error(kind, protocol)),
     };
     replace_with_unix_socket(sandbox, thread, kind as u64 | (call.args[1] & !KIND));
     let is_ipv6 = call.int(0) == libc::AF_INET6;
@@ -69,6 +77,19 @@ pub(super) fn socket(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) ->
     }))
 }
 
+/// Returns the errno of a kernel that has only TCP and UDP, for a process that may open neither raw
+/// nor ICMP sockets.
+fn absent_protocol_error(kind: i32, protocol: i32) -> i32 {
+    const SOCK_PACKET: i32 = 10;
+    match (kind, protocol) {
+        _ if kind > SOCK_PACKET || !(0..=libc::IPPROTO_MPTCP).contains(&protocol) => libc::EINVAL,
+        (libc::SOCK_DGRAM, libc::IPPROTO_ICMP | libc::IPPROTO_ICMPV6) => libc::EACCES,
+        (libc::SOCK_STREAM | libc::SOCK_DGRAM, _) | (libc::SOCK_RAW, 0) => libc::EPROTONOSUPPORT,
+        (libc::SOCK_RAW | SOCK_PACKET, _) => libc::EPERM,
+        _ => libc::ESOCKTNOSUPPORT,
+    }
+}
+
 /// Replaces the thread's pending syscall with `socket(AF_UNIX, kind, 0)`.
 fn replace_with_unix_socket(sandbox: &Sandbox, thread: ThreadId, kind: u64) {
     let socket = Syscall::new(libc::SYS_socket, [libc::AF_UNIX as u64, kind]);
@@ -78,14 +99,15 @@ fn replace_with_unix_socket(sandbox: &Sandbox, thread: ThreadId, kind: u64) {
 pub(super) fn bind(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> HandlerResult {
     let (socket, file) = emulated_socket(sandbox, thread, call)?;
     let place = (call.args[1], call.args[2]);
-    if let Some(SocketState::Route(port)) = sandbox.sockets.get(socket).map(|own| &mut own.state) {
+    let own = sandbox.sockets.get(socket).ok_or(SyscallResult::PassThrough)?;
+    if let SocketState::Route(port) = &mut own.state {
         // struct sockaddr_nl: `nl_pid` follows the family. If it is 0, the socket keeps its port
         // ID.
         let asked = tracee::read_u32(sandbox.scheduler[thread].tid, place.0 + 4);
         *port = asked.filter(|asked| *asked != 0).unwrap_or(*port);
         return Ok(SyscallResult::Return(0));
     }
-    let address = match address::read(sandbox.scheduler[thread].tid, place) {
+    let address = match address::read(sandbox.scheduler[thread].tid, place, own) {
         Err(libc::ENETUNREACH) => Err(libc::EADDRNOTAVAIL),
         address => address,
     };
@@ -107,6 +129,9 @@ pub(super) fn shutdown(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) 
     let (id, _) = emulated_socket(sandbox, thread, call)?;
     let socket = sandbox.sockets.get(id).ok_or(SyscallResult::PassThrough)?;
     let is_open = match socket.state {
+        _ if !(libc::SHUT_RD..=libc::SHUT_RDWR).contains(&call.int(1)) => {
+            return Err(fail(libc::EINVAL));
+        }
         SocketState::Listening { .. } | SocketState::Connecting { .. } => true,
         _ => socket.connected_to().is_some(),
     };
@@ -119,24 +144,22 @@ pub(super) fn connect(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -
     let (id, file) = emulated_socket(sandbox, thread, call)?;
     let may_wait = is_unix || !is_nonblocking(file.as_fd());
     let socket = sandbox.sockets.get(id).ok_or(SyscallResult::PassThrough)?;
+    let (tid, place) = (sandbox.scheduler[thread].tid, (call.args[1], call.args[2]));
+    let read_peer = |socket: &GuestSocket| {
+        let peer =
+            (!address::is_unspecified(tid, place)).then(|| address::read(tid, place, socket));
+        peer.transpose().map_err(fail)
+    };
     match &mut socket.state {
-        SocketState::New(_) | SocketState::Udp { .. } => {
-            let is_udp = socket.is_udp();
-            // AF_UNSPEC disconnects a UDP socket.
-            let place = (call.args[1], call.args[2]);
-            let address = match address::read(sandbox.scheduler[thread].tid, place) {
-                Err(libc::EAFNOSUPPORT) => {
-                    socket.peer = None;
-                    return Ok(SyscallResult::Return(0));
-                }
-                address => address.map_err(fail)?,
-            };
+        SocketState::Udp(_) => {
+            let peer = read_peer(socket)?;
+            sandbox.sockets.connect_udp(id, peer).map_err(fail)?;
+            return Ok(SyscallResult::Return(0));
+        }
+        SocketState::New(_) => {
+            let peer = read_peer(socket)?.ok_or(SyscallResult::Return(0))?;
             let theirs = file.try_clone().map_err(|_| fail(libc::EMFILE))?;
-            let begun = sandbox.sockets.connect(id, theirs, address);
-            begun.map_err(fail)?;
-            if is_udp {
-                return Ok(SyscallResult::Return(0));
-            }
+            sandbox.sockets.connect(id, theirs, peer).map_err(fail)?;
             if !may_wait {
                 return Err(fail(libc::EINPROGRESS));
             }
@@ -157,10 +180,7 @@ pub(super) fn connect(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -
         // Report the error once, to the blocked `connect` or the next one.
         SocketState::Failed(again @ ReconnectBehavior::ReportError) => {
             *again = ReconnectBehavior::Retry;
-            return Err(fail(match std::mem::take(&mut socket.errno) {
-                0 => libc::ECONNABORTED,
-                errno => errno,
-            }));
+            return Err(fail(socket.take_error(&file).unwrap_or(libc::ECONNABORTED)));
         }
         SocketState::Failed(ReconnectBehavior::Retry) | SocketState::Closed => {
             let own = (socket.is_ipv6, socket.options.clone());
@@ -202,21 +222,48 @@ fn reconnect(
     }))
 }
 
-/// Returns true if the syscall reads from a TCP socket that is not connected.
-pub(super) fn is_unconnected(sandbox: &mut Sandbox, id: SocketId, call: &Syscall) -> bool {
+/// Returns the result of a read or accept that the type or state of its fd rules out, and that
+/// therefore must not block.
+pub(super) fn check_receive(
+    socket: Option<&mut GuestSocket>,
+    call: &Syscall,
+    file: &OwnedFd,
+    about: &Stat,
+) -> Result<(), SyscallResult> {
+    use SocketState::{Failed, Listening, New, Route, Udp};
     let accepts = [libc::SYS_accept, libc::SYS_accept4].contains(&call.number);
-    let is_unconnected = |socket: &mut GuestSocket| {
-        use SocketState::{Failed, Listening, New};
-        matches!(socket.state, New(_) | Listening { .. } | Failed(ReconnectBehavior::Retry))
+    let has_flag = |flag| message_flags(call) & flag != 0;
+    let Some(socket) = socket else {
+        let is_invalid = match call.number {
+            libc::SYS_recvfrom | libc::SYS_recvmsg => {
+                !FileType::from_raw_mode(about.st_mode).is_socket() || has_flag(libc::MSG_OOB)
+            }
+            _ => accepts && socket_acceptconn(file) != Ok(true),
+        };
+        return if is_invalid { Err(SyscallResult::PassThrough) } else { Ok(()) };
     };
-    !accepts && sandbox.sockets.get(id).is_some_and(is_unconnected)
+    Err(fail(match socket.state {
+        Listening { .. } if accepts => return Ok(()),
+        Udp(_) | Route(_) if accepts => libc::EOPNOTSUPP,
+        _ if accepts => libc::EINVAL,
+        _ if has_flag(libc::MSG_OOB) => libc::EINVAL,
+        _ if has_flag(libc::MSG_ERRQUEUE) => libc::EAGAIN,
+        New(_) | Listening { .. } | Failed(ReconnectBehavior::Retry) => libc::ENOTCONN,
+        _ => return Ok(()),
+    }))
 }
 
-/// Handles `recvmmsg` by reading one message. Returning fewer than requested is always allowed.
+/// Handles `recvmmsg`. It waits for one message only, as with `MSG_WAITFORONE`.
 pub(super) fn recvmmsg(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> SyscallResult {
-    let [file, place, count, flags, ..] = call.args;
-    if count == 0 {
-        return SyscallResult::Return(0);
+    let [file, place, count, flags, timeout, _] = call.args;
+    let (tid, call) = (sandbox.scheduler[thread].tid, *call);
+    let [seconds, ns] = tracee::read_words(tid, timeout);
+    let is_invalid = (seconds as i64) < 0
+        || ns >= S
+        || timeout != 0 && tracee::read_u32(tid, timeout).is_none()
+        || tracee::read_u32(tid, place).is_none();
+    if is_invalid || count == 0 {
+        return SyscallResult::PassThrough; // the kernel returns at once
     }
     let flags = flags & !(libc::MSG_WAITFORONE as u64);
     let one = Syscall { number: libc::SYS_recvmsg, args: [file, place, flags, 0, 0, 0] };
@@ -227,31 +274,33 @@ pub(super) fn recvmmsg(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) 
     };
     sandbox.scheduler.modify_syscall(thread, |call| *call = one);
     SyscallResult::PassThroughThen(Box::new(move |sandbox, thread, result| {
+        let wait = after.and_then(|after| after(sandbox, thread, result));
         if let Ok(length) = u32::try_from(result) {
-            // struct mmsghdr: a 56-byte struct msghdr, then `msg_len`.
-            let tid = sandbox.scheduler[thread].tid;
-            tracee::write(tid, place + 56, &length.to_ne_bytes());
-            sandbox.scheduler.set_result(thread, 1);
+            tracee::write(tid, place + datagram::MSG_LEN, &length.to_ne_bytes());
+            let file = sandbox.dup_guest_fd(thread, call.int(0));
+            let more =
+                file.map(|file| datagram::receive_more(&mut sandbox.sockets, tid, &call, &file));
+            sandbox.scheduler.set_result(thread, 1 + more.unwrap_or(0));
         }
-        after.and_then(|after| after(sandbox, thread, result))
+        wait
     }))
 }
 
-/// Returns the `MSG_*` flags of a receive syscall, or 0 if it has none.
-pub(super) fn receive_flags(call: &Syscall) -> i32 {
+/// Returns the `MSG_*` flags of a send or receive syscall, or 0 if it has none.
+pub(super) fn message_flags(call: &Syscall) -> i32 {
     match call.number {
-        libc::SYS_recvfrom => call.int(3),
-        libc::SYS_recvmsg => call.int(2),
+        libc::SYS_recvfrom | libc::SYS_sendto | libc::SYS_sendmmsg => call.int(3),
+        libc::SYS_recvmsg | libc::SYS_sendmsg => call.int(2),
         _ => 0,
     }
 }
 
 /// Returns the address and address length arguments of a send or receive syscall.
-fn address_args(tid: i32, call: &Syscall) -> (u64, u64) {
+pub(super) fn address_args(tid: i32, call: &Syscall) -> (u64, u64) {
     match (call.number, call.args) {
         (libc::SYS_recvfrom | libc::SYS_sendto, [.., address, length]) => (address, length),
         (libc::SYS_recvmsg | libc::SYS_sendmsg, [_, at, ..]) => {
-            (tracee::read_words::<1>(tid, at)[0], at + 8)
+            (tracee::read_words::<1>(tid, at)[0], at.wrapping_add(8))
         }
         _ => (0, 0),
     }
@@ -265,6 +314,10 @@ fn without_address(sandbox: &Sandbox, thread: ThreadId, call: &Syscall) -> Sysca
     if address == 0 {
         return SyscallResult::PassThrough;
     }
+    let is_read = [libc::SYS_recvfrom, libc::SYS_recvmsg].contains(&call.number);
+    if is_read && let Err(errno) = address::read_length(tid, length) {
+        return fail(errno);
+    }
     let has_header = [libc::SYS_recvmsg, libc::SYS_sendmsg].contains(&call.number);
     let header = if has_header { call.args[1] } else { 0 };
     if has_header {
@@ -272,7 +325,6 @@ fn without_address(sandbox: &Sandbox, thread: ThreadId, call: &Syscall) -> Sysca
     } else {
         sandbox.scheduler.modify_syscall(thread, |call| call.args[4] = 0)
     }
-    let is_read = [libc::SYS_recvfrom, libc::SYS_recvmsg].contains(&call.number);
     SyscallResult::PassThroughThen(Box::new(move |_, _, result| {
         tracee::write_words(tid, header, &[address]);
         if is_read && result >= 0 {
@@ -288,12 +340,12 @@ pub(super) fn receive(
     thread: ThreadId,
     call: &Syscall,
     id: SocketId,
-    file: &OwnedFd,
+    file: OwnedFd,
 ) -> HandlerResult {
     let socket = sandbox.sockets.get(id).ok_or(SyscallResult::PassThrough)?;
     Ok(match &socket.state {
         SocketState::Listening { backlog, .. } if backlog.is_empty() => fail(libc::EAGAIN),
-        SocketState::Listening { .. } => accept(sandbox, thread, call, id, file)?,
+        SocketState::Listening { .. } => accept(sandbox, thread, call, id, file),
         SocketState::Route(_) => {
             let tid = sandbox.scheduler[thread].tid;
             let (address, length) = address_args(tid, call);
@@ -304,48 +356,16 @@ pub(super) fn receive(
                 None
             }))
         }
-        SocketState::Udp { .. } => {
+        SocketState::Udp(_) => {
             let tid = sandbox.scheduler[thread].tid;
-            let (address, length) = address_args(tid, call);
-            let is_ipv6 = socket.is_ipv6;
-            let reports = if is_ipv6 {
-                (libc::IPPROTO_IPV6, libc::IPV6_RECVPKTINFO)
-            } else {
-                (libc::IPPROTO_IP, libc::IP_PKTINFO)
-            };
-            let is_reported = call.number == libc::SYS_recvmsg && socket.options.is_set(reports);
-            // Save the control buffer now: the kernel overwrites `msg_controllen` with 0.
-            let header =
-                is_reported.then(|| (call.args[1], tracee::read_words(tid, call.args[1] + 32)));
-            let is_peek = receive_flags(call) & libc::MSG_PEEK != 0;
-            SyscallResult::PassThroughThen(Box::new(move |sandbox, thread, result| {
-                let SocketState::Udp { senders, .. } = &mut sandbox.sockets.get(id)?.state else {
-                    return None;
-                };
-                let from = match result {
-                    ..0 => None,
-                    _ if is_peek => senders.front().copied(),
-                    _ => senders.pop_front(),
-                };
-                let (tid, from) = (sandbox.scheduler[thread].tid, from?);
-                address::write(tid, address, length, (from, is_ipv6));
-                if let Some(header) = header {
-                    let own = sandbox.sockets.host_address;
-                    address::write_pktinfo(tid, header, (*from.ip(), own), is_ipv6);
-                }
-                None
-            }))
+            datagram::receive(&mut sandbox.sockets, tid, call, id, file)
         }
         // At the end of a failed connection, report its error once. EPIPE is reported only to
         // writers.
-        SocketState::Failed(_) if ![0, libc::EPIPE].contains(&socket.errno) && is_ready(file) => {
-            let errno = std::mem::take(&mut socket.errno);
-            if has_bytes(file) {
-                socket.errno = errno;
-                SyscallResult::PassThrough
-            } else {
-                fail(errno)
-            }
+        SocketState::Failed(_)
+            if socket.errno != libc::EPIPE && is_ready(&file) && !has_bytes(&file) =>
+        {
+            socket.take_error(&file).map_or_else(|| without_address(sandbox, thread, call), fail)
         }
         _ => without_address(sandbox, thread, call),
     })
@@ -360,89 +380,49 @@ fn accept(
     thread: ThreadId,
     call: &Syscall,
     listener: SocketId,
-    file: &OwnedFd,
-) -> HandlerResult {
+    file: OwnedFd,
+) -> SyscallResult {
     sandbox.on_accept(thread);
-    let file = file.try_clone().map_err(|_| fail(libc::EMFILE))?;
     let flags = match call.number {
         libc::SYS_accept4 => call.args[3],
         _ => 0,
     };
     replace_with_unix_socket(sandbox, thread, libc::SOCK_STREAM as u64 | flags);
     let [_, address, length, ..] = call.args;
-    Ok(SyscallResult::PassThroughThen(Box::new(move |sandbox, thread, result| {
+    SyscallResult::PassThroughThen(Box::new(move |sandbox, thread, result| {
         let theirs = sandbox.dup_guest_fd(thread, result as i32)?;
         let peer = sandbox.sockets.accept(listener, file.as_fd(), &theirs)?;
-        address::write(sandbox.scheduler[thread].tid, address, length, peer);
-        None
-    })))
-}
-
-pub(super) fn sendto(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> HandlerResult {
-    let tid = sandbox.scheduler[thread].tid;
-    let (id, _) = emulated_socket(sandbox, thread, call)?;
-    let buffers = SyscallBuffers::from_syscall(tid, call).ok_or(SyscallResult::PassThrough)?;
-    let socket = sandbox.sockets.get(id).ok_or(SyscallResult::PassThrough)?;
-    if let SocketState::Route(_) = socket.state {
-        return Ok(send_netlink_requests(sandbox, id, &buffers.read(tid, usize::MAX)));
-    }
-    if !socket.is_udp() {
-        return Ok(without_address(sandbox, thread, call));
-    }
-    let to =
-        address::read(tid, (call.args[4], call.args[5])).map_err(|_| SyscallResult::PassThrough)?;
-    let bytes = buffers.read(tid, usize::MAX);
-    let sent = sandbox.sockets.send_datagram(id, &bytes, to);
-    sent.map(|()| SyscallResult::Return(bytes.len() as i64)).map_err(fail)
-}
-
-/// Handles netlink requests. As on Linux, the replies are queued before the syscall returns.
-fn send_netlink_requests(sandbox: &mut Sandbox, id: SocketId, requests: &[u8]) -> SyscallResult {
-    sandbox.sockets.handle_netlink_requests(id, requests);
-    SyscallResult::Return(requests.len() as i64)
-}
-
-/// Handles `sendmsg` and `sendmmsg`. Datagrams with an address go directly to the simulated
-/// network.
-pub(super) fn sendmsg(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> HandlerResult {
-    let tid = sandbox.scheduler[thread].tid;
-    let (id, _) = emulated_socket(sandbox, thread, call)?;
-    let is_one = call.number == libc::SYS_sendmsg;
-    let socket = sandbox.sockets.get(id).ok_or(SyscallResult::PassThrough)?;
-    if let SocketState::Route(_) = socket.state
-        && is_one
-    {
-        let requests = SyscallBuffers::from_msghdr(tid, call.args[1]).read(tid, usize::MAX);
-        return Ok(send_netlink_requests(sandbox, id, &requests));
-    }
-    if !socket.is_udp() {
-        return Ok(without_address(sandbox, thread, call));
-    }
-    let count = if is_one { 1 } else { call.args[2].min(1_024) };
-    // struct mmsghdr: a 56-byte struct msghdr, then the number of bytes sent.
-    let messages: Vec<u64> = (0..count).map(|index| call.args[1] + index * 64).collect();
-    let address = |at: &u64| match tracee::read_words(tid, *at) {
-        [0, _] => None,
-        [name, length] => address::read(tid, (name, length & 0xffff_ffff)).ok(),
-    };
-    if messages.iter().all(|at| address(at).is_none()) {
-        return Err(SyscallResult::PassThrough);
-    }
-    let mut sent = 0;
-    for at in &messages {
-        let bytes = SyscallBuffers::from_msghdr(tid, *at).read(tid, usize::MAX);
-        let to = address(at).or(sandbox.sockets.get(id).and_then(|socket| socket.peer));
-        let result =
-            to.map_or(Err(libc::EDESTADDRREQ), |to| sandbox.sockets.send_datagram(id, &bytes, to));
-        match result {
-            Err(errno) if sent == 0 => return Err(fail(errno)),
-            Err(_) => break,
-            Ok(()) if is_one => return Ok(SyscallResult::Return(bytes.len() as i64)),
-            Ok(()) => tracee::write(tid, at + 56, &(bytes.len() as u32).to_ne_bytes()),
+        if address != 0 {
+            let _ = address::write(sandbox.scheduler[thread].tid, address, length, peer); // the fd already exists
         }
-        sent += 1;
+        None
+    }))
+}
+
+/// Handles `sendto`, `sendmsg` and `sendmmsg`.
+pub(super) fn send(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> HandlerResult {
+    use SocketState::{Failed, Listening, New, Route, Udp};
+    let tid = sandbox.scheduler[thread].tid;
+    let (id, file) = emulated_socket(sandbox, thread, call)?;
+    let socket = sandbox.sockets.get(id).ok_or(SyscallResult::PassThrough)?;
+    match socket.state {
+        Udp(_) => datagram::send(&mut sandbox.sockets, tid, call, id, &file)
+            .map(SyscallResult::Return)
+            .map_err(fail),
+        // As on Linux, the replies are queued before the syscall returns.
+        Route(_) => {
+            let buffers = SyscallBuffers::from_syscall(tid, call);
+            let requests = buffers.ok_or(SyscallResult::PassThrough)?.read(tid, usize::MAX);
+            sandbox.sockets.handle_netlink_requests(id, &requests);
+            Ok(SyscallResult::Return(requests.len() as i64))
+        }
+        New(_) if message_flags(call) & libc::MSG_FASTOPEN != 0 => Err(fail(libc::EOPNOTSUPP)),
+        New(_) | Listening { .. } => Err(fail(libc::EPIPE)),
+        Failed(_) if socket.errno != libc::EPIPE => Ok(socket
+            .take_error(&file)
+            .map_or_else(|| without_address(sandbox, thread, call), fail)),
+        _ => Ok(without_address(sandbox, thread, call)),
     }
-    Ok(SyscallResult::Return(sent))
 }
 
 pub(super) fn getsockname(
@@ -459,12 +439,12 @@ pub(super) fn getsockname(
         return Ok(SyscallResult::Return(0));
     }
     let address = match call.number {
-        libc::SYS_getsockname => Some(socket.local),
+        libc::SYS_getsockname => Some(socket.visible_local()),
         _ => socket.connected_to(),
     };
     let address = address.ok_or_else(|| fail(libc::ENOTCONN))?;
     let (address, tid) = ((address, socket.is_ipv6), sandbox.scheduler[thread].tid);
-    address::write(tid, call.args[1], call.args[2], address);
+    address::write(tid, call.args[1], call.args[2], address).map_err(fail)?;
     Ok(SyscallResult::Return(0))
 }
 
@@ -502,6 +482,9 @@ const MULTICAST_JOIN_OPTIONS: [(i32, i32); 4] = [
     (libc::IPPROTO_IPV6, libc::IPV6_ADD_MEMBERSHIP),
 ];
 const MCAST_JOIN_GROUP: i32 = 42;
+/// Programs probe for these options before they send or expect several datagrams in one buffer.
+const UDP_OFFLOAD_OPTIONS: [(i32, i32); 2] =
+    [(libc::SOL_UDP, libc::UDP_SEGMENT), (libc::SOL_UDP, libc::UDP_GRO)];
 
 pub(super) fn setsockopt(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> HandlerResult {
     let (id, _) = emulated_socket(sandbox, thread, call)?;
@@ -510,11 +493,18 @@ pub(super) fn setsockopt(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall
     if MULTICAST_JOIN_OPTIONS.contains(&name) {
         return Err(fail(libc::ENODEV));
     }
+    if UDP_OFFLOAD_OPTIONS.contains(&name) {
+        return Err(fail(libc::ENOPROTOOPT));
+    }
     let tid = sandbox.scheduler[thread].tid;
-    let [.., place, length, _] = call.args;
+    let place = call.args[3];
+    let length = usize::try_from(call.int(4)).map_err(|_| fail(libc::EINVAL))?.min(4_096);
+    let value = tracee::read(tid, place, length);
+    if value.len() < length {
+        return Err(fail(libc::EFAULT));
+    }
     let socket = sandbox.sockets.get(id).ok_or(SyscallResult::PassThrough)?;
     if let Some(sample) = ProbeSocket::new(socket.is_ipv6, socket.is_udp()) {
-        let value = tracee::read(tid, place, length.min(4_096) as usize);
         sample.set(name, &value).map_err(fail)?;
     }
     socket.options.set(name, tracee::read_words(tid, place));
@@ -525,17 +515,18 @@ pub(super) fn setsockopt(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall
 }
 
 pub(super) fn getsockopt(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> HandlerResult {
-    let (id, _) = emulated_socket(sandbox, thread, call)?;
+    let (id, file) = emulated_socket(sandbox, thread, call)?;
     let tid = sandbox.scheduler[thread].tid;
-    let room = tracee::read_u32(tid, call.args[4]).unwrap_or(0) as usize;
+    let room = address::read_length(tid, call.args[4]).map_err(fail)?;
     let socket = sandbox.sockets.get(id).ok_or(SyscallResult::PassThrough)?;
     let name = (call.int(1), call.int(2));
     let int = |value: i32| value.to_ne_bytes().to_vec();
     let value = match name {
-        (libc::SOL_SOCKET, libc::SO_ERROR) => int(std::mem::take(&mut socket.errno)),
+        (libc::SOL_SOCKET, libc::SO_ERROR) => int(socket.take_error(&file).unwrap_or(0)),
         (libc::SOL_SOCKET, libc::SO_ACCEPTCONN) => {
             int(matches!(socket.state, SocketState::Listening { .. }).into())
         }
+        _ if UDP_OFFLOAD_OPTIONS.contains(&name) => return Err(fail(libc::ENOPROTOOPT)),
         (libc::SOL_SOCKET, libc::SO_COOKIE) => id.to_ne_bytes().to_vec(),
         // The kernel does not have the connection, so start from the values of a new socket.
         (libc::IPPROTO_TCP, libc::TCP_INFO) => {
@@ -559,7 +550,9 @@ pub(super) fn getsockopt(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall
         }
     };
     let length = value.len().min(room);
-    tracee::write(tid, call.args[3], &value[..length]);
+    if !tracee::try_write(tid, call.args[3], &value[..length]) {
+        return Err(fail(libc::EFAULT));
+    }
     tracee::write(tid, call.args[4], &(length as u32).to_ne_bytes());
     Ok(SyscallResult::Return(0))
 }

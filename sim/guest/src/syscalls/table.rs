@@ -93,9 +93,9 @@ table! {
      41 198 socket:                  INTERCEPTED.does(CreateBuffer(is!(0, AF_UNIX))) => net::socket[0 1 2];
      42 203 connect:                 INTERCEPTED.with(&[Restarts]) => net::connect[0 2];
      43 202 accept:                  INTERCEPTED.with(&[Restarts]) => wait::read[0];
-     44 206 sendto:                  stops(SENDTO).does(Send).on(&[Fd(0)]).buffers(Single).with(&[Restarts, BlocksWhenFull]) => net::sendto[0 2 3];
+     44 206 sendto:                  stops(SENDTO).does(Send).on(&[Fd(0)]).buffers(Single).with(&[Restarts, BlocksWhenFull]) => net::send[0 2 3];
      45 207 recvfrom:                stops(FAST_PATH).buffers(Single).with(&[Restarts]) => wait::read[0 2 3];
-     46 211 sendmsg:                 INTERCEPTED.does(Send).on(&[Fd(0)]).buffers(Msghdr).with(&[Restarts, BlocksWhenFull]) => net::sendmsg[0 2];
+     46 211 sendmsg:                 INTERCEPTED.does(Send).on(&[Fd(0)]).buffers(Msghdr).with(&[Restarts, BlocksWhenFull]) => net::send[0 2];
      47 212 recvmsg:                 INTERCEPTED.buffers(Msghdr).with(&[Restarts]) => wait::read[0 2];
      48 210 shutdown:                INTERCEPTED => net::shutdown[0 1];
      49 200 bind:                    INTERCEPTED => net::bind[0 2];
@@ -356,7 +356,7 @@ table! {
     304 265 open_by_handle_at:       DENIED;
     305 266 clock_adjtime:           KERNEL.partial(REAL_CLOCK);
     306 267 syncfs:                  INTERCEPTED.does(Sync(ALWAYS)) => sync::fsync[0];
-    307 269 sendmmsg:                INTERCEPTED.does(Send).on(&[Fd(0)]) => net::sendmsg[0 2 3];
+    307 269 sendmmsg:                INTERCEPTED.does(Send).on(&[Fd(0)]) => net::send[0 2 3];
     308 268 setns:                   DENIED;
     309 168 getcpu:                  INTERCEPTED => system::getcpu[];
     310 270 process_vm_readv:        KERNEL;

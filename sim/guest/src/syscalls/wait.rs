@@ -140,11 +140,9 @@ pub(super) fn read(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> H
     let about = rustix::fs::fstat(&file).map_err(|_| SyscallResult::PassThrough)?;
     sandbox.charge_read(thread, &file, &about);
     let socket = sandbox.sockets.find_by_stat(&about);
-    if socket.is_some_and(|id| net::is_unconnected(sandbox, id, call)) {
-        return Err(fail(libc::ENOTCONN));
-    }
+    net::check_receive(socket.and_then(|id| sandbox.sockets.get(id)), call, &file, &about)?;
     let may_wait = !FileType::from_raw_mode(about.st_mode).is_file()
-        && net::receive_flags(call) & libc::MSG_DONTWAIT == 0
+        && net::message_flags(call) & libc::MSG_DONTWAIT == 0
         && !is_nonblocking(file.as_fd());
     if may_wait && !is_ready(&file) {
         let timeout_ns = socket_timeout_ns(sandbox, &file, socket, libc::SO_RCVTIMEO);
@@ -165,7 +163,7 @@ pub(super) fn read(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> H
             sandbox.clock.advance(sandbox.config.cpu_per_request.as_nanos() as u64);
             SyscallResult::Retry
         }
-        Some(id) => net::receive(sandbox, thread, call, id, &file)?,
+        Some(id) => net::receive(sandbox, thread, call, id, file)?,
         None if sandbox.files.has_disk_fault() => files::read(sandbox, thread, call)?,
         None => SyscallResult::PassThrough,
     })

@@ -1,0 +1,160 @@
+//! Local and remote addresses of sockets.
+
+use std::net::{IpAddr, Ipv4Addr, SocketAddrV4};
+use std::os::fd::OwnedFd;
+
+use squall_host::net::{ListedSocket, UdpOptions};
+
+use super::listen::bind_listener;
+use super::{GuestSocket, GuestSockets, LOCALHOST_V6, SocketId, SocketState, errno, v4};
+
+impl GuestSocket {
+    /// Returns the address that `getsockname` reports.
+    pub(crate) fn visible_local(&self) -> SocketAddrV4 {
+        match self.peer {
+            Some(_) => self.local,
+            None => SocketAddrV4::new(self.bound_ip, self.local.port()),
+        }
+    }
+
+    /// Returns true if `IPV6_V6ONLY` prevents the socket from using this address.
+    fn excludes(&self, ip: Ipv4Addr) -> bool {
+        self.options.is_ipv6_only() && !is_ipv6(ip)
+    }
+
+    fn udp_options(&self, ip: Ipv4Addr) -> UdpOptions {
+        UdpOptions {
+            reuses_address: self.options.reuses_address(),
+            reuses_port: self.options.shares_port(),
+            is_ipv6_only: ip == LOCALHOST_V6,
+        }
+    }
+}
+
+/// Returns true if an IPv6 socket sees this address as `::` or `::1`, not as IPv4-mapped.
+fn is_ipv6(ip: Ipv4Addr) -> bool {
+    ip.is_unspecified() || ip == LOCALHOST_V6
+}
+
+impl GuestSockets {
+    /// Binds a socket. The address is reserved immediately, before `listen`.
+    pub(crate) fn bind(
+        &mut self,
+        id: SocketId,
+        theirs: &OwnedFd,
+        requested: SocketAddrV4,
+    ) -> Result<(), i32> {
+        let own = self.get_or_ebadf(id)?;
+        let mut address = requested;
+        if own.excludes(*address.ip()) {
+            return Err(libc::EINVAL);
+        }
+        if own.options.is_ipv6_only() {
+            address.set_ip(LOCALHOST_V6); // `::1` is the only IPv6 address
+        }
+        if own.local.port() != 0 {
+            let ip = *address.ip();
+            let is_local = ip.is_unspecified() || ip.is_loopback() || ip == self.host_address;
+            return Err(if is_local { libc::EINVAL } else { libc::EADDRNOTAVAIL });
+        }
+        // Pair it now, so that we notice when it is closed.
+        self.pair(id, theirs).map_err(|error| errno(&error))?;
+        match self.retry_if_addr_in_use(|own| own.take_address(id, address)) {
+            Err(libc::EADDRINUSE) if self.may_share(id, address) => {
+                self.get_or_ebadf(id)?.local = address;
+            }
+            taken => taken?,
+        }
+        self.get_or_ebadf(id)?.bound_ip = *requested.ip();
+        Ok(())
+    }
+
+    /// Checks that a socket may send to `to`, and replaces a wildcard with the loopback address.
+    pub(super) fn destination(
+        &self,
+        id: SocketId,
+        mut to: SocketAddrV4,
+    ) -> Result<SocketAddrV4, i32> {
+        let socket = self.all.get(&id).ok_or(libc::EBADF)?;
+        if socket.excludes(*to.ip()) {
+            return Err(libc::ENETUNREACH);
+        }
+        if to.ip().is_broadcast() && !socket.options.is_set((libc::SOL_SOCKET, libc::SO_BROADCAST))
+        {
+            return Err(if socket.is_udp() { libc::EACCES } else { libc::ENETUNREACH });
+        }
+        if to.ip().is_unspecified() {
+            to.set_ip(if socket.is_ipv6 { LOCALHOST_V6 } else { Ipv4Addr::LOCALHOST });
+        }
+        Ok(to)
+    }
+
+    /// Runs `take`. On EADDRINUSE, processes pending closes and tries once more.
+    pub(super) fn retry_if_addr_in_use<T>(
+        &mut self,
+        take: impl Fn(&mut Self) -> Result<T, i32>,
+    ) -> Result<T, i32> {
+        match take(self) {
+            Err(libc::EADDRINUSE) => {
+                self.process_closes();
+                take(self)
+            }
+            taken => taken,
+        }
+    }
+
+    pub(super) fn take_address(&mut self, id: SocketId, address: SocketAddrV4) -> Result<(), i32> {
+        if self.has_ipv6_conflict(id, address) {
+            return Err(libc::EADDRINUSE);
+        }
+        let net = self.net.clone();
+        let socket = self.get_or_ebadf(id)?;
+        let udp_options = socket.udp_options(*address.ip());
+        socket.local = match &mut socket.state {
+            SocketState::New(bound) => {
+                // Without SO_REUSEADDR or SO_REUSEPORT, a connection occupies its port until
+                // TIME_WAIT ends.
+                let minds = !socket.options.reuses_address() && !socket.options.shares_port();
+                let (ip, port) = (IpAddr::from(*address.ip()), address.port());
+                let has_it = |other: &ListedSocket| {
+                    let is_here = ip.is_unspecified() || other.local.ip() == ip;
+                    other.remote.is_some() && other.local.port() == port && is_here
+                };
+                if minds && port != 0 && net.tcp_sockets().iter().any(has_it) {
+                    return Err(libc::EADDRINUSE);
+                }
+                let (listener, local) = bind_listener(address, |address| net.bind(address))?;
+                *bound = Some(listener);
+                local
+            }
+            SocketState::Udp(udp) => {
+                let bound = net.udp_with_options(address.into(), udp_options);
+                let bound = udp.socket.insert(bound.map_err(|error| errno(&error))?);
+                bound.local_addr().map_or(address, v4)
+            }
+            _ => return Err(libc::EINVAL),
+        };
+        self.ready.mark_ready(id); // schedule a poll
+        Ok(())
+    }
+
+    /// Returns true if this socket and another would both receive IPv6 traffic on one port. The
+    /// simulated host cannot tell, because it has a dual-stack socket as an IPv4 one.
+    fn has_ipv6_conflict(&self, id: SocketId, address: SocketAddrV4) -> bool {
+        let Some(own) = self.all.get(&id).filter(|own| own.is_ipv6) else { return false };
+        let ip = *address.ip();
+        let conflicts = |other: &GuestSocket| match other.state {
+            SocketState::New(_) | SocketState::Listening { .. } => {
+                !own.is_udp() && !own.may_share_with(other)
+            }
+            SocketState::Udp(_) => {
+                own.is_udp() && !own.udp_options(ip).may_share_port(other.udp_options(ip))
+            }
+            _ => false,
+        };
+        let mut same_port = self.all.values().filter(|other| other.local.port() == address.port());
+        is_ipv6(ip)
+            && address.port() != 0
+            && same_port.any(|other| other.is_ipv6 && is_ipv6(other.bound_ip) && conflicts(other))
+    }
+}
