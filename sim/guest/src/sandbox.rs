@@ -133,6 +133,7 @@ impl Sandbox {
         self.limits.is_near_memory_limit()
             || self.failpoints.is_observing
             || self.files.may_have_sync_fd(self.scheduler[thread].process)
+            || self.sockets.has_udp_error()
             || self.scheduler[thread].is_in_read_write_open
     }
 

@@ -151,6 +151,8 @@ pub(crate) struct GuestSockets {
     ready: ReadySockets,
     /// A superset of the sockets that need read emulation.
     emulated_reads: BTreeSet<SocketId>,
+    /// A superset of the UDP sockets that have a pending error.
+    udp_errors: BTreeSet<SocketId>,
     buffer: Vec<u8>,
 }
 
@@ -202,6 +204,7 @@ impl GuestSockets {
             rendezvous: meeting,
             ready: ReadySockets::new(poller),
             emulated_reads: BTreeSet::new(),
+            udp_errors: BTreeSet::new(),
             buffer: vec![0; relay::BUFFER_SIZE],
         })
     }
@@ -420,6 +423,7 @@ impl GuestSockets {
                 self.emulated_reads.insert(id);
             }
             if socket.is_udp() {
+                self.udp_errors.extend((socket.errno != 0).then_some(id));
                 self.send_written_datagrams(id);
             }
             for request in requests {
@@ -429,6 +433,7 @@ impl GuestSockets {
                 self.forget(id);
             }
         }
+        self.udp_errors.retain(|id| self.all.get(id).is_some_and(|socket| socket.errno != 0));
         Some(bytes)
     }
 

@@ -15,6 +15,7 @@
 //! | `fast_path` | reads and polls without a ptrace stop |
 //! | `net` | socket syscalls |
 //! | `datagram` | sends and receives on UDP sockets |
+//! | `write_errors` | the errors of writes to sockets |
 //! | `address` | `sockaddr` encoding |
 //! | `memory` | arguments in guest memory |
 //! | `buffers` | buffer arguments of reads and writes |
@@ -58,12 +59,13 @@ mod time;
 mod timer;
 mod user;
 pub(crate) mod wait;
+pub(crate) mod write_errors;
 
 use std::fmt::{self, Display, Formatter};
 
 use crate::arch;
 use crate::processes::ThreadId;
-use crate::sandbox::{Sandbox, SyscallResult};
+use crate::sandbox::{Sandbox, SyscallResult, fail};
 use crate::tracee::Syscall;
 pub(crate) use buffers::SyscallBuffers;
 use files::is_sdk_truncation;
@@ -98,6 +100,12 @@ pub(crate) fn dispatch(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) 
             Some(Ok(blocked)) => blocked,
             _ => files::observe_truncation(*call),
         };
+    }
+    if row.has_rule(Mode::UdpError, call)
+        && let Some((id, file)) = write_errors::udp_socket_with_error(sandbox, thread, call)
+        && let Some(errno) = sandbox.sockets.get(id).and_then(|socket| socket.take_error(&file))
+    {
+        return fail(errno);
     }
     (row.handler)(sandbox, thread, call)
 }

@@ -13,6 +13,7 @@ use crate::syscalls::changes::{open_flags, track_change};
 use crate::syscalls::open::observe_open;
 use crate::syscalls::procfs::observe_symlink;
 use crate::syscalls::sync::sync_write_target;
+use crate::syscalls::write_errors::udp_socket_with_error;
 use crate::syscalls::{self, Action, Mode, Operation, Support};
 use crate::tracee::{self, Registers, Syscall, ThreadStop};
 
@@ -58,14 +59,16 @@ pub(super) fn classify_stop(
             entry => StopClass::Simulated(entry.ok()),
         },
         ThreadStop::Syscall if sandbox.needs_syscall_stops(thread) => StopClass::Simulated(None),
-        ThreadStop::Syscall
-            if sandbox.files.may_have_sync_fd(sandbox.scheduler[thread].process) =>
-        {
-            sandbox.files.count_sync_fd_stop(&sandbox.processes, sandbox.scheduler[thread].process);
+        ThreadStop::Syscall => {
+            let process = sandbox.scheduler[thread].process;
+            if sandbox.files.may_have_sync_fd(process) {
+                sandbox.files.count_sync_fd_stop(&sandbox.processes, process);
+            } else if !sandbox.sockets.has_udp_error() {
+                return StopClass::Ignored;
+            }
             let entry = intercepted_entry(sandbox, thread, stop);
             entry.map_or(StopClass::Ignored, |_| StopClass::Simulated(None))
         }
-        ThreadStop::Syscall => StopClass::Ignored,
         _ => StopClass::Simulated(None),
     }
 }
@@ -139,6 +142,7 @@ pub(super) fn is_intercepted_now(
             sandbox.limits.is_at_process_limit(&sandbox.scheduler, &sandbox.processes)
         }
         Mode::SyncFd => sync_write_target(sandbox, thread, &call).is_some(),
+        Mode::UdpError => udp_socket_with_error(sandbox, thread, &call).is_some(),
         Mode::Sdk | Mode::CodePatching => {
             mode.is_in_filter(sandbox.output.message_watcher().is_some())
         }

@@ -13,6 +13,7 @@ use crate::scheduler::preempt::search::SearchStep;
 use crate::scheduler::thread::{GuestThread, ThreadStatus};
 use crate::scheduler::wait::ThreadWait;
 use crate::syscalls::sync::prepare_file_syscall;
+use crate::syscalls::write_errors::replace_broken_pipe;
 use crate::syscalls::{self, Property};
 use crate::tracee::{self, Registers, RunUntil, ThreadStop};
 
@@ -193,6 +194,7 @@ fn simulate_stop(
             if arch::emulate_instruction(tid, sandbox.clock.now_ns, || {
                 sandbox.scheduler.restore_sigsegv_handler(&sandbox.processes, thread);
             }) => {}
+        ThreadStop::Signal(libc::SIGPIPE) if replace_broken_pipe(sandbox, thread) => {}
         ThreadStop::Signal(signal) => {
             if let Some((number, architecture)) = tracee::seccomp_trap(tid, signal) {
                 let objection = syscalls::describe_unsupported_abi(number, architecture);

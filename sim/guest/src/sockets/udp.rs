@@ -107,6 +107,15 @@ impl GuestSocket {
 }
 
 impl GuestSockets {
+    /// Returns true if the next write to some UDP socket must fail.
+    pub(crate) fn has_udp_error(&self) -> bool {
+        self.udp_errors.iter().any(|id| self.is_udp_with_error(*id))
+    }
+
+    pub(crate) fn is_udp_with_error(&self, id: SocketId) -> bool {
+        self.all.get(&id).is_some_and(|socket| socket.is_udp() && socket.errno != 0)
+    }
+
     /// Sets or removes the peer of a UDP socket.
     pub(crate) fn connect_udp(
         &mut self,

@@ -42,6 +42,7 @@ fn describe_rule(rule: &Rule, cost_ns: u64) -> String {
         Mode::DiskFault => "during a disk fault",
         Mode::ProcessLimit => "at the `processes` limit",
         Mode::SyncFd => "for a file with `O_SYNC` or `O_DSYNC`",
+        Mode::UdpError => "for a UDP socket with a pending error",
     });
     let parts = [&action, rule.condition.1, mode].into_iter().filter(|part| !part.is_empty());
     Vec::from_iter(parts).join(" ")

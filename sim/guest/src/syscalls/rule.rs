@@ -37,6 +37,8 @@ pub(crate) enum Mode {
     ProcessLimit,
     /// The syscall writes to an fd that has `O_SYNC` or `O_DSYNC`.
     SyncFd,
+    /// The syscall writes to a UDP socket that has a pending error.
+    UdpError,
 }
 
 /// A test of a syscall, with its description for the book.
@@ -85,7 +87,7 @@ impl Mode {
         match self {
             Self::Sdk => has_sdk,
             Self::CodePatching => crate::arch::patches_code(),
-            Self::DiskFault | Self::ProcessLimit | Self::SyncFd => false,
+            Self::DiskFault | Self::ProcessLimit | Self::SyncFd | Self::UdpError => false,
         }
     }
 }

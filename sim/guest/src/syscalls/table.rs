@@ -12,7 +12,7 @@ use super::row::Operation::{
 use super::row::Property::{BlocksWhenFull, EndsStartup, HasOffset, Idle, Restarts};
 use super::row::{Support, SyscallRow};
 use super::rule::Action::{Allow, Fail, Intercept, Observe};
-use super::rule::Mode::{CodePatching, DiskFault, ProcessLimit, Sdk, SyncFd};
+use super::rule::Mode::{CodePatching, DiskFault, ProcessLimit, Sdk, SyncFd, UdpError};
 use super::rule::{ALWAYS, Condition, Rule, Test, has, is};
 use super::{
     files, net, open, pass_through, process, sync, system, thread, time, timer, user, wait,
@@ -67,7 +67,7 @@ table! {
      15 139 rt_sigreturn:            KERNEL;
      16  29 ioctl:                   stops(IOCTL) => net::ioctl[0 1];
      17  67 pread64:                 stops(DISK).on(&[Fd(0)]).buffers(Single).with(&[HasOffset]) => files::read[0 2 3];
-     18  68 pwrite64:                stops(WRITE).does(Write).on(&[Fd(0)]).buffers(Single).with(&[HasOffset]) => files::write[0 2 3];
+     18  68 pwrite64:                stops(PWRITE).does(Write).on(&[Fd(0)]).buffers(Single).with(&[HasOffset]) => files::write[0 2 3];
      19  65 readv:                   INTERCEPTED.on(&[Fd(0)]).buffers(Iovecs).with(&[Restarts]) => wait::read[0 2];
      20  66 writev:                  stops(WRITE).does(Write).on(&[Fd(0)]).buffers(Iovecs).with(&[Restarts, BlocksWhenFull]) => files::write[0 2];
      21   _ access:                  KERNEL;
@@ -345,7 +345,7 @@ table! {
     293  59 pipe2:                   INTERCEPTED.does(CreateBuffer(ALWAYS)) => system::pipe[1];
     294  26 inotify_init1:           KERNEL;
     295  69 preadv:                  stops(DISK).on(&[Fd(0)]).buffers(Iovecs).with(&[HasOffset]) => files::read[0 2 3];
-    296  70 pwritev:                 stops(WRITE).does(Write).on(&[Fd(0)]).buffers(Iovecs).with(&[HasOffset]) => files::write[0 2 3];
+    296  70 pwritev:                 stops(PWRITE).does(Write).on(&[Fd(0)]).buffers(Iovecs).with(&[HasOffset]) => files::write[0 2 3];
     297 240 rt_tgsigqueueinfo:       INTERCEPTED => process::kill[0 1 2];
     298 241 perf_event_open:         DENIED_AS_ABSENT;
     299 243 recvmmsg:                INTERCEPTED.with(&[Restarts]) => net::recvmmsg[0 2 3];
@@ -457,7 +457,9 @@ const fn unsupported(limitation: &'static str) -> SyscallRow {
 const NO_SUCH_SYSCALL: &[Rule] = &[Fail(libc::ENOSYS).always()];
 const DISK: &[Rule] = &[Intercept.during(DiskFault)];
 const COPY: &[Rule] = &[Intercept.during(SyncFd)];
-const WRITE: &[Rule] = &[Intercept.during(DiskFault), Intercept.during(SyncFd)];
+const WRITE: &[Rule] =
+    &[Intercept.during(DiskFault), Intercept.during(SyncFd), Intercept.during(UdpError)];
+const PWRITE: &[Rule] = &[Intercept.during(DiskFault), Intercept.during(SyncFd)];
 const PWRITEV2: &[Rule] = &[
     Intercept.when(has!(5, RWF_SYNC | RWF_DSYNC)),
     Intercept.during(DiskFault),
@@ -468,8 +470,11 @@ const TRUNCATE: &[Rule] = &[Intercept.during(Sdk), Intercept.during(DiskFault)];
 const FCNTL: &[Rule] = &[Intercept.when(is!(1, F_SETLKW | F_OFD_SETLKW))];
 const FAST_PATH: &[Rule] =
     &[Allow.when(Condition(Test::FromFastPath, "on the fast path")), Intercept.always()];
-const SENDTO: &[Rule] =
-    &[Allow.when(Condition(Test::OneOf(4, !0, &[0]), "without an address")), Intercept.always()];
+const SENDTO: &[Rule] = &[
+    Intercept.during(UdpError),
+    Allow.when(Condition(Test::OneOf(4, !0, &[0]), "without an address")),
+    Intercept.always(),
+];
 const MMAP: &[Rule] = &[
     Observe.when(has!(3, MAP_SHARED)),
     Allow.when(has!(3, MAP_ANONYMOUS)),
