@@ -11,8 +11,8 @@ use rustix::net::{
     bind, connect, listen, recv, send, socket_with,
 };
 
-/// Send buffer size in bytes, close to Linux's maximum for TCP.
-const BUFFER: usize = 4 << 20;
+/// Send buffer size in bytes, which the kernel doubles to Linux's maximum for TCP.
+const BUFFER: usize = 2 << 20;
 
 /// Flags for a send that neither blocks nor raises SIGPIPE.
 pub(super) const NONBLOCKING: SendFlags = SendFlags::DONTWAIT.union(SendFlags::NOSIGNAL);
