@@ -69,15 +69,15 @@
 //!   loses only appended data.
 //! - A power loss reverts changes to a shared Compose volume only if no other guest that mounts it
 //!   is running. Otherwise, and in Kubernetes, unsynced changes make the run inconclusive.
-//! - A guest's first write after a connection reset fails with EPIPE instead of ECONNRESET, and
-//!   polling does not report POLLERR.
+//! - After a connection reset, a guest's `send` with `MSG_NOSIGNAL` fails with EPIPE instead of
+//!   ECONNRESET, and polling does not report POLLERR.
 //! - A guest acquires a file lock up to a millisecond late if the file is on a shared volume.
-//! - Guests can share a TCP port with `SO_REUSEPORT`, but not a UDP port.
-//! - A guest gets no error for a datagram sent to a closed port or without a destination. It cannot
-//!   join a multicast group.
-//! - `FIONREAD` on a guest's UDP socket returns the total size of all queued datagrams, not that of
-//!   the next one.
-//! - A guest's outgoing connection uses an ephemeral port, even after `bind`.
+//! - A guest gets no error if it writes a datagram that is too long or has no destination, unless it
+//!   uses `sendmsg` or names an address. `MSG_MORE` has no effect, and `recvmmsg` waits for only one
+//!   message.
+//! - A guest's UDP socket with a pending error polls as readable instead of POLLERR. `IP_RECVERR` has no
+//!   effect, and every datagram arrives with the default TTL and traffic class.
+//! - Guests have only TCP and UDP, without multicast. Opening a raw, ICMP, SCTP or UDP-Lite socket fails.
 //! - Most socket options of a guest read back as set but have no effect. Keepalive, timeouts, address
 //!   reuse, broadcast and `SO_LINGER` of 0 do take effect. Most unset options have the local kernel's
 //!   defaults, so a program that inspects them may behave differently on another machine. `TCP_INFO`
@@ -87,13 +87,14 @@
 //! - A guest's accept queue holds up to eight connections more than its `listen` backlog.
 //! - Data that a guest receives after `shutdown(SHUT_RD)` is dropped, as is urgent data
 //!   (`MSG_OOB`).
-//! - A guest's write to a TCP socket that was never connected fails with ENOTCONN instead of EPIPE.
+//! - A guest's `write` to a TCP socket that was never connected does not fail with EPIPE.
 //! - A guest's non-blocking read from a listening or unconnected TCP socket may return EAGAIN or EOF
 //!   instead of ENOTCONN, if the guest has made many other reads.
 //! - A guest's timeouts on System V semaphores and POSIX message queues (`semtimedop`,
 //!   `mq_timedreceive`) run in wall-clock time, while virtual time continues.
-//! - The network is IPv4-only. Guests can listen on `::` and connect to it locally, but no other
-//!   host has an IPv6 address.
+//! - The network is IPv4-only. Guests can use `::` and `::1`, but no interface lists an IPv6 address,
+//!   and `localhost` resolves to `127.0.0.1` first. A socket that is bound to `0.0.0.0` also receives
+//!   from `::1`, unless an IPv6 socket has its port.
 //! - A guest's writes to an `O_SYNC` fd that it received over a Unix socket are durable, but take
 //!   no time.
 //! - Without CPUID faulting, code that a guest generates at run time, as the JVM does, reads the

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use crate::harness::{GuestHost, compile, has, is_architecture, run_twice, simulate};
+use crate::harness::{GuestHost, address, compile, has, is_architecture, run_twice, simulate};
 
 fn file(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/it/linux").join(name)
@@ -35,6 +35,25 @@ fn script(name: &str) {
 #[test]
 fn socket_syscalls_give_the_same_results_as_on_linux() {
     script("sockets.py");
+}
+
+#[test]
+fn socket_addresses_and_errors_match_linux() {
+    if has("cc") {
+        assert_matches_linux(&[&compile("linux/network.c", "network")], "network.txt");
+    }
+}
+
+#[test]
+fn closed_udp_port_of_another_host_refuses_datagrams() {
+    if has("cc") {
+        let command = [&*compile("linux/network.c", "network"), &*address(0).to_string()];
+        let lines =
+            run_twice(&[], &[GuestHost("other", &["sleep", "9"]), GuestHost("one", &command)]);
+        let own = Vec::from_iter(lines.iter().map(|line| line.split_once("one: ").unwrap().1));
+        let real = std::fs::read_to_string(file("network.txt")).unwrap();
+        assert_eq!(own, Vec::from_iter(real.lines().take(13)));
+    }
 }
 
 #[test]
