@@ -79,9 +79,9 @@
 //!   effect, and every datagram arrives with the default TTL and traffic class.
 //! - Guests have only TCP and UDP, without multicast. Opening a raw, ICMP, SCTP or UDP-Lite socket fails.
 //! - Most socket options of a guest read back as set but have no effect. Keepalive, timeouts, address
-//!   reuse, broadcast and `SO_LINGER` of 0 do take effect. Most unset options have the local kernel's
-//!   defaults, so a program that inspects them may behave differently on another machine. `TCP_INFO`
-//!   reports the connection state, and otherwise the values of a new socket.
+//!   reuse, broadcast, `IPV6_V6ONLY`, `SO_SNDBUF` of TCP and `SO_LINGER` of 0 do take effect. Most unset
+//!   options have the local kernel's defaults, so a program that inspects them may behave differently on
+//!   another machine. `TCP_INFO` reports the connection state, and otherwise the values of a new socket.
 //! - A guest's loopback data and connections arrive a few microseconds later, so an immediate
 //!   non-blocking check finds nothing.
 //! - A guest's accept queue holds up to eight connections more than its `listen` backlog.

@@ -354,12 +354,13 @@ impl GuestSockets {
         // Consume the readiness byte of this connection.
         let _ = rustix::net::recv(file, &mut [0_u8; 1], RecvFlags::DONTWAIT);
         let (local, peer) = (stream.local_addr().ok()?, stream.peer_addr().ok()?);
-        let mut exchange = StreamRelay::accepted(stream);
-        exchange.apply_options(&options);
-        let id = self.insert(theirs, SocketState::Open(exchange), is_ipv6);
-        let socket = self.all.get_mut(&id)?;
-        (socket.local, socket.peer, socket.options) = (v4(local), Some(v4(peer)), options);
+        let id = self.insert(theirs, SocketState::Open(StreamRelay::accepted(stream)), is_ipv6);
         self.pair(id, theirs).ok()?;
+        let socket = self.all.get_mut(&id)?;
+        if let SocketState::Open(exchange) = &mut socket.state {
+            exchange.apply_options(&options, theirs);
+        }
+        (socket.local, socket.peer, socket.options) = (v4(local), Some(v4(peer)), options);
         self.ready.mark_ready(id);
         Some((v4(peer), is_ipv6))
     }

@@ -78,6 +78,11 @@ impl OptionValues {
         (ns > 0).then_some(ns)
     }
 
+    /// Returns the size in bytes that the guest has set with `SO_SNDBUF`, before it was doubled.
+    pub(crate) fn send_buffer_size(&self) -> Option<usize> {
+        self.0.get(&(libc::SOL_SOCKET, libc::SO_SNDBUF)).map(|[size, _]| *size as usize / 2)
+    }
+
     /// Returns true if `close` resets the connection: `SO_LINGER` is on with a zero timeout.
     pub(crate) fn resets_on_close(&self) -> bool {
         let [linger, _] = self.get((libc::SOL_SOCKET, libc::SO_LINGER));

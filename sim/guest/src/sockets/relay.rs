@@ -88,8 +88,11 @@ impl StreamRelay {
         self.to_guest.end > EofState::Open && self.to_net.end == EofState::Received
     }
 
-    /// Applies the guest's socket options to the simulated connection.
-    pub(crate) fn apply_options(&mut self, options: &OptionValues) {
+    /// Applies the guest's socket options to its end and to the simulated connection.
+    pub(crate) fn apply_options(&mut self, options: &OptionValues, theirs: &OwnedFd) {
+        if let Some(size) = options.send_buffer_size() {
+            rendezvous::set_send_buffer(theirs.as_fd(), size);
+        }
         // Ignore errors: a dead connection reports its error on the next read.
         if let Some(keepalive) = options.keepalive() {
             let _ = self.stream.set_keepalive(keepalive);
@@ -240,7 +243,7 @@ impl GuestSocket {
                         rendezvous::make_writable(ours, theirs.as_fd());
                         self.local = stream.local_addr().map_or(self.local, v4);
                         let mut exchange = StreamRelay::new(stream);
-                        exchange.apply_options(&self.options);
+                        exchange.apply_options(&self.options, theirs);
                         self.state = SocketState::Open(exchange);
                         return self.relay(piece);
                     }

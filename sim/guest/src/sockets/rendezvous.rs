@@ -63,7 +63,7 @@ impl SocketRendezvous {
 }
 
 /// Sets a socket's send buffer size. Without root, the kernel caps it.
-fn set_send_buffer(socket: BorrowedFd<'_>, bytes: usize) {
+pub(super) fn set_send_buffer(socket: BorrowedFd<'_>, bytes: usize) {
     let _ = set_socket_send_buffer_size_force(socket, bytes)
         .or_else(|_| set_socket_send_buffer_size(socket, bytes));
 }

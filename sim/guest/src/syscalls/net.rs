@@ -487,7 +487,7 @@ const UDP_OFFLOAD_OPTIONS: [(i32, i32); 2] =
     [(libc::SOL_UDP, libc::UDP_SEGMENT), (libc::SOL_UDP, libc::UDP_GRO)];
 
 pub(super) fn setsockopt(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> HandlerResult {
-    let (id, _) = emulated_socket(sandbox, thread, call)?;
+    let (id, file) = emulated_socket(sandbox, thread, call)?;
     let name = (call.int(1), call.int(2));
     // The simulated network has no multicast.
     if MULTICAST_JOIN_OPTIONS.contains(&name) {
@@ -509,7 +509,7 @@ pub(super) fn setsockopt(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall
     }
     socket.options.set(name, tracee::read_words(tid, place));
     if let SocketState::Open(exchange) = &mut socket.state {
-        exchange.apply_options(&socket.options);
+        exchange.apply_options(&socket.options, &file);
     }
     Ok(SyscallResult::Return(0))
 }

@@ -112,6 +112,9 @@ static void connections(void) {
     connect_to(bound, "127.0.0.1", port(listener));
     accept(listener, &peer.any, &(socklen_t){sizeof peer});
     SHOW(memcmp(&peer, &source, 8) == 0);
+    static char large[1 << 20];
+    setsockopt(bound, SOL_SOCKET, SO_SNDBUF, &(int){4096}, sizeof(int));
+    SHOW(send(bound, large, sizeof large, MSG_DONTWAIT) < sizeof large);
     setsockopt(accepted, SOL_SOCKET, SO_LINGER, &(struct linger){1, 0}, sizeof(struct linger));
     close(accepted);
     SHOW((settle(), write(pending, "a", 1))); // raises no SIGPIPE
