@@ -48,8 +48,6 @@ pub(crate) struct GuestProcess {
     /// The id of the command that this process descends from, or 0.
     pub(crate) command_id: u32,
     pub(crate) has_signalfd: bool,
-    /// Describes the first unsupported syscall of the program, until it is asked to terminate.
-    pub(crate) unsupported_call: Option<String>,
     /// The process's pidfd, or `None` once it has exited.
     pidfd: Option<OwnedFd>,
     /// Handler address and `sa_flags`, indexed by signal number.
@@ -82,7 +80,6 @@ impl Processes {
             command_id: like.map_or(0, |like| like.command_id),
             status: 0,
             is_aborted_externally: false,
-            unsupported_call: None,
         };
         self.table.push(process);
         self.table.len() - 1
@@ -196,7 +193,6 @@ impl GuestProcess {
         let program = proc::read(format_args!("{}/comm", self.pid)).unwrap_or_default();
         self.program = program.trim().to_owned();
         self.syscall_sites.clear();
-        self.unsupported_call = None;
     }
 }
 

@@ -14,6 +14,7 @@ mod oom;
 pub(crate) mod startup;
 pub(crate) mod urandom;
 
+use std::collections::BTreeSet;
 use std::os::fd::OwnedFd;
 use std::sync::Arc;
 use std::time::Duration;
@@ -62,6 +63,8 @@ pub(crate) struct Sandbox {
     /// Active exec sessions, each with its first process.
     pub(crate) exec_sessions: Vec<(ProcessId, ExecSession)>,
     pub(crate) failpoints: FailpointState,
+    /// The numbers of the unsupported and denied syscalls that have been reported.
+    pub(crate) rejected_syscalls: BTreeSet<i64>,
     /// The exit status of the container, once its main process has exited.
     pub(crate) exit: Option<i32>,
     pub(crate) _counted: GuestCountGuard,

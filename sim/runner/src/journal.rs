@@ -48,10 +48,20 @@ pub struct JournalContents {
     pub startups: BTreeMap<String, Startup>,
     /// See [`squall_record::Summary::unsupported`].
     pub unsupported: Vec<String>,
-    /// The first unsupported syscall of each container.
-    pub unsupported_calls: BTreeMap<String, String>,
+    /// The first use of each rejected syscall by each container, in time order.
+    pub(crate) rejected_calls: Vec<RejectedCall>,
     /// See [`squall_record::Summary::nondeterminism`].
     pub nondeterminism: Vec<String>,
+}
+
+/// A syscall that failed because the simulation does not provide it.
+#[derive(Debug)]
+pub(crate) struct RejectedCall {
+    pub(crate) at_us: u64,
+    pub(crate) host: Name,
+    pub(crate) what: String,
+    /// Whether it also fails under Docker's default seccomp profile.
+    pub(crate) is_denied: bool,
 }
 
 impl Journal {

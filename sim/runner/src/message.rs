@@ -21,8 +21,11 @@ pub(crate) enum Message {
     },
     /// Behaviour that the program does not emulate.
     Unsupported(String),
-    /// A syscall that is not supported. The program may have a fallback.
-    UnsupportedCall(String),
+    /// See [`crate::journal::RejectedCall`].
+    RejectedCall {
+        what: String,
+        is_denied: bool,
+    },
     /// A source of nondeterminism that the program used.
     Nondeterminism(String),
     /// An SDK message that carries no verdict, such as guidance.
@@ -89,8 +92,9 @@ impl Message {
         if let Some(Value::String(what)) = json.remove("squall_unsupported") {
             return Ok(Self::Unsupported(what));
         }
-        if let Some(Value::String(what)) = json.remove("squall_unsupported_call") {
-            return Ok(Self::UnsupportedCall(what));
+        if let Some(call) = json.get("squall_rejected_call") {
+            let what = call["what"].as_str().unwrap_or_default().to_owned();
+            return Ok(Self::RejectedCall { what, is_denied: call["kind"] == "denied" });
         }
         if let Some(Value::String(what)) = json.remove("squall_nondeterminism") {
             return Ok(Self::Nondeterminism(what));

@@ -356,7 +356,6 @@ impl RunnerOutcome {
             record.summary.scope = scope::from_record(&record, self.access, reached_hosts);
         }
         notes::explain_failed_startup(&mut record);
-        unsupported::attribute_failed_startup(&kept.unsupported_calls, &mut record);
         let extra_notes = notes::crashed_containers(&record)
             .into_iter()
             .chain(notes::failures_without_faults(&record))
@@ -384,6 +383,7 @@ impl RunnerOutcome {
         results.extend(self.sessions.results(&self.scenario));
         results.extend(notes::unmatched_values(&self.scenario, &record));
         record.summary.invariants.extend(results);
+        unsupported::attribute_failures(&kept.rejected_calls, &mut record);
         record.summary.verdict = record.summary.compute_verdict();
         record
     }

@@ -159,32 +159,69 @@ fn every_verdict_names_the_substitutes_and_the_scope() {
     }
 }
 
-#[test]
-fn unsupported_syscall_is_inconclusive_only_if_its_caller_fails() {
+/// Runs `script` as the service `app`, and returns the exit status and the output of Squall.
+fn run_python(name: &str, script: &str, settings: &str, rest: &str) -> Option<(i32, String)> {
     if !has_program("python3") {
-        return;
+        return None;
     }
-    let io_setup = if cfg!(target_arch = "x86_64") { 206 } else { 0 };
+    let (io_setup, io_submit) = if cfg!(target_arch = "x86_64") { (206, 209) } else { (0, 2) };
+    let script = format!(
+        "import ctypes, os, signal, socket, time
+call, IO_SETUP, IO_SUBMIT, IO_URING_SETUP = ctypes.CDLL(None).syscall, {io_setup}, {io_submit}, 425
+def serve(status):
+    listener = socket.create_server(('', 80))
+    while True:
+        with listener.accept()[0] as peer:
+            peer.recv(4096)
+            peer.sendall(b'HTTP/1.1 %d X\\r\\nConnection: close\\r\\nContent-Length: 0\\r\\n\\r\\n' % status)
+def on_hangup(handler):
+    signal.signal(signal.SIGHUP, lambda *_: handler())
+{script}"
+    );
+    let project = directory(&format!("unsupported-syscall-{name}"));
+    let service =
+        format!("image: example/app, ports: ['8080:80'], command: [python3, -c, {script:?}]");
+    fs::write(project.join("compose.yaml"), format!("services:\n  app: {{{service}{settings}}}"))
+        .unwrap();
+    let system = "{compose: compose.yaml, use: {app: real}, startup_timeout: 5s}";
+    fs::write(project.join("x.yaml"), format!("scenario: x\nsystem: {system}\n{rest}")).unwrap();
+    let output = squall(&project, &["run", "x.yaml"]);
+    had_real_programs(&output)
+        .then(|| (output.status.code().unwrap(), unwrapped(&common::combined(&output))))
+}
+
+#[test]
+fn unsupported_syscall_is_inconclusive_only_if_its_caller_fails_before_the_next_fault() {
     let unhealthy = ", healthcheck: {test: [CMD, 'false'], interval: 1s}";
-    for (name, then, settings, status) in [
-        ("fallback", "time.sleep(999)", "", 0),
-        ("exit", "os._exit(1)", "", 2),
-        ("crash", "ctypes.string_at(0)", "", 2),
-        ("unready", "time.sleep(999)", unhealthy, 2),
+    let hangup = "clients: [{name: load, get: 'http://localhost:8080/', rate: 2/s}]
+phases:
+  - {phase: steady, for: 2s}
+  - {phase: reload, for: 2s, steps: [signal: {app: SIGHUP}], expect: {success: 100%}}";
+    for (name, script, settings, rest, expected) in [
+        ("fallback", "call(IO_SETUP); serve(200)", "", CLIENT, 0),
+        ("exit", "call(IO_SUBMIT); call(IO_SETUP); os._exit(1)", "", CLIENT, 2),
+        ("crash", "call(IO_SETUP); ctypes.string_at(0)", "", CLIENT, 2),
+        ("child", "call(IO_SETUP); os.fork() or os._exit(1); time.sleep(999)", "", CLIENT, 2),
+        ("unready", "call(IO_SETUP); time.sleep(999)", unhealthy, CLIENT, 2),
+        ("errors", "call(IO_SETUP); serve(500)", "", CLIENT, 2),
+        ("fault", "call(IO_SETUP); on_hangup(lambda: os._exit(1)); serve(200)", "", hangup, 1),
+        ("recovery", "on_hangup(lambda: (call(IO_SETUP), os._exit(1))); serve(200)", "", hangup, 2),
     ] {
-        let script =
-            format!("import ctypes, os, time; ctypes.CDLL(None).syscall({io_setup}); {then}");
-        let service =
-            format!("  aio: {{image: example/aio, command: [python3, -c, '{script}']{settings}}}");
-        let nginx = "events {} http { server { return 200; } }";
-        let name = format!("unsupported-syscall-{name}");
-        let project = project(&name, nginx, &service, "use: {web: emulator, aio: real}", CLIENT);
-        let output = squall(&project, &["run", "x.yaml"]);
-        if !had_real_programs(&output) {
-            return;
-        }
-        let text = unwrapped(&common::combined(&output));
-        assert_eq!(output.status.code(), Some(status), "{text}");
+        let Some((status, text)) = run_python(name, script, settings, rest) else { return };
+        assert_eq!(status, expected, "{name}: {text}");
         assert!(text.contains("`python3` made the unsupported syscall `io_setup`"), "{text}");
+    }
+}
+
+#[test]
+fn io_uring_is_mentioned_only_if_its_caller_fails() {
+    for (name, then, expected) in [("probe", "serve(200)", 0), ("required", "serve(500)", 1)] {
+        let script = format!("call(IO_URING_SETUP); {then}");
+        let Some((status, text)) = run_python(name, &script, "", CLIENT) else { return };
+        assert_eq!(
+            (status, text.contains("`io_uring_setup`")),
+            (expected, expected != 0),
+            "{text}"
+        );
     }
 }

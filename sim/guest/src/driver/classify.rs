@@ -14,7 +14,7 @@ use crate::syscalls::open::observe_open;
 use crate::syscalls::procfs::observe_symlink;
 use crate::syscalls::sync::sync_write_target;
 use crate::syscalls::write_errors::udp_socket_with_error;
-use crate::syscalls::{self, Action, Mode, Operation, Support};
+use crate::syscalls::{self, Action, Mode, Operation};
 use crate::tracee::{self, Registers, Syscall, ThreadStop};
 
 pub(super) enum StopClass {
@@ -83,9 +83,7 @@ pub(super) fn observe_syscall(sandbox: &mut Sandbox, thread: ThreadId, entry: &R
     if row.operation == Operation::Map {
         return handle_memory_syscall(sandbox, thread, entry);
     }
-    if let Support::Unsupported(limitation) = row.support {
-        super::unsupported::reject_syscall(sandbox, thread, entry, limitation);
-    }
+    super::unsupported::reject_syscall(sandbox, thread, entry);
     if sandbox.files.tracks_changes() && row.change_condition().is_some_and(|it| it.holds(&call)) {
         sandbox.clock.read_back();
         track_change(sandbox, thread, &call);

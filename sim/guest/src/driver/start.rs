@@ -83,6 +83,7 @@ pub(crate) fn start(
         exec_sessions: Vec::new(),
         limits: Limits::new(config, pid),
         failpoints: FailpointState::new(handle.observer),
+        rejected_syscalls: Default::default(),
         _counted: GuestCountGuard::acquire(),
         random,
     };

@@ -231,11 +231,6 @@ fn deliver(sandbox: &mut Sandbox, thread: ThreadId, signal: i32) -> bool {
         signal => signal,
     };
     let is_end = sandbox.processes.is_fatal_signal(process, signal);
-    if signal == libc::SIGTERM {
-        sandbox.processes[process].unsupported_call = None;
-    } else if is_end && sandbox.processes[process].crash_message(signal).is_some() {
-        sandbox.report_failure_after_unsupported_call(thread);
-    }
     if is_end && process == 0 {
         sandbox.kill_all(128 + signal);
         return true;

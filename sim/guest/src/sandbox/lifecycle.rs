@@ -114,11 +114,8 @@ impl Sandbox {
 
     /// Handles `exit`. A thread group leader is held as a zombie until the other threads have
     /// exited.
-    pub(crate) fn exit_thread(&mut self, thread: ThreadId, call: &Syscall) -> SyscallResult {
+    pub(crate) fn exit_thread(&mut self, thread: ThreadId, _: &Syscall) -> SyscallResult {
         let process = self.scheduler[thread].process;
-        if call.args[0] as u8 != 0 && self.scheduler.threads_of(process).len() == 1 {
-            self.report_failure_after_unsupported_call(thread);
-        }
         self.scheduler.record_thread_exit();
         let is_first = self.scheduler[thread].tid == self.processes[process].pid;
         if !is_first || self.scheduler.threads_of(process).len() == 1 {
@@ -129,19 +126,8 @@ impl Sandbox {
         SyscallResult::Exited
     }
 
-    /// Makes the run inconclusive if the thread's process, which is about to crash or to exit
-    /// unsuccessfully, has made an unsupported syscall.
-    pub(crate) fn report_failure_after_unsupported_call(&self, thread: ThreadId) {
-        if let Some(what) = &self.process(thread).unsupported_call {
-            self.host.out.report_unsupported(&format!("a process failed after {what}"));
-        }
-    }
-
     /// Handles `exit_group`.
-    pub(crate) fn exit_group(&mut self, thread: ThreadId, call: &Syscall) -> SyscallResult {
-        if call.args[0] as u8 != 0 {
-            self.report_failure_after_unsupported_call(thread);
-        }
+    pub(crate) fn exit_group(&mut self, thread: ThreadId, _: &Syscall) -> SyscallResult {
         self.resume(thread, RunUntil::SeccompStop, 0);
         self.reap(self.scheduler[thread].process);
         SyscallResult::Exited
@@ -241,7 +227,6 @@ impl Sandbox {
 
     /// Sends the stop signal to the init process, as `docker stop` does.
     pub(crate) fn terminate(&mut self) {
-        self.processes.ids().for_each(|id| self.processes[id].unsupported_call = None);
         let of_image = || stop_signal(&self.processes[0].program);
         let signal = self.config.stop_signal.unwrap_or_else(of_image);
         self.scheduler.send_signal(&self.processes, &self.clock, 0, signal);

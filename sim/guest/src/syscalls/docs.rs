@@ -5,7 +5,7 @@ use std::path::Path;
 
 use super::row::{Support, SyscallRow};
 use super::rule::{Action, Mode, Rule};
-use super::table::{ROWS, row};
+use super::table::ROWS;
 use crate::sandbox::STOP_NS;
 
 const INTRODUCTION: &str = "\
@@ -16,7 +16,7 @@ const INTRODUCTION: &str = "\
 This page lists every Linux syscall of x86-64 and arm64, and how Squall handles it for a [guest](guests.md).
 
 - An **intercepted** syscall is a scheduling point. It takes virtual time, appears in the trace, and may be emulated.
-- An **observed** syscall is inspected and then runs on the kernel. It takes no virtual time and does not affect the schedule.
+- An **observed** syscall is inspected and then runs on the kernel, unless it is unsupported or denied. It takes no virtual time and does not affect the schedule.
 - A **native** syscall runs on the kernel, and takes no virtual time.
 
 Where several cases are listed, the first that applies is used. If none applies, the syscall is native.
@@ -78,11 +78,14 @@ fn page() -> String {
         Support::Partial(text) => Some(format!("{} | {text}", describe_rules(row))),
         _ => None,
     });
-    let limitation = |row: &SyscallRow| match row.support {
+    let unsupported = table(&["Limitation"], |row| match row.support {
         Support::Unsupported(text) => Some(text.to_owned()),
         _ => None,
-    };
-    let (unsupported, unknown) = (table(&["Limitation"], limitation), limitation(row(-1)).unwrap());
+    });
+    let denied_by_default = table(&["Limitation"], |row| match row.support {
+        Support::DeniedByDefault(text) => Some(text.to_owned()),
+        _ => None,
+    });
     let stop_us = STOP_NS / 1_000;
     format!(
         "{INTRODUCTION}
@@ -97,21 +100,29 @@ An intercepted syscall takes {stop_us} µs unless another time is given. See als
 ## Unsupported
 
 These work in Docker, but fail with `ENOSYS` in a guest. A run that uses one has a note that names the program and the syscall.
-The run is inconclusive if that process then crashes or exits unsuccessfully without being asked to terminate,
-or if the system does not start and the container is not ready.
+Many programs fall back to another syscall, so the verdict changes only if the container fails between its service's first call and the next fault.
+The run is then inconclusive. The container has failed if it exits unsuccessfully, one of its processes crashes, or its liveness probe fails.
+In a run with a failed check, it has also failed if:
 
-{unsupported}| any number that is not on this page | {unknown} |
+- it does not become ready, or the system does not start and the cause may be a container that is connected to it;
+- all requests of a client that is connected to it fail, or some do in a phase that misses an expectation before the first fault;
+- a child process fails, and the container does not listen, serve or receive a response afterwards.
 
+{unsupported}
 ## Absent
 
-These fail as on an older kernel, and libc uses a fallback.
+These fail as on an older kernel, as does any number that is not on this page.
 
 {absent}
 ## Denied
 
-Docker's default seccomp profile denies these too.
+Docker's default seccomp profile denies these too. `cap_add`, `privileged` and `security_opt` do not enable them in a guest.
 
-{denied}"
+{denied}
+The following fail with `ENOSYS`, where Docker returns `EPERM`. Runtimes such as Node.js probe them at every start, so they do not change the verdict.
+A run has a note about one only if the container then fails, as defined [above](#unsupported).
+
+{denied_by_default}"
     )
 }
 

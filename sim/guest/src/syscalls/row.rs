@@ -33,10 +33,13 @@ pub(crate) enum Support {
     Full,
     /// Works, with this limitation.
     Partial(&'static str),
-    /// Fails with ENOSYS as on an older kernel, and libc has a fallback.
+    /// Fails with ENOSYS as on an older kernel.
     Absent,
     /// Fails, as it does under Docker's default seccomp profile.
     Denied,
+    /// Fails with ENOSYS. Docker denies it by default, but programs that need it are commonly run
+    /// without that profile. Holds the limitation and what to do.
+    DeniedByDefault(&'static str),
     /// Fails with ENOSYS, although it works in Docker. Holds the limitation and what to do.
     Unsupported(&'static str),
 }

@@ -21,10 +21,10 @@ use crate::arch;
 use crate::sandbox::Sandbox;
 use crate::sockets::interface::{FIRST_IOCTL, LAST_IOCTL};
 
-/// Returns the row of a syscall number. A number that is not in the table is unsupported.
+/// Returns the row of a syscall number. A number that is not in the table is absent.
 pub(crate) fn row(number: i64) -> &'static SyscallRow {
     static BY_NUMBER: [&SyscallRow; NUMBERS_END] = index(arch::SYSCALL_TABLE_COLUMN); // process-wide: a constant
-    usize::try_from(number).ok().and_then(|number| BY_NUMBER.get(number)).unwrap_or(&&UNKNOWN)
+    usize::try_from(number).ok().and_then(|number| BY_NUMBER.get(number)).unwrap_or(&&ABSENT)
 }
 
 /// One more than the highest syscall number.
@@ -347,7 +347,7 @@ table! {
     295  69 preadv:                  stops(DISK).on(&[Fd(0)]).buffers(Iovecs).with(&[HasOffset]) => files::read[0 2 3];
     296  70 pwritev:                 stops(PWRITE).does(Write).on(&[Fd(0)]).buffers(Iovecs).with(&[HasOffset]) => files::write[0 2 3];
     297 240 rt_tgsigqueueinfo:       INTERCEPTED => process::kill[0 1 2];
-    298 241 perf_event_open:         DENIED_AS_ABSENT;
+    298 241 perf_event_open:         DENIED;
     299 243 recvmmsg:                INTERCEPTED.with(&[Restarts]) => net::recvmmsg[0 2 3];
     300 262 fanotify_init:           DENIED;
     301 263 fanotify_mark:           KERNEL;
@@ -372,7 +372,7 @@ table! {
     320 294 kexec_file_load:         DENIED;
     321 280 bpf:                     DENIED;
     322 281 execveat:                KERNEL;
-    323 282 userfaultfd:             DENIED_AS_ABSENT;
+    323 282 userfaultfd:             DENIED;
     324 283 membarrier:              KERNEL;
     325 284 mlock2:                  KERNEL.partial(REAL_MEMLOCK);
     326 285 copy_file_range:         stops(COPY).does(Write).on(&[Fd(2)]).partial(NO_DISK_FAULTS) => pass_through[0 2 4];
@@ -387,9 +387,9 @@ table! {
     335   _ uretprobe:               KERNEL;
     336   _ uprobe:                  KERNEL;
     424 424 pidfd_send_signal:       INTERCEPTED => process::kill[0 1];
-    425 425 io_uring_setup:          DENIED_AS_ABSENT;
-    426 426 io_uring_enter:          DENIED_AS_ABSENT;
-    427 427 io_uring_register:       DENIED_AS_ABSENT;
+    425 425 io_uring_setup:          SyscallRow::new(Support::DeniedByDefault(IO_URING), OBSERVED.rules);
+    426 426 io_uring_enter:          DENIED;
+    427 427 io_uring_register:       DENIED;
     428 428 open_tree:               DENIED;
     429 429 move_mount:              DENIED;
     430 430 fsopen:                  DENIED;
@@ -411,14 +411,14 @@ table! {
     446 446 landlock_restrict_self:  KERNEL.partial(REAL_SUPPORT);
     447 447 memfd_secret:            KERNEL.partial(REAL_SUPPORT);
     448 448 process_mrelease:        KERNEL;
-    449 449 futex_waitv:             unsupported(FUTEX2);
+    449 449 futex_waitv:             ABSENT;
     450 450 set_mempolicy_home_node: DENIED;
-    451 451 cachestat:               unsupported("the page cache is not simulated; configure the program not to query it");
+    451 451 cachestat:               ABSENT;
     452 452 fchmodat2:               KERNEL.on(&[At(0, 1)]).partial(NO_TIMESTAMP);
     453 453 map_shadow_stack:        ABSENT;
-    454 454 futex_wake:              unsupported(FUTEX2);
-    455 455 futex_wait:              unsupported(FUTEX2);
-    456 456 futex_requeue:           unsupported(FUTEX2);
+    454 454 futex_wake:              ABSENT;
+    455 455 futex_wait:              ABSENT;
+    456 456 futex_requeue:           ABSENT;
     457 457 statmount:               KERNEL.partial(REAL_MOUNTS);
     458 458 listmount:               KERNEL.partial(REAL_MOUNTS);
     459 459 lsm_get_self_attr:       DENIED;
@@ -430,21 +430,17 @@ table! {
     465 465 listxattrat:             KERNEL.partial(REAL_SUPPORT);
     466 466 removexattrat:           KERNEL.partial(REAL_SUPPORT);
     467 467 open_tree_attr:          DENIED;
-    468 468 file_getattr:            DENIED_AS_ABSENT;
-    469 469 file_setattr:            DENIED_AS_ABSENT;
-    470 470 listns:                  DENIED_AS_ABSENT;
+    468 468 file_getattr:            ABSENT;
+    469 469 file_setattr:            ABSENT;
+    470 470 listns:                  ABSENT;
     471 471 rseq_slice_yield:        ABSENT;
 }
 
 const KERNEL: SyscallRow = stops(&[]);
 const INTERCEPTED: SyscallRow = stops(&[Intercept.always()]);
 const OBSERVED: SyscallRow = stops(&[Observe.always()]);
-const ABSENT: SyscallRow = SyscallRow::new(Support::Absent, NO_SUCH_SYSCALL);
+const ABSENT: SyscallRow = SyscallRow::new(Support::Absent, &[Fail(libc::ENOSYS).always()]);
 const DENIED: SyscallRow = SyscallRow::new(Support::Denied, &[Fail(libc::EPERM).always()]);
-const DENIED_AS_ABSENT: SyscallRow = SyscallRow::new(Support::Denied, NO_SUCH_SYSCALL);
-const UNKNOWN: SyscallRow = unsupported(
-    "Squall does not know this syscall; use a build of the program for an older kernel",
-);
 
 const fn stops(rules: &'static [Rule]) -> SyscallRow {
     SyscallRow::new(Support::Full, rules)
@@ -454,7 +450,6 @@ const fn unsupported(limitation: &'static str) -> SyscallRow {
     SyscallRow::new(Support::Unsupported(limitation), OBSERVED.rules)
 }
 
-const NO_SUCH_SYSCALL: &[Rule] = &[Fail(libc::ENOSYS).always()];
 const DISK: &[Rule] = &[Intercept.during(DiskFault)];
 const COPY: &[Rule] = &[Intercept.during(SyncFd)];
 const WRITE: &[Rule] =
@@ -532,7 +527,7 @@ const fn rlimit_rules(resource: usize) -> [Rule; 1] {
 }
 
 const AIO: &str = "Linux AIO is not simulated; configure the program to use synchronous I/O";
-const FUTEX2: &str = "the futex2 interface is not simulated; configure the program to use `futex`";
+const IO_URING: &str = "io_uring is not simulated, and Docker denies it by default; if the program needs it, configure another I/O backend";
 const REAL_TIMEOUT: &str = "The timeout runs in wall-clock time, while virtual time continues.";
 const REAL_CLOCK: &str = "Reports the time and the state of the local machine's clock.";
 const REAL_IPC_TIMES: &str = "The timestamps of `IPC_STAT` are wall-clock times.";
@@ -546,7 +541,7 @@ const REAL_SUPPORT: &str = "Available only if the local machine supports it.";
 
 /// Indexes the rows by one of their numbers. Panics unless each assigned number has exactly one row.
 const fn index(column: usize) -> [&'static SyscallRow; NUMBERS_END] {
-    let (mut rows, mut counts) = ([&UNKNOWN; NUMBERS_END], [0; NUMBERS_END]);
+    let (mut rows, mut counts) = ([&ABSENT; NUMBERS_END], [0; NUMBERS_END]);
     let mut next = 0;
     while next < ROWS.len() {
         if let Some(number) = ROWS[next].numbers[column] {

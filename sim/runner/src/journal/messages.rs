@@ -9,13 +9,16 @@ use squall_container::hosts::HostId;
 use squall_host::output::{MAIN_PROCESS, ProcessEvent};
 use squall_record::{Event, Name, PropertyExample};
 
-use super::{Journal, micros, push_distinct};
+use super::{Journal, RejectedCall, micros, push_distinct};
 use crate::message::{self, Assertion, Message};
 use crate::properties::PropertyTable;
 use crate::recorder::{HostProcess, Recorder, ReportedEvent, ReportedOperation};
 
 /// Maximum number of operation events that are buffered before the first phase.
 const EARLY_EVENTS_MAX: usize = 1_000_000;
+
+/// Maximum number of stored rejected syscalls.
+const REJECTED_CALLS_MAX: usize = 1_000;
 
 /// What programs have reported so far.
 #[derive(Debug, Default)]
@@ -205,9 +208,12 @@ impl Journal {
             Ok(Message::Unsupported(what)) => {
                 push_distinct(&mut self.0.lock().unsupported, format!("{host}: {what}"));
             }
-            Ok(Message::UnsupportedCall(what)) => {
-                self.add_note(format!("{host}: {what}"));
-                self.0.lock().unsupported_calls.entry(host.to_owned()).or_insert(what);
+            Ok(Message::RejectedCall { what, is_denied }) => {
+                let calls = &mut self.0.lock().rejected_calls;
+                let is_known = calls.iter().any(|it| it.host.as_str() == host && it.what == what);
+                if !is_known && calls.len() < REJECTED_CALLS_MAX {
+                    calls.push(RejectedCall { at_us, host: host.into(), what, is_denied });
+                }
             }
             Ok(Message::Nondeterminism(what)) => {
                 push_distinct(&mut self.0.lock().nondeterminism, format!("{host}: {what}"));

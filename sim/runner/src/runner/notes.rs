@@ -60,7 +60,7 @@ pub(super) fn crashed_containers(record: &RunRecord) -> Vec<String> {
 }
 
 /// Exit codes for success, SIGKILL and SIGTERM.
-const EXPECTED: [i32; 3] = [0, 137, 143];
+pub(super) const EXPECTED: [i32; 3] = [0, 137, 143];
 
 /// Returns a run error for each client whose `value` matched none of its successful responses.
 pub(super) fn unmatched_values(scenario: &Scenario, record: &RunRecord) -> Vec<Invariant> {

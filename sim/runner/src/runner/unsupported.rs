@@ -1,29 +1,148 @@
-//! Makes a failed startup inconclusive if an unsupported syscall may have caused it.
+//! Decides whether a syscall that a guest could not make may explain the result of a run.
+//!
+//! Many programs probe a syscall and fall back to another, so the call alone decides nothing. It
+//! matters if the caller fails between its service's first call and the next fault. A service that
+//! works during that period has a fallback, so later calls and failures are not attributed.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
-use squall_record::{Event, RunRecord, State, pod_name};
+use squall_record::{ContactKind, Event, Name, Pods, RunRecord, TimedEvent, Verdict, pod_name};
 use squall_scenario::THE_SYSTEM_STARTS;
 
-/// If the system has not started, reports the `calls` of the containers that are not ready as
-/// unsupported behaviour.
-pub(super) fn attribute_failed_startup(calls: &BTreeMap<String, String>, record: &mut RunRecord) {
-    let summary = &mut record.summary;
-    let has_failed = summary.invariants.iter().any(|check| check.name == THE_SYSTEM_STARTS);
-    if !has_failed || !summary.unsupported.is_empty() {
-        return;
+use super::notes::EXPECTED;
+use crate::diagnosis;
+use crate::journal::RejectedCall;
+
+/// Adds the `calls` to the notes or to the unsupported behaviour of a run whose checks are complete.
+pub(super) fn attribute_failures(calls: &[RejectedCall], record: &mut RunRecord) {
+    let pods = Pods::new(&record.changes);
+    let mut by_service: BTreeMap<_, Vec<&RejectedCall>> = BTreeMap::new();
+    for call in calls {
+        by_service.entry((pods.service(call.host.as_str()), &call.what)).or_default().push(call);
     }
-    for (host, what) in calls {
-        let is_ready = record.changes.iter().rev().find_map(|change| {
-            let State::Pod(pod) = &change.state else { return None };
-            let name = pod.hostname.as_ref().unwrap_or(&pod.name);
-            (name.as_str() == pod_name(host)).then_some(pod.ready)
+    let (mut notes, mut unsupported) = (Vec::new(), Vec::new());
+    for calls in by_service.values() {
+        let RejectedCall { at_us, host, what, is_denied } = calls[0];
+        let until_us = next_fault_us(record, *at_us);
+        let failure = calls.iter().filter(|call| call.at_us < until_us).find_map(|call| {
+            let caller = Caller { record, host: &call.host, period_us: call.at_us..until_us };
+            Some(format!("{}: {} after {what}", call.host, caller.failure(&pods)?))
         });
-        let has_completed = record.events.iter().any(|timed| {
-            timed.host.as_str() == host.as_str() && timed.event == Event::ContainerExited(0)
-        });
-        if is_ready != Some(true) && !has_completed {
-            summary.unsupported.push(format!("{host}: did not become ready after {what}"));
+        match (failure, *is_denied) {
+            (Some(failure), false) => unsupported.push(failure),
+            (Some(failure), true) => notes.push(failure),
+            (None, false) => notes.push(format!("{host}: {what}")),
+            (None, true) => {}
         }
+    }
+    record.summary.notes.extend(notes);
+    record.summary.unsupported.extend(unsupported);
+}
+
+/// Returns the time of the first step after `at_us` that can make a process or a request fail.
+fn next_fault_us(record: &RunRecord, at_us: u64) -> u64 {
+    let is_fault = |timed: &&TimedEvent| timed.is_disruptive() || timed.event.signal().is_some();
+    let mut times_us = record.events.iter().filter(is_fault).map(|timed| timed.at_us);
+    times_us.find(|fault_us| *fault_us > at_us).unwrap_or(u64::MAX)
+}
+
+/// A container, from its call until the next fault.
+struct Caller<'a> {
+    record: &'a RunRecord,
+    host: &'a Name,
+    period_us: Range<u64>,
+}
+
+impl Caller<'_> {
+    /// Describes how the container failed, if it did.
+    fn failure(&self, pods: &Pods<'_>) -> Option<&'static str> {
+        if self.has_crashed() {
+            return Some("a process failed");
+        }
+        // The other conditions also occur in healthy systems, so they only explain a failed check.
+        if self.record.summary.compute_verdict() != Verdict::Failed {
+            return None;
+        }
+        let connected = self.record.influenced(pods, std::slice::from_ref(self.host), 0);
+        let is_connected = |host: &Name| connected.contains(pods.service(host.as_str()));
+        if self.stays_unready(pods) {
+            Some("did not become ready")
+        } else if self.has_failed_startup(is_connected) {
+            Some("the system did not start")
+        } else if self.has_failed_requests(is_connected) {
+            Some("requests failed")
+        } else {
+            self.has_failed_child().then_some("a child process failed")
+        }
+    }
+
+    fn events(&self) -> impl Iterator<Item = &Event> {
+        let own = self.record.events.iter().filter(|timed| timed.host == *self.host);
+        own.filter(|timed| self.period_us.contains(&timed.at_us)).map(|timed| &timed.event)
+    }
+
+    fn has_crashed(&self) -> bool {
+        self.events().any(|event| match event {
+            Event::ContainerExited(status) => !EXPECTED.contains(status),
+            Event::ProcessCrashed { .. } | Event::Unhealthy => true,
+            _ => false,
+        })
+    }
+
+    /// Returns true if the container has not completed, and is ready neither at the end of the
+    /// period nor at the end of the run.
+    fn stays_unready(&self, pods: &Pods<'_>) -> bool {
+        let changes = &self.record.changes;
+        let end = changes.partition_point(|change| change.at_us < self.period_us.end);
+        let is_unready = |pods: &Pods<'_>| pods.get(self.host.as_str()).is_some_and(|it| !it.ready);
+        let last_exit = self.events().filter(|it| matches!(it, Event::ContainerExited(_))).last();
+        last_exit != Some(&Event::ContainerExited(0))
+            && is_unready(&Pods::new(&changes[..end]))
+            && is_unready(pods)
+    }
+
+    /// Returns true if the system did not start, unless only unrelated containers are unhealthy.
+    fn has_failed_startup(&self, is_connected: impl Fn(&Name) -> bool) -> bool {
+        let unhealthy = diagnosis::unhealthy_hosts(self.record, u64::MAX);
+        self.record.summary.invariants.iter().any(|check| check.name == THE_SYSTEM_STARTS)
+            && (unhealthy.is_empty() || unhealthy.iter().any(is_connected))
+    }
+
+    /// Returns true if a client that may depend on the container had no success, or had errors in
+    /// a phase that failed without any fault.
+    fn has_failed_requests(&self, is_connected: impl Fn(&Name) -> bool) -> bool {
+        let Self { record, period_us, .. } = self;
+        let first_fault_us = next_fault_us(record, 0);
+        let is_in_failed_phase = |at_ms: u64| {
+            record.summary.phases.iter().any(|phase| {
+                (phase.from_ms..=phase.to_ms).contains(&at_ms)
+                    && phase.to_ms <= first_fault_us / 1_000
+                    && phase.expectations.iter().any(|one| one.passed == Some(false))
+            })
+        };
+        let later = record.requests.iter().filter(|one| one.ended_us() >= period_us.start);
+        let clients = BTreeSet::from_iter(later.clone().map(|one| &one.client));
+        let is_unknown = |client: &Name| record.contacts_of(client, 0).next().is_none();
+        clients.into_iter().filter(|it| is_connected(it) || is_unknown(it)).any(|client| {
+            let own = later.clone().filter(|one| one.client == *client);
+            // If the fault precedes the first response, any later success shows that it works.
+            let has_responses = own.clone().any(|one| one.ended_us() < period_us.end);
+            let mut own = own.filter(|one| !has_responses || one.ended_us() < period_us.end);
+            own.clone().all(|one| !one.is_ok())
+                || own.any(|one| !one.is_ok() && is_in_failed_phase(one.sent_us / 1_000))
+        })
+    }
+
+    /// Returns true if a child process failed and the container did no network work afterwards.
+    /// Entrypoint scripts routinely run commands that fail.
+    fn has_failed_child(&self) -> bool {
+        let failures_us = self.record.child_failures_us.get(self.host).into_iter().flatten();
+        failures_us.filter(|at_us| self.period_us.contains(*at_us)).max().is_some_and(|at_us| {
+            let pod = Name::from(pod_name(self.host.as_str()));
+            !self.record.contacts_of(&pod, *at_us).any(|it| {
+                matches!(it.kind, ContactKind::Listen | ContactKind::Served | ContactKind::Response)
+            })
+        })
     }
 }
