@@ -61,9 +61,7 @@
 //! - A guest thread is preempted only at some points, which the seed selects, so a data race
 //!   appears only with some seeds. Races that need two CPUs at once never appear, such as `n++`
 //!   compiled to a single instruction.
-//! - Disk faults affect a guest's reads, writes, syncs, renames and removals, but not memory-mapped
-//!   files, `sendfile` or `copy_file_range`. The host's log lists the mapped files when such a
-//!   fault starts.
+//! - Some syscalls are partially supported or unsupported: see the book's page "Syscalls".
 //! - A power loss never reverts a guest's changes to owners or modes, nor its stores beyond the
 //!   first MiB of a memory mapping. Every sync commits all directory operations, and a failed sync
 //!   loses only appended data.
@@ -90,8 +88,6 @@
 //! - A guest's `write` to a TCP socket that was never connected does not fail with EPIPE.
 //! - A guest's non-blocking read from a listening or unconnected TCP socket may return EAGAIN or EOF
 //!   instead of ENOTCONN, if the guest has made many other reads.
-//! - A guest's timeouts on System V semaphores and POSIX message queues (`semtimedop`,
-//!   `mq_timedreceive`) run in wall-clock time, while virtual time continues.
 //! - The network is IPv4-only. Guests can use `::` and `::1`, but no interface lists an IPv6 address,
 //!   and `localhost` resolves to `127.0.0.1` first. A socket that is bound to `0.0.0.0` also receives
 //!   from `::1`, unless an IPv6 socket has its port.

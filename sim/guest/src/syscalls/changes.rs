@@ -13,6 +13,7 @@ use rustix::fs::{FileType, OFlags};
 use squall_disk::rollback::TreeChange;
 
 use super::buffers::moves_offset;
+use super::row::OpenFlags;
 use super::{Operation, SyscallBuffers, row};
 use crate::processes::ThreadId;
 use crate::safe_open::GuestRoot;
@@ -106,14 +107,12 @@ pub(super) fn written_fd(call: &Syscall) -> Option<i32> {
 
 /// Returns the flags of a syscall that opens a file.
 pub(crate) fn open_flags(tid: i32, call: &Syscall) -> Option<i32> {
-    match row(call.number).operation {
-        Operation::Open(Some(flags)) => Some(call.int(flags)),
-        Operation::Open(None) if call.number == libc::SYS_openat2 => {
-            Some(tracee::read_words::<1>(tid, call.args[2])[0] as i32)
-        }
-        Operation::Open(None) => Some(libc::O_CREAT | libc::O_TRUNC),
-        _ => None,
-    }
+    let Operation::Open(flags) = row(call.number).operation else { return None };
+    Some(match flags {
+        OpenFlags::Argument(index) => call.int(index),
+        OpenFlags::Pointer(index) => tracee::read_words::<1>(tid, call.args[index])[0] as i32,
+        OpenFlags::Fixed(flags) => flags,
+    })
 }
 
 /// Returns the guest path of one of our fds.

@@ -48,8 +48,7 @@ pub(crate) enum Support {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Operation {
     Other,
-    /// Holds the index of the flags, if they are an argument.
-    Open(Option<usize>),
+    Open(OpenFlags),
     Write,
     Send,
     Truncate,
@@ -65,6 +64,16 @@ pub(crate) enum Operation {
     CreateBuffer(Condition),
     /// Maps code or creates shared memory.
     Map,
+}
+
+/// Where the flags of an open are.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum OpenFlags {
+    /// In the argument with this index.
+    Argument(usize),
+    /// At the address in the argument with this index.
+    Pointer(usize),
+    Fixed(i32),
 }
 
 /// The indices of the arguments that identify a file.
@@ -119,8 +128,8 @@ impl SyscallRow {
     pub(crate) fn change_condition(&self) -> Option<Condition> {
         use Operation::{Allocate, Create, Open, Remove, Rename, Symlink, Truncate, Write};
         match self.operation {
-            Open(Some(flags)) => Some(has!(flags, O_CREAT | O_TRUNC)),
-            Open(None) | Write | Truncate | Allocate | Create | Symlink | Remove | Rename => {
+            Open(OpenFlags::Argument(flags)) => Some(has!(flags, O_CREAT | O_TRUNC)),
+            Open(_) | Write | Truncate | Allocate | Create | Symlink | Remove | Rename => {
                 Some(ALWAYS)
             }
             _ => None,

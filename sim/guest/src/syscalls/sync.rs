@@ -15,6 +15,8 @@ use super::changes::{
 };
 use super::files::{DiskResult, disk_fd_path, submit_to_disk};
 use super::open::observe_open;
+use super::rule::{Condition, Test, has};
+use super::{Operation, row};
 use crate::files::{is_sync_fd, on_disk};
 use crate::proc;
 use crate::processes::ThreadId;
@@ -23,14 +25,14 @@ use crate::scheduler::wait::ThreadWait;
 use crate::tracee::Syscall;
 
 /// The `pwritev2` flags that make one write synchronous.
-const SYNC_WRITE_FLAGS: i32 = libc::RWF_SYNC | libc::RWF_DSYNC;
+pub(super) const HAS_SYNC_FLAG: Condition = has!(5, RWF_SYNC | RWF_DSYNC);
 
 /// Handles `fsync`, `fdatasync`, `sync`, `syncfs` and `msync`.
 pub(super) fn fsync(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> HandlerResult {
+    if matches!(row(call.number).operation, Operation::Sync(condition) if !condition.holds(call)) {
+        return Err(SyscallResult::PassThrough);
+    }
     let (path, file) = match call.number {
-        libc::SYS_msync if call.int(2) & libc::MS_SYNC == 0 => {
-            return Err(SyscallResult::PassThrough);
-        }
         libc::SYS_syncfs | libc::SYS_msync if syncs_only_tmpfs(sandbox, thread, call) => {
             return Err(SyscallResult::PassThrough);
         }
@@ -60,7 +62,7 @@ fn syncs_only_tmpfs(sandbox: &Sandbox, thread: ThreadId, call: &Syscall) -> bool
 
 /// Returns true for a `pwritev2` whose flags make it synchronous.
 fn has_sync_flag(call: &Syscall) -> bool {
-    call.number == libc::SYS_pwritev2 && call.int(5) & SYNC_WRITE_FLAGS != 0
+    call.number == libc::SYS_pwritev2 && HAS_SYNC_FLAG.holds(call)
 }
 
 /// Prepares an intercepted syscall for execution by the kernel: records its change, and adds

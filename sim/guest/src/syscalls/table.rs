@@ -5,6 +5,7 @@
 
 use super::row::BufferLayout::{Iovecs, Msghdr, Single};
 use super::row::FileArgument::{At, Fd, Path};
+use super::row::OpenFlags::{Argument, Fixed, Pointer};
 use super::row::Operation::{
     Allocate, Create, CreateBuffer, Lock, Map, Open, Remove, Rename, Send, Symlink, Sync, Truncate,
     Write,
@@ -51,14 +52,14 @@ macro_rules! table {
 table! {
       0  63 read:                    INTERCEPTED.on(&[Fd(0)]).buffers(Single).with(&[Restarts]) => wait::read[0 2];
       1  64 write:                   stops(WRITE).does(Write).on(&[Fd(0)]).buffers(Single).with(&[Restarts, BlocksWhenFull]) => files::write[0 2];
-      2   _ open:                    stops(&open_rules(1)).does(Open(Some(1))).on(&[Path(0)]) => open::open[1 2];
+      2   _ open:                    stops(&open_rules(1)).does(Open(Argument(1))).on(&[Path(0)]) => open::open[1 2];
       3  57 close:                   KERNEL;
       4   _ stat:                    INTERCEPTED.on(&[Path(0)]) => files::stat[];
       5  80 fstat:                   INTERCEPTED.on(&[Fd(0)]) => files::stat[0];
       6   _ lstat:                   INTERCEPTED.on(&[Path(0)]) => files::stat[];
       7   _ poll:                    INTERCEPTED => wait::poll[1 2];
       8  62 lseek:                   KERNEL;
-      9 222 mmap:                    stops(MMAP).does(Map).on(&[Fd(4)]).partial("Disk faults do not affect mapped files.");
+      9 222 mmap:                    stops(MMAP).does(Map).on(&[Fd(4)]).partial("Disk faults do not affect mapped files. The host's log lists them when such a fault starts.");
      10 226 mprotect:                KERNEL;
      11 215 munmap:                  KERNEL;
      12 214 brk:                     KERNEL;
@@ -134,7 +135,7 @@ table! {
      82   _ rename:                  stops(DISK).does(Rename).on(&[Path(0), Path(1)]) => files::modify[];
      83   _ mkdir:                   KERNEL.does(Create).on(&[Path(0)]);
      84   _ rmdir:                   stops(DISK).does(Remove).on(&[Path(0)]) => files::modify[];
-     85   _ creat:                   stops(CREAT).does(Open(None)).on(&[Path(0)]);
+     85   _ creat:                   stops(CREAT).does(Open(Fixed(libc::O_CREAT | libc::O_TRUNC))).on(&[Path(0)]);
      86   _ link:                    KERNEL.does(Create).on(&[Path(1)]);
      87   _ unlink:                  stops(DISK).does(Remove).on(&[Path(0)]) => files::modify[];
      88   _ symlink:                 OBSERVED.does(Symlink).on(&[Path(1)]);
@@ -306,7 +307,7 @@ table! {
     254  27 inotify_add_watch:       KERNEL;
     255  28 inotify_rm_watch:        KERNEL;
     256 238 migrate_pages:           DENIED;
-    257  56 openat:                  stops(&open_rules(2)).does(Open(Some(2))).on(&[At(0, 1)]) => open::open[0 2 3];
+    257  56 openat:                  stops(&open_rules(2)).does(Open(Argument(2))).on(&[At(0, 1)]) => open::open[0 2 3];
     258  34 mkdirat:                 KERNEL.does(Create).on(&[At(0, 1)]);
     259  33 mknodat:                 KERNEL.does(Create).on(&[At(0, 1)]);
     260  54 fchownat:                INTERCEPTED.on(&[At(0, 1)]) => user::chown[0 2 3 4];
@@ -399,7 +400,7 @@ table! {
     434 434 pidfd_open:              KERNEL;
     435 435 clone3:                  ABSENT;
     436 436 close_range:             KERNEL;
-    437 437 openat2:                 INTERCEPTED.does(Open(None)).on(&[At(0, 1)]) => open::open[0 3];
+    437 437 openat2:                 INTERCEPTED.does(Open(Pointer(2))).on(&[At(0, 1)]) => open::open[0 3];
     438 438 pidfd_getfd:             DENIED;
     439 439 faccessat2:              KERNEL;
     440 440 process_madvise:         DENIED;
@@ -455,11 +456,8 @@ const COPY: &[Rule] = &[Intercept.during(SyncFd)];
 const WRITE: &[Rule] =
     &[Intercept.during(DiskFault), Intercept.during(SyncFd), Intercept.during(UdpError)];
 const PWRITE: &[Rule] = &[Intercept.during(DiskFault), Intercept.during(SyncFd)];
-const PWRITEV2: &[Rule] = &[
-    Intercept.when(has!(5, RWF_SYNC | RWF_DSYNC)),
-    Intercept.during(DiskFault),
-    Intercept.during(SyncFd),
-];
+const PWRITEV2: &[Rule] =
+    &[Intercept.when(sync::HAS_SYNC_FLAG), Intercept.during(DiskFault), Intercept.during(SyncFd)];
 const CREAT: &[Rule] = &[Intercept.during(Sdk)];
 const TRUNCATE: &[Rule] = &[Intercept.during(Sdk), Intercept.during(DiskFault)];
 const FCNTL: &[Rule] = &[Intercept.when(is!(1, F_SETLKW | F_OFD_SETLKW))];

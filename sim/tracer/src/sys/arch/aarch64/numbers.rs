@@ -1,6 +1,6 @@
-//! The constants of `libc`, with a number for every syscall of any supported architecture.
+//! The constants of `libc`, with a number for every syscall that a handler tests for.
 //!
-//! The legacy syscalls that arm64 lacks get unused numbers, so that tables and handlers need no
+//! The legacy syscalls that arm64 lacks get unused numbers, so that handlers need no
 //! conditional compilation.
 #![allow(non_upper_case_globals)]
 
@@ -16,8 +16,5 @@ macro_rules! unused_numbers {
 
 unused_numbers! {
     1 << 20;
-    SYS_alarm SYS_chmod SYS_chown SYS_creat SYS_epoll_wait SYS_fork SYS_ioperm SYS_iopl SYS_lchown
-    SYS_link SYS_lstat SYS_mkdir SYS_mknod SYS_open SYS_pause SYS_pipe SYS_poll SYS_readlink
-    SYS_rename SYS_rmdir SYS_select SYS_signalfd SYS_stat SYS_symlink SYS_time SYS_unlink SYS_utime
-    SYS_utimes SYS_vfork
+    SYS_alarm SYS_epoll_wait SYS_pause SYS_poll SYS_select
 }
