@@ -8,6 +8,7 @@ mod gateway;
 mod network_policy;
 mod placement;
 mod pod;
+mod rbac;
 mod scalar;
 mod service;
 mod volume;
@@ -19,7 +20,7 @@ use std::sync::Arc;
 use squall_host::Diagnostic;
 use squall_yaml::YamlNode;
 
-use super::fields::FieldHandling::{Ignored, Irrelevant, Unsupported};
+use super::fields::FieldHandling::{Irrelevant, Supported, Unsupported};
 use super::fields::{FieldHandling, ObjectFields, types};
 
 pub(super) use container::{
@@ -37,6 +38,8 @@ pub(super) use placement::{
 };
 use pod::NO_PREEMPTION;
 pub(super) use pod::{ObjectMeta, PodSpec, PodTemplateSpec};
+use rbac::AggregationRule;
+pub(super) use rbac::{RoleRef, RoleRule, Subject};
 pub(super) use scalar::{Base64Text, IntOrString};
 pub(super) use service::{
     HTTPIngressPath, IngressBackend, IngressSpec, PodDisruptionBudgetSpec, ServicePort, ServiceSpec,
@@ -66,8 +69,7 @@ pub(super) type LabelMap = BTreeMap<String, String>;
 
 const STATUS: FieldHandling = Irrelevant("set by the cluster");
 const CONSTANT: FieldHandling = Irrelevant("the object never changes during a run");
-const NO_API_SERVER: FieldHandling = Ignored("there is no API server");
-const ROLES: &str = "Accepted but ignored: there is no API server to control access to.";
+const ROLES: &str = "Controls the access of pods to the API server.";
 
 const RUNTIME: FieldHandling = Irrelevant("there is only one container runtime");
 
@@ -138,10 +140,13 @@ kinds! {
         spec: ServiceSpec,
         status = STATUS,
     }
-    ConfigMap("v1", "Usable as environment variables and as files.") {
+    ConfigMap("v1", "Usable as environment variables, as files and through the API server.") {
         data: LabelMap,
-        immutable = CONSTANT,
+        immutable = Supported,
         binaryData = Unsupported("only text is supported: use `data`"),
+    }
+    Lease("coordination.k8s.io/v1", "Usable through the API server.") {
+        spec = Supported,
     }
     Secret(
         "v1",
@@ -195,24 +200,24 @@ kinds! {
         status = STATUS,
     }
     ServiceAccount("v1", ROLES) {
-        automountServiceAccountToken = NO_API_SERVER,
+        automountServiceAccountToken: Option<bool>,
         imagePullSecrets = Irrelevant("images are never pulled"),
-        secrets = NO_API_SERVER,
+        secrets = Irrelevant("tokens are not stored in Secrets"),
     }
     Role("rbac.authorization.k8s.io/v1", ROLES) {
-        rules = NO_API_SERVER,
+        rules: Vec<RoleRule>,
     }
     RoleBinding("rbac.authorization.k8s.io/v1", ROLES) {
-        roleRef = NO_API_SERVER,
-        subjects = NO_API_SERVER,
+        roleRef: RoleRef,
+        subjects: Vec<Subject>,
     }
     ClusterRole("rbac.authorization.k8s.io/v1", ROLES) {
-        rules = NO_API_SERVER,
-        aggregationRule = NO_API_SERVER,
+        rules: Vec<RoleRule>,
+        aggregationRule: Option<AggregationRule>,
     }
     ClusterRoleBinding("rbac.authorization.k8s.io/v1", ROLES) {
-        roleRef = NO_API_SERVER,
-        subjects = NO_API_SERVER,
+        roleRef: RoleRef,
+        subjects: Vec<Subject>,
     }
     PersistentVolume("v1", DISKS) {
         spec = DISK,

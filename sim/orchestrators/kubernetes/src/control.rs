@@ -5,8 +5,8 @@
 //! re-read it after each change, delayed by the watch latency. The same order of events therefore
 //! gives the same history.
 //!
-//! Out of scope: an API server with resource versions. A controller sees all accumulated changes at
-//! once, whereas a real one sees them individually.
+//! Out of scope: resource versions. A controller sees all accumulated changes at once,
+//! whereas a real one sees them individually.
 
 mod addresses;
 mod autoscaler;
@@ -24,6 +24,7 @@ mod kubelet;
 mod names;
 mod network_policies;
 mod nodes;
+mod objects;
 mod owners;
 mod pods;
 mod probes;
@@ -53,7 +54,7 @@ use super::{ClusterParameters, KubePlan};
 pub use network_policies::{FilteredFlow, PolicyDenial, PolicyFilter};
 use pods::PodId;
 pub use pods::PodPhase;
-use random::RandomStreams;
+pub(crate) use random::RandomStreams;
 use state::KubeState;
 
 /// A handle to a running cluster. Clones refer to the same cluster.

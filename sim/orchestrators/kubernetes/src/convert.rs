@@ -1,6 +1,7 @@
 //! Converts typed objects to a plan: resolves references, loads programs and assigns addresses.
 
 mod addresses;
+mod api_server;
 mod autoscalers;
 mod container;
 mod cron_jobs;
@@ -98,6 +99,9 @@ pub fn plan(
         plan.workloads.extend(workloads::workload(object, &around, own).map(Arc::new));
         plan.budgets.extend(selection::budget(object, &notes));
     }
+    plan.api = api_server::plan(&around);
+    let has_guests = containers(&plan).any(|container| container.implementation.is_real());
+    plan.has_api_server = has_guests && !surroundings.is_real_platform;
     plan.services = services;
     plan.network_policies = network_policies::all(objects, &notes);
     autoscalers::apply(&mut plan, objects, &notes);
@@ -122,14 +126,18 @@ pub fn plan(
     Ok(plan)
 }
 
-/// Reports `use` keys that match no workload, container or image.
-fn unknown_programs(plan: &KubePlan, around: &PlanningContext<'_>) -> Vec<Diagnostic> {
+/// Returns the containers of all pod templates, including later revisions.
+fn containers(plan: &KubePlan) -> impl Iterator<Item = &PodContainer> {
     let templates = plan
         .workloads
         .iter()
         .flat_map(|of| std::iter::once(&of.template).chain(of.revisions.values()));
-    let containers: Vec<&PodContainer> =
-        templates.flat_map(|template| template.init.iter().chain(&template.containers)).collect();
+    templates.flat_map(|template| template.init.iter().chain(&template.containers))
+}
+
+/// Reports `use` keys that match no workload, container or image.
+fn unknown_programs(plan: &KubePlan, around: &PlanningContext<'_>) -> Vec<Diagnostic> {
+    let containers = Vec::from_iter(containers(plan));
     let names = plan.workloads.iter().map(|of| of.name.as_str());
     let names: Vec<&str> = names.chain(containers.iter().map(|of| of.name.as_str())).collect();
     // `patroni: real` refers to containers by the name of their emulator.

@@ -24,6 +24,7 @@
 //! - Scaling under load, volume attach delays and admission webhooks are not modelled.
 
 mod api;
+pub mod api_server;
 pub mod control;
 mod convert;
 mod documents;

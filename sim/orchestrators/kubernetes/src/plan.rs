@@ -3,6 +3,7 @@
 //!
 //! Out of scope: state that changes at run time.
 
+mod api_server;
 pub(crate) mod network_policy;
 mod placement;
 
@@ -21,6 +22,7 @@ use super::schedule::CronSchedule;
 use super::source::SourceObject;
 
 pub use super::convert::plan;
+pub use api_server::{AccessBinding, AccessRequest, ApiPlan, ServiceAccountName};
 pub use network_policy::NetworkPolicies;
 pub use placement::PodPlacement;
 pub(super) use placement::{AffinityTerm, ResourceRequests, SpreadConstraint};
@@ -42,6 +44,9 @@ pub struct KubePlan {
     pub services: Vec<Arc<KubeService>>,
     pub budgets: Vec<DisruptionBudget>,
     pub network_policies: NetworkPolicies,
+    pub api: ApiPlan,
+    /// Whether the simulated API server runs. Only real programs use it.
+    pub has_api_server: bool,
     /// The objects to apply when running on a real cluster.
     pub objects: Vec<Arc<SourceObject>>,
     /// Fields that are accepted but ignored in simulation.
@@ -247,6 +252,7 @@ pub struct PodTemplate {
     pub init: Vec<PodContainer>,
     /// The main containers (at least one). They run concurrently in one network namespace.
     pub containers: Vec<PodContainer>,
+    pub service_account: String,
     /// The restart policy for the pod's containers.
     pub restart: PodRestartPolicy,
     /// The termination grace period before SIGKILL, including the preStop hook.
@@ -340,7 +346,8 @@ pub struct PodContainer {
     pub topology: Arc<ServiceTopology>,
 }
 
-/// A container's user, read-only paths and runtime settings. Enforced only for real programs.
+/// A container's user, credentials, read-only paths and runtime settings. Enforced only for real
+/// programs.
 #[derive(Clone, Debug, Default)]
 pub struct PodContainerAccess {
     pub(super) user: Option<String>,
@@ -349,6 +356,8 @@ pub struct PodContainerAccess {
     pub(super) writable_volumes: Vec<String>,
     pub(super) executable_mounts: Vec<String>,
     pub(super) container: squall_host::container::ContainerSettings,
+    /// The service account whose token is mounted, if any.
+    pub(super) mounted_account: Option<ServiceAccountName>,
 }
 
 /// The startup settings that a container takes from its real image rather than from the manifest.
@@ -454,6 +463,7 @@ pub struct KubeService {
     pub namespace: String,
     pub name: String,
     pub origin: Origin,
+    pub labels: BTreeMap<String, String>,
     pub address: ServiceAddress,
     /// The pod selector. An empty selector matches no pods.
     pub selector: BTreeMap<String, String>,

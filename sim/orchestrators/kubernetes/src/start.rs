@@ -12,6 +12,7 @@ use squall_host::container::ContainerSettings;
 use squall_host::launch::MountedFile;
 use squall_host::{Diagnostic, Diagnostics, Files, ProcessSpec, Program};
 
+use super::api_server::credentials::{self, CA_CERTIFICATE_PEM, MOUNT_PATH};
 use super::expand::{self, expand};
 use super::plan::{EnvValue, FileValue, PodContainer, PodIdentity, ProbeCheck};
 
@@ -42,7 +43,7 @@ impl PodContainer {
             };
             (path.clone(), file)
         });
-        let mut files = files.collect();
+        let mut files = files.chain(self.service_account_files()).collect();
         let mut env = env;
         env.entry("HOSTNAME".to_owned()).or_insert_with(|| pod.hostname.clone());
         if self.deployed.is_none() {
@@ -96,6 +97,21 @@ impl PodContainer {
             Diagnostics(list.map(|one| with_default_origin(one, &self.origin, &name)).collect())
         })?;
         Ok((launch, loaded))
+    }
+
+    fn service_account_files(&self) -> impl Iterator<Item = (String, MountedFile)> {
+        let files = self.access.mounted_account.iter().flat_map(|account| {
+            [
+                ("ca.crt", CA_CERTIFICATE_PEM.to_owned()),
+                ("namespace", account.namespace.clone()),
+                ("token", credentials::token(account)),
+            ]
+        });
+        files.map(|(name, content)| {
+            let path = format!("{MOUNT_PATH}/{name}");
+            let file = MountedFile { shown_as: path.as_str().into(), content: content.into() };
+            (path, file)
+        })
     }
 
     /// Builds the environment. A value can reference earlier variables (kubelet,

@@ -19,7 +19,7 @@ const HARMLESS_KINDS: &[(&str, &str)] = &[
     ("apiextensions.k8s.io", "*"),
     ("apiregistration.k8s.io", "*"),
     ("cert-manager.io", "*"),
-    ("coordination.k8s.io", "*"),
+    ("coordination.k8s.io", "LeaseCandidate"),
     ("flowcontrol.apiserver.k8s.io", "*"),
     ("grafana.integreatly.org", "GrafanaDashboard GrafanaDatasource GrafanaFolder"),
     ("kind.x-k8s.io", "*"),

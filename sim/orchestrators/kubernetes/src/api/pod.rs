@@ -1,7 +1,7 @@
 //! Object metadata (meta/v1) and pods (core/v1).
 
 use super::placement::{Affinity, TopologySpreadConstraint};
-use super::{Container, LabelMap, NO_API_SERVER, STATUS, Volume};
+use super::{Container, LabelMap, STATUS, Volume};
 use crate::fields::FieldHandling::{Ignored, Irrelevant, Only, Supported, Unsupported};
 use crate::fields::{FieldHandling, key, keys, types};
 
@@ -85,7 +85,7 @@ types! {
         runtimeClassName = Irrelevant("there is only one container runtime"),
         os = NODES,
         securityContext = USERS,
-        automountServiceAccountToken = NO_API_SERVER,
+        automountServiceAccountToken: Option<bool>,
         imagePullSecrets = IMAGES,
         hostAliases = Unsupported(
             "address the peer through a Service; `type: ExternalName` defines an alias"

@@ -68,7 +68,7 @@ types! {
         configMap: Option<KeyProjection>,
         secret: Option<KeyProjection>,
         downwardAPI: Option<DownwardAPIProjection>,
-        serviceAccountToken = super::NO_API_SERVER,
+        serviceAccountToken: Option<ServiceAccountTokenProjection>,
         .. "clusterTrustBundle"
     }
 
@@ -77,6 +77,12 @@ types! {
         name: String,
         optional: bool,
         items: Vec<KeyToPath>,
+    }
+
+    ServiceAccountTokenProjection {
+        path: String,
+        audience = Ignored("every token is valid for the API server"),
+        expirationSeconds = Ignored("tokens never expire"),
     }
 
     DownwardAPIProjection {

@@ -10,7 +10,7 @@ use squall_container::hosts::HostId;
 use squall_record::State as Seen;
 use tokio::time::Instant;
 
-use super::pods::ClusterPod;
+use super::pods::{ClusterPod, PodId};
 use super::state::KubeState;
 use super::{ControlPlane, Kube};
 use crate::plan::{KubeService, ServiceAddress};
@@ -48,15 +48,16 @@ pub(super) struct ServiceEndpoints {
 /// A pod in an EndpointSlice (discovery/v1 Endpoint).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Endpoint {
+    pub(super) pod: PodId,
     pub(super) address: Ipv4Addr,
     /// The pod's port for each service port, or `None` if the pod has no port with that name.
-    ports: Vec<Option<u16>>,
+    pub(super) ports: Vec<Option<u16>>,
     /// The pod's hostname within the service, if any.
     pub(super) hostname: Option<String>,
     pub(super) ready: bool,
     /// Whether the pod passes its readiness checks, even if it is terminating.
-    serving: bool,
-    terminating: bool,
+    pub(super) serving: bool,
+    pub(super) terminating: bool,
 }
 
 impl ServiceEndpoints {
@@ -96,6 +97,7 @@ impl KubeState {
             let ports = service.ports.iter();
             let ports = ports.map(|port| pod.template.port(&port.target));
             Some(Endpoint {
+                pod: pod.id,
                 address: pod.address?,
                 ports: ports.collect(),
                 hostname: self.hostname_in(service, pod),

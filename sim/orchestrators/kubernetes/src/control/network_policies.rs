@@ -13,6 +13,7 @@ use super::pods::ClusterPod;
 use super::state::KubeState;
 use super::{ControlPlane, Kube, nodes};
 use crate::api::LabelMap;
+use crate::api_server::credentials::SERVICE_ADDRESS;
 use crate::plan::TargetPort;
 use crate::plan::network_policy::{PolicyDirection, PolicyEndpoint, PolicyFlow, PolicyPeer};
 
@@ -41,7 +42,7 @@ pub struct FilteredFlow {
 #[derive(Clone, Debug)]
 pub struct PolicyDenial {
     pub message: String,
-    /// False if a real cluster might allow the flow, because its source has unknown labels there.
+    /// False if a real cluster might allow the flow, because its labels or addresses differ.
     pub is_certain: bool,
 }
 
@@ -94,7 +95,15 @@ impl PolicyFilter {
         };
         let rules = policies.iter().flat_map(|policy| &policy.rules);
         let mut peers = rules.filter(|rule| rule.matches_port(&flow)).flat_map(|rule| &rule.peers);
+        let is_api = requested == SERVICE_ADDRESS.into();
         let may_be_allowed = match sender {
+            // The address and port behind the Service `kubernetes` differ between clusters.
+            _ if is_api => policies.iter().flat_map(|policy| &policy.rules).any(|rule| {
+                let is_block = |peer: &PolicyPeer| matches!(peer, PolicyPeer::Block { .. });
+                rule.peers.iter().any(is_block)
+                    || rule.peers.is_empty()
+                        && rule.matches_port(&PolicyFlow { port: requested.port(), ..flow })
+            }),
             Some(pod) if state.owners[pod.owner].workload.is_generated() => {
                 peers.any(|peer| matches!(peer, PolicyPeer::Pods { namespaces: Some(_), .. }))
             }
@@ -110,6 +119,7 @@ impl PolicyFilter {
         let to = match receiver {
             Some(pod) => workload(pod),
             None if is_dns => "the cluster DNS".to_owned(),
+            None if is_api => "the API server".to_owned(),
             None => destination.ip().to_string(),
         };
         let mut message = format!(
@@ -120,6 +130,7 @@ impl PolicyFilter {
         );
         if may_be_allowed {
             message += match sender {
+                _ if is_api => "; your API server may have another address or port",
                 Some(_) => {
                     "; your ingress controller may have other labels: also allow the namespace \
                      `kubernetes.io/metadata.name: ingress-nginx`"

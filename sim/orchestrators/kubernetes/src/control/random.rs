@@ -5,10 +5,10 @@
 const NAME_ALPHABET: &[u8; 27] = b"bcdfghjklmnpqrstvwxz2456789";
 
 #[derive(Clone, Debug)]
-pub(super) struct RandomStreams(squall_fault::SeededRandom);
+pub(crate) struct RandomStreams(squall_fault::SeededRandom);
 
 impl RandomStreams {
-    pub(super) fn new(seed: u64, purpose: &str) -> Self {
+    pub(crate) fn new(seed: u64, purpose: &str) -> Self {
         let mut random = squall_fault::SeededRandom::from_state(seed ^ fnv(purpose));
         random.next();
         Self(random)
@@ -19,12 +19,12 @@ impl RandomStreams {
     }
 
     /// Generates the suffix that the API server appends to `generateName`.
-    pub(super) fn suffix(&mut self) -> String {
+    pub(crate) fn suffix(&mut self) -> String {
         (0..5).map(|_| letter(self.next())).collect()
     }
 
     /// Generates a `metadata.uid`.
-    pub(super) fn uid(&mut self) -> String {
+    pub(crate) fn uid(&mut self) -> String {
         let (high, low) = (self.next(), self.next());
         // Version 4, variant 1 (RFC 9562, 5.4).
         let high = high & !0xf000 | 0x4000;

@@ -9,15 +9,15 @@ use std::net::Ipv4Addr;
 use ipnet::Ipv4Net;
 use squall_host::Origin;
 
+use crate::api_server::credentials::SERVICE_ADDRESS;
+
 /// k3s's `--service-cidr`.
 pub(super) const RANGE: Ipv4Net = Ipv4Net::new_assert(Ipv4Addr::new(10, 43, 0, 0), 16);
 /// The number of addresses at the start of the range that are reserved for the cluster.
 const RESERVED_COUNT: usize = 10;
 /// The addresses of the API server and the DNS server (k3s, `--cluster-dns`).
-const TAKEN: [(Ipv4Addr, &str); 2] = [
-    (Ipv4Addr::new(10, 43, 0, 1), "the API server"),
-    (Ipv4Addr::new(10, 43, 0, 10), "the DNS server"),
-];
+const TAKEN: [(Ipv4Addr, &str); 2] =
+    [(*SERVICE_ADDRESS.ip(), "the API server"), (Ipv4Addr::new(10, 43, 0, 10), "the DNS server")];
 /// The `--service-node-port-range`. Ports are allocated from its start.
 const NODE_PORTS: std::ops::RangeInclusive<u16> = 30_000..=32_767;
 

@@ -90,6 +90,12 @@ pub(super) fn container(
     };
     let mut args = role.args;
     let mut env = env;
+    let mut access =
+        guest::access(container, deployed.as_ref().map(|it| &it.0), disks, place, seen);
+    if role.implementation.is_real() {
+        env.splice(0..0, env::api_server_variables());
+        access.mounted_account = guest::mounted_account(container, seen);
+    }
     if let Some((_, own_args, own_env)) = &deployed {
         args.clone_from(own_args);
         env.splice(0..0, own_env.clone());
@@ -129,7 +135,7 @@ pub(super) fn container(
         sidecar: container.restartPolicy.is_some(),
         load: role.load,
         settings: role.settings,
-        access: guest::access(container, deployed.as_ref().map(|it| &it.0), disks, place, seen),
+        access,
         deployed: deployed.map(|(deployed, ..)| deployed),
         // The rest is filled in once all workloads are converted.
         topology: Arc::new(ServiceTopology {

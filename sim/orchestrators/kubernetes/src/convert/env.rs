@@ -1,6 +1,7 @@
 //! Builds a container's environment, before `$(VAR)` expansion.
 
 use std::collections::BTreeMap;
+use std::net::Ipv4Addr;
 use std::sync::Arc;
 
 use itertools::Itertools;
@@ -9,8 +10,11 @@ use super::sources::ConfigSourceKind;
 use super::template::PodContext;
 use super::values;
 use crate::api::{Container, EnvVarSource, ObjectFieldSelector, ResourceFieldSelector};
+use crate::api_server::credentials::SERVICE_ADDRESS;
 use crate::field_path::FieldPath;
-use crate::plan::{EnvValue, KubeService, PodField, PodIdentity, ServiceAddress};
+use crate::plan::{
+    EnvValue, KubeService, PodField, PodIdentity, PortPlan, ServiceAddress, TargetPort,
+};
 use crate::quantity::ResourceQuantity;
 
 /// Returns the service link variables, then `envFrom`, then `env`. Later entries take precedence
@@ -64,42 +68,53 @@ pub(super) fn env(
 /// (kubernetes.io, "Accessing the Service", "Environment variables"; kubelet, `envvars.go`).
 ///
 /// A kubelet includes only services that existed before the pod. All are included here, because the
-/// manifests are applied at once. There is no API server, so `KUBERNETES_SERVICE_HOST` is not set.
+/// manifests are applied at once.
 fn service_link_variables(
     services: &[Arc<KubeService>],
     namespace: &str,
 ) -> BTreeMap<String, String> {
     let mut variables = BTreeMap::new();
     for service in services.iter().filter(|s| s.namespace == namespace) {
-        let ServiceAddress::Virtual(address) = service.address else {
-            continue;
-        };
-        let Some(first) = service.ports.first() else {
-            continue;
-        };
-        let prefix = upper(&service.name);
-        let mut put = |name: String, value: String| {
-            variables.insert(name, value);
-        };
-        put(format!("{prefix}_SERVICE_HOST"), address.to_string());
-        put(format!("{prefix}_SERVICE_PORT"), first.port.to_string());
-        for port in &service.ports {
-            let protocol = if port.udp { "udp" } else { "tcp" };
-            let number = port.port;
-            let url = format!("{protocol}://{address}:{number}");
-            if let Some(name) = &port.name {
-                let name = upper(name);
-                put(format!("{prefix}_SERVICE_PORT_{name}"), number.to_string());
-            }
-            if port == first {
-                put(format!("{prefix}_PORT"), url.clone());
-            }
-            let link = format!("{prefix}_PORT_{number}_{}", protocol.to_uppercase());
-            put(link.clone(), url);
-            put(format!("{link}_PROTO"), protocol.to_owned());
-            put(format!("{link}_PORT"), number.to_string());
-            put(format!("{link}_ADDR"), address.to_string());
+        if let ServiceAddress::Virtual(address) = service.address {
+            variables.extend(link_variables(&service.name, address, &service.ports));
         }
+    }
+    variables
+}
+
+/// Returns the link variables of the Service `kubernetes`, which `enableServiceLinks` does not
+/// affect.
+pub(super) fn api_server_variables() -> impl Iterator<Item = (String, EnvValue)> {
+    let (name, port) = (Some("https".to_owned()), SERVICE_ADDRESS.port());
+    let port =
+        PortPlan { name, port, target: TargetPort::Number(port), node_port: None, udp: false };
+    let variables = link_variables("kubernetes", *SERVICE_ADDRESS.ip(), &[port]);
+    variables.into_iter().map(|(name, value)| (name, EnvValue::Literal(value)))
+}
+
+fn link_variables(service: &str, address: Ipv4Addr, ports: &[PortPlan]) -> Vec<(String, String)> {
+    let mut variables = Vec::new();
+    let Some(first) = ports.first() else { return variables };
+    let prefix = upper(service);
+    let mut put = |name: String, value: String| variables.push((name, value));
+    put(format!("{prefix}_SERVICE_HOST"), address.to_string());
+    put(format!("{prefix}_SERVICE_PORT"), first.port.to_string());
+    for port in ports {
+        let protocol = if port.udp { "udp" } else { "tcp" };
+        let number = port.port;
+        let url = format!("{protocol}://{address}:{number}");
+        if let Some(name) = &port.name {
+            let name = upper(name);
+            put(format!("{prefix}_SERVICE_PORT_{name}"), number.to_string());
+        }
+        if port == first {
+            put(format!("{prefix}_PORT"), url.clone());
+        }
+        let link = format!("{prefix}_PORT_{number}_{}", protocol.to_uppercase());
+        put(link.clone(), url);
+        put(format!("{link}_PROTO"), protocol.to_owned());
+        put(format!("{link}_PORT"), number.to_string());
+        put(format!("{link}_ADDR"), address.to_string());
     }
     variables
 }
@@ -162,7 +177,7 @@ pub(super) fn field(
         ("metadata.annotations", _) if file => |pod, _| lines(&pod.annotations),
         ("spec.nodeName", _) if !file => |pod, _| pod.node.clone(),
         ("spec.serviceAccountName", _) if !file => {
-            return Some(EnvValue::Literal(seen.service_account().to_owned()));
+            return Some(EnvValue::Literal(seen.service_account().name));
         }
         ("status.podIP" | "status.podIPs", _) if !file => |pod, _| pod.address.to_string(),
         ("status.hostIP" | "status.hostIPs", _) if !file => |pod, _| pod.node_address.to_string(),

@@ -1,5 +1,5 @@
-//! The user, read-only paths and runtime settings of a container that runs a guest, from an image or
-//! from the local machine.
+//! The user, credentials, read-only paths and runtime settings of a container that runs a guest,
+//! from an image or from the local machine.
 
 use squall_host::container::{Capabilities, ContainerSettings, SHM_DIRECTORY};
 use squall_yaml::{YamlNode, YamlValue};
@@ -7,8 +7,9 @@ use squall_yaml::{YamlNode, YamlValue};
 use super::template::PodContext;
 use super::volumes::PodVolumes;
 use crate::api;
+use crate::api_server::credentials::MOUNT_PATH;
 use crate::field_path::FieldPath;
-use crate::plan::{DeployedContainer, PodContainerAccess};
+use crate::plan::{DeployedContainer, PodContainerAccess, ServiceAccountName};
 
 pub(super) fn access(
     container: &api::Container,
@@ -42,7 +43,18 @@ pub(super) fn access(
         writable_volumes,
         executable_mounts,
         container: runtime_settings(container, volumes, place, pod),
+        mounted_account: None,
     }
+}
+
+/// Returns the account whose token is mounted automatically. The container's own mount at the same
+/// path takes precedence.
+pub(super) fn mounted_account(
+    container: &api::Container,
+    pod: &PodContext<'_>,
+) -> Option<ServiceAccountName> {
+    let mut paths = container.volumeMounts.iter().map(|it| it.mountPath.trim_end_matches('/'));
+    (pod.mounts_token() && !paths.any(|path| path == MOUNT_PATH)).then(|| pod.service_account())
 }
 
 fn runtime_settings(

@@ -159,6 +159,7 @@ fn service(
         namespace: object.namespace.clone(),
         name: object.name.clone(),
         origin: object.origin(),
+        labels: object.typed.metadata().labels.clone(),
         address,
         selector: spec.selector.clone(),
         ports,

@@ -1,6 +1,7 @@
 //! Looks up ConfigMap and Secret entries for pods.
 
-use std::collections::BTreeMap;
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use itertools::Itertools;
@@ -61,6 +62,8 @@ pub(super) struct ConfigSources<'a> {
     sources: BTreeMap<(ConfigSourceKind, &'a str, &'a str), ConfigSource<'a>>,
     /// Whether a pod or a controller may create a missing Secret.
     may_create_secrets: bool,
+    /// The namespaces and names of the ConfigMaps that were looked up, even if they are missing.
+    used_config_maps: RefCell<BTreeSet<(String, String)>>,
 }
 
 impl<'a> ConfigSources<'a> {
@@ -81,7 +84,11 @@ impl<'a> ConfigSources<'a> {
             let source = ConfigSource { kind, object, entries };
             sources.insert((kind, object.namespace.as_str(), object.name.as_str()), source);
         }
-        Self { sources, may_create_secrets }
+        Self { sources, may_create_secrets, used_config_maps: RefCell::default() }
+    }
+
+    pub(super) fn used_config_maps(&self) -> BTreeSet<(String, String)> {
+        self.used_config_maps.borrow().clone()
     }
 
     /// Looks up a ConfigMap or Secret. Reports an error if it is missing and not optional.
@@ -93,11 +100,14 @@ impl<'a> ConfigSources<'a> {
         optional: bool,
         place: &FieldPath<'_>,
     ) -> Option<&'s ConfigSource<'a>> {
+        if kind == ConfigSourceKind::ConfigMap {
+            self.used_config_maps.borrow_mut().insert((namespace.to_owned(), name.to_owned()));
+        }
         let found = self.sources.get(&(kind, namespace, name));
         if found.is_none() && !optional {
             let message = format!("there is no {kind:?} `{name}` in the namespace {namespace}");
             if self.may_create_secrets && kind == ConfigSourceKind::Secret {
-                let cause = "a pod or a controller may create it, but there is no API server";
+                let cause = "a pod or a controller may create it, but the API server does not serve Secrets";
                 place.report_unmodeled(format!("{message}; {cause}"), "add it to the manifests");
                 return None;
             }

@@ -11,11 +11,11 @@ use super::{
     ConversionContext, container, placement, process_namespace, references, resolution, sources,
     values,
 };
-use crate::api::{self, LabelMap, PodSpec, PodTemplateSpec};
+use crate::api::{self, LabelMap, PodSpec, PodTemplateSpec, Typed};
 use crate::documents::ManifestObject;
 use crate::field_path::FieldPath;
 use crate::names;
-use crate::plan::{PodRestartPolicy, PodTemplate, WorkloadKind};
+use crate::plan::{PodRestartPolicy, PodTemplate, ServiceAccountName, WorkloadKind};
 
 /// The default time between SIGTERM and SIGKILL, in seconds (core/v1 PodSpec).
 const GRACE_DEFAULT_S: u64 = 30;
@@ -104,10 +104,23 @@ impl<'a> PodContext<'a> {
         sources.find(kind, self.namespace, name, optional, place)
     }
 
-    pub(super) fn service_account(&self) -> &'a str {
+    pub(super) fn service_account(&self) -> ServiceAccountName {
         let names = [&self.spec.serviceAccountName, &self.spec.serviceAccount];
         let given = names.into_iter().find(|name| !name.is_empty());
-        given.map_or("default", String::as_str)
+        let name = given.map_or("default", String::as_str).to_owned();
+        ServiceAccountName { namespace: self.namespace.to_owned(), name }
+    }
+
+    /// Returns `automountServiceAccountToken` of the pod, or else of its service account.
+    pub(super) fn mounts_token(&self) -> bool {
+        let ServiceAccountName { namespace, name } = self.service_account();
+        let objects = self.around.objects.iter();
+        let mut named = objects.filter(|it| it.namespace == namespace && it.name == name);
+        let of_account = named.find_map(|object| match &object.typed {
+            Typed::ServiceAccount(account) => account.automountServiceAccountToken,
+            _ => None,
+        });
+        self.spec.automountServiceAccountToken.or(of_account).unwrap_or(true)
     }
 }
 
@@ -175,6 +188,7 @@ pub(super) fn template<'a>(
         annotations: source.annotations.clone(),
         init,
         containers,
+        service_account: seen.service_account().name,
         restart: restart(spec, kind, &place.key("restartPolicy")),
         grace: values::seconds(spec.terminationGracePeriodSeconds, GRACE_DEFAULT_S, &grace),
         hostname: spec.hostname.clone(),

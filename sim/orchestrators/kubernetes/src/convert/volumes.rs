@@ -12,9 +12,13 @@ use super::env;
 use super::sources::ConfigSourceKind::{self as SourceKind, ConfigMap, Secret};
 use super::template::PodContext;
 use crate::api;
+use crate::api_server::credentials;
 use crate::field_path::FieldPath;
 use crate::plan::{EnvValue, FileValue, PodMount, WorkloadKind};
 use crate::quantity::ResourceQuantity;
+
+/// The ConfigMap with the API server's CA certificate, which a cluster adds to every namespace.
+const ROOT_CA: &str = "kube-root-ca.crt";
 
 /// Files keyed by their path in a volume or container.
 pub(super) type VolumeFiles = BTreeMap<String, FileValue>;
@@ -227,6 +231,8 @@ impl Reader<'_> {
                     self.source(Secret, &it.name, &it.items, it.optional, &place);
                 } else if let Some(it) = &source.downwardAPI {
                     self.fields(&it.items, &place.key("downwardAPI"));
+                } else if let Some(it) = &source.serviceAccountToken {
+                    self.add_text(&it.path, &credentials::token(&self.seen.service_account()));
                 }
             }
         } else if let Some(claim) = &volume.persistentVolumeClaim {
@@ -270,6 +276,10 @@ impl Reader<'_> {
         optional: bool,
         place: &FieldPath<'_>,
     ) {
+        if kind == ConfigMap && name == ROOT_CA {
+            let path = items.first().map_or("ca.crt", |item| &item.path);
+            return self.add_text(path, credentials::CA_CERTIFICATE_PEM);
+        }
         let Some(source) = self.seen.source(kind, name, optional, place) else {
             return;
         };
@@ -285,6 +295,11 @@ impl Reader<'_> {
                 self.files.insert(item.path.clone(), FileValue::Text(file));
             }
         }
+    }
+
+    fn add_text(&mut self, path: &str, text: &str) {
+        let file = MountedFile { shown_as: path.into(), content: text.into() };
+        self.files.insert(path.to_owned(), FileValue::Text(file));
     }
 
     fn fields(&mut self, items: &[api::DownwardAPIVolumeFile], place: &FieldPath<'_>) {

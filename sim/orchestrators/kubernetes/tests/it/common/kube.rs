@@ -88,6 +88,7 @@ pub(crate) fn template(app: &str) -> PodTemplate {
         annotations: BTreeMap::new(),
         init: Vec::new(),
         containers: vec![container(app)],
+        service_account: "default".to_owned(),
         restart: PodRestartPolicy::Always,
         grace: secs(30),
         hostname: None,
@@ -156,6 +157,7 @@ pub(crate) fn service(name: &str, app: &str, address: ServiceAddress) -> KubeSer
         namespace: "demo".to_owned(),
         name: name.to_owned(),
         origin: Origin::new("app.yaml", 1),
+        labels: BTreeMap::new(),
         address,
         selector: BTreeMap::from([("app".to_owned(), app.to_owned())]),
         ports: vec![PortPlan {

@@ -1,0 +1,3 @@
+//! The Kubernetes API for pods.
+
+pub mod credentials;
