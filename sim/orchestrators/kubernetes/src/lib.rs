@@ -13,13 +13,18 @@
 //! | [`plan`] | the validated workloads, pod templates and services |
 //! | [`parameters`] | the latencies of control plane operations |
 //! | [`control`] | controllers, kubelets, endpoints and `kubectl` commands |
+//! | [`api_server`] | the API that pods use: Leases, ConfigMaps, Pods and EndpointSlices |
 //!
-//! Out of scope: an API server, custom resources, admission, roles and quotas. Only the objects
-//! that a user applies and the `kubectl` commands that scenarios need are supported.
+//! Out of scope: custom resources, admission and quotas. Only the objects that a user applies and
+//! the `kubectl` commands that scenarios need are supported.
 //!
 //! # Simplified
 //!
-//! - The control plane (API server, scheduler) never fails.
+//! - The control plane (API server, scheduler) never fails. Network faults affect only pods' requests.
+//! - Only real programs can use the API, which serves Leases, ConfigMaps, Pods and EndpointSlices.
+//! - The API server responds without delay, and only over HTTP/1.1. Tokens never expire.
+//! - Pod objects lack most of their `spec`, such as variables, volumes and resources.
+//! - API objects can be created in a namespace that does not exist.
 //! - There is no memory-pressure eviction.
 //! - Scaling under load, volume attach delays and admission webhooks are not modelled.
 
