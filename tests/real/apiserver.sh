@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Starts a standalone Kubernetes API server and runs `apiserver.py` against it. `git diff` then shows changed responses,
-# and the test in `sim/orchestrators/kubernetes/tests/it/apiserver.rs` reports where `squall validate` differs.
+# Starts a standalone Kubernetes API server and runs `apiserver.py` and `api_requests.py` against it. `git diff` then shows
+# changed responses, and the tests of the same names in `sim/orchestrators/kubernetes/tests/it` report where Squall differs.
 #
 # Needs etcd, kubectl, openssl and kube-apiserver (conda-forge's `kubernetes-server` package has many versions).
 set -euo pipefail
@@ -38,4 +38,5 @@ done
 # No controller manager runs here to create the default service account, and pods are rejected without it.
 kubectl create serviceaccount default >/dev/null || { tail -5 "$state"/*.log >&2; exit 1; }
 tests/real/apiserver.py
-cargo test --locked -p squall-kubernetes --test it apiserver
+tests/real/api_requests.py
+cargo test --locked -p squall-kubernetes --test it -- apiserver api_requests

@@ -1,6 +1,7 @@
 //! Integration tests for Kubernetes orchestration on fake hosts.
 #![allow(clippy::unwrap_used)]
 
+mod api_requests;
 mod apiserver;
 mod common;
 mod kube;
