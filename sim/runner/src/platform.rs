@@ -229,6 +229,11 @@ pub trait SystemUnderTest: Send + Sync + 'static {
     /// `service-number`. Empty if there is no such target.
     fn hosts(&self, target: &str) -> Vec<HostId>;
 
+    /// Returns the host of the Kubernetes API server, if network faults can affect it.
+    fn api_server(&self) -> Option<HostId> {
+        None
+    }
+
     /// Returns true if the target is a CronJob. Its pods are short-lived, so a fault on it also
     /// applies to those that start later.
     fn is_recurring(&self, _target: &str) -> bool {

@@ -530,6 +530,7 @@ const SLOW_TEST_PROGRAMS: &[Need] = &[
     Debian("/usr/share/nodejs/express", "node-express"),
     Debian("objdump", "binutils"),
     Python("fastapi", "python3-fastapi"),
+    Python("kubernetes", "python3-kubernetes"),
     Python("uvicorn", "python3-uvicorn"),
     Conda("helm", "kubernetes-helm"),
     Conda("k6", "k6"),

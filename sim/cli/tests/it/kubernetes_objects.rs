@@ -4,9 +4,10 @@
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
+use std::process::Command;
 
 use squall_record::{Event, Pod, RunRecord, State, Verdict};
-use squall_testing::has_program;
+use squall_testing::{has_program, skip};
 
 use crate::common::{combined, directory, had_real_programs, squall};
 
@@ -128,6 +129,41 @@ fn https_probe_needs_a_tls_server_unless_the_container_is_a_stub() {
     }
 }
 
+#[test]
+fn lease_moves_when_its_holder_cannot_reach_the_api_server() {
+    if has_program("python3")
+        && let Some(record) = run("lease", None)
+    {
+        assert_verdict(&record, Verdict::Passed);
+        assert_eq!(leaders(&record), ["app-0", "app-1", "app-0"]);
+        let mut contacts = record.contacts.iter().flatten();
+        assert!(contacts.any(|it| it.peer.as_str() == "kube-apiserver"));
+        let notes = &record.summary.notes;
+        assert!(notes.iter().any(|it| it.contains("cannot list resource \"pods\"")), "{notes:?}");
+    }
+}
+
+#[test]
+fn other_api_requests_are_inconclusive() {
+    if has_program("python3")
+        && let Some(record) = run("lease", Some("unsupported"))
+    {
+        assert_unsupported(&record, "`GET /apis/apps/v1/deployments` is not simulated");
+    }
+}
+
+#[test]
+#[ignore = "needs the Python package `kubernetes`"]
+fn official_python_client_elects_a_leader() {
+    let import = Command::new("python3").args(["-c", "import kubernetes"]).output();
+    if !import.is_ok_and(|output| output.status.success()) {
+        return skip("Python package `kubernetes` is not installed");
+    }
+    let Some(record) = run("lease", Some("official-client")) else { return };
+    assert_eq!(record.summary.unsupported, [""; 0]);
+    assert_eq!(leaders(&record)[..2], ["app-0", "app-1"]);
+}
+
 /// Runs a scenario. Returns `None` if it has guests and this machine cannot run them.
 fn run(scenario: &str, variant: Option<&str>) -> Option<RunRecord> {
     let project = directory(&format!("kubernetes-{scenario}-{}", variant.unwrap_or("default")));
@@ -156,6 +192,12 @@ fn assert_unsupported(record: &RunRecord, reason: &str) {
     assert_verdict(record, Verdict::Inconclusive);
     let reasons = &record.summary.unsupported;
     assert!(reasons.iter().any(|it| it.contains(reason)), "{reasons:?}");
+}
+
+/// Returns the pods that became the leader, in order.
+fn leaders(record: &RunRecord) -> Vec<&str> {
+    let lines = record.log.lines.iter();
+    lines.filter_map(|line| line.text.trim_end().strip_suffix(" is leading")).collect()
 }
 
 fn is_noted(record: &RunRecord, text: &str) -> bool {

@@ -13,10 +13,13 @@ use squall_record::{Contact, ContactKind, Name, pod_name};
 
 pub(super) struct ContactLog {
     control: Control,
-    /// The containers and clients. Contacts with other hosts, such as the name server, are omitted.
+    /// The containers and clients. Contacts with unregistered hosts, such as the name server, are
+    /// omitted.
     names: BTreeMap<HostId, Name>,
     /// The pods, Compose containers and clients that use each host's network stack.
     users: BTreeMap<HostId, Vec<Name>>,
+    /// The servers outside the system that faults can affect. They appear only as peers.
+    servers: BTreeMap<HostId, Name>,
     owners: BTreeMap<IpAddr, HostId>,
     /// The hosts to which each DNS name last resolved.
     resolved: BTreeMap<String, Vec<HostId>>,
@@ -27,8 +30,8 @@ pub(super) struct ContactLog {
 
 impl ContactLog {
     pub(super) fn new(control: Control) -> Self {
-        let (names, users, owners, resolved, volumes, collected) = Default::default();
-        Self { control, names, users, owners, resolved, volumes, collected }
+        let (names, users, servers, owners, resolved, volumes, collected) = Default::default();
+        Self { control, names, users, servers, owners, resolved, volumes, collected }
     }
 
     /// Registers a host that uses the network stack of `network`, which may be itself.
@@ -37,6 +40,10 @@ impl ContactLog {
             self.users.entry(network).or_default().push(name.into());
         }
         self.names.insert(host, name.into());
+    }
+
+    pub(super) fn add_server(&mut self, host: HostId, name: &str) {
+        self.servers.insert(host, name.into());
     }
 
     pub(super) fn set_owner(&mut self, address: IpAddr, host: HostId) {
@@ -72,7 +79,10 @@ impl ContactLog {
                 ContactKind::Listen | ContactKind::Unlisten => {
                     self.names.get(&peer).map(std::slice::from_ref)
                 }
-                _ => self.users.get(&peer).map(Vec::as_slice),
+                _ => {
+                    let server = self.servers.get(&peer).map(std::slice::from_ref);
+                    self.users.get(&peer).map(Vec::as_slice).or(server)
+                }
             };
             for peer in peers.into_iter().flatten() {
                 let at_us = at.as_micros() as u64;

@@ -34,7 +34,7 @@ pub(crate) fn start(platform: &SimulatedPlatform, compose: &Compose) {
         return;
     }
     let compose = compose.clone();
-    let address = platform.start_outside("docker-api", |host| Box::pin(serve(host, compose)));
+    let (_, address) = platform.start_outside("docker-api", |host| Box::pin(serve(host, compose)));
     platform.balance(DOCKER_API.into(), Some(vec![SocketAddr::new(address, DOCKER_API.port())]));
 }
 

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use squall_chaos::ServiceRef;
 use squall_container::hosts::{HostId, HostSignal};
+use squall_kubernetes::api_server::credentials::HOST_NAME;
 use squall_kubernetes::{Kube, PodPhase};
 
 use squall_runner::platform::{PodHosts, ServiceBackend, SystemFuture, SystemUnderTest};
@@ -17,6 +18,7 @@ use crate::startup::StartupTimes;
 
 pub(super) struct KubernetesSystem {
     kube: Kube,
+    api_server: Option<HostId>,
     of: KubernetesManifests,
     startup_timeout: Duration,
     startup: Arc<StartupTimes>,
@@ -25,11 +27,12 @@ pub(super) struct KubernetesSystem {
 impl KubernetesSystem {
     pub(super) fn new(
         kube: Kube,
+        api_server: Option<HostId>,
         of: KubernetesManifests,
         startup_timeout: Duration,
         startup: Arc<StartupTimes>,
     ) -> Self {
-        Self { kube, of, startup_timeout, startup }
+        Self { kube, api_server, of, startup_timeout, startup }
     }
 
     /// Qualifies a target with the scenario's namespace, because workloads in different namespaces
@@ -63,7 +66,12 @@ impl SystemUnderTest for KubernetesSystem {
     }
 
     fn hosts(&self, target: &str) -> Vec<HostId> {
-        self.kube.hosts(&self.target(target)).unwrap_or_default()
+        let api_server = self.api_server.filter(|_| target == HOST_NAME);
+        self.kube.hosts(&self.target(target)).unwrap_or_else(|_| Vec::from_iter(api_server))
+    }
+
+    fn api_server(&self) -> Option<HostId> {
+        self.api_server
     }
 
     fn is_recurring(&self, target: &str) -> bool {

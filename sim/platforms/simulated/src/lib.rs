@@ -7,6 +7,7 @@
 //! | `platform` | hosts, links and DNS, on top of the engine's `Control` |
 //! | `system` | the system under test on Compose |
 //! | `kubernetes` | the system under test on Kubernetes |
+//! | `kubernetes_api` | the HTTPS server of the Kubernetes API |
 //! | `policy_net` | NetworkPolicies on the sockets of a host |
 //! | `https_probe` | TLS for the kubelet's probes |
 //! | `docker_api` | the HTTP server behind a mounted Docker socket |
@@ -35,6 +36,7 @@ mod failpoints;
 mod http;
 mod https_probe;
 mod kubernetes;
+mod kubernetes_api;
 mod package;
 mod platform;
 mod pods;
@@ -67,6 +69,7 @@ use squall_host::command::CommandOutput;
 use squall_host::output::MAIN_PROCESS;
 use squall_host::preemption::PreemptionLedger;
 use squall_kubernetes::Kube;
+use squall_kubernetes::api_server::ApiServer;
 use squall_record::{Failure, HttpResult, IgnoredSetting, RunRecord};
 
 use squall_runner::event_counts::EventClass;
@@ -259,11 +262,15 @@ fn run_plan(
             PlannedSystem::Kubernetes(plan, of) => {
                 platform.set_name(CLUSTER_DNS_NAME, vec![CLUSTER_DNS.ip()]);
                 let parameters = of.parameters.clone();
+                let api = plan.has_api_server.then(|| plan.api.clone());
                 let kube = Kube::new(plan, platform.clone(), parameters, seed);
+                let api_server = api.map(|api| {
+                    kubernetes_api::start(&platform, ApiServer::new(kube.clone(), api, seed))
+                });
                 if let Some(filter) = kube.policy_filter(CLUSTER_DNS) {
                     platform.enforce_policies(filter);
                 }
-                Arc::new(KubernetesSystem::new(kube, of, startup_timeout, times))
+                Arc::new(KubernetesSystem::new(kube, api_server, of, startup_timeout, times))
             }
         };
         let runner = Runner {

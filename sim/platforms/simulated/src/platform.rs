@@ -257,17 +257,24 @@ impl SimulatedPlatform {
         }
     }
 
-    /// Starts a server on a new host that no fault affects, and returns its address.
+    /// Starts a server on a new host outside the system, and returns the host and its address.
     pub(super) fn start_outside(
         &self,
         name: &str,
         serve: impl FnOnce(Host) -> BoxFuture<'static, Result<(), BoxError>> + Send + 'static,
-    ) -> IpAddr {
+    ) -> (HostId, IpAddr) {
         let address = self.lock().next_outside();
         let spec =
             HostSpec { name: name.to_owned(), addresses: vec![address], ..HostSpec::default() };
-        self.control.start(self.control.add_host(spec), move |host, _| serve(host));
-        address
+        let host = self.control.add_host(spec);
+        self.control.start(host, move |host, _| serve(host));
+        (host, address)
+    }
+
+    /// Records the contacts with a server outside the system, so that an exit can be attributed to
+    /// a fault on the links to that server.
+    pub(super) fn record_contacts_with(&self, server: HostId, name: &str) {
+        self.contacts.lock().add_server(server, name);
     }
 
     fn add_routed_host(&self, spec: HostSpec, address: IpAddr) -> HostId {

@@ -605,12 +605,13 @@ impl<'a> FaultInjector<'a> {
         ActiveTargets::Links { between, pairs, place }
     }
 
-    /// Returns the hosts of all clients and services.
+    /// Returns the hosts of all clients and services, and of the API server.
     fn all_hosts(&self) -> Vec<HostId> {
         let system = &self.runner.system;
         let services = system.services().into_iter();
         let clients = self.clients.values().copied();
-        clients.chain(services.flat_map(|name| system.hosts(&name))).collect()
+        let services = services.flat_map(|name| system.hosts(&name));
+        clients.chain(services).chain(system.api_server()).collect()
     }
 
     /// Returns the hosts of a client, service, container or IP address.

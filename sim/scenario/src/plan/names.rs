@@ -144,7 +144,8 @@ impl TargetLookup<'_> {
                 self.target(name)
             }
             Fault::PowerOff | Fault::PowerOn => self.powered(name),
-            Fault::Link(_) | Fault::Reset | Fault::Host(_) => self.end(name),
+            Fault::Link(_) | Fault::Reset => self.link_end(name),
+            Fault::Host(_) => self.end(name),
             Fault::Kubectl(verb) => self.kubectl(verb, name),
             Fault::Scale(replicas) => {
                 self.unit(name);
@@ -218,6 +219,12 @@ impl TargetLookup<'_> {
 
     fn links(&mut self, links: &Links) {
         for name in links.from.iter().chain(&links.to).flatten() {
+            self.link_end(name);
+        }
+    }
+
+    fn link_end(&mut self, name: &Located<String>) {
+        if self.outline.api_server != Some(name.value.as_str()) {
             self.end(name);
         }
     }

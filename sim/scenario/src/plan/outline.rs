@@ -7,6 +7,7 @@
 use squall_chaos::SelectablePod;
 use squall_compose::plan as compose;
 use squall_host::{Diagnostic, Origin};
+use squall_kubernetes::api_server::credentials::HOST_NAME;
 use squall_kubernetes::plan as kubernetes;
 use squall_record::ContainerInfo;
 
@@ -17,6 +18,8 @@ pub struct SystemOutline {
     /// Compose services or Kubernetes workloads, in manifest order.
     pub units: Vec<OutlineUnit>,
     pub nodes: Vec<String>,
+    /// The name of the Kubernetes API server, if network faults can target it.
+    pub api_server: Option<&'static str>,
     /// The pods that chaos selectors can match.
     pub members: Vec<SelectablePod>,
     /// Container addresses, if they are known before the run.
@@ -138,6 +141,7 @@ impl SystemOutline {
         Self {
             units: with_peers(units, &pairs),
             nodes: Vec::new(),
+            api_server: None,
             members: members::from_compose(plan),
             addresses: containers.iter().map(|c| c.address.to_string()).collect(),
             ports: published.filter(|p| !p.udp).map(|p| p.host.port()).collect(),
@@ -180,6 +184,7 @@ impl SystemOutline {
         Self {
             units: with_peers(units, &pairs),
             nodes: nodes.to_vec(),
+            api_server: plan.has_api_server.then_some(HOST_NAME),
             members: members::from_kubernetes(plan),
             addresses: Vec::new(),
             ports: forwarded.iter().copied().chain(node_ports).collect(),
