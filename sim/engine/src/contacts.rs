@@ -60,7 +60,8 @@ impl Engine {
             self.record_contact(from, to, ContactKind::Failure);
         }
         let is_to_client = EPHEMERAL.contains(&packet.target.port());
-        if is_lost || flags.rst || (flags.fin && self.hosts[from].process.is_none()) {
+        let is_refusal = flags.rst || matches!(packet.body, PacketBody::PortUnreachable);
+        if is_lost || is_refusal || (flags.fin && self.hosts[from].process.is_none()) {
             self.record_contact(to, from, ContactKind::Failure);
         } else if flags.fin && is_to_client {
             self.record_contact(to, from, ContactKind::Closed);

@@ -14,8 +14,8 @@ pub enum ContactKind {
     Served,
     /// The peer closed a connection that the host had opened.
     Closed,
-    /// A packet between them was dropped, a connection was refused, reset or closed by the exit of
-    /// the peer, or the peer's name did not resolve.
+    /// A packet between them was dropped, a datagram was refused, a connection was refused, reset
+    /// or closed by the exit of the peer, or the peer's name did not resolve.
     Failure,
     /// Both mount the same shared volume.
     SharedVolume,
