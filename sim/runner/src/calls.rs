@@ -14,8 +14,8 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 use squall_host::net::{
-    DriverStream, KeepaliveSettings, ListedSocket, Net, NetDriver, TcpListener, TcpStream,
-    UdpSocket,
+    DriverStream, KeepaliveSettings, ListedSocket, Net, NetDriver, PendingConnection, TcpListener,
+    TcpStream, UdpOptions, UdpSocket,
 };
 use squall_host::{Mutex, Program};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
@@ -37,6 +37,11 @@ impl ResponseTally {
             host.net = Net::new(CountingNet { net: host.net.clone(), calls: calls.clone() });
             program.start(host, shutdown)
         })
+    }
+
+    /// Wraps a connection so that its responses are counted.
+    fn count(self, stream: TcpStream) -> TcpStream {
+        TcpStream::from_driver(CountingStream { stream, calls: self, has_written: false })
     }
 
     /// Counts a response from its first bytes, if it is HTTP/1.
@@ -87,17 +92,21 @@ impl NetDriver for CountingNet {
 
     fn connect(&self, address: SocketAddr) -> BoxFuture<'static, io::Result<TcpStream>> {
         let (net, calls) = (self.net.clone(), self.calls.clone());
-        Box::pin(async move {
-            Ok(TcpStream::from_driver(CountingStream {
-                stream: net.connect(address).await?,
-                calls,
-                has_written: false,
-            }))
-        })
+        Box::pin(async move { Ok(calls.count(net.connect(address).await?)) })
+    }
+
+    fn start_connection(&self, local: SocketAddr, remote: SocketAddr) -> PendingConnection {
+        let PendingConnection { local, stream } = self.net.start_connection(local, remote);
+        let calls = self.calls.clone();
+        PendingConnection { local, stream: Box::pin(async move { Ok(calls.count(stream.await?)) }) }
     }
 
     fn udp(&self, address: SocketAddr) -> io::Result<UdpSocket> {
         self.net.udp(address)
+    }
+
+    fn udp_with_options(&self, address: SocketAddr, options: UdpOptions) -> io::Result<UdpSocket> {
+        self.net.udp_with_options(address, options)
     }
 
     fn resolve(&self, name: &str) -> BoxFuture<'static, io::Result<Vec<IpAddr>>> {
