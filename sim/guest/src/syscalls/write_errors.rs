@@ -2,6 +2,7 @@
 //!
 //! A write to a failed TCP connection raises SIGPIPE, which is a ptrace stop even if the signal is
 //! ignored. UDP has no such signal, so threads stop at every syscall while an error is pending.
+//! Those stops take no virtual time, but make a loop of native syscalls about ten times slower.
 
 use std::os::fd::OwnedFd;
 
