@@ -90,7 +90,8 @@
 //!   instead of ENOTCONN, if the guest has made many other reads.
 //! - The network is IPv4-only. Guests can use `::` and `::1`, but no interface lists an IPv6 address,
 //!   and `localhost` resolves to `127.0.0.1` first. A socket that is bound to `0.0.0.0` also receives
-//!   from `::1`, unless an IPv6 socket has its port.
+//!   datagrams to `::1`, and connections to `::1` from other containers of its pod, unless an IPv6
+//!   socket has its port.
 //! - A guest's writes to an `O_SYNC` fd that it received over a Unix socket are durable, but take
 //!   no time.
 //! - Without CPUID faulting, code that a guest generates at run time, as the JVM does, reads the

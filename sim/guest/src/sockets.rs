@@ -320,6 +320,7 @@ impl GuestSockets {
         theirs: OwnedFd,
         peer: SocketAddrV4,
     ) -> Result<(), i32> {
+        let is_refused = *peer.ip() == LOCALHOST_V6 && self.has_only_ipv4_listeners(peer.port());
         let peer = self.destination(id, peer)?;
         let is_remote = !peer.ip().is_loopback() && *peer.ip() != self.host_address;
         if is_remote && self.get_or_ebadf(id)?.bound_ip.is_loopback() {
@@ -328,8 +329,13 @@ impl GuestSockets {
         self.pair(id, &theirs).map_err(|error| errno(&error))?;
         rendezvous::make_unwritable(theirs.as_fd());
         let socket = self.all.get_mut(&id).ok_or(libc::EBADF)?;
-        let PendingConnection { local, stream } =
-            self.net.start_connection(socket.visible_local().into(), peer.into());
+        let local = socket.visible_local().into();
+        let PendingConnection { local, stream } = if is_refused && socket.is_ipv6 {
+            let error = io::Error::from_raw_os_error(libc::ECONNREFUSED);
+            PendingConnection { local, stream: Box::pin(std::future::ready(Err(error))) }
+        } else {
+            self.net.start_connection(local, peer.into())
+        };
         (socket.local, socket.peer) = (v4(local), Some(peer));
         socket.state = SocketState::Connecting { connection: stream, theirs };
         self.ready.mark_ready(id);

@@ -126,6 +126,7 @@ static void ipv6(void) {
     int four = tcp(AF_INET), six = enable(tcp(AF_INET6), IPPROTO_IPV6, IPV6_V6ONLY);
     bind_to(four, "0.0.0.0", 0);
     listen(four, 9);
+    SHOW(connect_to(tcp(AF_INET6), "::1", port(four)));
     SHOW(bind_to(six, "::ffff:127.0.0.1", 0));
     SHOW(bind_to(six, "::", port(four)));
     listen(six, 9);
