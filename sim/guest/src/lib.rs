@@ -81,7 +81,7 @@
 //!   options have the local kernel's defaults, so a program that inspects them may behave differently on
 //!   another machine. `TCP_INFO` reports the connection state, and otherwise the values of a new socket.
 //! - A guest's loopback data and connections arrive a few microseconds later, so an immediate
-//!   non-blocking check finds nothing.
+//!   non-blocking check finds nothing, except for a read with `MSG_DONTWAIT`.
 //! - A guest's accept queue holds up to eight connections more than its `listen` backlog.
 //! - Data that a guest receives after `shutdown(SHUT_RD)` is dropped, as is urgent data
 //!   (`MSG_OOB`).

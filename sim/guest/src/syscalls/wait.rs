@@ -21,6 +21,9 @@ use crate::{proc, sysno};
 /// Size of `struct epoll_event`. Its last eight bytes are the data.
 const EPOLL_EVENT_SIZE: usize = size_of::<libc::epoll_event>();
 
+/// An upper bound for the time in which the simulated host delivers a loopback packet.
+const LOOPBACK_WAIT_NS: u64 = 20_000;
+
 /// Returns a socket's `SO_RCVTIMEO` or `SO_SNDTIMEO`. For Unix sockets the value comes from the
 /// kernel.
 pub(crate) fn timeout_ns(sandbox: &mut Sandbox, file: &OwnedFd, option: i32) -> Option<u64> {
@@ -150,6 +153,18 @@ pub(super) fn read(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> H
         let files = vec![(file, EventFlags::IN)];
         let wait = ThreadWait { files, signalfd_mask, ..ThreadWait::default() };
         return wait_for_files(sandbox, thread, false, timeout_ns, wait).ok_or(fail(libc::EAGAIN));
+    }
+    // Linux delivers loopback data during the send. Reads without this flag may take the fast path.
+    if net::message_flags(call) & libc::MSG_DONTWAIT != 0
+        && socket
+            .and_then(|id| sandbox.sockets.get(id))
+            .is_some_and(|it| it.local.ip().is_loopback())
+        && !is_ready(&file)
+    {
+        let files = vec![(file, EventFlags::IN)];
+        let wait = ThreadWait { files, is_uninterruptible: true, ..ThreadWait::default() };
+        let step = wait_for_files(sandbox, thread, false, Some(LOOPBACK_WAIT_NS), wait);
+        return step.ok_or(fail(libc::EAGAIN));
     }
     if is_plain && socket.is_some() {
         return Ok(count_unnecessary_stop(sandbox, thread));

@@ -107,6 +107,8 @@ static void connections(void) {
     connect_to(pending, "127.0.0.1", port(listener));
     int early = port(pending), accepted = accept(listener, &peer.any, &(socklen_t){sizeof peer});
     SHOW(peer.v4.sin_port == early);
+    SHOW((write(accepted, "ab", 2), recv(pending, buffer, 9, MSG_DONTWAIT)));
+    SHOW(recv(pending, buffer, 9, MSG_DONTWAIT));
     bind_to(bound, "127.0.0.2", 0);
     Address source = local(bound);
     connect_to(bound, "127.0.0.1", port(listener));
