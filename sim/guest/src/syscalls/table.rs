@@ -476,6 +476,7 @@ const MMAP: &[Rule] = &[
 const IOCTL: &[Rule] = &[
     Intercept.when(Condition(Test::Between(1, FIRST_IOCTL, LAST_IOCTL), "for network interfaces")),
     Fail(libc::EPERM).when(is!(1, TIOCSTI | TIOCLINUX)), // these inject terminal input
+    Fail(libc::EPERM).when(is!(1, TIOCSETD)),            // this can load a kernel module
 ];
 /// A listener takes precedence over the tracer, and can continue a syscall.
 const SECCOMP: &[Rule] = &[Fail(libc::EINVAL).when(has!(1, SECCOMP_FILTER_FLAG_NEW_LISTENER))];
