@@ -7,7 +7,8 @@
 //! | `classify` | which stops are scheduling points, and which are only observed |
 //! | `watchdog` | threads that do not reach a ptrace stop |
 //! | `unsupported` | processes that make an unsupported syscall |
-//! | `write` | writes that block on a full buffer |
+//! | `sleep` | syscalls that sleep in the kernel |
+//! | `write`, `fifo` | writes that block on a full buffer, and opens that block on a FIFO |
 //! | `failpoint` | observing events, and blocking threads at failpoints |
 //! | `mmap` | syscalls that map code or create shared memory |
 //! | `read_write_open` | `O_RDWR` opens of files in /proc |
@@ -17,8 +18,10 @@ mod classify;
 pub(crate) mod command;
 pub(crate) mod exec;
 mod failpoint;
+mod fifo;
 mod mmap;
 mod read_write_open;
+mod sleep;
 pub(crate) mod start;
 mod step;
 mod unsupported;
@@ -32,7 +35,6 @@ use crate::sandbox::{STOP_NS, Sandbox};
 use crate::scheduler::thread::ThreadStatus;
 use crate::sys;
 use failpoint::update_observation;
-use watchdog::wake_sleepers;
 
 /// Maximum ptrace stops per batch. A batch is the work done in one poll of the guest's task.
 const STOPS_PER_BATCH: u32 = 10;
@@ -81,7 +83,6 @@ fn run_batch(sandbox: &mut Sandbox, cx: &mut Context<'_>) -> BatchResult {
     finish_jobs(sandbox, cx);
     sandbox.watchdog.arm();
     sandbox.sample_memory(None);
-    wake_sleepers(sandbox);
     wake_polled(sandbox);
     if sandbox.scheduler.expire(&sandbox.processes, &sandbox.clock) {
         wake_polled(sandbox);
@@ -98,11 +99,11 @@ fn run_batch(sandbox: &mut Sandbox, cx: &mut Context<'_>) -> BatchResult {
         if sandbox.failpoints.is_frozen() {
             break;
         }
-        wake_sleepers(sandbox);
         if sandbox.exit.is_some() || sandbox.clock.now_ns - begun_ns > BATCH_MAX_NS {
             break;
         }
     }
+    sandbox.scheduler.complete_fifo_opens(&sandbox.processes);
     sandbox.output.forward_messages();
     if sandbox.scheduler.runs() != first_run {
         sandbox.poller.poll();
@@ -115,7 +116,7 @@ fn run_batch(sandbox: &mut Sandbox, cx: &mut Context<'_>) -> BatchResult {
     }
     let may_have_drained = has_relayed || has_output || sandbox.output.has_commands();
     sandbox.output.forward_command_output(&sandbox.processes, sandbox.exit.is_some());
-    let has_woken = wake_sleepers(sandbox); // a full pipe may have been drained
+    sleep::retry_syscalls(sandbox); // a full pipe may have been drained
     if may_have_drained {
         sandbox.poller.poll();
     }
@@ -131,7 +132,7 @@ fn run_batch(sandbox: &mut Sandbox, cx: &mut Context<'_>) -> BatchResult {
     if sandbox.limits.is_disk_check_due(sandbox.clock.now_ns) {
         check_disk_space(sandbox);
     }
-    if has_woken || !sandbox.scheduler.is_idle() {
+    if !sandbox.scheduler.is_idle() {
         return BatchResult::Busy;
     }
     let now_ns = sandbox.clock.now_ns;

@@ -70,6 +70,10 @@
 //! - After a connection reset, a guest's `send` with `MSG_NOSIGNAL` fails with EPIPE instead of
 //!   ECONNRESET, and polling does not report POLLERR.
 //! - A guest acquires a file lock up to a millisecond late if the file is on a shared volume.
+//! - A guest's `splice`, `sendmmsg`, `pwritev2`, terminal read or peek with `MSG_WAITALL` returns a
+//!   partial count instead of blocking again, and the kernel's timeouts for them may not expire.
+//! - The fd of a guest's blocked FIFO open already exists, so a child that another thread forks
+//!   has it until `execve`.
 //! - A guest gets no error if it writes a datagram that is too long or has no destination, unless it
 //!   uses `sendmsg` or names an address. `MSG_MORE` has no effect, and `recvmmsg` waits for only one
 //!   message.

@@ -9,13 +9,14 @@
 //! | `thread`, `syscall` | the state of a thread and of its pending syscall |
 //! | `run_queue` | runnable threads and time slices |
 //! | `wait` | blocking and waking threads |
-//! | `child`, `lock` | waits for child processes and for file locks |
+//! | `child`, `lock`, `fifo` | waits for child processes, file locks and the other end of a FIFO |
 //! | `signal` | signal delivery to blocked threads |
 //! | `timer` | timerfds and signal timers |
 //! | `preempt` | preemption between syscalls |
 //! | `spin` | spin loop detection |
 
 pub(crate) mod child;
+pub(crate) mod fifo;
 pub(crate) mod lock;
 pub(crate) mod preempt;
 mod run_queue;
@@ -130,12 +131,6 @@ impl<C> Scheduler<C> {
     /// Stops scheduling the running thread, for a reason other than a [`ThreadWait`].
     pub(crate) fn suspend(&mut self, thread: ThreadId, status: ThreadStatus) {
         self.threads[thread].status = status;
-    }
-
-    /// Records that a thread has woken from a sleep in the kernel, and is running.
-    pub(crate) fn on_kernel_wakeup(&mut self, thread: ThreadId) {
-        self.known_readiness.clear();
-        self.threads[thread].status = ThreadStatus::Ready;
     }
 
     /// Records that a thread is about to run guest code.

@@ -56,6 +56,8 @@ pub(super) fn classify_stop(
             Ok(at) if filter_action(sandbox, &at.syscall()) != Action::Intercept => {
                 StopClass::Observed(at)
             }
+            // The remainder of a blocked write is not a new syscall.
+            _ if sandbox.scheduler[thread].written.is_some() => StopClass::Ignored,
             entry => StopClass::Simulated(entry.ok()),
         },
         ThreadStop::Syscall if sandbox.needs_syscall_stops(thread) => StopClass::Simulated(None),

@@ -100,7 +100,7 @@ pub(crate) fn run_batch_with_consoles(sandbox: &mut Sandbox, cx: &mut Context<'_
         let BatchResult::Idle(time) = rest else {
             return rest;
         };
-        let may_go_on = may_be_signalled || has_printed && has_sleepers(sandbox);
+        let may_go_on = may_be_signalled || has_printed && has_blocked_writers(sandbox);
         let mut consoles = sandbox.exec_sessions.iter().map(|(_, visitor)| &visitor.console);
         let Some(console) = consoles.find(|console| console.is_terminal()) else {
             if may_go_on {
@@ -150,9 +150,11 @@ fn reap_exec_sessions(sandbox: &mut Sandbox, cx: &mut Context<'_>) -> bool {
     has_left
 }
 
-fn has_sleepers(sandbox: &Sandbox) -> bool {
-    let mut living = sandbox.scheduler.live_threads().iter();
-    living.any(|thread| sandbox.scheduler[*thread].status() == ThreadStatus::InKernel)
+/// Returns true if a thread may be waiting for space in a console.
+fn has_blocked_writers(sandbox: &Sandbox) -> bool {
+    let mut living =
+        sandbox.scheduler.live_threads().iter().map(|thread| &sandbox.scheduler[*thread]);
+    living.any(|thread| thread.written.is_some() || thread.retried_syscall.is_some())
 }
 
 fn terminal_wait(sandbox: &Sandbox, console: &Console) -> TerminalWait {

@@ -3,14 +3,12 @@
 //!
 //! Only syscalls known to block are intercepted, so a thread can still sleep elsewhere, for example
 //! in a write to a full pipe. Whether it sleeps depends only on what the threads have done so far,
-//! so the run stays deterministic; only the detection takes wall-clock time. The thread is left in
-//! the kernel and becomes runnable again once another thread unblocks it.
+//! so the run stays deterministic; only the detection takes wall-clock time. See `sleep`.
 
 use std::time::Duration;
 
-use super::step::{handle_stop, wait_for_stop};
-use super::write::{block_in_write, interrupted_write, take_over_write};
-use crate::proc;
+use super::sleep::{block_sleeping_thread, sleeping_syscall};
+use super::write::{block_in_write, interrupted_write};
 use crate::processes::ThreadId;
 use crate::sandbox::Sandbox;
 use crate::scheduler::spin::counting::MIN_ITERATIONS;
@@ -21,15 +19,6 @@ use crate::tracee::{self, ThreadStop};
 const LOOP_MAX: usize = 1 << 15;
 /// CPU time without a syscall after which a thread is assumed to loop forever.
 const COMPUTING_MAX: Duration = Duration::from_secs(20);
-
-/// Returns the syscall and arguments in which a thread is sleeping, from /proc/[tid]/syscall.
-fn sleeping_syscall(tid: i32) -> Option<String> {
-    let call = match proc::state(tid)? {
-        'S' => proc::read(format_args!("{tid}/syscall"))?,
-        _ => return None,
-    };
-    (!call.starts_with("running")).then_some(call)
-}
 
 /// Checks a thread that has not stopped for a while, and may park it. Returns a ptrace stop if
 /// one occurs during the check.
@@ -46,14 +35,8 @@ pub(super) fn check_running_thread(sandbox: &mut Sandbox, thread: ThreadId) -> O
     reap_exec_siblings(sandbox, thread);
     let asleep_in = sleeping_syscall(sandbox.scheduler[thread].tid);
     // Require the same syscall twice in a row, because the sleep may be transient.
-    if sandbox.watchdog.record_sleep(asleep_in.clone())
-        && let Some(call) = &asleep_in
-    {
-        let stop = take_over_write(sandbox, thread, call);
-        if stop.is_none() && sandbox.scheduler[thread].status() == ThreadStatus::Ready {
-            sandbox.scheduler.suspend(thread, ThreadStatus::InKernel);
-        }
-        return stop;
+    if sandbox.watchdog.record_sleep(asleep_in.clone()) && asleep_in.is_some() {
+        return block_sleeping_thread(sandbox, thread);
     }
     let pid = sandbox.process(thread).pid;
     let computed = sandbox.watchdog.computed(pid);
@@ -92,33 +75,6 @@ fn reap_exec_siblings(sandbox: &mut Sandbox, thread: ThreadId) {
             sandbox.mark_dead(other);
         }
     }
-}
-
-/// Reschedules threads whose sleep in the kernel has ended. Returns true if there were any.
-pub(super) fn wake_sleepers(sandbox: &mut Sandbox) -> bool {
-    let sleeps = |thread: &ThreadId| sandbox.scheduler[*thread].status() == ThreadStatus::InKernel;
-    let sleepers: Vec<ThreadId> =
-        sandbox.scheduler.live_threads().iter().copied().filter(sleeps).collect();
-    let mut has_woken = false;
-    for thread in sleepers {
-        let tid = sandbox.scheduler[thread].tid;
-        let stop = tracee::wait(tid, true);
-        if stop.is_none() && sleeping_syscall(tid).is_some() {
-            continue;
-        }
-        has_woken = true;
-        sandbox.output.read_messages();
-        sandbox.output.set_writer(&sandbox.processes, sandbox.scheduler[thread].process);
-        sandbox.scheduler.on_kernel_wakeup(thread);
-        sandbox.watchdog.reset(false);
-        if !stop.is_some_and(|stop| handle_stop(sandbox, thread, stop)) {
-            wait_for_stop(sandbox, thread);
-        }
-        if sandbox.scheduler[thread].status() == ThreadStatus::Ready {
-            sandbox.scheduler.enqueue(thread);
-        }
-    }
-    has_woken
 }
 
 /// Interrupts a running thread and parks it if it is in a spin loop of at most `longest`

@@ -1,14 +1,16 @@
-//! Writes to sockets and pipes that block on a full buffer.
+//! Writes to sockets, pipes and terminals that block on a full buffer.
 //!
 //! Writes are not intercepted, because almost none block. One that does sleeps in the kernel, and
 //! would resume outside our control as soon as the buffer is drained. So it is interrupted, turned
-//! into an emulated wait, and later restarted with the remaining data.
+//! into an emulated wait, and later restarted with the remaining data. A read with `MSG_WAITALL` that
+//! has received only part of its data is continued in the same way.
 
 use std::os::fd::OwnedFd;
 
 use rustix::event::epoll::EventFlags;
 use rustix::fs::{FileType, OFlags};
 
+use super::sleep::is_interrupted;
 use crate::processes::ThreadId;
 use crate::sandbox::{Sandbox, SyscallResult};
 use crate::scheduler::wait::ThreadWait;
@@ -17,9 +19,9 @@ use crate::syscalls::{Property, SyscallBuffers, row};
 use crate::tracee::{self, Syscall, ThreadStop};
 
 /// The kernel-internal errno of an interrupted syscall, visible to tracers.
-const ERESTARTSYS: i64 = 512;
+pub(super) const ERESTARTSYS: i64 = 512;
 /// The bytes below the stack pointer that a function may use. arm64 has no red zone.
-const RED_ZONE: u64 = 128;
+pub(super) const RED_ZONE: u64 = 128;
 /// Size of `struct msghdr`, in 64-bit words.
 const MSGHDR_WORDS: usize = 7;
 
@@ -32,7 +34,7 @@ fn skip_written(tid: i32, stack: u64, call: &mut Syscall, written: u64) {
         libc::SYS_writev => {
             (*data, *length) = store_remaining_iovecs(tid, (*data, *length), written, header);
         }
-        libc::SYS_sendmsg => {
+        libc::SYS_sendmsg | libc::SYS_recvmsg => {
             let [_, _, list, count, _, _, flags] = tracee::read_words::<MSGHDR_WORDS>(tid, *data);
             let (list, count) = store_remaining_iovecs(tid, (list, count), written, header);
             // Control messages, such as passed fds, were sent with the first part.
@@ -52,23 +54,33 @@ fn store_remaining_iovecs(tid: i32, (at, count): (u64, u64), written: u64, end: 
     (place, left.len() as u64 / 2)
 }
 
-/// Interrupts a write that is blocked in the kernel, and blocks the thread in the simulator
-/// instead. `call` is the content of `/proc/[tid]/syscall`. Returns `Some` if the thread
-/// stopped for another reason.
-pub(super) fn take_over_write(
-    sandbox: &mut Sandbox,
+/// Returns the socket, pipe or terminal of a syscall that sleeps until it has transferred all its
+/// data.
+pub(super) fn transferred_file(
+    sandbox: &Sandbox,
     thread: ThreadId,
-    call: &str,
-) -> Option<ThreadStop> {
-    let mut words = call.split(' ');
-    let number = words.next()?.parse().ok()?;
-    let file = i32::from_str_radix(words.next()?.trim_start_matches("0x"), 16).ok()?;
-    if !row(number).has(Property::BlocksWhenFull) {
+    call: &Syscall,
+) -> Option<OwnedFd> {
+    if !row(call.number).has(Property::BlocksWhenFull) && !is_full_read(call) {
         return None;
     }
-    let file = socket_or_pipe(sandbox, thread, file)?;
-    let stop = tracee::interrupt(sandbox.scheduler[thread].tid);
-    block_in_write(sandbox, thread, file, stop)
+    let file = sandbox.dup_guest_fd(thread, call.int(0))?;
+    let kind = FileType::from_raw_mode(rustix::fs::fstat(&file).ok()?.st_mode);
+    (kind.is_socket() || kind.is_fifo() || rustix::termios::isatty(&file)).then_some(file)
+}
+
+fn message_flags(call: &Syscall) -> i32 {
+    match call.number {
+        libc::SYS_sendto | libc::SYS_recvfrom => call.int(3),
+        libc::SYS_sendmsg | libc::SYS_recvmsg => call.int(2),
+        _ => 0,
+    }
+}
+
+/// Returns true for a read that consumes data until its buffers are full.
+fn is_full_read(call: &Syscall) -> bool {
+    matches!(call.number, libc::SYS_recvfrom | libc::SYS_recvmsg)
+        && message_flags(call) & (libc::MSG_WAITALL | libc::MSG_PEEK) == libc::MSG_WAITALL
 }
 
 /// Returns the file of an interrupted thread's write, if the write was about to block and has
@@ -77,23 +89,12 @@ pub(super) fn interrupted_write(sandbox: &Sandbox, thread: ThreadId) -> Option<O
     let tid = sandbox.scheduler[thread].tid;
     let (at, result) = tracee::interrupted_syscall(tid)?;
     let call = Some(at.syscall()).filter(|it| row(it.number).has(Property::BlocksWhenFull))?;
-    let flags = match call.number {
-        libc::SYS_sendto => call.int(3),
-        libc::SYS_sendmsg => call.int(2),
-        _ => 0,
-    };
     let is_short =
         (1..SyscallBuffers::from_syscall(tid, &call)?.total_len()).contains(&(result as u64));
-    let file = socket_or_pipe(sandbox, thread, call.int(0))?;
-    let is_nonblocking = flags & libc::MSG_DONTWAIT != 0
+    let file = transferred_file(sandbox, thread, &call)?;
+    let is_nonblocking = message_flags(&call) & libc::MSG_DONTWAIT != 0
         || rustix::fs::fcntl_getfl(&file).ok()?.contains(OFlags::NONBLOCK);
     (is_short && !is_nonblocking).then_some(file)
-}
-
-fn socket_or_pipe(sandbox: &Sandbox, thread: ThreadId, fd: i32) -> Option<OwnedFd> {
-    let file = sandbox.dup_guest_fd(thread, fd)?;
-    let kind = FileType::from_raw_mode(rustix::fs::fstat(&file).ok()?.st_mode);
-    (kind.is_socket() || kind.is_fifo()).then_some(file)
 }
 
 /// Blocks a thread whose write was interrupted. Returns `Some` if `stop` has another cause.
@@ -107,7 +108,7 @@ pub(super) fn block_in_write(
     let Some((at, result)) = tracee::interrupted_syscall(tid) else { return Some(stop) };
     // A write that has blocked before was resumed with `PTRACE_SYSCALL`, so it stops at syscall
     // exit first.
-    let is_cut_short = stop == ThreadStop::Syscall && (result >= 0 || result == -ERESTARTSYS);
+    let is_cut_short = stop == ThreadStop::Syscall && (result >= 0 || is_interrupted(result));
     if stop != ThreadStop::Other && !is_cut_short {
         return Some(stop);
     }
@@ -125,10 +126,15 @@ pub(super) fn block_in_write(
     if tracee::run_to_syscall_stop(tid).is_err() {
         return Some(ThreadStop::Vanished);
     }
-    let timeout_ns = timeout_ns(sandbox, &file, libc::SO_SNDTIMEO);
+    let (events, timeout) = if is_full_read(&at.syscall()) {
+        (EventFlags::IN, libc::SO_RCVTIMEO)
+    } else {
+        (EventFlags::OUT, libc::SO_SNDTIMEO)
+    };
+    let timeout_ns = timeout_ns(sandbox, &file, timeout);
     let wait = ThreadWait {
         until_ns: timeout_ns.map(|ns| sandbox.scheduler.until_ns(&sandbox.clock, thread, ns)),
-        files: vec![(file, EventFlags::OUT)],
+        files: vec![(file, events)],
         ..ThreadWait::default()
     };
     sandbox.scheduler.block_thread(&sandbox.processes, &sandbox.clock, thread, wait);

@@ -114,11 +114,13 @@ impl Sandbox {
 
     /// Handles `exit`. A thread group leader is held as a zombie until the other threads have
     /// exited.
-    pub(crate) fn exit_thread(&mut self, thread: ThreadId, _: &Syscall) -> SyscallResult {
+    pub(crate) fn exit_thread(&mut self, thread: ThreadId, call: &Syscall) -> SyscallResult {
         let process = self.scheduler[thread].process;
         self.scheduler.record_thread_exit();
-        let is_first = self.scheduler[thread].tid == self.processes[process].pid;
-        if !is_first || self.scheduler.threads_of(process).len() == 1 {
+        if self.scheduler.threads_of(process).len() == 1 {
+            return self.exit_group(thread, call); // init sleeps until the other processes are reaped
+        }
+        if self.scheduler[thread].tid != self.processes[process].pid {
             return SyscallResult::PassThrough;
         }
         // Keep the leader stopped, because many per-process operations need it.

@@ -69,6 +69,7 @@ impl<C> Scheduler<C> {
         if !processes[process].is_alive() {
             return;
         }
+        self.complete_fifo_opens(processes); // these succeeded before the signal arrived
         for thread in self.threads_of(process) {
             // Disk waits are uninterruptible.
             let has_job = self.jobs.iter().any(|(own, _)| *own == thread);
@@ -133,6 +134,7 @@ impl<C> Scheduler<C> {
         let signal = pending.trailing_zeros() as i32 + 1;
         let (_, flags) = processes[self.threads[thread].process].action(signal);
         self.write_remaining_time(clock, thread, number);
+        self.cancel_fifo_open(thread);
         let own = &self.threads[thread];
         let has_written = own.written.is_some_and(|bytes| bytes > 0);
         // Syscalls with a timeout are not restarted. The deadline of a lock wait is only a retry
@@ -149,6 +151,7 @@ impl<C> Scheduler<C> {
     /// Restarts a thread's blocked syscall, or completes it as a short write if it has written
     /// data.
     fn restart(&mut self, processes: &Processes, thread: ThreadId) {
+        self.cancel_fifo_open(thread);
         match self.threads[thread].written.take() {
             Some(written @ 1..) => self.complete_syscall(processes, thread, written as i64),
             _ => {

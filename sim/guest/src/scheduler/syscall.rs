@@ -51,7 +51,7 @@ impl<C> Scheduler<C> {
     pub(super) fn restart_syscall(&mut self, thread: ThreadId) {
         let thread = &mut self.threads[thread];
         tracee::restart_syscall(thread.tid, &thread.registers);
-        (thread.call, thread.decided, thread.written) = (None, None, None);
+        (thread.call, thread.decided, thread.exit_hook, thread.written) = (None, None, None, None);
     }
 
     /// Modifies the syscall that the kernel is about to execute.

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::os::fd::OwnedFd;
 
 use super::Scheduler;
+use super::fifo::FifoOpen;
 use super::preempt::NextSearch;
 use super::spin::counting::LoopTrace;
 use super::syscall::{SyscallExitHook, SyscallResult};
@@ -18,8 +19,6 @@ pub(crate) enum ThreadStatus {
     Blocked,
     /// Suspended in `vfork` until this child calls `execve` or exits.
     Vfork(ProcessId),
-    /// Sleeping in the kernel, in a syscall that is not intercepted.
-    InKernel,
     /// In group-stop, after a signal such as SIGSTOP.
     Stopped,
     /// Parked in a spin loop. Holds the scheduler's run counter (`Scheduler::runs`) at the last check
@@ -50,6 +49,10 @@ pub(crate) struct GuestThread<C> {
     /// Whether the thread is executing an `O_RDWR` open, whose result must be checked.
     pub(crate) is_in_read_write_open: bool,
     pub(super) wait: ThreadWait,
+    /// The open that the thread is blocked in, if it waits for the other end of a FIFO.
+    pub(crate) fifo_open: Option<FifoOpen>,
+    /// The registers of any other syscall that slept in the kernel. It is retried until it returns.
+    pub(crate) retried_syscall: Option<Registers>,
     /// Our duplicate of the epoll fd that the thread last blocked on. The poller keeps watching it.
     pub(super) last_epoll: Option<OwnedFd>,
     /// Deadline of the pending syscall, fixed the first time its handler runs.
@@ -116,6 +119,8 @@ impl<C> Scheduler<C> {
             exit_result: 0,
             is_in_read_write_open: false,
             wait: ThreadWait::default(),
+            fifo_open: None,
+            retried_syscall: None,
             last_epoll: None,
             until_ns: None,
             is_woken: false,

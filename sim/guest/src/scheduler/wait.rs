@@ -98,6 +98,7 @@ impl<C> Scheduler<C> {
     /// Unregisters and returns a thread's wait conditions.
     pub(crate) fn stop_waiting(&mut self, thread: ThreadId) -> ThreadWait {
         let wait = std::mem::take(&mut self.threads[thread].wait);
+        (self.threads[thread].fifo_open, self.threads[thread].retried_syscall) = (None, None);
         self.jobs.retain(|(other, _)| *other != thread);
         wait.files.iter().for_each(|(file, _)| self.poller.unwatch(file));
         if let Some(futex) = wait.futex
@@ -131,7 +132,7 @@ impl<C> Scheduler<C> {
         self.emulate_return(processes, thread, value);
         let waited = &mut self.threads[thread];
         (waited.call, waited.decided, waited.written) = (None, None, None);
-        waited.until_ns = None;
+        (waited.exit_hook, waited.until_ns) = (None, None);
         self.enqueue(thread);
     }
 

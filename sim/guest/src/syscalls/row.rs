@@ -100,7 +100,7 @@ pub(crate) enum Property {
     Restarts,
     /// Typical of busy-waiting. Any other syscall resets a thread's `idle_calls`.
     Idle,
-    /// Sleeps in the kernel while the buffer of a socket or pipe is full.
+    /// Sleeps in the kernel while the buffer of a socket, pipe or terminal is full.
     BlocksWhenFull,
     /// The fourth argument is a file offset, or -1 for the current one.
     HasOffset,

@@ -135,7 +135,7 @@ table! {
      82   _ rename:                  stops(DISK).does(Rename).on(&[Path(0), Path(1)]) => files::modify[];
      83   _ mkdir:                   KERNEL.does(Create).on(&[Path(0)]);
      84   _ rmdir:                   stops(DISK).does(Remove).on(&[Path(0)]) => files::modify[];
-     85   _ creat:                   stops(CREAT).does(Open(Fixed(libc::O_CREAT | libc::O_TRUNC))).on(&[Path(0)]);
+     85   _ creat:                   stops(CREAT).does(Open(Fixed(libc::O_WRONLY | libc::O_CREAT | libc::O_TRUNC))).on(&[Path(0)]);
      86   _ link:                    KERNEL.does(Create).on(&[Path(1)]);
      87   _ unlink:                  stops(DISK).does(Remove).on(&[Path(0)]) => files::modify[];
      88   _ symlink:                 OBSERVED.does(Symlink).on(&[Path(1)]);

@@ -102,6 +102,17 @@ fn reads_without_a_ptrace_stop_match_linux() {
 }
 
 #[test]
+fn syscalls_that_sleep_in_the_kernel_match_linux() {
+    if has("cc") {
+        let program = compile("linux/sleeping.c", "sleeping");
+        let native = Command::new(&program).output().unwrap().stdout;
+        let expected = std::fs::read_to_string(file("sleeping.txt")).unwrap();
+        assert_eq!(String::from_utf8_lossy(&native), expected);
+        assert_matches_linux(&[&program], "sleeping.txt");
+    }
+}
+
+#[test]
 #[ignore = "waits for the watchdog"]
 fn endless_loop_without_syscalls_aborts_the_run() {
     if !has("python3") {

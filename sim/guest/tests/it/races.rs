@@ -156,6 +156,20 @@ int main(void) {
 }
 "#;
 
+/// Starts a thread that stays blocked in the open of a FIFO, as .NET's debugger thread does.
+const OPENS_FIFO: &str = r#"
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+static void *listen_for_debugger(void *unused) { open("/tmp/fifo", O_RDONLY); return unused; }
+__attribute__((constructor)) static void start(void) {
+    pthread_t thread;
+    mkfifo("/tmp/fifo", 0600);
+    pthread_create(&thread, NULL, listen_for_debugger, NULL);
+    usleep(1000);
+}
+"#;
+
 /// Writes a source file into its own project directory and runs the build command `make` there.
 fn build_project(file: &str, text: &str, make: &[&str]) -> PathBuf {
     let directory = Path::new(env!("CARGO_TARGET_TMPDIR")).join(file.replace('.', "-"));
@@ -208,6 +222,13 @@ fn finds_lost_update(directory: &Path, command: &[&str]) -> bool {
         }
         is_wrong
     })
+}
+
+#[test]
+fn thread_blocked_on_a_fifo_does_not_prevent_preemption() {
+    if has("cc") {
+        assert!(finds_lost_update(&compiled("fifo.c", &[C, OPENS_FIFO].concat()), &["./it"]));
+    }
 }
 
 #[test]

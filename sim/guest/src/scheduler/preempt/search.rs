@@ -6,7 +6,7 @@ use crate::arch;
 use crate::clock::GuestClock;
 use crate::processes::{Processes, ThreadId};
 use crate::scheduler::Scheduler;
-use crate::scheduler::thread::{GuestThread, ThreadStatus};
+use crate::scheduler::thread::GuestThread;
 use crate::tracee::{self, ThreadStop};
 
 /// The last N writes before a preemption point are counted individually, so that the thread can be
@@ -175,15 +175,13 @@ impl<C> Scheduler<C> {
     /// after a number of writes.
     pub(super) fn protect_memory(&mut self, processes: &Processes, thread: ThreadId) {
         let GuestThread { tid, process, .. } = self.threads[thread];
-        // A thread sleeping in the kernel may wake at any time and needs write access then.
-        let is_needed = self.siblings(thread).any(|other| other.status == ThreadStatus::InKernel);
         let Some(search) = &mut self.preemption.active else { return };
         let next = &mut self.threads[thread].next_search;
         if search.end.is_preemption() && next.is_over() {
             self.end_search(thread);
             return;
         }
-        if !search.end.uses_watchpoints() && !is_needed {
+        if !search.end.uses_watchpoints() {
             self.preemption.fast_path.interrupt();
             search.protected = ProtectedMemory::protect_all(&processes[process], tid);
         }
