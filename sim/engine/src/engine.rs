@@ -60,6 +60,8 @@ pub(crate) struct RunProgress {
     pub(crate) host: AtomicU64,
     /// Host names, indexed by host id.
     pub(crate) names: Mutex<Vec<String>>,
+    /// The simulation thread's directory in /proc.
+    pub(crate) thread: Mutex<Option<std::path::PathBuf>>,
 }
 
 impl RunProgress {

@@ -20,7 +20,7 @@
 //! | `driver`, `disk` | the simulated implementation of `squall-host` |
 //! | `trace`, `log` | the event trace and process output |
 //! | `observe` | network events as typed values |
-//! | `failure`, `run` | simulator errors, the entry point and its watchdog |
+//! | `failure`, `run`, `stall` | simulator errors, the entry point and its watchdog |
 //!
 //! Out of scope: services, manifests, scenarios and reports.
 //!
@@ -63,6 +63,7 @@ mod log;
 mod network;
 pub mod observe;
 mod run;
+mod stall;
 mod time;
 mod trace;
 

@@ -5,7 +5,7 @@ use std::io::Write;
 use std::sync::atomic::Ordering;
 use std::sync::mpsc::{RecvTimeoutError, sync_channel};
 use std::sync::{Arc, OnceLock};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use futures::FutureExt;
 use futures::future::BoxFuture;
@@ -18,6 +18,7 @@ use crate::engine::{Engine, RunProgress};
 use crate::failure::{self, SimulatorError};
 use crate::kernel::WrongPort;
 use crate::log::{LineObserver, LogCapture, ProcessObserver, SharedLines};
+use crate::stall::{self, StallTimer};
 use crate::{assumptions, interpose};
 use squall_fault::Link;
 use squall_host::preemption::PreemptionLedger;
@@ -43,8 +44,8 @@ pub struct Config {
     pub may_lose_power: bool,
     /// Virtual time after which an unfinished run fails with a simulator error.
     pub virtual_limit: Duration,
-    /// Real time without an event after which the current host is considered to be blocking the
-    /// simulation.
+    /// How long the simulation thread may compute or sleep without an event before the current host
+    /// is considered to be blocking it. Waiting for a CPU or for a running guest does not count.
     pub stall_limit: Duration,
     /// The most verbose level of `tracing` events to capture.
     pub log_level: LevelFilter,
@@ -69,7 +70,7 @@ impl Default for Config {
             link: Link::default(),
             may_lose_power: true,
             virtual_limit: Duration::from_secs(24 * 3_600),
-            stall_limit: Duration::from_secs(60), // a guest may compute for that long
+            stall_limit: Duration::from_secs(60),
             log_level: LevelFilter::INFO,
             reader: Box::new(|_, _| ()),
             process_observer: Box::new(|_, _, _, _| ()),
@@ -149,6 +150,7 @@ fn run_with_watchdog(
     let seen = progress.clone();
     let simulating = std::thread::Builder::new().stack_size(STACK_BYTES);
     let simulating = simulating.spawn(move || {
+        *seen.thread.lock() = stall::thread_directory();
         // The watchdog may have timed out and dropped the receiver.
         let _ = sender.send(simulate(config, root_task, seen));
     });
@@ -157,9 +159,9 @@ fn run_with_watchdog(
         return Err(watchdog_error(&progress, &what));
     }
     let mut events = 0;
-    let mut since = Instant::now();
+    let (mut stall, interval) = (StallTimer::default(), stall_limit / 10);
     loop {
-        match receiver.recv_timeout(stall_limit / 10) {
+        match receiver.recv_timeout(interval) {
             Ok(result) => return result,
             Err(RecvTimeoutError::Disconnected) => {
                 return Err(watchdog_error(&progress, "the engine itself panicked"));
@@ -167,10 +169,10 @@ fn run_with_watchdog(
             Err(RecvTimeoutError::Timeout) => {
                 let now = progress.events.load(Ordering::Relaxed);
                 if now != events {
-                    (events, since) = (now, Instant::now());
-                } else if since.elapsed() >= stall_limit {
+                    (events, stall) = (now, StallTimer::default());
+                } else if stall.advance(progress.thread.lock().as_ref(), interval) >= stall_limit {
                     let what = format!(
-                        "a task on this host blocked the simulation for {stall_limit:?} of real time"
+                        "a task on this host blocked the simulation for {stall_limit:?}, in a loop or a blocking call"
                     );
                     return Err(watchdog_error(&progress, &what));
                 }
