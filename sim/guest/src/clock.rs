@@ -102,6 +102,11 @@ impl GuestClock {
         self.pages.store_fast_syscalls([reads, polls]);
     }
 
+    /// Returns how many of the polls that [`Self::allow_fast_syscalls`] allowed are left.
+    pub(crate) fn fast_polls_left(&self) -> u64 {
+        self.pages.load_fast_polls()
+    }
+
     /// Reads the time back from the shared page, where the guest's clock reads have advanced it.
     pub(crate) fn read_back(&mut self) {
         self.now_ns = self.now_ns.max(self.pages.load_now_ns());

@@ -10,6 +10,7 @@
 //! | `sleep` | syscalls that sleep in the kernel |
 //! | `write`, `fifo` | writes that block on a full buffer, and opens that block on a FIFO |
 //! | `failpoint` | observing events, and blocking threads at failpoints |
+//! | `log_write` | log lines that precede a declared computation |
 //! | `mmap` | syscalls that map code or create shared memory |
 //! | `read_write_open` | `O_RDWR` opens of files in /proc |
 //! | `exec`, `command` | additional processes, as with `docker exec` |
@@ -19,6 +20,7 @@ pub(crate) mod command;
 pub(crate) mod exec;
 mod failpoint;
 mod fifo;
+mod log_write;
 mod mmap;
 mod read_write_open;
 mod sleep;
@@ -96,7 +98,13 @@ fn run_batch(sandbox: &mut Sandbox, cx: &mut Context<'_>) -> BatchResult {
         sandbox.output.forward_messages();
         sandbox.output.set_writer(&sandbox.processes, sandbox.scheduler[thread].process);
         step::step(sandbox, thread);
-        if sandbox.failpoints.is_frozen() {
+        if !matches!(
+            sandbox.scheduler[thread].status(),
+            ThreadStatus::Ready | ThreadStatus::Preempted(_)
+        ) {
+            sandbox.computation.meter.end_burst(thread);
+        }
+        if sandbox.failpoints.is_frozen() || sandbox.computation.is_endless {
             break;
         }
         if sandbox.exit.is_some() || sandbox.clock.now_ns - begun_ns > BATCH_MAX_NS {
@@ -114,6 +122,7 @@ fn run_batch(sandbox: &mut Sandbox, cx: &mut Context<'_>) -> BatchResult {
     if has_output {
         sandbox.output.log().forward();
     }
+    sandbox.report_computation();
     let may_have_drained = has_relayed || has_output || sandbox.output.has_commands();
     sandbox.output.forward_command_output(&sandbox.processes, sandbox.exit.is_some());
     sleep::retry_syscalls(sandbox); // a full pipe may have been drained
@@ -144,6 +153,7 @@ fn run_batch(sandbox: &mut Sandbox, cx: &mut Context<'_>) -> BatchResult {
 fn relay_sockets(sandbox: &mut Sandbox, cx: &mut Context<'_>) -> bool {
     let bytes = sandbox.sockets.relay_all(cx);
     sandbox.clock.advance(bytes.unwrap_or(0) * BYTE_NS);
+    sandbox.computation.has_used_network |= bytes.is_some_and(|bytes| bytes > 0);
     bytes.is_some()
 }
 

@@ -14,6 +14,7 @@ use squall_host::{Mutex, ProcessSpec};
 use tokio::sync::{mpsc, oneshot};
 
 use crate::cache::SandboxCache;
+use crate::computation::ComputationOptions;
 use crate::config::Config;
 use crate::container::{is_executable, search_paths};
 use crate::damage::GuestDisk;
@@ -34,6 +35,7 @@ pub struct GuestHandle {
     programs: Arc<[String]>,
     commands: Arc<Mutex<Option<mpsc::Sender<GuestRequest>>>>,
     pub(crate) startup: StartupOptions,
+    pub(crate) computation: ComputationOptions,
     timer: Option<SleepFn>,
     pub(crate) cache: Arc<SandboxCache>,
     pub(crate) observer: Option<Arc<dyn EventObserver>>,
@@ -124,6 +126,12 @@ impl GuestHandle {
     pub fn with_startup(mut self, fixed: Option<Duration>, callback: StartupCallback) -> Self {
         (self.startup.fixed, self.startup.callback) = (fixed, Some(callback));
         self
+    }
+
+    /// Sets the declared computations, and the receiver of undeclared ones.
+    #[must_use]
+    pub fn with_computation(self, computation: ComputationOptions) -> Self {
+        Self { computation, ..self }
     }
 
     /// Sets the receiver of the events at which failpoints can fire.

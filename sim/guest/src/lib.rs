@@ -29,6 +29,7 @@
 //! | `files` | file metadata, change tracking, disk fault state, synchronous fds |
 //! | `output` | the log, the output of commands, and SDK messages |
 //! | `processes` | the process table |
+//! | `computation` | the options for long computations, and the measurement of their real CPU time |
 //! | `sockets`, `netlink` | emulated sockets and their relay to the simulated network |
 //! | `poller` | readiness of the fds that a sandbox watches |
 //! | `clock` | the virtual clock and the vDSO patch |
@@ -52,7 +53,10 @@
 //! # Simplified
 //!
 //! - A guest's CPU time is estimated from its syscalls, the bytes it sends and receives, and its
-//!   clock reads, not from instructions. Set `cpu_per_request: 5ms` if a request costs more.
+//!   clock reads, not from instructions. Set `cpu_per_request: 5ms` if a request costs more, and
+//!   `system.computation` for a long job.
+//! - A computation in `system.computation` begins when its log line has been written. The thread keeps
+//!   the locks that it holds then, such as that of a logging library, and its signals stay pending.
 //! - A guest's startup time is estimated from the native, Python, JavaScript and JVM code that it
 //!   loads. Other languages, other computation and `stress` add nothing. Set `system.startup` if the
 //!   estimate is wrong.
@@ -113,7 +117,8 @@
 //!   them, and a guest can keep at most 2,048 pipes or 8,192 Unix sockets open. Other kernel
 //!   memory, such as page tables, named pipes and fds in transit, is not counted.
 //! - A busy-wait loop that counts its iterations is preempted after about 2^32 of them. One that
-//!   changes memory in another way aborts the run.
+//!   changes memory in another way makes the run inconclusive. That includes most Python loops that wait
+//!   for another thread without a syscall.
 //! - A guest sees one CPU, regardless of how many the scenario gives its host.
 //! - For a guest without an image, its project, `/usr`, `/etc` and the rest are separate file
 //!   systems, so renaming a file between them fails with EXDEV.
@@ -138,6 +143,7 @@ macro_rules! numbers {
 mod arch;
 mod cache;
 mod clock;
+mod computation;
 mod config;
 mod confine;
 mod console;
@@ -183,6 +189,7 @@ use squall_tracer::sys::arch::numbers as sysno;
 use squall_tracer::{affinity, fork_lock, proc, symbols, sys, tracee};
 
 pub use cache::SandboxCache;
+pub use computation::{ComputationKind, ComputationOptions, DeclaredTime, LongComputation};
 pub use config::Config;
 pub use confine::PathCheck;
 pub use console::Console;

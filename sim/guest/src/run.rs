@@ -54,6 +54,9 @@ pub(crate) async fn run_with(
             handle_request(&mut sandbox, &config, command);
         }
         let rest = poll_fn(|cx| Poll::Ready(run_batch_with_consoles(&mut sandbox, cx))).await;
+        if sandbox.computation.is_endless {
+            return pending().await;
+        }
         if sandbox.failpoints.wait_for_release().await {
             continue; // wakeups during the wait are lost, so poll the guest's operations again
         }

@@ -6,8 +6,10 @@
 //! | `lifecycle` | clone, exec, exit and kill |
 //! | `oom` | killing processes that exceed the memory limit |
 //! | `startup` | the time that a program needs to load its code |
+//! | `computation` | the declared time of long computations, and reports of undeclared ones |
 //! | `failpoint`, `urandom` | the state of failpoints and of `/dev/urandom` |
 
+pub(crate) mod computation;
 pub(crate) mod failpoint;
 mod lifecycle;
 mod oom;
@@ -36,6 +38,7 @@ use crate::sockets::GuestSockets;
 use crate::sys::subprocess::GuestCountGuard;
 use crate::tracee::RunUntil;
 use crate::watchdog::Watchdog;
+use computation::SandboxComputation;
 use failpoint::FailpointState;
 use startup::SandboxStartup;
 use urandom::Urandom;
@@ -56,6 +59,7 @@ pub(crate) struct Sandbox {
     pub(crate) limits: Limits,
     pub(crate) output: Outputs,
     pub(crate) startup: SandboxStartup,
+    pub(crate) computation: SandboxComputation,
     pub(crate) poller: Arc<Poller>,
     pub(crate) watchdog: Watchdog,
     pub(crate) urandom: Urandom,
@@ -138,6 +142,7 @@ impl Sandbox {
             || self.files.may_have_sync_fd(self.scheduler[thread].process)
             || self.sockets.has_udp_error()
             || self.scheduler[thread].is_in_read_write_open
+            || self.scheduler[thread].is_in_log_write
     }
 
     /// Resumes a thread after a ptrace stop that must have no effect on the simulation.

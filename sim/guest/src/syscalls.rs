@@ -69,7 +69,7 @@ use crate::sandbox::{Sandbox, SyscallResult, fail};
 use crate::tracee::Syscall;
 pub(crate) use buffers::SyscallBuffers;
 use files::is_sdk_truncation;
-pub(crate) use filter::{seccomp_filter, tracking_filter};
+pub(crate) use filter::{log_filter, seccomp_filter, tracking_filter};
 pub(crate) use row::{Operation, Property, Support};
 pub(crate) use rule::{Action, Mode};
 pub(crate) use table::row;
@@ -90,6 +90,9 @@ pub(crate) fn dispatch(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) 
     let row = row(call.number);
     if !row.has(Property::Idle) {
         sandbox.scheduler[thread].idle_calls = 0;
+    }
+    if row.has(Property::Polls) {
+        sandbox.computation.meter.end_burst(thread);
     }
     if let Some(wait) = sandbox.startup_wait(thread, row.has(Property::EndsStartup)) {
         return SyscallResult::Block(wait);

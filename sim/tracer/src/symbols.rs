@@ -7,11 +7,21 @@ use crate::proc::{self, Mapping};
 /// Maximum size of a file whose symbols are read. A guest can map a sparse file of any size.
 const FILE_MAX_BYTES: u64 = 1 << 30;
 
+/// Describes a code address for a message, by its function or else by its file and offset.
+pub fn describe_address(pid: i32, address: u64) -> Option<String> {
+    let code = mapping_at(pid, address)?;
+    let Some((_, file)) = code.path.rsplit_once('/') else {
+        return Some("generated code".to_owned());
+    };
+    Some(match function_name(pid, address) {
+        Some(name) => format!("`{name}` of {file}"),
+        None => format!("{file}+{:#x}", address - code.start + code.offset),
+    })
+}
+
 /// Returns the demangled name of the function at an address, if its ELF file has a symbol for it.
 pub fn function_name(pid: i32, address: u64) -> Option<String> {
-    let mappings = proc::mappings(pid).into_iter();
-    let is_there = |one: &Mapping| (one.start..one.end).contains(&address);
-    let code = mappings.into_iter().find(is_there)?;
+    let code = mapping_at(pid, address)?;
     let path = format!("/proc/{pid}/root{}", code.path);
     if !std::fs::metadata(&path).is_ok_and(|it| it.is_file() && it.len() <= FILE_MAX_BYTES) {
         return None;
@@ -29,4 +39,8 @@ pub fn function_name(pid: i32, address: u64) -> Option<String> {
     };
     let symbol = file.symbols().chain(file.dynamic_symbols()).find(is_it)?;
     Some(format!("{:#}", rustc_demangle::demangle(symbol.name().ok()?)))
+}
+
+fn mapping_at(pid: i32, address: u64) -> Option<Mapping> {
+    proc::mappings(pid).into_iter().find(|one| (one.start..one.end).contains(&address))
 }

@@ -49,6 +49,13 @@ pub fn process_cpu_time(pid: i32) -> Duration {
     raw_clock(!pid << 3 | CPUCLOCK_SCHED)
 }
 
+/// Returns the part of [`process_cpu_time`] in user mode, with the resolution of the kernel's tick.
+/// It excludes the cost of ptrace stops and page faults.
+pub fn process_user_time(pid: i32) -> Duration {
+    const CPUCLOCK_VIRT: i32 = 1;
+    raw_clock(!pid << 3 | CPUCLOCK_VIRT)
+}
+
 fn raw_clock(clock: libc::clockid_t) -> Duration {
     let mut time = libc::timespec { tv_sec: 0, tv_nsec: 0 };
     // SAFETY: the pointer is valid. This is a raw syscall because the engine interposes libc's

@@ -26,7 +26,7 @@ pub(super) enum StopClass {
     Simulated(Option<Registers>),
 }
 
-/// Runs the checks that apply to stops of every class. Returns true if one has killed or blocked
+/// Runs the checks that apply to stops of every class. Returns true if one has killed or delayed
 /// the thread. Failpoints come last, because they need the final result of a live thread.
 pub(super) fn check_stop(sandbox: &mut Sandbox, thread: ThreadId, stop: ThreadStop) -> bool {
     if stop == ThreadStop::Syscall
@@ -42,7 +42,8 @@ pub(super) fn check_stop(sandbox: &mut Sandbox, thread: ThreadId, stop: ThreadSt
             return true;
         }
     }
-    observe_stop(sandbox, thread, stop)
+    let must_compute = super::log_write::observe_exit(sandbox, thread, stop);
+    observe_stop(sandbox, thread, stop) || must_compute
 }
 
 pub(super) fn classify_stop(
@@ -93,6 +94,7 @@ pub(super) fn observe_syscall(sandbox: &mut Sandbox, thread: ThreadId, entry: &R
     if let Some(flags) = open_flags(sandbox.scheduler[thread].tid, &call) {
         observe_open(sandbox, thread, flags);
     }
+    super::log_write::observe_entry(sandbox, thread, &call);
     sandbox.resume_transparently(thread);
     false
 }

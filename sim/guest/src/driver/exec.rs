@@ -83,7 +83,7 @@ pub(super) fn spawn_process(
 pub(crate) fn run_batch_with_consoles(sandbox: &mut Sandbox, cx: &mut Context<'_>) -> BatchResult {
     loop {
         let rest = run_batch(sandbox, cx);
-        if sandbox.exec_sessions.is_empty() {
+        if sandbox.exec_sessions.is_empty() || sandbox.computation.is_endless {
             return rest;
         }
         let (mut has_printed, mut may_be_signalled) = (false, false);

@@ -24,6 +24,7 @@ use crate::poller::{EventSource, Poller};
 use crate::processes::Processes;
 use crate::rootfs::{SandboxDirectory, SandboxSetup};
 use crate::sandbox::Sandbox;
+use crate::sandbox::computation::SandboxComputation;
 use crate::sandbox::failpoint::FailpointState;
 use crate::sandbox::startup::SandboxStartup;
 use crate::sandbox::urandom::Urandom;
@@ -54,6 +55,9 @@ pub(crate) fn start(
         store.start_tracking(tracking_random.branch())?;
         plan.add_filter(crate::syscalls::tracking_filter());
     }
+    if GuestHandle::current().computation.declared.is_some() {
+        plan.add_filter(crate::syscalls::log_filter());
+    }
     let pid = GuestHandle::current().cache.spawn(&plan, ProcessNamespaces::New);
     let pid = pid.map_err(Error::Start)?;
 
@@ -77,6 +81,7 @@ pub(crate) fn start(
         poller,
         watchdog: Watchdog::new()?,
         startup: SandboxStartup::default(),
+        computation: SandboxComputation::new(handle.computation),
         exit: None,
         urandom: Urandom::new(urandom, &mut random),
         output: Outputs::new(output, host.out.clone(), messages.transpose()?),

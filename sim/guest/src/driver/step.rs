@@ -19,6 +19,9 @@ use crate::tracee::{self, Registers, RunUntil, ThreadStop};
 
 /// Handles the thread's pending syscall, if any, and runs the thread to its next ptrace stop.
 pub(crate) fn step(sandbox: &mut Sandbox, thread: ThreadId) {
+    if let Some(wait) = sandbox.computation_wait(thread) {
+        return sandbox.scheduler.block_thread(&sandbox.processes, &sandbox.clock, thread, wait);
+    }
     if sandbox.scheduler[thread].take_is_in_loop() {
         match sandbox.scheduler.still_spins(
             &sandbox.processes,

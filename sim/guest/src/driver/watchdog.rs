@@ -5,8 +5,6 @@
 //! in a write to a full pipe. Whether it sleeps depends only on what the threads have done so far,
 //! so the run stays deterministic; only the detection takes wall-clock time. See `sleep`.
 
-use std::time::Duration;
-
 use super::sleep::{block_sleeping_thread, sleeping_syscall};
 use super::write::{block_in_write, interrupted_write};
 use crate::processes::ThreadId;
@@ -17,8 +15,6 @@ use crate::tracee::{self, ThreadStop};
 
 /// Maximum length of a detectable spin loop, in instructions.
 const LOOP_MAX: usize = 1 << 15;
-/// CPU time without a syscall after which a thread is assumed to loop forever.
-const COMPUTING_MAX: Duration = Duration::from_secs(20);
 
 /// Checks a thread that has not stopped for a while, and may park it. Returns a ptrace stop if
 /// one occurs during the check.
@@ -27,6 +23,7 @@ pub(super) fn check_running_thread(sandbox: &mut Sandbox, thread: ThreadId) -> O
     if sandbox.scheduler[thread].status() != ThreadStatus::Ready {
         return None; // it was killed for exceeding a limit
     }
+    sandbox.sample_computation(thread);
     // The timer is periodic, so it usually interrupts a thread that has only just been resumed.
     let has_blocked_in_write = sandbox.scheduler[thread].written.is_some();
     if sandbox.watchdog.take_is_first_check() && !has_blocked_in_write {
@@ -40,14 +37,12 @@ pub(super) fn check_running_thread(sandbox: &mut Sandbox, thread: ThreadId) -> O
     }
     let pid = sandbox.process(thread).pid;
     let computed = sandbox.watchdog.computed(pid);
-    // Abort the whole run. Killing only the guest would look like a crash, and it could be
-    // restarted.
-    assert!(
-        computed < COMPUTING_MAX,
-        "`{}` ran for {COMPUTING_MAX:?} without a system call. It may be busy-waiting for another thread in a way \
-             that cannot be replayed deterministically: add a sleep or `sched_yield` to the loop. The assertion is",
-        sandbox.process(thread).program
-    );
+    if computed >= sandbox.computation.options.endless_min {
+        tracee::interrupt(sandbox.scheduler[thread].tid);
+        sandbox.scheduler.suspend(thread, ThreadStatus::Stopped);
+        sandbox.report_endless_loop(thread);
+        return None;
+    }
     if asleep_in.is_some() || !sandbox.watchdog.is_spin_check_due(computed) {
         return None;
     }
@@ -86,6 +81,9 @@ fn detect_spin_loop(sandbox: &mut Sandbox, thread: ThreadId, longest: usize) -> 
     }
     if stop != ThreadStop::Other {
         return Some(stop);
+    }
+    if let Some(burst) = sandbox.computation.meter.burst(thread) {
+        burst.address = tracee::registers(sandbox.scheduler[thread].tid).ok().map(|at| at.pc());
     }
     match sandbox.scheduler.park_if_spinning(
         &sandbox.processes,

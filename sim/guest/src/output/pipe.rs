@@ -10,9 +10,13 @@ use squall_antithesis::{TEXT_LINE_MAX_BYTES, is_line_complete};
 use squall_host::output::StandardOutput;
 
 use crate::processes::ProcessId;
+use crate::sys::host_ns;
 
 /// Capacity of a command's pipes. Linux limits the total per user, and many commands run at once.
 const COMMAND_PIPE_BYTES: usize = 128 << 10;
+
+const RECENT_LINES_MAX: usize = 1_024;
+const RECENT_LINE_MAX_BYTES: usize = 256;
 
 pub(crate) struct GuestOutput {
     pipe: File,
@@ -31,6 +35,16 @@ pub(crate) struct GuestOutput {
     warnings: BTreeSet<String>,
     /// The lines that have not been checked against failpoints yet, while events are observed.
     pub(crate) captured: Option<Vec<String>>,
+    recent_lines: VecDeque<RecentLine>,
+}
+
+struct RecentLine {
+    /// The offset in the stream at which the line ends.
+    end_bytes: u64,
+    /// The host's monotonic time when the line was read.
+    read_ns: u64,
+    writer: ProcessId,
+    prefix: String,
 }
 
 impl GuestOutput {
@@ -47,6 +61,7 @@ impl GuestOutput {
             exit_message,
             warnings: BTreeSet::new(),
             captured: None,
+            recent_lines: VecDeque::new(),
         }
     }
 
@@ -80,6 +95,11 @@ impl GuestOutput {
 
     /// Forwards the guest's output to the host's log, line by line. Returns false at EOF.
     pub(crate) fn forward(&mut self) -> bool {
+        self.forward_with(|_| ())
+    }
+
+    /// Like [`Self::forward`], and passes each line to `inspect`.
+    pub(crate) fn forward_with(&mut self, mut inspect: impl FnMut(&str)) -> bool {
         let mut bytes = [0_u8; 4096];
         while let Ok(length) = self.pipe.read(&mut bytes) {
             if length == 0 {
@@ -94,6 +114,7 @@ impl GuestOutput {
                 self.line_writer =
                     self.earlier_writers.front().map_or(self.writer, |(writer, _)| *writer);
                 if is_line_complete(&self.line) {
+                    inspect(&String::from_utf8_lossy(&self.line));
                     self.end_line();
                 }
             }
@@ -111,6 +132,9 @@ impl GuestOutput {
             if let Some(lines) = &mut self.captured {
                 lines.push(text.to_owned());
             }
+            if !text.trim().is_empty() {
+                self.remember_line(text);
+            }
             let text = &text[..text.floor_char_boundary(TEXT_LINE_MAX_BYTES)];
             let is_error = |text: &str| {
                 let text = text.to_lowercase();
@@ -121,6 +145,36 @@ impl GuestOutput {
                 self.exit_message = text.trim().to_owned();
             }
         }
+    }
+
+    fn remember_line(&mut self, text: &str) {
+        if self.recent_lines.len() == RECENT_LINES_MAX {
+            self.recent_lines.pop_front();
+        }
+        self.recent_lines.push_back(RecentLine {
+            end_bytes: self.read_bytes,
+            read_ns: host_ns(libc::CLOCK_MONOTONIC),
+            writer: self.line_writer,
+            prefix: text[..text.floor_char_boundary(RECENT_LINE_MAX_BYTES)].to_owned(),
+        });
+    }
+
+    /// Returns the start of the last line that a process wrote within the first `bytes` of the
+    /// stream, unless it was read more than `age_ns` ago.
+    pub(crate) fn line_before(&self, writer: ProcessId, bytes: u64, age_ns: u64) -> Option<String> {
+        let mut lines = self.recent_lines.iter();
+        let line = lines.rfind(|line| line.writer == writer && line.end_bytes <= bytes)?;
+        (host_ns(libc::CLOCK_MONOTONIC) - line.read_ns <= age_ns).then(|| line.prefix.clone())
+    }
+
+    /// Returns the length of the stream, including the data that has not been read.
+    pub(crate) fn written_bytes(&self) -> u64 {
+        self.read_bytes + rustix::io::ioctl_fionread(&self.pipe).unwrap_or(0)
+    }
+
+    pub(crate) fn is_same_pipe(&self, file: &OwnedFd) -> bool {
+        let stats = rustix::fs::fstat(&self.pipe).ok().zip(rustix::fs::fstat(file).ok());
+        stats.is_some_and(|(own, other)| (own.st_dev, own.st_ino) == (other.st_dev, other.st_ino))
     }
 
     /// Returns the device number of the kernel's pipefs.

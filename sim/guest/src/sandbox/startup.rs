@@ -90,6 +90,24 @@ impl SandboxStartup {
         let fork = |parent| ProcessStartup { files: BTreeMap::new(), ..self.processes[parent] };
         self.processes.push(parent.map(fork).unwrap_or_default());
     }
+
+    pub(super) fn is_main(&self, process: ProcessId) -> bool {
+        self.processes[process].is_main
+    }
+
+    pub(super) fn has_accepted(&self, process: ProcessId) -> bool {
+        self.processes[process].has_accepted
+    }
+
+    pub(super) fn charged(&self) -> Duration {
+        Duration::from_nanos(self.charged_ns)
+    }
+
+    /// Returns how long one thread needs for this CPU time under the container's CPU limit.
+    pub(super) fn throttled_ns(&self, cpu_ns: u64) -> u64 {
+        let cpu_millis = self.options.cpu_limit_millis.unwrap_or(1_000).clamp(10, 1_000);
+        cpu_ns.saturating_mul(1_000) / cpu_millis
+    }
 }
 
 impl Sandbox {
@@ -229,12 +247,13 @@ impl Sandbox {
     fn charge(&mut self, thread: ThreadId, work: Work, count: u64) {
         let is_initial = self.startup.processes[self.scheduler[thread].process].is_main
             && !self.startup.is_listening;
-        let StartupOptions { fixed, cpu_limit_millis, .. } = self.startup.options;
-        if is_initial && fixed.is_some() {
+        if count > 0 {
+            self.computation.meter.end_burst(thread);
+        }
+        if is_initial && self.startup.options.fixed.is_some() {
             return;
         }
-        let cpu_millis = cpu_limit_millis.unwrap_or(1_000).clamp(10, 1_000);
-        let cost_ns = (COSTS_NS[work as usize] * 1_000).saturating_mul(count) / cpu_millis;
+        let cost_ns = self.startup.throttled_ns(COSTS_NS[work as usize].saturating_mul(count));
         *self.startup.debts_ns.entry(thread).or_default() += cost_ns;
         if is_initial {
             self.startup.work[work as usize] += count;

@@ -6,7 +6,7 @@
 //! have run or a signal arrives.
 //!
 //! `counting` handles loops such as `while (!flag) n++;`. A loop that changes state in another way
-//! is not detected and aborts the run. See `watchdog`.
+//! is not detected and makes the run inconclusive. See `watchdog`.
 
 pub(crate) mod counting;
 

@@ -48,6 +48,8 @@ pub(crate) struct GuestThread<C> {
     pub(crate) exit_result: i64,
     /// Whether the thread is executing an `O_RDWR` open, whose result must be checked.
     pub(crate) is_in_read_write_open: bool,
+    /// Whether the thread is executing a write to the log, whose lines must be checked.
+    pub(crate) is_in_log_write: bool,
     pub(super) wait: ThreadWait,
     /// The open that the thread is blocked in, if it waits for the other end of a FIFO.
     pub(crate) fifo_open: Option<FifoOpen>,
@@ -118,6 +120,7 @@ impl<C> Scheduler<C> {
             exit_hook: None,
             exit_result: 0,
             is_in_read_write_open: false,
+            is_in_log_write: false,
             wait: ThreadWait::default(),
             fifo_open: None,
             retried_syscall: None,

@@ -9,7 +9,7 @@ use std::mem::offset_of;
 use libc::{BPF_JEQ, BPF_JGE, BPF_JGT, BPF_JSET, seccomp_data};
 
 use super::bpf::{BpfBuilder, Label};
-use super::row::SyscallRow;
+use super::row::{Operation, Property, SyscallRow};
 use super::rule::{Action, Rule, Test};
 use super::table::{NUMBERS_END, row};
 use crate::{arch, sys};
@@ -25,6 +25,14 @@ pub(crate) fn seccomp_filter(has_sdk: bool) -> Vec<u8> {
 /// Builds the additional filter that stops the syscalls which can change a file.
 pub(crate) fn tracking_filter() -> Vec<u8> {
     compile(|row| Vec::from_iter(row.change_condition().map(|it| Action::Observe.when(it))))
+}
+
+/// Builds the additional filter that stops the syscalls which can write to the log.
+pub(crate) fn log_filter() -> Vec<u8> {
+    compile(|row| {
+        let writes_pipes = row.operation == Operation::Write && row.has(Property::BlocksWhenFull);
+        Vec::from_iter(writes_pipes.then_some(Action::Observe.always()))
+    })
 }
 
 /// Numbers from here on are not syscalls. The tracer sets -1 to skip one.

@@ -106,6 +106,8 @@ pub(crate) enum Property {
     HasOffset,
     /// Waits until all startup time that the thread has been charged has elapsed.
     EndsStartup,
+    /// Checks several fds for events, as each iteration of an event loop does.
+    Polls,
 }
 
 impl SyscallRow {

@@ -10,7 +10,7 @@ use super::row::Operation::{
     Allocate, Create, CreateBuffer, Lock, Map, Open, Remove, Rename, Send, Symlink, Sync, Truncate,
     Write,
 };
-use super::row::Property::{BlocksWhenFull, EndsStartup, HasOffset, Idle, Restarts};
+use super::row::Property::{BlocksWhenFull, EndsStartup, HasOffset, Idle, Polls, Restarts};
 use super::row::{Support, SyscallRow};
 use super::rule::Action::{Allow, Fail, Intercept, Observe};
 use super::rule::Mode::{CodePatching, DiskFault, ProcessLimit, Sdk, SyncFd, UdpError};
@@ -57,7 +57,7 @@ table! {
       4   _ stat:                    INTERCEPTED.on(&[Path(0)]) => files::stat[];
       5  80 fstat:                   INTERCEPTED.on(&[Fd(0)]) => files::stat[0];
       6   _ lstat:                   INTERCEPTED.on(&[Path(0)]) => files::stat[];
-      7   _ poll:                    INTERCEPTED => wait::poll[1 2];
+      7   _ poll:                    INTERCEPTED.with(&[Polls]) => wait::poll[1 2];
       8  62 lseek:                   KERNEL;
       9 222 mmap:                    stops(MMAP).does(Map).on(&[Fd(4)]).partial("Disk faults do not affect mapped files. The host's log lists them when such a fault starts.");
      10 226 mprotect:                KERNEL;
@@ -73,7 +73,7 @@ table! {
      20  66 writev:                  stops(WRITE).does(Write).on(&[Fd(0)]).buffers(Iovecs).with(&[Restarts, BlocksWhenFull]) => files::write[0 2];
      21   _ access:                  KERNEL;
      22   _ pipe:                    INTERCEPTED.does(CreateBuffer(ALWAYS)) => system::pipe[];
-     23   _ select:                  INTERCEPTED => wait::select[0];
+     23   _ select:                  INTERCEPTED.with(&[Polls]) => wait::select[0];
      24 124 sched_yield:             INTERCEPTED.with(&[Idle]) => thread::sched_yield[];
      25 216 mremap:                  KERNEL;
      26 227 msync:                   INTERCEPTED.does(Sync(has!(2, MS_SYNC))) => sync::fsync[1 2];
@@ -282,7 +282,7 @@ table! {
     229 114 clock_getres:            KERNEL.partial("Reports the resolution of the local machine's clock.");
     230 115 clock_nanosleep:         INTERCEPTED => time::sleep[0 1];
     231  94 exit_group:              INTERCEPTED.with(&[EndsStartup]) => Sandbox::exit_group[0];
-    232   _ epoll_wait:              stops(FAST_PATH) => wait::epoll[0 2 3];
+    232   _ epoll_wait:              stops(FAST_PATH).with(&[Polls]) => wait::epoll[0 2 3];
     233  21 epoll_ctl:               KERNEL;
     234 131 tgkill:                  INTERCEPTED => process::kill[0 1 2];
     235   _ utimes:                  INTERCEPTED.on(&[Path(0)]) => files::touch[];
@@ -320,8 +320,8 @@ table! {
     267  78 readlinkat:              INTERCEPTED.on(&[At(0, 1)]) => open::readlink[0 3];
     268  53 fchmodat:                INTERCEPTED.on(&[At(0, 1)]) => files::touch[0 2];
     269  48 faccessat:               KERNEL;
-    270  72 pselect6:                INTERCEPTED => wait::select[0];
-    271  73 ppoll:                   INTERCEPTED => wait::poll[1];
+    270  72 pselect6:                INTERCEPTED.with(&[Polls]) => wait::select[0];
+    271  73 ppoll:                   INTERCEPTED.with(&[Polls]) => wait::poll[1];
     272  97 unshare:                 DENIED;
     273  99 set_robust_list:         KERNEL;
     274 100 get_robust_list:         KERNEL;
@@ -331,7 +331,7 @@ table! {
     278  75 vmsplice:                KERNEL;
     279 239 move_pages:              DENIED;
     280  88 utimensat:               INTERCEPTED.on(&[At(0, 1)]) => files::touch[0 3];
-    281  22 epoll_pwait:             INTERCEPTED => wait::epoll[0 2 3];
+    281  22 epoll_pwait:             INTERCEPTED.with(&[Polls]) => wait::epoll[0 2 3];
     282   _ signalfd:                INTERCEPTED => process::signalfd[0];
     283  85 timerfd_create:          INTERCEPTED => timer::timerfd_create[0 1];
     284   _ eventfd:                 KERNEL;
@@ -404,7 +404,7 @@ table! {
     438 438 pidfd_getfd:             DENIED;
     439 439 faccessat2:              KERNEL;
     440 440 process_madvise:         DENIED;
-    441 441 epoll_pwait2:            INTERCEPTED => wait::epoll[0 2];
+    441 441 epoll_pwait2:            INTERCEPTED.with(&[Polls]) => wait::epoll[0 2];
     442 442 mount_setattr:           DENIED;
     443 443 quotactl_fd:             DENIED;
     444 444 landlock_create_ruleset: KERNEL.partial(REAL_SUPPORT);

@@ -10,7 +10,7 @@ use futures::future::BoxFuture;
 use squall_engine::{Config, Control, HostId, HostMount, HostSpec, SimulationOutcome, run};
 use squall_fault::cpu::CpuModel;
 use squall_guest::settings::{GuestLimits, GuestUser};
-use squall_guest::{Config as Guest, GuestHandle, SearchEffort};
+use squall_guest::{ComputationOptions, Config as Guest, GuestHandle, SearchEffort};
 use squall_host::preemption::PreemptionLedger;
 use squall_host::{Host, ProcessSpec};
 use squall_testing::{has_program, skip};
@@ -116,6 +116,7 @@ pub(crate) struct RunOptions {
     pub(crate) may_lose_power: bool,
     /// Simulated CPU time per request.
     pub(crate) cpu_per_request: Duration,
+    pub(crate) computation: ComputationOptions,
     pub(crate) cpu: Option<CpuModel>,
     /// Mount point of a volume that all hosts share.
     pub(crate) shared: Option<&'static str>,
@@ -204,11 +205,13 @@ pub(crate) fn simulate_with(
         let count = guests.len();
         let effort = course.search_effort.unwrap_or(SearchEffort::for_seed(course.seed));
         let start = |host, guest: Guest| {
+            let computation = course.computation.clone();
             control.start(host, move |host, shutdown| {
                 Box::pin(async move {
                     let out = host.out.clone();
                     let handle = GuestHandle::default()
                         .with_search_effort(effort)
+                        .with_computation(computation)
                         .with_timer(|time| Box::pin(squall_engine::sleep_precisely(time)));
                     let result = handle.scope(squall_guest::run(guest, host, shutdown)).await;
                     if let Err(error) = &result {

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use crate::harness::{GuestHost, address, compile, has, is_architecture, run_twice, simulate};
+use crate::harness::{GuestHost, address, compile, has, is_architecture, run_twice};
 
 fn file(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/it/linux").join(name)
@@ -110,19 +110,4 @@ fn syscalls_that_sleep_in_the_kernel_match_linux() {
         assert_eq!(String::from_utf8_lossy(&native), expected);
         assert_matches_linux(&[&program], "sleeping.txt");
     }
-}
-
-#[test]
-#[ignore = "waits for the watchdog"]
-fn endless_loop_without_syscalls_aborts_the_run() {
-    if !has("python3") {
-        return;
-    }
-    let program = ["python3", "-c", "n = 0\nwhile True: n += 1"];
-    let run = std::panic::catch_unwind(|| {
-        simulate(7, &[GuestHost("one", &program)], |_| Box::pin(async { String::new() }))
-    });
-    let output = run.unwrap_err().downcast::<String>().unwrap();
-    let why = "`python3` ran for 20s without a system call";
-    assert!(output.contains(why), "{output}");
 }

@@ -3,6 +3,7 @@
 
 mod attacks;
 mod clusters;
+mod computation;
 mod determinism;
 mod faults;
 mod frameworks;

@@ -46,6 +46,12 @@ impl ClockPages {
         unsafe { self.0.cast::<u64>().add(3).cast::<[u64; 2]>().write_volatile(counts) };
     }
 
+    /// Returns how many more polls are allowed without a ptrace stop.
+    pub fn load_fast_polls(&self) -> u64 {
+        // SAFETY: we own the mapping, and the data is aligned.
+        unsafe { self.0.cast::<u64>().add(4).read_volatile() }
+    }
+
     pub fn load_now_ns(&self) -> u64 {
         // SAFETY: we own the mapping, and the data is aligned.
         unsafe { self.0.cast::<u64>().read_volatile() }
