@@ -51,8 +51,9 @@ pub(crate) fn run(
         return Err(CommandExit::SimulatorError);
     }
     let (events, trace) = (first.events, &first.trace_hash);
-    // Only the real time may differ.
+    // Only the measurements of real time may differ.
     second.wall_ms = first.wall_ms;
+    second.computation_notes.clone_from(&first.computation_notes);
     if first != second {
         print_stderr(format_args!(
             "error: the same {events} events, but not the same result (traces {trace} and {})",

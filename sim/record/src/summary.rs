@@ -25,8 +25,12 @@ pub struct Summary {
     pub scope: Scope,
     /// Duration of the run in virtual time.
     pub virtual_ms: u64,
-    /// Real time that the run took. The only field that differs between two runs of the same seed.
+    /// Real time that the run took.
     pub wall_ms: u64,
+    /// Computations that took much real CPU time and no virtual time. Only this field and `wall_ms`
+    /// differ between two runs of the same seed, so no result may depend on it.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub computation_notes: Vec<String>,
     /// Number of events that the engine processed.
     pub events: u64,
     /// Hash of the event trace, in hexadecimal.
@@ -295,6 +299,12 @@ impl Summary {
         self.ignored = ignored;
     }
 
+    /// Returns the end of the verdict line: the scope, and the computations that it does not cover.
+    pub fn verdict_suffix(&self) -> String {
+        let notes = self.computation_notes.iter();
+        notes.fold(self.scope.verdict_suffix(), |suffix, note| format!("{suffix}; {note}"))
+    }
+
     /// Computes the verdict from the expectations and invariants.
     pub fn compute_verdict(&self) -> Verdict {
         if !self.unsupported.is_empty() {
@@ -332,6 +342,7 @@ mod tests {
             verdict: Verdict::Passed,
             virtual_ms: 1,
             wall_ms: 1,
+            computation_notes: Vec::new(),
             events: 1,
             trace_hash: "ab".into(),
             phases: vec![Phase { name: "one".into(), to_ms: 1, ..Phase::default() }],

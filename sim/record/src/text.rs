@@ -86,6 +86,7 @@ impl EditText for Summary {
             scope,
             notes,
             verbose_notes,
+            computation_notes,
             unsupported,
             nondeterminism,
             startups: _,
@@ -113,7 +114,11 @@ impl EditText for Summary {
         let mut keys = Vec::from_iter(std::mem::take(&mut scope.unsimulated));
         keys.edit_text(editor);
         scope.unsimulated.extend(keys);
-        edit(editor, Message, [notes, unsupported, nondeterminism].into_iter().flatten());
+        edit(
+            editor,
+            Message,
+            [notes, computation_notes, unsupported, nondeterminism].into_iter().flatten(),
+        );
     }
 }
 

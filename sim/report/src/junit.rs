@@ -151,7 +151,7 @@ fn properties(record: &RunRecord) -> String {
     });
     let warning = replay::warning(&record.summary.nondeterminism);
     let warning = warning.map(|text| ("nondeterminism".to_owned(), text));
-    let suffix = headline::replaced_containers(record) + &record.summary.scope.verdict_suffix();
+    let suffix = headline::replaced_containers(record) + &record.summary.verdict_suffix();
     let verdict = ("verdict".to_owned(), format!("{}{suffix}", record.summary.verdict.as_str()));
     properties_element(
         (!suffix.is_empty()).then_some(verdict).into_iter().chain(made).chain(warning).chain(cast),

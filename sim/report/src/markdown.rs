@@ -34,7 +34,7 @@ pub fn write(out: &mut impl Write, record: &RunRecord) -> io::Result<()> {
     if let Some(detail) = headline::detail(record) {
         write!(out, "{separator}{}", Plain(&detail))?;
     }
-    writeln!(out, "{}\n", Plain(&summary.scope.verdict_suffix()))?;
+    writeln!(out, "{}\n", Plain(&summary.verdict_suffix()))?;
     write_not_passed(out, record)?;
     if summary.phases.iter().any(|phase| phase.requests > 0 || !phase.expectations.is_empty()) {
         writeln!(

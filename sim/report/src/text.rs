@@ -220,7 +220,7 @@ fn verdict_line(record: &RunRecord) -> String {
     };
     let detail = headline::detail(record).map(|detail| format!("{separator}{detail}"));
     let stubs = headline::replaced_containers(record);
-    let (detail, scope) = (detail.unwrap_or_default(), record.summary.scope.verdict_suffix());
+    let (detail, scope) = (detail.unwrap_or_default(), record.summary.verdict_suffix());
     format!("{style}{}{style:#}: {scenario}{stubs}{detail}{scope}", verdict.as_str())
 }
 

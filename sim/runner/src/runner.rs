@@ -333,6 +333,7 @@ impl RunnerOutcome {
                 invariants: self.run_checks,
                 unmet: Vec::new(),
                 verbose_notes: Vec::new(),
+                computation_notes: Vec::new(),
                 faults_had_no_effect: false,
                 ignored: Vec::new(),
                 notes: kept.notes,

@@ -96,7 +96,7 @@ pub use step::{
     FailpointEvent, FaultTargets, HealScope, KubectlCommand, LinkEnd, Links, ScenarioStep,
     StepAction, SyscallPattern, WORKLOAD_TIMEOUT,
 };
-pub use system::{DEFAULT_STARTUP_TIMEOUT, StartMode, SystemSpec};
+pub use system::{DEFAULT_STARTUP_TIMEOUT, DeclaredComputation, StartMode, SystemSpec};
 pub use test_template::{AntithesisSettings, TestCommand, TestCommandKind};
 pub use values::{parse_command, texts};
 

@@ -75,6 +75,7 @@ impl Test {
                 start: StartMode::Cold,
                 startup_timeout: DEFAULT_STARTUP_TIMEOUT,
                 startup: BTreeMap::new(),
+                computation: BTreeMap::new(),
                 exclude: Vec::new(),
                 scale: BTreeMap::new(),
                 preemptions: None,

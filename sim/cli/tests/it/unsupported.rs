@@ -225,3 +225,24 @@ fn io_uring_is_mentioned_only_if_its_caller_fails() {
         );
     }
 }
+
+#[test]
+fn declared_computation_delays_a_real_program() {
+    if !has_program("python3") {
+        return;
+    }
+    let script = "import os, time; t = time.time(); os.write(1, b\"job starts\\n\"); \
+        print(\"took\", round(time.time() - t), flush=True); time.sleep(999)";
+    let service =
+        format!("  job: {{image: example/job, cpus: 0.5, command: [python3, -c, '{script}']}}");
+    let system =
+        "use: {web: emulator, job: real}, computation: {job: [{after: 'job*starts', takes: 1s}]}";
+    let rest = "phases: [{phase: run, for: 3s}]";
+    let project =
+        project("computation", "events {} http { server { return 200; } }", &service, system, rest);
+    let output = squall(&project, &["run", "x.yaml", "--logs"]);
+    if had_real_programs(&output) {
+        let text = common::combined(&output);
+        assert!(text.contains("| took 2"), "{text}");
+    }
+}

@@ -16,6 +16,7 @@
 //! | `run_command` | workload commands and `exec` steps |
 //! | `shell` | an interactive shell on a simulated host |
 //! | `startup` | the startup times of services |
+//! | `computation` | declared and undeclared long computations of guests |
 //! | `warm` | warm starts from cached files |
 //! | `http` | interceptors for HTTP faults |
 //! | `failpoints` | failpoints and event counts |
@@ -30,6 +31,7 @@
 
 mod command_words;
 mod commands;
+mod computation;
 mod contacts;
 mod docker_api;
 mod failpoints;
@@ -79,6 +81,7 @@ use squall_runner::{RunError, RunOptions};
 use squall_scenario::file::{Fault, StartMode};
 use squall_scenario::plan::{PlannedSystem, ScenarioPlan};
 
+use computation::Computations;
 use failpoints::FailpointTable;
 use kubernetes::KubernetesSystem;
 use platform::{NameResolution, SimulatedPlatform};
@@ -230,6 +233,8 @@ fn run_plan(
     let records_exchanges = options.records_exchanges;
     let startup_times = Arc::new(StartupTimes::new(plan));
     let times = startup_times.clone();
+    let computations = Computations::new(plan);
+    let guest_computations = computations.clone();
     let outcome = squall_engine::run(config, async move |control| {
         let cpu = scenario.cpu;
         let names = match &cluster {
@@ -246,7 +251,7 @@ fn run_plan(
         let platform = SimulatedPlatform::new(control, exec, reported.clone(), cpu, names, seed);
         let platform =
             platform.with_startup_times(times.clone()).with_failpoints(failpoints.clone());
-        let platform = platform.with_reach(host_reach);
+        let platform = platform.with_reach(host_reach).with_computations(guest_computations);
         let words = command_words::from_scenario(&scenario, &cluster);
         let platform = Arc::new(platform.with_sdk(has_sdk).with_command_words(words));
         let startup_timeout = scenario.system.startup_timeout;
@@ -333,6 +338,7 @@ fn run_plan(
     let wrong_ports = outcome.wrong_ports.iter().map(describe_wrong_port);
     record.summary.notes.extend(wrong_ports);
     record.summary.verbose_notes.extend(searched);
+    record.summary.computation_notes = computations.notes(plan);
     record.summary.notes.extend(startup_times.note(&record.summary.startups));
     let ignored = plan.outline.without_effect.iter();
     let ignored = ignored.map(|(what, origin)| IgnoredSetting {

@@ -26,6 +26,7 @@ use squall_kubernetes::PolicyFilter;
 use squall_record::{Contact, Event, State as Seen};
 use tokio::sync::{Notify, oneshot};
 
+use super::computation::Computations;
 use super::contacts::ContactLog;
 use super::failpoints::FailpointTable;
 use super::http::Interceptors;
@@ -83,6 +84,7 @@ pub(super) struct SimulatedPlatform {
     /// See [`crate::command_words`].
     command_words: Arc<[String]>,
     startup_times: Arc<StartupTimes>,
+    computations: Computations,
     sandbox_cache: Arc<SandboxCache>,
     policies: OnceLock<Arc<PolicyEnforcer>>,
     failpoints: FailpointTable,
@@ -195,6 +197,7 @@ impl SimulatedPlatform {
             has_sdk: false,
             command_words: Arc::default(),
             startup_times: Arc::default(),
+            computations: Computations::default(),
             sandbox_cache: Arc::default(),
             policies: OnceLock::new(),
             failpoints: FailpointTable::default(),
@@ -217,6 +220,10 @@ impl SimulatedPlatform {
 
     pub(super) fn with_startup_times(self, startup_times: Arc<StartupTimes>) -> Self {
         Self { startup_times, ..self }
+    }
+
+    pub(super) fn with_computations(self, computations: Computations) -> Self {
+        Self { computations, ..self }
     }
 
     pub(super) fn with_failpoints(self, failpoints: FailpointTable) -> Self {
@@ -750,6 +757,8 @@ impl SimulatedPlatform {
         let guest = guest.with_timer(|time| Box::pin(squall_engine::sleep_precisely(time)));
         let guest = guest.with_observer(self.failpoints.observer(host, &self.control));
         let guest = guest.with_search_effort(squall_guest::SearchEffort::for_seed(self.seed));
+        let guest =
+            guest.with_computation(self.computations.options(&launch.topology.name, &self.control));
         let (guest, program) = if is_main {
             self.startup_times.apply(guest, program, &launch, &self.journal)
         } else {

@@ -92,7 +92,7 @@ pub(super) fn headline(out: &mut impl Write, record: &RunRecord) -> io::Result<(
         let and = if record.summary.verdict == Verdict::Passed { "and " } else { "" };
         write!(out, " <span class=\"impact\">{and}{}</span>", HtmlEscaped(&detail))?;
     }
-    let scope = record.summary.scope.verdict_suffix();
+    let scope = record.summary.verdict_suffix();
     if !scope.is_empty() {
         write!(out, "<span class=\"open\">{}</span>", HtmlEscaped(&scope))?;
     }

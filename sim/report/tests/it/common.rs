@@ -33,6 +33,7 @@ pub(crate) fn empty_record() -> RunRecord {
             verdict: Verdict::Failed,
             virtual_ms: 0,
             wall_ms: 0,
+            computation_notes: Vec::new(),
             events: 0,
             trace_hash: String::new(),
             phases: vec![],

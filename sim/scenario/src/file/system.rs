@@ -35,6 +35,8 @@ pub struct SystemSpec {
     pub startup_timeout: Duration,
     /// Startup times per service or workload. They replace the estimates.
     pub startup: BTreeMap<String, Located<Duration>>,
+    /// The long computations of each service or workload.
+    pub computation: BTreeMap<String, Located<Vec<DeclaredComputation>>>,
     /// Excluded services or workloads. Dependencies on them are dropped; a program that must
     /// resolve their names fails to start.
     pub exclude: Vec<Located<String>>,
@@ -42,6 +44,16 @@ pub struct SystemSpec {
     pub scale: BTreeMap<String, Located<u32>>,
     /// Indexes of the guest thread preemptions to perform; `None` for all.
     pub preemptions: Option<Vec<u32>>,
+}
+
+/// A computation that follows a log line.
+#[derive(Clone, Debug, PartialEq, Deserialize, Serialize, JsonSchema)]
+#[schemars(rename = "Computation")]
+pub struct DeclaredComputation {
+    /// Text that the log line contains, in which `*` matches any characters.
+    pub after: String,
+    /// CPU time for which the thread that wrote the line is busy.
+    pub takes: Time,
 }
 
 /// The initial state of the system's containers.
@@ -103,6 +115,10 @@ pub(super) struct SystemOptions {
     /// unmodified program, and 0s for any other.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     startup: BTreeMap<String, Located<Time>>,
+    /// Long computations of an unmodified program, which otherwise take no virtual time: `{SERVICE:
+    /// [{after: job starts, takes: 3s}]}`. Simulation only. Default: none.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    computation: BTreeMap<String, Located<Vec<DeclaredComputation>>>,
     /// Maximum time for the whole system to start. Default: 120s.
     startup_timeout: Option<Time>,
 }
@@ -139,6 +155,7 @@ pub(super) fn read(
         start: more.start,
         startup_timeout: more.startup_timeout.map_or(DEFAULT_STARTUP_TIMEOUT, |time| time.0),
         startup: startup.collect(),
+        computation: more.computation,
         exclude: all(more.exclude),
         preemptions: more.preemptions,
         scale: scale.collect(),
@@ -159,6 +176,7 @@ pub(super) fn to_raw(system: &SystemSpec) -> RawSystem {
             images: NonEmptyList::new(system.images.clone()),
             start: system.start,
             startup: startup.collect(),
+            computation: system.computation.clone(),
             scale: scale.collect(),
             exclude: NonEmptyList::new(system.exclude.clone()),
             preemptions: system.preemptions.clone(),

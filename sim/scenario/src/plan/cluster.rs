@@ -261,13 +261,15 @@ fn images(scenario: &Scenario) -> Vec<(String, String)> {
     images.collect()
 }
 
-/// Returns an error for each name in `scale`, `startup` or `exclude` that is not in the manifests.
+/// Returns an error for each name in `scale`, `startup`, `computation` or `exclude` that is not in
+/// the manifests.
 fn unknown(scenario: &Scenario, names: &[String], unit: &str, manifests: &str) -> Vec<Diagnostic> {
     let system = &scenario.system;
     let scaled = system.scale.iter().map(|(name, of)| (of.line, name));
     let without = system.exclude.iter().map(|name| (name.line, &name.value));
     let timed = system.startup.iter().map(|(name, time)| (time.line, name));
-    let named = scaled.chain(timed).chain(without);
+    let computing = system.computation.iter().map(|(name, all)| (all.line, name));
+    let named = scaled.chain(timed).chain(computing).chain(without);
     let unknown = named.filter(|(_, name)| !names.contains(name));
     unknown
         .map(|(line, name)| {

@@ -164,6 +164,7 @@ pub(crate) fn without_lines(mut scenario: Scenario) -> Scenario {
     system.images.iter_mut().chain(&mut system.exclude).for_each(nowhere);
     system.scale.values_mut().for_each(|replicas| replicas.line = 0);
     system.startup.values_mut().for_each(|time| time.line = 0);
+    system.computation.values_mut().for_each(|all| all.line = 0);
     for client in &mut scenario.clients {
         client.name.line = 0;
         client.requests_mut().for_each(|request| request.url.line = 0);
@@ -244,6 +245,10 @@ fn system() -> impl Strategy<Value = SystemSpec> {
                 let (without, images) = names;
                 let is_compose = matches!(manifests, SystemManifests::Compose(_));
                 let is_warm = is_compose && profiles.len() == 1;
+                let computation = squall_scenario::file::DeclaredComputation {
+                    after: "job * starts".to_owned(),
+                    takes: squall_scenario::units::Time(startup_timeout),
+                };
                 SystemSpec {
                     manifests,
                     over: None,
@@ -256,6 +261,10 @@ fn system() -> impl Strategy<Value = SystemSpec> {
                     startup: scale
                         .keys()
                         .map(|name| (name.clone(), startup_timeout.into()))
+                        .collect(),
+                    computation: scale
+                        .keys()
+                        .map(|name| (name.clone(), vec![computation.clone()].into()))
                         .collect(),
                     exclude: without,
                     scale,
