@@ -12,8 +12,11 @@ use squall_host::Mutex;
 use crate::interpose;
 use crate::time::ns;
 
-/// Longer sleeps use a tokio timer. A cancelled alarm stays in the event queue until it is due.
-const PRECISE_MAX: Duration = Duration::from_millis(100);
+/// A longer sleep begins with a tokio timer, because a cancelled alarm stays in the event queue
+/// until it is due.
+const ALARM_MAX: Duration = Duration::from_millis(100);
+/// How long before the deadline that timer is due. It exceeds the maximum delay of the timer.
+const TIMER_MARGIN: Duration = Duration::from_millis(5);
 
 /// The waker of a sleeping task. It cannot be upgraded once the sleep is cancelled.
 pub(crate) type AlarmWaker = Weak<Mutex<Option<Waker>>>;
@@ -23,13 +26,12 @@ thread_local! {
     static REQUESTED: RefCell<Vec<(u64, AlarmWaker)>> = const { RefCell::new(Vec::new()) };
 }
 
-/// Sleeps on the current host's monotonic clock. A duration of up to 100 ms is exact; a longer one
-/// has tokio's resolution. Must be polled by a task of a simulated host.
+/// Sleeps on the current host's monotonic clock. Must be polled by a task of a simulated host.
 pub async fn sleep_precisely(duration: Duration) {
-    if duration > PRECISE_MAX {
-        return tokio::time::sleep(duration).await;
-    }
     let due_ns = interpose::deadline_ns(ns(duration));
+    if duration > ALARM_MAX {
+        tokio::time::sleep(duration.saturating_sub(TIMER_MARGIN)).await;
+    }
     let waker = Arc::new(Mutex::new(None));
     poll_fn(|cx| {
         if interpose::now_ns() >= due_ns {

@@ -35,4 +35,5 @@ int main(void) {
     MEASURE("futex", syscall(SYS_futex, &word, FUTEX_WAIT_PRIVATE, 0, &wait))
     MEASURE("timerfd", timerfd_settime(timer, 0, &(struct itimerspec){.it_value = wait}, NULL); read(timer, &count, 8))
     MEASURE("poll", poll(NULL, 0, 1))
+    MEASURE("long", poll(NULL, 0, 150))
 }

@@ -12,7 +12,7 @@ fn logged(lines: &[String], name: &str) -> u64 {
 }
 
 #[test]
-fn short_timeouts_take_their_duration_plus_the_timer_slack() {
+fn timeouts_take_their_duration_plus_the_timer_slack() {
     if !has("cc") {
         return;
     }
@@ -25,6 +25,7 @@ fn short_timeouts_take_their_duration_plus_the_timer_slack() {
     }
     assert!((2_000..3_500).contains(&logged(&lines, "timerfd")), "{lines:#?}");
     assert!((105_000..107_000).contains(&logged(&lines, "poll")), "{lines:#?}");
+    assert!((15_005_000..15_007_000).contains(&logged(&lines, "long")), "{lines:#?}");
 }
 
 #[test]
