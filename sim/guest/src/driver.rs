@@ -87,6 +87,9 @@ fn run_batch(sandbox: &mut Sandbox, cx: &mut Context<'_>) -> BatchResult {
     sandbox.sample_memory(None);
     wake_polled(sandbox);
     if sandbox.scheduler.expire(&sandbox.processes, &sandbox.clock) {
+        for process in sandbox.scheduler.timers().take_killed() {
+            sandbox.kill(process);
+        }
         wake_polled(sandbox);
     }
     let first_run = sandbox.scheduler.runs();
@@ -98,6 +101,9 @@ fn run_batch(sandbox: &mut Sandbox, cx: &mut Context<'_>) -> BatchResult {
         sandbox.output.forward_messages();
         sandbox.output.set_writer(&sandbox.processes, sandbox.scheduler[thread].process);
         step::step(sandbox, thread);
+        if sandbox.scheduler[thread].status() == ThreadStatus::Blocked {
+            sandbox.clock.on_block(thread);
+        }
         if !matches!(
             sandbox.scheduler[thread].status(),
             ThreadStatus::Ready | ThreadStatus::Preempted(_)
@@ -145,7 +151,7 @@ fn run_batch(sandbox: &mut Sandbox, cx: &mut Context<'_>) -> BatchResult {
         return BatchResult::Busy;
     }
     let now_ns = sandbox.clock.now_ns;
-    let time = sandbox.scheduler.next_due_ns();
+    let time = sandbox.scheduler.next_due_ns(&sandbox.clock);
     BatchResult::Idle(time.map(|due_ns| Duration::from_nanos(due_ns.saturating_sub(now_ns))))
 }
 

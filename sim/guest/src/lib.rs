@@ -32,7 +32,7 @@
 //! | `computation` | the options for long computations, and the measurement of their real CPU time |
 //! | `sockets`, `netlink` | emulated sockets and their relay to the simulated network |
 //! | `poller` | readiness of the fds that a sandbox watches |
-//! | `clock` | the virtual clock and the vDSO patch |
+//! | `clock` | the virtual clock, CPU time and the vDSO patch |
 //! | `arch`, `elf` | architecture-specific code for x86-64 and arm64, except that of `machine`; rejecting programs for other CPUs |
 //! | `machine` | the fixed CPU, kernel identity, /proc and /sys that guests observe |
 //! | `mounts`, `confine` | which local files a guest can see |
@@ -60,8 +60,10 @@
 //! - A guest's startup time is estimated from the native, Python, JavaScript and JVM code that it
 //!   loads. Other languages, other computation and `stress` add nothing. Set `system.startup` if the
 //!   estimate is wrong.
-//! - A guest's timeouts of more than 100 ms expire up to 2 ms late. Most timeouts of a Go program
-//!   expire 1 ms late.
+//! - A guest's loop that doubles its work until the clock advances by more than 1 ms, as Python's
+//!   `timeit.autorange` does, does not end in reasonable time. The same applies above 1.6 µs to a
+//!   program that has used up its large clock steps, and above 50 ns to a loop that sleeps.
+//! - Most timeouts of a Go program expire 1 ms late.
 //! - A guest thread is preempted only at some points, which the seed selects, so a data race
 //!   appears only with some seeds. Races that need two CPUs at once never appear, such as `n++`
 //!   compiled to a single instruction.
@@ -112,7 +114,8 @@
 //!   that is not masked, for example through a symlink that the guest did not create itself.
 //! - An `O_RDWR` open of a simulated file in /proc fails. The exceptions are `coredump_filter`,
 //!   `oom_adj` and `oom_score_adj`, for which it opens the real file.
-//! - A guest reads constant memory usage and CPU time from /proc and its cgroup.
+//! - A guest reads constant memory usage from /proc and its cgroup, and only CPU times from
+//!   `getrusage`. Its cgroup reports no throttling, and /proc/PID/limits no `RLIMIT_CPU`.
 //! - The memory limit counts the data in pipes and Unix sockets only while a guest creates many of
 //!   them, and a guest can keep at most 2,048 pipes or 8,192 Unix sockets open. Other kernel
 //!   memory, such as page tables, named pipes and fds in transit, is not counted.

@@ -48,6 +48,10 @@ pub(crate) struct GuestProcess {
     /// The id of the command that this process descends from, or 0.
     pub(crate) command_id: u32,
     pub(crate) has_signalfd: bool,
+    /// The monotonic time at which the process was created.
+    pub(crate) started_ns: u64,
+    /// The soft and the hard `RLIMIT_CPU`.
+    pub(crate) cpu_limits_s: [u64; 2],
     /// The process's pidfd, or `None` once it has exited.
     pidfd: Option<OwnedFd>,
     /// Handler address and `sa_flags`, indexed by signal number.
@@ -78,6 +82,8 @@ impl Processes {
             syscall_sites: like.map(|like| like.syscall_sites.clone()).unwrap_or_default(),
             user: like.map_or(GuestUser::ROOT, |like| like.user),
             command_id: like.map_or(0, |like| like.command_id),
+            started_ns: 0,
+            cpu_limits_s: [libc::RLIM_INFINITY; 2],
             status: 0,
             is_aborted_externally: false,
         };
@@ -87,6 +93,11 @@ impl Processes {
 
     pub(crate) fn ids(&self) -> std::ops::Range<ProcessId> {
         0..self.table.len()
+    }
+
+    /// Returns the latest process with a pid of the sandbox's namespace. It may have exited.
+    pub(crate) fn with_inner_pid(&self, pid: i32) -> Option<ProcessId> {
+        self.table.iter().rposition(|process| process.inner_pid == pid)
     }
 
     pub(crate) fn live(&self) -> impl Iterator<Item = &GuestProcess> {

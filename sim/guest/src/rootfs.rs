@@ -571,7 +571,8 @@ fn set_resource_limits(plan: &mut SpawnPlan, config: &Config) {
             let limits = plan.add_bytes(limits.map(u64::to_ne_bytes).concat());
             plan.attempt(libc::SYS_prlimit64, [0, u64::from(resource), limits, 0]);
         };
-        let configured = config.container.ulimits.get(name).copied();
+        let is_emulated = resource == libc::RLIMIT_CPU;
+        let configured = config.container.ulimits.get(name).copied().filter(|_| !is_emulated);
         // The soft limit applies even if the local hard limit is lower and cannot be raised.
         if let (Some((soft, _)), "nofile") = (configured, name) {
             let local = getrlimit(Resource::Nofile).maximum.unwrap_or(u64::MAX);

@@ -108,9 +108,16 @@ impl Sandbox {
 
     /// Returns the wait of a thread that computes for `time_ns`. Other threads run meanwhile, as on
     /// a machine with enough cores. The caller blocks the thread on it.
-    pub(crate) fn compute(&mut self, _thread: ThreadId, time_ns: u64) -> ThreadWait {
-        let until_ns = Some(self.clock.now_ns.saturating_add(time_ns));
-        ThreadWait { until_ns, is_uninterruptible: true, ..ThreadWait::default() }
+    pub(crate) fn compute(&mut self, thread: ThreadId, time_ns: u64) -> ThreadWait {
+        let until_ns = self.clock.now_ns.saturating_add(time_ns);
+        self.clock.start_computing(thread, self.scheduler[thread].process, until_ns);
+        ThreadWait { until_ns: Some(until_ns), is_uninterruptible: true, ..ThreadWait::default() }
+    }
+
+    /// Sets the soft and the hard `RLIMIT_CPU` of a process.
+    pub(crate) fn set_cpu_limits(&mut self, process: ProcessId, limits_s: [u64; 2]) {
+        self.processes[process].cpu_limits_s = limits_s;
+        self.scheduler.timers().set_cpu_limits(process, limits_s);
     }
 
     fn stops_at_every_syscall(&self, thread: ThreadId) -> bool {

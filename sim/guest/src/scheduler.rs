@@ -36,13 +36,14 @@ use futures::future::BoxFuture;
 use squall_fault::SeededRandom;
 use squall_host::Host;
 
+use crate::clock::cpu_time::CpuTime;
 use crate::poller::Poller;
 use crate::processes::{ProcessId, Processes, ThreadId};
 use preempt::{NextSearch, PreemptionState, SearchEffort};
 use run_queue::RunQueue;
 use syscall::CompletionHook;
 use thread::{GuestThread, ThreadStatus};
-use timer::{ITIMER, Timers};
+use timer::{TimerId, Timers};
 use wait::FutexKey;
 
 /// A pending operation on the simulated host.
@@ -57,6 +58,8 @@ pub(crate) struct Scheduler<C> {
     live_threads: Vec<ThreadId>,
     /// The thread of each process that was resumed most recently.
     last_threads: BTreeMap<ProcessId, ThreadId>,
+    /// The CPU time of the descendants that each process has waited for.
+    children_cpu_times: BTreeMap<ProcessId, CpuTime>,
     run_queue: RunQueue,
     timers: Timers,
     /// Each job with the thread that is blocked on it.
@@ -87,6 +90,7 @@ impl<C> Scheduler<C> {
             threads: Vec::new(),
             live_threads: Vec::new(),
             last_threads: BTreeMap::new(),
+            children_cpu_times: BTreeMap::new(),
             run_queue: RunQueue::new(random),
             timers: Timers::default(),
             jobs: Vec::new(),
@@ -143,7 +147,7 @@ impl<C> Scheduler<C> {
     pub(crate) fn on_exec(&mut self, thread: ThreadId, tid: i32) {
         let thread = &mut self.threads[thread];
         (thread.tid, thread.next_search) = (tid, NextSearch::default());
-        self.timers.remove_alarms(thread.process, Some(ITIMER));
+        self.timers.remove_alarms(thread.process, |id| matches!(id, TimerId::Posix(_)));
         self.preemption.forget(thread.process);
     }
 

@@ -10,6 +10,7 @@
 //! | `filter`, `bpf` | the seccomp filters and their assembler |
 //! | `docs` | the book's syscall page |
 //! | `time` | clocks and sleeps |
+//! | `cpu_time` | `times`, `getrusage` and `RLIMIT_CPU` |
 //! | `timer` | interval timers, POSIX timers and timerfd |
 //! | `wait` | `read`, `accept`, `poll`, `select`, `epoll_wait` |
 //! | `fast_path` | reads and polls without a ptrace stop |
@@ -35,6 +36,7 @@ pub(crate) mod address;
 mod bpf;
 mod buffers;
 pub(crate) mod changes;
+mod cpu_time;
 mod datagram;
 pub(crate) mod docker_socket;
 #[cfg(test)]
@@ -89,7 +91,7 @@ pub(crate) fn describe_unsupported_abi(number: u32, architecture: u32) -> String
 pub(crate) fn dispatch(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> SyscallResult {
     let row = row(call.number);
     if !row.has(Property::Idle) {
-        sandbox.scheduler[thread].idle_calls = 0;
+        sandbox.clock.end_busy_wait();
     }
     if row.has(Property::Polls) {
         sandbox.computation.meter.end_burst(thread);

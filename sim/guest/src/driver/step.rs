@@ -19,6 +19,7 @@ use crate::tracee::{self, Registers, RunUntil, ThreadStop};
 
 /// Handles the thread's pending syscall, if any, and runs the thread to its next ptrace stop.
 pub(crate) fn step(sandbox: &mut Sandbox, thread: ThreadId) {
+    sandbox.clock.switch_to(thread, sandbox.scheduler[thread].process);
     if let Some(wait) = sandbox.computation_wait(thread) {
         return sandbox.scheduler.block_thread(&sandbox.processes, &sandbox.clock, thread, wait);
     }
@@ -117,6 +118,7 @@ pub(super) fn wait_for_stop(sandbox: &mut Sandbox, thread: ThreadId) {
 /// Handles a ptrace stop. Returns true if control goes back to the scheduler, or false if the
 /// thread was resumed.
 pub(super) fn handle_stop(sandbox: &mut Sandbox, thread: ThreadId, stop: ThreadStop) -> bool {
+    sandbox.clock.switch_to(thread, sandbox.scheduler[thread].process);
     if check_stop(sandbox, thread, stop) {
         return true;
     }
@@ -194,9 +196,13 @@ fn simulate_stop(
             return true;
         }
         ThreadStop::Signal(libc::SIGSEGV)
-            if arch::emulate_instruction(tid, sandbox.clock.now_ns, || {
-                sandbox.scheduler.restore_sigsegv_handler(&sandbox.processes, thread);
-            }) => {}
+            if arch::emulate_instruction(
+                tid,
+                || sandbox.clock.read_counter(),
+                || {
+                    sandbox.scheduler.restore_sigsegv_handler(&sandbox.processes, thread);
+                },
+            ) => {}
         ThreadStop::Signal(libc::SIGPIPE) if replace_broken_pipe(sandbox, thread) => {}
         ThreadStop::Signal(signal) => {
             if let Some((number, architecture)) = tracee::seccomp_trap(tid, signal) {

@@ -4,8 +4,10 @@
 mod process;
 mod sysctl;
 
-pub(crate) use process::{mountinfo, mounts};
+pub(crate) use process::{StatTimes, mountinfo, mounts};
 
+use crate::clock::S;
+use crate::clock::cpu_time::{CpuTime, TICK_NS};
 use crate::machine::{MachineSize, arch, kernel};
 
 /// What a guest reads from a /proc file.
@@ -29,6 +31,7 @@ impl From<String> for ProcContents {
 #[derive(Clone, Copy)]
 pub(crate) struct ProcState {
     pub(crate) size: MachineSize,
+    pub(crate) cpu: CpuTime,
     pub(crate) uptime_s: u64,
     /// Boot time, in seconds since the Unix epoch.
     pub(crate) boot_time_s: u64,
@@ -81,7 +84,12 @@ fn system_file(name: &str, state: &ProcState) -> ProcContents {
     if let Some(name) = name.strip_prefix("sys/") {
         return sysctl::contents(name);
     }
-    let ProcState { size, uptime_s, boot_time_s } = state;
+    let ProcState { size, cpu, uptime_s, boot_time_s } = state;
+    let [user, system] = cpu.ticks();
+    let times = format!(
+        "{user} 0 {system} {} 0 0 0 0 0 0",
+        (uptime_s * S / TICK_NS).saturating_sub(user + system)
+    );
     let text = match name {
         "cgroups" => {
             "#subsys_name\thierarchy\tnum_cgroups\tenabled\ncpuset\t0\t1\t1\ncpu\t0\t1\t1\n\
@@ -100,7 +108,7 @@ fn system_file(name: &str, state: &ProcState) -> ProcContents {
         "partitions" => "major minor  #blocks  name\n\n",
         "pressure/cpu" | "pressure/io" | "pressure/memory" => NO_PRESSURE,
         "stat" => &format!(
-            "cpu  0 0 0 0 0 0 0 0 0 0\ncpu0 0 0 0 0 0 0 0 0 0 0\nintr 0\nctxt 0\nbtime {boot_time_s}\n\
+            "cpu  {times}\ncpu0 {times}\nintr 0\nctxt 0\nbtime {boot_time_s}\n\
              processes 100\nprocs_running 1\nprocs_blocked 0\n"
         ),
         "swaps" => "Filename\t\t\t\tType\t\tSize\t\tUsed\t\tPriority\n",

@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use crate::clock::cpu_time::CpuTime;
 use crate::machine::MachineSize;
 
 /// The mount point of the cgroup hierarchy.
@@ -9,7 +10,7 @@ pub(crate) const CGROUP_DIRECTORY: &str = "/sys/fs/cgroup";
 
 const CPU_PERIOD_US: u64 = 100_000;
 
-const CONSTANT_FILES: [(&str, &str); 23] = [
+const CONSTANT_FILES: [(&str, &str); 22] = [
     ("devices/system/cpu/cpu0/topology/core_id", "0"),
     ("devices/system/cpu/cpu0/topology/core_siblings", "1"),
     ("devices/system/cpu/cpu0/topology/physical_package_id", "0"),
@@ -21,10 +22,6 @@ const CONSTANT_FILES: [(&str, &str); 23] = [
     ("kernel/mm/transparent_hugepage/hpage_pmd_size", "2097152"),
     ("fs/cgroup/cgroup.controllers", "cpuset cpu memory pids"),
     ("fs/cgroup/cgroup.type", "domain"),
-    (
-        "fs/cgroup/cpu.stat",
-        "usage_usec 0\nuser_usec 0\nsystem_usec 0\nnr_periods 0\nnr_throttled 0\nthrottled_usec 0",
-    ),
     ("fs/cgroup/cpu.weight", "100"),
     ("fs/cgroup/cpuset.cpus", ""),
     ("fs/cgroup/cpuset.cpus.effective", "0"),
@@ -44,6 +41,16 @@ pub(crate) fn file_system_magic(path: &Path) -> Option<u64> {
     mounts.into_iter().find(|(directory, _)| path.starts_with(directory)).map(|(_, magic)| magic)
 }
 
+/// Returns the cgroup's `cpu.stat`.
+pub(crate) fn cpu_stat(time: CpuTime) -> String {
+    let [user_us, system_us] = [time.user_ns / 1_000, time.system_ns / 1_000];
+    format!(
+        "usage_usec {}\nuser_usec {user_us}\nsystem_usec {system_us}\n\
+         nr_periods 0\nnr_throttled 0\nthrottled_usec 0",
+        user_us + system_us
+    )
+}
+
 /// Returns every file in /sys, as its relative path and its contents.
 pub(crate) fn files(size: &MachineSize) -> Vec<(&'static str, String)> {
     let used = size.used_bytes();
@@ -51,6 +58,7 @@ pub(crate) fn files(size: &MachineSize) -> Vec<(&'static str, String)> {
     let quota_us = quota_us.map_or("max".to_owned(), |quota_us| quota_us.to_string());
     let limits = [
         ("fs/cgroup/cpu.max", format!("{quota_us} {CPU_PERIOD_US}")),
+        ("fs/cgroup/cpu.stat", cpu_stat(CpuTime::default())),
         ("fs/cgroup/memory.current", used.to_string()),
         ("fs/cgroup/memory.max", size.memory_bytes.to_string()),
         (

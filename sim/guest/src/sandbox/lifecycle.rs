@@ -17,6 +17,13 @@ impl Sandbox {
         let process = self.processes.add(pid, parent);
         self.files.inherit_sync_fds(parent);
         self.startup.add_process(parent);
+        self.clock.add_process(parent);
+        self.processes[process].started_ns = self.clock.now_ns;
+        let inherited_s = parent.map(|parent| self.processes[parent].cpu_limits_s);
+        let configured_s = self.config.container.ulimits.get("cpu").map(|it| (*it).into());
+        if let Some(limits_s) = inherited_s.or(configured_s) {
+            self.set_cpu_limits(process, limits_s);
+        }
         process
     }
 
@@ -61,6 +68,7 @@ impl Sandbox {
         let tid = self.processes[process].pid;
         self.processes[process].on_exec();
         self.scheduler.on_exec(thread, tid);
+        self.clock.on_exec(thread, process);
         self.set_up_program(tid);
         self.charge_exec(thread);
         self.scheduler.release_vfork(&self.processes, process);
@@ -140,6 +148,7 @@ impl Sandbox {
             return;
         }
         self.scheduler.remove_thread(thread);
+        self.clock.stop_computing(thread);
         let process = self.scheduler[thread].process;
         if !self.processes[process].is_alive() {
             return;
@@ -156,7 +165,7 @@ impl Sandbox {
 
     fn handle_process_exit(&mut self, process: ProcessId) {
         let (status, signal) = self.processes.mark_exited(process);
-        self.scheduler.timers().remove_alarms(process, None);
+        self.scheduler.timers().remove_alarms(process, |_| true);
         self.scheduler.release_vfork(&self.processes, process);
         if process == 0 {
             self.exit = Some(status);

@@ -245,6 +245,9 @@ impl Sandbox {
     }
 
     fn charge(&mut self, thread: ThreadId, work: Work, count: u64) {
+        if count > 0 {
+            self.clock.on_block(thread); // the thread waits for this work, although later
+        }
         let is_initial = self.startup.processes[self.scheduler[thread].process].is_main
             && !self.startup.is_listening;
         if count > 0 {

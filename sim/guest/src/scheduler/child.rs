@@ -3,6 +3,7 @@
 use super::Scheduler;
 use super::thread::{GuestThread, ThreadStatus};
 use crate::clock::GuestClock;
+use crate::clock::cpu_time::{CpuScope, CpuTime};
 use crate::processes::{ProcessId, Processes, ThreadId};
 use crate::tracee::{self, Syscall};
 
@@ -17,7 +18,7 @@ impl<C> Scheduler<C> {
         for thread in self.live_threads.clone() {
             if self.threads[thread].status == ThreadStatus::Blocked
                 && self.threads[thread].wait.for_child
-                && let Some(result) = self.poll_child(thread)
+                && let Some(result) = self.poll_child(processes, clock, thread)
             {
                 self.complete_syscall(processes, thread, result);
             }
@@ -30,26 +31,50 @@ impl<C> Scheduler<C> {
         }
     }
 
-    /// Returns true if a `WNOHANG` wait found a child.
-    pub(crate) fn has_found_child(&self, thread: ThreadId, result: i64) -> bool {
-        let GuestThread { tid, registers, .. } = &self.threads[thread];
+    /// Returns true if a `WNOHANG` wait failed or found a child. Reports the CPU time of that child,
+    /// and adds it to the parent's if the child was reaped.
+    pub(crate) fn finish_child_wait(
+        &mut self,
+        processes: &Processes,
+        clock: &GuestClock,
+        thread: ThreadId,
+        result: i64,
+    ) -> bool {
+        const SI_PID_OFFSET: u64 = 16;
+        let GuestThread { tid, process, registers, .. } = self.threads[thread];
         let Syscall { number, args } = registers.syscall();
         let is_wait4 = number == libc::SYS_wait4;
-        // waitid(2) sets `si_signo` only if it found a child.
-        let signal = || tracee::read_u32(*tid, args[2]).unwrap_or(0);
-        let is_none = result == 0 && (is_wait4 || signal() == 0);
-        if !is_none {
-            let usage = args[if is_wait4 { 3 } else { 4 }];
-            tracee::write_words(*tid, usage, &[0; 18]); // zero the rusage, which holds real CPU times
+        let pid = match result {
+            ..0 => return true,
+            _ if is_wait4 => result as i32,
+            _ => tracee::read_u32(tid, args[2].wrapping_add(SI_PID_OFFSET)).unwrap_or(0) as i32,
+        };
+        if pid == 0 {
+            return false;
         }
-        !is_none
+        let Some(child) = processes.with_inner_pid(pid) else { return true };
+        let time = clock.cpu_time(CpuScope::Process(child)) + self.children_cpu_time(child);
+        tracee::write_words(tid, args[if is_wait4 { 3 } else { 4 }], &time.rusage());
+        if !processes[child].is_alive() && (is_wait4 || args[3] as i32 & libc::WNOWAIT == 0) {
+            *self.children_cpu_times.entry(process).or_default() += time;
+        }
+        true
+    }
+
+    pub(crate) fn children_cpu_time(&self, process: ProcessId) -> CpuTime {
+        self.children_cpu_times.get(&process).copied().unwrap_or_default()
     }
 
     /// Retries a blocked thread's `wait4` or `waitid`, and returns its result if it found a child.
-    fn poll_child(&self, thread: ThreadId) -> Option<i64> {
+    fn poll_child(
+        &mut self,
+        processes: &Processes,
+        clock: &GuestClock,
+        thread: ThreadId,
+    ) -> Option<i64> {
         let Syscall { number, args } = self.threads[thread].registers.syscall();
         let result = self.inject_syscall(thread, number, with_wnohang(number, args));
-        self.has_found_child(thread, result).then_some(result)
+        self.finish_child_wait(processes, clock, thread, result).then_some(result)
     }
 }
 

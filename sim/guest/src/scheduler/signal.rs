@@ -133,7 +133,7 @@ impl<C> Scheduler<C> {
         let number = self.threads[thread].registers.syscall().number;
         let signal = pending.trailing_zeros() as i32 + 1;
         let (_, flags) = processes[self.threads[thread].process].action(signal);
-        self.write_remaining_time(clock, thread, number);
+        let is_written = self.write_remaining_time(clock, thread, number);
         self.cancel_fifo_open(thread);
         let own = &self.threads[thread];
         let has_written = own.written.is_some_and(|bytes| bytes > 0);
@@ -144,7 +144,8 @@ impl<C> Scheduler<C> {
         if has_written || is_restarted && flags & libc::SA_RESTART as u64 != 0 {
             self.restart(processes, thread);
         } else {
-            self.complete_syscall(processes, thread, -i64::from(libc::EINTR));
+            let errno = if is_written { libc::EINTR } else { libc::EFAULT };
+            self.complete_syscall(processes, thread, -i64::from(errno));
         }
     }
 

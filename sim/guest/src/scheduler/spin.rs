@@ -180,6 +180,7 @@ impl<C> Scheduler<C> {
         let offset = random.between(0, length as u64 - 1) as usize;
         step_times(self.threads[thread].tid, offset)?;
         clock.read_back();
+        clock.start_computing(thread, self.threads[thread].process, u64::MAX);
         self.suspend_search(thread); // other threads need write access to memory
         let thread = &mut self.threads[thread];
         thread.counting_loop.iter_mut().for_each(|trace| trace.rotate(offset));

@@ -102,7 +102,13 @@ impl<C> Scheduler<C> {
     }
 
     /// Writes back the remaining timeout, as an interrupted sleep does and select(2) always does.
-    pub(crate) fn write_remaining_time(&self, clock: &GuestClock, thread: ThreadId, number: i64) {
+    /// Returns false if the pointer is invalid.
+    pub(crate) fn write_remaining_time(
+        &self,
+        clock: &GuestClock,
+        thread: ThreadId,
+        number: i64,
+    ) -> bool {
         let own = &self.threads[thread];
         let args = own.registers.syscall().args;
         let (place, unit_ns) = match number {
@@ -110,15 +116,11 @@ impl<C> Scheduler<C> {
             libc::SYS_clock_nanosleep if args[1] == 0 => (args[3], 1),
             sysno::SYS_select => (args[4], 1_000),
             libc::SYS_pselect6 => (args[4], 1),
-            _ => return,
+            _ => return true,
         };
         let until_ns = own.until_ns.unwrap_or(0);
         let left_ns = until_ns.saturating_sub(clock.now_ns);
-        write_ns(own.tid, place, left_ns, unit_ns);
+        let words = [left_ns / S, left_ns % S / unit_ns].map(u64::to_le_bytes);
+        place == 0 || tracee::try_write(own.tid, place, words.as_flattened())
     }
-}
-
-/// Writes a time as seconds and a fraction in units of `unit_ns`.
-pub(crate) fn write_ns(tid: i32, address: u64, ns: u64, unit_ns: u64) {
-    tracee::write_words(tid, address, &[ns / S, ns % S / unit_ns]);
 }

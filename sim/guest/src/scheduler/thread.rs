@@ -65,8 +65,6 @@ pub(crate) struct GuestThread<C> {
     pub(super) has_unchecked_signal: bool,
     /// Address at which the kernel clears the tid on exit (`CLONE_CHILD_CLEARTID`).
     pub(crate) clear_tid: u64,
-    /// Number of consecutive clock reads and yields.
-    pub(crate) idle_calls: u32,
     /// Bytes written so far by a write that is blocked on a full buffer.
     pub(crate) written: Option<u64>,
     /// Whether the thread is parked in a detected spin loop.
@@ -129,7 +127,6 @@ impl<C> Scheduler<C> {
             is_woken: false,
             has_unchecked_signal: false,
             clear_tid: 0,
-            idle_calls: 0,
             written: None,
             is_in_loop: false,
             loop_length: 0,
@@ -153,9 +150,12 @@ impl<C> Scheduler<C> {
 
     /// Translates a tid from the sandbox's PID namespace to the simulator's.
     pub(crate) fn outer_tid(&self, process: ProcessId, inner: i32) -> Option<i32> {
-        let threads = self.threads_of(process).into_iter();
-        let mut tids = threads.map(|thread| self.threads[thread].tid);
-        tids.find(|tid| namespace_pid(*tid) == Some(inner))
+        self.with_inner_tid(process, inner).map(|thread| self.threads[thread].tid)
+    }
+
+    pub(crate) fn with_inner_tid(&self, process: ProcessId, inner: i32) -> Option<ThreadId> {
+        let mut threads = self.threads_of(process).into_iter();
+        threads.find(|thread| namespace_pid(self.threads[*thread].tid) == Some(inner))
     }
 
     pub(crate) fn release_vfork(&mut self, processes: &Processes, process: ProcessId) {

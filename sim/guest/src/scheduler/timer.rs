@@ -6,31 +6,38 @@ use std::fs;
 use std::os::fd::OwnedFd;
 
 use super::Scheduler;
-use crate::clock::GuestClock;
+use super::thread::ThreadStatus;
+use crate::clock::cpu_time::CpuScope;
+use crate::clock::{Clock, GuestClock, S};
 use crate::poller::is_ready;
 use crate::proc;
-use crate::processes::{GuestProcess, ProcessId, Processes};
+use crate::processes::{GuestProcess, ProcessId, Processes, ThreadId};
 use crate::sys::{self, is_same_file};
+use crate::tracee;
 
 #[derive(Default)]
 pub(crate) struct Timers {
     /// Emulated timerfds, in creation order.
     fds: Vec<TimerFd>,
     /// Signal timers, keyed by process and timer ID.
-    alarms: BTreeMap<(ProcessId, i32), SignalTimer>,
+    alarms: BTreeMap<(ProcessId, TimerId), SignalTimer>,
+    /// The processes whose timer has raised SIGKILL.
+    killed: Vec<ProcessId>,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct TimerSchedule {
+    /// The clock on which `due_ns` is measured.
+    pub(crate) clock: Clock,
     pub(crate) due_ns: Option<u64>,
     /// Repeat interval in nanoseconds, or 0 for a one-shot timer.
     pub(crate) interval_ns: u64,
 }
 
 impl TimerSchedule {
+    /// Returns the time until the next expiry, which is 0 only if the timer is disarmed.
     pub(crate) fn left_ns(self, now_ns: u64) -> u64 {
-        let left_ns = self.due_ns.map(|due_ns| due_ns.saturating_sub(now_ns));
-        left_ns.unwrap_or(0)
+        self.due_ns.map_or(0, |due_ns| due_ns.saturating_sub(now_ns).max(1))
     }
 
     /// Returns the number of expirations up to `now_ns`, and advances the timer to its next expiry.
@@ -40,7 +47,7 @@ impl TimerSchedule {
         };
         let late = (now_ns - due_ns).checked_div(self.interval_ns);
         let count = late.unwrap_or(0) + 1;
-        self.due_ns = late.map(|_| due_ns + count * self.interval_ns);
+        self.due_ns = late.map(|_| due_ns.saturating_add(count.saturating_mul(self.interval_ns)));
         count
     }
 }
@@ -51,6 +58,7 @@ struct TimerFd {
     /// compared for equality, and the kernel cannot reuse it while `file` is open.
     number: u64,
     file: OwnedFd,
+    clock: Clock,
     schedule: TimerSchedule,
     /// Number of times the timer has fired since the guest last read it.
     unread: u32,
@@ -73,11 +81,21 @@ fn eventfds(pid: i32) -> impl Iterator<Item = u64> {
     })
 }
 
-/// Timer ID of a process's single setitimer(2) timer. IDs from timer_create(2) start at 0.
-pub(crate) const ITIMER: i32 = -1;
+/// Identifies a signal timer within its process.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum TimerId {
+    /// A setitimer(2) timer, such as `ITIMER_REAL`.
+    Interval(i32),
+    /// A timer_create(2) timer.
+    Posix(i32),
+    SoftCpuLimit,
+    HardCpuLimit,
+}
 
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct SignalTimer {
+    /// The clock that the timer was created on.
+    pub(crate) clock: Clock,
     pub(crate) schedule: TimerSchedule,
     /// The signal to raise, or 0 for none.
     pub(crate) signal: i32,
@@ -89,9 +107,20 @@ pub(crate) struct SignalTimer {
 
 impl Timers {
     /// Registers the eventfd that a process has created in place of a timerfd.
-    pub(crate) fn add_timerfd(&mut self, process: &GuestProcess, fd: i32) -> Option<()> {
+    pub(crate) fn add_timerfd(
+        &mut self,
+        process: &GuestProcess,
+        fd: i32,
+        clock: Clock,
+    ) -> Option<()> {
         let (file, number) = (process.dup_fd(fd)?, eventfd_id(process.pid, fd)?);
-        self.fds.push(TimerFd { number, file, schedule: TimerSchedule::default(), unread: 0 });
+        self.fds.push(TimerFd {
+            number,
+            file,
+            clock,
+            schedule: TimerSchedule::default(),
+            unread: 0,
+        });
         Some(())
     }
 
@@ -110,8 +139,9 @@ impl Timers {
         self.fds.len()
     }
 
-    pub(crate) fn timerfd_schedule(&self, index: usize) -> TimerSchedule {
-        self.fds[index].schedule
+    /// Returns the clock that a timerfd was created on, and its schedule.
+    pub(crate) fn timerfd(&self, index: usize) -> (Clock, TimerSchedule) {
+        (self.fds[index].clock, self.fds[index].schedule)
     }
 
     /// Sets a timerfd, which discards its unread expirations.
@@ -123,34 +153,55 @@ impl Timers {
         timer.schedule = schedule;
     }
 
-    pub(crate) fn alarm(&self, id: (ProcessId, i32)) -> Option<SignalTimer> {
+    pub(crate) fn alarm(&self, id: (ProcessId, TimerId)) -> Option<SignalTimer> {
         self.alarms.get(&id).copied()
     }
 
-    pub(crate) fn set_alarm(&mut self, id: (ProcessId, i32), alarm: SignalTimer) {
+    pub(crate) fn set_alarm(&mut self, id: (ProcessId, TimerId), alarm: SignalTimer) {
         self.alarms.insert(id, alarm);
     }
 
-    pub(crate) fn remove_alarm(&mut self, id: (ProcessId, i32)) {
+    pub(crate) fn remove_alarm(&mut self, id: (ProcessId, TimerId)) {
         self.alarms.remove(&id);
     }
 
-    /// Removes the signal timers of a process, except the one with the ID `kept`.
-    pub(crate) fn remove_alarms(&mut self, process: ProcessId, kept: Option<i32>) {
-        self.alarms.retain(|(owner, id), _| *owner != process || Some(*id) == kept);
+    pub(crate) fn remove_alarms(&mut self, process: ProcessId, is_removed: fn(TimerId) -> bool) {
+        self.alarms.retain(|(owner, id), _| *owner != process || !is_removed(*id));
+    }
+
+    /// Sets the timers that enforce the soft and the hard `RLIMIT_CPU` (getrlimit(2)).
+    pub(crate) fn set_cpu_limits(&mut self, process: ProcessId, [soft_s, hard_s]: [u64; 2]) {
+        let clock = Clock::Cpu(CpuScope::Process(process));
+        for (id, signal, limit_s) in [
+            (TimerId::SoftCpuLimit, libc::SIGXCPU, soft_s),
+            (TimerId::HardCpuLimit, libc::SIGKILL, hard_s),
+        ] {
+            let schedule = TimerSchedule { clock, due_ns: limit_s.checked_mul(S), interval_ns: S };
+            self.remove_alarm((process, id));
+            if schedule.due_ns.is_some() {
+                let alarm = SignalTimer { clock, schedule, signal, ..SignalTimer::default() };
+                self.set_alarm((process, id), alarm);
+            }
+        }
+    }
+
+    /// Returns the processes that the caller must kill, because a timer has raised SIGKILL.
+    pub(crate) fn take_killed(&mut self) -> Vec<ProcessId> {
+        std::mem::take(&mut self.killed)
     }
 }
 
 impl<C> Scheduler<C> {
     /// Fires all expired timers. Returns true if there were any.
     pub(super) fn fire_timers(&mut self, processes: &Processes, clock: &GuestClock) -> bool {
-        if self.next_timer_ns().is_none_or(|due_ns| due_ns > clock.now_ns) {
+        if self.next_timer_ns(clock).is_none_or(|due_ns| due_ns > clock.now_ns) {
             return false;
         }
-        let now_ns = clock.now_ns;
+        let expirations =
+            |schedule: &mut TimerSchedule| schedule.take_expirations(clock.time_ns(schedule.clock));
         let mut may_be_closed = false;
         for timer in &mut self.timers.fds {
-            if let count @ 1.. = timer.schedule.take_expirations(now_ns) {
+            if let count @ 1.. = expirations(&mut timer.schedule) {
                 timer.unread = if is_ready(&timer.file) { timer.unread + 1 } else { 0 };
                 may_be_closed |= timer.unread.is_power_of_two();
                 // The write fails only if the eventfd counter is about to overflow.
@@ -162,18 +213,46 @@ impl<C> Scheduler<C> {
         }
         let mut fired = Vec::new();
         for (name, alarm) in &mut self.timers.alarms {
-            if alarm.schedule.take_expirations(now_ns) > 0 {
+            if expirations(&mut alarm.schedule) > 0 {
                 fired.push((*name, *alarm));
             }
         }
-        for ((process, number), alarm) in fired {
-            match (number, alarm.signal) {
-                (ITIMER, signal) => self.send_signal(processes, clock, process, signal),
-                (_, 0) => {}
-                (number, _) => self.queue_timer_signal(processes, clock, process, number, alarm),
+        let killed = fired.iter().filter(|(_, alarm)| alarm.signal == libc::SIGKILL);
+        self.timers.killed.extend(killed.map(|((process, _), _)| *process));
+        for ((process, id), mut alarm) in fired {
+            if alarm.signal == 0 || self.timers.killed.contains(&process) {
+                continue;
+            }
+            alarm.thread = alarm.thread.or_else(|| self.cpu_timer_target(clock, process, alarm));
+            match (id, alarm.thread) {
+                (TimerId::Posix(number), _) => {
+                    self.queue_timer_signal(processes, clock, process, number, alarm);
+                }
+                (_, None) => self.send_signal(processes, clock, process, alarm.signal),
+                (_, Some(tid)) => {
+                    sys::signal::tkill(tid, alarm.signal);
+                    self.check_pending_signals(processes, clock, process);
+                }
             }
         }
         true
+    }
+
+    /// Returns the tid of the thread that made a CPU-time timer expire, unless it blocks the signal.
+    /// Linux prefers that thread, and profilers depend on it.
+    fn cpu_timer_target(
+        &self,
+        clock: &GuestClock,
+        process: ProcessId,
+        alarm: SignalTimer,
+    ) -> Option<i32> {
+        let (Clock::Cpu(_) | Clock::UserCpu(_)) = alarm.clock else { return None };
+        let threads = self.threads_of(process);
+        let is_runnable = |thread: &&ThreadId| self.threads[**thread].status == ThreadStatus::Ready;
+        let last = self.last_threads.get(&process).filter(is_runnable);
+        let thread = last.or_else(|| threads.iter().find(|thread| clock.is_computing(**thread)))?;
+        let tid = self.threads[*thread].tid;
+        (tracee::blocked_signals(tid).ok()? >> (alarm.signal - 1) & 1 == 0).then_some(tid)
     }
 
     /// Drops timerfds that no process has open. `close` is not intercepted, so they would otherwise
@@ -201,11 +280,10 @@ impl<C> Scheduler<C> {
         self.check_pending_signals(processes, clock, process);
     }
 
-    pub(super) fn next_timer_ns(&self) -> Option<u64> {
+    pub(super) fn next_timer_ns(&self, clock: &GuestClock) -> Option<u64> {
         let timers = self.timers.fds.iter().map(|timer| timer.schedule);
         let alarms = self.timers.alarms.values().map(|alarm| alarm.schedule);
-        let due = timers.chain(alarms).filter_map(|schedule| schedule.due_ns);
-        due.min()
+        timers.chain(alarms).filter_map(|it| clock.deadline_ns(it.clock, it.due_ns?)).min()
     }
 }
 
@@ -215,9 +293,9 @@ mod tests {
 
     #[test]
     fn timer_counts_one_expiration_per_elapsed_interval() {
-        let mut once = TimerSchedule { due_ns: Some(10), interval_ns: 0 };
+        let mut once = TimerSchedule { clock: Clock::Monotonic, due_ns: Some(10), interval_ns: 0 };
         assert_eq!([9, 10, 99].map(|now_ns| once.take_expirations(now_ns)), [0, 1, 0]);
-        let mut often = TimerSchedule { due_ns: Some(10), interval_ns: 5 };
+        let mut often = TimerSchedule { clock: Clock::Monotonic, due_ns: Some(10), interval_ns: 5 };
         assert_eq!([9, 10, 26, 29].map(|now_ns| often.take_expirations(now_ns)), [0, 1, 3, 0]);
         assert_eq!(often.left_ns(29), 1);
     }

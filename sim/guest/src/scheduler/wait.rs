@@ -224,13 +224,13 @@ impl<C> Scheduler<C> {
     }
 
     /// Returns the next time at which [`Self::expire`] has work to do.
-    pub(crate) fn next_due_ns(&self) -> Option<u64> {
+    pub(crate) fn next_due_ns(&self, clock: &GuestClock) -> Option<u64> {
         let waits =
             self.live_threads.iter().filter_map(|thread| match self.threads[*thread].status {
                 ThreadStatus::Preempted(until_ns) => Some(until_ns),
                 _ => self.threads[*thread].wait.until_ns,
             });
-        waits.chain(self.next_timer_ns()).min()
+        waits.chain(self.next_timer_ns(clock)).min()
     }
 
     /// Returns whether an fd is ready, if the thread has just been woken by one or by its timeout.

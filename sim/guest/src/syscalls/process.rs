@@ -23,13 +23,12 @@ pub(super) fn deny_clone(sandbox: &mut Sandbox, _: ThreadId, _: &Syscall) -> Sys
 /// changed state yet.
 pub(super) fn wait(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> SyscallResult {
     let asked = with_wnohang(call.number, call.args);
-    if asked == call.args {
-        return SyscallResult::PassThrough;
-    }
+    let may_block = asked != call.args;
     sandbox.scheduler.modify_syscall(thread, |call| call.args = asked);
     SyscallResult::PassThroughThen(Box::new(move |sandbox, thread, result| {
-        let is_none = !sandbox.scheduler.has_found_child(thread, result);
-        is_none.then(|| ThreadWait {
+        let is_over =
+            sandbox.scheduler.finish_child_wait(&sandbox.processes, &sandbox.clock, thread, result);
+        (may_block && !is_over).then(|| ThreadWait {
             for_child: true,
             needs_restart: true,
             ..ThreadWait::default()

@@ -14,7 +14,9 @@ use super::changes::open_flags;
 use super::row;
 use crate::arch::SHARED_DIRTY_KIB;
 use crate::clock::S;
-use crate::machine::procfs::{self, ProcContents, ProcPath, ProcState};
+use crate::clock::cpu_time::CpuScope;
+use crate::machine::procfs::{self, ProcContents, ProcPath, ProcState, StatTimes};
+use crate::machine::sysfs;
 use crate::proc;
 use crate::processes::ThreadId;
 use crate::sandbox::{Sandbox, SyscallResult};
@@ -34,8 +36,9 @@ pub(super) fn open(sandbox: &Sandbox, thread: ThreadId, call: &Syscall) -> Optio
         };
         rustix::fs::statfs(directory).is_ok_and(|it| it.f_type == PROC_SUPER_MAGIC)
     };
-    let is_suspect =
-        names_procfs(&path) || sandbox.files.store().has_procfs_symlink.load(Ordering::Relaxed);
+    let is_suspect = names_procfs(&path)
+        || path.ends_with("cpu.stat")
+        || sandbox.files.store().has_procfs_symlink.load(Ordering::Relaxed);
     if !is_suspect && (path.starts_with('/') || !starts_in_procfs()) {
         return None;
     }
@@ -137,12 +140,15 @@ fn open_memfd(
 /// Returns what the guest must read from an fd, or `None` if it is not a file in /proc.
 fn contents_of_proc_fd(sandbox: &mut Sandbox, thread: ThreadId, fd: i32) -> Option<ProcContents> {
     let file = File::from(sandbox.dup_guest_fd(thread, fd)?);
+    let path = fs::read_link(format!("/proc/self/fd/{}", file.as_raw_fd())).ok()?;
+    if path.strip_prefix(sysfs::CGROUP_DIRECTORY) == Ok("cpu.stat".as_ref()) {
+        return Some((sysfs::cpu_stat(sandbox.clock.cpu_time(CpuScope::Sandbox)) + "\n").into());
+    }
     if rustix::fs::fstatfs(&file).ok()?.f_type != PROC_SUPER_MAGIC
         || !file.metadata().ok()?.is_file()
     {
         return None;
     }
-    let path = fs::read_link(format!("/proc/self/fd/{}", file.as_raw_fd())).ok()?;
     contents_of_proc_path(sandbox, thread, &path.to_string_lossy(), Some(&file))
 }
 
@@ -162,7 +168,28 @@ fn contents_of_proc_path(
             .out
             .report_nondeterminism(&format!("`{program}` read {path}, which is not simulated"));
     }
-    Some(contents)
+    Some(match (contents, stat_times(sandbox, path)) {
+        (ProcContents::Simulated(stat), Some(times)) => times.insert_into(&stat).into(),
+        (contents, _) => contents,
+    })
+}
+
+/// Returns the times for /proc/PID/stat or /proc/PID/task/TID/stat, or `None` for another path.
+fn stat_times(sandbox: &Sandbox, path: &str) -> Option<StatTimes> {
+    let ids = path.strip_prefix("/proc/")?.strip_suffix("/stat")?;
+    let (pid, tid) = ids.split_once("/task/").map_or((ids, None), |(pid, tid)| (pid, Some(tid)));
+    let process = sandbox.processes.with_inner_pid(pid.parse().ok()?)?;
+    let scope = match tid {
+        Some(tid) => {
+            CpuScope::Thread(sandbox.scheduler.with_inner_tid(process, tid.parse().ok()?)?)
+        }
+        None => CpuScope::Process(process),
+    };
+    Some(StatTimes {
+        own: sandbox.clock.cpu_time(scope),
+        children: sandbox.scheduler.children_cpu_time(process),
+        started_ns: sandbox.processes[process].started_ns,
+    })
 }
 
 fn proc_contents(
@@ -207,8 +234,9 @@ fn proc_contents(
             let boot_time_ns =
                 sandbox.clock.read_ns(libc::CLOCK_REALTIME).saturating_sub(sandbox.clock.now_ns);
             let (size, uptime_s) = (sandbox.config.limits.machine_size(), sandbox.clock.now_ns / S);
+            let cpu = sandbox.clock.cpu_time(CpuScope::Sandbox);
             return path
-                .contents(&ProcState { size, uptime_s, boot_time_s: boot_time_ns / S }, real);
+                .contents(&ProcState { size, cpu, uptime_s, boot_time_s: boot_time_ns / S }, real);
         }
     };
     text.into()

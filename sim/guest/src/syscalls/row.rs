@@ -98,7 +98,7 @@ pub(super) enum BufferLayout {
 pub(crate) enum Property {
     /// Restarted after a handler installed with `SA_RESTART` (signal(7)).
     Restarts,
-    /// Typical of busy-waiting. Any other syscall resets a thread's `idle_calls`.
+    /// Typical of busy-waiting. Consecutive such syscalls take increasing virtual time.
     Idle,
     /// Sleeps in the kernel while the buffer of a socket, pipe or terminal is full.
     BlocksWhenFull,

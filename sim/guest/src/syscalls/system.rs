@@ -69,9 +69,13 @@ pub(super) fn simulated_file_system(
 
 /// Reports constant values for `RLIMIT_NPROC` and `RLIMIT_SIGPENDING`, and ignores changes.
 pub(super) fn rlimit(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> SyscallResult {
-    let (resource, address) = match call.number {
-        libc::SYS_prlimit64 => (call.args[1], call.args[3]),
-        libc::SYS_getrlimit => (call.args[0], call.args[1]),
+    let resource = call.args[usize::from(call.number == libc::SYS_prlimit64)];
+    let address = match call.number {
+        _ if resource as u32 == libc::RLIMIT_CPU => {
+            return super::cpu_time::rlimit(sandbox, thread, call).into();
+        }
+        libc::SYS_prlimit64 => call.args[3],
+        libc::SYS_getrlimit => call.args[1],
         _ => return SyscallResult::Return(0),
     };
     let limit = match resource as u32 {

@@ -16,7 +16,8 @@ use super::rule::Action::{Allow, Fail, Intercept, Observe};
 use super::rule::Mode::{CodePatching, DiskFault, ProcessLimit, Sdk, SyncFd, UdpError};
 use super::rule::{ALWAYS, Condition, Rule, Test, has, is};
 use super::{
-    files, net, open, pass_through, process, sync, system, thread, time, timer, user, wait,
+    cpu_time, files, net, open, pass_through, process, sync, system, thread, time, timer, user,
+    wait,
 };
 use crate::arch;
 use crate::sandbox::Sandbox;
@@ -86,7 +87,7 @@ table! {
      33   _ dup2:                    KERNEL;
      34   _ pause:                   INTERCEPTED => process::suspend[];
      35 101 nanosleep:               INTERCEPTED => time::sleep[];
-     36 102 getitimer:               INTERCEPTED => timer::itimer[0];
+     36 102 getitimer:               INTERCEPTED.with(&[Idle]) => timer::itimer[0];
      37   _ alarm:                   INTERCEPTED => timer::itimer[0];
      38 103 setitimer:               INTERCEPTED => timer::itimer[0];
      39 172 getpid:                  KERNEL;
@@ -148,9 +149,9 @@ table! {
      95 166 umask:                   KERNEL;
      96 169 gettimeofday:            INTERCEPTED.with(&[Idle]) => time::gettimeofday[];
      97 163 getrlimit:               stops(&rlimit_rules(0)) => system::rlimit[0];
-     98 165 getrusage:               INTERCEPTED => time::getrusage[0];
+     98 165 getrusage:               INTERCEPTED.with(&[Idle]) => cpu_time::getrusage[0];
      99 179 sysinfo:                 INTERCEPTED => system::sysinfo[];
-    100 153 times:                   INTERCEPTED => time::times[];
+    100 153 times:                   INTERCEPTED.with(&[Idle]) => cpu_time::times[];
     101 117 ptrace:                  KERNEL.partial("Attaching fails with `EPERM`, because every guest is already traced.");
     102 174 getuid:                  INTERCEPTED => user::get[];
     103 116 syslog:                  DENIED;
@@ -209,7 +210,7 @@ table! {
     156   _ _sysctl:                 DENIED;
     157 167 prctl:                   KERNEL;
     158   _ arch_prctl:              KERNEL;
-    159 171 adjtimex:                KERNEL.partial(REAL_CLOCK);
+    159 171 adjtimex:                INTERCEPTED.with(&[Idle]) => time::adjtimex[];
     160 164 setrlimit:               stops(&rlimit_rules(0)) => system::rlimit[0];
     161  51 chroot:                  KERNEL;
     162  81 sync:                    INTERCEPTED.does(Sync(ALWAYS)) => sync::fsync[];
@@ -274,13 +275,13 @@ table! {
     221 223 fadvise64:               KERNEL;
     222 107 timer_create:            INTERCEPTED => timer::create[0];
     223 110 timer_settime:           INTERCEPTED => timer::settime[0 1];
-    224 108 timer_gettime:           INTERCEPTED => timer::settime[0];
-    225 109 timer_getoverrun:        INTERCEPTED => timer::settime[0];
+    224 108 timer_gettime:           INTERCEPTED.with(&[Idle]) => timer::settime[0];
+    225 109 timer_getoverrun:        INTERCEPTED.partial("Always returns 0.") => timer::settime[0];
     226 111 timer_delete:            INTERCEPTED => timer::settime[0];
     227 112 clock_settime:           DENIED;
     228 113 clock_gettime:           INTERCEPTED.with(&[Idle]) => time::clock_gettime[0];
-    229 114 clock_getres:            KERNEL.partial("Reports the resolution of the local machine's clock.");
-    230 115 clock_nanosleep:         INTERCEPTED => time::sleep[0 1];
+    229 114 clock_getres:            INTERCEPTED => time::clock_getres[0];
+    230 115 clock_nanosleep:         INTERCEPTED.partial("A sleep on a CPU-time clock is measured on the monotonic clock.") => time::sleep[0 1];
     231  94 exit_group:              INTERCEPTED.with(&[EndsStartup]) => Sandbox::exit_group[0];
     232   _ epoll_wait:              stops(FAST_PATH).with(&[Polls]) => wait::epoll[0 2 3];
     233  21 epoll_ctl:               KERNEL;
@@ -336,8 +337,8 @@ table! {
     283  85 timerfd_create:          INTERCEPTED => timer::timerfd_create[0 1];
     284   _ eventfd:                 KERNEL;
     285  47 fallocate:               KERNEL.does(Allocate).on(&[Fd(0)]);
-    286  86 timerfd_settime:         INTERCEPTED => timer::timerfd_settime[0 1];
-    287  87 timerfd_gettime:         INTERCEPTED => timer::timerfd_settime[0];
+    286  86 timerfd_settime:         INTERCEPTED.partial("`TFD_TIMER_CANCEL_ON_SET` has no effect.") => timer::timerfd_settime[0 1];
+    287  87 timerfd_gettime:         INTERCEPTED.with(&[Idle]) => timer::timerfd_settime[0];
     288 242 accept4:                 INTERCEPTED.with(&[Restarts]) => wait::read[0 3];
     289  74 signalfd4:               INTERCEPTED => process::signalfd[0 3];
     290  19 eventfd2:                KERNEL;
@@ -355,7 +356,7 @@ table! {
     302 261 prlimit64:               stops(&rlimit_rules(1)) => system::rlimit[0 1];
     303 264 name_to_handle_at:       KERNEL.partial(REAL_MOUNTS);
     304 265 open_by_handle_at:       DENIED;
-    305 266 clock_adjtime:           KERNEL.partial(REAL_CLOCK);
+    305 266 clock_adjtime:           INTERCEPTED.with(&[Idle]) => time::adjtimex[];
     306 267 syncfs:                  INTERCEPTED.does(Sync(ALWAYS)) => sync::fsync[0];
     307 269 sendmmsg:                INTERCEPTED.does(Send).on(&[Fd(0)]) => net::send[0 2 3];
     308 268 setns:                   DENIED;
@@ -522,13 +523,12 @@ const fn open_rules(flags: usize) -> [Rule; 5] {
 
 /// The kernel applies these limits to all processes of the local user.
 const fn rlimit_rules(resource: usize) -> [Rule; 1] {
-    [Intercept.when(is!(resource, RLIMIT_NPROC | RLIMIT_SIGPENDING))]
+    [Intercept.when(is!(resource, RLIMIT_CPU | RLIMIT_NPROC | RLIMIT_SIGPENDING))]
 }
 
 const AIO: &str = "Linux AIO is not simulated; configure the program to use synchronous I/O";
 const IO_URING: &str = "io_uring is not simulated, and Docker denies it by default; if the program needs it, configure another I/O backend";
 const REAL_TIMEOUT: &str = "The timeout runs in wall-clock time, while virtual time continues.";
-const REAL_CLOCK: &str = "Reports the time and the state of the local machine's clock.";
 const REAL_IPC_TIMES: &str = "The timestamps of `IPC_STAT` are wall-clock times.";
 const NO_SCHEDULING_EFFECT: &str = "Has no effect on the simulated schedule.";
 const NO_DISK_FAULTS: &str = "Disk faults do not affect it, unless it is a synchronous write.";

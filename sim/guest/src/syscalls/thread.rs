@@ -11,11 +11,8 @@ use crate::tracee::Syscall;
 
 /// Ends the thread's time slice. Repeated yields indicate busy-waiting, so they advance the clock
 /// by growing steps.
-pub(super) fn sched_yield(sandbox: &mut Sandbox, thread: ThreadId, _: &Syscall) -> SyscallResult {
-    let yields = &mut sandbox.scheduler[thread].idle_calls;
-    *yields += 1;
-    let ns = 1_000 << (*yields / 64).min(10);
-    sandbox.clock.advance(ns);
+pub(super) fn sched_yield(sandbox: &mut Sandbox, _: ThreadId, _: &Syscall) -> SyscallResult {
+    sandbox.clock.charge_yield();
     sandbox.scheduler.end_time_slice();
     SyscallResult::Return(0)
 }

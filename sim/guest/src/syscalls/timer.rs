@@ -1,85 +1,88 @@
 //! Syscalls for interval timers, POSIX timers and timerfd.
 
-use super::time::ns;
-use crate::clock::S;
+use super::memory::GuestMemory;
+use super::time::{ns, timer_clock, write_optional};
+use crate::clock::cpu_time::CpuScope;
+use crate::clock::{Clock, GuestClock, S};
 use crate::processes::ThreadId;
 use crate::sandbox::{HandlerResult, Sandbox, SyscallResult, fail};
-use crate::scheduler::timer::{ITIMER, SignalTimer, TimerSchedule};
+use crate::scheduler::timer::{SignalTimer, TimerId, TimerSchedule};
 use crate::sysno;
-use crate::tracee::{self, Syscall};
+use crate::tracee::Syscall;
 
-/// Handles `alarm`, `setitimer` and `getitimer` for `ITIMER_REAL`. The CPU-time timers never fire.
-pub(super) fn itimer(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> SyscallResult {
-    let (tid, process) = (sandbox.scheduler[thread].tid, sandbox.scheduler[thread].process);
-    let is_alarm = call.number == sysno::SYS_alarm;
-    let is_read = call.number == libc::SYS_getitimer;
-    let place = call.args[if is_read { 1 } else { 2 }];
-    if !is_alarm && call.int(0) != libc::ITIMER_REAL {
-        tracee::write_words(tid, place, &[0; 4]);
-        return SyscallResult::Return(0);
-    }
-    let now_ns = sandbox.clock.now_ns;
-    let alarm = sandbox.scheduler.timers().alarm((process, ITIMER));
-    let old = alarm.map(|alarm| alarm.schedule).unwrap_or_default();
-    let left_ns = old.left_ns(now_ns);
-    // The two buffers may alias, so read the new value before writing the old one.
-    let [interval_s, interval_us, wait_s, wait_us] =
-        if is_alarm { [0, 0, call.args[0], 0] } else { tracee::read_words(tid, call.args[1]) };
-    if !is_alarm {
-        let times = [old.interval_ns, left_ns].map(|ns| [ns / S, ns % S / 1_000]);
-        tracee::write_words(tid, place, times.as_flattened());
-        if is_read {
-            return SyscallResult::Return(0);
-        }
-    }
-    let wait_ns = ns([wait_s, wait_us], 1_000);
-    let alarm = SignalTimer {
-        schedule: TimerSchedule {
-            due_ns: (wait_ns > 0).then_some(now_ns.saturating_add(wait_ns)),
-            interval_ns: ns([interval_s, interval_us], 1_000),
-        },
-        signal: libc::SIGALRM,
-        ..SignalTimer::default()
-    };
-    sandbox.scheduler.timers().set_alarm((process, ITIMER), alarm);
-    SyscallResult::Return(if is_alarm {
-        // Round to seconds, but never down to zero.
-        ((left_ns + S / 2) / S).max((left_ns > 0).into()) as i64
-    } else {
-        0
-    })
+const SIGNAL_MAX: i32 = 64;
+
+/// The contents of a `struct itimerspec` or a `struct itimerval`.
+#[derive(Clone, Copy, Default)]
+struct Setting {
+    interval_ns: u64,
+    value_ns: u64,
 }
 
-/// Writes a timer's current setting to the guest. Returns the new schedule if the syscall sets one.
-fn swap_schedule(
-    sandbox: &Sandbox,
-    thread: ThreadId,
-    call: &Syscall,
-    (old, is_set): (TimerSchedule, bool),
-) -> Option<TimerSchedule> {
-    let tid = sandbox.scheduler[thread].tid;
-    let now_ns = sandbox.clock.now_ns;
-    let place = call.args[if is_set { 3 } else { 1 }];
-    // The two buffers may alias, so read the new value before writing the old one.
-    let new = is_set.then(|| tracee::read_words(tid, call.args[2]));
-    let times = [old.interval_ns, old.left_ns(now_ns)].map(|ns| [ns / S, ns % S]);
-    tracee::write_words(tid, place, times.as_flattened());
-    let [interval_s, interval_ns, value_s, value_ns] = new?;
-    let value_ns = ns([value_s, value_ns], 1);
-    // Infer the clock from the magnitude: realtime values are far larger than monotonic ones.
-    let calendar_ns = sandbox.clock.read_ns(libc::CLOCK_REALTIME);
-    let from_ns = if call.int(1) & libc::TIMER_ABSTIME == 0 {
-        0
-    } else if value_ns > calendar_ns / 2 {
-        calendar_ns
-    } else {
-        now_ns
+impl Setting {
+    fn of(schedule: TimerSchedule, clock: &GuestClock) -> Self {
+        let value_ns = schedule.left_ns(clock.time_ns(schedule.clock));
+        Self { interval_ns: schedule.interval_ns, value_ns }
+    }
+
+    /// Reads a setting whose fractions are in units of `unit_ns`.
+    fn read(memory: GuestMemory, address: u64, unit_ns: u64) -> Result<Self, SyscallResult> {
+        let [interval_s, interval_rest, value_s, value_rest] = memory.read_words(address)?;
+        if ((interval_s | value_s) as i64) < 0 || interval_rest.max(value_rest) >= S / unit_ns {
+            return Err(fail(libc::EINVAL));
+        }
+        let interval_ns = ns([interval_s, interval_rest], unit_ns);
+        Ok(Self { interval_ns, value_ns: ns([value_s, value_rest], unit_ns) })
+    }
+
+    fn words(self, unit_ns: u64) -> [u64; 4] {
+        let value_ns = if self.value_ns == 0 { 0 } else { self.value_ns.max(unit_ns) };
+        [self.interval_ns / S, self.interval_ns % S / unit_ns, value_ns / S, value_ns % S / unit_ns]
+    }
+
+    fn schedule(self, time: &GuestClock, clock: Clock, is_absolute: bool) -> TimerSchedule {
+        // Changes to the realtime clock do not affect relative timers.
+        let clock = if clock == Clock::Realtime && !is_absolute { Clock::Monotonic } else { clock };
+        let start_ns = if is_absolute { 0 } else { time.time_ns(clock) };
+        let due_ns = (self.value_ns > 0).then_some(start_ns.saturating_add(self.value_ns));
+        TimerSchedule { clock, due_ns, interval_ns: self.interval_ns }
+    }
+}
+
+/// Handles `alarm`, `setitimer` and `getitimer`.
+pub(super) fn itimer(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> HandlerResult {
+    let (memory, process) = (GuestMemory::of(sandbox, thread), sandbox.scheduler[thread].process);
+    let is_alarm = call.number == sysno::SYS_alarm;
+    let which = if is_alarm { libc::ITIMER_REAL } else { call.int(0) };
+    let (clock, signal) = match which {
+        libc::ITIMER_REAL => (Clock::Monotonic, libc::SIGALRM),
+        libc::ITIMER_VIRTUAL => (Clock::UserCpu(CpuScope::Process(process)), libc::SIGVTALRM),
+        libc::ITIMER_PROF => (Clock::Cpu(CpuScope::Process(process)), libc::SIGPROF),
+        _ => return Err(fail(libc::EINVAL)),
     };
-    let wait_ns = value_ns.saturating_sub(from_ns);
-    Some(TimerSchedule {
-        due_ns: (value_ns > 0).then_some(now_ns.saturating_add(wait_ns)),
-        interval_ns: ns([interval_s, interval_ns], 1),
-    })
+    let id = (process, TimerId::Interval(which));
+    let old = sandbox.scheduler.timers().alarm(id).unwrap_or_default();
+    let old = Setting::of(old.schedule, &sandbox.clock);
+    if call.number == libc::SYS_getitimer {
+        sandbox.clock.charge_syscall_read();
+        memory.write_words(call.args[1], &old.words(1_000))?;
+        return Ok(SyscallResult::Return(0));
+    }
+    let new = match call.args[1] {
+        _ if is_alarm => Setting { interval_ns: 0, value_ns: u64::from(call.args[0] as u32) * S },
+        0 => Setting::default(),
+        address => Setting::read(memory, address, 1_000)?,
+    };
+    let schedule = new.schedule(&sandbox.clock, clock, false);
+    let alarm = SignalTimer { clock, schedule, signal, ..SignalTimer::default() };
+    sandbox.scheduler.timers().set_alarm(id, alarm);
+    if is_alarm {
+        // Round to seconds, but never down to zero.
+        let left_s = (old.value_ns.saturating_add(S / 2) / S).max((old.value_ns > 0).into());
+        return Ok(SyscallResult::Return(left_s as i64));
+    }
+    write_optional(memory, call.args[2], &old.words(1_000))?;
+    Ok(SyscallResult::Return(0))
 }
 
 /// Emulates a timerfd with an eventfd that we write to on expiry.
@@ -87,8 +90,15 @@ pub(super) fn timerfd_create(
     sandbox: &mut Sandbox,
     thread: ThreadId,
     call: &Syscall,
-) -> SyscallResult {
-    let flags = call.args[1];
+) -> HandlerResult {
+    let clock = match call.int(0) {
+        _ if call.int(1) & !(libc::TFD_CLOEXEC | libc::TFD_NONBLOCK) != 0 => Err(libc::EINVAL),
+        libc::CLOCK_MONOTONIC | libc::CLOCK_BOOTTIME => Ok(Clock::Monotonic),
+        libc::CLOCK_REALTIME => Ok(Clock::Realtime),
+        libc::CLOCK_REALTIME_ALARM | libc::CLOCK_BOOTTIME_ALARM => Err(libc::EPERM),
+        _ => Err(libc::EINVAL),
+    };
+    let (clock, flags) = (clock.map_err(fail)?, call.args[1]);
     sandbox
         .scheduler
         .modify_syscall(thread, |call| *call = Syscall::new(libc::SYS_eventfd2, [0, flags]));
@@ -97,76 +107,95 @@ pub(super) fn timerfd_create(
     if count >= 16 && count.is_power_of_two() {
         sandbox.scheduler.forget_closed_timers(&sandbox.processes);
     }
-    SyscallResult::PassThroughThen(Box::new(|sandbox, thread, result| {
+    Ok(SyscallResult::PassThroughThen(Box::new(move |sandbox, thread, result| {
         let process = &sandbox.processes[sandbox.scheduler[thread].process];
-        sandbox.scheduler.timers().add_timerfd(process, result as i32)?;
+        sandbox.scheduler.timers().add_timerfd(process, result as i32, clock)?;
         None
-    }))
+    })))
 }
 
+/// Handles `timerfd_settime` and `timerfd_gettime`.
 pub(super) fn timerfd_settime(
     sandbox: &mut Sandbox,
     thread: ThreadId,
     call: &Syscall,
 ) -> HandlerResult {
-    let pid = sandbox.process(thread).pid;
-    let index = sandbox.scheduler.timers().find_timerfd(pid, call.int(0));
-    let index = index.ok_or_else(|| fail(libc::EINVAL))?;
-    let is_set = call.number == libc::SYS_timerfd_settime;
-    let old = sandbox.scheduler.timers().timerfd_schedule(index);
-    if let Some(new) = swap_schedule(sandbox, thread, call, (old, is_set)) {
-        sandbox.scheduler.timers().set_timerfd(index, new);
+    let (memory, pid) = (GuestMemory::of(sandbox, thread), sandbox.process(thread).pid);
+    let Some(index) = sandbox.scheduler.timers().find_timerfd(pid, call.int(0)) else {
+        let is_open = sandbox.dup_guest_fd(thread, call.int(0)).is_some();
+        return Err(fail(if is_open { libc::EINVAL } else { libc::EBADF }));
+    };
+    let (clock, old) = sandbox.scheduler.timers().timerfd(index);
+    let old = Setting::of(old, &sandbox.clock).words(1);
+    if call.number == libc::SYS_timerfd_gettime {
+        sandbox.clock.charge_syscall_read();
+        memory.write_words(call.args[1], &old)?;
+        return Ok(SyscallResult::Return(0));
     }
+    let new = Setting::read(memory, call.args[2], 1)?;
+    if call.int(1) & !(libc::TFD_TIMER_ABSTIME | libc::TFD_TIMER_CANCEL_ON_SET) != 0 {
+        return Err(fail(libc::EINVAL));
+    }
+    let schedule = new.schedule(&sandbox.clock, clock, call.int(1) & libc::TFD_TIMER_ABSTIME != 0);
+    sandbox.scheduler.timers().set_timerfd(index, schedule);
+    write_optional(memory, call.args[3], &old)?;
     Ok(SyscallResult::Return(0))
 }
 
-/// Handles `timer_create`. Timers on CPU-time clocks never fire.
+/// Handles `timer_create`.
 pub(super) fn create(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> HandlerResult {
-    let (tid, process) = (sandbox.scheduler[thread].tid, sandbox.scheduler[thread].process);
-    let number =
-        (0..i32::MAX).find(|number| sandbox.scheduler.timers().alarm((process, *number)).is_none());
-    let number = number.ok_or_else(|| fail(libc::EAGAIN))?;
-    let mut alarm =
-        SignalTimer { signal: libc::SIGALRM, value: number as u64, ..SignalTimer::default() };
+    let (memory, process) = (GuestMemory::of(sandbox, thread), sandbox.scheduler[thread].process);
+    let clock = timer_clock(sandbox, thread, call.int(0))?;
+    let timers = sandbox.scheduler.timers();
+    let number = (0..i32::MAX).find(|it| timers.alarm((process, TimerId::Posix(*it))).is_none());
+    let number = number.ok_or(fail(libc::EAGAIN))?;
+    let mut alarm = SignalTimer {
+        clock,
+        signal: libc::SIGALRM,
+        value: number as u64,
+        ..SignalTimer::default()
+    };
     if call.args[1] != 0 {
         // struct sigevent: value, signal number, notification method, and an optional tid.
-        let [value, how, target] = tracee::read_words(tid, call.args[1]);
-        alarm.value = value;
-        alarm.signal = how as i32;
+        let [value, how, target] = memory.read_words(call.args[1])?;
+        (alarm.value, alarm.signal) = (value, how as i32);
         match (how >> 32) as i32 {
-            libc::SIGEV_SIGNAL => {}
+            libc::SIGEV_NONE => alarm.signal = 0,
+            _ if !(1..=SIGNAL_MAX).contains(&alarm.signal) => return Err(fail(libc::EINVAL)),
+            libc::SIGEV_SIGNAL | libc::SIGEV_THREAD => {}
             libc::SIGEV_THREAD_ID => {
-                let thread = sandbox.scheduler.outer_tid(process, target as i32);
-                alarm.thread = Some(thread.ok_or_else(|| fail(libc::EINVAL))?);
+                let tid = sandbox.scheduler.outer_tid(process, target as i32);
+                alarm.thread = Some(tid.ok_or(fail(libc::EINVAL))?);
             }
-            _ => alarm.signal = 0,
+            _ => return Err(fail(libc::EINVAL)),
         }
     }
-    if let libc::CLOCK_PROCESS_CPUTIME_ID | libc::CLOCK_THREAD_CPUTIME_ID = call.int(0) {
-        alarm.signal = 0;
-    }
-    sandbox.scheduler.timers().set_alarm((process, number), alarm);
-    tracee::write(tid, call.args[2], &number.to_ne_bytes());
+    memory.write(call.args[2], &number.to_ne_bytes())?;
+    sandbox.scheduler.timers().set_alarm((process, TimerId::Posix(number)), alarm);
     Ok(SyscallResult::Return(0))
 }
 
-/// Handles `timer_settime`, `timer_gettime`, `timer_delete` and `timer_getoverrun`. No signal is
-/// ever skipped, so the overrun count is 0.
-pub(super) fn settime(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> SyscallResult {
-    let name = (sandbox.scheduler[thread].process, call.int(0));
-    let Some(alarm) = sandbox.scheduler.timers().alarm(name).filter(|_| name.1 != ITIMER) else {
-        return fail(libc::EINVAL);
-    };
+/// Handles `timer_settime`, `timer_gettime`, `timer_delete` and `timer_getoverrun`.
+pub(super) fn settime(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> HandlerResult {
+    let memory = GuestMemory::of(sandbox, thread);
+    let id = (sandbox.scheduler[thread].process, TimerId::Posix(call.int(0)));
+    let alarm = sandbox.scheduler.timers().alarm(id).ok_or(fail(libc::EINVAL))?;
+    let old = Setting::of(alarm.schedule, &sandbox.clock).words(1);
     match call.number {
         libc::SYS_timer_getoverrun => {}
-        libc::SYS_timer_delete => sandbox.scheduler.timers().remove_alarm(name),
-        number => {
-            let is_set = number == libc::SYS_timer_settime;
-            let new = swap_schedule(sandbox, thread, call, (alarm.schedule, is_set));
-            if let Some(schedule) = new {
-                sandbox.scheduler.timers().set_alarm(name, SignalTimer { schedule, ..alarm });
-            }
+        libc::SYS_timer_delete => sandbox.scheduler.timers().remove_alarm(id),
+        libc::SYS_timer_gettime => {
+            sandbox.clock.charge_syscall_read();
+            memory.write_words(call.args[1], &old)?;
+        }
+        _ if call.args[2] == 0 => return Err(fail(libc::EINVAL)),
+        _ => {
+            let (new, flags) = (Setting::read(memory, call.args[2], 1)?, call.int(1));
+            let schedule =
+                new.schedule(&sandbox.clock, alarm.clock, flags & libc::TIMER_ABSTIME != 0);
+            sandbox.scheduler.timers().set_alarm(id, SignalTimer { schedule, ..alarm });
+            write_optional(memory, call.args[3], &old)?;
         }
     }
-    SyscallResult::Return(0)
+    Ok(SyscallResult::Return(0))
 }

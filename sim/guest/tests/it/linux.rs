@@ -95,6 +95,13 @@ fn busy_wait_that_writes_memory_is_preempted_deterministically() {
 }
 
 #[test]
+fn cpu_time_and_timers_match_linux() {
+    if has("cc") {
+        assert_matches_linux(&[&compile("linux/cpu_time.c", "cpu_time")], "cpu_time.txt");
+    }
+}
+
+#[test]
 fn reads_without_a_ptrace_stop_match_linux() {
     if is_architecture("x86_64") && has("cc") {
         assert_matches_linux(&[&compile("linux/fast_reads.c", "fast_reads")], "fast_reads.txt");

@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::process::Command;
 
-use crate::harness::{GuestHost, has, run_twice};
+use crate::harness::{GuestHost, compile, has, run_twice};
 
 /// Returns the number after `name` in the log.
 fn logged(lines: &[String], name: &str) -> u64 {
@@ -26,6 +26,21 @@ fn timeouts_take_their_duration_plus_the_timer_slack() {
     assert!((2_000..3_500).contains(&logged(&lines, "timerfd")), "{lines:#?}");
     assert!((105_000..107_000).contains(&logged(&lines, "poll")), "{lines:#?}");
     assert!((15_005_000..15_007_000).contains(&logged(&lines, "long")), "{lines:#?}");
+}
+
+#[test]
+fn calibration_loops_end_and_other_clock_reads_stay_cheap() {
+    if !has("cc") {
+        return;
+    }
+    let lines = run_twice(&[], &[GuestHost("one", &[&compile("calibration.c", "calibration")])]);
+    for (threshold_us, reads) in [(1, 12), (10, 20), (100, 26), (1_000, 32)] {
+        for clock in ["clock", "counter"] {
+            assert!(logged(&lines, &format!("{clock}_{threshold_us}")) <= reads, "{lines:#?}");
+        }
+    }
+    assert!(logged(&lines, "request_us") < 150, "{lines:#?}");
+    assert!(logged(&lines, "busy_wait") < 70_000, "{lines:#?}");
 }
 
 #[test]

@@ -10,6 +10,14 @@ use super::guest_code::guest_code;
 /// The offset of the data. It need not be at a page boundary.
 pub const DATA_OFFSET: usize = 4096;
 pub const SIZE_BYTES: usize = 2 * DATA_OFFSET;
+/// The offset of the unused rest of the pages.
+pub const UNUSED_OFFSET: usize = DATA_OFFSET + STEPS_OFFSET + 4 * READS_PER_STOP;
+/// Number of vDSO clock reads after which a guest must make a real syscall, so that polling the
+/// clock cannot stall the simulation.
+pub const READS_PER_STOP: usize = 64;
+
+/// The offset of the steps within the data.
+const STEPS_OFFSET: usize = 64;
 
 /// A pointer to the data in our mapping. Guests write to it too, so it is accessed only with
 /// volatile operations.
@@ -33,11 +41,14 @@ impl ClockPages {
         }
     }
 
-    /// Stores the monotonic time (ns), the number of clock reads allowed before a real syscall, and
-    /// the realtime offset (ns).
-    pub fn store(&mut self, words: [u64; 3]) {
+    /// Stores the monotonic time, the realtime offset, and the step of each of the next reads.
+    pub fn store(&mut self, now_ns: u64, offset_ns: u64, mut steps_ns: [u32; READS_PER_STOP]) {
+        steps_ns.reverse();
         // SAFETY: we own the mapping, and the data is aligned.
-        unsafe { self.0.cast::<[u64; 3]>().write_volatile(words) };
+        unsafe {
+            self.0.cast::<[u64; 3]>().write_volatile([now_ns, READS_PER_STOP as u64, offset_ns]);
+            self.0.byte_add(STEPS_OFFSET).cast::<[u32; READS_PER_STOP]>().write_volatile(steps_ns);
+        }
     }
 
     /// Stores the number of socket reads and of polls that are allowed without a ptrace stop.
@@ -52,9 +63,11 @@ impl ClockPages {
         unsafe { self.0.cast::<u64>().add(4).read_volatile() }
     }
 
-    pub fn load_now_ns(&self) -> u64 {
+    /// Returns the monotonic time, and the number of clock reads since [`Self::store`].
+    pub fn load(&self) -> (u64, u64) {
         // SAFETY: we own the mapping, and the data is aligned.
-        unsafe { self.0.cast::<u64>().read_volatile() }
+        let [now_ns, left] = unsafe { self.0.cast::<[u64; 2]>().read_volatile() };
+        (now_ns, (READS_PER_STOP as u64).saturating_sub((left as i64).max(0) as u64))
     }
 }
 

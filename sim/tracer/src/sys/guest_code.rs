@@ -2,7 +2,8 @@
 //!
 //! Its data is at [`DATA_OFFSET`](super::clock_page::DATA_OFFSET) from its start: the monotonic time
 //! (ns), the remaining clock reads, the realtime offset (ns), and the remaining socket reads and
-//! polls of the fast path. The code never changes, so instruction caches need no maintenance.
+//! polls of the fast path. The step of each clock read follows at offset 64, indexed by the number of
+//! reads that remain after it. The code never changes, so instruction caches need no maintenance.
 
 use super::arch::vdso_functions;
 

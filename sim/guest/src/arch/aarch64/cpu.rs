@@ -30,12 +30,16 @@ pub(crate) fn patch_code(_tid: i32, _file: &File, _addresses: Range<u64>, _offse
 
 /// Emulates the instruction that raised SIGSEGV. Returns false if the signal has another cause.
 /// Calls `restore_handler` if the instruction may run while SIGSEGV is blocked.
-pub(crate) fn emulate_instruction(tid: i32, now_ns: u64, restore_handler: impl FnOnce()) -> bool {
+pub(crate) fn emulate_instruction(
+    tid: i32,
+    read_counter: impl FnOnce() -> u64,
+    restore_handler: impl FnOnce(),
+) -> bool {
     let Ok(mut at) = tracee::registers(tid) else { return false };
     let instruction = instruction_at(tid, at.pc);
     let value = match instruction & !31 {
         CNTFRQ_EL0 => S,
-        CNTVCT_EL0 | CNTVCTSS_EL0 => now_ns,
+        CNTVCT_EL0 | CNTVCTSS_EL0 => read_counter(),
         _ => return false,
     };
     at.set_operand(instruction, value);

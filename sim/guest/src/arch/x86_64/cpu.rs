@@ -70,13 +70,20 @@ pub(crate) fn patch_code(tid: i32, file: &File, addresses: Range<u64>, offset: u
 
 /// Emulates the instruction that raised SIGSEGV. Returns false if the signal has another cause.
 /// Calls `restore_handler` if the instruction may run while SIGSEGV is blocked.
-pub(crate) fn emulate_instruction(tid: i32, now_ns: u64, restore_handler: impl FnOnce()) -> bool {
+pub(crate) fn emulate_instruction(
+    tid: i32,
+    read_counter: impl FnOnce() -> u64,
+    restore_handler: impl FnOnce(),
+) -> bool {
     let Ok(mut at) = tracee::registers(tid) else { return false };
-    let counter = (now_ns & 0xffff_ffff, now_ns >> 32);
+    let counter = || {
+        let ns = read_counter();
+        (ns & 0xffff_ffff, ns >> 32)
+    };
     match tracee::read(tid, at.rip, 3)[..] {
-        [0x0f, 0x31, ..] => (at.rip, (at.rax, at.rdx)) = (at.rip + 2, counter),
+        [0x0f, 0x31, ..] => (at.rip, (at.rax, at.rdx)) = (at.rip + 2, counter()),
         // `rdtscp` also returns the CPU number.
-        [0x0f, 0x01, 0xf9] => (at.rip, (at.rax, at.rdx), at.rcx) = (at.rip + 3, counter, 0),
+        [0x0f, 0x01, 0xf9] => (at.rip, (at.rax, at.rdx), at.rcx) = (at.rip + 3, counter(), 0),
         [0x0f, CPUID | PATCHED_CPUID, ..] => {
             let result = SimulatedCpu::get().cpuid(at.rax as u32, at.rcx as u32);
             [at.rax, at.rbx, at.rcx, at.rdx] = result.map(u64::from);

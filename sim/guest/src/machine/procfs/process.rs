@@ -1,9 +1,31 @@
-//! The files in /proc/PID, with zero CPU time and constant memory usage.
+//! The files in /proc/PID, with constant memory usage.
 
 use super::ProcContents;
+use crate::clock::cpu_time::{CpuTime, TICK_NS};
 use crate::machine::arch::auxv_value;
 use crate::machine::kernel::PENDING_SIGNALS_MAX;
 use crate::machine::sysfs::CGROUP_DIRECTORY;
+
+/// The times in proc_pid_stat(5).
+pub(crate) struct StatTimes {
+    pub(crate) own: CpuTime,
+    pub(crate) children: CpuTime,
+    pub(crate) started_ns: u64,
+}
+
+impl StatTimes {
+    pub(crate) fn insert_into(&self, stat: &[u8]) -> String {
+        let stat = String::from_utf8_lossy(stat);
+        let Some((name, fields)) = stat.rsplit_once(") ") else { return stat.into_owned() };
+        let ticks = [self.own.ticks(), self.children.ticks()];
+        let fields = fields.split(' ').zip(3..).map(|(field, number)| match number {
+            14..=17 => ticks.as_flattened()[number - 14].to_string(),
+            22 => (self.started_ns / TICK_NS).to_string(),
+            _ => field.to_owned(),
+        });
+        format!("{name}) {}", fields.collect::<Vec<_>>().join(" "))
+    }
+}
 
 /// Returns /proc/PID/mountinfo without the real ids, sources and options. `device` maps the major
 /// and minor number of a real device to the minor number that guests see.

@@ -23,6 +23,7 @@ pub fn jump_to(target: u64) -> Vec<u8> {
 pub(crate) fn vdso_functions() -> Vec<(&'static CStr, *const u8)> {
     vec![
         (c"__kernel_clock_gettime", &raw const squall_guest_clock_gettime),
+        (c"__kernel_clock_getres", &raw const squall_guest_clock_getres),
         (c"__kernel_gettimeofday", &raw const squall_guest_gettimeofday),
         (c"__kernel_getrandom", &raw const squall_guest_getrandom),
     ]
@@ -30,6 +31,7 @@ pub(crate) fn vdso_functions() -> Vec<(&'static CStr, *const u8)> {
 
 unsafe extern "C" {
     static squall_guest_clock_gettime: u8;
+    static squall_guest_clock_getres: u8;
     static squall_guest_gettimeofday: u8;
     static squall_guest_getrandom: u8;
 }

@@ -1,6 +1,7 @@
 // The code that is mapped into every guest. See `sys/guest_code.rs`.
 .globl squall_guest_code, squall_guest_code_end, squall_guest_syscall, squall_guest_mprotect_loop
 .globl squall_guest_clock_gettime, squall_guest_gettimeofday, squall_guest_getrandom
+.globl squall_guest_clock_getres
 .p2align 2
 squall_guest_code:
 .Lsquall_code:
@@ -13,7 +14,9 @@ squall_guest_code:
     subs x10, x10, #1
     str x10, [x9, #8]
     b.mi \exhausted
-    add x11, x11, #50
+    add x10, x9, x10, lsl #2
+    ldr w10, [x10, #64]             // the step of this read
+    add x11, x11, x10
     str x11, [x9]
     cbz x12, 9f
     ldr x10, [x9, #16]
@@ -52,6 +55,11 @@ squall_guest_gettimeofday:
     mov x0, #0
     ret
 3:  mov x8, #169                    // gettimeofday
+    svc #0
+    ret
+
+squall_guest_clock_getres:
+    mov x8, #114                    // clock_getres
     svc #0
     ret
 

@@ -21,6 +21,7 @@ pub fn fast_syscall_offset() -> u64 {
 pub(crate) fn vdso_functions() -> Vec<(&'static CStr, *const u8)> {
     vec![
         (c"__vdso_clock_gettime", &raw const squall_guest_clock_gettime),
+        (c"__vdso_clock_getres", &raw const squall_guest_clock_getres),
         (c"__vdso_gettimeofday", &raw const squall_guest_gettimeofday),
         (c"__vdso_time", &raw const squall_guest_time),
         (c"__vdso_getcpu", &raw const squall_guest_getcpu),
@@ -30,6 +31,7 @@ pub(crate) fn vdso_functions() -> Vec<(&'static CStr, *const u8)> {
 
 unsafe extern "C" {
     static squall_guest_clock_gettime: u8;
+    static squall_guest_clock_getres: u8;
     static squall_guest_gettimeofday: u8;
     static squall_guest_time: u8;
     static squall_guest_getcpu: u8;

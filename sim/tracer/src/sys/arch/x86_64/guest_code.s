@@ -1,13 +1,14 @@
 // The code that is mapped into every guest. See `sys/guest_code.rs`.
 .globl squall_guest_code, squall_guest_code_end, squall_guest_syscall, squall_guest_mprotect_loop
 .globl squall_guest_clock_gettime, squall_guest_gettimeofday, squall_guest_time
-.globl squall_guest_getcpu, squall_guest_getrandom
+.globl squall_guest_clock_getres, squall_guest_getcpu, squall_guest_getrandom
 squall_guest_code:
 2:  lea r11, [rip + squall_guest_code + 4096]
     dec qword ptr [r11 + 8]
     js 3f
-    mov rax, [r11]
-    add rax, 50
+    mov rax, [r11 + 8]
+    mov eax, [r11 + 4 * rax + 64]   // the step of this read
+    add rax, [r11]
     mov [r11], rax
     test r10, r10
     jz 12f
@@ -70,6 +71,10 @@ squall_guest_time:
     mov [rdi], rax
 9:  ret
 8:  mov eax, 201
+    syscall
+    ret
+squall_guest_clock_getres:
+    mov eax, 229
     syscall
     ret
 squall_guest_getcpu:
