@@ -138,11 +138,12 @@ impl TreeTracker {
     }
 
     /// Simulates a power loss, and reverts the changes that do not survive it. `scratch` is an
-    /// empty directory outside the tree, on the same file system.
+    /// empty directory outside the tree, on the same file system. Returns the original and the new
+    /// inode number of each removed file that was recreated.
     ///
     /// # Errors
     /// Fails if the tree cannot be modified.
-    pub fn lose_power(mut self, now_ns: u64, scratch: &Path) -> io::Result<()> {
+    pub fn lose_power(mut self, now_ns: u64, scratch: &Path) -> io::Result<Vec<(u64, u64)>> {
         self.confirm_operation();
         self.pending.advance(now_ns);
         let outcome = self.pending.lose_power(&mut self.random);
@@ -151,7 +152,8 @@ impl TreeTracker {
         }
         let scratch = Inode::open_root(scratch)?;
         let mut restorer = TreeRestorer { root: self.root, scratch, copies: BTreeMap::new() };
-        outcome.operations.iter().try_for_each(|entries| restorer.revert(entries))
+        outcome.operations.iter().try_for_each(|entries| restorer.revert(entries))?;
+        Ok(restorer.copies.iter().map(|(original, copy)| (*original, copy.id())).collect())
     }
 
     fn try_record(&mut self, change: TreeChange) -> io::Result<()> {
