@@ -1,15 +1,19 @@
 //! The setup work that is done once for all sandboxes of a run.
 
+use std::sync::Arc;
+
 use squall_host::Mutex;
 
 use crate::rootfs::LayerCache;
 use crate::spawn::{ProcessNamespaces, SpawnError, SpawnPlan, Spawner};
+use crate::timestamps::watcher::WriteWatcher;
 
 /// State that makes every sandbox after the first cheaper to start. Guests cannot observe it. Use
 /// one for each run, because it assumes that the local machine's files and mounts do not change.
 #[derive(Default)]
 pub struct SandboxCache {
     pub(crate) layers: LayerCache,
+    pub(crate) writes: Arc<Mutex<WriteWatcher>>,
     spawner: Mutex<Option<Spawner>>,
 }
 

@@ -12,7 +12,6 @@
 //! | `failpoint` | observing events, and blocking threads at failpoints |
 //! | `log_write` | log lines that precede a declared computation |
 //! | `mmap` | syscalls that map code or create shared memory |
-//! | `read_write_open` | `O_RDWR` opens of files in /proc |
 //! | `exec`, `command` | additional processes, as with `docker exec` |
 
 mod classify;
@@ -22,7 +21,6 @@ mod failpoint;
 mod fifo;
 mod log_write;
 mod mmap;
-mod read_write_open;
 mod sleep;
 pub(crate) mod start;
 mod step;
@@ -68,12 +66,14 @@ pub(crate) fn uncharged_cpu_time(sandbox: &Sandbox) -> Duration {
     sandbox.ahead().saturating_sub(turn)
 }
 
-/// Runs threads one at a time until all are blocked or the per-poll limit on ptrace stops or
-/// virtual time is reached.
+/// Runs threads one at a time until all are blocked, the per-poll limit on ptrace stops or virtual
+/// time is reached, or a file operation has completed.
 fn run_batch(sandbox: &mut Sandbox, cx: &mut Context<'_>) -> BatchResult {
     let _uncopied = crate::fork_lock::block_forks();
     sandbox.clock.sync_with_host();
     sandbox.limits.expire_runtime_setups(sandbox.clock.now_ns);
+    let now = sandbox.file_time();
+    sandbox.files.times().set_write_time(now);
     sandbox.files.check_disk_fault(&sandbox.host, &sandbox.processes);
     update_observation(sandbox);
     sandbox.files.report_unapplied_power_losses(&sandbox.host);
@@ -113,7 +113,10 @@ fn run_batch(sandbox: &mut Sandbox, cx: &mut Context<'_>) -> BatchResult {
         if sandbox.failpoints.is_frozen() || sandbox.computation.is_endless {
             break;
         }
-        if sandbox.exit.is_some() || sandbox.clock.now_ns - begun_ns > BATCH_MAX_NS {
+        if sandbox.exit.is_some()
+            || sandbox.files.has_operation()
+            || sandbox.clock.now_ns - begun_ns > BATCH_MAX_NS
+        {
             break;
         }
     }
@@ -131,9 +134,13 @@ fn run_batch(sandbox: &mut Sandbox, cx: &mut Context<'_>) -> BatchResult {
     sandbox.report_computation();
     let may_have_drained = has_relayed || has_output || sandbox.output.has_commands();
     sandbox.output.forward_command_output(&sandbox.processes, sandbox.exit.is_some());
+    let runs = sandbox.scheduler.runs();
     sleep::retry_syscalls(sandbox); // a full pipe may have been drained
-    if may_have_drained {
+    if may_have_drained || sandbox.scheduler.runs() != runs {
         sandbox.poller.poll();
+    }
+    if std::mem::take(&mut sandbox.poller.pending().has_file_writes) {
+        sandbox.stamp_writes();
     }
     fill_urandom(sandbox);
     sandbox.scheduler.wake_ready_files();

@@ -1,6 +1,7 @@
 //! The file state of a running sandbox: metadata, change tracking, disk faults and synchronous fds.
 
 pub(crate) mod ids;
+pub(crate) mod times;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -16,7 +17,8 @@ use crate::proc;
 use crate::processes::{ProcessId, Processes};
 use crate::safe_open::GuestRoot;
 use crate::userns::is_real_root;
-use ids::{FileId, VirtualIds};
+use ids::VirtualIds;
+use times::Timestamps;
 
 /// Number of syscall stops between checks of whether a process still has a synchronous fd.
 const STOPS_PER_FD_CHECK: u32 = 1_024;
@@ -24,8 +26,11 @@ const STOPS_PER_FD_CHECK: u32 = 1_024;
 pub(crate) struct Files {
     store: Arc<GuestFiles>,
     ids: VirtualIds,
-    /// Virtual realtime in nanoseconds of each file's last `chmod` or `utime`.
-    touched: BTreeMap<FileId, u64>,
+    times: Timestamps,
+    /// Whether a file operation has completed in this batch.
+    has_operation: bool,
+    /// Whether an operation or an intercepted write has changed a file in this batch.
+    has_change: bool,
     /// Creation time of each volume, keyed by device number.
     volume_creation_times: BTreeMap<u64, CreationTime>,
     /// The container's bind-mounted directories.
@@ -39,10 +44,17 @@ pub(crate) struct Files {
 }
 
 impl Files {
-    pub(crate) fn new(config: &Config, host: &Host, store: Arc<GuestFiles>) -> Self {
+    pub(crate) fn new(
+        config: &Config,
+        host: &Host,
+        store: Arc<GuestFiles>,
+        times: Timestamps,
+    ) -> Self {
         Self {
             ids: VirtualIds::new(config.mounts.image.is_none() && !is_real_root()),
-            touched: BTreeMap::new(),
+            times,
+            has_operation: false,
+            has_change: false,
             volume_creation_times: volume_creation_times(host, &store),
             mounted: config.mounts.mounted(),
             is_bind_mount_by_device: BTreeMap::new(),
@@ -72,12 +84,27 @@ impl Files {
         self.tracks_changes
     }
 
-    pub(crate) fn touch(&mut self, device: u64, inode: u64, now_ns: u64) {
-        self.touched.insert(self.ids.file(device, inode), now_ns);
+    pub(crate) fn times(&mut self) -> &mut Timestamps {
+        &mut self.times
     }
 
-    pub(crate) fn touched_ns(&mut self, device: u64, inode: u64) -> Option<u64> {
-        self.touched.get(&self.ids.file(device, inode)).copied()
+    /// Records a file operation, which ends the batch.
+    pub(crate) fn on_operation(&mut self) {
+        (self.has_operation, self.has_change) = (true, true);
+    }
+
+    pub(crate) fn on_write(&mut self) {
+        self.has_change = true;
+    }
+
+    pub(crate) fn has_operation(&self) -> bool {
+        self.has_operation
+    }
+
+    /// Returns true if the batch has changed a file. Its time must then elapse exactly.
+    pub(crate) fn end_batch(&mut self) -> bool {
+        self.has_operation = false;
+        std::mem::take(&mut self.has_change)
     }
 
     /// Returns the time at which the file system on a device was created.

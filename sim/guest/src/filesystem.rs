@@ -26,6 +26,7 @@ use crate::rootfs::ProjectLayers;
 use crate::safe_open::GuestRoot;
 use crate::settings::GuestLimits;
 use crate::sys::host_ns;
+use crate::timestamps::{Timestamp, TimestampTable, timestamp};
 use crate::volume::{VolumeMount, VolumeUsers};
 
 /// The tmpfs that holds all overlay layers. It is private to the simulation thread if the thread
@@ -40,6 +41,7 @@ pub(crate) struct GuestFiles {
     /// The backing directory. Its `files` subdirectory is the overlay's upper layer.
     pub(crate) directory: PathBuf,
     pub(crate) created: CreationTime,
+    pub(crate) timestamps: TimestampTable,
     _cpu: ReservedCpu,
     pub(crate) project_layers: Mutex<Option<Box<ProjectLayers>>>,
     durable: Mutex<DurableState>,
@@ -56,8 +58,7 @@ pub(crate) struct GuestFiles {
 /// Creation time of a guest's file system since the Unix epoch: wall-clock and virtual.
 #[derive(Clone, Copy)]
 pub(crate) struct CreationTime {
-    /// Seconds and nanoseconds, as in a file timestamp.
-    pub(crate) real: (i64, i64),
+    pub(crate) real: Timestamp,
     pub(crate) virtual_s: u64,
 }
 
@@ -93,11 +94,12 @@ impl GuestFiles {
             mount(&directory, true, size_bytes);
         }
         let safe = DurableState { size_bytes, ..DurableState::default() };
-        let real =
-            fs::metadata(&directory).map_or((i64::MAX, 0), |it| (it.mtime(), it.mtime_nsec()));
+        let real = fs::metadata(&directory)
+            .map_or(Timestamp::MAX, |it| timestamp(it.mtime(), it.mtime_nsec()));
         Self {
             created: CreationTime { real, virtual_s: clock::realtime_s() },
             directory,
+            timestamps: TimestampTable::default(),
             _cpu: ReservedCpu::reserve(),
             project_layers: Mutex::default(),
             durable: Mutex::new(safe),
@@ -122,7 +124,7 @@ impl GuestFiles {
         GuestRoot::new(&self.layer())?.ensure_dir(path)
     }
 
-    fn layer(&self) -> PathBuf {
+    pub(crate) fn layer(&self) -> PathBuf {
         self.directory.join("files")
     }
 
@@ -181,6 +183,9 @@ impl GuestFiles {
         let Some(tracker) = state.tracker.take() else { return };
         let scratch = self.directory.join("undo");
         let reverted = fs::create_dir(&scratch).and_then(|()| tracker.lose_power(now_ns, &scratch));
+        for (original, copy) in reverted.iter().flatten() {
+            self.timestamps.insert(*copy, self.timestamps.entry(*original));
+        }
         state.power_loss_error = reverted.and(remove_all(&scratch)).err();
     }
 

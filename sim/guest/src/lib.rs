@@ -41,6 +41,7 @@
 //! | `fingerprint` | what guests can observe of the local machine |
 //! | `userns` | subordinate uids for rootless operation |
 //! | `filesystem` | the writable layer, and its behaviour under disk faults and power loss |
+//! | `timestamps` | the virtual timestamps of files |
 //! | `volume` | power loss on shared volumes |
 //! | `damage` | wiping, corrupting and truncating the files of a stopped guest |
 //! | `events` | the syscalls and log lines at which failpoints fire |
@@ -68,6 +69,11 @@
 //!   appears only with some seeds. Races that need two CPUs at once never appear, such as `n++`
 //!   compiled to a single instruction.
 //! - Some syscalls are partially supported or unsupported: see the book's page "Syscalls".
+//! - A guest's reads do not update access times. Stores to a memory mapping, writes to a memfd or a
+//!   FIFO, and binding a Unix socket do not update modification times. A power loss does not revert
+//!   timestamps.
+//! - A guest's `write` to a file takes time only soon after the thread has opened a file for writing
+//!   or made such a write. A kill never interrupts a single write or copy.
 //! - A power loss never reverts a guest's changes to owners or modes, nor its stores beyond the
 //!   first MiB of a memory mapping. Every sync commits all directory operations, and a failed sync
 //!   loses only appended data.
@@ -181,6 +187,7 @@ mod snapshot;
 mod sockets;
 mod spawn;
 mod syscalls;
+mod timestamps;
 mod userns;
 mod volume;
 mod watchdog;

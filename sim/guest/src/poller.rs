@@ -35,6 +35,8 @@ pub(crate) enum EventSource {
     GuestEpoll(ThreadId),
     Output,
     Urandom,
+    /// The inotify instance that reports writes to files.
+    FileWrites,
 }
 
 /// The events that have been polled but not handled, by [`EventSource`].
@@ -45,6 +47,7 @@ pub(crate) struct PendingEvents {
     pub(crate) guest_epolls: BTreeSet<ThreadId>,
     pub(crate) has_output: bool,
     pub(crate) has_urandom_space: bool,
+    pub(crate) has_file_writes: bool,
 }
 
 impl Poller {
@@ -64,6 +67,7 @@ impl Poller {
             EventSource::GuestEpoll(thread) => (2, thread as u64),
             EventSource::Output => (3, 0),
             EventSource::Urandom => (4, 0),
+            EventSource::FileWrites => (5, 0),
         };
         let data = epoll::EventData::new_u64(id << 8 | kind);
         Ok(epoll::add(&self.epoll, file, data, events | EventFlags::ET)?)
@@ -89,6 +93,7 @@ impl Poller {
                     (1, thread) => _ = pending.waited_fds.insert(thread as ThreadId),
                     (2, thread) => _ = pending.guest_epolls.insert(thread as ThreadId),
                     (3, _) => pending.has_output = true,
+                    (5, _) => pending.has_file_writes = true,
                     _ => pending.has_urandom_space = true,
                 }
             }

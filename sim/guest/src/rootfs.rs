@@ -106,11 +106,11 @@ impl SandboxDirectory<'_> {
         let mode = Mode::from_raw_mode(0o666);
         rustix::fs::mknodat(CWD, self.urandom_path(), FileType::Fifo, mode, 0)?;
         set_mode(&self.urandom_path(), 0o666)?;
+        fs::hard_link(self.urandom_path(), self.directory.join("dev/random"))?;
         fs::create_dir(self.directory.join("dev/pts"))?;
         fs::create_dir(self.directory.join("dev/shm"))?;
         let links = [
             ("pts/ptmx", "ptmx"),
-            ("urandom", "random"),
             ("/proc/self/fd", "fd"),
             ("/proc/self/fd/0", "stdin"),
             ("/proc/self/fd/1", "stdout"),

@@ -57,6 +57,7 @@ pub(crate) async fn run_with(
         if sandbox.computation.is_endless {
             return pending().await;
         }
+        let has_changed_files = sandbox.files.end_batch();
         if sandbox.failpoints.wait_for_release().await {
             continue; // wakeups during the wait are lost, so poll the guest's operations again
         }
@@ -82,6 +83,8 @@ pub(crate) async fn run_with(
                 let ahead = sandbox.ahead();
                 if ahead >= TICK {
                     sleep(ahead).await;
+                } else if has_changed_files && !ahead.is_zero() {
+                    timer(ahead).await; // a fault can occur before the next change to a file
                 }
             }
         }

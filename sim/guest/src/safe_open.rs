@@ -71,6 +71,12 @@ impl GuestRoot {
         Some((libc::makedev(about.stx_dev_major, about.stx_dev_minor), about.stx_mnt_id))
     }
 
+    /// Returns an `O_PATH` fd. `follows` is true if a final symlink is followed.
+    pub(crate) fn find(&self, path: &Path, follows: bool) -> io::Result<File> {
+        let flags = if follows { OFlags::PATH } else { OFlags::PATH | OFlags::NOFOLLOW };
+        Ok(self.resolve(path, flags)?.into())
+    }
+
     /// Returns true if the path exists, even as a dangling symlink.
     pub(crate) fn exists(&self, path: &Path) -> bool {
         self.resolve(path, OFlags::PATH | OFlags::NOFOLLOW).is_ok()

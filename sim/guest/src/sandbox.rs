@@ -36,6 +36,7 @@ use crate::scheduler::Scheduler;
 use crate::scheduler::wait::ThreadWait;
 use crate::sockets::GuestSockets;
 use crate::sys::subprocess::GuestCountGuard;
+use crate::timestamps::Timestamp;
 use crate::tracee::RunUntil;
 use crate::watchdog::Watchdog;
 use computation::SandboxComputation;
@@ -148,7 +149,7 @@ impl Sandbox {
             || self.failpoints.is_observing
             || self.files.may_have_sync_fd(self.scheduler[thread].process)
             || self.sockets.has_udp_error()
-            || self.scheduler[thread].is_in_read_write_open
+            || self.scheduler[thread].file_write_budget > 0
             || self.scheduler[thread].is_in_log_write
     }
 
@@ -157,6 +158,17 @@ impl Sandbox {
         let needs_stop = self.needs_syscall_stops(thread) || self.has_transparent_stops(thread);
         let until = if needs_stop { RunUntil::SyscallStop } else { RunUntil::SeccompStop };
         crate::tracee::resume(self.scheduler[thread].tid, until, 0);
+    }
+
+    /// Returns the timestamp of a file that is changed now.
+    pub(crate) fn file_time(&self) -> Timestamp {
+        self.clock.read_ns(libc::CLOCK_REALTIME).into()
+    }
+
+    /// Updates the timestamps of the files that have been written.
+    pub(crate) fn stamp_writes(&mut self) {
+        let now = self.file_time();
+        self.files.times().stamp_writes(now);
     }
 
     /// Duplicates a guest's fd into this process.

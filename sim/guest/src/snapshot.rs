@@ -13,8 +13,10 @@ use rustix::process::geteuid;
 use squall_disk::sparse;
 use squall_host::Host;
 
-use crate::filesystem::{GuestFiles, volumes};
+use crate::clock::S;
+use crate::filesystem::GuestFiles;
 use crate::safe_open::{is_opaque, set_opaque};
+use crate::sys::host_ns;
 
 /// Copies the files and volumes of a stopped guest into a new directory. Returns their total size
 /// in bytes.
@@ -22,11 +24,13 @@ use crate::safe_open::{is_opaque, set_opaque};
 /// # Errors
 /// Fails if the files cannot be read or the directory cannot be written.
 pub fn save(host: &Host, into: &Path) -> io::Result<u64> {
-    let own = GuestFiles::from_annex(host.disk.external_store(&|| Arc::new(GuestFiles::new())));
-    let mut size_bytes = 0;
-    for (name, place) in snapshot_dirs(host, &own)? {
-        fs::create_dir_all(into.join(&name))?;
-        size_bytes += copy_directory(&place, &into.join(name))?;
+    let (mut size_bytes, now) = (0, host_ns(libc::CLOCK_REALTIME).into());
+    for (name, files, place) in snapshot_dirs(host)? {
+        let copy = into.join(name);
+        fs::create_dir_all(&copy)?;
+        size_bytes += copy_directory(&place, &copy)?;
+        let times = files.timestamps.save(&place, (files.created.virtual_s * S).into(), now)?;
+        fs::write(copy.with_extension("times"), times)?;
     }
     Ok(size_bytes)
 }
@@ -37,20 +41,30 @@ pub fn save(host: &Host, into: &Path) -> io::Result<u64> {
 /// # Errors
 /// Fails if the snapshot cannot be read or does not fit on the disk.
 pub fn restore(host: &Host, from: &Path) -> io::Result<()> {
-    let own = GuestFiles::from_annex(host.disk.external_store(&|| Arc::new(GuestFiles::new())));
-    for (name, place) in snapshot_dirs(host, &own)? {
+    for (name, files, place) in snapshot_dirs(host)? {
         if fs::read_dir(&place)?.next().is_none() {
-            copy_directory(&from.join(name), &place)?;
+            let copy = from.join(name);
+            copy_directory(&copy, &place)?;
+            let times = fs::read(copy.with_extension("times"))?;
+            files.timestamps.restore(&place, &times, host_ns(libc::CLOCK_REALTIME).into());
         }
     }
     Ok(())
 }
 
-/// Returns the directories that hold a guest's files, each with its name in a snapshot.
-fn snapshot_dirs(host: &Host, own: &GuestFiles) -> io::Result<Vec<(String, PathBuf)>> {
-    let volumes = volumes(host)?.into_iter().enumerate();
-    let volumes = volumes.map(|(index, (_, place))| (format!("volume{index}"), place));
-    Ok([("files".to_owned(), own.ensure_dir("/")?)].into_iter().chain(volumes).collect())
+/// Returns the directories that hold a guest's files, each with its name in a snapshot and its file
+/// system.
+fn snapshot_dirs(host: &Host) -> io::Result<Vec<(String, Arc<GuestFiles>, PathBuf)>> {
+    let own = GuestFiles::from_annex(host.disk.external_store(&|| Arc::new(GuestFiles::new())));
+    let mut directories = vec![("files".to_owned(), own.clone(), own.ensure_dir("/")?)];
+    for (index, volume) in
+        host.disk.volumes(&|| Arc::new(GuestFiles::new())).into_iter().enumerate()
+    {
+        let files = GuestFiles::from_annex(volume.store);
+        let place = files.ensure_dir(&volume.subdirectory)?;
+        directories.push((format!("volume{index}"), files, place));
+    }
+    Ok(directories)
 }
 
 /// Recursively copies a directory, preserving owners, modes, whiteouts and opaque markers. Sockets

@@ -23,9 +23,12 @@
 //! | `thread` | `futex` and `sched_yield` |
 //! | `pi_futex` | priority-inheritance futexes |
 //! | `process` | `wait`, `kill` and signal handling |
-//! | `open` | `open` and `readlink` |
+//! | `open` | `open`, `symlink` and `readlink` |
 //! | `procfs` | the files in /proc |
-//! | `files` | file metadata and disk faults |
+//! | `stat` | file metadata |
+//! | `files` | directory listings, locks and disk faults |
+//! | `effects`, `cost` | the timestamps that file operations set; the time of file I/O |
+//! | `paths` | resolving file arguments |
 //! | `sync` | syncs and synchronous writes |
 //! | `changes` | file changes that a power loss can discard |
 //! | `events` | syscalls at which a failpoint can fire |
@@ -36,23 +39,27 @@ pub(crate) mod address;
 mod bpf;
 mod buffers;
 pub(crate) mod changes;
+pub(crate) mod cost;
 mod cpu_time;
 mod datagram;
 pub(crate) mod docker_socket;
 #[cfg(test)]
 mod docs;
+mod effects;
 pub(crate) mod events;
 pub(crate) mod fast_path;
 mod files;
 mod filter;
 mod memory;
 mod net;
-pub(crate) mod open;
+mod open;
+mod paths;
 mod pi_futex;
 mod process;
 pub(crate) mod procfs;
 mod row;
 mod rule;
+mod stat;
 pub(crate) mod sync;
 mod system;
 mod table;
@@ -70,7 +77,6 @@ use crate::processes::ThreadId;
 use crate::sandbox::{Sandbox, SyscallResult, fail};
 use crate::tracee::Syscall;
 pub(crate) use buffers::SyscallBuffers;
-use files::is_sdk_truncation;
 pub(crate) use filter::{log_filter, seccomp_filter, tracking_filter};
 pub(crate) use row::{Operation, Property, Support};
 pub(crate) use rule::{Action, Mode};
@@ -98,13 +104,6 @@ pub(crate) fn dispatch(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) 
     }
     if let Some(wait) = sandbox.startup_wait(thread, row.has(Property::EndsStartup)) {
         return SyscallResult::Block(wait);
-    }
-    if is_sdk_truncation(sandbox, call) {
-        let is_on_disk = row.has_rule(Mode::DiskFault, call);
-        return match is_on_disk.then(|| files::modify(sandbox, thread, call)) {
-            Some(Ok(blocked)) => blocked,
-            _ => files::observe_truncation(*call),
-        };
     }
     if row.has_rule(Mode::UdpError, call)
         && let Some((id, file)) = write_errors::udp_socket_with_error(sandbox, thread, call)

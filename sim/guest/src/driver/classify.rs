@@ -5,13 +5,11 @@
 
 use super::failpoint::observe_stop;
 use super::mmap::handle_memory_syscall;
-use super::read_write_open::check_read_write_open;
 use crate::processes::ThreadId;
 use crate::sandbox::Sandbox;
 use crate::scheduler::thread::ThreadStatus;
-use crate::syscalls::changes::{open_flags, track_change};
-use crate::syscalls::open::observe_open;
-use crate::syscalls::procfs::observe_symlink;
+use crate::syscalls::changes::track_change;
+use crate::syscalls::cost::{writes_to_file, writes_to_socket};
 use crate::syscalls::sync::sync_write_target;
 use crate::syscalls::write_errors::udp_socket_with_error;
 use crate::syscalls::{self, Action, Mode, Operation};
@@ -29,11 +27,6 @@ pub(super) enum StopClass {
 /// Runs the checks that apply to stops of every class. Returns true if one has killed or delayed
 /// the thread. Failpoints come last, because they need the final result of a live thread.
 pub(super) fn check_stop(sandbox: &mut Sandbox, thread: ThreadId, stop: ThreadStop) -> bool {
-    if stop == ThreadStop::Syscall
-        && std::mem::take(&mut sandbox.scheduler[thread].is_in_read_write_open)
-    {
-        check_read_write_open(sandbox, thread);
-    }
     if matches!(stop, ThreadStop::Syscall | ThreadStop::Signal(_))
         && sandbox.limits.is_near_memory_limit()
     {
@@ -54,26 +47,38 @@ pub(super) fn classify_stop(
     match stop {
         ThreadStop::Other => StopClass::Ignored,
         ThreadStop::Seccomp => match tracee::registers(sandbox.scheduler[thread].tid) {
-            Ok(at) if filter_action(sandbox, &at.syscall()) != Action::Intercept => {
-                StopClass::Observed(at)
-            }
+            Ok(at) if filter_action(&at.syscall()) != Action::Intercept => StopClass::Observed(at),
             // The remainder of a blocked write is not a new syscall.
             _ if sandbox.scheduler[thread].written.is_some() => StopClass::Ignored,
             entry => StopClass::Simulated(entry.ok()),
         },
         ThreadStop::Syscall if sandbox.needs_syscall_stops(thread) => StopClass::Simulated(None),
-        ThreadStop::Syscall => {
-            let process = sandbox.scheduler[thread].process;
-            if sandbox.files.may_have_sync_fd(process) {
-                sandbox.files.count_sync_fd_stop(&sandbox.processes, process);
-            } else if !sandbox.sockets.has_udp_error() {
-                return StopClass::Ignored;
-            }
-            let entry = intercepted_entry(sandbox, thread, stop);
-            entry.map_or(StopClass::Ignored, |_| StopClass::Simulated(None))
-        }
+        ThreadStop::Syscall => classify_transparent_stop(sandbox, thread),
         _ => StopClass::Simulated(None),
     }
+}
+
+/// Classifies a syscall stop that is part of the simulation only at the entry of some writes.
+fn classify_transparent_stop(sandbox: &mut Sandbox, thread: ThreadId) -> StopClass {
+    let process = sandbox.scheduler[thread].process;
+    if sandbox.files.may_have_sync_fd(process) {
+        sandbox.files.count_sync_fd_stop(&sandbox.processes, process);
+    } else if sandbox.scheduler[thread].file_write_budget == 0 && !sandbox.sockets.has_udp_error() {
+        return StopClass::Ignored;
+    }
+    let Ok(at) = tracee::registers(sandbox.scheduler[thread].tid) else {
+        return StopClass::Ignored;
+    };
+    if is_intercepted_now(sandbox, thread, &at) {
+        return StopClass::Simulated(None);
+    }
+    if sandbox.scheduler[thread].file_write_budget > 0
+        && at.is_at_entry()
+        && writes_to_socket(sandbox, thread, &at.syscall())
+    {
+        sandbox.scheduler[thread].file_write_budget = 0;
+    }
+    StopClass::Ignored
 }
 
 /// Handles a [`StopClass::Observed`], and returns the result of `handle_stop`.
@@ -87,32 +92,22 @@ pub(super) fn observe_syscall(sandbox: &mut Sandbox, thread: ThreadId, entry: &R
         return handle_memory_syscall(sandbox, thread, entry);
     }
     super::unsupported::reject_syscall(sandbox, thread, entry);
-    if sandbox.files.tracks_changes() && row.change_condition().is_some_and(|it| it.holds(&call)) {
+    if sandbox.files.tracks_changes() && row.operation == Operation::Write {
         sandbox.clock.read_back();
         track_change(sandbox, thread, &call);
-    }
-    if let Some(flags) = open_flags(sandbox.scheduler[thread].tid, &call) {
-        observe_open(sandbox, thread, flags);
     }
     super::log_write::observe_entry(sandbox, thread, &call);
     sandbox.resume_transparently(thread);
     false
 }
 
-/// Records the kernel buffer or symlink that a syscall creates, whether it is observed or
+/// Records the kernel buffer that a syscall creates, whether it is observed or
 /// intercepted. Returns true if the thread was killed for exceeding a limit.
 pub(super) fn account_syscall(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> bool {
-    match syscalls::row(call.number).operation {
-        Operation::CreateBuffer(condition) if condition.holds(call) => {
-            sandbox.count_kernel_buffer(thread);
-        }
-        Operation::Symlink => {
-            observe_symlink(
-                sandbox,
-                &tracee::read_c_string(sandbox.scheduler[thread].tid, call.args[0]),
-            );
-        }
-        _ => {}
+    if let Operation::CreateBuffer(condition) = syscalls::row(call.number).operation
+        && condition.holds(call)
+    {
+        sandbox.count_kernel_buffer(thread);
     }
     sandbox.scheduler[thread].status() == ThreadStatus::Dead
 }
@@ -145,16 +140,17 @@ pub(super) fn is_intercepted_now(
         }
         Mode::SyncFd => sync_write_target(sandbox, thread, &call).is_some(),
         Mode::UdpError => udp_socket_with_error(sandbox, thread, &call).is_some(),
-        Mode::Sdk | Mode::CodePatching => {
-            mode.is_in_filter(sandbox.output.message_watcher().is_some())
+        Mode::FileWrites => {
+            sandbox.scheduler[thread].file_write_budget > 0
+                && writes_to_file(sandbox, thread, &call)
         }
+        Mode::CodePatching => mode.is_in_filter(),
     };
     registers.is_at_entry()
-        && filter_action(sandbox, &call) != Action::Intercept
+        && filter_action(&call) != Action::Intercept
         && syscalls::row(call.number).action(&call, is_active) == Action::Intercept
 }
 
-fn filter_action(sandbox: &Sandbox, call: &Syscall) -> Action {
-    syscalls::row(call.number)
-        .action(call, |mode| mode.is_in_filter(sandbox.output.message_watcher().is_some()))
+fn filter_action(call: &Syscall) -> Action {
+    syscalls::row(call.number).action(call, Mode::is_in_filter)
 }

@@ -32,7 +32,7 @@ fn start_command(sandbox: &mut Sandbox, container: &Config, (command, sender): C
     let prepare = || -> io::Result<([GuestOutput; 2], SpawnPlan)> {
         let [stdout, stderr] = command.outputs.map(GuestOutput::for_command);
         let (stdout, stderr) = (stdout?, stderr?);
-        let filter = crate::syscalls::seccomp_filter(sdk_command_id.is_some());
+        let filter = crate::syscalls::seccomp_filter();
         Ok(([stdout.0, stderr.0], rootfs::command_plan(&config, [stdout.1, stderr.1], filter)))
     };
     let started = prepare().map_err(SpawnError::Process).and_then(|(outputs, plan)| {

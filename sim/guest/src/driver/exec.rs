@@ -47,7 +47,7 @@ pub(crate) fn start_exec_session(sandbox: &mut Sandbox, visitor: ExecSession) {
             let _ = inside.write(Path::new(path), content, 0o644);
         }
     }
-    let filter = crate::syscalls::seccomp_filter(visitor.config.sdk_command_id.is_some());
+    let filter = crate::syscalls::seccomp_filter();
     let ends = visitor.console.shell_fds().map_err(SpawnError::Process);
     let plan = ends.map(|ends| rootfs::exec_plan(&visitor.config, ends, filter));
     match plan.and_then(|plan| spawn_process(sandbox, plan, visitor.config.user, 0)) {

@@ -16,6 +16,7 @@ use crate::clock::{GuestClock, S};
 use crate::config::Config;
 use crate::error::Error;
 use crate::files::Files;
+use crate::files::times::Timestamps;
 use crate::filesystem::{GuestFiles, volumes};
 use crate::handle::GuestHandle;
 use crate::limits::Limits;
@@ -68,6 +69,7 @@ pub(crate) fn start(
     let messages =
         config.sdk_command_id.map(|_| MessageWatcher::create(message_directory.as_ref()));
     let handle = GuestHandle::current();
+    let times = Timestamps::new(host, &store, pid, handle.cache.writes.clone(), poller.clone())?;
     // The order of the fields determines which random numbers each receives.
     let mut sandbox = Sandbox {
         config: config.clone(),
@@ -75,7 +77,7 @@ pub(crate) fn start(
         boot_id: crate::syscalls::procfs::random_uuid(&mut random),
         clock,
         sockets: GuestSockets::new(host.net.clone(), address, &store.directory, poller.clone())?,
-        files: Files::new(config, host, store),
+        files: Files::new(config, host, store, times),
         processes: Processes::default(),
         scheduler: Scheduler::new(host.clone(), poller.clone(), handle.search_effort, &mut random),
         poller,
@@ -130,7 +132,7 @@ pub(super) fn prepare(
     fcntl_setpipe_size(&output, OUTPUT_CAPACITY)?;
     rustix::io::ioctl_fionbio(&output, true)?;
     let resident = SandboxSetup { config, host, address, volumes: volumes(host)?, files: store };
-    let filter = crate::syscalls::seccomp_filter(config.sdk_command_id.is_some());
+    let filter = crate::syscalls::seccomp_filter();
     let plan = room.build_rootfs(&resident, filter)?;
     // The child needs the pipe's write end. Our copy is closed when the plan is dropped.
     Ok((clock, urandom, output.into(), plan.redirect(written, &[1, 2])))

@@ -36,7 +36,7 @@ enum Work {
 }
 
 /// The cost of each variant of [`Work`], in nanoseconds. `JarKb` is higher than its fit, because
-/// `pread`, with which some class loaders read, is not intercepted.
+/// `pread`, with which some class loaders read, is not counted.
 const COSTS_NS: [u64; 9] =
     [600, 35_000, 160_000, 60_000_000, 800_000, 40_000, 100_000_000, 40_000, 520_000];
 

@@ -46,8 +46,8 @@ pub(crate) struct GuestThread<C> {
     pub(crate) exit_hook: Option<SyscallExitHook<C>>,
     /// The result of the syscall at whose exit the thread is stopped.
     pub(crate) exit_result: i64,
-    /// Whether the thread is executing an `O_RDWR` open, whose result must be checked.
-    pub(crate) is_in_read_write_open: bool,
+    /// The number of intercepted syscalls until its writes to files are no longer intercepted.
+    pub(crate) file_write_budget: u8,
     /// Whether the thread is executing a write to the log, whose lines must be checked.
     pub(crate) is_in_log_write: bool,
     pub(super) wait: ThreadWait,
@@ -117,7 +117,7 @@ impl<C> Scheduler<C> {
             decided: None,
             exit_hook: None,
             exit_result: 0,
-            is_in_read_write_open: false,
+            file_write_budget: 0,
             is_in_log_write: false,
             wait: ThreadWait::default(),
             fifo_open: None,

@@ -1,9 +1,8 @@
 //! Decodes the syscalls that change files, for `squall_disk::rollback`.
 //!
-//! If the host can lose power, a second seccomp filter stops these syscalls. Such a stop takes no
+//! If the host can lose power, a second seccomp filter stops all writes. Such a stop takes no
 //! virtual time, is not traced and does not switch threads, so the run is the same without it.
 
-use std::ffi::OsStr;
 use std::os::fd::{AsRawFd, OwnedFd};
 use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
@@ -13,6 +12,7 @@ use rustix::fs::{FileType, OFlags};
 use squall_disk::rollback::TreeChange;
 
 use super::buffers::moves_offset;
+use super::paths::{absolute_path, read_path};
 use super::row::OpenFlags;
 use super::{Operation, SyscallBuffers, row};
 use crate::processes::ThreadId;
@@ -131,8 +131,11 @@ fn is_deleted(path: &Path) -> bool {
 
 /// Decodes a syscall with path arguments. Fails if it may change a file that cannot be identified.
 fn decode_path_change(tid: i32, call: &Syscall) -> io::Result<Option<TreeChange>> {
+    use Operation::{Create, Link, Open, Remove, Rename, Symlink, Truncate};
     let row = row(call.number);
-    if row.change_condition().is_none() || row.file().and_then(|it| it.path_index()).is_none() {
+    let is_change =
+        matches!(row.operation, Open(_) | Truncate | Create | Link | Symlink | Remove | Rename);
+    if !is_change || row.file().and_then(|it| it.path_index()).is_none() {
         return Ok(None);
     }
     let flags = open_flags(tid, call);
@@ -141,13 +144,13 @@ fn decode_path_change(tid: i32, call: &Syscall) -> io::Result<Option<TreeChange>
     }
     let new_len = match flags {
         Some(flags) => (flags & libc::O_TRUNC != 0).then_some(0),
-        None => (row.operation == Operation::Truncate).then_some(call.args[1]),
+        None => (row.operation == Truncate).then_some(call.args[1]),
     };
     let root = GuestRoot::new(format!("/proc/{tid}/root").as_ref())?;
     let (mut paths, mut replaces) = (Vec::new(), false);
     for file in row.files {
         let Some(name) = file.path(call) else { continue };
-        let path = absolute_path(tid, file.fd(call), name)?;
+        let path = absolute_path(tid, file.fd(call), &read_path(tid, name))?;
         if (flags.is_some() || new_len.is_some())
             && let Ok(path) = root.real_path(&path)
         {
@@ -165,17 +168,4 @@ fn decode_path_change(tid: i32, call: &Syscall) -> io::Result<Option<TreeChange>
         replaces = paths.len() == 2 && root.exists(&path);
     }
     Ok(Some(TreeChange::Entries { paths, replaces }))
-}
-
-/// Returns a path argument, relative to the thread's root directory.
-fn absolute_path(tid: i32, directory: i32, address: u64) -> io::Result<PathBuf> {
-    let bytes = tracee::read(tid, address, libc::PATH_MAX as usize);
-    let name = Path::new(OsStr::from_bytes(bytes.split(|it| *it == 0).next().unwrap_or_default()));
-    let base = match directory {
-        _ if name.is_absolute() => return Ok(name.to_owned()),
-        libc::AT_FDCWD => fs::read_link(format!("/proc/{tid}/cwd"))?,
-        directory => fs::read_link(format!("/proc/{tid}/fd/{directory}"))?,
-    };
-    let base = base.strip_prefix(fs::read_link(format!("/proc/{tid}/root"))?);
-    Ok(Path::new("/").join(base.map_err(io::Error::other)?).join(name))
 }

@@ -20,7 +20,7 @@ This page lists every Linux syscall of x86-64 and arm64, and how Squall handles 
 - A **native** syscall runs on the kernel, and takes no virtual time.
 
 Where several cases are listed, the first that applies is used. If none applies, the syscall is native.
-If the host can lose power, the syscalls that change files are also observed.
+If the host can lose power, all writes are also observed.
 On x86-64, Squall patches call sites in glibc, musl and Go in memory, so that socket reads and polls that do not block
 take a *fast path* without a ptrace stop.
 ";
@@ -37,7 +37,7 @@ fn describe_rule(rule: &Rule, cost_ns: u64) -> String {
         Action::Fail(errno) => format!("errno {errno}"),
     };
     let mode = rule.mode.map_or("", |mode| match mode {
-        Mode::Sdk => "if the guest has the Antithesis SDK",
+        Mode::FileWrites => "for a file, soon after an open for writing",
         Mode::CodePatching => "if the CPU cannot trap `cpuid`",
         Mode::DiskFault => "during a disk fault",
         Mode::ProcessLimit => "at the `processes` limit",
@@ -91,7 +91,7 @@ fn page() -> String {
         "{INTRODUCTION}
 ## Supported
 
-An intercepted syscall takes {stop_us} µs unless another time is given. See also the general [limitations](limits.md).
+An intercepted syscall takes {stop_us} µs unless another time is given. [File data](cpu.md#file-operations) takes additional time. See also the general [limitations](limits.md).
 
 {full}
 ## Partially supported

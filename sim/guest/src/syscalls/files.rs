@@ -1,159 +1,26 @@
-//! File syscalls: deterministic metadata, locks, and file I/O during disk faults.
+//! File syscalls: directory listings, locks, and file operations during disk faults.
 
+use std::ffi::OsStr;
 use std::fs;
-use std::mem::offset_of;
-use std::os::unix::fs::MetadataExt;
+use std::os::fd::OwnedFd;
+use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use bytes::Bytes;
+use rustix::fs::AtFlags;
 use squall_host::disk::ExternalAccess;
 
 use super::buffers::{SyscallBuffers, moves_offset};
-use super::{Mode, Operation, row, user};
-use crate::clock::S;
+use super::effects::creates_entry;
+use super::{Operation, cost, row};
 use crate::files::on_disk;
 use crate::filesystem::GuestFiles;
 use crate::processes::ThreadId;
 use crate::sandbox::{CompletionHook, HandlerResult, Sandbox, SyscallResult, fail};
 use crate::scheduler::lock::nonblocking_command;
 use crate::scheduler::wait::ThreadWait;
-use crate::settings::GuestUser;
 use crate::tracee::{self, Syscall};
-
-/// Handles `chmod` and `utime` variants by recording the virtual time of the change. gunicorn
-/// workers use such timestamps as a heartbeat, and health checks use them to detect progress.
-pub(super) fn touch(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> SyscallResult {
-    let pid = sandbox.process(thread).pid;
-    let file = row(call.number).file().and_then(|file| match file.path(call) {
-        None | Some(0) => Some(format!("/proc/{pid}/fd/{}", file.fd(call))),
-        Some(_) => file_path(sandbox, thread, call)
-            .map(|path| format!("/proc/{pid}/root{}", path.display())),
-    });
-    SyscallResult::PassThroughThen(Box::new(move |sandbox, _, result| {
-        let about = file.filter(|_| result == 0).and_then(|file| fs::metadata(file).ok());
-        if let Some(about) = about {
-            let now_ns = sandbox.clock.read_ns(libc::CLOCK_REALTIME);
-            sandbox.files.touch(about.dev(), about.ino(), now_ns);
-        }
-        None
-    }))
-}
-
-/// Mask for the lower of two 32-bit fields in a 64-bit word.
-const LOW: u64 = u32::MAX as u64;
-
-/// Returns the 32-bit field at this byte offset of a struct.
-fn field(words: &[u64], offset: usize) -> u32 {
-    (words[offset / 8] >> (offset % 8 * 8)) as u32
-}
-
-fn set_field(words: &mut [u64], offset: usize, value: u32) {
-    let (word, shift) = (&mut words[offset / 8], offset % 8 * 8);
-    *word = *word & !(LOW << shift) | u64::from(value) << shift;
-}
-
-/// Handles the `stat` family and makes the result deterministic. Timestamps from this run are
-/// wall-clock times, so they are replaced with the virtual time at which the file system was
-/// created or the file was last touched. Timestamps of files bind-mounted into an image depend on
-/// the user's checkout, so those files appear a day old.
-pub(super) fn stat(_: &mut Sandbox, _: ThreadId, call: &Syscall) -> SyscallResult {
-    let call = *call;
-    let is_statx = call.number == libc::SYS_statx;
-    // The address of the struct, and the word offsets of the inode number and the seconds of each
-    // timestamp (its nanoseconds follow).
-    let (place, inode_at, times): (u64, usize, &[usize]) = match call.number {
-        libc::SYS_newfstatat => (call.args[2], 1, &[9, 11, 13]),
-        libc::SYS_statx => (call.args[4], 4, &[8, 10, 12, 14]),
-        _ => (call.args[1], 1, &[9, 11, 13]),
-    };
-    // The byte offsets of the fields whose position in `struct stat` depends on the architecture.
-    let [links_at, uid_at, gid_at, mode_at] = if is_statx {
-        [16, 20, 24, 28]
-    } else {
-        use libc::stat;
-        [
-            offset_of!(stat, st_nlink),
-            offset_of!(stat, st_uid),
-            offset_of!(stat, st_gid),
-            offset_of!(stat, st_mode),
-        ]
-    };
-    SyscallResult::PassThroughThen(Box::new(move |sandbox, thread, result| {
-        if result != 0 {
-            return None;
-        }
-        let tid = sandbox.scheduler[thread].tid;
-        let (mut about, system);
-        if is_statx {
-            about = tracee::read_words::<19>(tid, place).to_vec();
-            // statx splits the device number into major and minor. The mount ID follows.
-            system = libc::makedev(about[17] as u32, (about[17] >> 32) as u32);
-            let shown = sandbox.files.ids().device(system);
-            (about[17], about[18]) = (shown << 32, shown);
-        } else {
-            about = tracee::read_words::<15>(tid, place).to_vec();
-            system = about[0];
-            about[0] = sandbox.files.ids().device(system);
-        }
-        let touched_ns = sandbox.files.touched_ns(system, about[inode_at]);
-        about[inode_at] = sandbox.files.ids().inode(system, about[inode_at]);
-        if user::ids_are_emulated() && field(&about, uid_at) == 0 {
-            let GuestUser { uid, gid } = sandbox.process(thread).user;
-            set_field(&mut about, uid_at, uid);
-            set_field(&mut about, gid_at, gid);
-        }
-        let (user, group) = (field(&about, uid_at), field(&about, gid_at));
-        let made = sandbox.files.creation_time(system);
-        let owners = [user, group].map(|it| sandbox.files.ids().owner(it));
-        // A file created or chowned in this run may really belong to the overflow uid. The third
-        // timestamp is the ctime.
-        let is_in_run = |seconds: u64, ns: u64| (seconds as i64, (ns & LOW) as i64) >= made.real;
-        let is_new = is_in_run(about[times[2]], about[times[2] + 1]);
-        if owners != [user, group] && (!is_new || is_procfs(sandbox, thread, system)) {
-            set_field(&mut about, uid_at, owners[0]);
-            set_field(&mut about, gid_at, owners[1]);
-        }
-        // The image cache shares files through hard links, so their count depends on other images.
-        let (mode, links) = (field(&about, mode_at), field(&about, links_at));
-        // `statx` may omit a ctime that the caller did not request.
-        let has_ctime = about[times[2]] != 0;
-        if has_ctime && !is_new && mode & libc::S_IFMT == libc::S_IFREG {
-            set_field(&mut about, links_at, links.min(1));
-        }
-        let is_mounted = is_mounted(sandbox, thread, &call, system);
-        let shown = touched_ns.map_or((made.virtual_s, 0), |at_ns| (at_ns / S, at_ns % S));
-        for at in times {
-            // A mounted file that is unchanged in this run can have timestamps in the future.
-            if is_in_run(about[*at], about[at + 1]) && (is_new || !is_mounted) {
-                (about[*at], about[at + 1]) = shown;
-            } else if is_mounted {
-                (about[*at], about[at + 1]) = ((made.virtual_s / DAY_S - 1) * DAY_S, 0);
-            }
-        }
-        tracee::write_words(tid, place, &about);
-        None
-    }))
-}
-
-const DAY_S: u64 = 24 * 60 * 60;
-
-/// Returns true if the device is the guest's /proc, whose inodes the kernel creates on lookup.
-fn is_procfs(sandbox: &Sandbox, thread: ThreadId, system: u64) -> bool {
-    let pid = sandbox.process(thread).pid;
-    fs::metadata(format!("/proc/{pid}/root/proc")).is_ok_and(|about| about.dev() == system)
-}
-
-/// Returns true if the syscall's file is in a bind-mounted directory. The result is
-/// cached per device.
-fn is_mounted(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall, system: u64) -> bool {
-    if let Some(known) = sandbox.files.is_bind_mount(system) {
-        return known;
-    }
-    let pid = sandbox.process(thread).pid;
-    let path = file_path(sandbox, thread, call);
-    sandbox.files.find_bind_mount(pid, path, system)
-}
 
 /// The data as returned by the simulated disk, or an errno.
 pub(super) type DiskResult = Result<Bytes, i32>;
@@ -279,6 +146,14 @@ pub(super) fn write(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> 
     Ok(SyscallResult::Block(submit_to_disk(sandbox, thread, append, data, decide)))
 }
 
+/// Handles the reads that have an offset argument.
+pub(super) fn pread(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> HandlerResult {
+    let file = sandbox.dup_guest_fd(thread, call.int(0)).ok_or(SyscallResult::PassThrough)?;
+    let stat = rustix::fs::fstat(&file).map_err(|_| SyscallResult::PassThrough)?;
+    cost::charge_read(sandbox, thread, call, &file, &stat);
+    read(sandbox, thread, call)
+}
+
 /// Handles a read during a disk fault: the kernel executes it, then the simulated disk sees the
 /// data.
 pub(super) fn read(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> HandlerResult {
@@ -319,23 +194,24 @@ pub(super) fn getdents(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) 
     let disturbed =
         sandbox.files.has_disk_fault().then(|| disk_fd_path(sandbox, thread, call.int(0)));
     let call = *call;
-    let list = move |sandbox: &mut Sandbox, thread: ThreadId| {
-        let file = format!("/proc/{}/fd/{}", sandbox.process(thread).pid, call.int(0));
-        let system = fs::metadata(file).map_or(0, |about| about.dev());
+    let list = move || {
         SyscallResult::PassThroughThen(Box::new(move |sandbox, thread, result| {
             let tid = sandbox.scheduler[thread].tid;
-            let length = usize::try_from(result).ok()?;
-            let listed = tracee::read(tid, call.args[1], length);
-            let listed = sort_dirents(&listed, |file| sandbox.files.ids().inode(system, file));
+            let length = usize::try_from(result).ok().filter(|length| *length > 0)?;
+            let identify = entry_identifier(sandbox.dup_guest_fd(thread, call.int(0))?)?;
+            let listed = sort_dirents(&tracee::read(tid, call.args[1], length), |inode, name| {
+                let (device, inode) = identify(inode, name);
+                sandbox.files.ids().inode(device, inode)
+            });
             tracee::write(tid, call.args[1], &listed);
             None
         }))
     };
     let Some(directory) = disturbed.flatten() else {
-        return list(sandbox, thread);
+        return list();
     };
-    let decide = move |sandbox: &mut Sandbox, thread, result: DiskResult| match result {
-        Ok(_) => list(sandbox, thread),
+    let decide = move |_: &mut Sandbox, _, result: DiskResult| match result {
+        Ok(_) => list(),
         Err(errno) => fail(errno),
     };
     SyscallResult::Block(submit_to_disk(
@@ -347,11 +223,29 @@ pub(super) fn getdents(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) 
     ))
 }
 
+/// Returns a function from the inode number and name of a directory's entry to the device and inode
+/// number that `stat` returns. On overlayfs, they differ from those of the directory and the entry.
+fn entry_identifier(directory: OwnedFd) -> Option<impl Fn(u64, &[u8]) -> (u64, u64)> {
+    let device = rustix::fs::fstat(&directory).ok()?.st_dev;
+    let is_overlay = rustix::fs::fstatfs(&directory).ok()?.f_type == libc::OVERLAYFS_SUPER_MAGIC;
+    Some(move |inode, name: &[u8]| {
+        let stat =
+            || rustix::fs::statat(&directory, OsStr::from_bytes(name), AtFlags::SYMLINK_NOFOLLOW);
+        is_overlay
+            .then(stat)
+            .and_then(Result::ok)
+            .map_or((device, inode), |it| (it.st_dev, it.st_ino))
+    })
+}
+
 /// Sorts getdents64(2) entries by name and maps their inode numbers. Each position keeps its
 /// original `d_off`.
-fn sort_dirents(listed: &[u8], mut number: impl FnMut(u64) -> u64) -> Vec<u8> {
+fn sort_dirents(listed: &[u8], mut number: impl FnMut(u64, &[u8]) -> u64) -> Vec<u8> {
     const LENGTH: usize = 16;
     const NAME: usize = 19;
+    fn name(entry: &[u8]) -> &[u8] {
+        entry[NAME..].split(|byte| *byte == 0).next().unwrap_or_default()
+    }
     let (mut entries, mut rest) = (Vec::new(), listed);
     while let Some(length) = rest.get(LENGTH..LENGTH + 2) {
         let length = u16::from_ne_bytes([length[0], length[1]]).into();
@@ -364,13 +258,13 @@ fn sort_dirents(listed: &[u8], mut number: impl FnMut(u64) -> u64) -> Vec<u8> {
     let offsets: Vec<&[u8]> = entries.iter().map(|entry| &entry[8..LENGTH]).collect();
     // Numeric names, such as pids in /proc, come last and in numeric order.
     entries.sort_by_key(|entry| {
-        let name = entry[NAME..].split(|byte| *byte == 0).next().unwrap_or_default();
+        let name = name(entry);
         (name.iter().all(u8::is_ascii_digit).then_some(name.len()), name)
     });
     let mut ordered = Vec::with_capacity(listed.len());
     for (entry, offset) in entries.into_iter().zip(offsets) {
         let file = entry.first_chunk().map_or(0, |file| u64::from_ne_bytes(*file));
-        ordered.extend(number(file).to_ne_bytes());
+        ordered.extend(number(file, name(entry)).to_ne_bytes());
         ordered.extend(offset);
         ordered.extend(&entry[LENGTH..]);
     }
@@ -378,41 +272,28 @@ fn sort_dirents(listed: &[u8], mut number: impl FnMut(u64) -> u64) -> Vec<u8> {
     ordered
 }
 
-/// Handles truncation, removal and renaming during a disk fault.
+/// Handles a change of a file's length or of directory entries during a disk fault. Allocating space
+/// and creating an entry count as writes.
 pub(super) fn modify(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> HandlerResult {
     let access = match row(call.number).operation {
+        _ if !sandbox.files.has_disk_fault() => return Err(SyscallResult::PassThrough),
         Operation::Truncate => ExternalAccess::Truncate,
         Operation::Remove => ExternalAccess::Remove,
-        _ => ExternalAccess::Rename,
+        Operation::Rename => ExternalAccess::Rename,
+        Operation::Allocate => ExternalAccess::Append,
+        _ if creates_entry(sandbox.scheduler[thread].tid, call) => ExternalAccess::Append,
+        _ => return Err(SyscallResult::PassThrough),
     };
-    let path = sandbox.files.has_disk_fault().then(|| file_path(sandbox, thread, call)).flatten();
+    let path = file_path(sandbox, thread, call);
     let path = path.filter(|path| !sandbox.limits.is_on_tmpfs(sandbox.process(thread), path));
     let path = path.ok_or(SyscallResult::PassThrough)?;
-    let decide = |_: &mut Sandbox, _, result: DiskResult| match result {
+    let decide = |sandbox: &mut Sandbox, _, result: DiskResult| match result {
         Ok(_) => SyscallResult::PassThrough,
+        Err(libc::ENOSPC) if sandbox.files.store().is_full() => SyscallResult::PassThrough,
         Err(errno) => fail(errno),
     };
     let wait = submit_to_disk(sandbox, thread, (access, &path), Vec::new(), decide);
     Ok(SyscallResult::Block(wait))
-}
-
-/// Executes a truncation, then lets the reader observe the shorter file.
-pub(crate) fn observe_truncation(call: Syscall) -> SyscallResult {
-    SyscallResult::PassThroughThen(Box::new(move |sandbox, thread, result| {
-        sandbox.output.forward_messages();
-        let fd = match call.number {
-            libc::SYS_truncate => return None,
-            libc::SYS_ftruncate => call.int(0),
-            _ => result as i32,
-        };
-        sandbox.output.message_watcher()?.force_append(sandbox.dup_guest_fd(thread, fd)?);
-        None
-    }))
-}
-
-/// Returns true for a syscall that is intercepted because it may truncate a message file.
-pub(super) fn is_sdk_truncation(sandbox: &Sandbox, call: &Syscall) -> bool {
-    sandbox.output.message_watcher().is_some() && row(call.number).has_rule(Mode::Sdk, call)
 }
 
 #[cfg(test)]
@@ -438,7 +319,7 @@ mod tests {
             entry(108, 3, "9"),
             entry(107, 4, "10"),
         ];
-        assert_eq!(sort_dirents(&listed.concat(), |file| file + 100), expected.concat());
-        assert!(sort_dirents(&[], |file| file).is_empty());
+        assert_eq!(sort_dirents(&listed.concat(), |file, _| file + 100), expected.concat());
+        assert!(sort_dirents(&[], |file, _| file).is_empty());
     }
 }

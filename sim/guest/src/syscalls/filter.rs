@@ -10,21 +10,23 @@ use libc::{BPF_JEQ, BPF_JGE, BPF_JGT, BPF_JSET, seccomp_data};
 
 use super::bpf::{BpfBuilder, Label};
 use super::row::{Operation, Property, SyscallRow};
-use super::rule::{Action, Rule, Test};
+use super::rule::{Action, Mode, Rule, Test};
 use super::table::{NUMBERS_END, row};
 use crate::{arch, sys};
 
 /// Builds the filter that stops or denies syscalls.
-pub(crate) fn seccomp_filter(has_sdk: bool) -> Vec<u8> {
+pub(crate) fn seccomp_filter() -> Vec<u8> {
     compile(|row| {
-        let is_included = |rule: &Rule| rule.mode.is_none_or(|mode| mode.is_in_filter(has_sdk));
+        let is_included = |rule: &Rule| rule.mode.is_none_or(Mode::is_in_filter);
         row.rules.iter().copied().filter(is_included).collect()
     })
 }
 
-/// Builds the additional filter that stops the syscalls which can change a file.
+/// Builds the additional filter that stops all writes. Other changes to files always stop.
 pub(crate) fn tracking_filter() -> Vec<u8> {
-    compile(|row| Vec::from_iter(row.change_condition().map(|it| Action::Observe.when(it))))
+    compile(|row| {
+        Vec::from_iter((row.operation == Operation::Write).then_some(Action::Observe.always()))
+    })
 }
 
 /// Builds the additional filter that stops the syscalls which can write to the log.
@@ -146,7 +148,7 @@ mod tests {
     fn samples(number: i64) -> Vec<Syscall> {
         let conditions = row(number).rules.iter().map(|rule| rule.condition);
         let mut calls = vec![Syscall::new(number, []), Syscall::new(number, [u64::MAX; 6])];
-        for condition in conditions.chain(row(number).change_condition()) {
+        for condition in conditions {
             let (index, values) = match condition.0 {
                 Test::Always | Test::FromFastPath => continue,
                 Test::HasAny(index, bits) => (index, vec![bits, bits & (bits - 1), !bits]),
@@ -167,24 +169,22 @@ mod tests {
 
     #[test]
     fn filters_agree_with_the_table() {
-        let (filters, tracking) = ([false, true].map(seccomp_filter), tracking_filter());
+        let (filter, tracking) = (seccomp_filter(), tracking_filter());
         for call in (0..NUMBERS_END as i64 + 50).flat_map(samples) {
             let row = row(call.number);
             let run = |filter| interpret(filter, arch::AUDIT_ARCH, 0, &call);
-            for (filter, has_sdk) in filters.iter().zip([false, true]) {
-                let action = row.action(&call, |mode| mode.is_in_filter(has_sdk));
-                assert_eq!(run(filter).0, return_value(action), "{} {:x?}", row.name, call.args);
-                assert!(!(row.rules.is_empty() && run(filter).1), "{} is not cached", row.name);
-            }
-            let is_change = row.change_condition().is_some_and(|it| it.holds(&call));
-            let expected = if is_change { SECCOMP_RET_TRACE } else { SECCOMP_RET_ALLOW };
+            let action = row.action(&call, Mode::is_in_filter);
+            assert_eq!(run(&filter).0, return_value(action), "{} {:x?}", row.name, call.args);
+            assert!(!(row.rules.is_empty() && run(&filter).1), "{} is not cached", row.name);
+            let is_write = row.operation == Operation::Write;
+            let expected = if is_write { SECCOMP_RET_TRACE } else { SECCOMP_RET_ALLOW };
             assert_eq!(run(&tracking).0, expected, "{} {:x?}", row.name, call.args);
         }
     }
 
     #[test]
     fn other_abis_trap_and_skipped_syscalls_are_allowed() {
-        let filter = seccomp_filter(false);
+        let filter = seccomp_filter();
         let run = |abi, number| interpret(&filter, abi, 0, &Syscall::new(number, [])).0;
         assert_eq!(run(arch::AUDIT_ARCH ^ 1, libc::SYS_getpid), SECCOMP_RET_TRAP);
         assert_eq!(run(arch::AUDIT_ARCH, -1), SECCOMP_RET_ALLOW);
@@ -195,7 +195,7 @@ mod tests {
 
     #[test]
     fn only_the_code_of_the_fast_path_bypasses_a_stop() {
-        let (filter, call) = (seccomp_filter(false), Syscall::new(libc::SYS_recvfrom, []));
+        let (filter, call) = (seccomp_filter(), Syscall::new(libc::SYS_recvfrom, []));
         let allows = |at| interpret(&filter, arch::AUDIT_ARCH, at, &call).0 == SECCOMP_RET_ALLOW;
         assert_eq!(allows(arch::GUEST_CODE_ADDRESS), arch::HAS_FAST_PATH);
         assert!(!allows(arch::GUEST_CODE_ADDRESS + sys::clock_page::DATA_OFFSET as u64));

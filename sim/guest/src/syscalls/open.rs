@@ -1,14 +1,28 @@
-//! The `open` and `readlink` syscalls.
+//! The `open`, `symlink` and `readlink` syscalls.
 
 use std::str;
 
-use super::{procfs, row};
+use super::changes::open_flags;
+use super::{files, procfs, row};
 use crate::processes::ThreadId;
-use crate::sandbox::{Sandbox, SyscallResult};
+use crate::sandbox::{HandlerResult, Sandbox, SyscallResult};
 use crate::tracee::{self, Syscall};
 
 pub(super) fn open(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> SyscallResult {
-    procfs::open(sandbox, thread, call).unwrap_or(SyscallResult::PassThrough)
+    if let Ok(blocked) = files::modify(sandbox, thread, call) {
+        return blocked;
+    }
+    let flags = open_flags(sandbox.scheduler[thread].tid, call).unwrap_or(0);
+    match flags & (libc::O_ACCMODE | libc::O_PATH) {
+        libc::O_RDWR => procfs::open_read_write(),
+        _ => procfs::open(sandbox, thread, call).unwrap_or(SyscallResult::PassThrough),
+    }
+}
+
+pub(super) fn symlink(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> HandlerResult {
+    let target = tracee::read_c_string(sandbox.scheduler[thread].tid, call.args[0]);
+    procfs::on_symlink(sandbox, &target);
+    files::modify(sandbox, thread, call)
 }
 
 /// Handles `readlink`: virtualizes the inode number in /proc/[pid]/fd links such as
@@ -39,10 +53,4 @@ pub(super) fn readlink(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) 
         sandbox.scheduler.set_result(thread, shown.len() as i64);
         None
     }))
-}
-
-/// Requests the check for an open that the kernel is about to execute, if it has `O_RDWR`.
-pub(crate) fn observe_open(sandbox: &mut Sandbox, thread: ThreadId, flags: i32) {
-    sandbox.scheduler[thread].is_in_read_write_open =
-        flags & (libc::O_ACCMODE | libc::O_PATH) == libc::O_RDWR;
 }

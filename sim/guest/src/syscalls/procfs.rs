@@ -95,7 +95,7 @@ pub(crate) fn random_uuid(random: &mut SeededRandom) -> String {
 
 /// Handles the creation of a symlink. If it may lead into /proc, the result of every later
 /// read-only open is checked.
-pub(crate) fn observe_symlink(sandbox: &Sandbox, target: &str) {
+pub(super) fn on_symlink(sandbox: &Sandbox, target: &str) {
     // Entrypoint scripts often link log files to these.
     let is_output = target.ends_with("/fd/1") || target.ends_with("/fd/2");
     if names_procfs(target) && !is_output {
@@ -103,8 +103,20 @@ pub(crate) fn observe_symlink(sandbox: &Sandbox, target: &str) {
     }
 }
 
+/// Handles an `O_RDWR` open, which fails for a simulated or hidden file. The fd is checked, so the
+/// form of the path is irrelevant.
+pub(super) fn open_read_write() -> SyscallResult {
+    SyscallResult::PassThroughThen(Box::new(|sandbox, thread, result| {
+        if result >= 0 && is_refused_proc_fd(sandbox, thread, result as i32) {
+            sandbox.scheduler.inject_syscall(thread, libc::SYS_close, [result as u64]);
+            sandbox.scheduler.set_result(thread, -i64::from(libc::EACCES));
+        }
+        None
+    }))
+}
+
 /// Returns true if an fd from an `O_RDWR` open refers to a simulated or hidden file in /proc.
-pub(crate) fn is_refused_proc_fd(sandbox: &mut Sandbox, thread: ThreadId, fd: i32) -> bool {
+fn is_refused_proc_fd(sandbox: &mut Sandbox, thread: ThreadId, fd: i32) -> bool {
     // The thread may have its own fd table, which `dup_guest_fd` does not use.
     let link = format!("/proc/{}/fd/{fd}", sandbox.scheduler[thread].tid);
     if !rustix::fs::statfs(&link).is_ok_and(|it| it.f_type == PROC_SUPER_MAGIC) {

@@ -1,6 +1,6 @@
 //! The columns of the syscall table.
 
-use super::rule::{ALWAYS, Action, Condition, Mode, Rule, Test, has};
+use super::rule::{Action, Condition, Mode, Rule};
 use crate::processes::ThreadId;
 use crate::sandbox::{STOP_NS, Sandbox, SyscallResult};
 use crate::tracee::Syscall;
@@ -24,6 +24,8 @@ pub(crate) struct SyscallRow {
     pub(crate) operation: Operation,
     /// The files that the operation applies to. The last one is its destination.
     pub(super) files: &'static [FileArgument],
+    /// The condition under which a path that names a symlink refers to the symlink itself.
+    no_follow: Option<Condition>,
     pub(super) buffers: Option<BufferLayout>,
     properties: &'static [Property],
 }
@@ -44,7 +46,8 @@ pub(crate) enum Support {
     Unsupported(&'static str),
 }
 
-/// The effect of a syscall, as far as disk faults, power loss, failpoints and limits depend on it.
+/// The effect of a syscall, as far as disk faults, power loss, timestamps, failpoints and limits
+/// depend on it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Operation {
     Other,
@@ -53,11 +56,15 @@ pub(crate) enum Operation {
     Send,
     Truncate,
     Allocate,
-    /// Creates a directory, a hard link or a special file.
+    /// Creates a directory or a special file.
     Create,
+    Link,
     Symlink,
     Remove,
     Rename,
+    /// Changes the mode, the owner or an extended attribute.
+    SetAttributes,
+    SetTimes,
     Sync(Condition),
     Lock(Condition),
     /// Creates a pipe or a Unix socket.
@@ -126,16 +133,8 @@ impl SyscallRow {
         self.properties.contains(&property)
     }
 
-    /// Returns the condition under which the syscall makes a change that a power loss can revert.
-    pub(crate) fn change_condition(&self) -> Option<Condition> {
-        use Operation::{Allocate, Create, Open, Remove, Rename, Symlink, Truncate, Write};
-        match self.operation {
-            Open(OpenFlags::Argument(flags)) => Some(has!(flags, O_CREAT | O_TRUNC)),
-            Open(_) | Write | Truncate | Allocate | Create | Symlink | Remove | Rename => {
-                Some(ALWAYS)
-            }
-            _ => None,
-        }
+    pub(super) fn follows_symlink(&self, call: &Syscall) -> bool {
+        !self.no_follow.is_some_and(|condition| condition.holds(call))
     }
 
     /// Returns the syscall's file, or its destination if it has two.
@@ -154,6 +153,7 @@ impl SyscallRow {
             cost_ns: 0,
             operation: Operation::Other,
             files: &[],
+            no_follow: None,
             buffers: None,
             properties: &[],
         }
@@ -174,6 +174,10 @@ impl SyscallRow {
 
     pub(super) const fn on(self, files: &'static [FileArgument]) -> Self {
         Self { files, ..self }
+    }
+
+    pub(super) const fn no_follow(self, condition: Condition) -> Self {
+        Self { no_follow: Some(condition), ..self }
     }
 
     pub(super) const fn buffers(self, layout: BufferLayout) -> Self {

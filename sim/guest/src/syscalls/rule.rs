@@ -25,12 +25,10 @@ pub(crate) enum Action {
 
 /// A state of the sandbox in which more syscalls stop.
 ///
-/// A seccomp filter cannot change, so it includes only the first two. While one of the others is
+/// A seccomp filter cannot change, so it includes only the first. While one of the others is
 /// active, the thread stops at the entry of every syscall.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Mode {
-    /// The guest has the Antithesis SDK, whose message files must be read before a truncation.
-    Sdk,
     /// The CPU cannot trap `cpuid`, so code is patched when it is mapped.
     CodePatching,
     DiskFault,
@@ -39,6 +37,8 @@ pub(crate) enum Mode {
     SyncFd,
     /// The syscall writes to a UDP socket that has a pending error.
     UdpError,
+    /// The syscall writes to a file, and the thread has recently opened one for writing.
+    FileWrites,
 }
 
 /// A test of a syscall, with its description for the book.
@@ -83,12 +83,8 @@ impl Rule {
 
 impl Mode {
     /// Returns true if the seccomp filter of a guest includes the rules of this mode.
-    pub(crate) fn is_in_filter(self, has_sdk: bool) -> bool {
-        match self {
-            Self::Sdk => has_sdk,
-            Self::CodePatching => crate::arch::patches_code(),
-            Self::DiskFault | Self::ProcessLimit | Self::SyncFd | Self::UdpError => false,
-        }
+    pub(crate) fn is_in_filter(self) -> bool {
+        self == Self::CodePatching && crate::arch::patches_code()
     }
 }
 

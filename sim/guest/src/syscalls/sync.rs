@@ -14,9 +14,8 @@ use super::changes::{
     current_path, open_flags, regular_file, sync_change, track_change, written_fd,
 };
 use super::files::{DiskResult, disk_fd_path, submit_to_disk};
-use super::open::observe_open;
 use super::rule::{Condition, Test, has};
-use super::{Operation, row};
+use super::{Operation, cost, effects, row};
 use crate::files::{is_sync_fd, on_disk};
 use crate::proc;
 use crate::processes::ThreadId;
@@ -25,7 +24,7 @@ use crate::scheduler::wait::ThreadWait;
 use crate::tracee::Syscall;
 
 /// The `pwritev2` flags that make one write synchronous.
-pub(super) const HAS_SYNC_FLAG: Condition = has!(5, RWF_SYNC | RWF_DSYNC);
+const HAS_SYNC_FLAG: Condition = has!(5, RWF_SYNC | RWF_DSYNC);
 
 /// Handles `fsync`, `fdatasync`, `sync`, `syncfs` and `msync`.
 pub(super) fn fsync(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> HandlerResult {
@@ -65,8 +64,8 @@ fn has_sync_flag(call: &Syscall) -> bool {
     call.number == libc::SYS_pwritev2 && HAS_SYNC_FLAG.holds(call)
 }
 
-/// Prepares an intercepted syscall for execution by the kernel: records its change, and adds
-/// the sync to a synchronous write.
+/// Prepares an intercepted syscall for execution by the kernel: records its change, adds its
+/// cost and effects, and adds the sync to a synchronous write.
 pub(crate) fn prepare_file_syscall(
     sandbox: &mut Sandbox,
     thread: ThreadId,
@@ -76,16 +75,15 @@ pub(crate) fn prepare_file_syscall(
     if !matches!(result, SyscallResult::PassThrough | SyscallResult::PassThroughThen(_)) {
         return result;
     }
-    if let Some(flags) = open_flags(sandbox.scheduler[thread].tid, &call) {
-        observe_open(sandbox, thread, flags);
-        // `O_SYNC` includes the bit of `O_DSYNC`.
-        if flags & libc::O_DSYNC != 0 {
-            sandbox.files.on_sync_open(sandbox.scheduler[thread].process);
-        }
+    // `O_SYNC` includes the bit of `O_DSYNC`.
+    if open_flags(sandbox.scheduler[thread].tid, &call).is_some_and(|it| it & libc::O_DSYNC != 0) {
+        sandbox.files.on_sync_open(sandbox.scheduler[thread].process);
     }
     if sandbox.files.tracks_changes() {
         track_change(sandbox, thread, &call);
     }
+    let result = cost::charge_write(sandbox, thread, &call, result);
+    let result = effects::add_exit_hook(sandbox, thread, call, result);
     let Some((file, path)) = sync_write_target(sandbox, thread, &call) else { return result };
     SyscallResult::PassThroughThen(Box::new(move |sandbox, thread, written| {
         if let SyscallResult::PassThroughThen(hook) = result {

@@ -7,17 +7,17 @@ use super::row::BufferLayout::{Iovecs, Msghdr, Single};
 use super::row::FileArgument::{At, Fd, Path};
 use super::row::OpenFlags::{Argument, Fixed, Pointer};
 use super::row::Operation::{
-    Allocate, Create, CreateBuffer, Lock, Map, Open, Remove, Rename, Send, Symlink, Sync, Truncate,
-    Write,
+    Allocate, Create, CreateBuffer, Link, Lock, Map, Open, Remove, Rename, Send, SetAttributes,
+    SetTimes, Symlink, Sync, Truncate, Write,
 };
 use super::row::Property::{BlocksWhenFull, EndsStartup, HasOffset, Idle, Polls, Restarts};
 use super::row::{Support, SyscallRow};
 use super::rule::Action::{Allow, Fail, Intercept, Observe};
-use super::rule::Mode::{CodePatching, DiskFault, ProcessLimit, Sdk, SyncFd, UdpError};
+use super::rule::Mode::{CodePatching, DiskFault, FileWrites, ProcessLimit, SyncFd, UdpError};
 use super::rule::{ALWAYS, Condition, Rule, Test, has, is};
 use super::{
-    cpu_time, files, net, open, pass_through, process, sync, system, thread, time, timer, user,
-    wait,
+    cpu_time, files, net, open, pass_through, process, stat, sync, system, thread, time, timer,
+    user, wait,
 };
 use crate::arch;
 use crate::sandbox::Sandbox;
@@ -52,12 +52,12 @@ macro_rules! table {
 // The numbers on x86-64 and arm64, the name, the row, and the handler with its traced arguments.
 table! {
       0  63 read:                    INTERCEPTED.on(&[Fd(0)]).buffers(Single).with(&[Restarts]) => wait::read[0 2];
-      1  64 write:                   stops(WRITE).does(Write).on(&[Fd(0)]).buffers(Single).with(&[Restarts, BlocksWhenFull]) => files::write[0 2];
-      2   _ open:                    stops(&open_rules(1)).does(Open(Argument(1))).on(&[Path(0)]) => open::open[1 2];
+      1  64 write:                   stops(WRITE).does(Write).on(&[Fd(0)]).buffers(Single).with(&[Restarts, BlocksWhenFull]).costs(2_000) => files::write[0 2];
+      2   _ open:                    stops(&open_rules(1)).does(Open(Argument(1))).on(&[Path(0)]).costs(5_000) => open::open[1 2];
       3  57 close:                   KERNEL;
-      4   _ stat:                    INTERCEPTED.on(&[Path(0)]) => files::stat[];
-      5  80 fstat:                   INTERCEPTED.on(&[Fd(0)]) => files::stat[0];
-      6   _ lstat:                   INTERCEPTED.on(&[Path(0)]) => files::stat[];
+      4   _ stat:                    INTERCEPTED.on(&[Path(0)]).costs(2_000) => stat::stat[];
+      5  80 fstat:                   INTERCEPTED.on(&[Fd(0)]) => stat::stat[0];
+      6   _ lstat:                   INTERCEPTED.on(&[Path(0)]).costs(2_000) => stat::stat[];
       7   _ poll:                    INTERCEPTED.with(&[Polls]) => wait::poll[1 2];
       8  62 lseek:                   KERNEL;
       9 222 mmap:                    stops(MMAP).does(Map).on(&[Fd(4)]).partial("Disk faults do not affect mapped files. The host's log lists them when such a fault starts.");
@@ -68,10 +68,10 @@ table! {
      14 135 rt_sigprocmask:          KERNEL;
      15 139 rt_sigreturn:            KERNEL;
      16  29 ioctl:                   stops(IOCTL) => net::ioctl[0 1];
-     17  67 pread64:                 stops(DISK).on(&[Fd(0)]).buffers(Single).with(&[HasOffset]) => files::read[0 2 3];
-     18  68 pwrite64:                stops(PWRITE).does(Write).on(&[Fd(0)]).buffers(Single).with(&[HasOffset]) => files::write[0 2 3];
+     17  67 pread64:                 INTERCEPTED.on(&[Fd(0)]).buffers(Single).with(&[HasOffset]) => files::pread[0 2 3];
+     18  68 pwrite64:                INTERCEPTED.does(Write).on(&[Fd(0)]).buffers(Single).with(&[HasOffset]).costs(2_000) => files::write[0 2 3];
      19  65 readv:                   INTERCEPTED.on(&[Fd(0)]).buffers(Iovecs).with(&[Restarts]) => wait::read[0 2];
-     20  66 writev:                  stops(WRITE).does(Write).on(&[Fd(0)]).buffers(Iovecs).with(&[Restarts, BlocksWhenFull]) => files::write[0 2];
+     20  66 writev:                  stops(WRITE).does(Write).on(&[Fd(0)]).buffers(Iovecs).with(&[Restarts, BlocksWhenFull]).costs(2_000) => files::write[0 2];
      21   _ access:                  KERNEL;
      22   _ pipe:                    INTERCEPTED.does(CreateBuffer(ALWAYS)) => system::pipe[];
      23   _ select:                  INTERCEPTED.with(&[Polls]) => wait::select[0];
@@ -91,7 +91,7 @@ table! {
      37   _ alarm:                   INTERCEPTED => timer::itimer[0];
      38 103 setitimer:               INTERCEPTED => timer::itimer[0];
      39 172 getpid:                  KERNEL;
-     40  71 sendfile:                stops(COPY).does(Write).on(&[Fd(0)]).with(&[Restarts, BlocksWhenFull]).partial(NO_DISK_FAULTS) => pass_through[0 1 3];
+     40  71 sendfile:                stops(COPY).does(Write).on(&[Fd(0)]).with(&[Restarts, BlocksWhenFull]).partial(NO_DISK_FAULTS).costs(2_000) => pass_through[0 1 3];
      41 198 socket:                  INTERCEPTED.does(CreateBuffer(is!(0, AF_UNIX))) => net::socket[0 1 2];
      42 203 connect:                 INTERCEPTED.with(&[Restarts]) => net::connect[0 2];
      43 202 accept:                  INTERCEPTED.with(&[Restarts]) => wait::read[0];
@@ -127,25 +127,25 @@ table! {
      73  32 flock:                   INTERCEPTED.does(Lock(ALWAYS)).on(&[Fd(0)]).with(&[Restarts]) => files::lock[0 1];
      74  82 fsync:                   INTERCEPTED.does(Sync(ALWAYS)).on(&[Fd(0)]) => sync::fsync[0];
      75  83 fdatasync:               INTERCEPTED.does(Sync(ALWAYS)).on(&[Fd(0)]) => sync::fsync[0];
-     76  45 truncate:                stops(TRUNCATE).does(Truncate).on(&[Path(0)]) => files::modify[1];
-     77  46 ftruncate:               stops(TRUNCATE).does(Truncate).on(&[Fd(0)]) => files::modify[0 1];
+     76  45 truncate:                INTERCEPTED.does(Truncate).on(&[Path(0)]).costs(8_000) => files::modify[1];
+     77  46 ftruncate:               INTERCEPTED.does(Truncate).on(&[Fd(0)]).costs(8_000) => files::modify[0 1];
      78   _ getdents:                KERNEL.partial("Returns the real order and inode numbers, unlike `getdents64`.");
      79  17 getcwd:                  KERNEL;
      80  49 chdir:                   KERNEL;
      81  50 fchdir:                  KERNEL;
-     82   _ rename:                  stops(DISK).does(Rename).on(&[Path(0), Path(1)]) => files::modify[];
-     83   _ mkdir:                   KERNEL.does(Create).on(&[Path(0)]);
-     84   _ rmdir:                   stops(DISK).does(Remove).on(&[Path(0)]) => files::modify[];
-     85   _ creat:                   stops(CREAT).does(Open(Fixed(libc::O_WRONLY | libc::O_CREAT | libc::O_TRUNC))).on(&[Path(0)]);
-     86   _ link:                    KERNEL.does(Create).on(&[Path(1)]);
-     87   _ unlink:                  stops(DISK).does(Remove).on(&[Path(0)]) => files::modify[];
-     88   _ symlink:                 OBSERVED.does(Symlink).on(&[Path(1)]);
+     82   _ rename:                  INTERCEPTED.does(Rename).on(&[Path(0), Path(1)]).costs(22_000) => files::modify[];
+     83   _ mkdir:                   INTERCEPTED.does(Create).on(&[Path(0)]).costs(30_000) => files::modify[1];
+     84   _ rmdir:                   INTERCEPTED.does(Remove).on(&[Path(0)]).costs(35_000) => files::modify[];
+     85   _ creat:                   INTERCEPTED.does(Open(Fixed(libc::O_WRONLY | libc::O_CREAT | libc::O_TRUNC))).on(&[Path(0)]).costs(5_000) => open::open[1];
+     86   _ link:                    INTERCEPTED.does(Link).on(&[Path(1)]).costs(30_000) => files::modify[];
+     87   _ unlink:                  INTERCEPTED.does(Remove).on(&[Path(0)]).costs(12_000) => files::modify[];
+     88   _ symlink:                 INTERCEPTED.does(Symlink).on(&[Path(1)]).costs(20_000) => open::symlink[];
      89   _ readlink:                INTERCEPTED.on(&[Path(0)]) => open::readlink[2];
-     90   _ chmod:                   INTERCEPTED.on(&[Path(0)]) => files::touch[1];
-     91  52 fchmod:                  INTERCEPTED.on(&[Fd(0)]) => files::touch[0 1];
-     92   _ chown:                   INTERCEPTED.on(&[Path(0)]) => user::chown[1 2];
-     93  55 fchown:                  INTERCEPTED.on(&[Fd(0)]) => user::chown[0 1 2];
-     94   _ lchown:                  INTERCEPTED.on(&[Path(0)]) => user::chown[1 2];
+     90   _ chmod:                   SET_ATTRIBUTES.on(&[Path(0)]) => pass_through[1];
+     91  52 fchmod:                  SET_ATTRIBUTES.on(&[Fd(0)]) => pass_through[0 1];
+     92   _ chown:                   SET_ATTRIBUTES.on(&[Path(0)]) => user::chown[1 2];
+     93  55 fchown:                  SET_ATTRIBUTES.on(&[Fd(0)]) => user::chown[0 1 2];
+     94   _ lchown:                  SET_ATTRIBUTES.on(&[Path(0)]).no_follow(ALWAYS) => user::chown[1 2];
      95 166 umask:                   KERNEL;
      96 169 gettimeofday:            INTERCEPTED.with(&[Idle]) => time::gettimeofday[];
      97 163 getrlimit:               stops(&rlimit_rules(0)) => system::rlimit[0];
@@ -183,8 +183,8 @@ table! {
     129 138 rt_sigqueueinfo:         INTERCEPTED => process::kill[0 1];
     130 133 rt_sigsuspend:           INTERCEPTED => process::suspend[];
     131 132 sigaltstack:             KERNEL;
-    132   _ utime:                   INTERCEPTED.on(&[Path(0)]) => files::touch[];
-    133   _ mknod:                   KERNEL.does(Create).on(&[Path(0)]);
+    132   _ utime:                   SET_TIMES.on(&[Path(0)]) => pass_through[];
+    133   _ mknod:                   INTERCEPTED.does(Create).on(&[Path(0)]).costs(30_000) => files::modify[1];
     134   _ uselib:                  DENIED;
     135  92 personality:             KERNEL.partial("Can enable ASLR, after which the run may not replay.");
     136   _ ustat:                   DENIED;
@@ -239,18 +239,18 @@ table! {
     185   _ security:                DENIED;
     186 178 gettid:                  KERNEL;
     187 213 readahead:               KERNEL;
-    188   5 setxattr:                KERNEL;
-    189   6 lsetxattr:               KERNEL;
-    190   7 fsetxattr:               KERNEL;
+    188   5 setxattr:                SET_ATTRIBUTES.on(&[Path(0)]) => pass_through[];
+    189   6 lsetxattr:               SET_ATTRIBUTES.on(&[Path(0)]).no_follow(ALWAYS) => pass_through[];
+    190   7 fsetxattr:               SET_ATTRIBUTES.on(&[Fd(0)]) => pass_through[0];
     191   8 getxattr:                KERNEL;
     192   9 lgetxattr:               KERNEL;
     193  10 fgetxattr:               KERNEL;
     194  11 listxattr:               KERNEL;
     195  12 llistxattr:              KERNEL;
     196  13 flistxattr:              KERNEL;
-    197  14 removexattr:             KERNEL;
-    198  15 lremovexattr:            KERNEL;
-    199  16 fremovexattr:            KERNEL;
+    197  14 removexattr:             SET_ATTRIBUTES.on(&[Path(0)]) => pass_through[];
+    198  15 lremovexattr:            SET_ATTRIBUTES.on(&[Path(0)]).no_follow(ALWAYS) => pass_through[];
+    199  16 fremovexattr:            SET_ATTRIBUTES.on(&[Fd(0)]) => pass_through[0];
     200 130 tkill:                   INTERCEPTED => process::kill[0 1];
     201   _ time:                    INTERCEPTED.with(&[Idle]) => time::time[];
     202  98 futex:                   INTERCEPTED.with(&[Restarts]) => thread::futex[1 2];
@@ -268,7 +268,7 @@ table! {
     214   _ epoll_ctl_old:           KERNEL;
     215   _ epoll_wait_old:          KERNEL;
     216 234 remap_file_pages:        KERNEL;
-    217  61 getdents64:              INTERCEPTED.on(&[Fd(0)]) => files::getdents[0 2];
+    217  61 getdents64:              INTERCEPTED.on(&[Fd(0)]).costs(5_000) => files::getdents[0 2];
     218  96 set_tid_address:         KERNEL;
     219 128 restart_syscall:         KERNEL;
     220 192 semtimedop:              KERNEL.partial(REAL_TIMEOUT);
@@ -286,7 +286,7 @@ table! {
     232   _ epoll_wait:              stops(FAST_PATH).with(&[Polls]) => wait::epoll[0 2 3];
     233  21 epoll_ctl:               KERNEL;
     234 131 tgkill:                  INTERCEPTED => process::kill[0 1 2];
-    235   _ utimes:                  INTERCEPTED.on(&[Path(0)]) => files::touch[];
+    235   _ utimes:                  SET_TIMES.on(&[Path(0)]) => pass_through[];
     236   _ vserver:                 DENIED;
     237 235 mbind:                   DENIED;
     238 237 set_mempolicy:           DENIED;
@@ -308,35 +308,35 @@ table! {
     254  27 inotify_add_watch:       KERNEL;
     255  28 inotify_rm_watch:        KERNEL;
     256 238 migrate_pages:           DENIED;
-    257  56 openat:                  stops(&open_rules(2)).does(Open(Argument(2))).on(&[At(0, 1)]) => open::open[0 2 3];
-    258  34 mkdirat:                 KERNEL.does(Create).on(&[At(0, 1)]);
-    259  33 mknodat:                 KERNEL.does(Create).on(&[At(0, 1)]);
-    260  54 fchownat:                INTERCEPTED.on(&[At(0, 1)]) => user::chown[0 2 3 4];
-    261   _ futimesat:               KERNEL.on(&[At(0, 1)]).partial(NO_TIMESTAMP);
-    262  79 newfstatat:              INTERCEPTED.on(&[At(0, 1)]) => files::stat[0 3];
-    263  35 unlinkat:                stops(DISK).does(Remove).on(&[At(0, 1)]) => files::modify[0 2];
-    264  38 renameat:                stops(DISK).does(Rename).on(&[At(0, 1), At(2, 3)]) => files::modify[0 2];
-    265  37 linkat:                  KERNEL.does(Create).on(&[At(2, 3)]);
-    266  36 symlinkat:               OBSERVED.does(Symlink).on(&[At(1, 2)]);
+    257  56 openat:                  stops(&open_rules(2)).does(Open(Argument(2))).on(&[At(0, 1)]).costs(5_000) => open::open[0 2 3];
+    258  34 mkdirat:                 INTERCEPTED.does(Create).on(&[At(0, 1)]).costs(30_000) => files::modify[0 2];
+    259  33 mknodat:                 INTERCEPTED.does(Create).on(&[At(0, 1)]).costs(30_000) => files::modify[0 2];
+    260  54 fchownat:                SET_ATTRIBUTES.on(&[At(0, 1)]).no_follow(has!(4, AT_SYMLINK_NOFOLLOW)) => user::chown[0 2 3 4];
+    261   _ futimesat:               SET_TIMES.on(&[At(0, 1)]) => pass_through[0];
+    262  79 newfstatat:              INTERCEPTED.on(&[At(0, 1)]).costs(2_000) => stat::stat[0 3];
+    263  35 unlinkat:                INTERCEPTED.does(Remove).on(&[At(0, 1)]).costs(12_000) => files::modify[0 2];
+    264  38 renameat:                INTERCEPTED.does(Rename).on(&[At(0, 1), At(2, 3)]).costs(22_000) => files::modify[0 2];
+    265  37 linkat:                  INTERCEPTED.does(Link).on(&[At(2, 3)]).costs(30_000) => files::modify[0 2 4];
+    266  36 symlinkat:               INTERCEPTED.does(Symlink).on(&[At(1, 2)]).costs(20_000) => open::symlink[1];
     267  78 readlinkat:              INTERCEPTED.on(&[At(0, 1)]) => open::readlink[0 3];
-    268  53 fchmodat:                INTERCEPTED.on(&[At(0, 1)]) => files::touch[0 2];
+    268  53 fchmodat:                SET_ATTRIBUTES.on(&[At(0, 1)]) => pass_through[0 2];
     269  48 faccessat:               KERNEL;
     270  72 pselect6:                INTERCEPTED.with(&[Polls]) => wait::select[0];
     271  73 ppoll:                   INTERCEPTED.with(&[Polls]) => wait::poll[1];
     272  97 unshare:                 DENIED;
     273  99 set_robust_list:         KERNEL;
     274 100 get_robust_list:         KERNEL;
-    275  76 splice:                  stops(COPY).does(Write).on(&[Fd(2)]).partial(NO_DISK_FAULTS) => pass_through[0 2 4];
+    275  76 splice:                  stops(COPY).does(Write).on(&[Fd(2)]).partial(NO_DISK_FAULTS).costs(2_000) => pass_through[0 2 4];
     276  77 tee:                     KERNEL;
     277  84 sync_file_range:         KERNEL.partial("Takes no time, and disk faults do not affect it.");
     278  75 vmsplice:                KERNEL;
     279 239 move_pages:              DENIED;
-    280  88 utimensat:               INTERCEPTED.on(&[At(0, 1)]) => files::touch[0 3];
+    280  88 utimensat:               SET_TIMES.on(&[At(0, 1)]).no_follow(has!(3, AT_SYMLINK_NOFOLLOW)) => pass_through[0 3];
     281  22 epoll_pwait:             INTERCEPTED.with(&[Polls]) => wait::epoll[0 2 3];
     282   _ signalfd:                INTERCEPTED => process::signalfd[0];
     283  85 timerfd_create:          INTERCEPTED => timer::timerfd_create[0 1];
     284   _ eventfd:                 KERNEL;
-    285  47 fallocate:               KERNEL.does(Allocate).on(&[Fd(0)]);
+    285  47 fallocate:               INTERCEPTED.does(Allocate).on(&[Fd(0)]).costs(8_000) => files::modify[0 1];
     286  86 timerfd_settime:         INTERCEPTED.partial("`TFD_TIMER_CANCEL_ON_SET` has no effect.") => timer::timerfd_settime[0 1];
     287  87 timerfd_gettime:         INTERCEPTED.with(&[Idle]) => timer::timerfd_settime[0];
     288 242 accept4:                 INTERCEPTED.with(&[Restarts]) => wait::read[0 3];
@@ -346,8 +346,8 @@ table! {
     292  24 dup3:                    KERNEL;
     293  59 pipe2:                   INTERCEPTED.does(CreateBuffer(ALWAYS)) => system::pipe[1];
     294  26 inotify_init1:           KERNEL;
-    295  69 preadv:                  stops(DISK).on(&[Fd(0)]).buffers(Iovecs).with(&[HasOffset]) => files::read[0 2 3];
-    296  70 pwritev:                 stops(PWRITE).does(Write).on(&[Fd(0)]).buffers(Iovecs).with(&[HasOffset]) => files::write[0 2 3];
+    295  69 preadv:                  INTERCEPTED.on(&[Fd(0)]).buffers(Iovecs).with(&[HasOffset]) => files::pread[0 2 3];
+    296  70 pwritev:                 INTERCEPTED.does(Write).on(&[Fd(0)]).buffers(Iovecs).with(&[HasOffset]).costs(2_000) => files::write[0 2 3];
     297 240 rt_tgsigqueueinfo:       INTERCEPTED => process::kill[0 1 2];
     298 241 perf_event_open:         DENIED;
     299 243 recvmmsg:                INTERCEPTED.with(&[Restarts]) => net::recvmmsg[0 2 3];
@@ -367,7 +367,7 @@ table! {
     313 273 finit_module:            DENIED;
     314 274 sched_setattr:           KERNEL.partial(NO_SCHEDULING_EFFECT);
     315 275 sched_getattr:           KERNEL;
-    316 276 renameat2:               stops(DISK).does(Rename).on(&[At(0, 1), At(2, 3)]) => files::modify[0 2 4];
+    316 276 renameat2:               INTERCEPTED.does(Rename).on(&[At(0, 1), At(2, 3)]).costs(22_000) => files::modify[0 2 4];
     317 277 seccomp:                 stops(SECCOMP).partial("Docker allows listeners.");
     318 278 getrandom:               INTERCEPTED => system::getrandom[1 2];
     319 279 memfd_create:            OBSERVED.does(Map);
@@ -377,13 +377,13 @@ table! {
     323 282 userfaultfd:             DENIED;
     324 283 membarrier:              KERNEL;
     325 284 mlock2:                  KERNEL.partial(REAL_MEMLOCK);
-    326 285 copy_file_range:         stops(COPY).does(Write).on(&[Fd(2)]).partial(NO_DISK_FAULTS) => pass_through[0 2 4];
-    327 286 preadv2:                 stops(DISK).on(&[Fd(0)]).buffers(Iovecs).with(&[HasOffset]) => files::read[0 2 3 5];
-    328 287 pwritev2:                stops(PWRITEV2).does(Write).on(&[Fd(0)]).buffers(Iovecs).with(&[HasOffset]) => files::write[0 2 3 5];
+    326 285 copy_file_range:         INTERCEPTED.does(Write).on(&[Fd(2)]).partial(NO_DISK_FAULTS).costs(2_000) => pass_through[0 2 4];
+    327 286 preadv2:                 INTERCEPTED.on(&[Fd(0)]).buffers(Iovecs).with(&[HasOffset]) => files::pread[0 2 3 5];
+    328 287 pwritev2:                INTERCEPTED.does(Write).on(&[Fd(0)]).buffers(Iovecs).with(&[HasOffset]).costs(2_000) => files::write[0 2 3 5];
     329 288 pkey_mprotect:           KERNEL.partial(REAL_SUPPORT);
     330 289 pkey_alloc:              KERNEL.partial(REAL_SUPPORT);
     331 290 pkey_free:               KERNEL.partial(REAL_SUPPORT);
-    332 291 statx:                   INTERCEPTED.on(&[At(0, 1)]) => files::stat[0 2 3];
+    332 291 statx:                   INTERCEPTED.on(&[At(0, 1)]).costs(2_000) => stat::stat[0 2 3];
     333 292 io_pgetevents:           unsupported(AIO);
     334 293 rseq:                    ABSENT;
     335   _ uretprobe:               KERNEL;
@@ -401,7 +401,7 @@ table! {
     434 434 pidfd_open:              KERNEL;
     435 435 clone3:                  ABSENT;
     436 436 close_range:             KERNEL;
-    437 437 openat2:                 INTERCEPTED.does(Open(Pointer(2))).on(&[At(0, 1)]) => open::open[0 3];
+    437 437 openat2:                 INTERCEPTED.does(Open(Pointer(2))).on(&[At(0, 1)]).costs(5_000) => open::open[0 3];
     438 438 pidfd_getfd:             DENIED;
     439 439 faccessat2:              KERNEL;
     440 440 process_madvise:         DENIED;
@@ -416,21 +416,21 @@ table! {
     449 449 futex_waitv:             ABSENT;
     450 450 set_mempolicy_home_node: DENIED;
     451 451 cachestat:               ABSENT;
-    452 452 fchmodat2:               KERNEL.on(&[At(0, 1)]).partial(NO_TIMESTAMP);
+    452 452 fchmodat2:               ABSENT;
     453 453 map_shadow_stack:        ABSENT;
     454 454 futex_wake:              ABSENT;
     455 455 futex_wait:              ABSENT;
     456 456 futex_requeue:           ABSENT;
-    457 457 statmount:               KERNEL.partial(REAL_MOUNTS);
-    458 458 listmount:               KERNEL.partial(REAL_MOUNTS);
+    457 457 statmount:               ABSENT;
+    458 458 listmount:               ABSENT;
     459 459 lsm_get_self_attr:       DENIED;
     460 460 lsm_set_self_attr:       DENIED;
     461 461 lsm_list_modules:        DENIED;
     462 462 mseal:                   ABSENT;
-    463 463 setxattrat:              KERNEL.partial(REAL_SUPPORT);
-    464 464 getxattrat:              KERNEL.partial(REAL_SUPPORT);
-    465 465 listxattrat:             KERNEL.partial(REAL_SUPPORT);
-    466 466 removexattrat:           KERNEL.partial(REAL_SUPPORT);
+    463 463 setxattrat:              ABSENT;
+    464 464 getxattrat:              ABSENT;
+    465 465 listxattrat:             ABSENT;
+    466 466 removexattrat:           ABSENT;
     467 467 open_tree_attr:          DENIED;
     468 468 file_getattr:            ABSENT;
     469 469 file_setattr:            ABSENT;
@@ -441,6 +441,8 @@ table! {
 const KERNEL: SyscallRow = stops(&[]);
 const INTERCEPTED: SyscallRow = stops(&[Intercept.always()]);
 const OBSERVED: SyscallRow = stops(&[Observe.always()]);
+const SET_ATTRIBUTES: SyscallRow = INTERCEPTED.does(SetAttributes).costs(3_000);
+const SET_TIMES: SyscallRow = INTERCEPTED.does(SetTimes).costs(3_000);
 const ABSENT: SyscallRow = SyscallRow::new(Support::Absent, &[Fail(libc::ENOSYS).always()]);
 const DENIED: SyscallRow = SyscallRow::new(Support::Denied, &[Fail(libc::EPERM).always()]);
 
@@ -452,15 +454,13 @@ const fn unsupported(limitation: &'static str) -> SyscallRow {
     SyscallRow::new(Support::Unsupported(limitation), OBSERVED.rules)
 }
 
-const DISK: &[Rule] = &[Intercept.during(DiskFault)];
-const COPY: &[Rule] = &[Intercept.during(SyncFd)];
-const WRITE: &[Rule] =
-    &[Intercept.during(DiskFault), Intercept.during(SyncFd), Intercept.during(UdpError)];
-const PWRITE: &[Rule] = &[Intercept.during(DiskFault), Intercept.during(SyncFd)];
-const PWRITEV2: &[Rule] =
-    &[Intercept.when(sync::HAS_SYNC_FLAG), Intercept.during(DiskFault), Intercept.during(SyncFd)];
-const CREAT: &[Rule] = &[Intercept.during(Sdk)];
-const TRUNCATE: &[Rule] = &[Intercept.during(Sdk), Intercept.during(DiskFault)];
+const COPY: &[Rule] = &[Intercept.during(FileWrites), Intercept.during(SyncFd)];
+const WRITE: &[Rule] = &[
+    Intercept.during(FileWrites),
+    Intercept.during(DiskFault),
+    Intercept.during(SyncFd),
+    Intercept.during(UdpError),
+];
 const FCNTL: &[Rule] = &[Intercept.when(is!(1, F_SETLKW | F_OFD_SETLKW))];
 const FAST_PATH: &[Rule] =
     &[Allow.when(Condition(Test::FromFastPath, "on the fast path")), Intercept.always()];
@@ -510,13 +510,11 @@ const ALLOWED_CLONE_FLAGS: i32 = libc::CLONE_VM
     | libc::CLONE_CHILD_SETTID
     | libc::CLONE_IO;
 
-/// An open needs no stop if no file can be read through its fd.
-const fn open_rules(flags: usize) -> [Rule; 5] {
+/// An open needs no stop if no file can be read or written through its fd.
+const fn open_rules(flags: usize) -> [Rule; 3] {
     [
-        Intercept.when(has!(flags, O_DSYNC)),
-        Intercept.when(has!(flags, O_TRUNC)).during(Sdk),
-        Allow.when(has!(flags, O_WRONLY | O_DIRECTORY | O_PATH)),
-        Observe.when(has!(flags, O_RDWR)),
+        Intercept.when(has!(flags, O_WRONLY | O_RDWR)),
+        Allow.when(has!(flags, O_DIRECTORY | O_PATH)),
         Intercept.always(),
     ]
 }
@@ -532,7 +530,6 @@ const REAL_TIMEOUT: &str = "The timeout runs in wall-clock time, while virtual t
 const REAL_IPC_TIMES: &str = "The timestamps of `IPC_STAT` are wall-clock times.";
 const NO_SCHEDULING_EFFECT: &str = "Has no effect on the simulated schedule.";
 const NO_DISK_FAULTS: &str = "Disk faults do not affect it, unless it is a synchronous write.";
-const NO_TIMESTAMP: &str = "Does not set the timestamps that `stat` reports to the virtual time.";
 const REAL_MOUNTS: &str = "Reports the sandbox's real mounts and identifiers.";
 const REAL_MEMLOCK: &str = "Subject to the local machine's memory locking limit.";
 const REAL_IDS: &str = "Uses the real IDs, if Squall has neither root privileges nor `newuidmap`.";

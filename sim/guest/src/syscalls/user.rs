@@ -50,7 +50,18 @@ pub(super) fn get(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> Sy
     SyscallResult::ReturnAsKernel(own.into())
 }
 
-/// Handles the `chown` family, which is a no-op when IDs are emulated.
-pub(super) fn chown(_: &mut Sandbox, _: ThreadId, _: &Syscall) -> SyscallResult {
-    if ids_are_emulated() { SyscallResult::ReturnAsKernel(0) } else { SyscallResult::PassThrough }
+/// Handles the `chown` family, which leaves the owner unchanged when IDs are emulated.
+pub(super) fn chown(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> SyscallResult {
+    if !ids_are_emulated() {
+        return SyscallResult::PassThrough;
+    }
+    let first = if call.number == libc::SYS_fchownat { 2 } else { 1 };
+    sandbox.scheduler.modify_syscall(thread, |call| call.args[first..first + 2].fill(u64::MAX));
+    SyscallResult::PassThroughThen(Box::new(|sandbox, thread, result| {
+        // overlayfs cannot copy up a file whose real owner is not mapped.
+        if matches!(-result as i32, libc::EPERM | libc::EACCES | libc::EOVERFLOW | libc::EINVAL) {
+            sandbox.scheduler.set_result(thread, 0);
+        }
+        None
+    }))
 }

@@ -8,7 +8,7 @@ use rustix::net::sockopt::{Timeout, socket_timeout};
 
 use super::fast_path::{self, count_unnecessary_stop};
 use super::time::{from_ms, ns, read_ns};
-use super::{files, net};
+use super::{cost, files, net};
 use crate::poller::{has_events, is_ready};
 use crate::processes::ThreadId;
 use crate::sandbox::{HandlerResult, Sandbox, SyscallResult, fail};
@@ -142,6 +142,7 @@ pub(super) fn read(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> H
     let file = sandbox.dup_guest_fd(thread, call.int(0)).ok_or(SyscallResult::PassThrough)?;
     let about = rustix::fs::fstat(&file).map_err(|_| SyscallResult::PassThrough)?;
     sandbox.charge_read(thread, &file, &about);
+    cost::charge_read(sandbox, thread, call, &file, &about);
     let socket = sandbox.sockets.find_by_stat(&about);
     net::check_receive(socket.and_then(|id| sandbox.sockets.get(id)), call, &file, &about)?;
     let may_wait = !FileType::from_raw_mode(about.st_mode).is_file()

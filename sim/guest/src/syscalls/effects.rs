@@ -1,0 +1,205 @@
+//! The effects of a successful file operation on the simulation: timestamps, and the end of the batch.
+
+use std::fs::File;
+use std::os::unix::fs::MetadataExt;
+
+use super::changes::open_flags;
+use super::cost::{CREATE_NS, WRITE_BUDGET};
+use super::paths::{open_argument, open_fd, open_parent, open_path};
+use super::{Operation, row};
+use crate::files::times::guest_path;
+use crate::processes::ThreadId;
+use crate::sandbox::{Sandbox, SyscallResult};
+use crate::timestamps::{SharedTimes, Timestamp, timestamp};
+use crate::tracee::{self, Syscall};
+
+/// Adds an exit hook to a syscall that the kernel is about to execute, if it is a file operation.
+/// The handlers of such syscalls have no hooks that block.
+pub(super) fn add_exit_hook(
+    sandbox: &mut Sandbox,
+    thread: ThreadId,
+    call: Syscall,
+    decision: SyscallResult,
+) -> SyscallResult {
+    let tid = sandbox.scheduler[thread].tid;
+    let Some(effect) = Effect::decode(sandbox, tid, &call) else { return decision };
+    SyscallResult::PassThroughThen(Box::new(move |sandbox, thread, result| {
+        if let SyscallResult::PassThroughThen(hook) = decision {
+            hook(sandbox, thread, result);
+        }
+        if let Ok(result @ 0..) = i32::try_from(sandbox.scheduler[thread].exit_result) {
+            sandbox.stamp_writes();
+            effect.apply(sandbox, thread, &call, result);
+        }
+        None
+    }))
+}
+
+/// Returns true if the syscall would add a directory entry, other than by renaming one.
+pub(super) fn creates_entry(tid: i32, call: &Syscall) -> bool {
+    let row = row(call.number);
+    let is_missing =
+        |follows| row.file().is_some_and(|it| open_argument(tid, call, it, follows).is_none());
+    match row.operation {
+        Operation::Create | Operation::Link | Operation::Symlink => is_missing(false),
+        _ => open_flags(tid, call).is_some_and(|it| it & libc::O_CREAT != 0) && is_missing(true),
+    }
+}
+
+/// A file operation, with what must be determined before it runs.
+enum Effect {
+    Open {
+        flags: i32,
+        creates: bool,
+    },
+    /// Holds the timestamps of a file that is losing one of several names.
+    Entries(Option<SharedTimes>),
+    Resize,
+    SetAttributes,
+    SetTimes,
+}
+
+impl Effect {
+    fn decode(sandbox: &mut Sandbox, tid: i32, call: &Syscall) -> Option<Self> {
+        use Operation::{Allocate, Create, Link, Remove, Rename, Symlink, Truncate};
+        let row = row(call.number);
+        Some(match row.operation {
+            Operation::Open(_) => {
+                const CHANGES: i32 = libc::O_ACCMODE | libc::O_CREAT | libc::O_TRUNC;
+                let flags = open_flags(tid, call)?;
+                if flags & CHANGES == 0 || flags & libc::O_PATH != 0 {
+                    return None;
+                }
+                Self::Open { flags, creates: creates_entry(tid, call) }
+            }
+            Remove => {
+                let file = open_argument(tid, call, row.file()?, false);
+                let is_linked = |it: &File| it.metadata().is_ok_and(|it| it.nlink() > 1);
+                Self::Entries(file.filter(is_linked).map(|it| sandbox.files.times().entry(&it)))
+            }
+            Create | Link | Symlink | Rename => Self::Entries(None),
+            Truncate | Allocate => Self::Resize,
+            Operation::SetAttributes => Self::SetAttributes,
+            Operation::SetTimes => Self::SetTimes,
+            _ => return None,
+        })
+    }
+
+    fn apply(
+        self,
+        sandbox: &mut Sandbox,
+        thread: ThreadId,
+        call: &Syscall,
+        result: i32,
+    ) -> Option<()> {
+        let (tid, row, now) =
+            (sandbox.scheduler[thread].tid, row(call.number), sandbox.file_time());
+        let open = || open_argument(tid, call, row.file()?, row.follows_symlink(call));
+        match self {
+            Self::Open { flags, creates } => {
+                return on_open(sandbox, thread, result, flags, creates);
+            }
+            Self::Entries(unlinked) => {
+                unlinked.inspect(|times| times.lock().change(now));
+                stamp_entries(sandbox, tid, call, now);
+            }
+            Self::Resize => {
+                if row.operation == Operation::Truncate {
+                    let has_fd = row.file()?.path_index().is_none();
+                    on_truncation(sandbox, thread, has_fd.then_some(call.int(0)));
+                }
+                sandbox.files.times().entry(&open()?).lock().modify(now);
+            }
+            Self::SetAttributes => sandbox.files.times().entry(&open()?).lock().change(now),
+            Self::SetTimes => set_times(sandbox, tid, call, &open()?, now)?,
+        }
+        sandbox.files.on_operation();
+        Some(())
+    }
+}
+
+fn on_open(
+    sandbox: &mut Sandbox,
+    thread: ThreadId,
+    fd: i32,
+    flags: i32,
+    creates: bool,
+) -> Option<()> {
+    let (tid, now) = (sandbox.scheduler[thread].tid, sandbox.file_time());
+    let file = open_fd(tid, fd).filter(|it| it.metadata().is_ok_and(|it| it.is_file()))?;
+    let path = guest_path(&file).filter(|it| !it.starts_with("/proc"))?;
+    let times = sandbox.files.times().entry(&file);
+    // `creates` is also true for an existing file behind a link such as /dev/stdout.
+    if creates && times.lock().changed.is_none() || flags & libc::O_TMPFILE == libc::O_TMPFILE {
+        times.lock().create(now);
+        sandbox.clock.advance(CREATE_NS);
+        let parent = path.parent().filter(|_| creates).and_then(|it| open_path(tid, it, true));
+        parent.inspect(|parent| sandbox.files.times().entry(parent).lock().modify(now));
+    }
+    if flags & libc::O_TRUNC != 0 {
+        times.lock().modify(now);
+        on_truncation(sandbox, thread, Some(fd));
+    }
+    if flags & libc::O_ACCMODE != libc::O_RDONLY {
+        sandbox.files.times().watch(&file);
+        sandbox.scheduler[thread].file_write_budget = WRITE_BUDGET;
+    }
+    sandbox.files.on_operation();
+    Some(())
+}
+
+/// Lets the reader of SDK messages observe the shorter file.
+fn on_truncation(sandbox: &mut Sandbox, thread: ThreadId, fd: Option<i32>) -> Option<()> {
+    sandbox.output.forward_messages();
+    sandbox.output.message_watcher()?.force_append(sandbox.dup_guest_fd(thread, fd?)?);
+    Some(())
+}
+
+/// Stamps the directories whose entries have changed, and the files that the entries now name.
+fn stamp_entries(sandbox: &mut Sandbox, tid: i32, call: &Syscall, now: Timestamp) {
+    let (row, times) = (row(call.number), sandbox.files.times());
+    for argument in row.files {
+        if let Some(parent) = open_parent(tid, call, *argument) {
+            times.entry(&parent).lock().modify(now);
+        }
+        let may_exist = row.operation != Operation::Remove;
+        let Some(Some(file)) = may_exist.then(|| open_argument(tid, call, *argument, false)) else {
+            continue;
+        };
+        match row.operation {
+            Operation::Link => times.link(&file).lock().change(now),
+            Operation::Rename => times.entry(&file).lock().change(now),
+            _ => times.entry(&file).lock().create(now),
+        }
+    }
+}
+
+/// Applies a syscall of the `utime` family. The kernel has stored the explicit times in the file.
+fn set_times(
+    sandbox: &mut Sandbox,
+    tid: i32,
+    call: &Syscall,
+    file: &File,
+    now: Timestamp,
+) -> Option<()> {
+    let [_, access_ns, _, modification_ns] =
+        match call.args[row(call.number).file()?.path_index()? + 1] {
+            0 => [libc::UTIME_NOW as u64; 4],
+            address if call.number == libc::SYS_utimensat => tracee::read_words(tid, address),
+            _ => [0; 4],
+        };
+    let choose = |ns: u64, explicit| match ns as i64 {
+        libc::UTIME_OMIT => None,
+        libc::UTIME_NOW => Some(now),
+        _ => Some(explicit),
+    };
+    let real = file.metadata().ok()?;
+    let accessed = choose(access_ns, timestamp(real.atime(), real.atime_nsec()));
+    let modified = choose(modification_ns, timestamp(real.mtime(), real.mtime_nsec()));
+    accessed.or(modified)?;
+    let times = sandbox.files.times().entry(file);
+    let mut times = times.lock();
+    (times.accessed, times.modified) = (accessed.or(times.accessed), modified.or(times.modified));
+    times.change(now);
+    Some(())
+}
