@@ -67,6 +67,11 @@ fn processes_and_signals_match_linux() {
 }
 
 #[test]
+fn file_timestamps_match_linux() {
+    script("file_times.py");
+}
+
+#[test]
 fn blocking_syscalls_match_linux() {
     script("waiting.py");
 }

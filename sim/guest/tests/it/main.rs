@@ -6,6 +6,7 @@ mod clusters;
 mod computation;
 mod determinism;
 mod faults;
+mod files;
 mod frameworks;
 mod harness;
 mod introspection;

@@ -1,0 +1,103 @@
+//! Tests the timestamps and the duration of file operations. See also `linux/file_times.py`.
+
+use std::time::Duration;
+
+use squall_fault::clock::ClockSkew;
+use squall_fault::cpu::CpuModel;
+use squall_fault::disk::{DiskEffect, DiskOperation, DiskRule};
+
+use crate::harness::{GuestHost, InjectFault, RunOptions, compile, has, simulate_with};
+
+const RESTART: InjectFault = |control, host| {
+    control.kill(host);
+    true
+};
+
+/// Returns the output of all hosts, with a fault after one second.
+fn output(options: RunOptions, fault: InjectFault, hosts: &[GuestHost<'_>]) -> Vec<String> {
+    let fault_after = Some(Duration::from_secs(1));
+    let options = RunOptions { fault: Some(fault), fault_after, ..options };
+    let lines = simulate_with(options, hosts, |_| Box::pin(async { String::new() })).lines;
+    let texts = lines.iter().map(|line| line.split_once(": ").unwrap().1.to_owned());
+    texts.filter(|text| !text.contains("has memory-mapped")).collect()
+}
+
+#[test]
+fn timestamps_survive_a_restart_and_a_power_loss() {
+    const SCRIPT: &str = "
+        if [ ! -e /tmp/file ]; then
+            mkdir /etc/new; echo | tee /tmp/file /etc/new/file >> /etc/passwd; sync
+        fi
+        stat -c '%y %z %w' /tmp/file /etc/new /etc/new/file /etc/passwd /etc | md5sum; sleep 9";
+    let cycle_power: InjectFault = |control, host| {
+        control.power_off(host);
+        control.power_on(host);
+        true
+    };
+    for fault in [RESTART, cycle_power].into_iter().filter(|_| has("sh")) {
+        let lines =
+            output(RunOptions::default(), fault, &[GuestHost("one", &["sh", "-c", SCRIPT])]);
+        assert!(lines.len() == 2 && lines[0] == lines[1], "{lines:#?}");
+    }
+}
+
+#[test]
+fn timestamps_on_a_shared_volume_follow_the_clock_of_the_writer() {
+    const WRITER: &str = "exec > /shared/log; sleep 1.2; echo line";
+    const READER: &str = "sleep 1.5; echo $((($(stat -c %Y /shared/log) - $(date +%s) + 5) / 10))";
+    if !has("sh") {
+        return;
+    }
+    let skew: InjectFault = |control, host| {
+        control.set_clock(host, ClockSkew { offset_ns: 100_000_000_000, drift_ppm: 0.0 });
+        false
+    };
+    let options = RunOptions { shared: Some("/shared"), ..RunOptions::default() };
+    let hosts = [GuestHost("one", &["sh", "-c", WRITER]), GuestHost("two", &["sh", "-c", READER])];
+    assert_eq!(output(options, skew, &hosts), ["10"]);
+}
+
+#[test]
+fn failing_writes_prevent_new_entries() {
+    const SCRIPT: &str = "cd /tmp; : > old; sleep 1.2
+        for command in 'mkdir -p /tmp' 'touch old' 'touch new' 'mkdir new' 'ln old new' 'ln -s old new'
+        do $command 2> /dev/null; printf $?; done; echo";
+    if !has("sh") {
+        return;
+    }
+    let fail: InjectFault = |control, host| {
+        let (operations, effect) = (vec![DiskOperation::Append], DiskEffect::Errno(libc::EIO));
+        let hit = Default::default();
+        control.set_disk(
+            host,
+            vec![DiskRule { path: None, operations, probability: 1.0, effect, hit }],
+        );
+        false
+    };
+    let hosts = [GuestHost("one", &["sh", "-c", SCRIPT])];
+    assert_eq!(output(RunOptions::default(), fail, &hosts), ["001111"]);
+}
+
+#[test]
+fn timed_kill_can_occur_between_any_two_file_operations() {
+    if !has("cc") {
+        return;
+    }
+    let program = compile("files.c", "files");
+    let model = CpuModel { cores: 2, limit: None, poll: Duration::from_micros(10), spread: 0.0 };
+    for cpu in [None, Some(model)] {
+        let mut lead_us = 40;
+        // The states after a truncation, among removals and among writes, each with a step size.
+        for (state, step_us) in
+            [("empty none none", 3), ("new some none", 50), ("new all some", 50)]
+        {
+            let is_found = (0..40).any(|_| {
+                lead_us += step_us;
+                let command = [&*program, &lead_us.to_string()];
+                let hosts = [GuestHost("one", &command)];
+                output(RunOptions { cpu, ..RunOptions::default() }, RESTART, &hosts) == [state]
+            });
+            assert!(is_found, "{state} with {cpu:?}");
+        }
+    }
+}
