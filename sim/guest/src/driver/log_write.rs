@@ -22,8 +22,12 @@ pub(super) fn observe_entry(sandbox: &mut Sandbox, thread: ThreadId, call: &Sysc
 /// Returns true if the thread has completed a write to the log, and must wait before it continues.
 /// If the write has an exit hook, the wait precedes the thread's next intercepted syscall instead.
 pub(super) fn observe_exit(sandbox: &mut Sandbox, thread: ThreadId, stop: ThreadStop) -> bool {
-    stop == ThreadStop::Syscall
+    let must_wait = stop == ThreadStop::Syscall
         && std::mem::take(&mut sandbox.scheduler[thread].is_in_log_write)
         && sandbox.charge_log_lines(thread)
-        && sandbox.scheduler[thread].exit_hook.is_none()
+        && sandbox.scheduler[thread].exit_hook.is_none();
+    if must_wait {
+        sandbox.clock.read_back();
+    }
+    must_wait
 }

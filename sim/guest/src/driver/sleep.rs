@@ -39,6 +39,7 @@ pub(super) fn block_sleeping_thread(sandbox: &mut Sandbox, thread: ThreadId) -> 
     if !is_interrupted(result) {
         return Some(stop);
     }
+    sandbox.clock.read_back();
     let own = &mut sandbox.scheduler[thread];
     // With a hook, the syscall was intercepted, and its handler may have changed the arguments.
     if own.exit_hook.is_none() {
@@ -70,6 +71,7 @@ pub(super) fn retry_syscalls(sandbox: &mut Sandbox) {
         sandbox.scheduler.enqueue(thread);
         sandbox.scheduler.count_run();
         sandbox.scheduler.on_resume(thread);
+        sandbox.clock.switch_to(thread, sandbox.scheduler[thread].process);
         sandbox.clock.publish();
         if !handle_stop(sandbox, thread, stop) {
             wait_for_stop(sandbox, thread);

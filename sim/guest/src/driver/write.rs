@@ -112,6 +112,7 @@ pub(super) fn block_in_write(
     if stop != ThreadStop::Other && !is_cut_short {
         return Some(stop);
     }
+    sandbox.clock.read_back();
     let written = u64::try_from(result).unwrap_or(0);
     let rest = at.modify_syscall(|call| skip_written(tid, at.sp(), call, written));
     let own = &mut sandbox.scheduler[thread];
