@@ -61,7 +61,10 @@ pub(super) fn retry_syscalls(sandbox: &mut Sandbox) {
     let threads = sandbox.scheduler.live_threads().iter().copied().filter(is_retried);
     for thread in Vec::from_iter(threads) {
         let Some(at) = sandbox.scheduler[thread].retried_syscall else { continue };
-        if sandbox.exit.is_some() || sandbox.failpoints.is_frozen() {
+        if sandbox.exit.is_some()
+            || sandbox.failpoints.is_frozen()
+            || sandbox.computation.is_endless
+        {
             return;
         }
         sandbox.output.forward_messages();
