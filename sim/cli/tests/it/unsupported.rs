@@ -232,7 +232,7 @@ fn declared_computation_delays_a_real_program() {
         return;
     }
     let script = "import os, time; t = time.time(); os.write(1, b\"job starts\\n\"); \
-        print(\"took\", round(time.time() - t), flush=True); time.sleep(999)";
+        print(\"took\", round(time.time() - t), int(time.process_time()), flush=True); time.sleep(999)";
     let service =
         format!("  job: {{image: example/job, cpus: 0.5, command: [python3, -c, '{script}']}}");
     let system =
@@ -243,6 +243,6 @@ fn declared_computation_delays_a_real_program() {
     let output = squall(&project, &["run", "x.yaml", "--logs"]);
     if had_real_programs(&output) {
         let text = common::combined(&output);
-        assert!(text.contains("| took 2"), "{text}");
+        assert!(text.contains("| took 2 1"), "{text}");
     }
 }

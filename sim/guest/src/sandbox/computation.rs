@@ -53,11 +53,11 @@ impl Sandbox {
     /// Returns the wait for the declared time that a thread has been charged, if any.
     pub(crate) fn computation_wait(&mut self, thread: ThreadId) -> Option<ThreadWait> {
         let time = self.computation.debts.remove(&thread)?;
-        let time_ns = self.startup.throttled_ns(time.as_nanos() as u64);
+        let cpu_ns = time.as_nanos() as u64;
         self.scheduler.trace(&self.processes, thread, &format_args!("computes for {time:?}"));
-        let until_ns = self.clock.now_ns.saturating_add(time_ns);
+        let until_ns = self.clock.now_ns.saturating_add(self.startup.throttled_ns(cpu_ns));
         self.computation.declared_until_ns.insert(self.scheduler[thread].process, until_ns);
-        Some(self.compute(thread, time_ns))
+        Some(ThreadWait { until_ns: Some(until_ns), ..self.compute(thread, cpu_ns) })
     }
 
     /// Samples the real CPU time of a running thread.
