@@ -161,6 +161,13 @@ impl GuestClock {
         *entry(&mut self.read_counts, thread) = ReadCounts::default();
     }
 
+    /// Records that a thread has loaded code. A runtime may have used up the large steps before it
+    /// loads its script.
+    pub(crate) fn on_code_load(&mut self, thread: ThreadId, process: ProcessId) {
+        self.on_block(thread); // the thread waits for this work, although later
+        self.budgets[self.budget_indices[process]].restore_once(self.now_ns);
+    }
+
     /// Selects the thread that is charged from now on.
     pub(crate) fn switch_to(&mut self, thread: ThreadId, process: ProcessId) {
         self.stop_computing(thread);

@@ -31,14 +31,17 @@ struct LargeStep {
     refill_ns: u64,
 }
 
-/// A token bucket for each large step, represented by the time at which it will be full.
 #[derive(Clone, Copy, Default)]
-pub(super) struct StepBudget([u64; LARGE_STEPS.len()]);
+pub(super) struct StepBudget {
+    /// A token bucket for each large step, represented by the time at which it will be full.
+    full_ns: [u64; LARGE_STEPS.len()],
+    was_restored: bool,
+}
 
 impl StepBudget {
     /// Returns the step of a read that follows `reads` others since its thread last blocked.
     pub(super) fn take_step_ns(&mut self, reads: u64, now_ns: u64) -> u64 {
-        for (large, full_ns) in LARGE_STEPS.iter().zip(&mut self.0) {
+        for (large, full_ns) in LARGE_STEPS.iter().zip(&mut self.full_ns) {
             if (reads % PERIOD) & !1 == large.position {
                 // The first read of a pair requires the tokens for both.
                 let needed = 2 - reads % 2;
@@ -50,10 +53,36 @@ impl StepBudget {
         }
         (BASE_MIN_NS << (reads / 2).min(16)).min(BASE_MAX_NS)
     }
+
+    /// Fills the buckets, the first time that this is called with the last one more than half empty.
+    pub(super) fn restore_once(&mut self, now_ns: u64) {
+        let ([.., largest], [.., full_ns]) = (&LARGE_STEPS, self.full_ns);
+        let is_low = full_ns.saturating_sub(now_ns) > TOKENS_MAX / 2 * largest.refill_ns;
+        if is_low && !self.was_restored {
+            *self = Self { was_restored: true, ..Self::default() };
+        }
+    }
 }
 
 /// Returns the additional time of a syscall after `polls` consecutive clock reads and yields. It
 /// grows to 1 ms, so that busy-waiting needs few ptrace stops.
 pub(super) fn busy_wait_ns(polls: u64) -> u64 {
     1_000 << (polls / 64).min(10)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn used_budget_is_restored_once() {
+        let mut budget = StepBudget::default();
+        budget.restore_once(0);
+        let largest_ns = [(); 3].map(|()| {
+            let largest_ns = (0..1_000).map(|reads| budget.take_step_ns(reads, 0)).max();
+            budget.restore_once(0);
+            largest_ns
+        });
+        assert_eq!(largest_ns, [1_280_000, 1_280_000, BASE_MAX_NS].map(Some));
+    }
 }

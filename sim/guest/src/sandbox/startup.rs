@@ -245,14 +245,12 @@ impl Sandbox {
     }
 
     fn charge(&mut self, thread: ThreadId, work: Work, count: u64) {
+        let process = self.scheduler[thread].process;
         if count > 0 {
-            self.clock.on_block(thread); // the thread waits for this work, although later
-        }
-        let is_initial = self.startup.processes[self.scheduler[thread].process].is_main
-            && !self.startup.is_listening;
-        if count > 0 {
+            self.clock.on_code_load(thread, process);
             self.computation.meter.end_burst(thread);
         }
+        let is_initial = self.startup.is_main(process) && !self.startup.is_listening;
         if is_initial && self.startup.options.fixed.is_some() {
             return;
         }
