@@ -45,7 +45,8 @@ pub struct Config {
     /// Virtual time after which an unfinished run fails with a simulator error.
     pub virtual_limit: Duration,
     /// How long the simulation thread may compute or sleep without an event before the current host
-    /// is considered to be blocking it. Waiting for a CPU or for a running guest does not count.
+    /// is considered to be blocking it. Waiting for a CPU does not count, and waiting for a guest
+    /// counts only in part.
     pub stall_limit: Duration,
     /// The most verbose level of `tracing` events to capture.
     pub log_level: LevelFilter,

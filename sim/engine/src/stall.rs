@@ -6,9 +6,12 @@ use std::time::Duration;
 
 /// The unit of CPU times in /proc (`USER_HZ`).
 const TICK: Duration = Duration::from_millis(10);
+/// A sleep with wakeups is usually a wait for a running guest, but may be one for a ptrace stop that
+/// never occurs. Its duration is divided by this number.
+const SUPERVISION_DIVISOR: u32 = 20;
 
-/// The time that a thread has spent computing, or asleep without waking. It excludes the time in
-/// which the thread waits for a CPU, is stopped, or supervises a running guest.
+/// The time that a thread has spent computing or asleep. It excludes the time in which the thread
+/// waits for a CPU or is stopped, and most of the time in which it supervises a guest.
 #[derive(Default)]
 pub(crate) struct StallTimer {
     total: Duration,
@@ -44,7 +47,10 @@ impl StallTimer {
             {
                 interval
             }
-            (Some(old), Some(new)) => new.cpu_time.saturating_sub(old.cpu_time),
+            (Some(old), Some(new)) => {
+                let asleep = if new.is_asleep { interval } else { Duration::ZERO };
+                new.cpu_time.saturating_sub(old.cpu_time).max(asleep / SUPERVISION_DIVISOR)
+            }
         };
         self.total
     }
@@ -81,11 +87,11 @@ mod tests {
     }
 
     #[test]
-    fn only_computing_and_uninterrupted_sleep_count() {
+    fn only_computing_and_uninterrupted_sleep_count_fully() {
         assert_eq!(stall_s([(5, true, 1), (5, true, 1), (5, true, 1)]), 20, "blocked");
         assert_eq!(stall_s([(5, false, 1), (6, false, 1), (8, false, 1)]), 3, "computing");
         assert_eq!(stall_s([(5, false, 1), (5, false, 1), (5, false, 1)]), 0, "waiting for a CPU");
-        assert_eq!(stall_s([(5, true, 1), (5, true, 2), (5, true, 9)]), 0, "waiting for a guest");
+        assert_eq!(stall_s([(5, true, 1), (5, true, 2), (5, true, 9)]), 1, "waiting for a guest");
     }
 
     #[test]
