@@ -519,7 +519,8 @@ const fn open_rules(flags: usize) -> [Rule; 3] {
     ]
 }
 
-/// The kernel applies these limits to all processes of the local user.
+/// The kernel applies the first limit to real CPU time, and the others to all processes of the local
+/// user.
 const fn rlimit_rules(resource: usize) -> [Rule; 1] {
     [Intercept.when(is!(resource, RLIMIT_CPU | RLIMIT_NPROC | RLIMIT_SIGPENDING))]
 }
