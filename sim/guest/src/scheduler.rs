@@ -38,7 +38,7 @@ use squall_host::Host;
 
 use crate::clock::cpu_time::CpuTime;
 use crate::poller::Poller;
-use crate::processes::{ProcessId, Processes, ThreadId};
+use crate::processes::{ProcessId, Processes, ThreadId, namespace_pid};
 use preempt::{NextSearch, PreemptionState, SearchEffort};
 use run_queue::RunQueue;
 use syscall::CompletionHook;
@@ -147,12 +147,17 @@ impl<C> Scheduler<C> {
     pub(crate) fn on_exec(&mut self, thread: ThreadId, tid: i32) {
         let thread = &mut self.threads[thread];
         (thread.tid, thread.next_search) = (tid, NextSearch::default());
+        thread.inner_tid = namespace_pid(tid).unwrap_or(0);
         self.timers.remove_alarms(thread.process, |id| matches!(id, TimerId::Posix(_)));
         self.preemption.forget(thread.process);
     }
 
     pub(crate) fn add_job(&mut self, thread: ThreadId, job: Job<C>) {
         self.jobs.push((thread, job));
+    }
+
+    fn has_job(&self, thread: ThreadId) -> bool {
+        self.jobs.iter().any(|(own, _)| *own == thread)
     }
 
     pub(crate) fn take_jobs(&mut self) -> Vec<(ThreadId, Job<C>)> {

@@ -4,7 +4,7 @@
 mod process;
 mod sysctl;
 
-pub(crate) use process::{StatTimes, mountinfo, mounts};
+pub(crate) use process::{StatTimes, TaskState, mountinfo, mounts};
 
 use crate::clock::S;
 use crate::clock::cpu_time::{CpuTime, TICK_NS};
@@ -35,6 +35,8 @@ pub(crate) struct ProcState {
     pub(crate) uptime_s: u64,
     /// Boot time, in seconds since the Unix epoch.
     pub(crate) boot_time_s: u64,
+    /// The state of the thread that the file describes, if any.
+    pub(crate) task: TaskState,
 }
 
 /// A /proc file, without the pid and tid in its path.
@@ -58,6 +60,12 @@ impl<'a> ProcPath<'a> {
         name.strip_prefix("net/").map_or(Self::Process(name), Self::Net)
     }
 
+    /// Returns the id of the thread that a path in /proc/PID or /proc/PID/task/TID describes.
+    pub(crate) fn tid(path: &str) -> Option<i32> {
+        let path = path.split_once("/task/").map_or(path, |(_, rest)| rest);
+        path.split_once('/')?.0.parse().ok()
+    }
+
     /// Returns true for a setting of a guest process that is simulated only if it is opened
     /// read-only. The JVM and OpenSSH update these settings through one `O_RDWR` fd.
     pub(crate) fn is_process_setting(self) -> bool {
@@ -72,7 +80,7 @@ impl<'a> ProcPath<'a> {
     ) -> ProcContents {
         match self {
             Self::System(name) => system_file(name, state),
-            Self::Process(name) => process::contents(name, real),
+            Self::Process(name) => process::contents(name, state.task, real),
             Self::Net(name) => net_file(name),
         }
     }
@@ -84,7 +92,7 @@ fn system_file(name: &str, state: &ProcState) -> ProcContents {
     if let Some(name) = name.strip_prefix("sys/") {
         return sysctl::contents(name);
     }
-    let ProcState { size, cpu, uptime_s, boot_time_s } = state;
+    let ProcState { size, cpu, uptime_s, boot_time_s, .. } = state;
     let [user, system] = cpu.ticks();
     let times = format!(
         "{user} 0 {system} {} 0 0 0 0 0 0",

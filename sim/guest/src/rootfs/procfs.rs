@@ -9,7 +9,7 @@ use std::{fs, io};
 use super::{bind, remount_read_only};
 use crate::clock::cpu_time::CpuTime;
 use crate::machine::MachineSize;
-use crate::machine::procfs::{ProcContents, ProcPath, ProcState};
+use crate::machine::procfs::{ProcContents, ProcPath, ProcState, TaskState};
 use crate::spawn::SpawnPlan;
 
 /// The entries that are read-only but not masked, as in Docker.
@@ -21,7 +21,13 @@ const MASK: &str = "/proc/sys/kernel/ostype";
 
 /// Adds mounts to the plan for each entry of /proc, except processes and the symlinks to them.
 pub(super) fn mask_kernel_entries(plan: &mut SpawnPlan, size: MachineSize) -> io::Result<()> {
-    let state = ProcState { size, cpu: CpuTime::default(), uptime_s: 0, boot_time_s: 0 };
+    let state = ProcState {
+        size,
+        cpu: CpuTime::default(),
+        uptime_s: 0,
+        boot_time_s: 0,
+        task: TaskState::Running,
+    };
     for entry in fs::read_dir("/proc")? {
         let entry = entry?;
         let name = entry.file_name().to_string_lossy().into_owned();

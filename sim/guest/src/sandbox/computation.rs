@@ -120,7 +120,7 @@ impl Sandbox {
             "thread {} of `{program}` used {cpu_time:?} of CPU time without blocking or reading the clock; \
              if it waits for another thread or for a timer, add a sleep or `sched_yield` to its loop, \
              and otherwise give it less work",
-            self.scheduler.inner_tid(thread)
+            self.scheduler[thread].inner_tid
         ));
         let address = crate::tracee::registers(self.scheduler[thread].tid).ok().map(|at| at.pc());
         let place = address.and_then(|at| symbols::describe_address(own.pid, at));

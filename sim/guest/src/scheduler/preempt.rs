@@ -315,7 +315,7 @@ impl<C> Scheduler<C> {
         let place = symbols::function_name(*pid, at).map(|name| format!(" in `{name}`"));
         self.host.out.line(&format!(
             "squall: thread {} of `{program}` was preempted{} (preemption {number})",
-            self.inner_tid(thread),
+            self.threads[thread].inner_tid as u32,
             place.unwrap_or_default()
         ));
     }

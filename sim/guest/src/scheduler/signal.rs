@@ -72,7 +72,7 @@ impl<C> Scheduler<C> {
         self.complete_fifo_opens(processes); // these succeeded before the signal arrived
         for thread in self.threads_of(process) {
             // Disk waits are uninterruptible.
-            let has_job = self.jobs.iter().any(|(own, _)| *own == thread);
+            let has_job = self.has_job(thread);
             let status = self.threads[thread].status;
             let goes_on = || mask_contains(pending(self.threads[thread].tid), libc::SIGCONT);
             if matches!(status, ThreadStatus::Spinning(_) | ThreadStatus::Preempted(_))

@@ -9,6 +9,7 @@ use super::preempt::NextSearch;
 use super::spin::counting::LoopTrace;
 use super::syscall::{SyscallExitHook, SyscallResult};
 use super::wait::{FutexKey, ThreadWait};
+use crate::machine::procfs::TaskState;
 use crate::processes::{ProcessId, Processes, ThreadId, namespace_pid};
 use crate::tracee::{self, Registers, Syscall};
 
@@ -33,6 +34,8 @@ pub(crate) enum ThreadStatus {
 
 pub(crate) struct GuestThread<C> {
     pub(crate) tid: i32,
+    /// The tid in the sandbox's PID namespace.
+    pub(crate) inner_tid: i32,
     pub(crate) process: ProcessId,
     pub(super) status: ThreadStatus,
     /// The registers at the entry of the thread's last intercepted syscall.
@@ -109,6 +112,7 @@ impl<C> Scheduler<C> {
         let thread = self.threads.len();
         self.threads.push(GuestThread {
             tid,
+            inner_tid: namespace_pid(tid).unwrap_or(0),
             process,
             status: ThreadStatus::Ready,
             registers: tracee::Registers::default(),
@@ -143,19 +147,35 @@ impl<C> Scheduler<C> {
         threads.filter(|thread| self.threads[*thread].process == process).collect()
     }
 
-    /// Returns a thread's tid in the sandbox's PID namespace.
-    pub(crate) fn inner_tid(&self, thread: ThreadId) -> u32 {
-        namespace_pid(self.threads[thread].tid).unwrap_or(0) as u32
-    }
-
     /// Translates a tid from the sandbox's PID namespace to the simulator's.
-    pub(crate) fn outer_tid(&self, process: ProcessId, inner: i32) -> Option<i32> {
-        self.with_inner_tid(process, inner).map(|thread| self.threads[thread].tid)
+    pub(crate) fn outer_tid(&self, process: ProcessId, inner_tid: i32) -> Option<i32> {
+        self.with_inner_tid(process, inner_tid).map(|thread| self.threads[thread].tid)
     }
 
-    pub(crate) fn with_inner_tid(&self, process: ProcessId, inner: i32) -> Option<ThreadId> {
-        let mut threads = self.threads_of(process).into_iter();
-        threads.find(|thread| namespace_pid(self.threads[*thread].tid) == Some(inner))
+    pub(crate) fn with_inner_tid(&self, process: ProcessId, inner_tid: i32) -> Option<ThreadId> {
+        self.find_thread(inner_tid).filter(|thread| self.threads[*thread].process == process)
+    }
+
+    /// Returns the state that /proc reports for a tid in the sandbox's PID namespace.
+    pub(crate) fn task_state(&self, inner_tid: i32) -> Option<TaskState> {
+        let thread = self.find_thread(inner_tid)?;
+        let GuestThread { status, wait, .. } = &self.threads[thread];
+        Some(match status {
+            ThreadStatus::Blocked if self.has_job(thread) => TaskState::DiskSleep,
+            ThreadStatus::Blocked if wait.is_uninterruptible => TaskState::Running, // it computes
+            ThreadStatus::Blocked => TaskState::Sleeping,
+            ThreadStatus::Ready | ThreadStatus::Spinning(_) | ThreadStatus::Preempted(_) => {
+                TaskState::Running
+            }
+            ThreadStatus::Vfork(_) => TaskState::DiskSleep,
+            ThreadStatus::Stopped => TaskState::Stopped,
+            ThreadStatus::Zombie | ThreadStatus::Dead => TaskState::Zombie,
+        })
+    }
+
+    fn find_thread(&self, inner_tid: i32) -> Option<ThreadId> {
+        let mut threads = self.live_threads.iter().copied();
+        threads.find(|thread| self.threads[*thread].inner_tid == inner_tid)
     }
 
     pub(crate) fn release_vfork(&mut self, processes: &Processes, process: ProcessId) {

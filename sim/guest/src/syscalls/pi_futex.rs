@@ -19,7 +19,7 @@ pub(super) fn lock_pi(
     (address, key): (u64, FutexKey),
 ) -> SyscallResult {
     let tid = sandbox.scheduler[thread].tid;
-    let own = sandbox.scheduler.inner_tid(thread);
+    let own = sandbox.scheduler[thread].inner_tid as u32;
     let Some(word) = tracee::read_u32(tid, address) else {
         return fail(libc::EFAULT);
     };
@@ -56,7 +56,7 @@ pub(super) fn unlock_pi(
 ) -> SyscallResult {
     let tid = sandbox.scheduler[thread].tid;
     let word = tracee::read_u32(tid, address).unwrap_or(0);
-    if word & FUTEX_TID_MASK != sandbox.scheduler.inner_tid(thread) {
+    if word & FUTEX_TID_MASK != sandbox.scheduler[thread].inner_tid as u32 {
         return fail(libc::EPERM);
     }
     // While there are waiters, keep the bit set so that the user-space fast path fails.

@@ -15,7 +15,7 @@ use super::row;
 use crate::arch::SHARED_DIRTY_KIB;
 use crate::clock::S;
 use crate::clock::cpu_time::CpuScope;
-use crate::machine::procfs::{self, ProcContents, ProcPath, ProcState, StatTimes};
+use crate::machine::procfs::{self, ProcContents, ProcPath, ProcState, StatTimes, TaskState};
 use crate::machine::sysfs;
 use crate::proc;
 use crate::processes::ThreadId;
@@ -52,7 +52,7 @@ pub(super) fn open(sandbox: &Sandbox, thread: ThreadId, call: &Syscall) -> Optio
             fd @ 0.. => contents_of_proc_fd(sandbox, thread, fd)?,
             // A simulated file exists even if the real kernel lacks it.
             errno if errno == -libc::ENOENT => {
-                let file = ProcPath::System(path.strip_prefix("/proc/")?);
+                let file = path.strip_prefix("/proc/").filter(|it| ProcPath::tid(it).is_none())?;
                 Some(proc_contents(sandbox, thread, file, None))
                     .filter(|it| matches!(it, ProcContents::Simulated(_)))?
             }
@@ -171,8 +171,7 @@ fn contents_of_proc_path(
     path: &str,
     file: Option<&File>,
 ) -> Option<ProcContents> {
-    let contents =
-        proc_contents(sandbox, thread, ProcPath::parse(path.strip_prefix("/proc/")?), file);
+    let contents = proc_contents(sandbox, thread, path.strip_prefix("/proc/")?, file);
     if contents == ProcContents::Nondeterministic {
         let program = &sandbox.process(thread).program;
         sandbox
@@ -207,7 +206,7 @@ fn stat_times(sandbox: &Sandbox, path: &str) -> Option<StatTimes> {
 fn proc_contents(
     sandbox: &mut Sandbox,
     thread: ThreadId,
-    path: ProcPath<'_>,
+    name: &str,
     file: Option<&File>,
 ) -> ProcContents {
     let real = || {
@@ -221,6 +220,7 @@ fn proc_contents(
     let mut socket_table = |family| {
         sockets.proc_net_table(real_text().lines().next().unwrap_or_default(), family, ids)
     };
+    let path = ProcPath::parse(name);
     let text = match path {
         ProcPath::Net("tcp") => socket_table(SocketFamily::Tcp),
         ProcPath::Net("tcp6") => socket_table(SocketFamily::Tcp6),
@@ -247,8 +247,9 @@ fn proc_contents(
                 sandbox.clock.read_ns(libc::CLOCK_REALTIME).saturating_sub(sandbox.clock.now_ns);
             let (size, uptime_s) = (sandbox.config.limits.machine_size(), sandbox.clock.now_ns / S);
             let cpu = sandbox.clock.cpu_time(CpuScope::Sandbox);
-            return path
-                .contents(&ProcState { size, cpu, uptime_s, boot_time_s: boot_time_ns / S }, real);
+            let task = ProcPath::tid(name).and_then(|tid| sandbox.scheduler.task_state(tid));
+            let (task, boot_time_s) = (task.unwrap_or(TaskState::Zombie), boot_time_ns / S);
+            return path.contents(&ProcState { size, cpu, uptime_s, boot_time_s, task }, real);
         }
     };
     text.into()

@@ -32,6 +32,17 @@ fn script(name: &str) {
     }
 }
 
+/// Runs a C program that uses `check.h` natively and as a guest. It prints the checks that fail.
+fn check(name: &str) {
+    if has("cc") {
+        let program = compile(&format!("linux/{name}.c"), name);
+        let native = Command::new(&program).output().unwrap();
+        assert_eq!(String::from_utf8_lossy(&native.stdout), "done\n", "on Linux");
+        let lines = run_twice(&[], &[GuestHost("one", &[&program])]);
+        assert!(matches!(&lines[..], [line] if line.ends_with("one: done")), "{lines:#?}");
+    }
+}
+
 #[test]
 fn socket_syscalls_give_the_same_results_as_on_linux() {
     script("sockets.py");
@@ -104,6 +115,11 @@ fn cpu_time_and_timers_match_linux() {
     if has("cc") {
         assert_matches_linux(&[&compile("linux/cpu_time.c", "cpu_time")], "cpu_time.txt");
     }
+}
+
+#[test]
+fn proc_reports_the_state_of_each_thread() {
+    check("states");
 }
 
 #[test]

@@ -93,12 +93,12 @@ fn arm64_counter_keys_and_features_are_fixed_and_exclusive_stores_complete() {
 #[test]
 fn reading_a_real_proc_file_is_reported_as_nondeterminism() {
     if has("cat") {
-        let run = run(&["cat", "/proc/self/stat", "/proc/self/wchan"]);
+        let run = run(&["cat", "/proc/self/stat", "/proc/self/syscall"]);
         let reports = Vec::from_iter(
             output(&run).into_iter().filter(|it| it.contains("squall_nondeterminism")),
         );
         assert!(
-            matches!(reports[..], [report] if report.contains("`cat` read /proc/1/wchan")),
+            matches!(reports[..], [report] if report.contains("`cat` read /proc/1/syscall")),
             "{run:#?}"
         );
     }

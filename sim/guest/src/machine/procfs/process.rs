@@ -27,6 +27,32 @@ impl StatTimes {
     }
 }
 
+/// The state of a thread in the simulated schedule (proc_pid_stat(5)).
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum TaskState {
+    Running,
+    Sleeping,
+    DiskSleep,
+    Stopped,
+    Zombie,
+}
+
+impl TaskState {
+    fn description(self) -> &'static str {
+        match self {
+            Self::Running => "R (running)",
+            Self::Sleeping => "S (sleeping)",
+            Self::DiskSleep => "D (disk sleep)",
+            Self::Stopped => "T (stopped)",
+            Self::Zombie => "Z (zombie)",
+        }
+    }
+
+    fn is_waiting(self) -> bool {
+        !matches!(self, Self::Running | Self::Zombie)
+    }
+}
+
 /// Returns /proc/PID/mountinfo without the real ids, sources and options. `device` maps the major
 /// and minor number of a real device to the minor number that guests see.
 pub(crate) fn mountinfo(real: &str, mut device: impl FnMut(u32, u32) -> u64) -> String {
@@ -49,17 +75,27 @@ pub(crate) fn mounts(real_mountinfo: &str) -> String {
     parse_mounts(real_mountinfo).into_iter().map(line).collect()
 }
 
-pub(super) fn contents(name: &str, real: impl FnOnce() -> Vec<u8>) -> ProcContents {
+pub(super) fn contents(
+    name: &str,
+    task: TaskState,
+    real: impl FnOnce() -> Vec<u8>,
+) -> ProcContents {
     let text = |bytes: Vec<u8>| String::from_utf8_lossy(&bytes).into_owned();
     let constant = match name {
         "cmdline" | "children" | "comm" | "environ" | "mem" | "personality" => {
             return ProcContents::Real;
         }
-        "pagemap" | "stack" | "syscall" | "wchan" => return ProcContents::Nondeterministic,
+        "pagemap" | "stack" | "syscall" => return ProcContents::Nondeterministic,
         "auxv" => return ProcContents::Simulated(auxv(&real())),
         "limits" => return text(real()).lines().map(limits_line).collect::<String>().into(),
-        "stat" => return stat(&text(real())).into(),
-        "status" => return text(real()).lines().filter_map(status_line).collect::<String>().into(),
+        "stat" => return stat(&text(real()), task).into(),
+        "status" => {
+            return text(real())
+                .lines()
+                .filter_map(|line| status_line(line, task))
+                .collect::<String>()
+                .into();
+        }
         _ if name.starts_with("fdinfo/") => {
             // The other fields hold real mount ids, inode numbers and times.
             let is_kept = |line: &&str| line.starts_with("pos:") || line.starts_with("flags:");
@@ -77,6 +113,8 @@ pub(super) fn contents(name: &str, real: impl FnOnce() -> Vec<u8>) -> ProcConten
         "schedstat" => "0 0 0\n",
         "setgroups" => "allow\n",
         "statm" => "25600 2560 1024 1 0 5120 0\n",
+        "wchan" if task.is_waiting() => "schedule",
+        "wchan" => "0",
         _ => return ProcContents::Hidden,
     };
     constant.to_owned().into()
@@ -140,9 +178,11 @@ fn limits_line(line: &str) -> String {
 }
 
 /// Rewrites proc_pid_stat(5).
-fn stat(real: &str) -> String {
+fn stat(real: &str, task: TaskState) -> String {
     let Some((name, fields)) = real.rsplit_once(") ") else { return real.to_owned() };
     let fields = fields.split_whitespace().zip(3..=52).map(|(field, number)| match number {
+        3 => &task.description()[..1],
+        35 if task.is_waiting() => "1", // wchan
         9..=17 | 19 | 35 | 39..=44 => "0",
         18 => "20",        // priority
         22 => "100",       // starttime
@@ -154,13 +194,14 @@ fn stat(real: &str) -> String {
 }
 
 /// Rewrites or drops a line of proc_pid_status(5).
-fn status_line(line: &str) -> Option<String> {
+fn status_line(line: &str, task: TaskState) -> Option<String> {
     let (key, real) = line.split_once(":\t")?;
     let value = match key {
-        "Name" | "Umask" | "State" | "Tgid" | "Pid" | "PPid" | "Uid" | "Gid" | "FDSize"
-        | "Groups" | "NStgid" | "NSpid" | "NSpgid" | "NSsid" | "Threads" | "SigPnd" | "ShdPnd"
-        | "SigBlk" | "SigIgn" | "SigCgt" | "CapInh" | "CapPrm" | "CapEff" | "CapBnd" | "CapAmb"
+        "Name" | "Umask" | "Tgid" | "Pid" | "PPid" | "Uid" | "Gid" | "FDSize" | "Groups"
+        | "NStgid" | "NSpid" | "NSpgid" | "NSsid" | "Threads" | "SigPnd" | "ShdPnd" | "SigBlk"
+        | "SigIgn" | "SigCgt" | "CapInh" | "CapPrm" | "CapEff" | "CapBnd" | "CapAmb"
         | "NoNewPrivs" | "Seccomp" => real,
+        "State" => task.description(),
         "VmPeak" | "VmSize" | "VmHWM" | "VmRSS" | "VmData" => "   10240 kB",
         "RssAnon" | "RssFile" | "RssShmem" | "VmStk" | "VmExe" | "VmLib" | "VmPTE" => "    1024 kB",
         "VmLck" | "VmPin" | "VmSwap" => "       0 kB",
