@@ -99,7 +99,8 @@ impl<C> Scheduler<C> {
                 continue;
             }
             let number = self.threads[thread].registers.syscall().number;
-            let is_asked_for = number == libc::SYS_rt_sigtimedwait && open != 0;
+            let reads = self.threads[thread].wait.signalfd_mask;
+            let is_asked_for = number == libc::SYS_rt_sigtimedwait && open & reads != 0;
             let is_wanted = is_asked_for
                 || (1..65).any(|signal| {
                     let (handler, _) = processes[process].action(signal);
@@ -107,7 +108,6 @@ impl<C> Scheduler<C> {
                         && (handler > libc::SIG_IGN as u64
                             || processes.is_fatal_signal(process, signal))
                 });
-            let reads = self.threads[thread].wait.signalfd_mask;
             let reads_signals = pending & signals.blocked & reads != 0;
             if is_wanted && mask.is_none() {
                 self.interrupt(processes, clock, thread, open);

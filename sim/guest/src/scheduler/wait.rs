@@ -45,7 +45,8 @@ pub(crate) struct ThreadWait {
     pub(crate) for_child: bool,
     /// The temporary signal mask during the wait, as with `ppoll` or `sigsuspend`.
     pub(crate) mask: Option<u64>,
-    /// Combined mask of the signalfds (signalfd(2)) among the awaited fds.
+    /// Combined mask of the signalfds (signalfd(2)) among the awaited fds, or the set of
+    /// `rt_sigtimedwait`.
     pub(crate) signalfd_mask: u64,
     /// Whether the kernel has already executed the syscall, so that it must be restarted on
     /// wake-up.

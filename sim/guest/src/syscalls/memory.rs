@@ -5,6 +5,8 @@ use crate::processes::ThreadId;
 use crate::sandbox::{Sandbox, SyscallResult, fail};
 use crate::tracee;
 
+pub(super) const SIGSET_BYTES: u64 = 8;
+
 /// The memory of the thread that made a syscall. As in the kernel, an access fails with EFAULT
 /// unless the whole range is mapped and its protection allows the access.
 #[derive(Clone, Copy)]
@@ -47,6 +49,15 @@ impl GuestMemory {
             return Err(fail(libc::EINVAL));
         }
         Ok(Some(seconds.saturating_mul(S).saturating_add(ns)))
+    }
+
+    /// Reads an optional signal mask, whose size must be that of the kernel's `sigset_t`.
+    pub(crate) fn read_mask(self, address: u64, size: u64) -> Result<Option<u64>, SyscallResult> {
+        match (address, size) {
+            (0, _) => Ok(None),
+            (_, SIGSET_BYTES) => Ok(Some(self.read_words::<1>(address)?[0])),
+            _ => Err(fail(libc::EINVAL)),
+        }
     }
 
     /// Writes all of `bytes`. A null pointer fails too, so the caller must skip optional results.

@@ -1,8 +1,9 @@
 //! Syscalls for child processes and signals.
 
-use super::time::{block_unless_expired, read_ns};
+use super::memory::{GuestMemory, SIGSET_BYTES};
+use super::time::block_unless_expired;
 use crate::processes::ThreadId;
-use crate::sandbox::{Sandbox, SyscallResult, fail};
+use crate::sandbox::{HandlerResult, Sandbox, SyscallResult, fail};
 use crate::scheduler::child::with_wnohang;
 use crate::scheduler::signal;
 use crate::scheduler::wait::ThreadWait;
@@ -61,35 +62,56 @@ pub(super) fn rt_sigaction(
     thread: ThreadId,
     call: &Syscall,
 ) -> SyscallResult {
-    let (tid, process) = (sandbox.scheduler[thread].tid, sandbox.scheduler[thread].process);
-    let signal = call.args[0] as usize;
-    if call.args[1] != 0 {
-        let [handler, flags] = tracee::read_words(tid, call.args[1]);
-        sandbox.processes[process].set_action(signal, (handler, flags));
+    let process = sandbox.scheduler[thread].process;
+    let [_, action, _, mask_size, ..] = call.args;
+    let signal = call.int(0);
+    let is_valid = mask_size == SIGSET_BYTES && !matches!(signal, libc::SIGKILL | libc::SIGSTOP);
+    if is_valid
+        && action != 0
+        && let Ok([handler, flags, _, _]) = GuestMemory::of(sandbox, thread).read_words(action)
+    {
+        sandbox.processes[process].set_action(signal as usize, (handler, flags));
     }
     SyscallResult::PassThrough
 }
 
-pub(super) fn suspend(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> SyscallResult {
+/// Handles `pause` and `rt_sigsuspend`.
+pub(super) fn suspend(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> HandlerResult {
     if sandbox.scheduler[thread].is_woken {
-        return SyscallResult::PassThrough;
+        return Ok(SyscallResult::PassThrough);
     }
-    let tid = sandbox.scheduler[thread].tid;
-    let set = || tracee::read_words::<1>(tid, call.args[0])[0];
-    if call.number == libc::SYS_rt_sigtimedwait && signal::pending(tid) & set() != 0 {
-        return SyscallResult::PassThrough;
-    }
-    let (mask, wait_ns) = match call.number {
-        libc::SYS_rt_sigsuspend => (Some(set()), None),
-        sysno::SYS_pause => (None, None),
-        _ => (Some(!set()), read_ns(tid, call.args[2])),
+    let mask = match call.number {
+        sysno::SYS_pause => None,
+        _ => {
+            let mask = GuestMemory::of(sandbox, thread).read_mask(call.args[0], call.args[1])?;
+            Some(mask.ok_or(SyscallResult::PassThrough)?)
+        }
     };
+    Ok(SyscallResult::Block(ThreadWait { mask, ..ThreadWait::default() }))
+}
+
+pub(super) fn rt_sigtimedwait(
+    sandbox: &mut Sandbox,
+    thread: ThreadId,
+    call: &Syscall,
+) -> HandlerResult {
+    let (tid, memory) = (sandbox.scheduler[thread].tid, GuestMemory::of(sandbox, thread));
+    let [set, _, time, set_size, ..] = call.args;
+    let set = memory.read_mask(set, set_size)?.ok_or(SyscallResult::PassThrough)?;
+    let wait_ns = memory.read_timeout_ns(time)?;
+    let mask = tracee::blocked_signals(tid).unwrap_or(0) & !set;
+    // Another thread may have taken the signal that woke this one.
+    let is_woken = std::mem::take(&mut sandbox.scheduler[thread].is_woken);
+    if signal::pending(tid) & if is_woken { !mask } else { set } != 0 {
+        return Ok(SyscallResult::PassThrough);
+    }
     let wait = ThreadWait {
         until_ns: wait_ns.map(|ns| sandbox.scheduler.until_ns(&sandbox.clock, thread, ns)),
-        mask,
+        mask: Some(mask),
+        signalfd_mask: set,
         ..ThreadWait::default()
     };
-    block_unless_expired(sandbox, wait, fail(libc::EAGAIN))
+    Ok(block_unless_expired(sandbox, wait, fail(libc::EAGAIN)))
 }
 
 pub(super) fn signalfd(sandbox: &mut Sandbox, thread: ThreadId, _: &Syscall) -> SyscallResult {

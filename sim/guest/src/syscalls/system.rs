@@ -4,21 +4,26 @@ use super::memory::GuestMemory;
 use crate::clock::S;
 use crate::machine::{kernel, sysfs};
 use crate::processes::ThreadId;
-use crate::sandbox::{HandlerResult, Sandbox, SyscallResult};
+use crate::sandbox::{HandlerResult, Sandbox, SyscallResult, fail};
 use crate::tracee::{self, Syscall};
 
 /// Pipe capacity in bytes. It is large so that writes rarely block in the kernel, which the
 /// simulator is slow to detect.
 const PIPE_CAPACITY: usize = 1 << 20;
 
-pub(super) fn getrandom(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> SyscallResult {
+pub(super) fn getrandom(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> HandlerResult {
     /// Maximum number of bytes that one `getrandom` returns, as on Linux.
     const MAX: u64 = 32 << 20;
+    const SOURCES: u32 = libc::GRND_RANDOM | libc::GRND_INSECURE;
+    let source = call.args[2] as u32 & !libc::GRND_NONBLOCK;
+    if source & !SOURCES != 0 || source == SOURCES {
+        return Err(fail(libc::EINVAL));
+    }
     let length = call.args[1].min(MAX);
     let words = (0..length.div_ceil(8)).flat_map(|_| sandbox.random.next().to_le_bytes());
     let bytes: Vec<u8> = words.take(length as usize).collect();
-    tracee::write(sandbox.scheduler[thread].tid, call.args[0], &bytes);
-    SyscallResult::Return(length as i64)
+    GuestMemory::of(sandbox, thread).write(call.args[0], &bytes)?;
+    Ok(SyscallResult::Return(length as i64))
 }
 
 pub(super) fn sysinfo(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> HandlerResult {
@@ -68,22 +73,34 @@ pub(super) fn simulated_file_system(
 }
 
 /// Reports constant values for `RLIMIT_NPROC` and `RLIMIT_SIGPENDING`, and ignores changes.
-pub(super) fn rlimit(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> SyscallResult {
-    let resource = call.args[usize::from(call.number == libc::SYS_prlimit64)];
-    let address = match call.number {
-        _ if resource as u32 == libc::RLIMIT_CPU => {
-            return super::cpu_time::rlimit(sandbox, thread, call).into();
+pub(super) fn rlimit(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> HandlerResult {
+    if call.args[usize::from(call.number == libc::SYS_prlimit64)] as u32 == libc::RLIMIT_CPU {
+        return super::cpu_time::rlimit(sandbox, thread, call);
+    }
+    let memory = GuestMemory::of(sandbox, thread);
+    let optional = |index: usize| Some(call.args[index]).filter(|address| *address != 0);
+    let (resource, new, old) = match call.number {
+        libc::SYS_prlimit64 => {
+            check_tid(sandbox, thread, call.int(0))?;
+            (call.args[1], optional(2), optional(3))
         }
-        libc::SYS_prlimit64 => call.args[3],
-        libc::SYS_getrlimit => call.args[1],
-        _ => return SyscallResult::Return(0),
+        libc::SYS_getrlimit => (call.args[0], None, Some(call.args[1])),
+        _ => (call.args[0], Some(call.args[1]), None),
     };
+    if let Some(address) = new {
+        let [soft, hard] = memory.read_words(address)?;
+        if soft > hard {
+            return Err(fail(libc::EINVAL));
+        }
+    }
     let limit = match resource as u32 {
         libc::RLIMIT_NPROC => libc::RLIM_INFINITY,
         _ => kernel::PENDING_SIGNALS_MAX,
     };
-    tracee::write_words(sandbox.scheduler[thread].tid, address, &[limit; 2]);
-    SyscallResult::Return(0)
+    if let Some(address) = old {
+        memory.write_words(address, &[limit; 2])?;
+    }
+    Ok(SyscallResult::Return(0))
 }
 
 /// Reports a single CPU, regardless of the local machine.
@@ -91,16 +108,29 @@ pub(super) fn sched_getaffinity(
     sandbox: &mut Sandbox,
     thread: ThreadId,
     call: &Syscall,
-) -> SyscallResult {
-    tracee::write_words(sandbox.scheduler[thread].tid, call.args[2], &[1]);
-    SyscallResult::Return(8)
+) -> HandlerResult {
+    let length = call.args[1] as u32;
+    if length == 0 || !length.is_multiple_of(8) {
+        return Err(fail(libc::EINVAL));
+    }
+    check_tid(sandbox, thread, call.int(0))?;
+    GuestMemory::of(sandbox, thread).write_words(call.args[2], &[1])?;
+    Ok(SyscallResult::Return(8))
 }
 
-pub(super) fn getcpu(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> SyscallResult {
-    let tid = sandbox.scheduler[thread].tid;
-    tracee::write(tid, call.args[0], &[0; 4]);
-    tracee::write(tid, call.args[1], &[0; 4]);
-    SyscallResult::Return(0)
+/// Fails with ESRCH unless `tid` is 0 or exists in the sandbox. Only the kernel knows the zombies.
+fn check_tid(sandbox: &Sandbox, thread: ThreadId, tid: i32) -> Result<(), SyscallResult> {
+    let exists = tid == 0
+        || sandbox.scheduler.task_state(tid).is_some()
+        || sandbox.scheduler.inject_syscall(thread, libc::SYS_getpgid, [tid as u64]) >= 0;
+    exists.then_some(()).ok_or(fail(libc::ESRCH))
+}
+
+pub(super) fn getcpu(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> HandlerResult {
+    for address in call.args[..2].iter().filter(|address| **address != 0) {
+        GuestMemory::of(sandbox, thread).write(*address, &[0; 4])?;
+    }
+    Ok(SyscallResult::Return(0))
 }
 
 pub(super) fn pipe(_: &mut Sandbox, _: ThreadId, call: &Syscall) -> SyscallResult {

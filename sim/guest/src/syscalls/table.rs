@@ -179,7 +179,7 @@ table! {
     125  90 capget:                  KERNEL;
     126  91 capset:                  KERNEL;
     127 136 rt_sigpending:           KERNEL;
-    128 137 rt_sigtimedwait:         INTERCEPTED => process::suspend[];
+    128 137 rt_sigtimedwait:         INTERCEPTED => process::rt_sigtimedwait[];
     129 138 rt_sigqueueinfo:         INTERCEPTED => process::kill[0 1];
     130 133 rt_sigsuspend:           INTERCEPTED => process::suspend[];
     131 132 sigaltstack:             KERNEL;

@@ -1,13 +1,14 @@
 //! Syscalls that block on file descriptors: reads, `accept`, `poll`, `select` and `epoll_wait`.
 
-use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
+use std::os::fd::{AsFd, AsRawFd, BorrowedFd, OwnedFd};
 
 use rustix::event::epoll::EventFlags;
-use rustix::fs::FileType;
+use rustix::fs::{FileType, OFlags};
 use rustix::net::sockopt::{Timeout, socket_timeout};
 
 use super::fast_path::{self, count_unnecessary_stop};
-use super::time::{from_ms, ns, read_ns};
+use super::memory::GuestMemory;
+use super::time::{from_ms, ns};
 use super::{cost, files, net};
 use crate::poller::{has_events, is_ready};
 use crate::processes::ThreadId;
@@ -15,7 +16,7 @@ use crate::sandbox::{HandlerResult, Sandbox, SyscallResult, fail};
 use crate::scheduler::signal;
 use crate::scheduler::wait::ThreadWait;
 use crate::sockets::SocketId;
-use crate::tracee::{self, Syscall};
+use crate::tracee::Syscall;
 use crate::{proc, sysno};
 
 /// Size of `struct epoll_event`. Its last eight bytes are the data.
@@ -23,6 +24,9 @@ const EPOLL_EVENT_SIZE: usize = size_of::<libc::epoll_event>();
 
 /// An upper bound for the time in which the simulated host delivers a loopback packet.
 const LOOPBACK_WAIT_NS: u64 = 20_000;
+
+/// The default of `fs.nr_open`, which bounds `RLIMIT_NOFILE`.
+const FDS_MAX: u32 = 1 << 20;
 
 /// Returns a socket's `SO_RCVTIMEO` or `SO_SNDTIMEO`. For Unix sockets the value comes from the
 /// kernel.
@@ -126,7 +130,16 @@ fn is_any_ready(files: &[(OwnedFd, EventFlags)]) -> bool {
 /// Returns true if the fd has `O_NONBLOCK` set.
 pub(super) fn is_nonblocking(file: BorrowedFd<'_>) -> bool {
     let flags = rustix::fs::fcntl_getfl(file);
-    flags.is_ok_and(|flags| flags.contains(rustix::fs::OFlags::NONBLOCK))
+    flags.is_ok_and(|flags| flags.contains(OFlags::NONBLOCK))
+}
+
+fn is_write_only(file: &OwnedFd) -> bool {
+    rustix::fs::fcntl_getfl(file).is_ok_and(|flags| flags.contains(OFlags::WRONLY))
+}
+
+fn is_epoll(file: &OwnedFd) -> bool {
+    let link = std::fs::read_link(format!("/proc/self/fd/{}", file.as_raw_fd()));
+    link.is_ok_and(|link| link.as_os_str() == "anon_inode:[eventpoll]")
 }
 
 /// Handles the read syscalls and `accept`, which blocks on a listener in the same way.
@@ -148,7 +161,7 @@ pub(super) fn read(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> H
     let may_wait = !FileType::from_raw_mode(about.st_mode).is_file()
         && net::message_flags(call) & libc::MSG_DONTWAIT == 0
         && !is_nonblocking(file.as_fd());
-    if may_wait && !is_ready(&file) {
+    if may_wait && !is_ready(&file) && (socket.is_some() || !is_write_only(&file)) {
         let timeout_ns = socket_timeout_ns(sandbox, &file, socket, libc::SO_RCVTIMEO);
         let signalfd_mask = signalfd_mask(sandbox, thread, call.int(0));
         let files = vec![(file, EventFlags::IN)];
@@ -186,15 +199,15 @@ pub(super) fn read(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> H
 }
 
 pub(super) fn poll(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> HandlerResult {
-    let tid = sandbox.scheduler[thread].tid;
-    let [list, count, time, mask, ..] = call.args;
+    let memory = GuestMemory::of(sandbox, thread);
+    let [list, count, time, mask, mask_size, _] = call.args;
     let known_readiness = sandbox.scheduler.take_known_readiness(thread);
-    if known_readiness == Some(true) {
+    if known_readiness == Some(true) || count as u32 > FDS_MAX {
         return Err(SyscallResult::PassThrough);
     }
-    let mut entries = tracee::read(tid, list, count as usize * 8);
+    let mut entries = memory.read(list, count as u32 as usize * 8)?;
     if known_readiness == Some(false) {
-        return Err(poll_timeout(tid, list, &mut entries));
+        return poll_timeout(memory, list, &mut entries);
     }
     let (mut files, mut reads_signals) = (Vec::new(), 0);
     for entry in entries.as_chunks::<8>().0 {
@@ -210,32 +223,34 @@ pub(super) fn poll(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> H
         reads_signals |= signalfd_mask(sandbox, thread, descriptor);
     }
     let is_poll = call.number == sysno::SYS_poll;
-    let wait_ns = if is_poll { from_ms(time) } else { read_ns(tid, time) };
-    let mask = (!is_poll && mask != 0).then(|| tracee::read_words::<1>(tid, mask)[0]);
+    let wait_ns = if is_poll { from_ms(time) } else { memory.read_timeout_ns(time)? };
+    let mask = if is_poll { None } else { memory.read_mask(mask, mask_size)? };
     let is_ready = is_any_ready(&files);
     let wait = ThreadWait { files, mask, signalfd_mask: reads_signals, ..ThreadWait::default() };
     let step = wait_for_files(sandbox, thread, is_ready, wait_ns, wait);
-    step.ok_or_else(|| poll_timeout(tid, list, &mut entries))
+    step.map_or_else(|| poll_timeout(memory, list, &mut entries), Ok)
 }
 
 /// Clears `revents` in the guest's array of `struct pollfd`, and returns 0.
-fn poll_timeout(tid: i32, address: u64, entries: &mut [u8]) -> SyscallResult {
+fn poll_timeout(memory: GuestMemory, address: u64, entries: &mut [u8]) -> HandlerResult {
     entries.as_chunks_mut::<8>().0.iter_mut().for_each(|entry| entry[6..].fill(0));
-    tracee::write(tid, address, entries);
-    SyscallResult::Return(0)
+    memory.write(address, entries)?;
+    Ok(SyscallResult::Return(0))
 }
 
 pub(super) fn select(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> HandlerResult {
-    let tid = sandbox.scheduler[thread].tid;
-    let [count, reads, writes, others, time, mask] = call.args;
-    let length = (count as usize).div_ceil(64) * 8;
+    let memory = GuestMemory::of(sandbox, thread);
+    let [_, reads, writes, others, time, mask] = call.args;
+    let count = usize::try_from(call.int(0)).map_err(|_| SyscallResult::PassThrough)?;
+    let count = clamp_to_fd_table(sandbox.scheduler[thread].tid, count);
+    let length = count.div_ceil(64) * 8;
     let (mut files, mut reads_signals) = (Vec::new(), 0);
     for (set, events) in
         [(reads, EventFlags::IN), (writes, EventFlags::OUT), (others, EventFlags::PRI)]
     {
         let bits = match set {
             0 => Vec::new(),
-            set => tracee::read(tid, set, length),
+            set => memory.read(set, length)?,
         };
         let is_in = |descriptor: &i32| {
             let byte = bits.get(*descriptor as usize / 8);
@@ -250,18 +265,17 @@ pub(super) fn select(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) ->
         }
     }
     let is_select = call.number == sysno::SYS_select;
-    let wait_ns = if !is_select {
-        read_ns(tid, time)
-    } else if time != 0 {
-        Some(ns(tracee::read_words(tid, time), 1_000))
-    } else {
-        None
+    let wait_ns = match time {
+        _ if !is_select => memory.read_timeout_ns(time)?,
+        0 => None,
+        _ => match memory.read_words(time)? {
+            words if words.iter().any(|word| (*word as i64) < 0) => return Err(fail(libc::EINVAL)),
+            words => Some(ns(words, 1_000)),
+        },
     };
-    let mask = match mask {
-        mask if is_select || mask == 0 => None,
-        mask => Some(tracee::read_words::<1>(tid, mask)[0]).filter(|set| *set != 0),
-    };
-    let mask = mask.map(|set| tracee::read_words::<1>(tid, set)[0]);
+    let [mask, mask_size] =
+        if is_select || mask == 0 { [0; 2] } else { memory.read_words(mask)? };
+    let mask = memory.read_mask(mask, mask_size)?;
     let is_ready =
         sandbox.scheduler.take_known_readiness(thread).unwrap_or_else(|| is_any_ready(&files));
     let wait = ThreadWait { files, mask, signalfd_mask: reads_signals, ..ThreadWait::default() };
@@ -269,28 +283,41 @@ pub(super) fn select(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) ->
     if !matches!(step, Some(SyscallResult::Block(_))) {
         sandbox.scheduler.write_remaining_time(&sandbox.clock, thread, call.number);
     }
-    step.ok_or_else(|| {
-        for set in [reads, writes, others] {
-            tracee::write(tid, set, &vec![0; length]);
+    if step.is_none() {
+        for set in [reads, writes, others].into_iter().filter(|set| *set != 0) {
+            memory.write(set, &vec![0; length])?;
         }
-        SyscallResult::Return(0)
-    })
+    }
+    step.ok_or(SyscallResult::Return(0))
+}
+
+/// Limits the `nfds` of `select` to the size of the fd table, as the kernel does. Programs pass
+/// their `RLIMIT_NOFILE` together with sets of only `FD_SETSIZE` bits.
+fn clamp_to_fd_table(tid: i32, count: usize) -> usize {
+    if count <= libc::FD_SETSIZE {
+        return count;
+    }
+    let status = proc::read(format_args!("{tid}/status")).unwrap_or_default();
+    count.min(proc::field(&status, "FDSize:").and_then(|size| size.parse().ok()).unwrap_or(0))
 }
 
 pub(super) fn epoll(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> HandlerResult {
-    let tid = sandbox.scheduler[thread].tid;
-    let [_, _, _, time, mask, _] = call.args;
+    let memory = GuestMemory::of(sandbox, thread);
+    let [_, _, _, time, mask, mask_size] = call.args;
+    if call.int(2) <= 0 {
+        return Err(SyscallResult::PassThrough);
+    }
     let wait_ns = match call.number {
-        libc::SYS_epoll_pwait2 => read_ns(tid, time),
+        libc::SYS_epoll_pwait2 => memory.read_timeout_ns(time)?,
         _ => from_ms(time),
     };
     let has_mask = call.number != sysno::SYS_epoll_wait && mask != 0;
-    let mask = has_mask.then(|| tracee::read_words::<1>(tid, mask)[0]);
+    let mask = if has_mask { memory.read_mask(mask, mask_size)? } else { None };
     let (reads_signals, events) = poll_signalfds(sandbox, thread, call.int(0));
     if !events.is_empty() {
         let events: Vec<u8> =
-            events.into_iter().flatten().take(EPOLL_EVENT_SIZE * call.args[2] as usize).collect();
-        tracee::write(tid, call.args[1], &events);
+            events.into_iter().flatten().take(EPOLL_EVENT_SIZE * call.int(2) as usize).collect();
+        memory.write(call.args[1], &events)?;
         return Ok(SyscallResult::Return((events.len() / EPOLL_EVENT_SIZE) as i64));
     }
     if wait_ns == Some(0) {
@@ -312,6 +339,9 @@ pub(super) fn epoll(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> 
             }
         },
     };
+    if !has_events && new_file.as_ref().is_some_and(|file| !is_epoll(file)) {
+        return Err(SyscallResult::PassThrough);
+    }
     if mask.is_none() {
         sandbox.scheduler[thread].is_woken = false; // the signal that woke the thread is no longer pending for this epoll set
     }

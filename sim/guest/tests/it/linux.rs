@@ -123,6 +123,11 @@ fn proc_reports_the_state_of_each_thread() {
 }
 
 #[test]
+fn invalid_arguments_fail_as_on_linux() {
+    check("arguments");
+}
+
+#[test]
 fn reads_without_a_ptrace_stop_match_linux() {
     if is_architecture("x86_64") && has("cc") {
         assert_matches_linux(&[&compile("linux/fast_reads.c", "fast_reads")], "fast_reads.txt");
