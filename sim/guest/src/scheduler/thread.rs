@@ -101,6 +101,12 @@ impl<C> GuestThread<C> {
         std::mem::take(&mut self.is_in_loop)
     }
 
+    /// Returns true if an earlier run of the pending syscall's handler set a deadline that has
+    /// passed.
+    pub(crate) fn has_timed_out(&self, now_ns: u64) -> bool {
+        self.until_ns.is_some_and(|until_ns| until_ns <= now_ns)
+    }
+
     /// Discards the deadline of a syscall that has completed.
     pub(crate) fn clear_deadline(&mut self) {
         self.until_ns = None;

@@ -29,6 +29,13 @@ pub(crate) enum FutexKey {
     Shared(FileId, u64),
 }
 
+pub(crate) struct FutexWait {
+    pub(crate) key: FutexKey,
+    pub(crate) address: u64,
+    /// Only a wake-up whose bitset intersects this one ends the wait.
+    pub(crate) bitset: u32,
+}
+
 /// The conditions that a blocked thread waits for. Any one of them wakes it.
 #[derive(Default)]
 pub(crate) struct ThreadWait {
@@ -38,7 +45,7 @@ pub(crate) struct ThreadWait {
     pub(crate) for_epoll: bool,
     /// Deadline on the guest's monotonic clock, in nanoseconds.
     pub(crate) until_ns: Option<u64>,
-    pub(crate) futex: Option<FutexKey>,
+    pub(crate) futex: Option<Box<FutexWait>>,
     /// If the thread is waiting for a file lock, the scheduler's run counter (`Scheduler::runs`) when
     /// the wait began.
     pub(crate) lock_since: Option<u64>,
@@ -71,8 +78,8 @@ impl<C> Scheduler<C> {
             // Files that epoll rejects are always ready, so no thread blocks on them.
             let _ = self.poller.watch(file, EventSource::WaitedFd(thread), *events);
         }
-        if let Some(futex) = wait.futex {
-            self.futexes.entry(futex).or_default().push_back(thread);
+        if let Some(futex) = &wait.futex {
+            self.futexes.entry(futex.key).or_default().push_back(thread);
         }
         let process = self.threads[thread].process;
         // A signal may have arrived before the thread blocked.
@@ -102,15 +109,19 @@ impl<C> Scheduler<C> {
         (self.threads[thread].fifo_open, self.threads[thread].retried_syscall) = (None, None);
         self.jobs.retain(|(other, _)| *other != thread);
         wait.files.iter().for_each(|(file, _)| self.poller.unwatch(file));
-        if let Some(futex) = wait.futex
-            && let Some(queue) = self.futexes.get_mut(&futex)
-        {
+        if let Some(futex) = &wait.futex {
+            self.remove_futex_waiter(futex.key, thread);
+        }
+        wait
+    }
+
+    fn remove_futex_waiter(&mut self, futex: FutexKey, thread: ThreadId) {
+        if let Some(queue) = self.futexes.get_mut(&futex) {
             queue.retain(|other| *other != thread);
             if queue.is_empty() {
                 self.futexes.remove(&futex);
             }
         }
-        wait
     }
 
     /// Marks a thread runnable and appends it to the run queue, unless it is the current thread.
@@ -161,15 +172,47 @@ impl<C> Scheduler<C> {
 
     /// Wakes up to `count` futex waiters in FIFO order, and returns how many were woken.
     pub(crate) fn wake_futex(&mut self, futex: FutexKey, count: usize) -> i64 {
-        let mut woken = 0;
-        while (woken as usize) < count
-            && let Some(thread) = self.futexes.get(&futex).and_then(|queue| queue.front().copied())
-        {
-            self.threads[thread].is_woken = true;
-            self.make_ready(thread);
-            woken += 1;
+        self.wake_futex_bitset(futex, count, u32::MAX)
+    }
+
+    /// Like [`Self::wake_futex`], but skips the waiters whose bitset is disjoint from `bitset`.
+    pub(crate) fn wake_futex_bitset(&mut self, futex: FutexKey, count: usize, bitset: u32) -> i64 {
+        let waiters = self.futex_waiters(futex, count, bitset);
+        for thread in &waiters {
+            self.threads[*thread].is_woken = true;
+            self.make_ready(*thread);
         }
-        woken
+        waiters.len() as i64
+    }
+
+    /// Moves up to `count` waiters to the futex `to` at `address`, and returns how many were moved.
+    pub(crate) fn requeue_futex(
+        &mut self,
+        from: FutexKey,
+        (address, to): (u64, FutexKey),
+        count: usize,
+    ) -> i64 {
+        let waiters = self.futex_waiters(from, count, u32::MAX);
+        for thread in &waiters {
+            self.remove_futex_waiter(from, *thread);
+            self.futexes.entry(to).or_default().push_back(*thread);
+            if let Some(futex) = &mut self.threads[*thread].wait.futex {
+                (futex.key, futex.address) = (to, address);
+            }
+        }
+        waiters.len() as i64
+    }
+
+    fn futex_waiters(&self, futex: FutexKey, count: usize, bitset: u32) -> Vec<ThreadId> {
+        let matches = |thread: &ThreadId| {
+            self.threads[*thread]
+                .wait
+                .futex
+                .as_ref()
+                .is_some_and(|futex| futex.bitset & bitset != 0)
+        };
+        let queue = self.futexes.get(&futex).into_iter().flatten();
+        queue.copied().filter(matches).take(count).collect()
     }
 
     /// Returns true if any thread is waiting on the futex.
@@ -181,9 +224,9 @@ impl<C> Scheduler<C> {
     /// (get_robust_list(2)).
     pub(super) fn wake_robust_futex_waiters(&mut self) {
         let is_left = |thread: &ThreadId| {
-            let GuestThread { tid, registers, .. } = &self.threads[*thread];
-            tracee::read_u32(*tid, registers.syscall().args[0])
-                .is_some_and(|word| word & FUTEX_OWNER_DIED != 0)
+            let GuestThread { tid, wait, .. } = &self.threads[*thread];
+            let word = wait.futex.as_ref().and_then(|futex| tracee::read_u32(*tid, futex.address));
+            word.is_some_and(|word| word & FUTEX_OWNER_DIED != 0)
         };
         let queues = self.futexes.iter();
         let left = queues.filter(|(_, queue)| queue.front().is_some_and(is_left));

@@ -1,11 +1,12 @@
 //! Priority-inheritance futexes (`PTHREAD_PRIO_INHERIT`), whose word holds the owner's tid.
 //! Priorities are not simulated, so waiters acquire the lock in FIFO order.
 
-use super::time::{block_unless_expired, read_ns};
+use super::memory::GuestMemory;
+use super::time::block_unless_expired;
 use crate::processes::ThreadId;
-use crate::sandbox::{Sandbox, SyscallResult, fail};
-use crate::scheduler::wait::{FUTEX_OWNER_DIED, FutexKey, ThreadWait};
-use crate::tracee::{self, Syscall};
+use crate::sandbox::{HandlerResult, Sandbox, SyscallResult, fail};
+use crate::scheduler::wait::{FUTEX_OWNER_DIED, FutexKey, FutexWait, ThreadWait};
+use crate::tracee::Syscall;
 
 // Fields of a PI futex word (futex(2)).
 const FUTEX_TID_MASK: u32 = 0x3fff_ffff;
@@ -17,35 +18,34 @@ pub(super) fn lock_pi(
     thread: ThreadId,
     call: &Syscall,
     (address, key): (u64, FutexKey),
-) -> SyscallResult {
-    let tid = sandbox.scheduler[thread].tid;
+) -> HandlerResult {
+    let memory = GuestMemory::of(sandbox, thread);
     let own = sandbox.scheduler[thread].inner_tid as u32;
-    let Some(word) = tracee::read_u32(tid, address) else {
-        return fail(libc::EFAULT);
-    };
+    let word = memory.read_u32(address)?;
     let others = if sandbox.scheduler.has_futex_waiters(key) { FUTEX_WAITERS } else { 0 };
     let operation = call.int(1) & libc::FUTEX_CMD_MASK;
-    match word & FUTEX_TID_MASK {
+    Ok(match word & FUTEX_TID_MASK {
         0 => {
             let taken = own | word & FUTEX_OWNER_DIED | others;
-            tracee::write(tid, address, &taken.to_ne_bytes());
+            memory.write(address, &taken.to_ne_bytes())?;
             SyscallResult::Return(0)
         }
         holder if holder == own => fail(libc::EDEADLK),
         _ if operation == libc::FUTEX_TRYLOCK_PI => fail(libc::EAGAIN),
         _ => {
             let awaited = word | FUTEX_WAITERS;
-            tracee::write(tid, address, &awaited.to_ne_bytes());
+            memory.write(address, &awaited.to_ne_bytes())?;
             let is_calendar =
                 operation != libc::FUTEX_LOCK_PI2 || call.int(1) & libc::FUTEX_CLOCK_REALTIME != 0;
             let clock = if is_calendar { libc::CLOCK_REALTIME } else { libc::CLOCK_MONOTONIC };
-            let until_ns = read_ns(tid, call.args[3]).map(|time_ns| {
+            let until_ns = memory.read_timeout_ns(call.args[3])?.map(|time_ns| {
                 sandbox.scheduler.until_clock_ns(&sandbox.clock, thread, clock, time_ns)
             });
-            let wait = ThreadWait { futex: Some(key), until_ns, ..ThreadWait::default() };
+            let futex = Some(Box::new(FutexWait { key, address, bitset: u32::MAX }));
+            let wait = ThreadWait { futex, until_ns, ..ThreadWait::default() };
             block_unless_expired(sandbox, wait, fail(libc::ETIMEDOUT))
         }
-    }
+    })
 }
 
 /// Handles `FUTEX_UNLOCK_PI`. The first waiter retries its syscall and finds the lock free.
@@ -53,15 +53,15 @@ pub(super) fn unlock_pi(
     sandbox: &mut Sandbox,
     thread: ThreadId,
     (address, key): (u64, FutexKey),
-) -> SyscallResult {
-    let tid = sandbox.scheduler[thread].tid;
-    let word = tracee::read_u32(tid, address).unwrap_or(0);
+) -> HandlerResult {
+    let memory = GuestMemory::of(sandbox, thread);
+    let word = memory.read_u32(address)?;
     if word & FUTEX_TID_MASK != sandbox.scheduler[thread].inner_tid as u32 {
-        return fail(libc::EPERM);
+        return Err(fail(libc::EPERM));
     }
     // While there are waiters, keep the bit set so that the user-space fast path fails.
     let left = if sandbox.scheduler.has_futex_waiters(key) { FUTEX_WAITERS } else { 0 };
-    tracee::write(tid, address, &left.to_ne_bytes());
+    memory.write(address, &left.to_ne_bytes())?;
     sandbox.scheduler.wake_futex(key, 1);
-    SyscallResult::Return(0)
+    Ok(SyscallResult::Return(0))
 }

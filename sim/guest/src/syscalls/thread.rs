@@ -6,7 +6,7 @@ use super::time::block_unless_expired;
 use crate::proc;
 use crate::processes::{ProcessId, ThreadId};
 use crate::sandbox::{HandlerResult, Sandbox, SyscallResult, fail};
-use crate::scheduler::wait::{FutexKey, ThreadWait};
+use crate::scheduler::wait::{FutexKey, FutexWait, ThreadWait};
 use crate::tracee::Syscall;
 
 /// Ends the thread's time slice. Repeated yields indicate busy-waiting, so they advance the clock
@@ -41,14 +41,24 @@ pub(super) fn futex(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> 
             shared_key(sandbox, process, address)
         }
     };
-    let wake = |sandbox: &mut Sandbox, address, count| {
+    let operation = call.int(1) & libc::FUTEX_CMD_MASK;
+    let has_bitset = matches!(operation, libc::FUTEX_WAIT_BITSET | libc::FUTEX_WAKE_BITSET);
+    let bitset = if has_bitset { change as u32 } else { u32::MAX };
+    if bitset == 0 || !address.is_multiple_of(4) {
+        return Err(fail(libc::EINVAL));
+    }
+    // The kernel compares the count only after it has woken a waiter.
+    let wake = |sandbox: &mut Sandbox, address, count: u64| {
         let key = key(sandbox, address);
-        sandbox.scheduler.wake_futex(key, count)
+        sandbox.scheduler.wake_futex_bitset(key, (count as i32).max(1) as usize, bitset)
     };
-    Ok(match call.int(1) & !(libc::FUTEX_PRIVATE_FLAG | libc::FUTEX_CLOCK_REALTIME) {
-        operation @ (libc::FUTEX_WAIT | libc::FUTEX_WAIT_BITSET) => {
+    Ok(match operation {
+        libc::FUTEX_WAIT | libc::FUTEX_WAIT_BITSET => {
             if sandbox.scheduler[thread].is_woken {
                 return Ok(SyscallResult::Return(0));
+            }
+            if time != 0 && sandbox.scheduler[thread].has_timed_out(sandbox.clock.now_ns) {
+                return Err(fail(libc::ETIMEDOUT));
             }
             let clock = if call.int(1) & libc::FUTEX_CLOCK_REALTIME != 0 {
                 libc::CLOCK_REALTIME
@@ -63,28 +73,30 @@ pub(super) fn futex(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> 
                 return Err(fail(libc::EAGAIN));
             }
             let wait = ThreadWait {
-                futex: Some(key(sandbox, address)),
+                futex: Some(Box::new(FutexWait { key: key(sandbox, address), address, bitset })),
                 until_ns,
                 ..ThreadWait::default()
             };
             block_unless_expired(sandbox, wait, fail(libc::ETIMEDOUT))
         }
-        libc::FUTEX_WAKE => SyscallResult::Return(wake(sandbox, address, value as u32 as usize)),
-        // Bitsets are not tracked, so wake all waiters (spurious wakeups are allowed) unless any
-        // waiter matches.
-        libc::FUTEX_WAKE_BITSET => {
-            let is_any_host = change as i32 == libc::FUTEX_BITSET_MATCH_ANY;
-            let count = if is_any_host { value as u32 as usize } else { usize::MAX };
-            SyscallResult::Return(wake(sandbox, address, count))
+        libc::FUTEX_WAKE | libc::FUTEX_WAKE_BITSET => {
+            SyscallResult::Return(wake(sandbox, address, value))
         }
-        libc::FUTEX_CMP_REQUEUE if memory.read_u32(address)? != change as u32 => fail(libc::EAGAIN),
-        // Requeueing is only an optimization, so wake all waiters instead.
         libc::FUTEX_REQUEUE | libc::FUTEX_CMP_REQUEUE => {
-            SyscallResult::Return(wake(sandbox, address, usize::MAX))
+            let count = |index| usize::try_from(call.int(index)).map_err(|_| fail(libc::EINVAL));
+            let (wake_count, requeue_count) = (count(2)?, count(3)?);
+            if operation == libc::FUTEX_CMP_REQUEUE && memory.read_u32(address)? != change as u32 {
+                return Err(fail(libc::EAGAIN));
+            }
+            let (from, to) = (key(sandbox, address), key(sandbox, other));
+            let woken = sandbox.scheduler.wake_futex(from, wake_count);
+            let moved = sandbox.scheduler.requeue_futex(from, (other, to), requeue_count);
+            SyscallResult::Return(woken + moved)
         }
         libc::FUTEX_WAKE_OP => {
+            // The operand and the comparand are signed 12-bit fields.
             let old = memory.read_u32(other)?;
-            let operand = (change >> 12 & 0xfff) as u32;
+            let operand = ((change as i32) << 8 >> 20) as u32;
             let is_shift = change >> 31 & 1 == 1; // `FUTEX_OP_ARG_SHIFT`
             let operand = if is_shift { 1 << (operand & 31) } else { operand };
             let new = match change >> 28 & 7 {
@@ -95,7 +107,7 @@ pub(super) fn futex(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> 
                 _ => old ^ operand,
             };
             memory.write(other, &new.to_ne_bytes())?;
-            let against = (change & 0xfff) as u32;
+            let against = ((change as i32) << 20 >> 20) as u32;
             let is_true = match change >> 24 & 0xf {
                 0 => old == against,
                 1 => old != against,
@@ -104,19 +116,19 @@ pub(super) fn futex(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> 
                 4 => old as i32 > against as i32,
                 _ => old as i32 >= against as i32,
             };
-            let mut woken = wake(sandbox, address, value as u32 as usize);
+            let mut woken = wake(sandbox, address, value);
             if is_true {
-                woken += wake(sandbox, other, time as u32 as usize);
+                woken += wake(sandbox, other, time);
             }
             SyscallResult::Return(woken)
         }
         libc::FUTEX_LOCK_PI | libc::FUTEX_LOCK_PI2 | libc::FUTEX_TRYLOCK_PI => {
             let lock = (address, key(sandbox, address));
-            lock_pi(sandbox, thread, call, lock)
+            lock_pi(sandbox, thread, call, lock)?
         }
         libc::FUTEX_UNLOCK_PI => {
             let lock = (address, key(sandbox, address));
-            unlock_pi(sandbox, thread, lock)
+            unlock_pi(sandbox, thread, lock)?
         }
         // Obsolete operations that no libc uses.
         _ => fail(libc::ENOSYS),

@@ -7,7 +7,7 @@ use crate::clock::{Clock, S};
 use crate::processes::ThreadId;
 use crate::sandbox::{HandlerResult, Sandbox, SyscallResult, fail};
 use crate::scheduler::wait::ThreadWait;
-use crate::tracee::{self, Syscall};
+use crate::tracee::Syscall;
 
 const COARSE_CLOCKS: &[i32] = numbers!(CLOCK_REALTIME_COARSE CLOCK_MONOTONIC_COARSE);
 /// The resolution that the coarse clocks report.
@@ -21,12 +21,6 @@ pub(super) fn block_unless_expired(
 ) -> SyscallResult {
     let is_late = |until_ns| until_ns <= sandbox.clock.now_ns;
     if wait.until_ns.is_some_and(is_late) { late } else { SyscallResult::Block(wait) }
-}
-
-/// Reads a `timespec` as nanoseconds. Returns `None` for a null pointer.
-pub(super) fn read_ns(tid: i32, address: u64) -> Option<u64> {
-    let time = (address != 0).then(|| tracee::read_words(tid, address))?;
-    Some(ns(time, 1))
 }
 
 /// Converts seconds and a fraction in units of `unit_ns` to nanoseconds. Negative times become 0.

@@ -128,6 +128,11 @@ fn invalid_arguments_fail_as_on_linux() {
 }
 
 #[test]
+fn futex_bitsets_and_requeueing_match_linux() {
+    check("futex");
+}
+
+#[test]
 fn reads_without_a_ptrace_stop_match_linux() {
     if is_architecture("x86_64") && has("cc") {
         assert_matches_linux(&[&compile("linux/fast_reads.c", "fast_reads")], "fast_reads.txt");
