@@ -104,6 +104,7 @@
 //! - A guest's `write` to a TCP socket that was never connected does not fail with EPIPE.
 //! - A guest's non-blocking read from a listening or unconnected TCP socket may return EAGAIN or EOF
 //!   instead of ENOTCONN, if the guest has made many other reads.
+//! - A guest never dumps core, so `WCOREDUMP` is always false.
 //! - The network is IPv4-only. Guests can use `::` and `::1`, but no interface lists an IPv6 address,
 //!   and `localhost` resolves to `127.0.0.1` first. A socket that is bound to `0.0.0.0` also receives
 //!   datagrams to `::1`, and connections to `::1` from other containers of its pod, unless an IPv6

@@ -10,6 +10,7 @@
 //! | `run_queue` | runnable threads and time slices |
 //! | `wait` | blocking and waking threads |
 //! | `child`, `lock`, `fifo` | waits for child processes, file locks and the other end of a FIFO |
+//! | `ipc` | waits for semaphores and message queues |
 //! | `signal` | signal delivery to blocked threads |
 //! | `timer` | timerfds and signal timers |
 //! | `preempt` | preemption between syscalls |
@@ -17,6 +18,7 @@
 
 pub(crate) mod child;
 pub(crate) mod fifo;
+mod ipc;
 pub(crate) mod lock;
 pub(crate) mod preempt;
 mod run_queue;
@@ -39,6 +41,7 @@ use squall_host::Host;
 use crate::clock::cpu_time::CpuTime;
 use crate::poller::Poller;
 use crate::processes::{ProcessId, Processes, ThreadId, namespace_pid};
+use ipc::IpcTimes;
 use preempt::{NextSearch, PreemptionState, SearchEffort};
 use run_queue::RunQueue;
 use syscall::CompletionHook;
@@ -69,6 +72,7 @@ pub(crate) struct Scheduler<C> {
     /// when any guest code runs.
     known_readiness: BTreeMap<ThreadId, bool>,
     futexes: BTreeMap<FutexKey, VecDeque<ThreadId>>,
+    ipc_times: IpcTimes,
     preemption: PreemptionState,
     /// How many times a thread has run.
     runs: u64,
@@ -97,6 +101,7 @@ impl<C> Scheduler<C> {
             poller,
             known_readiness: BTreeMap::new(),
             futexes: BTreeMap::new(),
+            ipc_times: IpcTimes::new(),
             preemption: PreemptionState::new(effort, random.branch()),
             runs: 0,
             locks_tried: 0,

@@ -22,6 +22,7 @@
 //! | `buffers` | buffer arguments of reads and writes |
 //! | `thread` | `futex` and `sched_yield` |
 //! | `pi_futex` | priority-inheritance futexes |
+//! | `ipc` | semaphores and message queues |
 //! | `process` | `wait`, `kill` and signal handling |
 //! | `open` | `open`, `symlink` and `readlink` |
 //! | `procfs` | the files in /proc |
@@ -50,6 +51,7 @@ pub(crate) mod events;
 pub(crate) mod fast_path;
 mod files;
 mod filter;
+mod ipc;
 mod memory;
 mod net;
 mod open;

@@ -8,6 +8,7 @@ use squall_host::output::ProcessEvent;
 use super::{Sandbox, SyscallResult};
 use crate::entry::stop_signal;
 use crate::processes::{ProcessId, ThreadId};
+use crate::scheduler::signal;
 use crate::scheduler::thread::ThreadStatus;
 use crate::tracee::{self, RunUntil, Syscall, ThreadStop};
 use crate::{arch, clock, proc};
@@ -177,6 +178,7 @@ impl Sandbox {
         }
         let is_success = status == 0;
         self.host.out.report_process(ProcessEvent::Exited { id: process as u32, is_success });
+        self.scheduler.retry_ipc(&self.processes, &self.clock);
         self.scheduler.notify_parent(&self.processes, &self.clock, process);
     }
 
@@ -255,6 +257,15 @@ impl Sandbox {
                 self.scheduler.check_pending_signals(&self.processes, &self.clock, process);
             } else if process != 0 && (target.is_some() || is_dying(own.pid)) {
                 self.reap(process);
+            }
+        }
+    }
+
+    /// Reacts to the signals in `mask` that the kernel has sent as a side effect of a syscall.
+    pub(crate) fn wake_signalled_processes(&mut self, mask: u64) {
+        for process in self.scheduler.live_processes() {
+            if signal::pending(self.processes[process].pid) & mask != 0 {
+                self.scheduler.check_pending_signals(&self.processes, &self.clock, process);
             }
         }
     }

@@ -138,10 +138,12 @@ impl<C> Scheduler<C> {
         let own = &self.threads[thread];
         let has_written = own.written.is_some_and(|bytes| bytes > 0);
         // Syscalls with a timeout are not restarted. The deadline of a lock wait is only a retry
-        // interval.
-        let is_timed = own.wait.until_ns.is_some() && own.wait.lock_since.is_none();
+        // interval, and that of a POSIX message queue is absolute.
+        let is_timed =
+            own.wait.until_ns.is_some() && own.wait.lock_since.or(own.wait.ipc_since).is_none();
         let is_restarted = !is_timed && own.is_restartable;
         if has_written || is_restarted && flags & libc::SA_RESTART as u64 != 0 {
+            self.threads[thread].clear_deadline(); // it must not apply to the handler's syscalls
             self.restart(processes, thread);
         } else {
             let errno = if is_written { libc::EINTR } else { libc::EFAULT };

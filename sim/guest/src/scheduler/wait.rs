@@ -49,6 +49,8 @@ pub(crate) struct ThreadWait {
     /// If the thread is waiting for a file lock, the scheduler's run counter (`Scheduler::runs`) when
     /// the wait began.
     pub(crate) lock_since: Option<u64>,
+    /// Likewise, if it is waiting for a semaphore or a message queue.
+    pub(crate) ipc_since: Option<u64>,
     pub(crate) for_child: bool,
     /// The temporary signal mask during the wait, as with `ppoll` or `sigsuspend`.
     pub(crate) mask: Option<u64>,

@@ -16,7 +16,7 @@ use super::rule::Action::{Allow, Fail, Intercept, Observe};
 use super::rule::Mode::{CodePatching, DiskFault, FileWrites, ProcessLimit, SyncFd, UdpError};
 use super::rule::{ALWAYS, Condition, Rule, Test, has, is};
 use super::{
-    cpu_time, files, net, open, pass_through, process, stat, sync, system, thread, time, timer,
+    cpu_time, files, ipc, net, open, pass_through, process, stat, sync, system, thread, time, timer,
     user, wait,
 };
 use crate::arch;
@@ -82,7 +82,7 @@ table! {
      28 233 madvise:                 KERNEL;
      29 194 shmget:                  OBSERVED.does(Map);
      30 196 shmat:                   KERNEL;
-     31 195 shmctl:                  KERNEL.partial(REAL_IPC_TIMES);
+     31 195 shmctl:                  KERNEL.partial("The timestamps of `IPC_STAT` are wall-clock times.");
      32  23 dup:                     KERNEL;
      33   _ dup2:                    KERNEL;
      34   _ pause:                   INTERCEPTED => process::suspend[];
@@ -115,14 +115,14 @@ table! {
      61 260 wait4:                   INTERCEPTED.with(&[Restarts]) => process::wait[0 2];
      62 129 kill:                    INTERCEPTED => process::kill[0 1];
      63 160 uname:                   INTERCEPTED => system::uname[];
-     64 190 semget:                  KERNEL;
-     65 193 semop:                   KERNEL;
-     66 191 semctl:                  KERNEL.partial(REAL_IPC_TIMES);
+     64 190 semget:                  INTERCEPTED => ipc::get[1 2];
+     65 193 semop:                   INTERCEPTED.partial(MIXED_NOWAIT) => ipc::operate[0 2];
+     66 191 semctl:                  INTERCEPTED => ipc::control[0 1 2];
      67 197 shmdt:                   KERNEL;
-     68 186 msgget:                  KERNEL;
-     69 189 msgsnd:                  KERNEL;
-     70 188 msgrcv:                  KERNEL;
-     71 187 msgctl:                  KERNEL.partial(REAL_IPC_TIMES);
+     68 186 msgget:                  INTERCEPTED => ipc::get[1];
+     69 189 msgsnd:                  INTERCEPTED => ipc::operate[0 2 3];
+     70 188 msgrcv:                  INTERCEPTED => ipc::operate[0 2 3 4];
+     71 187 msgctl:                  INTERCEPTED => ipc::control[0 1];
      72  25 fcntl:                   stops(FCNTL).does(Lock(is!(1, F_SETLK | F_SETLKW | F_OFD_SETLK | F_OFD_SETLKW))).on(&[Fd(0)]).with(&[Restarts]) => files::lock[0 1];
      73  32 flock:                   INTERCEPTED.does(Lock(ALWAYS)).on(&[Fd(0)]).with(&[Restarts]) => files::lock[0 1];
      74  82 fsync:                   INTERCEPTED.does(Sync(ALWAYS)).on(&[Fd(0)]) => sync::fsync[0];
@@ -271,7 +271,7 @@ table! {
     217  61 getdents64:              INTERCEPTED.on(&[Fd(0)]).costs(5_000) => files::getdents[0 2];
     218  96 set_tid_address:         KERNEL;
     219 128 restart_syscall:         KERNEL;
-    220 192 semtimedop:              KERNEL.partial(REAL_TIMEOUT);
+    220 192 semtimedop:              INTERCEPTED.partial(MIXED_NOWAIT) => ipc::operate[0 2];
     221 223 fadvise64:               KERNEL;
     222 107 timer_create:            INTERCEPTED => timer::create[0];
     223 110 timer_settime:           INTERCEPTED => timer::settime[0 1];
@@ -293,9 +293,9 @@ table! {
     239 236 get_mempolicy:           DENIED;
     240 180 mq_open:                 KERNEL;
     241 181 mq_unlink:               KERNEL;
-    242 182 mq_timedsend:            KERNEL.partial(REAL_TIMEOUT);
-    243 183 mq_timedreceive:         KERNEL.partial(REAL_TIMEOUT);
-    244 184 mq_notify:               KERNEL;
+    242 182 mq_timedsend:            INTERCEPTED.with(&[Restarts]) => ipc::operate[0 2 3];
+    243 183 mq_timedreceive:         INTERCEPTED.with(&[Restarts]) => ipc::operate[0 2];
+    244 184 mq_notify:               KERNEL.partial("Also notifies if a thread is blocked in `mq_timedreceive`.");
     245 185 mq_getsetattr:           KERNEL;
     246 104 kexec_load:              DENIED;
     247  95 waitid:                  INTERCEPTED.with(&[Restarts]) => process::wait[0 1 3];
@@ -527,8 +527,7 @@ const fn rlimit_rules(resource: usize) -> [Rule; 1] {
 
 const AIO: &str = "Linux AIO is not simulated; configure the program to use synchronous I/O";
 const IO_URING: &str = "io_uring is not simulated, and Docker denies it by default; if the program needs it, configure another I/O backend";
-const REAL_TIMEOUT: &str = "The timeout runs in wall-clock time, while virtual time continues.";
-const REAL_IPC_TIMES: &str = "The timestamps of `IPC_STAT` are wall-clock times.";
+const MIXED_NOWAIT: &str = "`IPC_NOWAIT` applies only if every operation that can block has it.";
 const NO_SCHEDULING_EFFECT: &str = "Has no effect on the simulated schedule.";
 const NO_DISK_FAULTS: &str = "Disk faults do not affect it, unless it is a synchronous write.";
 const REAL_MOUNTS: &str = "Reports the sandbox's real mounts and identifiers.";

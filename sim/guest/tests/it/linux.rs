@@ -133,6 +133,11 @@ fn futex_bitsets_and_requeueing_match_linux() {
 }
 
 #[test]
+fn semaphores_and_message_queues_block_in_virtual_time() {
+    check("ipc");
+}
+
+#[test]
 fn reads_without_a_ptrace_stop_match_linux() {
     if is_architecture("x86_64") && has("cc") {
         assert_matches_linux(&[&compile("linux/fast_reads.c", "fast_reads")], "fast_reads.txt");
