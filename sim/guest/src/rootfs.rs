@@ -28,6 +28,7 @@ use squall_host::net::Net;
 use crate::clock;
 use crate::config::Config;
 use crate::filesystem::{GuestFiles, disk_mount_point, remove_all};
+use crate::machine::kernel::PERSONALITY;
 use crate::mounts::VisibleFiles;
 use crate::safe_open::GuestRoot;
 use crate::settings::GuestUser;
@@ -520,9 +521,7 @@ fn reset_and_exec(plan: &mut SpawnPlan, config: &Config, filter: Vec<u8>) {
     let on_exec = libc::CLOSE_RANGE_CLOEXEC.into();
     let all = [3, u64::from(u32::MAX), on_exec];
     plan.require("close inherited fds", libc::SYS_close_range, all);
-    // STICKY_TIMEOUTS stops `select` from writing back the remaining wall-clock timeout.
-    let persona = (libc::ADDR_NO_RANDOMIZE | libc::STICKY_TIMEOUTS) as u64;
-    plan.require("disable ASLR", libc::SYS_personality, [persona]);
+    plan.require("disable ASLR", libc::SYS_personality, [PERSONALITY]);
     let [what, fault] = [libc::PR_SET_TSC, libc::PR_TSC_SIGSEGV].map(|word| word as u64);
     plan.require("trap reads of the CPU's counter", libc::SYS_prctl, [what, fault]);
     let nothing = plan.add_bytes(vec![0; 64]);

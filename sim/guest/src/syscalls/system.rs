@@ -133,6 +133,30 @@ pub(super) fn getcpu(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) ->
     Ok(SyscallResult::Return(0))
 }
 
+/// Allows the same personas as Docker's default seccomp profile, and keeps the simulator's flags.
+pub(super) fn personality(
+    sandbox: &mut Sandbox,
+    thread: ThreadId,
+    call: &Syscall,
+) -> SyscallResult {
+    const QUERY: i32 = -1;
+    const PER_LINUX32: i32 = 8;
+    if call.int(0) != QUERY && call.int(0) & !(PER_LINUX32 | libc::UNAME26) != 0 {
+        return fail(libc::EPERM);
+    }
+    sandbox.scheduler.modify_syscall(thread, |call| call.args[0] |= kernel::PERSONALITY);
+    SyscallResult::PassThroughThen(Box::new(|sandbox, thread, previous| {
+        if previous >= 0 {
+            sandbox.scheduler.set_result(thread, previous & !kernel::PERSONALITY as i64);
+        }
+        None
+    }))
+}
+
+pub(super) fn deny(_: &mut Sandbox, _: ThreadId, _: &Syscall) -> SyscallResult {
+    fail(libc::EPERM)
+}
+
 pub(super) fn pipe(_: &mut Sandbox, _: ThreadId, call: &Syscall) -> SyscallResult {
     let ends = call.args[0];
     SyscallResult::PassThroughThen(Box::new(move |sandbox, thread, result| {

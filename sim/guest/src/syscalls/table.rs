@@ -186,7 +186,7 @@ table! {
     132   _ utime:                   SET_TIMES.on(&[Path(0)]) => pass_through[];
     133   _ mknod:                   INTERCEPTED.does(Create).on(&[Path(0)]).costs(30_000) => files::modify[1];
     134   _ uselib:                  DENIED;
-    135  92 personality:             KERNEL.partial("Can enable ASLR, after which the run may not replay.");
+    135  92 personality:             INTERCEPTED.partial("ASLR is always disabled.") => system::personality[0];
     136   _ ustat:                   DENIED;
     137  43 statfs:                  INTERCEPTED.on(&[Path(0)]) => files::statfs[];
     138  44 fstatfs:                 INTERCEPTED.on(&[Fd(0)]) => files::statfs[0];
@@ -208,8 +208,8 @@ table! {
     154   _ modify_ldt:              KERNEL;
     155  41 pivot_root:              DENIED;
     156   _ _sysctl:                 DENIED;
-    157 167 prctl:                   KERNEL;
-    158   _ arch_prctl:              KERNEL;
+    157 167 prctl:                   stops(PRCTL).partial(KEEPS_TRAPS) => system::deny[0];
+    158   _ arch_prctl:              stops(ARCH_PRCTL).partial(KEEPS_TRAPS) => system::deny[0];
     159 171 adjtimex:                INTERCEPTED.with(&[Idle]) => time::adjtimex[];
     160 164 setrlimit:               stops(&rlimit_rules(0)) => system::rlimit[0];
     161  51 chroot:                  KERNEL;
@@ -479,6 +479,10 @@ const IOCTL: &[Rule] = &[
     Fail(libc::EPERM).when(is!(1, TIOCSTI | TIOCLINUX)), // these inject terminal input
     Fail(libc::EPERM).when(is!(1, TIOCSETD)),            // this can load a kernel module
 ];
+/// These are intercepted and not failed by the filter, which also applies to injected syscalls.
+const PRCTL: &[Rule] = &[Intercept.when(is!(0, PR_SET_TSC))];
+const ARCH_PRCTL: &[Rule] =
+    &[Intercept.when(Condition(Test::OneOf(0, !0, &[0x1012]), "for `ARCH_SET_CPUID`"))];
 /// A listener takes precedence over the tracer, and can continue a syscall.
 const SECCOMP: &[Rule] = &[Fail(libc::EINVAL).when(has!(1, SECCOMP_FILTER_FLAG_NEW_LISTENER))];
 /// Always intercepting a fork would be nondeterministic, because the kernel restarts it when a
@@ -528,6 +532,7 @@ const fn rlimit_rules(resource: usize) -> [Rule; 1] {
 const AIO: &str = "Linux AIO is not simulated; configure the program to use synchronous I/O";
 const IO_URING: &str = "io_uring is not simulated, and Docker denies it by default; if the program needs it, configure another I/O backend";
 const MIXED_NOWAIT: &str = "`IPC_NOWAIT` applies only if every operation that can block has it.";
+const KEEPS_TRAPS: &str = "Changing whether `rdtsc` or `cpuid` traps fails with `EPERM`.";
 const NO_SCHEDULING_EFFECT: &str = "Has no effect on the simulated schedule.";
 const NO_DISK_FAULTS: &str = "Disk faults do not affect it, unless it is a synchronous write.";
 const REAL_MOUNTS: &str = "Reports the sandbox's real mounts and identifiers.";

@@ -138,6 +138,14 @@ fn semaphores_and_message_queues_block_in_virtual_time() {
 }
 
 #[test]
+fn guest_cannot_enable_aslr_or_disable_instruction_traps() {
+    if has("cc") {
+        let lines = run_twice(&[], &[GuestHost("one", &[&compile("linux/traps.c", "traps")])]);
+        assert!(matches!(&lines[..], [line] if line.ends_with("one: done")), "{lines:#?}");
+    }
+}
+
+#[test]
 fn reads_without_a_ptrace_stop_match_linux() {
     if is_architecture("x86_64") && has("cc") {
         assert_matches_linux(&[&compile("linux/fast_reads.c", "fast_reads")], "fast_reads.txt");
