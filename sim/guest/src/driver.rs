@@ -12,6 +12,7 @@
 //! | `failpoint` | observing events, and blocking threads at failpoints |
 //! | `log_write` | log lines that precede a declared computation |
 //! | `mmap` | syscalls that map code or create shared memory |
+//! | `pty` | completing the kernel's asynchronous work on pseudoterminals |
 //! | `exec`, `command` | additional processes, as with `docker exec` |
 
 mod classify;
@@ -21,6 +22,7 @@ mod failpoint;
 mod fifo;
 mod log_write;
 mod mmap;
+mod pty;
 mod sleep;
 pub(crate) mod start;
 mod step;
@@ -123,6 +125,7 @@ fn run_batch(sandbox: &mut Sandbox, cx: &mut Context<'_>) -> BatchResult {
     sandbox.scheduler.complete_fifo_opens(&sandbox.processes);
     sandbox.output.forward_messages();
     if sandbox.scheduler.runs() != first_run {
+        pty::wake_signalled(sandbox);
         sandbox.poller.poll();
     }
     let has_relayed = relay_sockets(sandbox, cx);

@@ -140,8 +140,8 @@
 //! - Each container of a pod has its own `/dev/shm`. Guests have no `/dev/mqueue` and no `CAP_MKNOD`,
 //!   and their `/etc/hosts` is a regular file without IPv6 entries.
 //! - Without root or `newuidmap`, the `uid` and `gid` options of a tmpfs have no effect.
-//! - The kernel delivers data between the ends of a pseudoterminal asynchronously, so a run in which a
-//!   guest waits for such data may not replay.
+//! - A run may not replay if a guest leaves more than 4 KiB unread in a pseudoterminal, or uses
+//!   `FIONREAD` or packet mode on a master. A blocking read from a slave ignores a `VMIN` of 0.
 //! - In a container with a `pids_limit`, a health check or another command starts after an assumed 20 to
 //!   120 ms, during which it uses six pids. The delay counts towards its timeout. The command starts
 //!   even if fewer pids are free, whereas on Docker it fails.

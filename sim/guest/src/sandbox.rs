@@ -7,12 +7,13 @@
 //! | `oom` | killing processes that exceed the memory limit |
 //! | `startup` | the time that a program needs to load its code |
 //! | `computation` | the declared time of long computations, and reports of undeclared ones |
-//! | `failpoint`, `urandom` | the state of failpoints and of `/dev/urandom` |
+//! | `failpoint`, `pty`, `urandom` | the state of failpoints, of pseudoterminals and of `/dev/urandom` |
 
 pub(crate) mod computation;
 pub(crate) mod failpoint;
 mod lifecycle;
 mod oom;
+pub(crate) mod pty;
 pub(crate) mod startup;
 pub(crate) mod urandom;
 
@@ -41,6 +42,7 @@ use crate::tracee::RunUntil;
 use crate::watchdog::Watchdog;
 use computation::SandboxComputation;
 use failpoint::FailpointState;
+use pty::PtyState;
 use startup::SandboxStartup;
 use urandom::Urandom;
 
@@ -64,6 +66,8 @@ pub(crate) struct Sandbox {
     pub(crate) poller: Arc<Poller>,
     pub(crate) watchdog: Watchdog,
     pub(crate) urandom: Urandom,
+    /// Set once a guest has opened a pseudoterminal.
+    pub(crate) ptys: Option<PtyState>,
     pub(crate) boot_id: String,
     /// Active exec sessions, each with its first process.
     pub(crate) exec_sessions: Vec<(ProcessId, ExecSession)>,
@@ -147,6 +151,7 @@ impl Sandbox {
     fn has_transparent_stops(&self, thread: ThreadId) -> bool {
         self.limits.is_near_memory_limit()
             || self.failpoints.is_observing
+            || self.ptys.is_some()
             || self.files.may_have_sync_fd(self.scheduler[thread].process)
             || self.sockets.has_udp_error()
             || self.scheduler[thread].file_write_budget > 0

@@ -5,6 +5,7 @@
 
 use super::failpoint::observe_stop;
 use super::mmap::handle_memory_syscall;
+use super::pty;
 use crate::processes::ThreadId;
 use crate::sandbox::Sandbox;
 use crate::scheduler::thread::ThreadStatus;
@@ -27,6 +28,9 @@ pub(super) enum StopClass {
 /// Runs the checks that apply to stops of every class. Returns true if one has killed or delayed
 /// the thread. Failpoints come last, because they need the final result of a live thread.
 pub(super) fn check_stop(sandbox: &mut Sandbox, thread: ThreadId, stop: ThreadStop) -> bool {
+    if stop == ThreadStop::Syscall {
+        pty::observe_syscall_stop(sandbox, thread);
+    }
     if matches!(stop, ThreadStop::Syscall | ThreadStop::Signal(_))
         && sandbox.limits.is_near_memory_limit()
     {

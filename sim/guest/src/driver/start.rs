@@ -85,6 +85,7 @@ pub(crate) fn start(
         startup: SandboxStartup::default(),
         computation: SandboxComputation::new(handle.computation),
         exit: None,
+        ptys: None,
         urandom: Urandom::new(urandom, &mut random),
         output: Outputs::new(output, host.out.clone(), messages.transpose()?),
         exec_sessions: Vec::new(),

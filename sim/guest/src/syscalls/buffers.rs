@@ -59,7 +59,7 @@ impl SyscallBuffers {
     }
 
     /// Reads up to `length` bytes from the buffers.
-    pub(super) fn read(&self, tid: i32, length: usize) -> Vec<u8> {
+    pub(crate) fn read(&self, tid: i32, length: usize) -> Vec<u8> {
         let mut data = Vec::new();
         for (at, room) in &self.0 {
             data.extend(tracee::read(tid, *at, (length - data.len()).min(*room)));
@@ -67,7 +67,7 @@ impl SyscallBuffers {
         data
     }
 
-    pub(super) fn write(&self, tid: i32, mut data: &[u8]) {
+    pub(crate) fn write(&self, tid: i32, mut data: &[u8]) {
         for (at, room) in &self.0 {
             let (piece, rest) = data.split_at(data.len().min(*room));
             tracee::write(tid, *at, piece);

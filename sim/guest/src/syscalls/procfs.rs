@@ -107,7 +107,9 @@ pub(super) fn on_symlink(sandbox: &Sandbox, target: &str) {
 /// form of the path is irrelevant.
 pub(super) fn open_read_write() -> SyscallResult {
     SyscallResult::PassThroughThen(Box::new(|sandbox, thread, result| {
-        if result >= 0 && is_refused_proc_fd(sandbox, thread, result as i32) {
+        let fd @ 0.. = result as i32 else { return None };
+        sandbox.detect_pty(thread, fd);
+        if is_refused_proc_fd(sandbox, thread, fd) {
             sandbox.scheduler.inject_syscall(thread, libc::SYS_close, [result as u64]);
             sandbox.scheduler.set_result(thread, -i64::from(libc::EACCES));
         }

@@ -16,8 +16,8 @@ use super::rule::Action::{Allow, Fail, Intercept, Observe};
 use super::rule::Mode::{CodePatching, DiskFault, FileWrites, ProcessLimit, SyncFd, UdpError};
 use super::rule::{ALWAYS, Condition, Rule, Test, has, is};
 use super::{
-    cpu_time, files, ipc, net, open, pass_through, process, stat, sync, system, thread, time, timer,
-    user, wait,
+    cpu_time, files, ipc, net, open, pass_through, process, stat, sync, system, thread, time,
+    timer, user, wait,
 };
 use crate::arch;
 use crate::sandbox::Sandbox;

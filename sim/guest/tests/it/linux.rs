@@ -146,6 +146,11 @@ fn guest_cannot_enable_aslr_or_disable_instruction_traps() {
 }
 
 #[test]
+fn pseudoterminals_match_linux() {
+    check("pty");
+}
+
+#[test]
 fn reads_without_a_ptrace_stop_match_linux() {
     if is_architecture("x86_64") && has("cc") {
         assert_matches_linux(&[&compile("linux/fast_reads.c", "fast_reads")], "fast_reads.txt");

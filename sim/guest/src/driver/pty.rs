@@ -1,0 +1,137 @@
+//! Makes pseudoterminals deterministic.
+//!
+//! The kernel passes written data to the other end in a work queue, which also echoes input and
+//! sends signals. Once a guest has opened a master, threads therefore stop at every syscall, and a
+//! syscall on a pseudoterminal returns only when that work is done. These stops take no virtual time.
+//!
+//! Polling an end waits for its work, but only if it has no unread input (`n_tty_poll` in
+//! drivers/tty/n_tty.c). [`complete_read`] and [`wait_for_input`] cover the other case.
+
+use std::fs;
+use std::os::fd::OwnedFd;
+
+use rustix::event::{Timespec, poll};
+use rustix::io::ioctl_fionread;
+use rustix::termios::{LocalModes, tcgetattr};
+
+use crate::poller::is_ready;
+use crate::proc;
+use crate::processes::ThreadId;
+use crate::sandbox::Sandbox;
+use crate::sandbox::pty::{PtyCall, PtyEnd, end_of_fd, end_of_path};
+use crate::syscalls::{Operation, SyscallBuffers, row};
+use crate::tracee::{self, Syscall};
+
+/// The capacity of the input buffer of each end.
+const INPUT_MAX_BYTES: u64 = 4_095;
+
+/// The signals that a terminal sends.
+const SIGNALS: &[i32] = numbers!(SIGHUP SIGINT SIGQUIT SIGCONT SIGTSTP SIGTTIN SIGTTOU SIGWINCH);
+
+/// Handles a syscall-entry or syscall-exit stop.
+pub(super) fn observe_syscall_stop(sandbox: &mut Sandbox, thread: ThreadId) -> Option<()> {
+    let entered = sandbox.ptys.as_mut()?.calls.remove(&thread);
+    let tid = sandbox.scheduler[thread].tid;
+    let registers = tracee::registers(tid).ok()?;
+    if registers.is_at_entry() {
+        return enter(sandbox, thread, registers.syscall());
+    }
+    let PtyCall { call, unread_bytes } = entered?;
+    if let Ok(length @ 1..) = usize::try_from(registers.result()) {
+        if let Some(unread_bytes) = unread_bytes {
+            wait_for_input(sandbox, thread, &call, unread_bytes);
+        } else if matches!(call.number, libc::SYS_read | libc::SYS_readv) {
+            complete_read(sandbox, thread, &call, length);
+        }
+    }
+    // The slaves come first, because their work queues the echo.
+    for (_, file) in open_ends(sandbox) {
+        is_ready(&file);
+    }
+    Some(())
+}
+
+/// Wakes the threads that a terminal has sent a signal to. Besides input, the causes are a change of
+/// the window size, the last close of a master and the exit of a session leader.
+pub(super) fn wake_signalled(sandbox: &mut Sandbox) {
+    if sandbox.ptys.is_some() {
+        sandbox.wake_signalled_processes(SIGNALS.iter().map(|signal| 1 << (signal - 1)).sum());
+    }
+}
+
+fn enter(sandbox: &mut Sandbox, thread: ThreadId, call: Syscall) -> Option<()> {
+    let end = end_of_fd(sandbox.scheduler[thread].tid, call.int(0))?;
+    let is_input = end == PtyEnd::Master && row(call.number).operation == Operation::Write;
+    let slave = is_input.then(|| slave_of(sandbox, thread, call.int(0))).flatten();
+    let unread_bytes = slave.filter(is_ready).and_then(|slave| ioctl_fionread(slave).ok());
+    let ptys = sandbox.ptys.as_mut()?;
+    ptys.has_packet_mode |= call.number == libc::SYS_ioctl && call.int(1) == libc::TIOCPKT as i32;
+    ptys.calls.insert(thread, PtyCall { call, unread_bytes });
+    Some(())
+}
+
+/// Extends a short read with the data that was still queued, unless it reads a single line.
+fn complete_read(
+    sandbox: &mut Sandbox,
+    thread: ThreadId,
+    call: &Syscall,
+    length: usize,
+) -> Option<()> {
+    let tid = sandbox.scheduler[thread].tid;
+    let file = sandbox.dup_guest_fd(thread, call.int(0))?;
+    let is_stream = match end_of_fd(tid, call.int(0))? {
+        PtyEnd::Master => !sandbox.ptys.as_ref()?.has_packet_mode,
+        PtyEnd::Slave(_) => !tcgetattr(&file).ok()?.local_modes.contains(LocalModes::ICANON),
+    };
+    let buffers = SyscallBuffers::from_syscall(tid, call).filter(|_| is_stream)?;
+    let mut data = buffers.read(tid, length);
+    loop {
+        is_ready(&file);
+        let room = buffers.total_len() - data.len() as u64;
+        let mut more = vec![0; ioctl_fionread(&file).unwrap_or(0).min(room) as usize];
+        match rustix::io::read(&file, &mut more) {
+            Ok(count @ 1..) => data.extend(&more[..count]),
+            _ => break,
+        }
+    }
+    if data.len() > length {
+        buffers.write(tid, &data);
+        sandbox.scheduler.set_result(thread, data.len() as i64);
+    }
+    Some(())
+}
+
+/// Waits until a slave has received a write to its master. The wait is bounded, because some input,
+/// such as an incomplete line, does not change the number of readable bytes.
+fn wait_for_input(sandbox: &Sandbox, thread: ThreadId, call: &Syscall, unread_bytes: u64) {
+    const INTERVAL: Timespec = Timespec { tv_sec: 0, tv_nsec: 100_000 };
+    const INTERVALS_MAX: u32 = 500;
+    let Some(slave) = slave_of(sandbox, thread, call.int(0)) else { return };
+    for _ in 0..INTERVALS_MAX {
+        // `FIONREAD` waits for work that has started.
+        if unread_bytes >= INPUT_MAX_BYTES || ioctl_fionread(&slave) != Ok(unread_bytes) {
+            return;
+        }
+        let _ = poll(&mut [], Some(&INTERVAL)); // an interrupted sleep is only shorter
+    }
+}
+
+fn slave_of(sandbox: &Sandbox, thread: ThreadId, master_fd: i32) -> Option<OwnedFd> {
+    let about = proc::fdinfo(sandbox.scheduler[thread].tid, master_fd);
+    let slave = PtyEnd::Slave(Some(proc::field(&about, "tty-index:")?.parse().ok()?));
+    open_ends(sandbox).into_iter().find(|(end, _)| *end == slave).map(|(_, file)| file)
+}
+
+/// Duplicates all open ends, slaves first. Keeping the duplicates would prevent a hangup.
+fn open_ends(sandbox: &Sandbox) -> Vec<(PtyEnd, OwnedFd)> {
+    let mut ends = Vec::new();
+    for process in sandbox.processes.live() {
+        let entries = fs::read_dir(format!("/proc/{}/fd", process.pid));
+        ends.extend(entries.into_iter().flatten().flatten().filter_map(|entry| {
+            let end = end_of_path(&entry.path())?;
+            Some((end, process.dup_fd(entry.file_name().to_str()?.parse().ok()?)?))
+        }));
+    }
+    ends.sort_by_key(|(end, _)| *end);
+    ends
+}
