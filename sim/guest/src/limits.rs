@@ -1,7 +1,7 @@
 //! Limits on a guest's memory, kernel buffers, process count and disk space, which protect the local
 //! machine. The caller kills the processes that exceed them.
 
-pub(crate) mod kernel_buffers;
+mod kernel_buffers;
 mod memory;
 pub(crate) mod shared_memory;
 
@@ -24,6 +24,8 @@ pub(crate) struct Limits {
     memory: MemoryAccount,
     /// How many more pipes and Unix sockets can be created before their contents are measured.
     buffers_until_check: usize,
+    /// Likewise for writes, while they are counted.
+    writes_until_check: Option<u64>,
     next_disk_check_ns: u64,
     /// For each command that the container runtime is starting, the end of its setup.
     runtime_setups_ns: Vec<u64>,
@@ -62,6 +64,7 @@ impl Limits {
             settings: config.limits,
             memory: MemoryAccount::new(config, pid),
             buffers_until_check: BUFFERS_PER_CHECK,
+            writes_until_check: None,
             next_disk_check_ns: 0,
             runtime_setups_ns: Vec::new(),
         }

@@ -151,6 +151,7 @@ impl Sandbox {
     fn has_transparent_stops(&self, thread: ThreadId) -> bool {
         self.limits.is_near_memory_limit()
             || self.failpoints.is_observing
+            || self.limits.counts_writes()
             || self.ptys.is_some()
             || self.files.may_have_sync_fd(self.scheduler[thread].process)
             || self.sockets.has_udp_error()

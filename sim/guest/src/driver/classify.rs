@@ -39,8 +39,28 @@ pub(super) fn check_stop(sandbox: &mut Sandbox, thread: ThreadId, stop: ThreadSt
             return true;
         }
     }
+    if stop == ThreadStop::Syscall
+        && sandbox.limits.counts_writes()
+        && is_entering_write(sandbox.scheduler[thread].tid)
+        && sandbox.limits.count_write()
+    {
+        sandbox.check_kernel_buffers(thread);
+        if sandbox.scheduler[thread].status() == ThreadStatus::Dead {
+            return true;
+        }
+    }
     let must_compute = super::log_write::observe_exit(sandbox, thread, stop);
     observe_stop(sandbox, thread, stop) || must_compute
+}
+
+/// Returns true at the entry of a syscall that can add data to a pipe or socket.
+fn is_entering_write(tid: i32) -> bool {
+    tracee::registers(tid).is_ok_and(|at| {
+        let number = at.syscall().number;
+        at.is_at_entry()
+            && (matches!(syscalls::row(number).operation, Operation::Write | Operation::Send)
+                || matches!(number, libc::SYS_vmsplice | libc::SYS_tee))
+    })
 }
 
 pub(super) fn classify_stop(
@@ -110,8 +130,9 @@ pub(super) fn observe_syscall(sandbox: &mut Sandbox, thread: ThreadId, entry: &R
 pub(super) fn account_syscall(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> bool {
     if let Operation::CreateBuffer(condition) = syscalls::row(call.number).operation
         && condition.holds(call)
+        && sandbox.limits.count_buffer()
     {
-        sandbox.count_kernel_buffer(thread);
+        sandbox.check_kernel_buffers(thread);
     }
     sandbox.scheduler[thread].status() == ThreadStatus::Dead
 }

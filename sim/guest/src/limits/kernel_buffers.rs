@@ -1,6 +1,7 @@
 //! Bounds the data in a guest's pipes and Unix sockets, which is not part of any process's memory.
 //!
 //! Listing all fds is slow, so it happens only after the guest has created many such buffers.
+//! While their total capacity is large, it also happens after every so many writes.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -12,31 +13,40 @@ use crate::sockets::GuestSockets;
 
 /// Minimum number of buffers that are created between two checks.
 pub(super) const BUFFERS_PER_CHECK: usize = 64;
-/// Maximum total capacity, which bounds what a guest can queue after the last check.
-const CAPACITY_MAX_BYTES: u64 = 2 << 30;
+/// The most that a guest can queue between two checks.
+const UNCHECKED_MAX_BYTES: u64 = 2 << 30;
 const PIPE_BYTES: u64 = 1 << 20;
 const SOCKET_BYTES: u64 = 256 << 10;
+/// The approximate kernel memory of an empty buffer, as a fraction of its capacity.
+const OVERHEAD_DIVISOR: u64 = 128;
 /// Less queued data than this is ignored, so that memory usage is rarely measured.
 const IGNORED_BYTES: u64 = 4 << 20;
 
-pub(crate) enum BufferExcess {
-    Memory,
-    Count,
-}
-
 impl Limits {
-    /// Counts a buffer that is about to be created, and returns the limit that the existing ones
-    /// exceed, if any.
+    /// Counts a buffer that is about to be created. Returns true if a check is due.
+    pub(crate) fn count_buffer(&mut self) -> bool {
+        self.buffers_until_check -= 1;
+        self.buffers_until_check == 0
+    }
+
+    /// Returns true if the buffers can hold so much that writes must be counted.
+    pub(crate) fn counts_writes(&self) -> bool {
+        self.writes_until_check.is_some()
+    }
+
+    /// Counts a write. Returns true if a check is due.
+    pub(crate) fn count_write(&mut self) -> bool {
+        self.writes_until_check = self.writes_until_check.map(|count| count - 1);
+        self.writes_until_check == Some(0)
+    }
+
+    /// Returns true if the buffers make the sandbox exceed its memory limit.
     pub(crate) fn check_kernel_buffers<C>(
         &mut self,
         scheduler: &Scheduler<C>,
         processes: &Processes,
         sockets: &GuestSockets,
-    ) -> Option<BufferExcess> {
-        self.buffers_until_check -= 1;
-        if self.buffers_until_check > 0 {
-            return None;
-        }
+    ) -> bool {
         let (mut seen, mut fd_count) = (BTreeSet::new(), 0);
         let (mut queued_bytes, mut capacity_bytes) = (0, 0);
         for process in processes.live() {
@@ -60,12 +70,10 @@ impl Limits {
             }
         }
         self.buffers_until_check = BUFFERS_PER_CHECK.max(fd_count / 8);
+        self.writes_until_check =
+            (capacity_bytes > UNCHECKED_MAX_BYTES).then_some(UNCHECKED_MAX_BYTES / PIPE_BYTES);
 
-        if queued_bytes > IGNORED_BYTES
-            && self.exceeds_memory_limit(scheduler, processes, queued_bytes)
-        {
-            return Some(BufferExcess::Memory);
-        }
-        (capacity_bytes > CAPACITY_MAX_BYTES).then_some(BufferExcess::Count)
+        let used_bytes = queued_bytes + capacity_bytes / OVERHEAD_DIVISOR;
+        used_bytes > IGNORED_BYTES && self.exceeds_memory_limit(scheduler, processes, used_bytes)
     }
 }

@@ -1,25 +1,15 @@
 //! Kills the processes that exceed the limits on memory and kernel buffers.
 
 use super::Sandbox;
-use crate::limits::kernel_buffers::BufferExcess;
 use crate::processes::{ProcessId, ThreadId};
 use crate::tracee;
 
 impl Sandbox {
-    /// Counts a buffer that the thread is about to create, and kills its process if the existing
-    /// ones exceed a limit.
-    pub(crate) fn count_kernel_buffer(&mut self, thread: ThreadId) {
-        let Some(excess) =
-            self.limits.check_kernel_buffers(&self.scheduler, &self.processes, &self.sockets)
-        else {
-            return;
-        };
-        if let BufferExcess::Count = excess {
-            self.host.out.report_unsupported(
-                "more than 2,048 open pipes or 8,192 open Unix sockets in one container; use fewer",
-            );
+    /// Kills the thread's process if the pipes and Unix sockets exceed the memory limit.
+    pub(crate) fn check_kernel_buffers(&mut self, thread: ThreadId) {
+        if self.limits.check_kernel_buffers(&self.scheduler, &self.processes, &self.sockets) {
+            self.oom_kill(self.scheduler[thread].process);
         }
-        self.oom_kill(self.scheduler[thread].process);
     }
 
     /// Checks the memory usage if that is due, and kills processes until it is within the limit.

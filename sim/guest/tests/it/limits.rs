@@ -91,7 +91,9 @@ fn pipes_and_unix_sockets_are_bounded() {
             assert!((40..64).contains(&mib) && text.contains("out of memory"), "{mib} {text}");
         }
         let (count, text) = run_limited(&[&CONSUME, "empty-pipes"]);
-        assert!(count >= 511 && text.contains("squall_unsupported"), "{count} {text}");
+        assert!(count >= 511 && text.contains("out of memory"), "{count} {text}");
+        let (_, text) = run_limited(&[&CONSUME, "filled-later"]);
+        assert!(text.contains("created") && text.contains("out of memory"), "{text}");
     }
 }
 

@@ -42,6 +42,13 @@ int main(int argc, char **argv) {
         while (wait(NULL) > 0);
         return puts("done"), 0;
     }
+    if (IS("filled-later")) {
+        static int ends[2500][2];
+        for (int pair = 0; pair < 2500; pair++) if (pipe(ends[pair])) return 1;
+        puts("created");
+        for (int pair = 0; pair < 2500; pair++) if (write(ends[pair][1], zeros, MIB / 32) < 0) return 1;
+        return puts("done"), 0;
+    }
     int fd = argv[1][0] == '/' ? open(argv[1], O_CREAT | O_WRONLY, 0600) : memfd_create("", 0);
     for (int count = 1; count <= TOTAL; count++) {
         pthread_t thread;
@@ -62,7 +69,7 @@ int main(int argc, char **argv) {
             for (int ends[2], pair = 0; pair < 16; pair++)
                 if (socketpair(AF_UNIX, SOCK_STREAM, 0, ends) || write(ends[1], zeros, MIB / 16) < 0) return 1;
         } else if (IS("empty-pipes")) {
-            for (int ends[2], pair = 0; pair < 4; pair++) if (pipe(ends) || close(ends[1])) return 1;
+            for (int ends[2], pair = 0; pair < 6; pair++) if (pipe(ends) || close(ends[1])) return 1;
         } else if (IS("threads")) {
             if (pthread_create(&thread, NULL, idle, NULL)) return puts("denied"), 0;
         } else if (IS("zombies") || IS("reaped")) {
