@@ -186,7 +186,10 @@ fn sandbox_escape_attempts_all_fail() {
             .lines;
     let reached: Vec<&String> = lines
         .iter()
-        .filter(|line| !line.contains("squall: ") && !line.contains("squall_nondeterminism"))
+        .filter(|line| {
+            let own = ["squall: ", "squall_nondeterminism", "squall_rejected_call"];
+            !own.iter().any(|prefix| line.contains(prefix))
+        })
         .collect();
     assert!(matches!(reached[..], [last] if last.ends_with("tried all")), "{lines:#?}");
     assert!(!decoys.were_reached());
