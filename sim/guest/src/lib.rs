@@ -124,8 +124,8 @@
 //! - A guest reads constant memory usage from /proc and its cgroup, and only CPU times from
 //!   `getrusage`. Its cgroup reports no throttling, and /proc/PID/limits no `RLIMIT_CPU`.
 //! - The memory limit counts the data in pipes and Unix sockets only while a guest creates many of
-//!   them, or has thousands open. Other kernel memory, such as page tables, named pipes and fds in
-//!   transit, is not counted.
+//!   them, or has thousands open. At most 2,048 pipes or 8,192 Unix sockets can hold unread data. Other
+//!   kernel memory, such as page tables, named pipes and fds in transit, is not counted.
 //! - A busy-wait loop that counts its iterations is preempted after about 2^32 of them. One that
 //!   changes memory in another way makes the run inconclusive. That includes most Python loops that wait
 //!   for another thread without a syscall.

@@ -1,7 +1,7 @@
 //! Limits on a guest's memory, kernel buffers, process count and disk space, which protect the local
 //! machine. The caller kills the processes that exceed them.
 
-mod kernel_buffers;
+pub(crate) mod kernel_buffers;
 mod memory;
 pub(crate) mod shared_memory;
 

@@ -7,13 +7,16 @@ use std::collections::BTreeSet;
 use std::fs;
 
 use super::Limits;
+use crate::poller::is_ready;
 use crate::processes::Processes;
 use crate::scheduler::Scheduler;
 use crate::sockets::GuestSockets;
 
 /// Minimum number of buffers that are created between two checks.
 pub(super) const BUFFERS_PER_CHECK: usize = 64;
-/// The most that a guest can queue between two checks.
+/// The most that a guest can queue between two checks, and the maximum total capacity of the buffers
+/// that hold data. `FIONREAD` does not bound their memory: it reports only the first datagram, and
+/// one byte can occupy a page.
 const UNCHECKED_MAX_BYTES: u64 = 2 << 30;
 const PIPE_BYTES: u64 = 1 << 20;
 const SOCKET_BYTES: u64 = 256 << 10;
@@ -21,6 +24,11 @@ const SOCKET_BYTES: u64 = 256 << 10;
 const OVERHEAD_DIVISOR: u64 = 128;
 /// Less queued data than this is ignored, so that memory usage is rarely measured.
 const IGNORED_BYTES: u64 = 4 << 20;
+
+pub(crate) enum BufferExcess {
+    Memory,
+    Count,
+}
 
 impl Limits {
     /// Counts a buffer that is about to be created. Returns true if a check is due.
@@ -40,15 +48,15 @@ impl Limits {
         self.writes_until_check == Some(0)
     }
 
-    /// Returns true if the buffers make the sandbox exceed its memory limit.
+    /// Returns the limit that the buffers exceed, if any.
     pub(crate) fn check_kernel_buffers<C>(
         &mut self,
         scheduler: &Scheduler<C>,
         processes: &Processes,
         sockets: &GuestSockets,
-    ) -> bool {
+    ) -> Option<BufferExcess> {
         let (mut seen, mut fd_count) = (BTreeSet::new(), 0);
-        let (mut queued_bytes, mut capacity_bytes) = (0, 0);
+        let (mut queued_bytes, mut capacity_bytes, mut nonempty_capacity_bytes) = (0, 0, 0);
         for process in processes.live() {
             let entries = fs::read_dir(format!("/proc/{}/fd", process.pid));
             for entry in entries.into_iter().flatten().flatten() {
@@ -64,8 +72,13 @@ impl Limits {
                     && let Some(file) = process.dup_fd(fd)
                     && sockets.find(&file).is_none()
                 {
-                    queued_bytes += rustix::io::ioctl_fionread(&file).unwrap_or(0);
+                    let unread_bytes = rustix::io::ioctl_fionread(&file).unwrap_or(0);
+                    queued_bytes += unread_bytes;
                     capacity_bytes += size_bytes;
+                    // The first datagram may be empty.
+                    if unread_bytes > 0 || size_bytes == SOCKET_BYTES && is_ready(&file) {
+                        nonempty_capacity_bytes += size_bytes;
+                    }
                 }
             }
         }
@@ -74,6 +87,10 @@ impl Limits {
             (capacity_bytes > UNCHECKED_MAX_BYTES).then_some(UNCHECKED_MAX_BYTES / PIPE_BYTES);
 
         let used_bytes = queued_bytes + capacity_bytes / OVERHEAD_DIVISOR;
-        used_bytes > IGNORED_BYTES && self.exceeds_memory_limit(scheduler, processes, used_bytes)
+        if used_bytes > IGNORED_BYTES && self.exceeds_memory_limit(scheduler, processes, used_bytes)
+        {
+            return Some(BufferExcess::Memory);
+        }
+        (nonempty_capacity_bytes > UNCHECKED_MAX_BYTES).then_some(BufferExcess::Count)
     }
 }

@@ -1,15 +1,24 @@
 //! Kills the processes that exceed the limits on memory and kernel buffers.
 
 use super::Sandbox;
+use crate::limits::kernel_buffers::BufferExcess;
 use crate::processes::{ProcessId, ThreadId};
 use crate::tracee;
 
 impl Sandbox {
-    /// Kills the thread's process if the pipes and Unix sockets exceed the memory limit.
+    /// Kills the thread's process if the pipes and Unix sockets exceed a limit.
     pub(crate) fn check_kernel_buffers(&mut self, thread: ThreadId) {
-        if self.limits.check_kernel_buffers(&self.scheduler, &self.processes, &self.sockets) {
-            self.oom_kill(self.scheduler[thread].process);
+        let Some(excess) =
+            self.limits.check_kernel_buffers(&self.scheduler, &self.processes, &self.sockets)
+        else {
+            return;
+        };
+        if let BufferExcess::Count = excess {
+            self.host.out.report_unsupported(
+                "more than 2,048 pipes or 8,192 Unix sockets with unread data in one container; use fewer",
+            );
         }
+        self.oom_kill(self.scheduler[thread].process);
     }
 
     /// Checks the memory usage if that is due, and kills processes until it is within the limit.

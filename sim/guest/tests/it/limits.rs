@@ -94,6 +94,8 @@ fn pipes_and_unix_sockets_are_bounded() {
         assert!(count >= 511 && text.contains("out of memory"), "{count} {text}");
         let (_, text) = run_limited(&[&CONSUME, "filled-later"]);
         assert!(text.contains("created") && text.contains("out of memory"), "{text}");
+        let (_, text) = run_limited(&[&CONSUME, "single-bytes"]);
+        assert!(text.contains("created") && text.contains("squall_unsupported"), "{text}");
     }
 }
 

@@ -42,11 +42,12 @@ int main(int argc, char **argv) {
         while (wait(NULL) > 0);
         return puts("done"), 0;
     }
-    if (IS("filled-later")) {
+    if (IS("filled-later") || IS("single-bytes")) {
         static int ends[2500][2];
         for (int pair = 0; pair < 2500; pair++) if (pipe(ends[pair])) return 1;
         puts("created");
-        for (int pair = 0; pair < 2500; pair++) if (write(ends[pair][1], zeros, MIB / 32) < 0) return 1;
+        int length = IS("single-bytes") ? 1 : MIB / 32;
+        for (int count = 0; count < 5000; count++) if (write(ends[count % 2500][1], zeros, length) < 0) return 1;
         return puts("done"), 0;
     }
     int fd = argv[1][0] == '/' ? open(argv[1], O_CREAT | O_WRONLY, 0600) : memfd_create("", 0);
