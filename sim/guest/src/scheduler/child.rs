@@ -2,8 +2,8 @@
 
 use super::Scheduler;
 use super::thread::{GuestThread, ThreadStatus};
-use crate::clock::GuestClock;
 use crate::clock::cpu_time::{CpuScope, CpuTime};
+use crate::clock::{GuestClock, SCRATCH_ADDRESS};
 use crate::processes::{ProcessId, Processes, ThreadId};
 use crate::tracee::{self, Syscall};
 
@@ -43,6 +43,7 @@ impl<C> Scheduler<C> {
         const SI_PID_OFFSET: u64 = 16;
         let GuestThread { tid, process, registers, .. } = self.threads[thread];
         let Syscall { number, args } = registers.syscall();
+        let args = polling_args(number, args);
         let is_wait4 = number == libc::SYS_wait4;
         let pid = match result {
             ..0 => return true,
@@ -73,14 +74,22 @@ impl<C> Scheduler<C> {
         thread: ThreadId,
     ) -> Option<i64> {
         let Syscall { number, args } = self.threads[thread].registers.syscall();
-        let result = self.inject_syscall(thread, number, with_wnohang(number, args));
+        let result = self.inject_syscall(thread, number, polling_args(number, args));
         self.finish_child_wait(processes, clock, thread, result).then_some(result)
     }
 }
 
-/// Adds `WNOHANG` to the arguments of `wait4` or `waitid`.
-pub(crate) fn with_wnohang(number: i64, mut args: [u64; 6]) -> [u64; 6] {
-    let options = if number == libc::SYS_wait4 { 2 } else { 3 };
-    args[options] |= libc::WNOHANG as u64;
+/// Returns the index of the options among the arguments of `wait4` or `waitid`.
+pub(crate) fn options_index(number: i64) -> usize {
+    if number == libc::SYS_wait4 { 2 } else { 3 }
+}
+
+/// Adds `WNOHANG` to the arguments of `wait4` or `waitid`. Also replaces a null `infop`, because
+/// `waitid` has no other way to report that it found a child.
+pub(crate) fn polling_args(number: i64, mut args: [u64; 6]) -> [u64; 6] {
+    args[options_index(number)] |= libc::WNOHANG as u64;
+    if number == libc::SYS_waitid && args[2] == 0 {
+        args[2] = SCRATCH_ADDRESS;
+    }
     args
 }

@@ -4,7 +4,7 @@ use super::memory::{GuestMemory, SIGSET_BYTES};
 use super::time::block_unless_expired;
 use crate::processes::ThreadId;
 use crate::sandbox::{HandlerResult, Sandbox, SyscallResult, fail};
-use crate::scheduler::child::with_wnohang;
+use crate::scheduler::child::{options_index, polling_args};
 use crate::scheduler::signal;
 use crate::scheduler::wait::ThreadWait;
 use crate::sysno;
@@ -23,8 +23,8 @@ pub(super) fn deny_clone(sandbox: &mut Sandbox, _: ThreadId, _: &Syscall) -> Sys
 /// Handles `wait4` and `waitid`: runs them with `WNOHANG`, and blocks the thread if no child has
 /// changed state yet.
 pub(super) fn wait(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> SyscallResult {
-    let asked = with_wnohang(call.number, call.args);
-    let may_block = asked != call.args;
+    let asked = polling_args(call.number, call.args);
+    let may_block = call.int(options_index(call.number)) & libc::WNOHANG == 0;
     sandbox.scheduler.modify_syscall(thread, |call| call.args = asked);
     SyscallResult::PassThroughThen(Box::new(move |sandbox, thread, result| {
         let is_over =

@@ -47,5 +47,11 @@ int main(void) {
     int child = fork();
     if (!child) _exit(syscall(SYS_rt_sigtimedwait, &word, NULL, NULL, 8) != -1 || errno != EINTR);
     CHECK(reaches(child, ") S") && !kill(child, SIGUSR1) && exit_status(child) == 0);
+
+    // `infop` is optional.
+    if (!(child = fork())) usleep(1000), _exit(0);
+    CHECK(!syscall(SYS_waitid, P_PID, child, NULL, WEXITED | WNOWAIT, NULL));
+    CHECK(!syscall(SYS_waitid, P_PID, child, NULL, WEXITED, NULL));
+    FAILS(waitpid(child, NULL, WNOHANG), ECHILD);
     return puts("done"), 0;
 }
