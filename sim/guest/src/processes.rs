@@ -183,6 +183,14 @@ impl GuestProcess {
         }
     }
 
+    /// Restores the default action of a delivered signal whose handler has `SA_RESETHAND`.
+    pub(crate) fn reset_one_shot_handler(&mut self, signal: i32) {
+        let (handler, flags) = &mut self.actions[signal as usize];
+        if *handler > libc::SIG_IGN as u64 && *flags as i32 & libc::SA_RESETHAND != 0 {
+            *handler = libc::SIG_DFL as u64;
+        }
+    }
+
     /// Returns true if this signal stops the process until SIGCONT. The init process is never
     /// stopped.
     pub(crate) fn is_stopped_by(&self, signal: i32) -> bool {

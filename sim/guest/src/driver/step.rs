@@ -240,6 +240,7 @@ fn deliver(sandbox: &mut Sandbox, thread: ThreadId, signal: i32) -> bool {
         signal => signal,
     };
     let is_end = sandbox.processes.is_fatal_signal(process, signal);
+    sandbox.processes[process].reset_one_shot_handler(signal);
     if is_end && process == 0 {
         sandbox.kill_all(128 + signal);
         return true;

@@ -53,5 +53,13 @@ int main(void) {
     CHECK(!syscall(SYS_waitid, P_PID, child, NULL, WEXITED | WNOWAIT, NULL));
     CHECK(!syscall(SYS_waitid, P_PID, child, NULL, WEXITED, NULL));
     FAILS(waitpid(child, NULL, WNOHANG), ECHILD);
+
+    // After `SA_RESETHAND`, the second signal has the default action and does not interrupt a sleep.
+    handle(SIGWINCH, SA_RESETHAND), raise(SIGWINCH);
+    if (!(child = fork())) _exit(usleep(10000) || kill(getppid(), SIGWINCH));
+    CHECK(!nanosleep(MS(50), NULL) && exit_status(child) == 0);
+    handle(SIGUSR2, SA_RESETHAND), raise(SIGUSR2);
+    if (!(child = fork())) pause(), _exit(0);
+    CHECK(reaches(child, ") S") && !kill(child, SIGUSR2) && exit_status(child) == SIGUSR2);
     return puts("done"), 0;
 }
