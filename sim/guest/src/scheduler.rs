@@ -40,7 +40,7 @@ use squall_host::Host;
 
 use crate::clock::cpu_time::CpuTime;
 use crate::poller::Poller;
-use crate::processes::{ProcessId, Processes, ThreadId, namespace_pid};
+use crate::processes::{ProcessId, Processes, ThreadId};
 use ipc::IpcTimes;
 use preempt::{NextSearch, PreemptionState, SearchEffort};
 use run_queue::RunQueue;
@@ -149,10 +149,11 @@ impl<C> Scheduler<C> {
     }
 
     /// Resets the state that `execve` discards. The thread has taken over the leader's `tid`.
-    pub(crate) fn on_exec(&mut self, thread: ThreadId, tid: i32) {
+    pub(crate) fn on_exec(&mut self, processes: &Processes, thread: ThreadId) {
         let thread = &mut self.threads[thread];
-        (thread.tid, thread.next_search) = (tid, NextSearch::default());
-        thread.inner_tid = namespace_pid(tid).unwrap_or(0);
+        let process = &processes[thread.process];
+        (thread.tid, thread.inner_tid) = (process.pid, process.inner_pid);
+        thread.next_search = NextSearch::default();
         self.timers.remove_alarms(thread.process, |id| matches!(id, TimerId::Posix(_)));
         self.preemption.forget(thread.process);
     }

@@ -68,7 +68,7 @@ impl Sandbox {
         }
         let tid = self.processes[process].pid;
         self.processes[process].on_exec();
-        self.scheduler.on_exec(thread, tid);
+        self.scheduler.on_exec(&self.processes, thread);
         self.clock.on_exec(thread, process);
         self.set_up_program(tid);
         self.charge_exec(thread);
