@@ -57,7 +57,9 @@ fn runtime_settings_apply_to_commands() {
 #[test]
 fn open_stdin_blocks_the_reader() {
     let services = "  tests: {image: example/tests, command: [cat], stdin_open: true}\n";
-    let scenario = format!("phases: [{}]", script("check", "sleep 1; grep cat /proc/1/comm"));
+    // A workload would replace the command of a service named `tests`.
+    let exec = "{at: 1s, exec: {target: tests, command: [grep, cat, /proc/1/comm]}}";
+    let scenario = format!("phases: [{{phase: check, for: 3s, steps: [{exec}]}}]");
     if let Some(run) = Run::new("container-stdin", services, &scenario, &[]) {
         run.expect("passed", "exits with 0");
     }
