@@ -11,6 +11,7 @@ phases:
       - exec: {name: no token, target: no-token, command: 'test ! -e /var/run/secrets/kubernetes.io/serviceaccount/token'}
   - {phase: isolate, for: 10s, steps: [{isolate: app-0, for: 7s}]}
   - {phase: partition, for: 10s, steps: [{partition: {between: app-1, and: kube-apiserver}, for: 7s}]}
+properties: [{reachable: a pod leads, log: is leading, service: app}]
 variants:
   unsupported:
     phases: {elect: {steps: [exec: {target: app-1, command: [python3, lease.py, /apis/apps/v1/deployments]}]}}
