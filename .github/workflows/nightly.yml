@@ -33,7 +33,8 @@ jobs:
           mkdir -p target/checks
           setsid dockerd >target/checks/dockerd.log 2>&1 &
           timeout 60 sh -c 'until docker info; do sleep 1; done'
-      - run: cargo xtask check nightly --install
+      # No package provides the Linux Test Project.
+      - run: cargo xtask check nightly --install --allow-skips=ltp
         timeout-minutes: 200
       - if: always()
         uses: actions/upload-artifact@v4

@@ -30,9 +30,10 @@ Runs the checks in xtask/src/check/table.rs. Default: the `push` tier. Logs are 
 An interrupted run resumes if it is started again with the same names and the same source files.
 
 Options:
-  --install      Install missing programs from Debian and conda-forge
-  --allow-skips  Do not fail because a program is missing
-  --verbose      Also print the output of each check
+  --install           Install missing programs from Debian and conda-forge
+  --allow-skips       Do not fail because a program is missing
+  --allow-skips=NAME  The same, for one check or tier only
+  --verbose           Also print the output of each check
 
 Exits with 1 if a check fails, times out or is skipped.";
 
@@ -47,6 +48,7 @@ pub(crate) fn main(workspace: &Workspace, args: &[String]) -> io::Result<bool> {
     }
     let options = Options::parse(args)?;
     let checks = select(CHECKS, &options.names)?;
+    let skippable = select(CHECKS, &options.skippable)?;
     let shell = Shell::new(workspace, options.is_verbose)?;
     let needs: Vec<Need> = checks.iter().flat_map(|check| check.needs()).collect();
     if options.installs {
@@ -64,7 +66,7 @@ pub(crate) fn main(workspace: &Workspace, args: &[String]) -> io::Result<bool> {
             "warning: files changed during the run, so these results are not those of one revision"
         );
     }
-    Ok(is_success(&results, options.allows_skips))
+    Ok(is_success(&results, &skippable))
 }
 
 #[derive(Default)]
@@ -72,7 +74,8 @@ struct Options {
     /// Names of tiers and checks.
     names: Vec<String>,
     installs: bool,
-    allows_skips: bool,
+    /// Names of the tiers and checks that may be skipped.
+    skippable: Vec<String>,
     is_verbose: bool,
 }
 
@@ -82,9 +85,14 @@ impl Options {
         for arg in args {
             match arg.as_str() {
                 "--install" => options.installs = true,
-                "--allow-skips" => options.allows_skips = true,
+                "--allow-skips" => {
+                    options.skippable.extend(CHECKS.iter().map(|check| check.name.to_owned()));
+                }
                 "--verbose" => options.is_verbose = true,
-                _ => options.names.push(arg.clone()),
+                _ => match arg.strip_prefix("--allow-skips=") {
+                    Some(name) => options.skippable.push(name.to_owned()),
+                    None => options.names.push(arg.clone()),
+                },
             }
         }
         if options.names.is_empty() {
@@ -151,9 +159,10 @@ fn run(shell: &Shell, check: &Check) -> io::Result<CheckResult> {
     Ok(CheckResult { name, outcome, duration })
 }
 
-fn is_success(results: &[CheckResult], allows_skips: bool) -> bool {
+fn is_success(results: &[CheckResult], skippable: &[&Check]) -> bool {
     results.iter().all(|result| {
-        result.outcome == Outcome::Passed || allows_skips && result.outcome == Outcome::Skipped
+        let is_skippable = skippable.iter().any(|check| check.name == result.name);
+        result.outcome == Outcome::Passed || is_skippable && result.outcome == Outcome::Skipped
     })
 }
 

@@ -52,10 +52,15 @@ fn failure_timeout_and_skip_fail_the_run_and_later_checks_still_run() {
     let expected = [Outcome::Failed, Outcome::TimedOut, Outcome::Skipped, Outcome::Passed];
     assert_eq!(outcomes(&results), expected);
     assert_eq!(fs::read_to_string(scratch.0.target.join("checks/fails.log")).unwrap(), "reason\n");
-    let succeeds =
-        |allows_skips| Vec::from_iter(results.chunks(1).map(|it| is_success(it, allows_skips)));
-    assert_eq!(succeeds(false), [false, false, false, true]);
-    assert_eq!(succeeds(true), [false, false, true, true]);
+    let succeeds = |argument: &str| {
+        let options = Options::parse(&[argument.to_owned()]).unwrap();
+        let skippable = select(&checks, &options.skippable).unwrap();
+        Vec::from_iter(results.chunks(1).map(|it| is_success(it, &skippable)))
+    };
+    assert_eq!(succeeds("nightly"), [false, false, false, true]);
+    assert_eq!(succeeds("--allow-skips=fails"), [false, false, false, true]);
+    assert_eq!(succeeds("--allow-skips=skips"), [false, false, true, true]);
+    assert_eq!(succeeds("--allow-skips=nightly"), [false, false, true, true]);
     assert!(summary(&results, "a").contains("1 passed, 2 failed, 1 skipped at a"));
 }
 
