@@ -135,10 +135,7 @@
 //! - For a guest without an image, a non-root user owns its volumes, its working directory, and the
 //!   directories in `/run` and `/var`, because the image's owners are unknown.
 //! - Each container has its own copy of a bind-mounted file. Only directories are shared.
-//! - Renaming a directory that a bind mount provides fails with EXDEV, unless the mount is shared and
-//!   writable. `mv` then copies it.
-//! - Each container of a pod has its own `/dev/shm`. Guests have no `/dev/mqueue` and no `CAP_MKNOD`,
-//!   and their `/etc/hosts` is a regular file without IPv6 entries.
+//! - Each container of a pod has its own `/dev/shm`.
 //! - Without root or `newuidmap`, the `uid` and `gid` options of a tmpfs have no effect.
 //! - A run may not replay if a guest leaves more than 4 KiB unread in a pseudoterminal, or uses
 //!   `FIONREAD` or packet mode on a master. A blocking read from a slave ignores a `VMIN` of 0.

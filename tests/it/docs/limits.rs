@@ -1,7 +1,9 @@
-//! Generates the book's limitations page from the `# Simplified` section in each crate's `lib.rs`.
+//! Generates the book's limitations page from the `# Simplified` section in each crate's `lib.rs`,
+//! and from the differences that the comparisons with Docker accept.
 
 use std::fs;
 
+use regex::Regex;
 use squall_testing::assert_snapshot;
 use squall_tests::root;
 
@@ -11,10 +13,25 @@ const HEAD: &str = "\
 # Limitations
 
 A simulation simplifies the real system. A passing run does not verify the behaviours listed here. This page is
-generated from the documentation of each crate.
+generated from the documentation of each crate, and from the differences that the comparisons with Docker accept.
 
 The report of a run also lists settings in your files that were accepted but ignored. `squall validate FILE` prints
 the same list without a run. [Emulators](emulators.md) describes each emulator and the settings that it rejects.
+";
+
+const PROBE_HEAD: &str = "
+## Differences in the container probe
+
+`tests/real/container/probe.sh` prints what a process observes of its container. These observations differ from Docker's, or may
+differ depending on the machine. Each is a shell pattern for `SERVICE/KEY`, where the service is one of the probe's Compose file.
+
+";
+
+const SUITES_HEAD: &str = "
+## Differences in external test suites
+
+The tests of the [external test suites](checks.md#external-test-suites) that pass on Docker and fail in a guest:
+
 ";
 
 /// Crate directories and their headings, in page order.
@@ -55,13 +72,70 @@ fn simplified(directory: &str) -> String {
     section
 }
 
+/// Returns a list item for each reason in the container probe's `differences.txt`.
+fn probe_differences(text: &str) -> String {
+    let lines = text.lines().filter(|line| !line.starts_with('#'));
+    let rows = Vec::from_iter(lines.map(|line| {
+        let (pattern, reason) = line.split_once(' ').expect("a pattern and a reason");
+        (pattern.trim_start_matches('?'), reason.trim())
+    }));
+    let items = rows.chunk_by(|one, next| one.1 == next.1).map(|rows| {
+        let patterns = Vec::from_iter(rows.iter().map(|(pattern, _)| *pattern));
+        format!("- `{}`: {}\n", patterns.join("`, `"), rows[0].1)
+    });
+    items.collect()
+}
+
+/// Returns a list item for each entry of `differences.toml`. Supports only single-line strings in
+/// double quotes without escapes, and `reason` must precede `tests`.
+fn suite_differences(text: &str) -> String {
+    let token = Regex::new(r#"#.*|"(?<string>[^"\\\n]+)"|(?<key>\w+)|(?<other>["'])"#).unwrap();
+    let mut entries: Vec<(&str, &str, Vec<&str>)> = Vec::new();
+    let (mut suite, mut key) = ("", "");
+    for token in token.captures_iter(text) {
+        assert!(token.name("other").is_none(), "unsupported string in `{suite}`");
+        if let Some(name) = token.name("key") {
+            key = name.as_str();
+            if !matches!(key, "reason" | "tests") {
+                suite = key;
+            }
+        } else if let Some(string) = token.name("string") {
+            match entries.last_mut() {
+                Some((_, _, tests)) if key == "tests" => tests.push(string.as_str()),
+                _ => entries.push((suite, string.as_str(), Vec::new())),
+            }
+        }
+    }
+    if entries.is_empty() {
+        return "None.\n".to_owned();
+    }
+    let items = entries.iter().map(|(suite, reason, tests)| {
+        assert!(!tests.is_empty(), "`tests` must follow the reason `{reason}`");
+        format!("- {reason}\n  Tests of `{suite}`: `{}`.\n", tests.join("`, `"))
+    });
+    items.collect()
+}
+
 #[test]
 fn limitations_page_matches_crate_docs() {
     let mut page = HEAD.to_owned();
     for (directory, title) in PARTS {
         page.push_str(&format!("\n## {title}\n\n{}\n", simplified(directory)));
     }
+    let read = |path: &str| fs::read_to_string(root().join("tests/real").join(path)).unwrap();
+    page.push_str(PROBE_HEAD);
+    page.push_str(&probe_differences(&read("container/differences.txt")));
+    page.push_str(SUITES_HEAD);
+    page.push_str(&suite_differences(&read("conformance/differences.toml")));
     assert_snapshot(&root().join(PAGE), &page);
+}
+
+#[test]
+fn suite_differences_have_a_reason_a_suite_and_tests() {
+    let text = r#"# A "comment".
+        a = []
+        b = [{reason = "It isn't #1.", tests = ["c", "d"]}]"#;
+    assert_eq!(suite_differences(text), "- It isn't #1.\n  Tests of `b`: `c`, `d`.\n");
 }
 
 #[test]
