@@ -130,6 +130,19 @@ fn https_probe_needs_a_tls_server_unless_the_container_is_a_stub() {
 }
 
 #[test]
+fn startup_and_computation_settings_apply_to_pods() {
+    let Some(record) = run("timing", None) else { return };
+    for (workload, time_s) in [("deployment", 1), ("set", 2), ("job", 3)] {
+        assert_eq!(record.summary.startups[workload].assumed_ms, time_s * 1_000, "{workload}");
+        let logged_us = |text: &str| {
+            let mut lines = record.log.lines.iter().filter(|line| line.text.trim_end() == text);
+            lines.find(|line| line.host.as_str().starts_with(workload)).unwrap().at_us
+        };
+        assert!(logged_us("ends") - logged_us("begins") >= time_s * 1_000_000, "{workload}");
+    }
+}
+
+#[test]
 fn lease_moves_when_its_holder_cannot_reach_the_api_server() {
     if has_program("python3")
         && let Some(record) = run("lease", None)

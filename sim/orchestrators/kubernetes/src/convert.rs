@@ -107,6 +107,7 @@ pub fn plan(
     autoscalers::apply(&mut plan, objects, &notes);
     http_routes::check(objects, &notes);
     plan.objects = source::objects(manifests);
+    topology::attach_names(&mut plan);
     topology::attach_topology(&mut plan);
     workloads::distinct_names(&plan, &notes);
     selection::check(&plan, objects, &notes);

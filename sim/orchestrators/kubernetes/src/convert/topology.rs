@@ -11,6 +11,21 @@ use crate::plan::{
     EnvValue, KubePlan, KubeService, PodContainer, PodTemplate, ProbeCheck, WorkloadPlan,
 };
 
+/// Gives each container that is not a stub the name of its workload, which selects its settings in
+/// the scenario.
+pub(super) fn attach_names(plan: &mut KubePlan) {
+    for workload in &mut plan.workloads {
+        let workload = Arc::make_mut(workload);
+        for template in workload.revisions.values_mut().chain([&mut workload.template]) {
+            let template = Arc::make_mut(template);
+            let containers = template.init.iter_mut().chain(&mut template.containers);
+            for container in containers.filter(|it| !it.implementation.is_stub()) {
+                Arc::make_mut(&mut container.topology).name.clone_from(&workload.name);
+            }
+        }
+    }
+}
+
 /// Gives each stub container its topology: its listen ports and the services that it can reach.
 pub(super) fn attach_topology(plan: &mut KubePlan) {
     let templates = plan.workloads.iter().map(|workload| &workload.template);
