@@ -13,7 +13,7 @@ use squall_host::disk::ExternalAccess;
 
 use super::buffers::{SyscallBuffers, moves_offset};
 use super::effects::creates_entry;
-use super::{Operation, cost, row};
+use super::{Operation, cost, pass_through, row};
 use crate::files::on_disk;
 use crate::filesystem::GuestFiles;
 use crate::processes::ThreadId;
@@ -275,6 +275,16 @@ fn sort_dirents(listed: &[u8], mut number: impl FnMut(u64, &[u8]) -> u64) -> Vec
 /// Handles a change of a file's length or of directory entries during a disk fault. Allocating space
 /// and creating an entry count as writes.
 pub(super) fn modify(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> HandlerResult {
+    modify_then(sandbox, thread, call, pass_through)
+}
+
+/// Like [`modify`], but runs another handler after the simulated disk has accepted the change.
+pub(super) fn modify_then(
+    sandbox: &mut Sandbox,
+    thread: ThreadId,
+    call: &Syscall,
+    handler: fn(&mut Sandbox, ThreadId, &Syscall) -> SyscallResult,
+) -> HandlerResult {
     let access = match row(call.number).operation {
         _ if !sandbox.files.has_disk_fault() => return Err(SyscallResult::PassThrough),
         Operation::Truncate => ExternalAccess::Truncate,
@@ -287,9 +297,10 @@ pub(super) fn modify(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) ->
     let path = file_path(sandbox, thread, call);
     let path = path.filter(|path| !sandbox.limits.is_on_tmpfs(sandbox.process(thread), path));
     let path = path.ok_or(SyscallResult::PassThrough)?;
-    let decide = |sandbox: &mut Sandbox, _, result: DiskResult| match result {
-        Ok(_) => SyscallResult::PassThrough,
-        Err(libc::ENOSPC) if sandbox.files.store().is_full() => SyscallResult::PassThrough,
+    let call = *call;
+    let decide = move |sandbox: &mut Sandbox, thread, result: DiskResult| match result {
+        Ok(_) => handler(sandbox, thread, &call),
+        Err(libc::ENOSPC) if sandbox.files.store().is_full() => handler(sandbox, thread, &call),
         Err(errno) => fail(errno),
     };
     let wait = submit_to_disk(sandbox, thread, (access, &path), Vec::new(), decide);

@@ -9,9 +9,11 @@ use crate::sandbox::{HandlerResult, Sandbox, SyscallResult};
 use crate::tracee::{self, Syscall};
 
 pub(super) fn open(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> SyscallResult {
-    if let Ok(blocked) = files::modify(sandbox, thread, call) {
-        return blocked;
-    }
+    files::modify_then(sandbox, thread, call, restrict_procfs)
+        .unwrap_or_else(|_| restrict_procfs(sandbox, thread, call))
+}
+
+fn restrict_procfs(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> SyscallResult {
     let flags = open_flags(sandbox.scheduler[thread].tid, call).unwrap_or(0);
     match flags & (libc::O_ACCMODE | libc::O_PATH) {
         libc::O_RDWR => procfs::open_read_write(),

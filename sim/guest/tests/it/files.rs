@@ -79,6 +79,27 @@ fn failing_writes_prevent_new_entries() {
 }
 
 #[test]
+fn procfs_remains_simulated_during_a_disk_fault() {
+    // `<>` opens with `O_RDWR` and `O_CREAT`.
+    const SCRIPT: &str = "ln -s /proc/self/stat /tmp/link; sleep 1.2
+        (: <> /tmp/link) 2> /dev/null || echo refused";
+    if !has("sh") {
+        return;
+    }
+    let fault: InjectFault = |control, host| {
+        let (operations, effect) = (vec![DiskOperation::Read], DiskEffect::Errno(libc::EIO));
+        let hit = Default::default();
+        control.set_disk(
+            host,
+            vec![DiskRule { path: None, operations, probability: 0.0, effect, hit }],
+        );
+        false
+    };
+    let hosts = [GuestHost("one", &["sh", "-c", SCRIPT])];
+    assert_eq!(output(RunOptions::default(), fault, &hosts), ["refused"]);
+}
+
+#[test]
 fn timed_kill_can_occur_between_any_two_file_operations() {
     if !has("cc") {
         return;
