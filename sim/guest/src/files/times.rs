@@ -95,8 +95,7 @@ impl Timestamps {
     }
 
     /// Starts to detect the writes to a file that has just been opened for writing.
-    pub(crate) fn watch(&mut self, file: &File) {
-        let times = self.entry(file);
+    pub(crate) fn watch(&mut self, file: &File, times: SharedTimes) {
         let mut watcher = self.watcher.lock();
         let result = watcher.watch(&proc_path(file), times).and_then(|inotify| {
             let watch =

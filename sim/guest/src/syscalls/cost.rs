@@ -1,8 +1,9 @@
 //! The virtual time of file I/O, in addition to the fixed costs in the table, and the writes that
 //! are intercepted. All costs are those of overlayfs on ext4, with the files in the page cache.
 //!
-//! A seccomp filter cannot tell a write to a file from one to a socket. After an open for writing, a
-//! thread therefore stops at every syscall for a while, and its writes to files are intercepted.
+//! A seccomp filter cannot tell a write to a file from one to a socket. After an open that
+//! usually precedes such writes, a thread therefore stops at every syscall for a while, and its
+//! writes to files are intercepted.
 
 use std::os::fd::OwnedFd;
 
@@ -42,8 +43,7 @@ pub(super) fn charge_read(
     if !is_file || (stat.st_size as u64) < PAGE_BYTES {
         return;
     }
-    let offset =
-        if moves_offset(call) { rustix::fs::tell(file).unwrap_or(0) } else { call.args[3] };
+    let offset = rustix::fs::tell(file).unwrap_or(0);
     let len = requested_bytes(sandbox, thread, call).unwrap_or(0);
     let len = len.min((stat.st_size as u64).saturating_sub(offset));
     sandbox.clock.advance(len / PAGE_BYTES * PAGE_READ_NS);
@@ -56,13 +56,16 @@ pub(super) fn charge_write(
     call: &Syscall,
     decision: SyscallResult,
 ) -> SyscallResult {
-    if !writes_to_file(sandbox, thread, call) {
+    // Only files accept an offset.
+    let has_offset = row(call.number).operation == Operation::Write && !moves_offset(call);
+    if !has_offset && !writes_to_file(sandbox, thread, call) {
         return decision;
     }
     sandbox.files.on_write();
     let budget = &mut sandbox.scheduler[thread].file_write_budget;
     if *budget > 0 {
-        *budget = WRITE_BUDGET;
+        // Writes with an offset are always intercepted.
+        *budget = if has_offset { 0 } else { WRITE_BUDGET };
     }
     if let Some(len) = requested_bytes(sandbox, thread, call) {
         sandbox.clock.advance(len / PAGE_BYTES * PAGE_WRITE_NS);

@@ -133,18 +133,22 @@ fn on_open(
     if creates && times.lock().changed.is_none() || flags & libc::O_TMPFILE == libc::O_TMPFILE {
         times.lock().create(now);
         sandbox.clock.advance(CREATE_NS);
+        sandbox.files.on_operation();
         let parent = path.parent().filter(|_| creates).and_then(|it| open_path(tid, it, true));
         parent.inspect(|parent| sandbox.files.times().entry(parent).lock().modify(now));
     }
     if flags & libc::O_TRUNC != 0 {
         times.lock().modify(now);
         on_truncation(sandbox, thread, Some(fd));
+        sandbox.files.on_operation();
     }
     if flags & libc::O_ACCMODE != libc::O_RDONLY {
-        sandbox.files.times().watch(&file);
+        sandbox.files.times().watch(&file, times);
+    }
+    // Databases open their existing files with `O_RDWR`, mostly to read them.
+    if flags & (libc::O_WRONLY | libc::O_CREAT | libc::O_TRUNC) != 0 {
         sandbox.scheduler[thread].file_write_budget = WRITE_BUDGET;
     }
-    sandbox.files.on_operation();
     Some(())
 }
 

@@ -13,7 +13,7 @@ use squall_host::disk::ExternalAccess;
 
 use super::buffers::{SyscallBuffers, moves_offset};
 use super::effects::creates_entry;
-use super::{Operation, cost, pass_through, row};
+use super::{Operation, pass_through, row};
 use crate::files::on_disk;
 use crate::filesystem::GuestFiles;
 use crate::processes::ThreadId;
@@ -144,14 +144,6 @@ pub(super) fn write(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> 
     };
     let append = (ExternalAccess::Append, path.as_path());
     Ok(SyscallResult::Block(submit_to_disk(sandbox, thread, append, data, decide)))
-}
-
-/// Handles the reads that have an offset argument.
-pub(super) fn pread(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> HandlerResult {
-    let file = sandbox.dup_guest_fd(thread, call.int(0)).ok_or(SyscallResult::PassThrough)?;
-    let stat = rustix::fs::fstat(&file).map_err(|_| SyscallResult::PassThrough)?;
-    cost::charge_read(sandbox, thread, call, &file, &stat);
-    read(sandbox, thread, call)
 }
 
 /// Handles a read during a disk fault: the kernel executes it, then the simulated disk sees the

@@ -68,7 +68,7 @@ table! {
      14 135 rt_sigprocmask:          KERNEL;
      15 139 rt_sigreturn:            KERNEL;
      16  29 ioctl:                   stops(IOCTL) => net::ioctl[0 1];
-     17  67 pread64:                 INTERCEPTED.on(&[Fd(0)]).buffers(Single).with(&[HasOffset]) => files::pread[0 2 3];
+     17  67 pread64:                 stops(PREAD).on(&[Fd(0)]).buffers(Single).with(&[HasOffset]) => files::read[0 2 3];
      18  68 pwrite64:                INTERCEPTED.does(Write).on(&[Fd(0)]).buffers(Single).with(&[HasOffset]).costs(2_000) => files::write[0 2 3];
      19  65 readv:                   INTERCEPTED.on(&[Fd(0)]).buffers(Iovecs).with(&[Restarts]) => wait::read[0 2];
      20  66 writev:                  stops(WRITE).does(Write).on(&[Fd(0)]).buffers(Iovecs).with(&[Restarts, BlocksWhenFull]).costs(2_000) => files::write[0 2];
@@ -346,7 +346,7 @@ table! {
     292  24 dup3:                    KERNEL;
     293  59 pipe2:                   INTERCEPTED.does(CreateBuffer(ALWAYS)) => system::pipe[1];
     294  26 inotify_init1:           KERNEL;
-    295  69 preadv:                  INTERCEPTED.on(&[Fd(0)]).buffers(Iovecs).with(&[HasOffset]) => files::pread[0 2 3];
+    295  69 preadv:                  stops(PREAD).on(&[Fd(0)]).buffers(Iovecs).with(&[HasOffset]) => files::read[0 2 3];
     296  70 pwritev:                 INTERCEPTED.does(Write).on(&[Fd(0)]).buffers(Iovecs).with(&[HasOffset]).costs(2_000) => files::write[0 2 3];
     297 240 rt_tgsigqueueinfo:       INTERCEPTED => process::kill[0 1 2];
     298 241 perf_event_open:         DENIED;
@@ -378,7 +378,7 @@ table! {
     324 283 membarrier:              KERNEL;
     325 284 mlock2:                  KERNEL.partial(REAL_MEMLOCK);
     326 285 copy_file_range:         INTERCEPTED.does(Write).on(&[Fd(2)]).partial(NO_DISK_FAULTS).costs(2_000) => pass_through[0 2 4];
-    327 286 preadv2:                 INTERCEPTED.on(&[Fd(0)]).buffers(Iovecs).with(&[HasOffset]) => files::pread[0 2 3 5];
+    327 286 preadv2:                 stops(PREAD).on(&[Fd(0)]).buffers(Iovecs).with(&[HasOffset]) => files::read[0 2 3 5];
     328 287 pwritev2:                INTERCEPTED.does(Write).on(&[Fd(0)]).buffers(Iovecs).with(&[HasOffset]).costs(2_000) => files::write[0 2 3 5];
     329 288 pkey_mprotect:           KERNEL.partial(REAL_SUPPORT);
     330 289 pkey_alloc:              KERNEL.partial(REAL_SUPPORT);
@@ -454,6 +454,7 @@ const fn unsupported(limitation: &'static str) -> SyscallRow {
     SyscallRow::new(Support::Unsupported(limitation), OBSERVED.rules)
 }
 
+const PREAD: &[Rule] = &[Intercept.during(DiskFault)];
 const COPY: &[Rule] = &[Intercept.during(FileWrites), Intercept.during(SyncFd)];
 const WRITE: &[Rule] = &[
     Intercept.during(FileWrites),
