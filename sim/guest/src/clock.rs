@@ -27,7 +27,7 @@ use crate::sys::guest_code::{find_vdso_patches, syscall_offset};
 use crate::sys::host_ns;
 use crate::tracee;
 use cpu_time::{CpuAccounts, CpuScope, CpuTime};
-use reads::{StepBudget, busy_wait_ns};
+use reads::{NextSteps, StepBudget, busy_wait_ns};
 
 pub(crate) const S: u64 = 1_000_000_000;
 
@@ -81,6 +81,7 @@ pub(crate) struct GuestClock {
     budgets: Vec<StepBudget>,
     /// The index in `budgets` for each process.
     budget_indices: Vec<usize>,
+    next_steps: NextSteps,
     /// The time of the last [`Self::publish`], and how many reads since then have been counted.
     published_ns: u64,
     counted_reads: u64,
@@ -108,6 +109,7 @@ impl GuestClock {
             cpu: CpuAccounts::default(),
             read_counts: Vec::new(),
             budgets: vec![StepBudget::default()],
+            next_steps: NextSteps::default(),
             budget_indices: Vec::new(),
             published_ns: 0,
             counted_reads: READS_PER_STOP as u64,
@@ -238,10 +240,8 @@ impl GuestClock {
 
     /// Writes the time to the shared page. Call this before resuming a guest thread.
     pub(crate) fn publish(&mut self) {
-        let (first, mut budget) = (self.counts().reads, *self.budget());
-        let steps_ns = std::array::from_fn(|read| {
-            budget.take_step_ns(first + read as u64, self.now_ns) as u32
-        });
+        let (first, budget) = (self.counts().reads, *self.budget());
+        let steps_ns = self.next_steps.get(first, budget, self.now_ns);
         self.pages.store(self.now_ns, self.realtime_offset_ns, steps_ns);
         (self.published_ns, self.counted_reads) = (self.now_ns, 0);
     }

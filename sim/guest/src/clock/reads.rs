@@ -8,6 +8,8 @@
 //! A server may read the clock just as often for each request. Steps above [`BASE_MAX_NS`] are
 //! therefore rate-limited.
 
+use crate::sys::clock_page::READS_PER_STOP;
+
 /// The first step. It doubles every two reads, up to [`BASE_MAX_NS`].
 const BASE_MIN_NS: u64 = 50;
 const BASE_MAX_NS: u64 = 1_600;
@@ -31,7 +33,7 @@ struct LargeStep {
     refill_ns: u64,
 }
 
-#[derive(Clone, Copy, Default)]
+#[derive(Clone, Copy, Default, PartialEq)]
 pub(super) struct StepBudget {
     /// A token bucket for each large step, represented by the time at which it will be full.
     full_ns: [u64; LARGE_STEPS.len()],
@@ -61,6 +63,27 @@ impl StepBudget {
         if is_low && !self.was_restored {
             *self = Self { was_restored: true, ..Self::default() };
         }
+    }
+}
+
+/// The steps of the reads that need no ptrace stop. They are cached, because they are published at
+/// every stop and rarely change.
+#[derive(Default)]
+pub(super) struct NextSteps(Option<((u64, StepBudget), Steps)>);
+
+type Steps = [u32; READS_PER_STOP];
+
+impl NextSteps {
+    /// Returns the steps of the reads that follow `reads` others, without taking their tokens.
+    pub(super) fn get(&mut self, reads: u64, mut budget: StepBudget, now_ns: u64) -> Steps {
+        // The steps depend only on the number of whole tokens in each bucket.
+        for (large, full_ns) in LARGE_STEPS.iter().zip(&mut budget.full_ns) {
+            *full_ns = full_ns.saturating_sub(now_ns).next_multiple_of(large.refill_ns);
+        }
+        let key = (reads, budget);
+        self.0.take_if(|(cached, _)| *cached != key);
+        let step_ns = |read| budget.take_step_ns(reads + read as u64, 0) as u32;
+        self.0.get_or_insert_with(|| (key, std::array::from_fn(step_ns))).1
     }
 }
 
