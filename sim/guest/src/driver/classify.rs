@@ -10,7 +10,7 @@ use crate::processes::ThreadId;
 use crate::sandbox::Sandbox;
 use crate::scheduler::thread::ThreadStatus;
 use crate::syscalls::changes::track_change;
-use crate::syscalls::cost::{writes_to_file, writes_to_socket};
+use crate::syscalls::cost::{update_write_budget, writes_to_file};
 use crate::syscalls::sync::sync_write_target;
 use crate::syscalls::write_errors::udp_socket_with_error;
 use crate::syscalls::{self, Action, Mode, Operation};
@@ -96,11 +96,8 @@ fn classify_transparent_stop(sandbox: &mut Sandbox, thread: ThreadId) -> StopCla
     if is_intercepted_now(sandbox, thread, &at) {
         return StopClass::Simulated(None);
     }
-    if sandbox.scheduler[thread].file_write_budget > 0
-        && at.is_at_entry()
-        && writes_to_socket(sandbox, thread, &at.syscall())
-    {
-        sandbox.scheduler[thread].file_write_budget = 0;
+    if sandbox.scheduler[thread].file_write_budget > 0 && at.is_at_entry() {
+        update_write_budget(sandbox, thread, &at.syscall());
     }
     StopClass::Ignored
 }

@@ -51,6 +51,8 @@ pub(crate) struct GuestThread<C> {
     pub(crate) exit_result: i64,
     /// The number of intercepted syscalls until its writes to files are no longer intercepted.
     pub(crate) file_write_budget: u8,
+    /// The fd whose open started `file_write_budget`.
+    pub(crate) file_write_fd: i32,
     /// Whether the thread is executing a write to the log, whose lines must be checked.
     pub(crate) is_in_log_write: bool,
     pub(super) wait: ThreadWait,
@@ -128,6 +130,7 @@ impl<C> Scheduler<C> {
             exit_hook: None,
             exit_result: 0,
             file_write_budget: 0,
+            file_write_fd: -1,
             is_in_log_write: false,
             wait: ThreadWait::default(),
             fifo_open: None,

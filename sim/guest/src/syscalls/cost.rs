@@ -17,7 +17,7 @@ use crate::processes::ThreadId;
 use crate::sandbox::{Sandbox, SyscallResult};
 use crate::tracee::Syscall;
 
-/// The number of intercepted syscalls after an open for writing, or after a write to a file, until
+/// The number of intercepted syscalls after an open for writing, or after a write to that file, until
 /// the thread's writes are no longer intercepted. The number of other stops is not deterministic.
 pub(super) const WRITE_BUDGET: u8 = 8;
 
@@ -56,16 +56,15 @@ pub(super) fn charge_write(
     call: &Syscall,
     decision: SyscallResult,
 ) -> SyscallResult {
-    // Only files accept an offset.
-    let has_offset = row(call.number).operation == Operation::Write && !moves_offset(call);
-    if !has_offset && !writes_to_file(sandbox, thread, call) {
+    if !writes_to_file(sandbox, thread, call) {
         return decision;
     }
     sandbox.files.on_write();
-    let budget = &mut sandbox.scheduler[thread].file_write_budget;
-    if *budget > 0 {
-        // Writes with an offset are always intercepted.
-        *budget = if has_offset { 0 } else { WRITE_BUDGET };
+    let writer = &mut sandbox.scheduler[thread];
+    if !moves_offset(call) {
+        writer.file_write_budget = 0; // a database keeps its files open indefinitely
+    } else if writer.file_write_budget > 0 && written_fd(call) == Some(writer.file_write_fd) {
+        writer.file_write_budget = WRITE_BUDGET;
     }
     if let Some(len) = requested_bytes(sandbox, thread, call) {
         sandbox.clock.advance(len / PAGE_BYTES * PAGE_WRITE_NS);
@@ -85,9 +84,27 @@ pub(crate) fn writes_to_file(sandbox: &Sandbox, thread: ThreadId, call: &Syscall
     file.is_some_and(|(_, path)| on_disk(path).is_some())
 }
 
-/// Returns true if the syscall sends data to a socket. That ends the thread's budget, so that a
-/// server that logs each request does not stop at every syscall indefinitely.
-pub(crate) fn writes_to_socket(sandbox: &Sandbox, thread: ThreadId, call: &Syscall) -> bool {
+/// Observes the entry of a syscall that is not intercepted. A thread's budget ends when it closes the
+/// file, or when it sends data to a socket, as a server that logs each request does.
+pub(crate) fn update_write_budget(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) {
+    let is_send = writes_to_socket(sandbox, thread, call);
+    let thread = &mut sandbox.scheduler[thread];
+    let is_file = |index| call.int(index) == thread.file_write_fd;
+    let is_closed = match row(call.number).operation {
+        Operation::Close => is_file(0),
+        Operation::Duplicate if is_file(0) => {
+            thread.file_write_fd = call.int(1); // a shell's redirection
+            false
+        }
+        Operation::Duplicate => is_file(1),
+        _ => false,
+    };
+    if is_send || is_closed {
+        thread.file_write_budget = 0;
+    }
+}
+
+fn writes_to_socket(sandbox: &Sandbox, thread: ThreadId, call: &Syscall) -> bool {
     let stat = |fd| rustix::fs::fstat(sandbox.dup_guest_fd(thread, fd)?).ok();
     let is_socket = |stat: Stat| FileType::from_raw_mode(stat.st_mode).is_socket();
     row(call.number).operation == Operation::Send

@@ -146,9 +146,10 @@ fn on_open(
         sandbox.files.times().watch(&file, times);
     }
     // Databases open their existing files with `O_RDWR`, mostly to read them.
-    if flags & (libc::O_WRONLY | libc::O_CREAT | libc::O_TRUNC) != 0 {
-        sandbox.scheduler[thread].file_write_budget = WRITE_BUDGET;
-    }
+    let will_write = flags & (libc::O_WRONLY | libc::O_CREAT | libc::O_TRUNC) != 0;
+    let thread = &mut sandbox.scheduler[thread];
+    thread.file_write_budget = if will_write { WRITE_BUDGET } else { 0 };
+    thread.file_write_fd = fd;
     Some(())
 }
 

@@ -65,6 +65,9 @@ pub(crate) enum Operation {
     /// Changes the mode, the owner or an extended attribute.
     SetAttributes,
     SetTimes,
+    Close,
+    /// Makes the fd in the second argument a duplicate of the first.
+    Duplicate,
     Sync(Condition),
     Lock(Condition),
     /// Creates a pipe or a Unix socket.

@@ -24,7 +24,7 @@ use crate::scheduler::wait::ThreadWait;
 use crate::tracee::Syscall;
 
 /// The `pwritev2` flags that make one write synchronous.
-const HAS_SYNC_FLAG: Condition = has!(5, RWF_SYNC | RWF_DSYNC);
+pub(super) const HAS_SYNC_FLAG: Condition = has!(5, RWF_SYNC | RWF_DSYNC);
 
 /// Handles `fsync`, `fdatasync`, `sync`, `syncfs` and `msync`.
 pub(super) fn fsync(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> HandlerResult {

@@ -7,8 +7,8 @@ use super::row::BufferLayout::{Iovecs, Msghdr, Single};
 use super::row::FileArgument::{At, Fd, Path};
 use super::row::OpenFlags::{Argument, Fixed, Pointer};
 use super::row::Operation::{
-    Allocate, Create, CreateBuffer, Link, Lock, Map, Open, Remove, Rename, Send, SetAttributes,
-    SetTimes, Symlink, Sync, Truncate, Write,
+    Allocate, Close, Create, CreateBuffer, Duplicate, Link, Lock, Map, Open, Remove, Rename, Send,
+    SetAttributes, SetTimes, Symlink, Sync, Truncate, Write,
 };
 use super::row::Property::{BlocksWhenFull, EndsStartup, HasOffset, Idle, Polls, Restarts};
 use super::row::{Support, SyscallRow};
@@ -54,7 +54,7 @@ table! {
       0  63 read:                    INTERCEPTED.on(&[Fd(0)]).buffers(Single).with(&[Restarts]) => wait::read[0 2];
       1  64 write:                   stops(WRITE).does(Write).on(&[Fd(0)]).buffers(Single).with(&[Restarts, BlocksWhenFull]).costs(2_000) => files::write[0 2];
       2   _ open:                    stops(&open_rules(1)).does(Open(Argument(1))).on(&[Path(0)]).costs(5_000) => open::open[1 2];
-      3  57 close:                   KERNEL;
+      3  57 close:                   KERNEL.does(Close);
       4   _ stat:                    INTERCEPTED.on(&[Path(0)]).costs(2_000) => stat::stat[];
       5  80 fstat:                   INTERCEPTED.on(&[Fd(0)]) => stat::stat[0];
       6   _ lstat:                   INTERCEPTED.on(&[Path(0)]).costs(2_000) => stat::stat[];
@@ -69,7 +69,7 @@ table! {
      15 139 rt_sigreturn:            KERNEL;
      16  29 ioctl:                   stops(IOCTL) => net::ioctl[0 1];
      17  67 pread64:                 stops(PREAD).on(&[Fd(0)]).buffers(Single).with(&[HasOffset]) => files::read[0 2 3];
-     18  68 pwrite64:                INTERCEPTED.does(Write).on(&[Fd(0)]).buffers(Single).with(&[HasOffset]).costs(2_000) => files::write[0 2 3];
+     18  68 pwrite64:                stops(PWRITE).does(Write).on(&[Fd(0)]).buffers(Single).with(&[HasOffset]).costs(2_000) => files::write[0 2 3];
      19  65 readv:                   INTERCEPTED.on(&[Fd(0)]).buffers(Iovecs).with(&[Restarts]) => wait::read[0 2];
      20  66 writev:                  stops(WRITE).does(Write).on(&[Fd(0)]).buffers(Iovecs).with(&[Restarts, BlocksWhenFull]).costs(2_000) => files::write[0 2];
      21   _ access:                  KERNEL;
@@ -84,7 +84,7 @@ table! {
      30 196 shmat:                   KERNEL;
      31 195 shmctl:                  KERNEL.partial("The timestamps of `IPC_STAT` are wall-clock times.");
      32  23 dup:                     KERNEL;
-     33   _ dup2:                    KERNEL;
+     33   _ dup2:                    KERNEL.does(Duplicate);
      34   _ pause:                   INTERCEPTED => process::suspend[];
      35 101 nanosleep:               INTERCEPTED => time::sleep[];
      36 102 getitimer:               INTERCEPTED.with(&[Idle]) => timer::itimer[0];
@@ -343,11 +343,11 @@ table! {
     289  74 signalfd4:               INTERCEPTED => process::signalfd[0 3];
     290  19 eventfd2:                KERNEL;
     291  20 epoll_create1:           KERNEL;
-    292  24 dup3:                    KERNEL;
+    292  24 dup3:                    KERNEL.does(Duplicate);
     293  59 pipe2:                   INTERCEPTED.does(CreateBuffer(ALWAYS)) => system::pipe[1];
     294  26 inotify_init1:           KERNEL;
     295  69 preadv:                  stops(PREAD).on(&[Fd(0)]).buffers(Iovecs).with(&[HasOffset]) => files::read[0 2 3];
-    296  70 pwritev:                 INTERCEPTED.does(Write).on(&[Fd(0)]).buffers(Iovecs).with(&[HasOffset]).costs(2_000) => files::write[0 2 3];
+    296  70 pwritev:                 stops(PWRITE).does(Write).on(&[Fd(0)]).buffers(Iovecs).with(&[HasOffset]).costs(2_000) => files::write[0 2 3];
     297 240 rt_tgsigqueueinfo:       INTERCEPTED => process::kill[0 1 2];
     298 241 perf_event_open:         DENIED;
     299 243 recvmmsg:                INTERCEPTED.with(&[Restarts]) => net::recvmmsg[0 2 3];
@@ -379,7 +379,7 @@ table! {
     325 284 mlock2:                  KERNEL.partial(REAL_MEMLOCK);
     326 285 copy_file_range:         INTERCEPTED.does(Write).on(&[Fd(2)]).partial(NO_DISK_FAULTS).costs(2_000) => pass_through[0 2 4];
     327 286 preadv2:                 stops(PREAD).on(&[Fd(0)]).buffers(Iovecs).with(&[HasOffset]) => files::read[0 2 3 5];
-    328 287 pwritev2:                INTERCEPTED.does(Write).on(&[Fd(0)]).buffers(Iovecs).with(&[HasOffset]).costs(2_000) => files::write[0 2 3 5];
+    328 287 pwritev2:                stops(PWRITEV2).does(Write).on(&[Fd(0)]).buffers(Iovecs).with(&[HasOffset]).costs(2_000) => files::write[0 2 3 5];
     329 288 pkey_mprotect:           KERNEL.partial(REAL_SUPPORT);
     330 289 pkey_alloc:              KERNEL.partial(REAL_SUPPORT);
     331 290 pkey_free:               KERNEL.partial(REAL_SUPPORT);
@@ -455,6 +455,14 @@ const fn unsupported(limitation: &'static str) -> SyscallRow {
 }
 
 const PREAD: &[Rule] = &[Intercept.during(DiskFault)];
+const PWRITE: &[Rule] =
+    &[Intercept.during(FileWrites), Intercept.during(DiskFault), Intercept.during(SyncFd)];
+const PWRITEV2: &[Rule] = &[
+    Intercept.when(sync::HAS_SYNC_FLAG),
+    Intercept.during(FileWrites),
+    Intercept.during(DiskFault),
+    Intercept.during(SyncFd),
+];
 const COPY: &[Rule] = &[Intercept.during(FileWrites), Intercept.during(SyncFd)];
 const WRITE: &[Rule] = &[
     Intercept.during(FileWrites),

@@ -38,7 +38,9 @@ int main(int argc, char **argv) {
     usleep(950000); // only short sleeps are exact
     struct timespec start = {time(NULL), 1000000000 - 1000 * atol(argv[1])};
     clock_nanosleep(CLOCK_REALTIME, TIMER_ABSTIME, &start, NULL);
-    if (write(open("/tmp/state", O_WRONLY | O_TRUNC), "22", 2) != 2) return 1;
+    int state = open("/tmp/state", O_WRONLY | O_TRUNC);
+    // As a shell's redirection does.
+    if (dup2(state, 1) < 0 || close(state) || write(1, "22", 2) != 2) return 1;
     for (int i = 0; i < FILES; i++) unlink(name(i));
     int large = open("/tmp/large", O_WRONLY);
     for (int i = 0; i < BLOCKS; i++)
