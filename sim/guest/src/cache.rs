@@ -1,6 +1,6 @@
 //! The setup work that is done once for all sandboxes of a run.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use squall_host::Mutex;
 
@@ -14,6 +14,8 @@ use crate::timestamps::watcher::WriteWatcher;
 pub struct SandboxCache {
     pub(crate) layers: LayerCache,
     pub(crate) writes: Arc<Mutex<WriteWatcher>>,
+    pub(crate) seccomp_filter: OnceLock<Vec<u8>>,
+    pub(crate) tracking_filter: OnceLock<Vec<u8>>,
     spawner: Mutex<Option<Spawner>>,
 }
 

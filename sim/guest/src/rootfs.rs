@@ -538,16 +538,12 @@ fn reset_and_exec(plan: &mut SpawnPlan, config: &Config, filter: Vec<u8>) {
     let mut env = config.env.clone();
     env.extend(config.sdk_command_id.into_iter().flat_map(squall_antithesis::environment));
     let env = plan.add_c_string_array(env.iter().map(|(name, value)| format!("{name}={value}")));
-    let count = filter.len() as u64 / 8;
-    let filter = plan.add_bytes(filter);
-    let filter = plan.add_bytes([count.to_ne_bytes(), filter.to_ne_bytes()].concat()); // struct sock_fprog
     if config.user != GuestUser::ROOT && geteuid().is_root() {
         become_user(plan, config.user, &config.groups);
     } else if !config.groups.is_empty() && geteuid().is_root() {
         set_groups(plan, &config.groups);
     }
-    let set = [libc::SECCOMP_SET_MODE_FILTER.into(), 0, filter];
-    plan.require("install the seccomp filter", libc::SYS_seccomp, set);
+    plan.add_filter(filter);
     let kept = config.container.capabilities;
     for capability in (0..=CAPABILITY_LAST).filter(|number| !kept.contains(*number)) {
         plan.attempt(libc::SYS_prctl, [libc::PR_CAPBSET_DROP as u64, capability]);

@@ -93,7 +93,8 @@ impl SpawnPlan {
         self.push(None, number, pad_args(args), true);
     }
 
-    /// Adds a seccomp filter, which is installed just before the plan's own.
+    /// Adds a seccomp filter. It is installed before the plan's other filters, or as the next step
+    /// if there are none.
     pub(crate) fn add_filter(&mut self, filter: Vec<u8>) {
         let index = self.steps.iter().position(|step| step.number == libc::SYS_seccomp);
         let index = index.unwrap_or(self.steps.len());

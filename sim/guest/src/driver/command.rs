@@ -3,6 +3,7 @@
 use std::io;
 
 use super::exec::spawn_process;
+use super::start::seccomp_filter;
 use crate::config::Config;
 use crate::handle::{CommandRequest, GuestRequest, has_programs};
 use crate::output::pipe::GuestOutput;
@@ -32,7 +33,7 @@ fn start_command(sandbox: &mut Sandbox, container: &Config, (command, sender): C
     let prepare = || -> io::Result<([GuestOutput; 2], SpawnPlan)> {
         let [stdout, stderr] = command.outputs.map(GuestOutput::for_command);
         let (stdout, stderr) = (stdout?, stderr?);
-        let filter = crate::syscalls::seccomp_filter();
+        let filter = seccomp_filter();
         Ok(([stdout.0, stderr.0], rootfs::command_plan(&config, [stdout.1, stderr.1], filter)))
     };
     let started = prepare().map_err(SpawnError::Process).and_then(|(outputs, plan)| {

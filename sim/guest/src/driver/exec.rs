@@ -8,6 +8,7 @@ use std::path::Path;
 use std::task::Context;
 use std::time::Duration;
 
+use super::start::{seccomp_filter, tracking_filter};
 use super::step::wait_for_stop;
 use super::{BatchResult, run_batch};
 use crate::console::{Console, ExecSession};
@@ -47,9 +48,8 @@ pub(crate) fn start_exec_session(sandbox: &mut Sandbox, visitor: ExecSession) {
             let _ = inside.write(Path::new(path), content, 0o644);
         }
     }
-    let filter = crate::syscalls::seccomp_filter();
     let ends = visitor.console.shell_fds().map_err(SpawnError::Process);
-    let plan = ends.map(|ends| rootfs::exec_plan(&visitor.config, ends, filter));
+    let plan = ends.map(|ends| rootfs::exec_plan(&visitor.config, ends, seccomp_filter()));
     match plan.and_then(|plan| spawn_process(sandbox, plan, visitor.config.user, 0)) {
         Ok(process) => sandbox.exec_sessions.push((process, visitor)),
         Err(error) => drop(visitor.exit_sender.send(Err(Error::Start(error)))), // the caller may be gone
@@ -66,7 +66,7 @@ pub(super) fn spawn_process(
     let exiting = || SpawnError::Process(rustix::io::Errno::SRCH.into());
     let init = sandbox.processes[0].pidfd().ok_or_else(exiting)?;
     if sandbox.files.tracks_changes() {
-        plan.add_filter(crate::syscalls::tracking_filter());
+        plan.add_filter(tracking_filter());
     }
     let pid = GuestHandle::current().cache.spawn(&plan, ProcessNamespaces::Join(init))?;
     let process = sandbox.add_process(pid, None);

@@ -32,10 +32,10 @@ use crate::sandbox::urandom::Urandom;
 use crate::scheduler::Scheduler;
 use crate::sockets::GuestSockets;
 use crate::spawn::ProcessNamespaces;
-use crate::sys;
 use crate::sys::subprocess::GuestCountGuard;
 use crate::volume::VolumeMount;
 use crate::watchdog::Watchdog;
+use crate::{sys, syscalls};
 
 /// Capacity of the guest's stdout and stderr pipe, in bytes.
 const OUTPUT_CAPACITY: usize = 1 << 20;
@@ -54,10 +54,10 @@ pub(crate) fn start(
     let mut tracking_random = random.clone(); // tracking must not advance `random`
     if tracks_changes {
         store.start_tracking(tracking_random.branch())?;
-        plan.add_filter(crate::syscalls::tracking_filter());
+        plan.add_filter(tracking_filter());
     }
     if GuestHandle::current().computation.declared.is_some() {
-        plan.add_filter(crate::syscalls::log_filter());
+        plan.add_filter(syscalls::log_filter());
     }
     let pid = GuestHandle::current().cache.spawn(&plan, ProcessNamespaces::New);
     let pid = pid.map_err(Error::Start)?;
@@ -74,7 +74,7 @@ pub(crate) fn start(
     let mut sandbox = Sandbox {
         config: config.clone(),
         host: host.clone(),
-        boot_id: crate::syscalls::procfs::random_uuid(&mut random),
+        boot_id: syscalls::procfs::random_uuid(&mut random),
         clock,
         sockets: GuestSockets::new(host.net.clone(), address, &store.directory, poller.clone())?,
         files: Files::new(config, host, store, times),
@@ -111,8 +111,16 @@ pub(crate) fn start(
     Ok(sandbox)
 }
 
+pub(super) fn seccomp_filter() -> Vec<u8> {
+    GuestHandle::current().cache.seccomp_filter.get_or_init(syscalls::seccomp_filter).clone()
+}
+
+pub(super) fn tracking_filter() -> Vec<u8> {
+    GuestHandle::current().cache.tracking_filter.get_or_init(syscalls::tracking_filter).clone()
+}
+
 #[allow(clippy::type_complexity)]
-pub(super) fn prepare(
+fn prepare(
     config: &Config,
     host: &Host,
     address: Option<IpAddr>,
@@ -133,8 +141,7 @@ pub(super) fn prepare(
     fcntl_setpipe_size(&output, OUTPUT_CAPACITY)?;
     rustix::io::ioctl_fionbio(&output, true)?;
     let resident = SandboxSetup { config, host, address, volumes: volumes(host)?, files: store };
-    let filter = crate::syscalls::seccomp_filter();
-    let plan = room.build_rootfs(&resident, filter)?;
+    let plan = room.build_rootfs(&resident, seccomp_filter())?;
     // The child needs the pipe's write end. Our copy is closed when the plan is dropped.
     Ok((clock, urandom, output.into(), plan.redirect(written, &[1, 2])))
 }
