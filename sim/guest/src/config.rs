@@ -51,8 +51,6 @@ pub struct Config {
     /// The user's supplementary groups.
     pub(crate) groups: Vec<u32>,
     pub(crate) container: ContainerSettings,
-    /// The mount points of the tmpfs mounts other than /dev/shm.
-    pub(crate) tmpfs: Vec<String>,
     /// Files and directories mounted read-only.
     pub(crate) read_only_paths: Vec<String>,
     /// Whether the root file system is read-only. Volumes and tmpfs directories stay writable.

@@ -16,6 +16,11 @@ use crate::mounts::VisibleFiles;
 use crate::settings::{Guest, GuestUser, UserAccounts};
 
 impl Config {
+    /// Returns the mount points of the tmpfs mounts other than /dev/shm.
+    pub(crate) fn tmpfs_paths(&self) -> impl Iterator<Item = &str> {
+        self.container.tmpfs_mounts.keys().map(String::as_str).filter(|path| *path != SHM_DIRECTORY)
+    }
+
     /// Applies a container's settings to a lower layer and its accounts. The caller sets `program`.
     pub(crate) fn for_container(
         spec: &ProcessSpec,
@@ -46,7 +51,6 @@ impl Config {
             // The installed program and its files may need other capabilities than the image's.
             container.capabilities = Capabilities::default();
         }
-        let tmpfs = spec.container.tmpfs_mounts.keys().filter(|path| *path != SHM_DIRECTORY);
         let is_directory = |path: &&String| {
             !mounts.is_bound_file(Path::new(path)) && spec.files.read(path).is_err()
         };
@@ -68,7 +72,6 @@ impl Config {
             trees: BTreeMap::new(),
             limits,
             container,
-            tmpfs: tmpfs.cloned().collect(),
             read_only_paths: spec.read_only_mounts.clone(),
             is_read_only: spec.has_read_only_root,
             volumes,

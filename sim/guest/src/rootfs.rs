@@ -259,7 +259,7 @@ impl SandboxDirectory<'_> {
             container_files::populate_volume(setup.config, Path::new(target), source)?;
             external.insert(Path::new(target), source.clone());
         }
-        let tmpfs: Vec<&Path> = setup.config.tmpfs.iter().map(Path::new).collect();
+        let tmpfs: Vec<&Path> = setup.config.tmpfs_paths().map(Path::new).collect();
         let targets = self.mounts.directories.keys().chain(&self.mounts.binds);
         let mut targets: Vec<&Path> =
             targets.map(PathBuf::as_path).chain(external.keys().chain(&tmpfs).copied()).collect();

@@ -62,7 +62,7 @@ impl MemoryAccount {
         let max_bytes = config.limits.memory_bytes.min(run_max.unwrap_or(u64::MAX));
         Self {
             max_bytes,
-            shared: SharedMemory::new(pid, &config.tmpfs),
+            shared: SharedMemory::new(pid, config.tmpfs_paths()),
             is_near_limit: max_bytes <= NEAR_BYTES,
             processes: BTreeMap::new(),
             anonymous_bytes: 0,

@@ -45,13 +45,13 @@ impl Limits {
 
 impl SharedMemory {
     /// Opens /dev/shm and the other tmpfs mounts of a process that has not run yet.
-    pub(super) fn new(pid: i32, tmpfs: &[String]) -> Self {
+    pub(super) fn new<'a>(pid: i32, tmpfs: impl Iterator<Item = &'a str>) -> Self {
         let root = GuestRoot::new(format!("/proc/{pid}/root").as_ref()).ok();
         let mount = |path: &str| {
             let directory = root.as_ref()?.open(Path::new(path)).ok()?;
             Some((directory.metadata().ok()?.dev(), directory))
         };
-        let mounts = tmpfs.iter().map(String::as_str).chain(["/dev/shm"]).filter_map(mount);
+        let mounts = tmpfs.chain(["/dev/shm"]).filter_map(mount);
         Self { mounts: mounts.collect(), memfds: Vec::new(), system_v_table: None }
     }
 
