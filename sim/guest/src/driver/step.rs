@@ -294,25 +294,20 @@ fn run_exit_hook(
 /// Handles a ptrace stop that belongs to a search, and returns the result of [`handle_stop`].
 /// Returns `None` for all other stops.
 fn continue_search(sandbox: &mut Sandbox, thread: ThreadId, stop: ThreadStop) -> Option<bool> {
-    let is_intercepted = stop == ThreadStop::Syscall
-        && sandbox.scheduler.is_searching(thread)
-        && tracee::registers(sandbox.scheduler[thread].tid)
-            .is_ok_and(|at| is_intercepted_now(sandbox, thread, &at));
-    Some(
-        match sandbox.scheduler.handle_search_stop(
-            &sandbox.processes,
-            &sandbox.clock,
-            thread,
-            stop,
-            is_intercepted,
-        )? {
-            SearchStep::Resume => {
-                sandbox.watchdog.reset(sandbox.scheduler[thread].has_spun()); // the thread has made progress
-                sandbox.resume(thread, RunUntil::SeccompStop, 0);
-                false
-            }
-            SearchStep::Preempted => true,
-            SearchStep::Stopped(stop) => handle_stop(sandbox, thread, stop),
-        },
-    )
+    if !sandbox.scheduler.is_searching(thread) {
+        return None;
+    }
+    let tid = sandbox.scheduler[thread].tid;
+    let registers = (stop == ThreadStop::Syscall).then(|| tracee::registers(tid).ok()).flatten();
+    let syscall = registers.map(|at| (at, is_intercepted_now(sandbox, thread, &at)));
+    let Sandbox { scheduler, processes, clock, .. } = sandbox;
+    Some(match scheduler.handle_search_stop(processes, clock, thread, stop, syscall)? {
+        SearchStep::Resume => {
+            sandbox.watchdog.reset(sandbox.scheduler[thread].has_spun()); // the thread has made progress
+            sandbox.resume(thread, RunUntil::SeccompStop, 0);
+            false
+        }
+        SearchStep::Preempted => true,
+        SearchStep::Stopped(stop) => handle_stop(sandbox, thread, stop),
+    })
 }

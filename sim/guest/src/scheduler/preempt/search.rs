@@ -7,7 +7,7 @@ use crate::clock::GuestClock;
 use crate::processes::{Processes, ThreadId};
 use crate::scheduler::Scheduler;
 use crate::scheduler::thread::GuestThread;
-use crate::tracee::{self, ThreadStop};
+use crate::tracee::{self, Registers, ThreadStop};
 
 /// The last N writes before a preemption point are counted individually, so that the thread can be
 /// preempted before any of them.
@@ -23,14 +23,15 @@ pub(crate) enum SearchStep {
 
 impl<C> Scheduler<C> {
     /// Handles a ptrace stop of a thread that is running to its preemption point. Returns `None` if
-    /// the stop needs normal handling. `is_intercepted` is true at the entry of an intercepted syscall.
+    /// the stop needs normal handling. At a syscall stop, `syscall` holds the registers, and whether
+    /// the stop is the entry of an intercepted syscall.
     pub(crate) fn handle_search_stop(
         &mut self,
         processes: &Processes,
         clock: &GuestClock,
         thread: ThreadId,
         stop: ThreadStop,
-        is_intercepted: bool,
+        syscall: Option<(Registers, bool)>,
     ) -> Option<SearchStep> {
         let search = self.preemption.active.as_mut().filter(|search| search.thread == thread)?;
         let is_taken = search.protected.is_some();
@@ -62,7 +63,7 @@ impl<C> Scheduler<C> {
                 self.unprotect_for_syscall(thread)
             }
             (ThreadStop::Syscall, _) => {
-                let registers = tracee::registers(self.threads[thread].tid).ok()?;
+                let (registers, is_intercepted) = syscall?;
                 if is_intercepted {
                     self.suspend_search(thread);
                     return None;
