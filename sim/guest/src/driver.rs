@@ -112,10 +112,7 @@ fn run_batch(sandbox: &mut Sandbox, cx: &mut Context<'_>) -> BatchResult {
         ) {
             sandbox.computation.meter.end_burst(thread);
         }
-        if sandbox.failpoints.is_frozen() || sandbox.computation.is_endless {
-            break;
-        }
-        if sandbox.exit.is_some()
+        if is_halted(sandbox)
             || sandbox.files.has_operation()
             || sandbox.clock.now_ns - begun_ns > BATCH_MAX_NS
         {
@@ -149,20 +146,26 @@ fn run_batch(sandbox: &mut Sandbox, cx: &mut Context<'_>) -> BatchResult {
     sandbox.scheduler.wake_ready_files();
     sandbox.scheduler.wake_spinners(&sandbox.processes);
     sandbox.watchdog.disarm();
-    if let Some(status) = sandbox.exit {
+    let (now_ns, has_exited) = (sandbox.clock.now_ns, sandbox.exit.is_some());
+    if has_exited {
         sandbox.output.log().end_line();
-        check_disk_space(sandbox);
-        return BatchResult::Exited(status);
     }
-    if sandbox.limits.is_disk_check_due(sandbox.clock.now_ns) {
-        check_disk_space(sandbox);
+    if let Some(warning) = sandbox.limits.check_disk(&sandbox.files, now_ns, has_exited) {
+        sandbox.output.log().warn_denied(warning);
+    }
+    if let Some(status) = sandbox.exit {
+        return BatchResult::Exited(status);
     }
     if !sandbox.scheduler.is_idle() {
         return BatchResult::Busy;
     }
-    let now_ns = sandbox.clock.now_ns;
     let time = sandbox.scheduler.next_due_ns(&sandbox.clock);
     BatchResult::Idle(time.map(|due_ns| Duration::from_nanos(due_ns.saturating_sub(now_ns))))
+}
+
+/// Returns true if no further thread may run in this batch.
+fn is_halted(sandbox: &Sandbox) -> bool {
+    sandbox.exit.is_some() || sandbox.failpoints.is_frozen() || sandbox.computation.is_endless
 }
 
 /// Returns true if any socket was ready.
@@ -200,11 +203,5 @@ fn fill_urandom(sandbox: &mut Sandbox) {
     if std::mem::take(&mut sandbox.poller.pending().has_urandom_space) {
         sandbox.urandom.fill(&mut sandbox.random);
         sandbox.poller.poll();
-    }
-}
-
-fn check_disk_space(sandbox: &mut Sandbox) {
-    if let Some(warning) = sandbox.limits.check_disk(&sandbox.files, sandbox.clock.now_ns) {
-        sandbox.output.log().warn_denied(warning);
     }
 }

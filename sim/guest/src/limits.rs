@@ -70,13 +70,18 @@ impl Limits {
         }
     }
 
-    pub(crate) fn is_disk_check_due(&self, now_ns: u64) -> bool {
-        now_ns >= self.next_disk_check_ns
-    }
-
     /// Returns a warning if the disk is full, since the guest may not report the error itself.
-    pub(crate) fn check_disk(&mut self, files: &Files, now_ns: u64) -> Option<String> {
+    /// Checks only periodically, unless `is_final`.
+    pub(crate) fn check_disk(
+        &mut self,
+        files: &Files,
+        now_ns: u64,
+        is_final: bool,
+    ) -> Option<String> {
         const INTERVAL_NS: u64 = 100_000_000;
+        if !is_final && now_ns < self.next_disk_check_ns {
+            return None;
+        }
         self.next_disk_check_ns = now_ns + INTERVAL_NS;
         files.store().is_used_up().then(|| {
             let (most, raise) = (Bytes(self.settings.disk_bytes), raise_limit_hint("disk"));

@@ -6,6 +6,7 @@
 //! and is not traced.
 
 use super::fifo::open_fifo;
+use super::is_halted;
 use super::step::{handle_stop, wait_for_stop};
 use super::write::{ERESTARTSYS, block_in_write, transferred_file};
 use crate::processes::ThreadId;
@@ -61,10 +62,7 @@ pub(super) fn retry_syscalls(sandbox: &mut Sandbox) {
     let threads = sandbox.scheduler.live_threads().iter().copied().filter(is_retried);
     for thread in Vec::from_iter(threads) {
         let Some(at) = sandbox.scheduler[thread].retried_syscall else { continue };
-        if sandbox.exit.is_some()
-            || sandbox.failpoints.is_frozen()
-            || sandbox.computation.is_endless
-        {
+        if is_halted(sandbox) {
             return;
         }
         sandbox.output.forward_messages();
