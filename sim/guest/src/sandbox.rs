@@ -119,6 +119,10 @@ impl Sandbox {
         ThreadWait { until_ns: Some(until_ns), is_uninterruptible: true, ..ThreadWait::default() }
     }
 
+    pub(crate) fn block(&mut self, thread: ThreadId, wait: ThreadWait) {
+        self.scheduler.block_thread(&self.processes, &self.clock, thread, wait);
+    }
+
     /// Sets the soft and the hard `RLIMIT_CPU` of a process.
     pub(crate) fn set_cpu_limits(&mut self, process: ProcessId, limits_s: [u64; 2]) {
         self.processes[process].cpu_limits_s = limits_s;

@@ -40,14 +40,10 @@ pub(super) fn observe_stop(sandbox: &mut Sandbox, thread: ThreadId, stop: Thread
     let Ok(registers) = tracee::registers(tid) else { return false };
     if !registers.is_at_entry() {
         let wait = observe_exit(sandbox, thread, &registers);
-        return wait
-            .map(|wait| {
-                sandbox.scheduler.block_thread(&sandbox.processes, &sandbox.clock, thread, wait)
-            })
-            .is_some();
+        return wait.map(|wait| sandbox.block(thread, wait)).is_some();
     }
     let Some(wait) = observe_entry(sandbox, thread, &registers) else { return false };
-    sandbox.scheduler.block_thread(&sandbox.processes, &sandbox.clock, thread, wait);
+    sandbox.block(thread, wait);
     tracee::restart_syscall(tid, &registers); // blocking may have injected a syscall
     true
 }

@@ -51,8 +51,7 @@ pub(super) fn block_sleeping_thread(sandbox: &mut Sandbox, thread: ThreadId) -> 
         Some(open) => sandbox.scheduler[thread].fifo_open = Some(open),
         None => sandbox.scheduler[thread].retried_syscall = Some(at),
     }
-    let wait = ThreadWait::default();
-    sandbox.scheduler.block_thread(&sandbox.processes, &sandbox.clock, thread, wait);
+    sandbox.block(thread, ThreadWait::default());
     None
 }
 

@@ -21,15 +21,11 @@ use crate::tracee::{self, Registers, RunUntil, ThreadStop};
 pub(crate) fn step(sandbox: &mut Sandbox, thread: ThreadId) {
     sandbox.clock.switch_to(thread, sandbox.scheduler[thread].process);
     if let Some(wait) = sandbox.computation_wait(thread) {
-        return sandbox.scheduler.block_thread(&sandbox.processes, &sandbox.clock, thread, wait);
+        return sandbox.block(thread, wait);
     }
     if sandbox.scheduler[thread].take_is_in_loop() {
-        match sandbox.scheduler.still_spins(
-            &sandbox.processes,
-            &mut sandbox.clock,
-            &mut sandbox.random,
-            thread,
-        ) {
+        let Sandbox { scheduler, processes, clock, random, .. } = sandbox;
+        match scheduler.still_spins(processes, clock, random, thread) {
             Ok(true) => return,
             Ok(false) => {}
             Err(stop) => {
@@ -66,7 +62,7 @@ pub(crate) fn step(sandbox: &mut Sandbox, thread: ThreadId) {
             }
             SyscallResult::Block(wait) => {
                 sandbox.scheduler[thread].call = call;
-                sandbox.scheduler.block_thread(&sandbox.processes, &sandbox.clock, thread, wait);
+                sandbox.block(thread, wait);
                 return;
             }
             SyscallResult::Retry => {
@@ -82,12 +78,8 @@ pub(crate) fn step(sandbox: &mut Sandbox, thread: ThreadId) {
         }
     }
     if until == RunUntil::SeccompStop {
-        sandbox.scheduler.maybe_start_search(
-            &sandbox.processes,
-            &sandbox.clock,
-            thread,
-            is_between_calls,
-        );
+        let Sandbox { scheduler, processes, clock, .. } = sandbox;
+        scheduler.maybe_start_search(processes, clock, thread, is_between_calls);
     }
     sandbox.resume(thread, until, 0);
     wait_for_stop(sandbox, thread);
@@ -158,20 +150,11 @@ fn simulate_stop(
         ThreadStop::Syscall => {
             if let Some(after) = sandbox.scheduler[thread].exit_hook.take() {
                 if let Some(wait) = run_exit_hook(sandbox, thread, after) {
-                    sandbox.scheduler.block_thread(
-                        &sandbox.processes,
-                        &sandbox.clock,
-                        thread,
-                        wait,
-                    );
+                    sandbox.block(thread, wait);
                     return true;
                 }
-                sandbox.scheduler.maybe_start_search(
-                    &sandbox.processes,
-                    &sandbox.clock,
-                    thread,
-                    true,
-                );
+                let Sandbox { scheduler, processes, clock, .. } = sandbox;
+                scheduler.maybe_start_search(processes, clock, thread, true);
             }
         }
         ThreadStop::Clone { child, is_vfork } => {
@@ -282,11 +265,8 @@ fn run_exit_hook(
     let wait = after(sandbox, thread, exit.result());
     if wait.is_none() {
         sandbox.scheduler[thread].clear_deadline();
-        sandbox.scheduler.trace_result(
-            &sandbox.processes,
-            thread,
-            sandbox.scheduler[thread].exit_result,
-        );
+        let result = sandbox.scheduler[thread].exit_result;
+        sandbox.scheduler.trace_result(&sandbox.processes, thread, result);
     }
     wait
 }

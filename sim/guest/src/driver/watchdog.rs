@@ -85,14 +85,9 @@ fn detect_spin_loop(sandbox: &mut Sandbox, thread: ThreadId, longest: usize) -> 
     if let Some(burst) = sandbox.computation.meter.burst(thread) {
         burst.address = tracee::registers(sandbox.scheduler[thread].tid).ok().map(|at| at.pc());
     }
-    match sandbox.scheduler.park_if_spinning(
-        &sandbox.processes,
-        &mut sandbox.clock,
-        &mut sandbox.random,
-        thread,
-        longest,
-        &mut sandbox.watchdog.step_time,
-    ) {
+    let Sandbox { scheduler, processes, clock, random, watchdog, .. } = sandbox;
+    let step_time = &mut watchdog.step_time;
+    match scheduler.park_if_spinning(processes, clock, random, thread, longest, step_time) {
         Ok(true) => {}
         Ok(false) => sandbox.resume_transparently(thread),
         Err(stop) => return Some(stop),

@@ -138,7 +138,7 @@ pub(super) fn block_in_write(
         files: vec![(file, events)],
         ..ThreadWait::default()
     };
-    sandbox.scheduler.block_thread(&sandbox.processes, &sandbox.clock, thread, wait);
+    sandbox.block(thread, wait);
     None
 }
 
