@@ -44,11 +44,7 @@ impl GuestMemory {
         if address == 0 {
             return Ok(None);
         }
-        let [seconds, ns] = self.read_words(address)?;
-        if (seconds as i64) < 0 || ns >= S {
-            return Err(fail(libc::EINVAL));
-        }
-        Ok(Some(seconds.saturating_mul(S).saturating_add(ns)))
+        time_ns(self.read_words(address)?, 1).map(Some)
     }
 
     /// Reads an optional signal mask, whose size must be that of the kernel's `sigset_t`.
@@ -70,4 +66,13 @@ impl GuestMemory {
         let bytes: Vec<u8> = words.iter().flat_map(|word| word.to_le_bytes()).collect();
         self.write(address, &bytes)
     }
+}
+
+/// Converts seconds and a fraction in units of `unit_ns` to nanoseconds. Fails with EINVAL if the
+/// time is negative or not normalized.
+pub(super) fn time_ns([seconds, rest]: [u64; 2], unit_ns: u64) -> Result<u64, SyscallResult> {
+    if (seconds as i64) < 0 || rest >= S / unit_ns {
+        return Err(fail(libc::EINVAL));
+    }
+    Ok(seconds.saturating_mul(S).saturating_add(rest * unit_ns))
 }

@@ -7,10 +7,10 @@ use rustix::fs::{FileType, Stat};
 use rustix::net::sockopt::socket_acceptconn;
 
 use super::buffers::SyscallBuffers;
+use super::memory::time_ns;
 use super::time::block_unless_expired;
 use super::wait::{self, is_nonblocking, timeout_ns};
 use super::{address, datagram, docker_socket};
-use crate::clock::S;
 use crate::poller::is_ready;
 use crate::proc;
 use crate::processes::ThreadId;
@@ -257,9 +257,7 @@ pub(super) fn check_receive(
 pub(super) fn recvmmsg(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> SyscallResult {
     let [file, place, count, flags, timeout, _] = call.args;
     let (tid, call) = (sandbox.scheduler[thread].tid, *call);
-    let [seconds, ns] = tracee::read_words(tid, timeout);
-    let is_invalid = (seconds as i64) < 0
-        || ns >= S
+    let is_invalid = time_ns(tracee::read_words(tid, timeout), 1).is_err()
         || timeout != 0 && tracee::read_u32(tid, timeout).is_none()
         || tracee::read_u32(tid, place).is_none();
     if is_invalid || count == 0 {

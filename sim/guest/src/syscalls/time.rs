@@ -23,15 +23,6 @@ pub(super) fn block_unless_expired(
     if wait.until_ns.is_some_and(is_late) { late } else { SyscallResult::Block(wait) }
 }
 
-/// Converts seconds and a fraction in units of `unit_ns` to nanoseconds. Negative times become 0.
-pub(super) fn ns([seconds, rest]: [u64; 2], unit_ns: u64) -> u64 {
-    if (seconds as i64) < 0 {
-        0
-    } else {
-        seconds.saturating_mul(S).saturating_add(rest.saturating_mul(unit_ns))
-    }
-}
-
 /// Converts a poll(2) timeout to nanoseconds. A negative timeout is infinite and yields `None`.
 pub(super) fn from_ms(time: u64) -> Option<u64> {
     let ms = u64::try_from(time as i32).ok()?;

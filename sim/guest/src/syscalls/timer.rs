@@ -1,7 +1,7 @@
 //! Syscalls for interval timers, POSIX timers and timerfd.
 
-use super::memory::GuestMemory;
-use super::time::{ns, timer_clock, write_optional};
+use super::memory::{GuestMemory, time_ns};
+use super::time::{timer_clock, write_optional};
 use crate::clock::cpu_time::CpuScope;
 use crate::clock::{Clock, GuestClock, S};
 use crate::processes::ThreadId;
@@ -28,11 +28,8 @@ impl Setting {
     /// Reads a setting whose fractions are in units of `unit_ns`.
     fn read(memory: GuestMemory, address: u64, unit_ns: u64) -> Result<Self, SyscallResult> {
         let [interval_s, interval_rest, value_s, value_rest] = memory.read_words(address)?;
-        if ((interval_s | value_s) as i64) < 0 || interval_rest.max(value_rest) >= S / unit_ns {
-            return Err(fail(libc::EINVAL));
-        }
-        let interval_ns = ns([interval_s, interval_rest], unit_ns);
-        Ok(Self { interval_ns, value_ns: ns([value_s, value_rest], unit_ns) })
+        let interval_ns = time_ns([interval_s, interval_rest], unit_ns)?;
+        Ok(Self { interval_ns, value_ns: time_ns([value_s, value_rest], unit_ns)? })
     }
 
     fn words(self, unit_ns: u64) -> [u64; 4] {

@@ -8,8 +8,9 @@ use rustix::net::sockopt::{Timeout, socket_timeout};
 
 use super::fast_path::{self, count_unnecessary_stop};
 use super::memory::GuestMemory;
-use super::time::{from_ms, ns};
+use super::time::from_ms;
 use super::{cost, files, net};
+use crate::clock::S;
 use crate::poller::{has_events, is_ready};
 use crate::processes::ThreadId;
 use crate::sandbox::{HandlerResult, Sandbox, SyscallResult, fail};
@@ -270,7 +271,10 @@ pub(super) fn select(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) ->
         0 => None,
         _ => match memory.read_words(time)? {
             words if words.iter().any(|word| (*word as i64) < 0) => return Err(fail(libc::EINVAL)),
-            words => Some(ns(words, 1_000)),
+            // Unlike other syscalls, `select` accepts a time that is not normalized.
+            [seconds, us] => {
+                Some(seconds.saturating_mul(S).saturating_add(us.saturating_mul(1_000)))
+            }
         },
     };
     let [mask, mask_size] =
