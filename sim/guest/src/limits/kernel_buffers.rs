@@ -18,7 +18,9 @@ pub(super) const BUFFERS_PER_CHECK: usize = 64;
 /// that hold data. `FIONREAD` does not bound their memory: it reports only the first datagram, and
 /// one byte can occupy a page.
 const UNCHECKED_MAX_BYTES: u64 = 2 << 30;
-const PIPE_BYTES: u64 = 1 << 20;
+/// The capacity of a guest's pipes. It is large so that writes rarely block in the kernel, which the
+/// simulator is slow to detect.
+pub(crate) const PIPE_BYTES: u64 = 1 << 20;
 const SOCKET_BYTES: u64 = 256 << 10;
 /// The approximate kernel memory of an empty buffer, as a fraction of its capacity.
 const OVERHEAD_DIVISOR: u64 = 128;

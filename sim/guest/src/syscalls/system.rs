@@ -2,14 +2,11 @@
 
 use super::memory::GuestMemory;
 use crate::clock::S;
+use crate::limits::kernel_buffers::PIPE_BYTES;
 use crate::machine::{kernel, sysfs};
 use crate::processes::ThreadId;
 use crate::sandbox::{HandlerResult, Sandbox, SyscallResult, fail};
 use crate::tracee::{self, Syscall};
-
-/// Pipe capacity in bytes. It is large so that writes rarely block in the kernel, which the
-/// simulator is slow to detect.
-const PIPE_CAPACITY: usize = 1 << 20;
 
 pub(super) fn getrandom(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> HandlerResult {
     /// Maximum number of bytes that one `getrandom` returns, as on Linux.
@@ -163,7 +160,7 @@ pub(super) fn pipe(_: &mut Sandbox, _: ThreadId, call: &Syscall) -> SyscallResul
         if result == 0 {
             let end = tracee::read_u32(sandbox.scheduler[thread].tid, ends)?;
             let end = sandbox.dup_guest_fd(thread, end as i32)?;
-            let _ = rustix::pipe::fcntl_setpipe_size(end, PIPE_CAPACITY); // a smaller pipe is slower but still correct
+            let _ = rustix::pipe::fcntl_setpipe_size(end, PIPE_BYTES as usize); // a smaller pipe is slower but still correct
         }
         None
     }))
