@@ -45,7 +45,7 @@
 //! | `volume` | power loss on shared volumes |
 //! | `damage` | wiping, corrupting and truncating the files of a stopped guest |
 //! | `events` | the syscalls and log lines at which failpoints fire |
-//! | `snapshot` | saving and restoring that layer across runs |
+//! | `snapshot` | saving and restoring the writable layer across runs |
 //! | `safe_open` | symlink-safe access to guest files |
 //! | `handle`, `shell`, `console` | commands, signals and shells in a sandbox, like `docker exec` |
 //!

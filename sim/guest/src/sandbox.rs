@@ -2,7 +2,7 @@
 //!
 //! | file | contents |
 //! |---|---|
-//! | here | resuming threads |
+//! | here | blocking and resuming threads |
 //! | `lifecycle` | clone, exec, exit and kill |
 //! | `oom` | killing processes that exceed the memory limit |
 //! | `startup` | the time that a program needs to load its code |

@@ -1,7 +1,7 @@
 //! The syscall table, the seccomp filters built from it, and the syscall handlers.
 //!
 //! A syscall that would block is not executed. Its wake-up condition is recorded, and when that is
-//! met its handler runs again from the start.
+//! met its handler runs again from the start. The driver handles syscalls that sleep in the kernel anyway.
 //!
 //! | file | contents |
 //! |---|---|
@@ -17,6 +17,7 @@
 //! | `net` | socket syscalls |
 //! | `datagram` | sends and receives on UDP sockets |
 //! | `write_errors` | the errors of writes to sockets |
+//! | `docker_socket` | connections to a mounted Docker socket |
 //! | `address` | `sockaddr` encoding |
 //! | `memory` | arguments in guest memory |
 //! | `buffers` | buffer arguments of reads and writes |
