@@ -31,9 +31,8 @@ pub(super) fn check_stop(sandbox: &mut Sandbox, thread: ThreadId, stop: ThreadSt
     if stop == ThreadStop::Syscall {
         pty::observe_syscall_stop(sandbox, thread);
     }
-    if matches!(stop, ThreadStop::Syscall | ThreadStop::Signal(_))
-        && sandbox.limits.is_near_memory_limit()
-    {
+    // The watchdog rarely samples a thread that makes many transparent stops.
+    if matches!(stop, ThreadStop::Syscall | ThreadStop::Signal(_)) {
         sandbox.sample_memory(Some(thread));
         if sandbox.scheduler[thread].status() == ThreadStatus::Dead {
             return true;
