@@ -85,7 +85,10 @@ pub(crate) fn assert_logged(lines: &[String], text: &str) {
 
 /// Compiles a C file in `tests/it` and returns the program's path.
 pub(crate) fn compile(source: &str, name: &str) -> String {
-    let program = Path::new(env!("CARGO_TARGET_TMPDIR")).join(name);
+    // The tests of all crates share the parent directory.
+    let directory = Path::new(env!("CARGO_TARGET_TMPDIR")).join("guest-programs");
+    std::fs::create_dir_all(&directory).unwrap();
+    let program = directory.join(name);
     let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/it").join(source);
     // Another test may be compiling or running the same program. Guests must not see it replaced.
     let lock = std::fs::File::create(program.with_extension("lock")).unwrap();

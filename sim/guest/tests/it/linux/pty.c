@@ -12,6 +12,7 @@ static int start_session(int *master) {
 int main(void) {
     int master, slave, epoll = epoll_create1(0);
     char text[64];
+    signal(SIGINT, SIG_DFL), signal(SIGHUP, SIG_DFL); // a background job inherits ignored signals
     struct epoll_event event = {EPOLLIN};
     CHECK(!openpty(&master, &slave, NULL, NULL, NULL) && !epoll_ctl(epoll, EPOLL_CTL_ADD, master, &event));
     // The number of reads is part of the trace, so it must not depend on the kernel's timing.
