@@ -89,7 +89,7 @@ pub(crate) struct GuestClock {
 
 #[derive(Clone, Copy, Default)]
 struct ReadCounts {
-    /// The clock reads since the thread last blocked.
+    /// The clock reads since the thread last blocked or looked up a path.
     reads: u64,
     /// The clock reads and yields since its last other intercepted syscall.
     polls: u64,
@@ -156,17 +156,17 @@ impl GuestClock {
     pub(crate) fn on_exec(&mut self, thread: ThreadId, process: ProcessId) {
         self.budget_indices[process] = self.budgets.len();
         self.budgets.push(StepBudget::default());
-        self.on_block(thread);
+        self.reset_reads(thread);
     }
 
-    pub(crate) fn on_block(&mut self, thread: ThreadId) {
+    pub(crate) fn reset_reads(&mut self, thread: ThreadId) {
         *entry(&mut self.read_counts, thread) = ReadCounts::default();
     }
 
     /// Records that a thread has loaded code. A runtime may have used up the large steps before it
     /// loads its script.
     pub(crate) fn on_code_load(&mut self, thread: ThreadId, process: ProcessId) {
-        self.on_block(thread); // the thread waits for this work, although later
+        self.reset_reads(thread); // the thread waits for this work, although later
         self.budgets[self.budget_indices[process]].restore_once(self.now_ns);
     }
 

@@ -104,7 +104,7 @@ fn run_batch(sandbox: &mut Sandbox, cx: &mut Context<'_>) -> BatchResult {
         sandbox.output.set_writer(&sandbox.processes, sandbox.scheduler[thread].process);
         step::step(sandbox, thread);
         if sandbox.scheduler[thread].status() == ThreadStatus::Blocked {
-            sandbox.clock.on_block(thread);
+            sandbox.clock.reset_reads(thread);
         }
         if !matches!(
             sandbox.scheduler[thread].status(),

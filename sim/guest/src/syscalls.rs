@@ -102,6 +102,10 @@ pub(crate) fn dispatch(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) 
     if !row.has(Property::Idle) {
         sandbox.clock.end_busy_wait();
     }
+    // A runtime reads the clock often while it searches for code, but a calibration loop opens no files.
+    if row.file().is_some_and(|file| file.path_index().is_some()) {
+        sandbox.clock.reset_reads(thread);
+    }
     if row.has(Property::Polls) {
         sandbox.computation.meter.end_burst(thread);
     }
