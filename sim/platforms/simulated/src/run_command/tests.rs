@@ -260,7 +260,8 @@ time.sleep(2)
 library = ctypes.CDLL('/usr/lib/libvoidstar.so')
 text = b'[%d]' % library.fuzz_get_random()
 library.fuzz_json_data(text, len(text))
-for fd in os.open(os.environ['SQUALL_HISTORY'], os.O_CREAT | os.O_RDWR), os.open('/tmp/file', os.O_CREAT | os.O_RDWR):
+for path in os.environ['SQUALL_HISTORY'], '/tmp/file':
+    fd = os.open(path, os.O_CREAT | os.O_RDWR)
     os.ftruncate(fd, 0)
     os.write(fd, b'[]\\n')";
             let command = container.run(1, &["python3", "-S", "-c", script]);
