@@ -31,6 +31,8 @@ DOCKER_ERRORS = [125, 126, 127]
 class Outcome(StrEnum):
     PASSED = "passed"
     FAILED = "failed"
+    # The test did not end, and Squall reported the cause as unsupported behaviour.
+    UNSUPPORTED = "did not end (unsupported)"
     HUNG = "hung"
     ABORTED = "aborted"
 
@@ -125,7 +127,9 @@ def in_guest(suite: Suite, timeout_s: int, tests: list[str]) -> Execution:
         report.pop("fingerprint", None)
         return Execution(f"{done.stderr}{json.dumps(report)}\nexit status {done.returncode}\n", Outcome.ABORTED)
     [exits] = [check for check in report["invariants"] if check["property"]["kind"] == "command"]
-    interruption = Outcome.HUNG if exits["passed"] is None else Outcome.FAILED
+    interruption = Outcome.FAILED
+    if exits["passed"] is None:
+        interruption = Outcome.UNSUPPORTED if report.get("unsupported") else Outcome.HUNG
     return Execution(f"{done.stderr}{exits['detail']}\n", interruption, report["trace_hash"])
 
 

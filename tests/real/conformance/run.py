@@ -57,7 +57,7 @@ def main() -> int:
         if result.outcome == Outcome.PASSED:
             if test in known:
                 problems.append(f"{test}: passed; remove it from differences.toml")
-        elif result.outcome != Outcome.FAILED or test not in known:
+        elif result.outcome not in (Outcome.FAILED, Outcome.UNSUPPORTED) or test not in known:
             problems.append(f"{test}: {result.outcome}; see {directory}/guest/{test}.log")
     if len(selected) == len(tests) and percent < suite.target_percent:
         problems.append(f"the target is {suite.target_percent} %")
