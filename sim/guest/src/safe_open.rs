@@ -174,6 +174,11 @@ impl GuestRoot {
             return Err(errno);
         };
         let directory = self.create_dirs(parent, links_left)?;
+        // `resolve` does not follow a symlink in `parent` that exists only in the lower layer.
+        let own_flags = flags | OFlags::NOFOLLOW | OFlags::CLOEXEC;
+        if let Ok(existing) = rustix::fs::openat(&directory, name, own_flags, Mode::empty()) {
+            return Ok(existing);
+        }
         let is_removed = is_whiteout(&directory, name);
         let below = if is_removed { None } else { self.open_in_lower(&directory, name) };
         // A symlink or its target may exist only in the lower layer so far.
@@ -190,7 +195,7 @@ impl GuestRoot {
             rustix::fs::unlinkat(&directory, name, AtFlags::empty())?;
         }
         rustix::fs::mkdirat(&directory, name, Mode::from_raw_mode(0o755))?;
-        let made = rustix::fs::openat(&directory, name, flags | OFlags::CLOEXEC, Mode::empty())?;
+        let made = rustix::fs::openat(&directory, name, own_flags, Mode::empty())?;
         if let Some(below) = below {
             copy_dir_ownership(&directory, name, &below)?;
         }
@@ -288,6 +293,10 @@ mod tests {
         let inside = GuestRoot::new(&layer).unwrap().with_lower([("/".into(), below)].into());
         inside.write(Path::new("/var/run/app.pid"), b"1", 0o644).unwrap();
         assert_eq!(fs::read_to_string(layer.join("run/app.pid")).unwrap(), "1");
+        for name in ["token", "namespace"] {
+            inside.write(&Path::new("/var/run/secrets").join(name), b"", 0o644).unwrap();
+            assert!(layer.join("run/secrets").join(name).is_file());
+        }
         let private = inside.ensure_dir("/var/private").unwrap();
         assert_eq!(fs::metadata(private).unwrap().permissions().mode() & 0o7777, 0o1700);
         // A whiteout hides the lower layer's symlink, so a directory can take its name.
