@@ -1,9 +1,9 @@
 //! Applies `system.computation` to the guests of a run, and describes the long computations that it
-//! does not declare.
+//! does not declare and the declarations that match no log line.
 //!
 //! The descriptions depend on real CPU time, so they bypass the trace and the journal.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -16,10 +16,12 @@ use squall_scenario::ScenarioPlan;
 use squall_scenario::file::DeclaredComputation;
 use squall_scenario::units::text::duration;
 
-/// Clones share the reported computations.
+/// Clones share the matches and the reported computations.
 #[derive(Clone, Default)]
 pub(crate) struct Computations {
     declared: BTreeMap<String, Vec<DeclaredComputation>>,
+    /// The `after` texts that have matched a log line, for each service whose guests have logged.
+    matched: Arc<Mutex<BTreeMap<String, BTreeSet<String>>>>,
     /// The longest computation of each service, and the virtual time at which it was reported.
     longest: Arc<Mutex<BTreeMap<String, (LongComputation, Duration)>>>,
 }
@@ -28,14 +30,12 @@ impl Computations {
     pub(crate) fn new(plan: &ScenarioPlan) -> Self {
         let declared = plan.scenario.system.computation.iter();
         let declared = declared.map(|(service, all)| (service.clone(), all.value.clone()));
-        Self { declared: declared.collect(), longest: Arc::default() }
+        Self { declared: declared.collect(), ..Self::default() }
     }
 
     /// Returns the options for a guest of a service.
     pub(crate) fn options(&self, service: &str, control: &Control) -> ComputationOptions {
-        let declared = self.declared.get(service).cloned();
-        let declared = declared
-            .map(|all| Arc::new(move |line: &str| declared_time(&all, line)) as DeclaredTime);
+        let declared = self.declared_time(service);
         let (service, control, longest) =
             (service.to_owned(), control.clone(), self.longest.clone());
         let report = Arc::new(move |new: LongComputation| {
@@ -50,54 +50,96 @@ impl Computations {
 
     /// Returns the notes for the verdict line.
     pub(crate) fn notes(&self, plan: &ScenarioPlan) -> Vec<String> {
-        let mut notes = Vec::new();
+        let mut notes = self.unmatched_notes();
         for (service, (mut computation, at)) in std::mem::take(&mut *self.longest.lock()) {
             // A pattern may keep only a part of a secret, which could not be masked afterwards.
             if let ComputationKind::AfterLine { line, .. } = &mut computation.kind {
                 *line = plan.secrets.masked(line);
             }
-            notes.push(describe(&service, &computation, at));
+            notes.push(self.describe(&service, &computation, at));
         }
         notes
     }
-}
 
-/// Returns the time of the first declaration that matches a line.
-fn declared_time(all: &[DeclaredComputation], line: &str) -> Duration {
-    let plain = plain_text(line);
-    let matches = |pattern: &str| line_matches(pattern, line) || line_matches(pattern, &plain);
-    all.iter().find(|one| matches(&one.after)).map_or(Duration::ZERO, |one| one.takes.0)
-}
+    /// Returns a function that records the declarations that match a line, and returns the time of
+    /// the first.
+    fn declared_time(&self, service: &str) -> Option<DeclaredTime> {
+        let all = self.declared.get(service)?.clone();
+        let (service, matched) = (service.to_owned(), self.matched.clone());
+        Some(Arc::new(move |line: &str| {
+            let plain = plain_text(line);
+            let mut matched = matched.lock();
+            let texts = matched.entry(service.clone()).or_default();
+            let mut time = None;
+            for one in &all {
+                if line_matches(&one.after, line) || line_matches(&one.after, &plain) {
+                    texts.insert(one.after.clone());
+                    time = time.or(Some(one.takes.0));
+                }
+            }
+            time.unwrap_or(Duration::ZERO)
+        }))
+    }
 
-fn describe(service: &str, computation: &LongComputation, at: Duration) -> String {
-    let LongComputation { program, cpu_time, place, kind } = computation;
-    let place = place.clone().unwrap_or_else(|| format!("`{program}`"));
-    let (time, at_s) = (approximate(*cpu_time), at.as_secs_f64());
-    let declare = "log a line before it, and declare it in `system.computation`";
-    let mut when = format!("at {at_s:.3} s");
-    let advice = match kind {
-        ComputationKind::Endless => return format!("{service} was looping in {place} {when}"),
-        ComputationKind::AfterLine { line, time } => {
-            let pattern = shape(plain_text(line).trim());
-            when = format!("after the log line `{pattern}`");
-            let (after, takes) = (serde_json::Value::from(pattern), approximate(*time));
-            format!(
-                "add `computation: {{{service}: [{{after: {after}, takes: {takes}}}]}}` under `system`"
-            )
+    fn unmatched_notes(&self) -> Vec<String> {
+        let matched = self.matched.lock();
+        let mut notes = Vec::new();
+        for (service, all) in &self.declared {
+            for DeclaredComputation { after, .. } in all {
+                match matched.get(service) {
+                    Some(texts) if texts.contains(after) => {}
+                    Some(_) => notes.push(format!(
+                        "no log line of {service} contains `{after}`, so its declared computation never ran \
+                         (`after` is plain text in which `*` matches any characters)"
+                    )),
+                    None => notes.push(format!(
+                        "no unmodified program of {service} wrote a log line, so the computation \
+                         declared after `{after}` never ran"
+                    )),
+                }
+            }
         }
-        ComputationKind::Startup(charged) => {
-            let total = approximate(*cpu_time + *charged);
-            format!("add `startup: {{{service}: {total}}}` under `system`, or {declare}")
-        }
-        ComputationKind::Request => format!(
-            "if every request costs that much, set `cpu_per_request: {time}` in `system.use.{service}.run`; \
-             otherwise {declare}"
-        ),
-        ComputationKind::Other => declare.to_owned(),
-    };
-    format!(
-        "{service} computed for about {time} {when} (in {place}), but took no virtual time for it; {advice}"
-    )
+        notes
+    }
+
+    fn describe(&self, service: &str, computation: &LongComputation, at: Duration) -> String {
+        let LongComputation { program, cpu_time, place, kind } = computation;
+        let place = place.clone().unwrap_or_else(|| format!("`{program}`"));
+        let (time, at_s) = (approximate(*cpu_time), at.as_secs_f64());
+        let declare = "log a line before it, and declare it in `system.computation`";
+        let mut when = format!("at {at_s:.3} s");
+        let advice = match kind {
+            ComputationKind::Endless => return format!("{service} was looping in {place} {when}"),
+            ComputationKind::AfterLine { line, time } => {
+                let pattern = shape(plain_text(line).trim());
+                when = format!("after the log line `{pattern}`");
+                let (after, takes) = (serde_json::Value::from(pattern), approximate(*time));
+                let entry = format!("{{after: {after}, takes: {takes}}}");
+                if self.declared.contains_key(service) {
+                    format!(
+                        "add `{entry}` to `system.computation.{service}`, or correct an entry there"
+                    )
+                } else if self.declared.is_empty() {
+                    format!("add `computation: {{{service}: [{entry}]}}` under `system`")
+                } else {
+                    format!("add `{service}: [{entry}]` to `system.computation`")
+                }
+            }
+            ComputationKind::Startup(charged) => {
+                let total = approximate(*cpu_time + *charged);
+                format!("add `startup: {{{service}: {total}}}` under `system`, or {declare}")
+            }
+            ComputationKind::Request => format!(
+                "if every request costs that much, set `cpu_per_request: {time}` in `system.use.{service}.run`; \
+                 otherwise {declare}"
+            ),
+            ComputationKind::Other => declare.to_owned(),
+        };
+        format!(
+            "{service} computed for about {time} on this machine {when} (in {place}), \
+             but took no virtual time for it; {advice}"
+        )
+    }
 }
 
 /// Formats a time with two significant digits.
@@ -123,13 +165,42 @@ mod tests {
             kind: ComputationKind::AfterLine { line: line.to_owned(), time },
         };
         assert_eq!(
-            describe("worker", &computation, Duration::ZERO),
-            "worker computed for about 3s after the log line `job * starts` (in `hash` of node), \
-             but took no virtual time for it; \
+            Computations::default().describe("worker", &computation, Duration::ZERO),
+            "worker computed for about 3s on this machine after the log line `job * starts` \
+             (in `hash` of node), but took no virtual time for it; \
              add `computation: {worker: [{after: \"job * starts\", takes: 3s}]}` under `system`"
         );
-        let all = [DeclaredComputation { after: "job * starts".to_owned(), takes: Time(time) }];
-        assert_eq!(declared_time(&all, line), time);
-        assert_eq!(declared_time(&all, "job 17 ends"), Duration::ZERO);
+        let computations = worker_with(&["job * starts"], time);
+        let declared_time = computations.declared_time("worker").unwrap();
+        assert_eq!(declared_time(line), time);
+        assert_eq!(declared_time("job 17 ends"), Duration::ZERO);
+
+        let note = computations.describe("worker", &computation, Duration::ZERO);
+        assert!(
+            note.ends_with("to `system.computation.worker`, or correct an entry there"),
+            "{note}"
+        );
+        let note = computations.describe("api", &computation, Duration::ZERO);
+        assert!(note.ends_with("takes: 3s}]` to `system.computation`"), "{note}");
+    }
+
+    #[test]
+    fn declaration_that_matches_no_line_has_a_note() {
+        let time = Duration::from_secs(3);
+        let computations = worker_with(&["job", "job * starts", "job [0-9]+ starts"], time);
+        assert_eq!(computations.unmatched_notes().len(), 3);
+        let declared_time = computations.declared_time("worker").unwrap();
+        assert_eq!(declared_time("job 17 starts"), time);
+        let expected = "no log line of worker contains `job [0-9]+ starts`, so its declared \
+            computation never ran (`after` is plain text in which `*` matches any characters)";
+        assert_eq!(computations.unmatched_notes(), [expected]);
+    }
+
+    fn worker_with(texts: &[&str], time: Duration) -> Computations {
+        let all = texts
+            .iter()
+            .map(|&text| DeclaredComputation { after: text.to_owned(), takes: Time(time) });
+        let declared = BTreeMap::from([("worker".to_owned(), Vec::from_iter(all))]);
+        Computations { declared, ..Computations::default() }
     }
 }

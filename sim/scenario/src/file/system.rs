@@ -115,8 +115,8 @@ pub(super) struct SystemOptions {
     /// unmodified program, and 0s for any other.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     startup: BTreeMap<String, Located<Time>>,
-    /// Long computations of an unmodified program, which otherwise take no virtual time: `{SERVICE:
-    /// [{after: job starts, takes: 3s}]}`. Simulation only. Default: none.
+    /// Long computations of an unmodified program, which otherwise take no virtual time, as a list
+    /// for each service: `worker: [{after: TEXT, takes: 3s}]`. Simulation only. Default: none.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     computation: BTreeMap<String, Located<Vec<DeclaredComputation>>>,
     /// Maximum time for the whole system to start. Default: 120s.
