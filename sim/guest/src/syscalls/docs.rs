@@ -15,6 +15,14 @@ const INTRODUCTION: &str = "\
 
 This page lists every Linux syscall of x86-64 and arm64, and how Squall handles it for a [guest](guests.md).
 
+- **Supported:** works as in Docker.
+- **Partially supported:** works, with the stated limitation.
+- **Unsupported:** works in Docker, but fails in a guest. The report names the call, and the run may be inconclusive.
+- **Absent:** fails as on an older kernel. Programs normally fall back to another syscall.
+- **Denied:** fails, as it does in Docker by default.
+
+The tables also state how each syscall is handled:
+
 - An **intercepted** syscall is a scheduling point. It takes virtual time, appears in the trace, and may be emulated.
 - An **observed** syscall is inspected and then runs on the kernel, unless it is unsupported or denied. It takes no virtual time and does not affect the schedule.
 - A **native** syscall runs on the kernel, and takes no virtual time.
@@ -100,8 +108,9 @@ An intercepted syscall takes {stop_us} µs unless another time is given. [File d
 ## Unsupported
 
 These work in Docker, but fail with `ENOSYS` in a guest. A run that uses one has a note that names the program and the syscall.
-Many programs fall back to another syscall, so the verdict changes only if the container fails between its service's first call and the next fault.
-The run is then inconclusive. The container has failed if it exits unsuccessfully, one of its processes crashes, or its liveness probe fails.
+Many programs fall back to another syscall, so the call alone does not change the verdict.
+If the container fails after the call and before the next fault, the run is inconclusive. Only the service's first call counts.
+The container has failed if it exits unsuccessfully, one of its processes crashes, or its liveness probe fails.
 In a run with a failed check, it has also failed if:
 
 - it does not become ready, or the system does not start and the cause may be a container that is connected to it;
@@ -112,6 +121,7 @@ In a run with a failed check, it has also failed if:
 ## Absent
 
 These fail as on an older kernel, as does any number that is not on this page.
+Some work in Docker on a recent kernel. Programs normally fall back to an older syscall.
 
 {absent}
 ## Denied
