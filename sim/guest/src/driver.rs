@@ -131,9 +131,10 @@ fn run_batch(sandbox: &mut Sandbox, cx: &mut Context<'_>) -> BatchResult {
     if has_output {
         sandbox.output.log().forward();
     }
-    sandbox.report_computation();
     let may_have_drained = has_relayed || has_output || sandbox.output.has_commands();
     sandbox.output.forward_command_output(&sandbox.processes, sandbox.exit.is_some());
+    sandbox.report_computation();
+    sandbox.output.remove_finished_commands();
     let runs = sandbox.scheduler.runs();
     sleep::retry_syscalls(sandbox); // a full pipe may have been drained
     if may_have_drained || sandbox.scheduler.runs() != runs {

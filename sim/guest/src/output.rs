@@ -48,6 +48,17 @@ impl Outputs {
         &mut self.log
     }
 
+    /// Returns the pipes whose lines are logged for a process: the container's, and for a workload
+    /// or an `exec` step also its stdout and stderr.
+    pub(crate) fn logged_pipes(
+        &mut self,
+        command_id: u32,
+    ) -> impl Iterator<Item = &mut GuestOutput> {
+        let commands = self.commands.iter_mut();
+        let own = commands.filter(move |command| command_id != 0 && command.id == command_id);
+        std::iter::once(&mut self.log).chain(own.flat_map(|command| &mut command.outputs).take(2))
+    }
+
     /// Records that a thread of `process` is about to run. Message files must have been read.
     pub(crate) fn set_writer(&mut self, processes: &Processes, process: ProcessId) {
         if std::mem::replace(&mut self.writer, process) == process {

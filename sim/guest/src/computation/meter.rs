@@ -20,8 +20,8 @@ pub(crate) struct CpuSample {
     pub(crate) user_time: Duration,
     /// The guest's monotonic time.
     pub(crate) now_ns: u64,
-    /// The number of bytes written to the log.
-    pub(crate) log_bytes: u64,
+    /// The number of bytes written to each of the process's logged pipes.
+    pub(crate) log_bytes: [u64; 3],
     pub(crate) fast_polls_left: u64,
 }
 
@@ -42,7 +42,7 @@ pub(crate) struct CpuBurst {
 #[derive(Clone, Copy)]
 pub(crate) struct BurstSegment {
     pub(crate) began_ns: u64,
-    pub(crate) log_bytes: u64,
+    pub(crate) log_bytes: [u64; 3],
     pub(crate) cpu_time: Duration,
 }
 

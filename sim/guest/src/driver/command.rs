@@ -44,7 +44,7 @@ fn start_command(sandbox: &mut Sandbox, container: &Config, (command, sender): C
             if config.container.pids_limit.is_some() {
                 sandbox.charge_runtime_setup(process);
             }
-            sandbox.output.add_command(process, outputs, sender);
+            sandbox.output.add_command(command.id, process, outputs, sender);
         }
         Err(error) => drop(sender.send(Err(error))), // the caller may be gone
     }

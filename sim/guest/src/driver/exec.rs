@@ -68,6 +68,9 @@ pub(super) fn spawn_process(
     if sandbox.files.tracks_changes() {
         plan.add_filter(tracking_filter());
     }
+    if command_id != 0 && sandbox.computation.options.declared.is_some() {
+        plan.add_filter(crate::syscalls::log_filter());
+    }
     let pid = GuestHandle::current().cache.spawn(&plan, ProcessNamespaces::Join(init))?;
     let process = sandbox.add_process(pid, None);
     (sandbox.processes[process].user, sandbox.processes[process].command_id) = (user, command_id);

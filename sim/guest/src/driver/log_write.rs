@@ -1,4 +1,5 @@
-//! Observes the writes to the log of a guest for which computations are declared.
+//! Observes the writes to the log of a guest for which computations are declared. The output of
+//! workloads and `exec` steps is part of the log.
 //!
 //! An additional seccomp filter stops the writes, and those to the log stop again at their exit.
 //! These stops have no effect on the simulation unless a line matches a declaration.
@@ -15,7 +16,7 @@ pub(super) fn observe_entry(sandbox: &mut Sandbox, thread: ThreadId, call: &Sysc
     {
         let file = sandbox.dup_guest_fd(thread, call.int(0));
         sandbox.scheduler[thread].is_in_log_write =
-            file.is_some_and(|file| sandbox.output.log().is_same_pipe(&file));
+            file.is_some_and(|file| sandbox.is_logged_pipe(thread, &file));
     }
 }
 

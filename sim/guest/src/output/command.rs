@@ -12,8 +12,10 @@ use crate::spawn::SpawnError;
 
 /// A command that is running, or whose descendants still have its output pipes open.
 pub(super) struct RunningCommand {
+    pub(super) id: u32,
     process: ProcessId,
-    outputs: [GuestOutput; 2],
+    pub(super) outputs: [GuestOutput; 2],
+    is_open: bool,
     /// `None` once the exit status has been sent.
     exit_sender: Option<oneshot::Sender<Result<i32, SpawnError>>>,
 }
@@ -22,7 +24,7 @@ impl Outputs {
     /// Attributes further output of the command that `writer` descends from to that process.
     pub(super) fn set_command_writer(&mut self, processes: &Processes, writer: ProcessId) {
         for command in &mut self.commands {
-            if processes[command.process].command_id == processes[writer].command_id {
+            if command.id == processes[writer].command_id {
                 command.outputs.iter_mut().for_each(|output| output.set_writer(writer));
             }
         }
@@ -34,28 +36,38 @@ impl Outputs {
         processes: &Processes,
         is_container_exited: bool,
     ) {
-        self.commands.retain_mut(|command| {
-            let is_open = command.outputs.each_mut().map(GuestOutput::forward).contains(&true);
+        for command in &mut self.commands {
+            command.is_open = command.outputs.each_mut().map(GuestOutput::forward).contains(&true);
             let status = processes[command.process].exit_status();
             let sender = command.exit_sender.take_if(|_| status.is_some());
-            if sender.is_some() || !is_open {
+            if sender.is_some() || !command.is_open {
                 command.outputs.iter_mut().for_each(GuestOutput::end_line);
             }
             // A command that was killed along with the container has no exit status.
             if let Some((sender, status)) = sender.zip(status).filter(|_| !is_container_exited) {
                 let _ = sender.send(Ok(status)); // the caller may be gone
             }
-            is_open || command.exit_sender.is_some()
-        });
+        }
+    }
+
+    pub(crate) fn remove_finished_commands(&mut self) {
+        self.commands.retain(|command| command.is_open || command.exit_sender.is_some());
     }
 
     pub(crate) fn add_command(
         &mut self,
+        id: u32,
         process: ProcessId,
         outputs: [GuestOutput; 2],
         sender: oneshot::Sender<Result<i32, SpawnError>>,
     ) {
-        self.commands.push(RunningCommand { process, outputs, exit_sender: Some(sender) });
+        self.commands.push(RunningCommand {
+            id,
+            process,
+            outputs,
+            is_open: true,
+            exit_sender: Some(sender),
+        });
     }
 
     pub(crate) fn has_commands(&self) -> bool {
@@ -69,12 +81,11 @@ impl Outputs {
         cx: &mut Context<'_>,
     ) -> Vec<ProcessId> {
         let mut cancelled = Vec::new();
-        for RunningCommand { process, exit_sender, .. } in &mut self.commands {
+        for RunningCommand { id, process, exit_sender, .. } in &mut self.commands {
             if exit_sender.take_if(|sender| sender.poll_closed(cx).is_ready()).is_some() {
-                let id = processes[*process].command_id;
                 // The main process has id 0 too. Like Docker, kill only a check's first process.
-                let end = if id == 0 { *process + 1 } else { processes.ids().end };
-                cancelled.extend((*process..end).filter(|it| processes[*it].command_id == id));
+                let end = if *id == 0 { *process + 1 } else { processes.ids().end };
+                cancelled.extend((*process..end).filter(|it| processes[*it].command_id == *id));
             }
         }
         cancelled

@@ -160,11 +160,17 @@ impl GuestOutput {
     }
 
     /// Returns the start of the last line that a process wrote within the first `bytes` of the
-    /// stream, unless it was read more than `age_ns` ago.
-    pub(crate) fn line_before(&self, writer: ProcessId, bytes: u64, age_ns: u64) -> Option<String> {
+    /// stream, unless it was read more than `age_ns` ago. Also returns when it was read.
+    pub(crate) fn line_before(
+        &self,
+        writer: ProcessId,
+        bytes: u64,
+        age_ns: u64,
+    ) -> Option<(u64, String)> {
         let mut lines = self.recent_lines.iter();
         let line = lines.rfind(|line| line.writer == writer && line.end_bytes <= bytes)?;
-        (host_ns(libc::CLOCK_MONOTONIC) - line.read_ns <= age_ns).then(|| line.prefix.clone())
+        (host_ns(libc::CLOCK_MONOTONIC) - line.read_ns <= age_ns)
+            .then(|| (line.read_ns, line.prefix.clone()))
     }
 
     /// Returns the length of the stream, including the data that has not been read.

@@ -1,6 +1,7 @@
 //! Charges the computations that a platform declares, and reports those that took no virtual time.
 
 use std::collections::BTreeMap;
+use std::os::fd::OwnedFd;
 use std::time::Duration;
 
 use super::Sandbox;
@@ -39,11 +40,18 @@ impl SandboxComputation {
 }
 
 impl Sandbox {
+    pub(crate) fn is_logged_pipe(&mut self, thread: ThreadId, file: &OwnedFd) -> bool {
+        let command_id = self.process(thread).command_id;
+        self.output.logged_pipes(command_id).any(|pipe| pipe.is_same_pipe(file))
+    }
+
     /// Charges a thread for the log lines that it has just written. Returns true if it must wait.
     pub(crate) fn charge_log_lines(&mut self, thread: ThreadId) -> bool {
         let Some(declared) = &self.computation.options.declared else { return false };
         let mut time = Duration::ZERO;
-        self.output.log().forward_with(|line| time += declared(line));
+        for pipe in self.output.logged_pipes(self.process(thread).command_id) {
+            pipe.forward_with(|line| time += declared(line));
+        }
         if !time.is_zero() {
             *self.computation.debts.entry(thread).or_default() += time;
         }
@@ -63,18 +71,26 @@ impl Sandbox {
     /// Samples the real CPU time of a running thread.
     pub(crate) fn sample_computation(&mut self, thread: ThreadId) {
         let process = self.scheduler[thread].process;
-        if !self.startup.is_main(process) {
-            return;
+        let (is_main, command_id) =
+            (self.startup.is_main(process), self.processes[process].command_id);
+        if !is_main && command_id == 0 {
+            return; // a health check, probe, hook or shell
+        }
+        let mut log_bytes = [0; 3];
+        for (bytes, pipe) in log_bytes.iter_mut().zip(self.output.logged_pipes(command_id)) {
+            *bytes = pipe.written_bytes();
         }
         let (own, state) = (&self.processes[process], &mut self.computation);
         let sample = CpuSample {
             user_time: sys::process_user_time(own.pid),
             now_ns: self.clock.now_ns,
-            log_bytes: self.output.log().written_bytes(),
+            log_bytes,
             fast_polls_left: self.clock.fast_polls_left(),
         };
         let burst = state.meter.sample(thread, sample);
-        let (kind, prepaid) = if !state.has_used_network {
+        let (kind, prepaid) = if !is_main {
+            (ComputationKind::Other, self.startup.charged_to(process))
+        } else if !state.has_used_network {
             (ComputationKind::Startup(self.startup.charged()), self.startup.charged())
         } else if self.startup.has_accepted(process) && self.config.mounts.image.is_none() {
             (ComputationKind::Request, self.config.cpu_per_request)
@@ -105,7 +121,11 @@ impl Sandbox {
             return;
         };
         let age_ns = self.clock.now_ns - segment.began_ns + LINE_GAP_MAX_NS;
-        if let Some(line) = self.output.log().line_before(process, segment.log_bytes, age_ns) {
+        let pipes = self.output.logged_pipes(self.processes[process].command_id);
+        let lines = pipes
+            .zip(segment.log_bytes)
+            .filter_map(|(pipe, bytes)| pipe.line_before(process, bytes, age_ns));
+        if let Some((_, line)) = lines.max_by_key(|(read_ns, _)| *read_ns) {
             computation.kind = ComputationKind::AfterLine { line, time: segment.cpu_time };
         }
         (self.computation.options.report)(computation);

@@ -80,6 +80,8 @@ struct ProcessStartup {
     /// True unless the process descends from a health check or another command.
     is_main: bool,
     has_accepted: bool,
+    /// The time charged for the code of the current program.
+    charged_ns: u64,
     runtime: LanguageRuntime,
     /// The files that the process has read. True if a file contains classes.
     files: BTreeMap<FileId, bool>,
@@ -101,6 +103,10 @@ impl SandboxStartup {
 
     pub(super) fn charged(&self) -> Duration {
         Duration::from_nanos(self.charged_ns)
+    }
+
+    pub(super) fn charged_to(&self, process: ProcessId) -> Duration {
+        Duration::from_nanos(self.processes[process].charged_ns)
     }
 
     /// Returns how long one thread needs for this CPU time under the container's CPU limit.
@@ -256,6 +262,7 @@ impl Sandbox {
         }
         let cost_ns = self.startup.throttled_ns(COSTS_NS[work as usize].saturating_mul(count));
         *self.startup.debts_ns.entry(thread).or_default() += cost_ns;
+        self.startup.processes[process].charged_ns += cost_ns;
         if is_initial {
             self.startup.work[work as usize] += count;
             self.startup.charged_ns += cost_ns;
