@@ -39,7 +39,10 @@ pub enum ComputationKind {
         line: String,
         time: Duration,
     },
-    /// The guest had not used the network yet. Holds the startup time charged so far.
+    /// Its process's stdout or stderr is a pipe to another process, so declarations do not apply.
+    PipedOutput,
+    /// The guest had not used the network, and the process had not slept.
+    /// Holds the startup time charged so far.
     Startup(Duration),
     /// Its process had accepted a connection, and the guest supports `cpu_per_request`.
     Request,

@@ -120,6 +120,9 @@ impl Sandbox {
     }
 
     pub(crate) fn block(&mut self, thread: ThreadId, wait: ThreadWait) {
+        if wait.until_ns.is_some() && !wait.is_uninterruptible {
+            self.record_sleep(thread);
+        }
         self.scheduler.block_thread(&self.processes, &self.clock, thread, wait);
     }
 

@@ -1,8 +1,10 @@
 //! Charges the computations that a platform declares, and reports those that took no virtual time.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::os::fd::OwnedFd;
 use std::time::Duration;
+
+use rustix::fs::{FileType, fstat};
 
 use super::Sandbox;
 use crate::computation::meter::{BurstSegment, ComputationMeter, CpuSample};
@@ -27,6 +29,8 @@ pub(crate) struct SandboxComputation {
     debts: BTreeMap<ThreadId, Duration>,
     /// When the last declared computation of each process ends.
     declared_until_ns: BTreeMap<ProcessId, u64>,
+    /// The kernel's ids of the threads that have blocked with a timeout before any network use.
+    slept_tids: BTreeSet<i32>,
     /// The longest computation so far.
     longest: Duration,
     /// That computation, until its log line has been read.
@@ -68,6 +72,12 @@ impl Sandbox {
         Some(ThreadWait { until_ns: Some(until_ns), ..self.compute(thread, cpu_ns) })
     }
 
+    pub(super) fn record_sleep(&mut self, thread: ThreadId) {
+        if !self.computation.has_used_network {
+            self.computation.slept_tids.insert(self.scheduler[thread].tid);
+        }
+    }
+
     /// Samples the real CPU time of a running thread.
     pub(crate) fn sample_computation(&mut self, thread: ThreadId) {
         let process = self.scheduler[thread].process;
@@ -88,8 +98,13 @@ impl Sandbox {
             fast_polls_left: self.clock.fast_polls_left(),
         };
         let burst = state.meter.sample(thread, sample);
+        // The background threads of a runtime sleep during its startup too.
+        let has_slept =
+            [own.pid, self.scheduler[thread].tid].iter().any(|tid| state.slept_tids.contains(tid));
         let (kind, prepaid) = if !is_main {
             (ComputationKind::Other, self.startup.charged_to(process))
+        } else if !state.has_used_network && has_slept {
+            (ComputationKind::Other, self.startup.charged())
         } else if !state.has_used_network {
             (ComputationKind::Startup(self.startup.charged()), self.startup.charged())
         } else if self.startup.has_accepted(process) && self.config.mounts.image.is_none() {
@@ -110,9 +125,26 @@ impl Sandbox {
                 burst.address.take().and_then(|at| symbols::describe_address(own.pid, at));
         }
         let (program, place, cpu_time) = (own.program.clone(), burst.place.clone(), burst.cpu_time);
-        let computation = LongComputation { program, cpu_time, place, kind };
+        let segment = burst.longest_segment;
         state.longest = cpu_time;
-        state.unreported = Some((process, burst.longest_segment, computation));
+        let may_be_startup =
+            matches!(kind, ComputationKind::Startup(_)) && state.options.declared.is_none();
+        let kind = if !may_be_startup && self.has_piped_output(thread) {
+            ComputationKind::PipedOutput
+        } else {
+            kind
+        };
+        let computation = LongComputation { program, cpu_time, place, kind };
+        self.computation.unreported = Some((process, segment, computation));
+    }
+
+    fn has_piped_output(&mut self, thread: ThreadId) -> bool {
+        [libc::STDOUT_FILENO, libc::STDERR_FILENO].into_iter().any(|fd| {
+            self.dup_guest_fd(thread, fd).is_some_and(|file| {
+                fstat(&file).is_ok_and(|stat| FileType::from_raw_mode(stat.st_mode).is_fifo())
+                    && !self.is_logged_pipe(thread, &file)
+            })
+        })
     }
 
     /// Reports the longest computation, if it has changed. The log must have been forwarded.

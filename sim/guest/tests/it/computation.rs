@@ -1,5 +1,6 @@
 //! Tests of declared, undeclared and endless computations.
 
+use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -9,13 +10,36 @@ use crate::harness::{GuestHost, RunOptions, TestRun, compile, has, simulate_with
 
 /// Runs `computation.c`, and returns the last computation that was reported.
 fn run(mode: &str, options: ComputationOptions) -> (TestRun, Option<LongComputation>) {
+    run_with(&[&compile("computation.c", "computation"), mode], None, options)
+}
+
+/// Runs a script as a command in an idle guest.
+fn run_command(
+    id: u32,
+    script: &str,
+    options: ComputationOptions,
+) -> (TestRun, Option<LongComputation>) {
+    let args = ["sh", "-c", script].map(str::to_owned);
+    run_with(&["sleep", "10"], Some((id, args.into())), options)
+}
+
+fn run_with(
+    main: &[&str],
+    command: Option<(u32, Vec<String>)>,
+    options: ComputationOptions,
+) -> (TestRun, Option<LongComputation>) {
+    let program = PathBuf::from(compile("computation.c", "computation"));
+    let directory = program.parent().map(Path::to_owned);
     let reported = Arc::new(Mutex::new(None));
     let slot = reported.clone();
     let report = Arc::new(move |computation| *slot.lock().unwrap() = Some(computation));
-    let options =
-        RunOptions { computation: ComputationOptions { report, ..options }, ..Default::default() };
-    let program = compile("computation.c", "computation");
-    let hosts = [GuestHost("one", &[&program, mode])];
+    let options = RunOptions {
+        computation: ComputationOptions { report, ..options },
+        command,
+        directory,
+        ..Default::default()
+    };
+    let hosts = [GuestHost("one", main)];
     let run = simulate_with(options, &hosts, |_| Box::pin(async { String::new() }));
     (run, reported.lock().unwrap().take())
 }
@@ -38,10 +62,62 @@ fn undeclared_computation_is_reported_without_changing_the_run() {
 }
 
 #[test]
-fn computation_is_not_attributed_to_an_old_log_line() {
+fn computation_after_a_sleep_is_not_attributed_to_an_old_log_line_or_to_startup() {
     if has("cc") {
         let kind = run("late", reporting_from(Duration::ZERO)).1.unwrap().kind;
+        assert_eq!(kind, ComputationKind::Other);
+    }
+}
+
+#[test]
+fn computation_without_a_log_line_or_a_sleep_is_attributed_to_startup() {
+    if has("cc") {
+        let main = ["sh", "-c", "./computation syscalls >/dev/null"];
+        let kind = run_with(&main, None, reporting_from(Duration::ZERO)).1.unwrap().kind;
         assert!(matches!(kind, ComputationKind::Startup(_)), "{kind:?}");
+    }
+}
+
+#[test]
+fn computation_with_piped_output_is_reported_as_such() {
+    if has("cc") {
+        let main = ["sh", "-c", "./computation late 2>&1 | cat"];
+        let kind = run_with(&main, None, reporting_from(Duration::ZERO)).1.unwrap().kind;
+        assert_eq!(kind, ComputationKind::PipedOutput);
+    }
+}
+
+#[test]
+fn computation_of_a_command_is_reported_unless_it_is_a_health_check() {
+    if !has("cc") {
+        return;
+    }
+    for script in ["./computation syscalls", "./computation syscalls >&2"] {
+        let kind = run_command(1, script, reporting_from(Duration::ZERO)).1.unwrap().kind;
+        assert!(
+            matches!(&kind, ComputationKind::AfterLine { line, .. } if line == "job 7 starts"),
+            "{kind:?}"
+        );
+    }
+    assert!(run_command(0, "./computation syscalls", reporting_from(Duration::ZERO)).1.is_none());
+}
+
+#[test]
+fn declared_computation_delays_a_command_unless_it_is_a_health_check() {
+    if !has("cc") {
+        return;
+    }
+    let declared =
+        |line: &str| Duration::from_millis(if line.contains("starts") { 600 } else { 0 });
+    let options = ComputationOptions { declared: Some(Arc::new(declared)), ..Default::default() };
+    for (id, script, end) in [
+        (1, "./computation idle", "1.6"),
+        (1, "./computation idle >&2", "1.6"),
+        (0, "./computation idle", "1.0"),
+    ] {
+        let lines = run_command(id, script, options.clone()).0.lines;
+        let is_end = |line: &String| line.starts_with(end) && line.ends_with("job ends");
+        assert!(lines.iter().any(is_end), "{id} {script}: {lines:#?}");
     }
 }
 

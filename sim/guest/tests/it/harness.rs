@@ -10,7 +10,7 @@ use futures::future::BoxFuture;
 use squall_engine::{Config, Control, HostId, HostMount, HostSpec, SimulationOutcome, run};
 use squall_fault::cpu::CpuModel;
 use squall_guest::settings::{GuestLimits, GuestUser};
-use squall_guest::{ComputationOptions, Config as Guest, GuestHandle, SearchEffort};
+use squall_guest::{ComputationOptions, Config as Guest, GuestCommand, GuestHandle, SearchEffort};
 use squall_host::preemption::PreemptionLedger;
 use squall_host::{Host, ProcessSpec};
 use squall_testing::{has_program, skip};
@@ -120,6 +120,8 @@ pub(crate) struct RunOptions {
     /// Simulated CPU time per request.
     pub(crate) cpu_per_request: Duration,
     pub(crate) computation: ComputationOptions,
+    /// The id and arguments of a command to run in each guest after one second.
+    pub(crate) command: Option<(u32, Vec<String>)>,
     pub(crate) cpu: Option<CpuModel>,
     /// Mount point of a volume that all hosts share.
     pub(crate) shared: Option<&'static str>,
@@ -209,6 +211,7 @@ pub(crate) fn simulate_with(
         let effort = course.search_effort.unwrap_or(SearchEffort::for_seed(course.seed));
         let start = |host, guest: Guest| {
             let computation = course.computation.clone();
+            let command = course.command.clone();
             control.start(host, move |host, shutdown| {
                 Box::pin(async move {
                     let out = host.out.clone();
@@ -216,7 +219,14 @@ pub(crate) fn simulate_with(
                         .with_search_effort(effort)
                         .with_computation(computation)
                         .with_timer(|time| Box::pin(squall_engine::sleep_precisely(time)));
-                    let result = handle.scope(squall_guest::run(guest, host, shutdown)).await;
+                    let program = handle.clone().scope(squall_guest::run(guest, host, shutdown));
+                    let command = async {
+                        let Some((id, args)) = command else { return };
+                        tokio::time::sleep(Duration::from_secs(1)).await;
+                        let outputs = [out.clone(), out.clone()];
+                        handle.run(GuestCommand { id, args, outputs }).await;
+                    };
+                    let (result, ()) = futures::future::join(program, command).await;
                     if let Err(error) = &result {
                         out.line(&format!("ended: {error}"));
                     }

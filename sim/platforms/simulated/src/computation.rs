@@ -129,6 +129,10 @@ impl Computations {
                 let total = approximate(*cpu_time + *charged);
                 format!("add `startup: {{{service}: {total}}}` under `system`, or {declare}")
             }
+            ComputationKind::PipedOutput => format!(
+                "its output is piped to another process, which writes the log lines and is charged for \
+                 their declarations; remove the pipe, {declare}"
+            ),
             ComputationKind::Request => format!(
                 "if every request costs that much, set `cpu_per_request: {time}` in `system.use.{service}.run`; \
                  otherwise {declare}"
