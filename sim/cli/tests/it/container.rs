@@ -87,6 +87,20 @@ fn orphans_fill_the_pids_limit_unless_an_init_process_reaps_them() {
 }
 
 #[test]
+fn stop_signal_reaches_an_installed_shell() {
+    let scenario = "phases: [{phase: stop, for: 4s, steps: [{at: 1s, stop: tests}]}]
+properties: [{reachable: bye, log: bye, service: tests}]";
+    let command = r#"[sh, -c, 'trap "echo bye; exit 0" TERM; while sleep 1; do :; done']"#;
+    for init in [false, true] {
+        let services =
+            format!("  tests: {{image: 'python:3.11', init: {init}, command: {command}}}\n");
+        let name = format!("container-trap-{init}");
+        let Some(run) = Run::new(&name, &services, scenario, &[]) else { return };
+        assert_eq!(run.expect("passed", "bye")["passed"], true);
+    }
+}
+
+#[test]
 fn pseudo_terminal_can_be_opened() {
     expect("passed", "pty", "", &[script("open", "exec 3<>/dev/ptmx; test -c /dev/pts/0")]);
 }

@@ -265,8 +265,16 @@ impl<'a> Selection<'a> {
             return Err(ResolveError::Container(message, help));
         };
         let mut warnings = Vec::new();
-        let has_real_shell = runs_image || context.is_real_platform || implementation == Shell;
-        if !has_real_shell && images::shell::swallows_stop_signal(&spec.base, &spec.command) {
+        let swallows_signal =
+            |line: &[String]| images::shell::swallows_stop_signal(&spec.base, line);
+        // `argv` omits the shell of a simple command, and keeps any other.
+        let runs_installed_shell =
+            implementation == Installed && self.settings.is_none() && swallows_signal(&spec.argv());
+        let has_real_shell = runs_image
+            || runs_installed_shell
+            || context.is_real_platform
+            || implementation == Shell;
+        if !has_real_shell && !spec.has_init && swallows_signal(&spec.command) {
             let (warning, help) = images::shell::SIGNAL_NOT_FORWARDED;
             let message = format!("{}: {warning}", spec.name);
             warnings.push(Diagnostic::at(spec.command_origin.clone(), message).help(help));
