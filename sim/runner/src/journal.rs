@@ -50,6 +50,8 @@ pub struct JournalContents {
     pub unsupported: Vec<String>,
     /// The first use of each rejected syscall by each container, in time order.
     pub(crate) rejected_calls: Vec<RejectedCall>,
+    /// When each command that exited with a non-zero status did so, by command id.
+    pub(crate) command_failures_us: BTreeMap<u32, u64>,
     /// See [`squall_record::Summary::nondeterminism`].
     pub nondeterminism: Vec<String>,
 }
@@ -59,6 +61,8 @@ pub struct JournalContents {
 pub(crate) struct RejectedCall {
     pub(crate) at_us: u64,
     pub(crate) host: Name,
+    /// The command that made the call, or [`squall_host::output::MAIN_PROCESS`].
+    pub(crate) command_id: u32,
     pub(crate) what: String,
     /// Whether it also fails under Docker's default seccomp profile.
     pub(crate) is_denied: bool,
@@ -78,6 +82,11 @@ impl Journal {
     pub fn record(&self, timed: TimedEvent) {
         let JournalContents { events, log, .. } = &mut *self.0.lock();
         push_bounded(events, EVENTS_MAX, log, timed);
+    }
+
+    /// Records that a command exited with a non-zero status.
+    pub(crate) fn record_command_failure(&self, at: Duration, command_id: u32) {
+        self.0.lock().command_failures_us.insert(command_id, micros(at));
     }
 
     /// Adds a note to the report, unless it is a duplicate.

@@ -384,7 +384,11 @@ impl RunnerOutcome {
         results.extend(self.sessions.results(&self.scenario));
         results.extend(notes::unmatched_values(&self.scenario, &record));
         record.summary.invariants.extend(results);
-        unsupported::attribute_failures(&kept.rejected_calls, &mut record);
+        unsupported::attribute_failures(
+            &kept.rejected_calls,
+            &kept.command_failures_us,
+            &mut record,
+        );
         record.summary.verdict = record.summary.compute_verdict();
         record
     }

@@ -197,7 +197,15 @@ fn unsupported_syscall_is_inconclusive_only_if_its_caller_fails_before_the_next_
 phases:
   - {phase: steady, for: 2s}
   - {phase: reload, for: 2s, steps: [signal: {app: SIGHUP}], expect: {success: 100%}}";
+    let writes_command = "open('/tmp/p.py', 'w').write(\
+        'import ctypes; exit(ctypes.CDLL(None).syscall(%d) < 0)' % IO_SETUP); time.sleep(999)";
+    let exec = "phases:
+  - {phase: run, for: 3s, steps: [{at: 1s, exec: {target: app, command: [python3, /tmp/p.py]}}]}";
+    let finally = "phases: [{phase: run, for: 2s}]
+properties: [{finally: done, service: app, command: [test, -e, /tmp/done]}]";
     for (name, script, settings, rest, expected) in [
+        ("command", writes_command, "", exec, 2),
+        ("property", "call(IO_SETUP); time.sleep(999)", "", finally, 2),
         ("fallback", "call(IO_SETUP); serve(200)", "", CLIENT, 0),
         ("exit", "call(IO_SUBMIT); call(IO_SETUP); os._exit(1)", "", CLIENT, 2),
         ("crash", "call(IO_SETUP); ctypes.string_at(0)", "", CLIENT, 2),

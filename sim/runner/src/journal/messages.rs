@@ -212,7 +212,13 @@ impl Journal {
                 let calls = &mut self.0.lock().rejected_calls;
                 let is_known = calls.iter().any(|it| it.host.as_str() == host && it.what == what);
                 if !is_known && calls.len() < REJECTED_CALLS_MAX {
-                    calls.push(RejectedCall { at_us, host: host.into(), what, is_denied });
+                    calls.push(RejectedCall {
+                        at_us,
+                        host: host.into(),
+                        command_id,
+                        what,
+                        is_denied,
+                    });
                 }
             }
             Ok(Message::Nondeterminism(what)) => {

@@ -297,6 +297,9 @@ impl<'a> CommandRunner<'a> {
                             let observed_us = &mut journal.reports().observed_us;
                             observed_us.insert(container.clone(), micros(platform.now()));
                         }
+                        if result.as_ref().is_ok_and(|output| output.status != 0) {
+                            journal.record_command_failure(platform.now(), id);
+                        }
                         return result.map(|output| Completed { container, output });
                     }
                 }

@@ -15,7 +15,11 @@ use crate::diagnosis;
 use crate::journal::RejectedCall;
 
 /// Adds the `calls` to the notes or to the unsupported behaviour of a run whose checks are complete.
-pub(super) fn attribute_failures(calls: &[RejectedCall], record: &mut RunRecord) {
+pub(super) fn attribute_failures(
+    calls: &[RejectedCall],
+    command_failures_us: &BTreeMap<u32, u64>,
+    record: &mut RunRecord,
+) {
     let pods = Pods::new(&record.changes);
     let mut by_service: BTreeMap<_, Vec<&RejectedCall>> = BTreeMap::new();
     for call in calls {
@@ -23,11 +27,17 @@ pub(super) fn attribute_failures(calls: &[RejectedCall], record: &mut RunRecord)
     }
     let (mut notes, mut unsupported) = (Vec::new(), Vec::new());
     for calls in by_service.values() {
-        let RejectedCall { at_us, host, what, is_denied } = calls[0];
+        let RejectedCall { at_us, host, what, is_denied, .. } = calls[0];
         let until_us = next_fault_us(record, *at_us);
         let failure = calls.iter().filter(|call| call.at_us < until_us).find_map(|call| {
-            let caller = Caller { record, host: &call.host, period_us: call.at_us..until_us };
-            Some(format!("{}: {} after {what}", call.host, caller.failure(&pods)?))
+            let command_failure_us = command_failures_us.get(&call.command_id).copied();
+            let caller = Caller {
+                record,
+                host: &call.host,
+                period_us: call.at_us..until_us,
+                command_failure_us,
+            };
+            Some(format!("{}: {} after {what}", call.host, caller.failure(&pods, *is_denied)?))
         });
         match (failure, *is_denied) {
             (Some(failure), false) => unsupported.push(failure),
@@ -52,13 +62,19 @@ struct Caller<'a> {
     record: &'a RunRecord,
     host: &'a Name,
     period_us: Range<u64>,
+    /// When the command that made the call failed, if it did.
+    command_failure_us: Option<u64>,
 }
 
 impl Caller<'_> {
-    /// Describes how the container failed, if it did.
-    fn failure(&self, pods: &Pods<'_>) -> Option<&'static str> {
+    /// Describes how the container failed, if it did. A call that Docker also denies is not
+    /// mentioned for a violated property alone.
+    fn failure(&self, pods: &Pods<'_>, is_denied: bool) -> Option<&'static str> {
         if self.has_crashed() {
             return Some("a process failed");
+        }
+        if self.command_failure_us.is_some_and(|at_us| self.period_us.contains(&at_us)) {
+            return Some("a command failed");
         }
         // The other conditions also occur in healthy systems, so they only explain a failed check.
         if self.record.summary.compute_verdict() != Verdict::Failed {
@@ -72,6 +88,8 @@ impl Caller<'_> {
             Some("the system did not start")
         } else if self.has_failed_requests(is_connected) {
             Some("requests failed")
+        } else if !is_denied && self.has_failed_property(is_connected) {
+            Some("a property was violated")
         } else {
             self.has_failed_child().then_some("a child process failed")
         }
@@ -132,6 +150,13 @@ impl Caller<'_> {
             own.clone().all(|one| !one.is_ok())
                 || own.any(|one| !one.is_ok() && is_in_failed_phase(one.sent_us / 1_000))
         })
+    }
+
+    /// Returns true if a property was violated in a connected container during the period.
+    fn has_failed_property(&self, is_connected: impl Fn(&Name) -> bool) -> bool {
+        let failed = self.record.summary.invariants.iter().filter(|it| it.passed == Some(false));
+        let mut violations = failed.filter_map(|it| it.property.as_ref()?.example.as_ref());
+        violations.any(|it| self.period_us.contains(&it.at_us) && is_connected(&it.container))
     }
 
     /// Returns true if a child process failed and the container did no network work afterwards.
