@@ -1,7 +1,7 @@
 //! Bounds the data in a guest's pipes and Unix sockets, which is not part of any process's memory.
 //!
 //! Listing all fds is slow, so it happens only after the guest has created many such buffers.
-//! While their total capacity is large, it also happens after every so many writes.
+//! While their total capacity is large, it also happens at a fixed interval of writes.
 
 use std::collections::BTreeSet;
 use std::fs;
