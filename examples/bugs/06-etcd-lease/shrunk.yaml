@@ -3,7 +3,7 @@
 
 scenario: etcd-lease-shrunk
 description: "Shrunk from etcd-lease: lock fails."
-seed: 0
+seed: 2
 expected: {failures: lock}
 
 system:

@@ -3,7 +3,7 @@
 
 scenario: nats-split-brain-shrunk
 description: "Shrunk from nats-split-brain: set fails."
-seed: 9
+seed: 29
 expected: {failures: set}
 
 system:
