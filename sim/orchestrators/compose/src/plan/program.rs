@@ -86,7 +86,6 @@ impl<'a> ServicePlanner<'a> {
             is_job: service.is_job_among(&project.services),
             is_dependency: dependencies.any(|it| it.required && it.service == service.name),
             is_interactive: service.runtime.container.has_open_stdin,
-            has_init: service.runtime.container.has_init,
         }
     }
 

@@ -274,7 +274,7 @@ impl<'a> Selection<'a> {
             || runs_installed_shell
             || context.is_real_platform
             || implementation == Shell;
-        if !has_real_shell && !spec.has_init && swallows_signal(&spec.command) {
+        if !has_real_shell && swallows_signal(&spec.command) {
             let (warning, help) = images::shell::SIGNAL_NOT_FORWARDED;
             let message = format!("{}: {warning}", spec.name);
             warnings.push(Diagnostic::at(spec.command_origin.clone(), message).help(help));

@@ -48,8 +48,6 @@ pub struct ContainerSpec<'a> {
     pub is_dependency: bool,
     /// Whether the container has a TTY or an open stdin.
     pub is_interactive: bool,
-    /// Whether pid 1 is an init process instead of the command.
-    pub has_init: bool,
 }
 
 type ReadFile<'a> = dyn Fn(&str) -> Option<String> + 'a;

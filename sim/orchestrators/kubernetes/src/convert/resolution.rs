@@ -167,7 +167,6 @@ fn spec(source: &ContainerSource<'_>) -> ContainerSpec<'static> {
         is_job: runs_to_completion(container, pod),
         is_dependency: false,
         is_interactive: ["stdin", "tty"].iter().any(is_set),
-        has_init: pod.spec.shareProcessNamespace,
     }
 }
 
