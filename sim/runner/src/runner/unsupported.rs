@@ -153,11 +153,11 @@ impl Caller<'_> {
     }
 
     /// Returns true if a property was violated in a connected container during the period. A
-    /// container that has served a request since its call has a fallback.
+    /// container that has served a request or received a response since its call has a fallback.
     fn has_failed_property(&self, is_connected: impl Fn(&Name) -> bool) -> bool {
         let pod = Name::from(pod_name(self.host.as_str()));
         let mut contacts = self.record.contacts_of(&pod, self.period_us.start);
-        if contacts.any(|it| matches!(it.kind, ContactKind::Served)) {
+        if contacts.any(|it| matches!(it.kind, ContactKind::Served | ContactKind::Response)) {
             return false;
         }
         let failed = self.record.summary.invariants.iter().filter(|it| it.passed == Some(false));
