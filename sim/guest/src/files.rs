@@ -2,6 +2,7 @@
 
 pub(crate) mod ids;
 pub(crate) mod times;
+pub(crate) mod write_budget;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;

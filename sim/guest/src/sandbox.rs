@@ -162,7 +162,7 @@ impl Sandbox {
             || self.ptys.is_some()
             || self.files.may_have_sync_fd(self.scheduler[thread].process)
             || self.sockets.has_udp_error()
-            || self.scheduler[thread].file_write_budget > 0
+            || self.scheduler[thread].write_budget.is_active()
             || self.scheduler[thread].is_in_log_write
     }
 

@@ -86,7 +86,9 @@ fn classify_transparent_stop(sandbox: &mut Sandbox, thread: ThreadId) -> StopCla
     let process = sandbox.scheduler[thread].process;
     if sandbox.files.may_have_sync_fd(process) {
         sandbox.files.count_sync_fd_stop(&sandbox.processes, process);
-    } else if sandbox.scheduler[thread].file_write_budget == 0 && !sandbox.sockets.has_udp_error() {
+    } else if !sandbox.scheduler[thread].write_budget.is_active()
+        && !sandbox.sockets.has_udp_error()
+    {
         return StopClass::Ignored;
     }
     let Ok(at) = tracee::registers(sandbox.scheduler[thread].tid) else {
@@ -95,7 +97,7 @@ fn classify_transparent_stop(sandbox: &mut Sandbox, thread: ThreadId) -> StopCla
     if is_intercepted_now(sandbox, thread, &at) {
         return StopClass::Simulated(None);
     }
-    if sandbox.scheduler[thread].file_write_budget > 0 && at.is_at_entry() {
+    if sandbox.scheduler[thread].write_budget.is_active() && at.is_at_entry() {
         update_write_budget(sandbox, thread, &at.syscall());
     }
     StopClass::Ignored
@@ -162,7 +164,7 @@ pub(super) fn is_intercepted_now(
         Mode::SyncFd => sync_write_target(sandbox, thread, &call).is_some(),
         Mode::UdpError => udp_socket_with_error(sandbox, thread, &call).is_some(),
         Mode::FileWrites => {
-            sandbox.scheduler[thread].file_write_budget > 0
+            sandbox.scheduler[thread].write_budget.is_active()
                 && writes_to_file(sandbox, thread, &call)
         }
         Mode::CodePatching => mode.is_in_filter(),

@@ -245,7 +245,7 @@ fn record_syscall_entry(sandbox: &mut Sandbox, thread: ThreadId, registers: Regi
     sandbox.scheduler.trace(&sandbox.processes, thread, &syscalls::SyscallDisplay(&call));
     let thread = &mut sandbox.scheduler[thread];
     (thread.registers, thread.call) = (registers, Some(call));
-    thread.file_write_budget = thread.file_write_budget.saturating_sub(1);
+    thread.write_budget.on_intercepted_syscall();
     thread.is_restartable = syscalls::row(call.number).has(Property::Restarts);
 }
 

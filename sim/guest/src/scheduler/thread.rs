@@ -9,6 +9,7 @@ use super::preempt::NextSearch;
 use super::spin::counting::LoopTrace;
 use super::syscall::{SyscallExitHook, SyscallResult};
 use super::wait::{FutexKey, ThreadWait};
+use crate::files::write_budget::WriteBudget;
 use crate::machine::procfs::TaskState;
 use crate::processes::{ProcessId, Processes, ThreadId, namespace_pid};
 use crate::tracee::{self, Registers, Syscall};
@@ -49,10 +50,7 @@ pub(crate) struct GuestThread<C> {
     pub(crate) exit_hook: Option<SyscallExitHook<C>>,
     /// The result of the syscall at whose exit the thread is stopped.
     pub(crate) exit_result: i64,
-    /// The number of intercepted syscalls until its writes to files are no longer intercepted.
-    pub(crate) file_write_budget: u8,
-    /// The fd whose open started `file_write_budget`.
-    pub(crate) file_write_fd: i32,
+    pub(crate) write_budget: WriteBudget,
     /// Whether the thread is executing a write to the log, whose lines must be checked.
     pub(crate) is_in_log_write: bool,
     pub(super) wait: ThreadWait,
@@ -129,8 +127,7 @@ impl<C> Scheduler<C> {
             decided: None,
             exit_hook: None,
             exit_result: 0,
-            file_write_budget: 0,
-            file_write_fd: -1,
+            write_budget: WriteBudget::default(),
             is_in_log_write: false,
             wait: ThreadWait::default(),
             fifo_open: None,

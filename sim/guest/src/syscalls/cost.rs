@@ -1,9 +1,5 @@
 //! The virtual time of file I/O, in addition to the fixed costs in the table, and the writes that
 //! are intercepted. All costs are those of overlayfs on ext4, with the files in the page cache.
-//!
-//! A seccomp filter cannot tell a write to a file from one to a socket. After an open that
-//! usually precedes such writes, a thread therefore stops at every syscall for a while, and its
-//! writes to files are intercepted.
 
 use std::os::fd::OwnedFd;
 
@@ -16,10 +12,6 @@ use crate::files::on_disk;
 use crate::processes::ThreadId;
 use crate::sandbox::{Sandbox, SyscallResult};
 use crate::tracee::Syscall;
-
-/// The number of intercepted syscalls after an open for writing, or after a write to that file, until
-/// the thread's writes are no longer intercepted. The number of other stops is not deterministic.
-pub(super) const WRITE_BUDGET: u8 = 8;
 
 /// The additional time of an open that creates a file.
 pub(super) const CREATE_NS: u64 = 35_000;
@@ -60,11 +52,10 @@ pub(super) fn charge_write(
         return decision;
     }
     sandbox.files.on_write();
-    let writer = &mut sandbox.scheduler[thread];
-    if !moves_offset(call) {
-        writer.file_write_budget = 0; // a database keeps its files open indefinitely
-    } else if writer.file_write_budget > 0 && written_fd(call) == Some(writer.file_write_fd) {
-        writer.file_write_budget = WRITE_BUDGET;
+    let budget = &mut sandbox.scheduler[thread].write_budget;
+    match written_fd(call).filter(|_| moves_offset(call)) {
+        Some(fd) => budget.on_write(fd),
+        None => budget.end(), // a database keeps its files open indefinitely
     }
     if let Some(len) = requested_bytes(sandbox, thread, call) {
         sandbox.clock.advance(len / PAGE_BYTES * PAGE_WRITE_NS);
@@ -85,22 +76,15 @@ pub(crate) fn writes_to_file(sandbox: &Sandbox, thread: ThreadId, call: &Syscall
 }
 
 /// Observes the entry of a syscall that is not intercepted. A thread's budget ends when it closes the
-/// file, or when it sends data to a socket, as a server that logs each request does.
+/// files, or when it sends data to a socket, as a server that logs each request does.
 pub(crate) fn update_write_budget(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) {
     let is_send = writes_to_socket(sandbox, thread, call);
-    let thread = &mut sandbox.scheduler[thread];
-    let is_file = |index| call.int(index) == thread.file_write_fd;
-    let is_closed = match row(call.number).operation {
-        Operation::Close => is_file(0),
-        Operation::Duplicate if is_file(0) => {
-            thread.file_write_fd = call.int(1); // a shell's redirection
-            false
-        }
-        Operation::Duplicate => is_file(1),
-        _ => false,
-    };
-    if is_send || is_closed {
-        thread.file_write_budget = 0;
+    let budget = &mut sandbox.scheduler[thread].write_budget;
+    match row(call.number).operation {
+        Operation::Close => budget.on_close(call.int(0)),
+        Operation::Duplicate => budget.on_duplicate(call.int(0), call.int(1)),
+        _ if is_send => budget.end(),
+        _ => {}
     }
 }
 

@@ -4,7 +4,7 @@ use std::fs::File;
 use std::os::unix::fs::MetadataExt;
 
 use super::changes::open_flags;
-use super::cost::{CREATE_NS, WRITE_BUDGET};
+use super::cost::CREATE_NS;
 use super::paths::{open_argument, open_fd, open_parent, open_path};
 use super::{Operation, row};
 use crate::files::times::guest_path;
@@ -147,9 +147,12 @@ fn on_open(
     }
     // Databases open their existing files with `O_RDWR`, mostly to read them.
     let will_write = flags & (libc::O_WRONLY | libc::O_CREAT | libc::O_TRUNC) != 0;
-    let thread = &mut sandbox.scheduler[thread];
-    thread.file_write_budget = if will_write { WRITE_BUDGET } else { 0 };
-    thread.file_write_fd = fd;
+    let budget = &mut sandbox.scheduler[thread].write_budget;
+    if will_write {
+        budget.on_open(fd);
+    } else {
+        budget.end();
+    }
     Some(())
 }
 

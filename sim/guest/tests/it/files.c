@@ -43,6 +43,7 @@ int main(int argc, char **argv) {
     if (dup2(state, 1) < 0 || close(state) || write(1, "22", 2) != 2) return 1;
     for (int i = 0; i < FILES; i++) unlink(name(i));
     int large = open("/tmp/large", O_WRONLY);
+    close(creat("/tmp/log", 0644)); // the writes to the first file still take time
     for (int i = 0; i < BLOCKS; i++)
         if (write(large, block, sizeof block) < 0) return 1;
     pause();
