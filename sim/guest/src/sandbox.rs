@@ -72,8 +72,8 @@ pub(crate) struct Sandbox {
     /// Active exec sessions, each with its first process.
     pub(crate) exec_sessions: Vec<(ProcessId, ExecSession)>,
     pub(crate) failpoints: FailpointState,
-    /// The numbers of the unsupported and denied syscalls that have been reported.
-    pub(crate) rejected_syscalls: BTreeSet<i64>,
+    /// The command id and the number of each unsupported or denied syscall that has been reported.
+    pub(crate) rejected_syscalls: BTreeSet<(u32, i64)>,
     /// The exit status of the container, once its main process has exited.
     pub(crate) exit: Option<i32>,
     pub(crate) _counted: GuestCountGuard,

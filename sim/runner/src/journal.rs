@@ -48,7 +48,7 @@ pub struct JournalContents {
     pub startups: BTreeMap<String, Startup>,
     /// See [`squall_record::Summary::unsupported`].
     pub unsupported: Vec<String>,
-    /// The first use of each rejected syscall by each container, in time order.
+    /// The rejected syscalls of each container, in order of first use.
     pub(crate) rejected_calls: Vec<RejectedCall>,
     /// When each command that exited with a non-zero status did so, by command id.
     pub(crate) command_failures_us: BTreeMap<u32, u64>,
@@ -59,13 +59,21 @@ pub struct JournalContents {
 /// A syscall that failed because the simulation does not provide it.
 #[derive(Debug)]
 pub(crate) struct RejectedCall {
-    pub(crate) at_us: u64,
     pub(crate) host: Name,
-    /// The command that made the call, or [`squall_host::output::MAIN_PROCESS`].
-    pub(crate) command_id: u32,
     pub(crate) what: String,
     /// Whether it also fails under Docker's default seccomp profile.
     pub(crate) is_denied: bool,
+    /// The first use by each command and after each start of the container, in time order. It is
+    /// never empty.
+    pub(crate) uses: Vec<CallUse>,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct CallUse {
+    pub(crate) at_us: u64,
+    /// The command that made the call, or [`squall_host::output::MAIN_PROCESS`] for all other
+    /// processes, including health checks.
+    pub(crate) command_id: u32,
 }
 
 impl Journal {

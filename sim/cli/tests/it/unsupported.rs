@@ -222,6 +222,25 @@ properties: [{finally: done, service: app, command: [test, -e, /tmp/done]}]";
 }
 
 #[test]
+fn unsupported_syscall_is_attributed_to_each_command_that_fails_a_check() {
+    let exec = |status: u8, keys: &str| {
+        format!("exec: {{target: app, command: [python3, /tmp/p.py, '{status}']{keys}}}")
+    };
+    let script = "open('/tmp/p.py', 'w').write('import ctypes, sys; \
+        ctypes.CDLL(None).syscall(%d); exit(int(sys.argv[1]))' % IO_SETUP); on_hangup(int); serve(200)";
+    for (name, [first, middle, last], expected) in [
+        ("second", [exec(0, ""), exec(0, ""), exec(1, "")], 2),
+        ("second-after-fault", [exec(0, ""), "signal: {app: SIGHUP}".to_owned(), exec(1, "")], 2),
+        ("tolerated", [exec(1, ", status: 1"), exec(0, ""), exec(0, "")], 0),
+    ] {
+        let steps = format!("{{at: 1s, {first}}}, {{at: 2s, {middle}}}, {{at: 3s, {last}}}");
+        let rest = format!("phases: [{{phase: run, for: 4s, steps: [{steps}]}}]");
+        let Some((status, text)) = run_python(name, script, "", &rest) else { return };
+        assert_eq!(status, expected, "{name}: {text}");
+    }
+}
+
+#[test]
 fn io_uring_is_mentioned_only_if_its_caller_fails() {
     for (name, then, expected) in [("probe", "serve(200)", 0), ("required", "serve(500)", 1)] {
         let script = format!("call(IO_URING_SETUP); {then}");

@@ -6,7 +6,7 @@ use crate::syscalls::{self, Support};
 use crate::tracee::{self, Registers};
 
 /// Fails the syscall at whose entry the thread is stopped with ENOSYS, if it must not run. Reports
-/// the first use of each such syscall.
+/// the first use of each such syscall by each command.
 pub(super) fn reject_syscall(sandbox: &mut Sandbox, thread: ThreadId, entry: &Registers) {
     let number = entry.syscall().number;
     let row = syscalls::row(number);
@@ -20,10 +20,11 @@ pub(super) fn reject_syscall(sandbox: &mut Sandbox, thread: ThreadId, entry: &Re
         sandbox.scheduler[thread].tid,
         &entry.without_syscall().with_result(result),
     );
-    if sandbox.rejected_syscalls.insert(number) {
+    let command_id = sandbox.process(thread).command_id;
+    if sandbox.rejected_syscalls.insert((command_id, number)) {
         let (process, name) = (sandbox.process(thread), row.name);
         let what = format!("`{}` made the {kind} syscall `{name}`: {limitation}", process.program);
         let message = serde_json::json!({"squall_rejected_call": {"what": what, "kind": kind}});
-        sandbox.host.out.message(process.command_id, &message.to_string());
+        sandbox.host.out.message(command_id, &message.to_string());
     }
 }

@@ -110,10 +110,11 @@ An intercepted syscall takes {stop_us} µs unless another time is given. [File d
 These work in Docker, but fail with `ENOSYS` in a guest. A run that uses one has a note that names the program and the syscall.
 Many programs fall back to another syscall, so the call alone does not change the verdict.
 If the container fails after the call and before the next fault, the run is inconclusive. Only the service's first call counts.
-The container has failed if it exits unsuccessfully, one of its processes crashes, its liveness probe fails, or the calling command fails.
+The container has failed if it exits unsuccessfully, one of its processes crashes, or its liveness probe fails.
 In a run with a failed check, it has also failed if:
 
-- it serves no request, and a property is violated in it or in a connected container;
+- a command fails between its own call and the next fault, even if that call is not the first;
+- it neither serves a request nor receives a response, and a property is violated in it or in a connected container;
 - it does not become ready, or the system does not start and the cause may be a container that is connected to it;
 - all requests of a client that is connected to it fail, or some do in a phase that misses an expectation before the first fault;
 - a child process fails, and the container does not listen, serve or receive a response afterwards.

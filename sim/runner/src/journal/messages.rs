@@ -9,7 +9,7 @@ use squall_container::hosts::HostId;
 use squall_host::output::{MAIN_PROCESS, ProcessEvent};
 use squall_record::{Event, Name, PropertyExample};
 
-use super::{Journal, RejectedCall, micros, push_distinct};
+use super::{CallUse, EVENTS_MAX, Journal, RejectedCall, micros, push_distinct};
 use crate::message::{self, Assertion, Message};
 use crate::properties::PropertyTable;
 use crate::recorder::{HostProcess, Recorder, ReportedEvent, ReportedOperation};
@@ -210,15 +210,16 @@ impl Journal {
             }
             Ok(Message::RejectedCall { what, is_denied }) => {
                 let calls = &mut self.0.lock().rejected_calls;
-                let is_known = calls.iter().any(|it| it.host.as_str() == host && it.what == what);
-                if !is_known && calls.len() < REJECTED_CALLS_MAX {
-                    calls.push(RejectedCall {
-                        at_us,
-                        host: host.into(),
-                        command_id,
-                        what,
-                        is_denied,
-                    });
+                let this_use = CallUse { at_us, command_id };
+                match calls.iter().position(|it| it.host.as_str() == host && it.what == what) {
+                    Some(index) if calls[index].uses.len() < EVENTS_MAX => {
+                        calls[index].uses.push(this_use);
+                    }
+                    None if calls.len() < REJECTED_CALLS_MAX => {
+                        let uses = vec![this_use];
+                        calls.push(RejectedCall { host: host.into(), what, is_denied, uses });
+                    }
+                    _ => {}
                 }
             }
             Ok(Message::Nondeterminism(what)) => {

@@ -2,7 +2,8 @@
 //!
 //! Many programs probe a syscall and fall back to another, so the call alone decides nothing. It
 //! matters if the caller fails between its service's first call and the next fault. A service that
-//! works during that period has a fallback, so later calls and failures are not attributed.
+//! works during that period has a fallback, so later calls and failures are not attributed. A
+//! command may use the call differently from its container, so its own call starts another period.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -27,17 +28,12 @@ pub(super) fn attribute_failures(
     }
     let (mut notes, mut unsupported) = (Vec::new(), Vec::new());
     for calls in by_service.values() {
-        let RejectedCall { at_us, host, what, is_denied, .. } = calls[0];
-        let until_us = next_fault_us(record, *at_us);
-        let failure = calls.iter().filter(|call| call.at_us < until_us).find_map(|call| {
-            let command_failure_us = command_failures_us.get(&call.command_id).copied();
-            let caller = Caller {
-                record,
-                host: &call.host,
-                period_us: call.at_us..until_us,
-                command_failure_us,
-            };
-            Some(format!("{}: {} after {what}", call.host, caller.failure(&pods, *is_denied)?))
+        let RejectedCall { host, what, is_denied, uses } = calls[0];
+        let until_us = next_fault_us(record, uses[0].at_us);
+        let failure = calls.iter().find_map(|call| {
+            let period_us = call.uses[0].at_us..until_us;
+            let caller = Caller { record, call, period_us, command_failures_us };
+            Some(format!("{}: {} after {what}", call.host, caller.failure(&pods)?))
         });
         match (failure, *is_denied) {
             (Some(failure), false) => unsupported.push(failure),
@@ -57,30 +53,33 @@ fn next_fault_us(record: &RunRecord, at_us: u64) -> u64 {
     times_us.find(|fault_us| *fault_us > at_us).unwrap_or(u64::MAX)
 }
 
-/// A container, from its call until the next fault.
+/// A container that made a call.
 struct Caller<'a> {
     record: &'a RunRecord,
-    host: &'a Name,
+    call: &'a RejectedCall,
+    /// From the container's first call to the fault that follows its service's first call.
     period_us: Range<u64>,
-    /// When the command that made the call failed, if it did.
-    command_failure_us: Option<u64>,
+    command_failures_us: &'a BTreeMap<u32, u64>,
 }
 
 impl Caller<'_> {
     /// Describes how the container failed, if it did. A call that Docker also denies is not
     /// mentioned for a violated property alone.
-    fn failure(&self, pods: &Pods<'_>, is_denied: bool) -> Option<&'static str> {
+    fn failure(&self, pods: &Pods<'_>) -> Option<&'static str> {
         if self.has_crashed() {
             return Some("a process failed");
-        }
-        if self.command_failure_us.is_some_and(|at_us| self.period_us.contains(&at_us)) {
-            return Some("a command failed");
         }
         // The other conditions also occur in healthy systems, so they only explain a failed check.
         if self.record.summary.compute_verdict() != Verdict::Failed {
             return None;
         }
-        let connected = self.record.influenced(pods, std::slice::from_ref(self.host), 0);
+        if self.has_failed_command() {
+            return Some("a command failed");
+        }
+        if self.period_us.is_empty() {
+            return None;
+        }
+        let connected = self.record.influenced(pods, std::slice::from_ref(&self.call.host), 0);
         let is_connected = |host: &Name| connected.contains(pods.service(host.as_str()));
         if self.stays_unready(pods) {
             Some("did not become ready")
@@ -88,7 +87,7 @@ impl Caller<'_> {
             Some("the system did not start")
         } else if self.has_failed_requests(is_connected) {
             Some("requests failed")
-        } else if !is_denied && self.has_failed_property(is_connected) {
+        } else if !self.call.is_denied && self.has_failed_property(is_connected) {
             Some("a property was violated")
         } else {
             self.has_failed_child().then_some("a child process failed")
@@ -96,7 +95,7 @@ impl Caller<'_> {
     }
 
     fn events(&self) -> impl Iterator<Item = &Event> {
-        let own = self.record.events.iter().filter(|timed| timed.host == *self.host);
+        let own = self.record.events.iter().filter(|timed| timed.host == self.call.host);
         own.filter(|timed| self.period_us.contains(&timed.at_us)).map(|timed| &timed.event)
     }
 
@@ -108,12 +107,21 @@ impl Caller<'_> {
         })
     }
 
+    /// Returns true if a command failed between its call and the next fault.
+    fn has_failed_command(&self) -> bool {
+        self.call.uses.iter().any(|it| {
+            let failure_us = self.command_failures_us.get(&it.command_id);
+            failure_us.is_some_and(|at_us| *at_us < next_fault_us(self.record, it.at_us))
+        })
+    }
+
     /// Returns true if the container has not completed, and is ready neither at the end of the
     /// period nor at the end of the run.
     fn stays_unready(&self, pods: &Pods<'_>) -> bool {
         let changes = &self.record.changes;
         let end = changes.partition_point(|change| change.at_us < self.period_us.end);
-        let is_unready = |pods: &Pods<'_>| pods.get(self.host.as_str()).is_some_and(|it| !it.ready);
+        let is_unready =
+            |pods: &Pods<'_>| pods.get(self.call.host.as_str()).is_some_and(|it| !it.ready);
         let last_exit = self.events().filter(|it| matches!(it, Event::ContainerExited(_))).last();
         last_exit != Some(&Event::ContainerExited(0))
             && is_unready(&Pods::new(&changes[..end]))
@@ -155,7 +163,7 @@ impl Caller<'_> {
     /// Returns true if a property was violated in a connected container during the period. A
     /// container that has served a request or received a response since its call has a fallback.
     fn has_failed_property(&self, is_connected: impl Fn(&Name) -> bool) -> bool {
-        let pod = Name::from(pod_name(self.host.as_str()));
+        let pod = Name::from(pod_name(self.call.host.as_str()));
         let mut contacts = self.record.contacts_of(&pod, self.period_us.start);
         if contacts.any(|it| matches!(it.kind, ContactKind::Served | ContactKind::Response)) {
             return false;
@@ -168,9 +176,9 @@ impl Caller<'_> {
     /// Returns true if a child process failed and the container did no network work afterwards.
     /// Entrypoint scripts routinely run commands that fail.
     fn has_failed_child(&self) -> bool {
-        let failures_us = self.record.child_failures_us.get(self.host).into_iter().flatten();
+        let failures_us = self.record.child_failures_us.get(&self.call.host).into_iter().flatten();
         failures_us.filter(|at_us| self.period_us.contains(*at_us)).max().is_some_and(|at_us| {
-            let pod = Name::from(pod_name(self.host.as_str()));
+            let pod = Name::from(pod_name(self.call.host.as_str()));
             !self.record.contacts_of(&pod, *at_us).any(|it| {
                 matches!(it.kind, ContactKind::Listen | ContactKind::Served | ContactKind::Response)
             })
