@@ -14,6 +14,7 @@ use squall_host::Mutex;
 use squall_record::{Event, Line, Log, Name, RunRecord, Startup, State, StateChange, TimedEvent};
 
 use crate::expectations::PodWorkloads;
+use crate::message::CallKind;
 pub(crate) use messages::Reports;
 
 const LINES_MAX: usize = 200_000;
@@ -61,8 +62,7 @@ pub struct JournalContents {
 pub(crate) struct RejectedCall {
     pub(crate) host: Name,
     pub(crate) what: String,
-    /// Whether it also fails under Docker's default seccomp profile.
-    pub(crate) is_denied: bool,
+    pub(crate) kind: CallKind,
     /// The first use by each command and after each start of the container, in time order. It is
     /// never empty.
     pub(crate) uses: Vec<CallUse>,

@@ -24,7 +24,7 @@ pub(crate) enum Message {
     /// See [`crate::journal::RejectedCall`].
     RejectedCall {
         what: String,
-        is_denied: bool,
+        kind: CallKind,
     },
     /// A source of nondeterminism that the program used.
     Nondeterminism(String),
@@ -32,6 +32,17 @@ pub(crate) enum Message {
     Ignored,
     /// Any other JSON: a user event, which is added to the log.
     UserEvent,
+}
+
+/// How a syscall that a guest could not make behaves in a real container.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum CallKind {
+    /// It works.
+    Unsupported,
+    /// It works, but runtimes make it at every start without depending on it.
+    Probed,
+    /// The container's seccomp profile denies it.
+    Denied,
 }
 
 /// The declaration or one evaluation of an SDK assertion.
@@ -94,7 +105,12 @@ impl Message {
         }
         if let Some(call) = json.get("squall_rejected_call") {
             let what = call["what"].as_str().unwrap_or_default().to_owned();
-            return Ok(Self::RejectedCall { what, is_denied: call["kind"] == "denied" });
+            let kind = match call["kind"].as_str() {
+                Some("denied") => CallKind::Denied,
+                Some("probed") => CallKind::Probed,
+                _ => CallKind::Unsupported,
+            };
+            return Ok(Self::RejectedCall { what, kind });
         }
         if let Some(Value::String(what)) = json.remove("squall_nondeterminism") {
             return Ok(Self::Nondeterminism(what));

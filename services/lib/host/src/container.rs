@@ -67,6 +67,8 @@ pub struct ContainerSettings {
     pub ulimits: BTreeMap<String, (u64, u64)>,
     /// The capability bounding set.
     pub capabilities: Capabilities,
+    /// Whether the runtime's default seccomp profile applies. Otherwise any syscall may be allowed.
+    pub has_default_seccomp_profile: bool,
     /// Additional supplementary groups, by name or gid.
     pub groups: Vec<String>,
     /// Whether pid 1 is an init process that forwards signals and reaps orphans.
@@ -106,6 +108,7 @@ impl Default for ContainerSettings {
             pids_limit: None,
             ulimits: BTreeMap::new(),
             capabilities: Capabilities::default(),
+            has_default_seccomp_profile: true,
             groups: Vec::new(),
             has_init: false,
             has_open_stdin: false,

@@ -254,6 +254,65 @@ fn io_uring_is_mentioned_only_if_its_caller_fails() {
 }
 
 #[test]
+fn io_uring_is_unsupported_without_the_default_seccomp_profile() {
+    let unconfined = ", security_opt: ['seccomp:unconfined']";
+    let restarts = ", privileged: true, restart: always";
+    let crashes_once = "os.path.exists('/tmp/x') or (open('/tmp/x', 'w'), os._exit(1)); serve(200)";
+    let settled = "clients: [{name: load, get: 'http://localhost:8080/', rate: 2/s}]
+phases: [{phase: settle, for: 2s}, {phase: kill, for: 2s, steps: [kill: app], expect: {success: 100%}}]";
+    for (name, then, settings, rest, expected) in [
+        ("unconfined-probe", "serve(200)", unconfined, CLIENT, 0),
+        ("unconfined", "os._exit(1)", unconfined, CLIENT, 2),
+        ("profile", "serve(500)", ", security_opt: ['seccomp=profile.json']", CLIENT, 2),
+        ("privileged", "serve(500)", ", privileged: true", CLIENT, 2),
+        ("confined", "serve(500)", ", security_opt: ['no-new-privileges:true']", CLIENT, 1),
+        ("unrelated-crash", crashes_once, restarts, settled, 1),
+    ] {
+        let script = format!("call(IO_URING_SETUP); {then}");
+        let Some((status, text)) = run_python(name, &script, settings, rest) else { return };
+        let is_reported = text.contains("unsupported syscall `io_uring_setup`");
+        assert_eq!((status, is_reported), (expected, expected == 2), "{name}: {text}");
+    }
+}
+
+#[test]
+fn pod_denies_io_uring_only_with_the_default_seccomp_profile() {
+    if !has_program("python3") {
+        return;
+    }
+    let default = "seccompProfile: {type: RuntimeDefault}";
+    for (of_pod, of_container, expected) in [
+        ("", "", 2),
+        (default, "", 1),
+        (default, "privileged: true", 2),
+        (default, "seccompProfile: {type: Unconfined}", 2),
+    ] {
+        let project = directory("unsupported-syscall-pod");
+        let pod = format!(
+            "apiVersion: v1
+kind: Pod
+metadata: {{name: app}}
+spec:
+  securityContext: {{{of_pod}}}
+  containers:
+    - name: app
+      image: example/app
+      command: [python3, -c, 'import ctypes; ctypes.CDLL(None).syscall(425); exit(1)']
+      readinessProbe: {{tcpSocket: {{port: 80}}}}
+      securityContext: {{{of_container}}}"
+        );
+        fs::write(project.join("pod.yaml"), pod).unwrap();
+        let system = "{kubernetes: pod.yaml, use: {app: real}, startup_timeout: 5s}";
+        let scenario = format!("scenario: x\nsystem: {system}\nphases: [{{phase: run, for: 1s}}]");
+        fs::write(project.join("x.yaml"), scenario).unwrap();
+        let output = squall(&project, &["run", "x.yaml"]);
+        if had_real_programs(&output) {
+            assert_eq!(output.status.code(), Some(expected), "{}", common::combined(&output));
+        }
+    }
+}
+
+#[test]
 fn declared_computation_delays_a_real_program() {
     if !has_program("python3") {
         return;

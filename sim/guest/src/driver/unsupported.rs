@@ -10,9 +10,11 @@ use crate::tracee::{self, Registers};
 pub(super) fn reject_syscall(sandbox: &mut Sandbox, thread: ThreadId, entry: &Registers) {
     let number = entry.syscall().number;
     let row = syscalls::row(number);
-    let (kind, limitation) = match row.support {
-        Support::Unsupported(limitation) => ("unsupported", limitation),
-        Support::DeniedByDefault(limitation) => ("denied", limitation),
+    let is_confined = sandbox.config.container.has_default_seccomp_profile;
+    let (kind, adjective, limitation) = match row.support {
+        Support::Unsupported(limitation) => ("unsupported", "unsupported", limitation),
+        Support::DeniedByDefault(limitation) if is_confined => ("denied", "denied", limitation),
+        Support::DeniedByDefault(limitation) => ("probed", "unsupported", limitation),
         _ => return,
     };
     let result = -i64::from(libc::ENOSYS);
@@ -23,7 +25,8 @@ pub(super) fn reject_syscall(sandbox: &mut Sandbox, thread: ThreadId, entry: &Re
     let command_id = sandbox.process(thread).command_id;
     if sandbox.rejected_syscalls.insert((command_id, number)) {
         let (process, name) = (sandbox.process(thread), row.name);
-        let what = format!("`{}` made the {kind} syscall `{name}`: {limitation}", process.program);
+        let what =
+            format!("`{}` made the {adjective} syscall `{name}`: {limitation}", process.program);
         let message = serde_json::json!({"squall_rejected_call": {"what": what, "kind": kind}});
         sandbox.host.out.message(command_id, &message.to_string());
     }

@@ -131,8 +131,13 @@ Some work in Docker on a recent kernel. Programs normally fall back to an older 
 Docker's default seccomp profile denies these too. `cap_add`, `privileged` and `security_opt` do not enable them in a guest.
 
 {denied}
-The following fail with `ENOSYS`, where Docker returns `EPERM`. Runtimes such as Node.js probe them at every start, so they do not change the verdict.
-A run has a note about one only if the container then fails, as defined [above](#unsupported).
+The following fail with `ENOSYS`, where Docker's default profile returns `EPERM`. Runtimes such as Node.js probe them at every start, so a report
+mentions one only if a check failed and so did the container, as defined [above](#unsupported). Only a command that calls before the first fault after
+the service's first call counts, and a crash does not count if the container has served a request after a call.
+
+Under the default profile, the report has a note and the verdict does not change. Otherwise the call may work in production, so the run is inconclusive.
+This applies to a privileged container, to a Compose service whose `security_opt` selects another seccomp profile or none,
+and to a Kubernetes container whose `seccompProfile` is not `RuntimeDefault`.
 
 {denied_by_default}"
     )

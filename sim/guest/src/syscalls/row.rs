@@ -39,8 +39,8 @@ pub(crate) enum Support {
     Absent,
     /// Fails, as it does under Docker's default seccomp profile.
     Denied,
-    /// Fails with ENOSYS. Docker denies it by default, but programs that need it are commonly run
-    /// without that profile. Holds the limitation and what to do.
+    /// Fails with ENOSYS. Runtimes probe it routinely. It works in a container that does not have
+    /// Docker's default seccomp profile. Holds the limitation and what to do.
     DeniedByDefault(&'static str),
     /// Fails with ENOSYS, although it works in Docker. Holds the limitation and what to do.
     Unsupported(&'static str),

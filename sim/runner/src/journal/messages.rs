@@ -208,7 +208,7 @@ impl Journal {
             Ok(Message::Unsupported(what)) => {
                 push_distinct(&mut self.0.lock().unsupported, format!("{host}: {what}"));
             }
-            Ok(Message::RejectedCall { what, is_denied }) => {
+            Ok(Message::RejectedCall { what, kind }) => {
                 let calls = &mut self.0.lock().rejected_calls;
                 let this_use = CallUse { at_us, command_id };
                 match calls.iter().position(|it| it.host.as_str() == host && it.what == what) {
@@ -217,7 +217,7 @@ impl Journal {
                     }
                     None if calls.len() < REJECTED_CALLS_MAX => {
                         let uses = vec![this_use];
-                        calls.push(RejectedCall { host: host.into(), what, is_denied, uses });
+                        calls.push(RejectedCall { host: host.into(), what, kind, uses });
                     }
                     _ => {}
                 }

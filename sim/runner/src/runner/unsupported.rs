@@ -8,12 +8,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
+use squall_host::output::MAIN_PROCESS;
 use squall_record::{ContactKind, Event, Name, Pods, RunRecord, TimedEvent, Verdict, pod_name};
 use squall_scenario::THE_SYSTEM_STARTS;
 
 use super::notes::EXPECTED;
 use crate::diagnosis;
 use crate::journal::RejectedCall;
+use crate::message::CallKind;
 
 /// Adds the `calls` to the notes or to the unsupported behaviour of a run whose checks are complete.
 pub(super) fn attribute_failures(
@@ -28,18 +30,18 @@ pub(super) fn attribute_failures(
     }
     let (mut notes, mut unsupported) = (Vec::new(), Vec::new());
     for calls in by_service.values() {
-        let RejectedCall { host, what, is_denied, uses } = calls[0];
+        let RejectedCall { host, what, kind, uses } = calls[0];
         let until_us = next_fault_us(record, uses[0].at_us);
         let failure = calls.iter().find_map(|call| {
             let period_us = call.uses[0].at_us..until_us;
             let caller = Caller { record, call, period_us, command_failures_us };
             Some(format!("{}: {} after {what}", call.host, caller.failure(&pods)?))
         });
-        match (failure, *is_denied) {
-            (Some(failure), false) => unsupported.push(failure),
-            (Some(failure), true) => notes.push(failure),
-            (None, false) => notes.push(format!("{host}: {what}")),
-            (None, true) => {}
+        match (failure, *kind) {
+            (Some(failure), CallKind::Denied) => notes.push(failure),
+            (Some(failure), _) => unsupported.push(failure),
+            (None, CallKind::Unsupported) => notes.push(format!("{host}: {what}")),
+            (None, _) => {}
         }
     }
     record.summary.notes.extend(notes);
@@ -66,11 +68,14 @@ impl Caller<'_> {
     /// Describes how the container failed, if it did. A call that Docker also denies is not
     /// mentioned for a violated property alone.
     fn failure(&self, pods: &Pods<'_>) -> Option<&'static str> {
-        if self.has_crashed() {
+        let has_failed_check = self.record.summary.compute_verdict() == Verdict::Failed;
+        if self.has_crashed(&self.period_us)
+            && (!self.is_routine() || has_failed_check && !self.serves_after_call())
+        {
             return Some("a process failed");
         }
         // The other conditions also occur in healthy systems, so they only explain a failed check.
-        if self.record.summary.compute_verdict() != Verdict::Failed {
+        if !has_failed_check {
             return None;
         }
         if self.has_failed_command() {
@@ -87,29 +92,47 @@ impl Caller<'_> {
             Some("the system did not start")
         } else if self.has_failed_requests(is_connected) {
             Some("requests failed")
-        } else if !self.call.is_denied && self.has_failed_property(is_connected) {
+        } else if self.call.kind != CallKind::Denied && self.has_failed_property(is_connected) {
             Some("a property was violated")
         } else {
             self.has_failed_child().then_some("a child process failed")
         }
     }
 
-    fn events(&self) -> impl Iterator<Item = &Event> {
-        let own = self.record.events.iter().filter(|timed| timed.host == self.call.host);
-        own.filter(|timed| self.period_us.contains(&timed.at_us)).map(|timed| &timed.event)
+    /// Returns true if most programs that make the call do not depend on it.
+    fn is_routine(&self) -> bool {
+        self.call.kind != CallKind::Unsupported
     }
 
-    fn has_crashed(&self) -> bool {
-        self.events().any(|event| match event {
+    fn events(&self, period_us: &Range<u64>) -> impl Iterator<Item = &Event> {
+        let own = self.record.events.iter().filter(|timed| timed.host == self.call.host);
+        own.filter(move |timed| period_us.contains(&timed.at_us)).map(|timed| &timed.event)
+    }
+
+    fn has_crashed(&self, period_us: &Range<u64>) -> bool {
+        self.events(period_us).any(|event| match event {
             Event::ContainerExited(status) => !EXPECTED.contains(status),
             Event::ProcessCrashed { .. } | Event::Unhealthy => true,
             _ => false,
         })
     }
 
-    /// Returns true if a command failed between its call and the next fault.
+    /// Returns true if the container served a request after one of its calls, with no crash in
+    /// between. Its crashes then have another cause, such as a dependency that was not ready.
+    fn serves_after_call(&self) -> bool {
+        let pod = Name::from(pod_name(self.call.host.as_str()));
+        self.call.uses.iter().filter(|it| it.command_id == MAIN_PROCESS).any(|call| {
+            let mut contacts = self.record.contacts_of(&pod, call.at_us);
+            let served = contacts.find(|it| matches!(it.kind, ContactKind::Served));
+            served.is_some_and(|it| !self.has_crashed(&(call.at_us..it.at_us)))
+        })
+    }
+
+    /// Returns true if a command failed between its call and the next fault. A routine call counts
+    /// only during the period.
     fn has_failed_command(&self) -> bool {
-        self.call.uses.iter().any(|it| {
+        let uses = self.call.uses.iter();
+        uses.filter(|it| !self.is_routine() || self.period_us.contains(&it.at_us)).any(|it| {
             let failure_us = self.command_failures_us.get(&it.command_id);
             failure_us.is_some_and(|at_us| *at_us < next_fault_us(self.record, it.at_us))
         })
@@ -122,7 +145,8 @@ impl Caller<'_> {
         let end = changes.partition_point(|change| change.at_us < self.period_us.end);
         let is_unready =
             |pods: &Pods<'_>| pods.get(self.call.host.as_str()).is_some_and(|it| !it.ready);
-        let last_exit = self.events().filter(|it| matches!(it, Event::ContainerExited(_))).last();
+        let events = self.events(&self.period_us);
+        let last_exit = events.filter(|it| matches!(it, Event::ContainerExited(_))).last();
         last_exit != Some(&Event::ContainerExited(0))
             && is_unready(&Pods::new(&changes[..end]))
             && is_unready(pods)

@@ -102,12 +102,14 @@ mappings! {
         post_start: Vec<Located<Hook>>,
         pre_start: Present,
         pre_stop: Vec<Located<Hook>>,
+        privileged: Option<Located<Truth>>,
         profiles: Vec<String>,
         pull_policy: Option<Pull>,
         read_only: Option<Located<Truth>>,
         restart: Option<ComposeRestartPolicy>,
         scale: Option<Located<u32>>,
         secrets: Vec<Located<Either<String, ContentMount>>>,
+        security_opt: Option<Located<Vec<String>>>,
         shm_size: Option<Located<Size>>,
         stdin_open: Option<Truth>,
         stop_grace_period: Option<Time>,
@@ -127,7 +129,7 @@ mappings! {
         .. blkio_config cgroup cgroup_parent cpu_count cpu_percent cpu_period cpu_quota cpu_rt_period
         cpu_rt_runtime cpu_shares cpuset credential_spec device_cgroup_rules devices dns_opt dns_search gpus
         isolation mac_address mem_reservation mem_swappiness memswap_limit oom_kill_disable
-        oom_score_adj privileged runtime security_opt storage_opt userns_mode uts
+        oom_score_adj runtime storage_opt userns_mode uts
         annotations: Irrelevant attach: Irrelevant develop: Irrelevant logging: Irrelevant platform: Irrelevant
         pull_refresh_after: Irrelevant provider: Provider
     }

@@ -56,6 +56,17 @@ impl ServiceReader<'_> {
         {
             self.note_ignored(list.line, "cap_add");
         }
+        if let Some(privileged) = own.privileged.as_ref().filter(|it| it.value.0) {
+            container.has_default_seccomp_profile = false;
+            self.note_ignored(privileged.line, "privileged");
+        }
+        if let Some(options) = own.security_opt.as_ref().filter(|it| !it.value.is_empty()) {
+            let mut pairs = options.value.iter().filter_map(|it| it.split_once([':', '=']));
+            if pairs.any(|(name, profile)| name == "seccomp" && profile != "builtin") {
+                container.has_default_seccomp_profile = false;
+            }
+            self.note_ignored(options.line, "security_opt");
+        }
         if let Some(groups) = &own.group_add {
             container.groups.clone_from(&groups.value);
             keys.push(self.at(groups.line, "group_add"));

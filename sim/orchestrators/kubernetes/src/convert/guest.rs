@@ -67,8 +67,12 @@ fn runtime_settings(
         .map(|key| scalars(pod.security(place, "capabilities").and_then(|node| node.get(key))));
     let is_set = |key| place.key(key).node().and_then(YamlNode::text) == Some("true");
     let groups = ["fsGroup", "supplementalGroups"].map(|key| scalars(pod.security(place, key)));
+    let is_privileged = pod.security(place, "privileged").and_then(YamlNode::text) == Some("true");
+    let profile = pod.security(place, "seccompProfile").and_then(|node| node.get("type"));
     let mut settings = ContainerSettings {
         capabilities: Capabilities::new(&added, &dropped),
+        has_default_seccomp_profile: !is_privileged
+            && profile.and_then(YamlNode::text) == Some("RuntimeDefault"),
         groups: groups.concat(),
         has_open_stdin: is_set("stdin") || is_set("tty"),
         ..ContainerSettings::default()
