@@ -241,6 +241,13 @@ fn unsupported_syscall_is_attributed_to_each_command_that_fails_a_check() {
 }
 
 #[test]
+fn recent_syscall_is_unsupported() {
+    let script = "FUTEX_WAITV = 449; call(FUTEX_WAITV); os._exit(1)";
+    let Some((status, text)) = run_python("recent", script, "", CLIENT) else { return };
+    assert!(status == 2 && text.contains("the unsupported syscall `futex_waitv`"), "{text}");
+}
+
+#[test]
 fn io_uring_is_mentioned_only_if_its_caller_fails() {
     for (name, then, expected) in [("probe", "serve(200)", 0), ("required", "serve(500)", 1)] {
         let script = format!("call(IO_URING_SETUP); {then}");

@@ -18,7 +18,7 @@ This page lists every Linux syscall of x86-64 and arm64, and how Squall handles 
 - **Supported:** works as in Docker.
 - **Partially supported:** works, with the stated limitation.
 - **Unsupported:** works in Docker, but fails in a guest. The report names the call, and the run may be inconclusive.
-- **Absent:** fails as on an older kernel. Programs normally fall back to another syscall.
+- **Absent:** fails as on an older kernel. The C library does not depend on it.
 - **Denied:** fails, as it does in Docker by default.
 
 The tables also state how each syscall is handled:
@@ -107,7 +107,7 @@ An intercepted syscall takes {stop_us} µs unless another time is given. [File d
 {partial}
 ## Unsupported
 
-These work in Docker, but fail with `ENOSYS` in a guest. A run that uses one has a note that names the program and the syscall.
+These work in Docker, some only in recent versions, but fail with `ENOSYS` in a guest. A run that uses one has a note that names the program and the syscall.
 Many programs fall back to another syscall, so the call alone does not change the verdict.
 If the container fails after the call and before the next fault, the run is inconclusive. Only the service's first call counts.
 The container has failed if it exits unsuccessfully, one of its processes crashes, or its liveness probe fails.
@@ -123,7 +123,7 @@ In a run with a failed check, it has also failed if:
 ## Absent
 
 These fail as on an older kernel, as does any number that is not on this page.
-Some work in Docker on a recent kernel. Programs normally fall back to an older syscall.
+They are not reported, because the C library makes these calls routinely and falls back by itself.
 
 {absent}
 ## Denied

@@ -35,7 +35,8 @@ pub(crate) enum Support {
     Full,
     /// Works, with this limitation.
     Partial(&'static str),
-    /// Fails with ENOSYS as on an older kernel.
+    /// Fails with ENOSYS as on an older kernel. It is not reported, because the C library makes the
+    /// call routinely and falls back by itself.
     Absent,
     /// Fails, as it does under Docker's default seccomp profile.
     Denied,

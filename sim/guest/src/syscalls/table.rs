@@ -413,29 +413,29 @@ table! {
     446 446 landlock_restrict_self:  KERNEL.partial(REAL_SUPPORT);
     447 447 memfd_secret:            KERNEL.partial(REAL_SUPPORT);
     448 448 process_mrelease:        KERNEL;
-    449 449 futex_waitv:             ABSENT;
+    449 449 futex_waitv:             unsupported(RECENT);
     450 450 set_mempolicy_home_node: DENIED;
-    451 451 cachestat:               ABSENT;
+    451 451 cachestat:               unsupported(RECENT);
     452 452 fchmodat2:               ABSENT;
-    453 453 map_shadow_stack:        ABSENT;
-    454 454 futex_wake:              ABSENT;
-    455 455 futex_wait:              ABSENT;
-    456 456 futex_requeue:           ABSENT;
-    457 457 statmount:               ABSENT;
-    458 458 listmount:               ABSENT;
+    453 453 map_shadow_stack:        unsupported(RECENT);
+    454 454 futex_wake:              unsupported(RECENT);
+    455 455 futex_wait:              unsupported(RECENT);
+    456 456 futex_requeue:           unsupported(RECENT);
+    457 457 statmount:               unsupported(RECENT);
+    458 458 listmount:               unsupported(RECENT);
     459 459 lsm_get_self_attr:       DENIED;
     460 460 lsm_set_self_attr:       DENIED;
     461 461 lsm_list_modules:        DENIED;
-    462 462 mseal:                   ABSENT;
-    463 463 setxattrat:              ABSENT;
-    464 464 getxattrat:              ABSENT;
-    465 465 listxattrat:             ABSENT;
-    466 466 removexattrat:           ABSENT;
+    462 462 mseal:                   unsupported(RECENT);
+    463 463 setxattrat:              unsupported(RECENT);
+    464 464 getxattrat:              unsupported(RECENT);
+    465 465 listxattrat:             unsupported(RECENT);
+    466 466 removexattrat:           unsupported(RECENT);
     467 467 open_tree_attr:          DENIED;
-    468 468 file_getattr:            ABSENT;
-    469 469 file_setattr:            ABSENT;
-    470 470 listns:                  ABSENT;
-    471 471 rseq_slice_yield:        ABSENT;
+    468 468 file_getattr:            unsupported(RECENT);
+    469 469 file_setattr:            unsupported(RECENT);
+    470 470 listns:                  unsupported(RECENT);
+    471 471 rseq_slice_yield:        unsupported(RECENT);
 }
 
 const KERNEL: SyscallRow = stops(&[]);
@@ -539,6 +539,8 @@ const fn rlimit_rules(resource: usize) -> [Rule; 1] {
 }
 
 const AIO: &str = "Linux AIO is not simulated; configure the program to use synchronous I/O";
+const RECENT: &str =
+    "this recent syscall is not simulated; configure the program for an older kernel";
 const IO_URING: &str = "io_uring is not simulated, and Docker denies it by default; if the program needs it, configure another I/O backend";
 const MIXED_NOWAIT: &str = "`IPC_NOWAIT` applies only if every operation that can block has it.";
 const KEEPS_TRAPS: &str = "Changing whether `rdtsc` or `cpuid` traps fails with `EPERM`.";
