@@ -96,7 +96,7 @@ fn suite_differences(text: &str) -> String {
         assert!(token.name("other").is_none(), "unsupported string in `{suite}`");
         if let Some(name) = token.name("key") {
             key = name.as_str();
-            if !matches!(key, "reason" | "tests") {
+            if !matches!(key, "reason" | "tests" | "does_not_end" | "true") {
                 suite = key;
             }
         } else if let Some(string) = token.name("string") {

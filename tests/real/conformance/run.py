@@ -39,7 +39,11 @@ def main() -> int:
     tests = [test for group in suite.groups for test in group]
     selected = {test for pattern in options.tests for test in fnmatch.filter(tests, pattern)}
     differences = tomllib.loads((HERE / "differences.toml").read_text())[options.suite]
-    known = {test for difference in differences for test in difference["tests"]}
+    known = {
+        test: Outcome.UNSUPPORTED if difference.get("does_not_end") else Outcome.FAILED
+        for difference in differences
+        for test in difference["tests"]
+    }
 
     reference = passing_on_docker(suite, selected, options.timeout, directory)
     if not reference:
@@ -52,12 +56,12 @@ def main() -> int:
     print(f"{len(reference)} of {len(selected)} tests pass on Docker. In a guest:", end=" ")
     print(", ".join(f"{counts[outcome]} {outcome}" for outcome in Outcome), f"({percent:.1f} %)", flush=True)
 
-    problems = [f"{test}: is in differences.toml, but not in the suite" for test in sorted(known.difference(tests))]
+    problems = [f"{test}: is in differences.toml, but not in the suite" for test in sorted(known.keys() - tests)]
     for test, result in results.items():
         if result.outcome == Outcome.PASSED:
             if test in known:
                 problems.append(f"{test}: passed; remove it from differences.toml")
-        elif result.outcome not in (Outcome.FAILED, Outcome.UNSUPPORTED) or test not in known:
+        elif result.outcome != known.get(test):
             problems.append(f"{test}: {result.outcome}; see {directory}/guest/{test}.log")
     if len(selected) == len(tests) and percent < suite.target_percent:
         problems.append(f"the target is {suite.target_percent} %")
