@@ -6,7 +6,8 @@ use std::collections::BTreeMap;
 use std::ops::{Index, IndexMut};
 use std::os::fd::OwnedFd;
 
-use rustix::process::{PidfdGetfdFlags, pidfd_getfd};
+use rustix::io::Errno;
+use rustix::process::{Pid, PidfdFlags, PidfdGetfdFlags, Signal, pidfd_getfd};
 
 use crate::proc;
 use crate::settings::GuestUser;
@@ -52,29 +53,24 @@ pub(crate) struct GuestProcess {
     pub(crate) started_ns: u64,
     /// The soft and the hard `RLIMIT_CPU`.
     pub(crate) cpu_limits_s: [u64; 2],
-    /// The process's pidfd, or `None` once it has exited.
+    /// The process's pidfd, from [`Self::open_pidfd`] until it has exited.
     pidfd: Option<OwnedFd>,
     /// Handler address and `sa_flags`, indexed by signal number.
     actions: [(u64, u64); 65],
     /// The number of unnecessary stops, by the address of the `syscall` instruction.
     syscall_sites: BTreeMap<u64, u8>,
-    status: i32,
+    exit_status: Option<i32>,
     /// Whether another process sent the last SIGABRT that the process received.
     is_aborted_externally: bool,
 }
 
 impl Processes {
     pub(crate) fn add(&mut self, pid: i32, parent: Option<ProcessId>) -> ProcessId {
-        let own = rustix::process::Pid::from_raw(pid);
-        let pidfd = own.and_then(|pid| {
-            let flags = rustix::process::PidfdFlags::empty();
-            rustix::process::pidfd_open(pid, flags).ok()
-        });
         let like = parent.map(|parent| &self.table[parent]);
         let process = GuestProcess {
             pid,
             inner_pid: namespace_pid(pid).unwrap_or(0),
-            pidfd,
+            pidfd: None,
             parent,
             actions: like.map_or([(0, 0); 65], |like| like.actions),
             has_signalfd: like.is_some_and(|like| like.has_signalfd),
@@ -84,7 +80,7 @@ impl Processes {
             command_id: like.map_or(0, |like| like.command_id),
             started_ns: 0,
             cpu_limits_s: [libc::RLIM_INFINITY; 2],
-            status: 0,
+            exit_status: None,
             is_aborted_externally: false,
         };
         self.table.push(process);
@@ -124,7 +120,7 @@ impl Processes {
     /// that terminated the process.
     pub(crate) fn mark_exited(&mut self, process: ProcessId) -> (i32, Option<i32>) {
         let process = &mut self.table[process];
-        (process.pidfd, process.status) = (None, self.last_status);
+        (process.pidfd, process.exit_status) = (None, Some(self.last_status));
         self.zombies.push(process.pid);
         (self.last_status, self.last_signal.take())
     }
@@ -156,7 +152,26 @@ impl IndexMut<ProcessId> for Processes {
 
 impl GuestProcess {
     pub(crate) fn is_alive(&self) -> bool {
-        self.pidfd.is_some()
+        self.exit_status.is_none()
+    }
+
+    /// Opens the pidfd that [`Self::dup_fd`] needs.
+    pub(crate) fn open_pidfd(&mut self) -> Result<(), Errno> {
+        let pid = Pid::from_raw(self.pid).ok_or(Errno::SRCH)?;
+        self.pidfd = Some(rustix::process::pidfd_open(pid, PidfdFlags::empty())?);
+        Ok(())
+    }
+
+    /// Sends SIGKILL, unless the process has exited.
+    pub(crate) fn send_sigkill(&self) {
+        let _ = match (&self.pidfd, Pid::from_raw(self.pid)) {
+            (Some(pidfd), _) => rustix::process::pidfd_send_signal(pidfd, Signal::KILL),
+            // The pid of a tracee is not reused until its tracer has reaped it.
+            (None, Some(pid)) if self.is_alive() => {
+                rustix::process::kill_process(pid, Signal::KILL)
+            }
+            (None, _) => Ok(()),
+        };
     }
 
     pub(crate) fn pidfd(&self) -> Option<&OwnedFd> {
@@ -164,7 +179,7 @@ impl GuestProcess {
     }
 
     pub(crate) fn exit_status(&self) -> Option<i32> {
-        (!self.is_alive()).then_some(self.status)
+        self.exit_status
     }
 
     /// Duplicates one of the process's fds into this process with pidfd_getfd(2).
@@ -220,4 +235,17 @@ pub(crate) fn namespace_pid(tid: i32) -> Option<i32> {
     let status = proc::read(format_args!("{tid}/status"))?;
     let numbers = proc::field(&status, "NSpid:")?;
     numbers.split_whitespace().last()?.parse().ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn process_without_a_pidfd_has_not_exited() {
+        let mut processes = Processes::default();
+        let process = processes.add(i32::MAX, None);
+        assert!(processes[process].open_pidfd().is_err());
+        assert_eq!(processes[process].exit_status(), None);
+    }
 }

@@ -3,6 +3,7 @@
 //! The kernel terminates the threads of a process in arbitrary order. All exits are therefore
 //! collected first and then processed in a deterministic order.
 
+use rustix::io::Errno;
 use squall_host::output::ProcessEvent;
 
 use super::{Sandbox, SyscallResult};
@@ -16,6 +17,16 @@ use crate::{arch, clock, proc};
 impl Sandbox {
     pub(crate) fn add_process(&mut self, pid: i32, parent: Option<ProcessId>) -> ProcessId {
         let process = self.processes.add(pid, parent);
+        if let Err(error) = self.processes[process].open_pidfd() {
+            let help = match error {
+                Errno::MFILE => "raise the hard limit on open files (`ulimit -Hn`)",
+                Errno::NFILE => "raise `fs.file-max` with sysctl",
+                _ => "check that the local machine allows this syscall and has free memory",
+            };
+            self.host.out.report_unsupported(&format!(
+                "cannot trace a new process, because `pidfd_open` failed: {error}; {help}"
+            ));
+        }
         self.files.inherit_sync_fds(parent);
         self.startup.add_process(parent);
         self.clock.add_process(parent);
@@ -230,10 +241,10 @@ impl Sandbox {
 
     /// Kills and reaps a process. Returns false if it had already exited.
     pub(crate) fn kill(&mut self, process: ProcessId) -> bool {
-        let Some(pidfd) = self.processes[process].pidfd() else {
+        if !self.processes[process].is_alive() {
             return false;
-        };
-        let _ = rustix::process::pidfd_send_signal(pidfd, rustix::process::Signal::KILL);
+        }
+        self.processes[process].send_sigkill();
         self.reap(process);
         true
     }
