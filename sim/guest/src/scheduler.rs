@@ -137,7 +137,7 @@ impl<C> Scheduler<C> {
         self.run_queue.end_time_slice();
     }
 
-    /// Stops scheduling the running thread, for a reason other than a [`ThreadWait`].
+    /// Stops scheduling the running thread, for a reason other than a [`wait::ThreadWait`].
     pub(crate) fn suspend(&mut self, thread: ThreadId, status: ThreadStatus) {
         self.threads[thread].status = status;
     }

@@ -1,4 +1,5 @@
-//! Reports syscalls and log lines to an [`EventObserver`], and blocks threads at failpoints.
+//! Reports syscalls and log lines to an [`EventObserver`](crate::events::EventObserver), and blocks
+//! threads at failpoints.
 //!
 //! While the observer is active, threads stop at the entry and exit of every syscall. These stops
 //! take no virtual time, are not traced and do not switch threads, so the guest behaves the same
