@@ -159,7 +159,7 @@ fn run_with_watchdog(
         let what = format!("cannot spawn the simulation thread: {error}");
         return Err(watchdog_error(&progress, &what));
     }
-    let mut events = 0;
+    let (mut events, mut waited) = (0, Duration::ZERO);
     let (mut stall, interval) = (StallTimer::default(), stall_limit / 10);
     loop {
         match receiver.recv_timeout(interval) {
@@ -168,12 +168,13 @@ fn run_with_watchdog(
                 return Err(watchdog_error(&progress, "the engine itself panicked"));
             }
             Err(RecvTimeoutError::Timeout) => {
+                waited += interval;
                 let now = progress.events.load(Ordering::Relaxed);
                 if now != events {
-                    (events, stall) = (now, StallTimer::default());
+                    (events, waited, stall) = (now, Duration::ZERO, StallTimer::default());
                 } else if stall.advance(progress.thread.lock().as_ref(), interval) >= stall_limit {
                     let what = format!(
-                        "a task on this host blocked the simulation for {stall_limit:?}, in a loop or a blocking call"
+                        "a task on this host blocked the simulation for {waited:?}, in a loop, a blocking call or a wait for a guest"
                     );
                     return Err(watchdog_error(&progress, &what));
                 }
