@@ -46,10 +46,15 @@ impl ComposeState {
     }
 }
 
-/// Returns 64 hexadecimal digits. As in Docker, the short form is never a decimal number.
+/// Returns 64 hexadecimal digits, the form of Docker's ids.
+pub(super) fn random_id(random: &mut SeededRandom) -> String {
+    [(); 4].map(|()| format!("{:016x}", random.next())).concat()
+}
+
+/// Returns a container id. As in Docker, the short form is never a decimal number.
 fn generate_id(random: &mut SeededRandom) -> String {
     loop {
-        let id = [(); 4].map(|()| format!("{:016x}", random.next())).concat();
+        let id = random_id(random);
         if id[..SHORT_ID_DIGITS].contains(char::is_alphabetic) {
             return id;
         }

@@ -13,6 +13,7 @@ use super::ApiError;
 use super::objects::{image, labels};
 use super::query::Query;
 use crate::daemon::container::SupervisedContainer;
+use crate::daemon::identity::random_id;
 use crate::daemon::{ComposeState, ComposeSupervisor, ContainerHealth, ContainerPhase};
 use crate::plan::ComposePlan;
 
@@ -83,8 +84,7 @@ impl EventLog {
 
     /// Returns an id that depends only on the seed and `object`.
     pub(super) fn id(&self, object: &str) -> String {
-        let mut random = SeededRandom::new(self.seed, &format!("id of {object}"));
-        (0..4).map(|_| format!("{:016x}", random.next())).collect()
+        random_id(&mut SeededRandom::new(self.seed, &format!("id of {object}")))
     }
 
     pub(super) fn network_id(&self, key: &str) -> String {
