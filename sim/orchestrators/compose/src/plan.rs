@@ -35,7 +35,7 @@ use squall_host::launch::ProgramLoader;
 use squall_host::{Diagnostic, Diagnostics, Origin, ProcessSpec, Program, ProgramInfo};
 use squall_record::ContainerInfo;
 
-use crate::project::{ComposeProject, ComposeService, ServiceDependency};
+use crate::project::{ComposeProject, ComposeService, MountSource, ServiceDependency};
 use addresses::AddressPools;
 
 /// A validated Compose system, ready to start.
@@ -86,8 +86,6 @@ pub struct ServicePlan {
     pub volumes: Vec<(String, String)>,
     /// Directories that persist when the container is recreated.
     pub kept_directories: Vec<String>,
-    /// tmpfs directories, which are empty at each start.
-    pub memory_directories: Vec<String>,
     /// The service's image, or its base image if it is built.
     base: String,
     /// The command line, with scripts inlined.
@@ -168,6 +166,14 @@ impl ServicePlan {
     /// Returns the stop signal that the Compose file or the image sets, if any.
     pub(crate) fn configured_stop_signal(&self) -> Option<&str> {
         self.launch.stop_signal.as_deref().or(self.image.and_then(|image| image.stop_signal))
+    }
+
+    /// Returns the tmpfs mount points that the host's disk provides. For an image there are none,
+    /// because its sandbox mounts them.
+    pub(crate) fn emulated_tmpfs_mounts(&self) -> impl Iterator<Item = &str> {
+        let mounts = self.mounts.iter().filter(|_| self.implementation.local_image().is_none());
+        let tmpfs = mounts.filter(|mount| matches!(mount.value.source, MountSource::Memory(_)));
+        tmpfs.map(|mount| mount.value.target.as_str())
     }
 
     /// Returns the network that provides the service's address.

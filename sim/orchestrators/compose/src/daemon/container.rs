@@ -266,7 +266,7 @@ impl ComposeSupervisor {
         member.health = has_check.then_some(ContainerHealth::Starting);
         let (container, generation) = (member.container.clone(), member.generation);
         self.note(host, &container.name, Event::ContainerStarted);
-        for directory in &container.service.memory_directories {
+        for directory in container.service.emulated_tmpfs_mounts() {
             // Use a new backing directory on each start, so that the tmpfs is empty.
             let inside = format!("/tmpfs/{generation}{directory}");
             self.manager.bind(host, directory, host, &inside);

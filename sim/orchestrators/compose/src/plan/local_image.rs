@@ -68,7 +68,6 @@ impl ServicePlanner<'_> {
             image_labels: image.labels,
             volumes: mounts.volumes,
             kept_directories: mounts.kept_directories,
-            memory_directories: Vec::new(),
             lacks_image_commands: false,
             base: reference,
             image: resolved.image,

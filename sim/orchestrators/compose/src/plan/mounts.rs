@@ -43,7 +43,6 @@ pub(super) struct ContainerMounts<'a> {
     /// See [`ServicePlan`](super::ServicePlan).
     pub(super) volumes: Vec<(String, String)>,
     pub(super) kept_directories: Vec<String>,
-    pub(super) memory_directories: Vec<String>,
     /// Directories whose image contents are hidden by a mount.
     pub(super) covered: Vec<String>,
     /// Whether the container gets its bind mounts unmodified, so that `files` may omit some.
@@ -75,7 +74,6 @@ impl<'a> ContainerMounts<'a> {
             files,
             volumes: Vec::new(),
             kept_directories: kept.map(|directory| (*directory).to_owned()).collect(),
-            memory_directories: Vec::new(),
             covered: Vec::new(),
             directories_left: DIRECTORIES_MAX,
             has_user: image.is_some_and(|image| image.kind != ImageKind::Base),
@@ -93,10 +91,7 @@ impl<'a> ContainerMounts<'a> {
                 let shown = format!("{} ({target})", self.project.file);
                 return self.put(target, &shown, text);
             }
-            MountSource::Memory(_) => {
-                self.cover(target, origin);
-                return self.memory_directories.push(directory.clone());
-            }
+            MountSource::Memory(_) => return self.cover(target, origin),
             MountSource::Volume(name)
                 if !name.is_empty() && is_shared(self.project, &value.source) =>
             {

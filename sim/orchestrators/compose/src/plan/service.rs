@@ -141,7 +141,6 @@ impl ServicePlanner<'_> {
             image_labels: image.labels.clone(),
             volumes: mounts.volumes,
             kept_directories: mounts.kept_directories,
-            memory_directories: mounts.memory_directories,
             lacks_image_commands: role.lacks_image_commands,
             base: image.base.clone(),
             image: role.image,
