@@ -141,11 +141,10 @@ impl ServicePlan {
         }
     }
 
-    /// Loads the program for the container with this name.
-    fn load_program(&self, name: &str) -> Result<(ProcessSpec, Program), Diagnostics> {
+    /// Loads the program for a container with this [`ContainerPlan::hostname`].
+    fn load_program(&self, hostname: &str) -> Result<(ProcessSpec, Program), Diagnostics> {
         let mut process = self.launch.clone();
         if !self.has_generated_hostname() {
-            let hostname = self.hostname.as_deref().unwrap_or(name);
             process.env.entry("HOSTNAME".to_owned()).or_insert_with(|| hostname.to_owned());
         }
         let program = self.load.load(&process).map_err(|Diagnostics(list)| {
@@ -409,7 +408,7 @@ impl ComposePlan {
             Diagnostic::at(service.origin.clone(), message)
         })?;
         let hostname = service.hostname.clone().unwrap_or_else(|| name.clone());
-        let (launch, loaded) = service.load_program(&name)?;
+        let (launch, loaded) = service.load_program(&hostname)?;
         let mut names = Vec::new();
         if !service.networks.is_empty() && service.network_owner.is_none() {
             names.push(name.clone());
