@@ -15,9 +15,8 @@ use crate::settings::GuestUser;
 pub(crate) type ProcessId = usize;
 pub(crate) type ThreadId = usize;
 
-/// Signals whose default action does not terminate the process.
-const NON_FATAL_SIGNALS: &[i32] =
-    numbers!(SIGCHLD SIGURG SIGWINCH SIGCONT SIGSTOP SIGTSTP SIGTTIN SIGTTOU);
+/// Signals that a running process ignores by default.
+const IGNORED_SIGNALS: &[i32] = numbers!(SIGCHLD SIGURG SIGWINCH SIGCONT);
 
 /// Synchronous fault signals: the only ones that kill a PID namespace's init process when it has no
 /// handler.
@@ -106,7 +105,8 @@ impl Processes {
         let action = process.actions.get(signal as usize).map_or(0, |action| action.0);
         let reaches = process.inner_pid != 1 || FAULT_SIGNALS.contains(&signal);
         signal != 0
-            && !NON_FATAL_SIGNALS.contains(&signal)
+            && !IGNORED_SIGNALS.contains(&signal)
+            && !STOP_SIGNALS.contains(&signal)
             && action == libc::SIG_DFL as u64
             && reaches
     }
