@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use super::Scheduler;
-use super::thread::{GuestThread, ThreadStatus};
+use super::thread::GuestThread;
 use crate::clock::{GuestClock, S, SCRATCH_ADDRESS};
 use crate::processes::{Processes, ThreadId};
 use crate::tracee::{self, Syscall};
@@ -65,7 +65,7 @@ impl<C> Scheduler<C> {
     pub(crate) fn retry_ipc(&mut self, processes: &Processes, clock: &GuestClock) {
         let mut has_completed = true;
         while std::mem::take(&mut has_completed) {
-            for thread in self.ipc_waiters() {
+            for thread in self.waiters(|wait| wait.ipc_since) {
                 let Some(result) = self.try_ipc(clock, thread) else { continue };
                 // The arguments were valid before, so the object has been removed.
                 let is_removed = result == -i64::from(libc::EINVAL);
@@ -90,21 +90,11 @@ impl<C> Scheduler<C> {
                 && call.int(0) == id
                 && semaphore_operations(*tid, &call).is_some_and(|it| it.iter().any(&is_counted))
         };
-        self.ipc_waiters().into_iter().filter(waits).count()
+        self.waiters(|wait| wait.ipc_since).into_iter().filter(waits).count()
     }
 
     pub(crate) fn ipc_times(&mut self) -> &mut IpcTimes {
         &mut self.ipc_times
-    }
-
-    fn ipc_waiters(&self) -> Vec<ThreadId> {
-        let waiting = self.live_threads.iter().filter_map(|thread| {
-            let GuestThread { status, wait, .. } = &self.threads[*thread];
-            (*status == ThreadStatus::Blocked).then_some((wait.ipc_since?, *thread))
-        });
-        let mut waiting = Vec::from_iter(waiting);
-        waiting.sort_unstable();
-        waiting.into_iter().map(|(_, thread)| thread).collect()
     }
 }
 

@@ -6,7 +6,7 @@
 use std::mem::offset_of;
 
 use super::Scheduler;
-use super::thread::{GuestThread, ThreadStatus};
+use super::thread::GuestThread;
 use super::wait::ThreadWait;
 use crate::clock::GuestClock;
 use crate::processes::{ProcessId, Processes, ThreadId};
@@ -64,14 +64,7 @@ impl<C> Scheduler<C> {
             return;
         }
         self.locks_tried = self.runs;
-        let waiting = self.live_threads.iter().filter_map(|thread| {
-            let own = &self.threads[*thread];
-            let since = own.wait.lock_since?;
-            (own.status == ThreadStatus::Blocked).then_some((since, *thread))
-        });
-        let mut waiting: Vec<_> = waiting.collect();
-        waiting.sort_unstable();
-        for (_, thread) in waiting {
+        for thread in self.waiters(|wait| wait.lock_since) {
             let Syscall { number, args: [file, how, lock, ..] } =
                 self.threads[thread].registers.syscall();
             let how = nonblocking_command(number, how as i32) as u64;

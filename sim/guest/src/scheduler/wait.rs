@@ -269,6 +269,17 @@ impl<C> Scheduler<C> {
         self.fire_timers(processes, clock)
     }
 
+    /// Returns the blocked threads for which `since` has a value, in ascending order of that value.
+    pub(super) fn waiters(&self, since: fn(&ThreadWait) -> Option<u64>) -> Vec<ThreadId> {
+        let waiting = self.live_threads.iter().filter_map(|thread| {
+            let GuestThread { status, wait, .. } = &self.threads[*thread];
+            (*status == ThreadStatus::Blocked).then_some((since(wait)?, *thread))
+        });
+        let mut waiting = Vec::from_iter(waiting);
+        waiting.sort_unstable();
+        waiting.into_iter().map(|(_, thread)| thread).collect()
+    }
+
     /// Returns the next time at which [`Self::expire`] has work to do.
     pub(crate) fn next_due_ns(&self, clock: &GuestClock) -> Option<u64> {
         let waits =
