@@ -40,6 +40,19 @@ impl ProcessSignal {
             .find(|signal| signal.name == name || text.parse() == Ok(signal.number))
     }
 
+    /// Returns the name of the signal with this number, if termination by it indicates a bug.
+    pub fn crash_name(number: i32) -> Option<&'static str> {
+        match number {
+            4 => Some("SIGILL"),
+            5 => Some("SIGTRAP"),
+            6 => Some("SIGABRT"),
+            7 => Some("SIGBUS"),
+            8 => Some("SIGFPE"),
+            11 => Some("SIGSEGV"),
+            _ => None,
+        }
+    }
+
     pub fn number(self) -> i32 {
         self.number
     }

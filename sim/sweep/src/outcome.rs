@@ -8,7 +8,9 @@ use squall_explore::isolated::{ChildFailure, ChildOutcome};
 use squall_record::sweep::{
     FindingKind, SweepFinding, SweepOutcome, SweepProperty, SweepPropertyStatus, SweepVerdict,
 };
-use squall_record::{FailedCheck, ReplacedContainers, RunRecord, Selection, Summary};
+use squall_record::{
+    FailedCheck, ProcessSignal, ReplacedContainers, RunRecord, Selection, Summary,
+};
 use squall_runner::RunError;
 use squall_testbed::Testbed;
 
@@ -214,14 +216,7 @@ fn without_result(why: &ChildFailure) -> (SweepVerdict, String) {
 }
 
 fn signal_name(signal: i32) -> String {
-    match signal {
-        libc::SIGABRT => "SIGABRT".to_owned(),
-        libc::SIGSEGV => "SIGSEGV".to_owned(),
-        libc::SIGBUS => "SIGBUS".to_owned(),
-        libc::SIGILL => "SIGILL".to_owned(),
-        libc::SIGFPE => "SIGFPE".to_owned(),
-        other => format!("signal {other}"),
-    }
+    ProcessSignal::crash_name(signal).map_or_else(|| format!("signal {signal}"), str::to_owned)
 }
 
 #[cfg(test)]

@@ -1,17 +1,10 @@
 //! Reports the crashes of processes other than the main process, whose exit status is the
 //! container's.
 
+use squall_fault::ProcessSignal;
+
 use super::GuestProcess;
 use crate::tracee;
-
-const CRASH_SIGNALS: [(i32, &str); 6] = [
-    (libc::SIGSEGV, "SIGSEGV"),
-    (libc::SIGABRT, "SIGABRT"),
-    (libc::SIGBUS, "SIGBUS"),
-    (libc::SIGILL, "SIGILL"),
-    (libc::SIGFPE, "SIGFPE"),
-    (libc::SIGTRAP, "SIGTRAP"),
-];
 
 impl GuestProcess {
     /// Records whether another process sent a SIGABRT that is about to be delivered to the thread
@@ -29,7 +22,7 @@ impl GuestProcess {
 
     /// Returns the message that reports the termination by `signal`, if that is a crash.
     pub(crate) fn crash_message(&self, signal: i32) -> Option<String> {
-        let (_, name) = CRASH_SIGNALS.iter().find(|(number, _)| *number == signal)?;
+        let name = ProcessSignal::crash_name(signal)?;
         let crash = serde_json::json!({"squall_crash": {"program": self.program, "signal": name}});
         (signal != libc::SIGABRT || !self.is_aborted_externally).then(|| crash.to_string())
     }

@@ -1,7 +1,9 @@
 //! Evaluates the default properties on the record, and implements `no-crash` and `no-oom-kill`.
 
 use serde_json::Value;
-use squall_record::{Event, FaultEffects, Name, PropertyExample, PropertyKind, RunRecord};
+use squall_record::{
+    Event, FaultEffects, Name, ProcessSignal, PropertyExample, PropertyKind, RunRecord,
+};
 use squall_scenario::file::DefaultProperties;
 use squall_scenario::file::property::{
     NO_CRASH, NO_OOM_KILL, NO_UNEXPECTED_EXIT, SERVICES_RECOVER,
@@ -74,15 +76,7 @@ pub(crate) fn evaluate(
 
 /// Decodes the exit status of a process that died of a signal which indicates a bug.
 pub(super) fn crash_signal(status: i32) -> Option<&'static str> {
-    let signals = [
-        (4, "SIGILL"),
-        (5, "SIGTRAP"),
-        (6, "SIGABRT"),
-        (7, "SIGBUS"),
-        (8, "SIGFPE"),
-        (11, "SIGSEGV"),
-    ];
-    signals.into_iter().find(|(number, _)| status == 128 + number).map(|(_, name)| name)
+    ProcessSignal::crash_name(status.checked_sub(128)?)
 }
 
 fn crashes<'a>(record: &'a RunRecord, effects: &FaultEffects<'_>) -> Vec<Observation<'a>> {
