@@ -87,8 +87,7 @@
 //! - The fd of a guest's blocked FIFO open already exists, so a child that another thread forks
 //!   has it until `execve`.
 //! - A guest gets no error if it writes a datagram that is too long or has no destination, unless it
-//!   uses `sendmsg` or names an address. `MSG_MORE` has no effect, and `recvmmsg` waits for only one
-//!   message.
+//!   uses `sendmsg` or names an address. `recvmmsg` waits for only one message.
 //! - A guest's UDP socket with a pending error polls as readable instead of POLLERR. `IP_RECVERR` has no
 //!   effect, and every datagram arrives with the default TTL and traffic class.
 //! - Guests have only TCP and UDP, without multicast. Opening a raw, ICMP, SCTP or UDP-Lite socket fails.
@@ -96,15 +95,11 @@
 //!   reuse, broadcast, `IPV6_V6ONLY`, `SO_SNDBUF` of TCP and `SO_LINGER` of 0 do take effect. Most unset
 //!   options have the local kernel's defaults, so a program that inspects them may behave differently on
 //!   another machine. `TCP_INFO` reports the connection state, and otherwise the values of a new socket.
-//! - A guest's loopback data and connections arrive a few microseconds later, so an immediate
-//!   non-blocking check finds nothing, except for a read with `MSG_DONTWAIT`.
 //! - A guest's accept queue holds up to eight connections more than its `listen` backlog.
-//! - Data that a guest receives after `shutdown(SHUT_RD)` is dropped, as is urgent data
-//!   (`MSG_OOB`).
+//! - Data that a guest receives after `shutdown(SHUT_RD)` is dropped.
 //! - A guest's `write` to a TCP socket that was never connected does not fail with EPIPE.
 //! - A guest's non-blocking read from a listening or unconnected TCP socket may return EAGAIN or EOF
 //!   instead of ENOTCONN, if the guest has made many other reads.
-//! - A guest never dumps core, so `WCOREDUMP` is always false.
 //! - The network is IPv4-only. Guests can use `::` and `::1`, but no interface lists an IPv6 address,
 //!   and `localhost` resolves to `127.0.0.1` first. A socket that is bound to `0.0.0.0` also receives
 //!   datagrams to `::1`, and connections to `::1` from other containers of its pod, unless an IPv6

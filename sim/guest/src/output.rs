@@ -1,7 +1,6 @@
 //! The output of a sandbox: its log, the output of its commands, and its SDK messages.
 //!
-//! Writes are not intercepted. Only one thread runs at a time, so new data is attributed to the
-//! process that ran last.
+//! Only one thread runs at a time, so new data is attributed to the process that ran last.
 
 mod command;
 mod messages;
