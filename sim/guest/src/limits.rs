@@ -89,10 +89,15 @@ impl Limits {
         })
     }
 
-    pub(crate) fn process_limit_warning(&self) -> String {
-        let (most, raise) = (self.settings.processes, raise_limit_hint("processes"));
-        format!(
-            "this container has reached its limit of {most} processes and threads; {raise}, or raise its `pids_limit`"
-        )
+    /// `pids_limit` is the container's own limit, which may be higher than the one in effect.
+    pub(crate) fn process_limit_warning(&self, pids_limit: Option<u32>) -> String {
+        let most = self.settings.processes;
+        let help = if pids_limit == Some(most) {
+            "if orphaned processes remain as zombies, set `init: true`, and otherwise raise its `pids_limit`"
+                .to_owned()
+        } else {
+            raise_limit_hint("processes")
+        };
+        format!("this container has reached its limit of {most} processes and threads; {help}")
     }
 }

@@ -16,7 +16,8 @@ pub(super) fn deny_clone(sandbox: &mut Sandbox, _: ThreadId, _: &Syscall) -> Sys
     if !sandbox.limits.is_at_process_limit(&sandbox.scheduler, &sandbox.processes) {
         return SyscallResult::PassThrough;
     }
-    sandbox.output.log().warn_denied(sandbox.limits.process_limit_warning());
+    let warning = sandbox.limits.process_limit_warning(sandbox.config.container.pids_limit);
+    sandbox.output.log().warn_denied(warning);
     fail(libc::EAGAIN)
 }
 
