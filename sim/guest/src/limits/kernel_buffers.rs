@@ -32,6 +32,15 @@ pub(crate) enum BufferExcess {
     Count,
 }
 
+/// Returns the warning for a program that is killed because of [`BufferExcess::Count`].
+pub(crate) fn buffer_count_warning(program: &str) -> String {
+    let (pipes, sockets) = (UNCHECKED_MAX_BYTES / PIPE_BYTES, UNCHECKED_MAX_BYTES / SOCKET_BYTES);
+    format!(
+        "`{program}` was killed, because Squall supports unread data in at most {pipes} pipes or \
+         {sockets} Unix sockets per container, or a proportional combination; use fewer"
+    )
+}
+
 impl Limits {
     /// Counts a buffer that is about to be created. Returns true if a check is due.
     pub(crate) fn count_buffer(&mut self) -> bool {

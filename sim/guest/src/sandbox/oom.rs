@@ -1,7 +1,7 @@
 //! Kills the processes that exceed the limits on memory and kernel buffers.
 
 use super::Sandbox;
-use crate::limits::kernel_buffers::BufferExcess;
+use crate::limits::kernel_buffers::{BufferExcess, buffer_count_warning};
 use crate::processes::{ProcessId, ThreadId};
 use crate::tracee;
 
@@ -13,12 +13,16 @@ impl Sandbox {
         else {
             return;
         };
-        if let BufferExcess::Count = excess {
-            self.host.out.report_unsupported(
-                "more than 2,048 pipes or 8,192 Unix sockets with unread data in one container; use fewer",
-            );
+        let process = self.scheduler[thread].process;
+        match excess {
+            BufferExcess::Memory => self.oom_kill(process),
+            BufferExcess::Count => {
+                let warning = buffer_count_warning(&self.processes[process].program);
+                self.host.out.report_unsupported(&warning);
+                self.warn_denied_after_output(warning);
+                self.kill_victim(process);
+            }
         }
-        self.oom_kill(self.scheduler[thread].process);
     }
 
     /// Checks the memory usage if that is due, and kills processes until it is within the limit.
@@ -62,9 +66,17 @@ impl Sandbox {
 
     fn oom_kill(&mut self, victim: ProcessId) {
         let warning = self.limits.oom_warning(&self.processes[victim].program);
-        self.output.log().forward(); // the victim's output precedes the warning
-        self.output.log().warn_denied(warning);
+        self.warn_denied_after_output(warning);
         self.host.out.message(self.processes[victim].command_id, r#"{"squall_oom_kill":{}}"#);
+        self.kill_victim(victim);
+    }
+
+    fn warn_denied_after_output(&mut self, warning: String) {
+        self.output.log().forward();
+        self.output.log().warn_denied(warning);
+    }
+
+    fn kill_victim(&mut self, victim: ProcessId) {
         if victim == 0 {
             self.kill_all(128 + libc::SIGKILL);
         } else {

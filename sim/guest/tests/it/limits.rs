@@ -96,6 +96,7 @@ fn pipes_and_unix_sockets_are_bounded() {
         assert!(text.contains("created") && text.contains("out of memory"), "{text}");
         let (_, text) = run_limited(&[&CONSUME, "single-bytes"]);
         assert!(text.contains("created") && text.contains("squall_unsupported"), "{text}");
+        assert!(!text.contains("out of memory") && !text.contains("squall_oom_kill"), "{text}");
     }
 }
 
