@@ -1,9 +1,9 @@
 //! Applies `system.computation` to the guests of a run, and describes the long computations that it
-//! does not declare and the declarations that match no log line.
+//! does not declare and the declarations that apply to no log line.
 //!
 //! The descriptions depend on real CPU time, so they bypass the trace and the journal.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -20,11 +20,15 @@ use squall_scenario::units::text::duration;
 #[derive(Clone, Default)]
 pub(crate) struct Computations {
     declared: BTreeMap<String, Vec<DeclaredComputation>>,
-    /// The `after` texts that have matched a log line, for each service whose guests have logged.
-    matched: Arc<Mutex<BTreeMap<String, BTreeSet<String>>>>,
+    /// The matches of each service whose guests have logged.
+    matched: Arc<Mutex<BTreeMap<String, Matches>>>,
     /// The longest computation of each service, and the virtual time at which it was reported.
     longest: Arc<Mutex<BTreeMap<String, (LongComputation, Duration)>>>,
 }
+
+/// For the index of each declaration that has matched a log line, the index of the one that applied.
+/// They differ only if an earlier declaration applied to every such line.
+type Matches = BTreeMap<usize, usize>;
 
 impl Computations {
     pub(crate) fn new(plan: &ScenarioPlan) -> Self {
@@ -69,15 +73,16 @@ impl Computations {
         Some(Arc::new(move |line: &str| {
             let plain = plain_text(line);
             let mut matched = matched.lock();
-            let texts = matched.entry(service.clone()).or_default();
-            let mut time = None;
-            for one in &all {
+            let matches = matched.entry(service.clone()).or_default();
+            let mut first = None;
+            for (index, one) in all.iter().enumerate() {
                 if line_matches(&one.after, line) || line_matches(&one.after, &plain) {
-                    texts.insert(one.after.clone());
-                    time = time.or(Some(one.takes.0));
+                    let applied = *first.get_or_insert(index);
+                    let known = matches.entry(index).or_insert(applied);
+                    *known = applied.max(*known);
                 }
             }
-            time.unwrap_or(Duration::ZERO)
+            first.map_or(Duration::ZERO, |index| all[index].takes.0)
         }))
     }
 
@@ -85,10 +90,15 @@ impl Computations {
         let matched = self.matched.lock();
         let mut notes = Vec::new();
         for (service, all) in &self.declared {
-            for DeclaredComputation { after, .. } in all {
-                match matched.get(service) {
-                    Some(texts) if texts.contains(after) => {}
-                    Some(_) => notes.push(format!(
+            for (index, DeclaredComputation { after, .. }) in all.iter().enumerate() {
+                match matched.get(service).map(|matches| matches.get(&index).copied()) {
+                    Some(Some(applied)) if applied == index => {}
+                    Some(Some(applied)) => notes.push(format!(
+                        "the computation of {service} declared after `{after}` never ran, because only the \
+                         first matching entry applies; move it before the entry for `{}`",
+                        all[applied].after
+                    )),
+                    Some(None) => notes.push(format!(
                         "no log line of {service} contains `{after}`, so its declared computation never ran \
                          (`after` is plain text in which `*` matches any characters)"
                     )),
@@ -191,13 +201,26 @@ mod tests {
     #[test]
     fn declaration_that_matches_no_line_has_a_note() {
         let time = Duration::from_secs(3);
-        let computations = worker_with(&["job", "job * starts", "job [0-9]+ starts"], time);
-        assert_eq!(computations.unmatched_notes().len(), 3);
+        let computations = worker_with(&["job * starts", "job [0-9]+ starts"], time);
+        assert_eq!(computations.unmatched_notes().len(), 2);
         let declared_time = computations.declared_time("worker").unwrap();
         assert_eq!(declared_time("job 17 starts"), time);
         let expected = "no log line of worker contains `job [0-9]+ starts`, so its declared \
             computation never ran (`after` is plain text in which `*` matches any characters)";
         assert_eq!(computations.unmatched_notes(), [expected]);
+    }
+
+    #[test]
+    fn declaration_that_an_earlier_one_always_precedes_has_a_note() {
+        let computations = worker_with(&["job", "starts"], Duration::from_secs(3));
+        let declared_time = computations.declared_time("worker").unwrap();
+        declared_time("job 17 starts");
+        let expected = "the computation of worker declared after `starts` never ran, because only \
+            the first matching entry applies; move it before the entry for `job`";
+        assert_eq!(computations.unmatched_notes(), [expected]);
+        declared_time("backup starts");
+        declared_time("job 18 starts");
+        assert!(computations.unmatched_notes().is_empty());
     }
 
     fn worker_with(texts: &[&str], time: Duration) -> Computations {
