@@ -1,7 +1,7 @@
 //! Applies `system.computation` to the guests of a run, and describes the long computations that it
 //! does not declare and the declarations that apply to no log line.
 //!
-//! The descriptions depend on real CPU time, so they bypass the trace and the journal.
+//! The long computations depend on real CPU time, so they bypass the trace and the journal.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -52,9 +52,9 @@ impl Computations {
         ComputationOptions { declared, report, ..ComputationOptions::default() }
     }
 
-    /// Returns the notes for the verdict line.
+    /// Returns a note for the verdict line about the longest undeclared computation of each service.
     pub(crate) fn notes(&self, plan: &ScenarioPlan) -> Vec<String> {
-        let mut notes = self.unmatched_notes();
+        let mut notes = Vec::new();
         for (service, (mut computation, at)) in std::mem::take(&mut *self.longest.lock()) {
             // A pattern may keep only a part of a secret, which could not be masked afterwards.
             if let ComputationKind::AfterLine { line, .. } = &mut computation.kind {
@@ -86,7 +86,8 @@ impl Computations {
         }))
     }
 
-    fn unmatched_notes(&self) -> Vec<String> {
+    /// Returns a note for each declaration that never applied. These notes are deterministic.
+    pub(crate) fn unmatched_notes(&self) -> Vec<String> {
         let matched = self.matched.lock();
         let mut notes = Vec::new();
         for (service, all) in &self.declared {

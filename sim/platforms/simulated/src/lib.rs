@@ -338,6 +338,7 @@ fn run_plan(
     let wrong_ports = outcome.wrong_ports.iter().map(describe_wrong_port);
     record.summary.notes.extend(wrong_ports);
     record.summary.verbose_notes.extend(searched);
+    record.summary.notes.extend(computations.unmatched_notes());
     record.summary.computation_notes = computations.notes(plan);
     record.summary.notes.extend(startup_times.note(&record.summary.startups));
     let ignored = plan.outline.without_effect.iter();
