@@ -30,6 +30,9 @@ pub struct LongComputation {
     /// The function, or the file and offset, at which the thread was last interrupted.
     pub place: Option<String>,
     pub kind: ComputationKind,
+    /// Whether stdout or stderr is a pipe to another process. Declarations do not delay the program
+    /// for the lines that it writes there.
+    pub has_piped_output: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -39,8 +42,6 @@ pub enum ComputationKind {
         line: String,
         time: Duration,
     },
-    /// Its process's stdout or stderr is a pipe to another process, so declarations do not apply.
-    PipedOutput,
     /// The guest had not used the network, and the process had not slept.
     /// Holds the startup time charged so far.
     Startup(Duration),

@@ -127,14 +127,8 @@ impl Sandbox {
         let (program, place, cpu_time) = (own.program.clone(), burst.place.clone(), burst.cpu_time);
         let segment = burst.longest_segment;
         state.longest = cpu_time;
-        let may_be_startup =
-            matches!(kind, ComputationKind::Startup(_)) && state.options.declared.is_none();
-        let kind = if !may_be_startup && self.has_piped_output(thread) {
-            ComputationKind::PipedOutput
-        } else {
-            kind
-        };
-        let computation = LongComputation { program, cpu_time, place, kind };
+        let has_piped_output = self.has_piped_output(thread);
+        let computation = LongComputation { program, cpu_time, place, kind, has_piped_output };
         self.computation.unreported = Some((process, segment, computation));
     }
 
@@ -178,6 +172,12 @@ impl Sandbox {
         let place = address.and_then(|at| symbols::describe_address(own.pid, at));
         (state.is_endless, state.unreported) = (true, None);
         let kind = ComputationKind::Endless;
-        (state.options.report)(LongComputation { program, cpu_time, place, kind });
+        (state.options.report)(LongComputation {
+            program,
+            cpu_time,
+            place,
+            kind,
+            has_piped_output: false,
+        });
     }
 }

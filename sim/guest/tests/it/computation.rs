@@ -82,8 +82,9 @@ fn computation_without_a_log_line_or_a_sleep_is_attributed_to_startup() {
 fn computation_with_piped_output_is_reported_as_such() {
     if has("cc") {
         let main = ["sh", "-c", "./computation late 2>&1 | cat"];
-        let kind = run_with(&main, None, reporting_from(Duration::ZERO)).1.unwrap().kind;
-        assert_eq!(kind, ComputationKind::PipedOutput);
+        let computation = run_with(&main, None, reporting_from(Duration::ZERO)).1.unwrap();
+        assert!(computation.has_piped_output);
+        assert_eq!(computation.kind, ComputationKind::Other);
     }
 }
 

@@ -114,10 +114,15 @@ impl Computations {
     }
 
     fn describe(&self, service: &str, computation: &LongComputation, at: Duration) -> String {
-        let LongComputation { program, cpu_time, place, kind } = computation;
+        let LongComputation { program, cpu_time, place, kind, has_piped_output } = computation;
         let place = place.clone().unwrap_or_else(|| format!("`{program}`"));
         let (time, at_s) = (approximate(*cpu_time), at.as_secs_f64());
-        let declare = "log a line before it, and declare it in `system.computation`";
+        let mut declare = "log a line before it, and declare it in `system.computation`".to_owned();
+        if *has_piped_output {
+            declare.push_str(
+                " (do not write that line to a pipe, or the process that forwards it is charged instead)",
+            );
+        }
         let mut when = format!("at {at_s:.3} s");
         let advice = match kind {
             ComputationKind::Endless => return format!("{service} was looping in {place} {when}"),
@@ -140,15 +145,11 @@ impl Computations {
                 let total = approximate(*cpu_time + *charged);
                 format!("add `startup: {{{service}: {total}}}` under `system`, or {declare}")
             }
-            ComputationKind::PipedOutput => format!(
-                "its output is piped to another process, which writes the log lines and is charged for \
-                 their declarations; remove the pipe, {declare}"
-            ),
             ComputationKind::Request => format!(
                 "if every request costs that much, set `cpu_per_request: {time}` in `system.use.{service}.run`; \
                  otherwise {declare}"
             ),
-            ComputationKind::Other => declare.to_owned(),
+            ComputationKind::Other => declare,
         };
         format!(
             "{service} computed for about {time} on this machine {when} (in {place}), \
@@ -178,6 +179,7 @@ mod tests {
             cpu_time: time,
             place: Some("`hash` of node".to_owned()),
             kind: ComputationKind::AfterLine { line: line.to_owned(), time },
+            has_piped_output: false,
         };
         assert_eq!(
             Computations::default().describe("worker", &computation, Duration::ZERO),
@@ -197,6 +199,19 @@ mod tests {
         );
         let note = computations.describe("api", &computation, Duration::ZERO);
         assert!(note.ends_with("takes: 3s}]` to `system.computation`"), "{note}");
+    }
+
+    #[test]
+    fn note_about_a_pipe_keeps_the_other_advice() {
+        let computation = LongComputation {
+            program: "node".to_owned(),
+            cpu_time: Duration::from_secs(3),
+            place: None,
+            kind: ComputationKind::Request,
+            has_piped_output: true,
+        };
+        let note = Computations::default().describe("api", &computation, Duration::ZERO);
+        assert!(note.contains("`cpu_per_request: 3s`") && note.contains("to a pipe"), "{note}");
     }
 
     #[test]
