@@ -414,13 +414,6 @@ impl Program {
         self
     }
 
-    /// Makes the program ignore shutdown requests, as if its parent shell did not forward signals.
-    #[must_use]
-    pub fn ignoring_shutdown(self) -> Self {
-        let (start, facts) = (self.start, self.info);
-        Self { start: Arc::new(move |host, _| start(host, Shutdown::never())), info: facts }
-    }
-
     /// Runs the program until it exits, by itself or in response to `shutdown`.
     ///
     /// # Errors
@@ -451,12 +444,6 @@ pub struct ProgramLoader(Arc<DynLoadFn>);
 type DynLoadFn = dyn Fn(&ProcessSpec) -> Result<Program, Diagnostics> + Send + Sync;
 
 impl ProgramLoader {
-    /// See [`Program::ignoring_shutdown`].
-    #[must_use]
-    pub fn ignoring_shutdown(self) -> Self {
-        Self::from(move |launch: &ProcessSpec| Ok(self.load(launch)?.ignoring_shutdown()))
-    }
-
     /// Adds an entry to the loaded program's [`ProgramInfo::assumptions`].
     #[must_use]
     pub fn assuming(self, what: &str) -> Self {

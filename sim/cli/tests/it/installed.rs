@@ -329,6 +329,26 @@ phases:
 }
 
 #[test]
+fn stop_signal_terminates_the_shell_of_a_simple_command_only_under_an_init_process() {
+    let scenario = "
+scenario: stop
+system: {compose: docker-compose.yml, use: {box: real}}
+phases: [{phase: stop, for: 4s, steps: [{at: 1s, stop: box}]}]
+";
+    for (init, status) in [(false, 137), (true, 143)] {
+        let compose = format!(
+            "services:\n  box: {{image: 'python:3.11', init: {init}, stop_grace_period: 1s, \
+             command: [sh, -c, 'sleep 99']}}\n"
+        );
+        let files = [("docker-compose.yml", compose.as_str()), ("scenario.yaml", scenario)];
+        let project = directory_with(&format!("installed-shell-init-{init}"), &files);
+        let Some(text) = run(&project, INCONCLUSIVE) else { return };
+        assert!(text.contains(&format!("exited with status {status}")), "{text}");
+        assert_eq!(text.contains("grace period expired"), !init, "{text}");
+    }
+}
+
+#[test]
 fn nginx_logs_to_stdout_and_stderr() {
     if !has_program("nginx") {
         return;

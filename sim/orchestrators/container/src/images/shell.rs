@@ -2,7 +2,12 @@
 //!
 //! On Debian and Ubuntu images, `sh -c 'python app.py'` runs dash, which forks the program and
 //! waits. As pid 1, dash ignores SIGTERM, so the program never receives it and is killed when the
-//! grace period expires. bash and BusyBox ash instead exec the last command of the line.
+//! grace period expires. Under an init process, the signal terminates dash, which ends the container
+//! at once. bash and BusyBox ash instead exec the last command of the line.
+
+use squall_fault::ProcessSignal;
+use squall_host::launch::{BoxError, ExitError, ProgramLoader};
+use squall_host::{ProcessSpec, Program, Shutdown};
 
 use super::{file_name, plain};
 
@@ -40,7 +45,7 @@ fn has_dash(image: &str) -> bool {
 
 /// The warning and help line for a shell that does not forward SIGTERM.
 pub(crate) const SIGNAL_NOT_FORWARDED: (&str, &str) = (
-    "its shell does not forward the stop signal, so the program is killed at the end of the grace period",
+    "its shell does not forward the stop signal, so the program is killed instead of shutting down",
     "put `exec` before the program, or write the command as a list",
 );
 
@@ -57,6 +62,41 @@ pub(crate) fn swallows_stop_signal(image: &str, written: &[String]) -> bool {
     }
 }
 
+/// Makes a program stop as it does when it is a child of dash: it never receives the stop signal,
+/// and is killed if that signal terminates the shell.
+pub(crate) fn as_child_of_dash(
+    load: ProgramLoader,
+    image_stop_signal: Option<&'static str>,
+) -> ProgramLoader {
+    ProgramLoader::from(move |spec: &ProcessSpec| {
+        let program = load.load(spec)?;
+        let name = spec.stop_signal.as_deref().or(image_stop_signal).unwrap_or("SIGTERM");
+        let status = dash_exit_status(name).filter(|_| spec.container.has_init);
+        Ok(Program::new(program.info.clone(), move |host, shutdown: Shutdown| {
+            let running = program.start(host, Shutdown::never());
+            async move {
+                let Some(status) = status else { return running.await };
+                tokio::select! {
+                    biased;
+                    () = shutdown.requested() => {
+                        let message = "the stop signal terminated its shell".to_owned();
+                        Err(BoxError::from(ExitError { status, message }))
+                    }
+                    result = running => result,
+                }
+            }
+        }))
+    })
+}
+
+/// Returns the exit status if this signal terminates a dash that is not pid 1 and waits for a child.
+fn dash_exit_status(signal: &str) -> Option<i32> {
+    let signal = ProcessSignal::parse(signal)?;
+    // dash defers SIGINT until the child has exited. The others are not fatal by default.
+    let survives = matches!(&*signal.to_string(), "SIGINT" | "SIGTTIN" | "SIGTTOU" | "SIGWINCH");
+    (!survives).then_some(128 + signal.number())
+}
+
 /// Replaces a leading `sh` with `ash` on Alpine images, whose shell is BusyBox's.
 pub(crate) fn with_image_shell(image: &str, mut argv: Vec<String>) -> Vec<String> {
     if let Some(shell) = argv.first_mut()
@@ -71,6 +111,13 @@ pub(crate) fn with_image_shell(image: &str, mut argv: Vec<String>) -> Vec<String
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    /// Measured with `docker run --init --stop-signal SIGNAL debian:bookworm-slim sh -c 'sleep 99'`.
+    #[test]
+    fn dash_exits_on_most_stop_signals() {
+        let statuses = ["TERM", "HUP", "QUIT", "USR1", "INT", "WINCH"].map(dash_exit_status);
+        assert_eq!(statuses, [Some(143), Some(129), Some(131), Some(138), None, None]);
+    }
 
     #[test]
     fn dash_does_not_forward_stop_signal() {

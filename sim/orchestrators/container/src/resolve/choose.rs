@@ -278,7 +278,7 @@ impl<'a> Selection<'a> {
             let (warning, help) = images::shell::SIGNAL_NOT_FORWARDED;
             let message = format!("{}: {warning}", spec.name);
             warnings.push(Diagnostic::at(spec.command_origin.clone(), message).help(help));
-            load = load.ignoring_shutdown();
+            load = images::shell::as_child_of_dash(load, image.and_then(|image| image.stop_signal));
         }
         if let Some(hint) = self.missing_image_hint() {
             load = load.assuming(hint);
