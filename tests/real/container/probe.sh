@@ -2,9 +2,13 @@
 # shellcheck disable=SC2016
 # Prints what a process can observe of its container, one `KEY VALUE` per line. It needs only Debian's base
 # system. Container ids and addresses are replaced by placeholders.
-say() { echo "$1 $(eval "$2" 2>&1 | sed -E 's/\b[0-9a-f]{12}\b/ID/g; s/\b(10|172|192)(\.[0-9]+){3}\b/ADDRESS/g' | tr -s '\t\n ' ' ')"; }
+mask() { sed -E 's/\b[0-9a-f]{12}\b/ID/g; s/\b(10|172|192)(\.[0-9]+){3}\b/ADDRESS/g' | tr -s '\t ' ' '; }
+say() { echo "$1 $(eval "$2" 2>&1 | tr '\n' ' ' | mask)"; }
 can() { say "$1" "if { $2; } >/dev/null 2>&1; then echo yes; else echo no; fi"; }
+# Prints one observation for each `ITEM [VALUE]` line of the output, so that a difference can be listed by item.
+each() { eval "$2" 2>&1 | mask | while read -r item value; do echo "$1.$item ${value:-yes}"; done; }
 status() { sed -n "s/^$2:\s*//p" "/proc/$1/status"; }
+by_first_word() { awk '/^[^#]/ { key = $1; $1 = ""; rest[key] = rest[key] $0 } END { for (key in rest) print key rest[key] }' "$1"; }
 finish() { echo "$1.done yes"; exec sleep infinity; }
 
 # With a volume at /state, the second and third starts print what survived a restart and a recreation.
@@ -26,12 +30,13 @@ say hostname.full 'hostname -f'
 say hostname.address 'hostname -i'
 say domainname 'cat /proc/sys/kernel/domainname'
 say etc.hostname 'cat /etc/hostname'
-say etc.hosts 'cat /etc/hosts'
-say etc.resolv.conf 'grep -v "^#" /etc/resolv.conf'
+each etc.hosts 'by_first_word /etc/hosts'
+each etc.resolv.conf 'by_first_word /etc/resolv.conf | grep -v ^options'
+each etc.resolv.conf.options 'sed -n "s/^options//p" /etc/resolv.conf | xargs -rn1 | tr : " "'
 can etc.hosts.rename 'mv /etc/hosts /etc/hosts.old && mv /etc/hosts.old /etc/hosts'
 can hostname.dns 'getent -s dns ahostsv4 $(hostname)'
 can dockerenv 'test -f /.dockerenv'
-say environment 'env -u _ -u SHLVL -u OLDPWD | sort'
+each environment 'env -u _ -u SHLVL -u OLDPWD | sed "s/=/ =/"'
 say user 'id -u; id -g'
 say groups 'id -G'
 say umask umask
@@ -41,16 +46,14 @@ say init 'cat /proc/1/comm'
 for limit in c d e f i l m n q r s t u v x; do say "ulimit.$limit" "ulimit -S$limit; ulimit -H$limit"; done
 for field in CapInh CapPrm CapEff CapBnd CapAmb NoNewPrivs SigIgn; do say "status.$field" "status $$ $field"; done
 say oom_score_adj 'cat /proc/self/oom_score_adj'
-say dev 'ls /dev'
-say dev.types 'cd /dev; stat -Lc %n:%F null zero full tty ptmx | tr " " -'
-say dev.urandom 'stat -Lc %F /dev/urandom'
+each dev 'find /dev -mindepth 1 -maxdepth 1 -printf "%f %Y\n"'
 can pty 'exec 9<>/dev/ptmx && test -c /dev/pts/0'
 for path in / /proc /sys /sys/fs/cgroup /dev /dev/pts /dev/mqueue /dev/shm /memory /anonymous; do
     say "mount.$path" "awk '\$2 == \"$path\" { print \$3 }' /proc/mounts | tail -1 | sed -E 's/ext4|xfs|btrfs/disk/'"
 done
 for path in /dev/shm /memory; do
     [ -d $path ] || continue
-    say "flags.$path" "awk '\$2 == \"$path\" { print \$4 }' /proc/mounts | tail -1 | grep -owE 'ro|rw|nosuid|nodev|noexec'"
+    each "flags.$path" "awk '\$2 == \"$path\" { print \$4 }' /proc/mounts | tail -1 | grep -owE 'ro|rw|nosuid|nodev|noexec'"
     say "owner.$path" "stat -c '%a %u %g' $path"
     say "size.$path" "df -k --output=size $path | awk 'NR == 2 { print (\$1 > 500000 ? \"large\" : \$1) }'"
     can "execute.$path" "cp /bin/true $path/true && $path/true"
