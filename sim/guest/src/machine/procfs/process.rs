@@ -59,19 +59,20 @@ pub(crate) fn mountinfo(real: &str, mut device: impl FnMut(u32, u32) -> u64) -> 
     const ROOT_ID: usize = 20;
     let mounts = parse_mounts(real);
     let line = |(index, mount): (usize, &Mount<'_>)| {
-        let Mount { path, kind, access, device: (major, minor) } = mount;
+        let Mount { path, kind, access, flags, device: (major, minor) } = mount;
         let is_parent = |other: &Mount<'_>| std::path::Path::new(path).starts_with(other.path);
         let parent = mounts[..index].iter().rposition(is_parent).map_or(1, |it| ROOT_ID + it);
         let (id, minor) = (ROOT_ID + index, device(*major, *minor));
-        format!("{id} {parent} 0:{minor} / {path} {access},relatime - {kind} {kind} rw\n")
+        format!("{id} {parent} 0:{minor} / {path} {access}{flags},relatime - {kind} {kind} rw\n")
     };
     mounts.iter().enumerate().map(line).collect()
 }
 
 /// Returns /proc/PID/mounts, given the real /proc/PID/mountinfo.
 pub(crate) fn mounts(real_mountinfo: &str) -> String {
-    let line =
-        |Mount { path, kind, access, .. }| format!("{kind} {path} {kind} {access},relatime 0 0\n");
+    let line = |Mount { path, kind, access, flags, .. }| {
+        format!("{kind} {path} {kind} {access}{flags},relatime 0 0\n")
+    };
     parse_mounts(real_mountinfo).into_iter().map(line).collect()
 }
 
@@ -126,6 +127,8 @@ struct Mount<'a> {
     kind: &'a str,
     /// `ro` or `rw`.
     access: &'a str,
+    /// The other options, each preceded by a comma.
+    flags: &'a str,
     device: (u32, u32),
 }
 
@@ -143,7 +146,7 @@ fn parse_mounts(mountinfo: &str) -> Vec<Mount<'_>> {
 
 fn parse_mount(line: &str) -> Option<Mount<'_>> {
     let (fields, file_system) = line.split_once(" - ")?;
-    let [_, _, device, _, path, options, ..] = fields.split(' ').collect::<Vec<_>>()[..] else {
+    let [_, _, device, root, path, options, ..] = fields.split(' ').collect::<Vec<_>>()[..] else {
         return None;
     };
     let kind = match file_system.split(' ').next()? {
@@ -152,9 +155,16 @@ fn parse_mount(line: &str) -> Option<Mount<'_>> {
         "devtmpfs" => "tmpfs",
         _ => "ext4",
     };
+    // A bind mount inherits its flags from the local machine. Whether a read-only remount keeps
+    // `nosuid` depends on the user.
+    let flags = match (kind, root) {
+        ("tmpfs", "/") if options.contains("noexec") => ",nosuid,nodev,noexec",
+        ("tmpfs", "/") => ",nosuid,nodev",
+        _ => "",
+    };
     let (major, minor) = device.split_once(':')?;
     let device = (major.parse().ok()?, minor.parse().ok()?);
-    Some(Mount { path, kind, access: options.get(..2)?, device })
+    Some(Mount { path, kind, access: options.get(..2)?, flags, device })
 }
 
 fn auxv(real: &[u8]) -> Vec<u8> {
@@ -212,4 +222,20 @@ fn status_line(line: &str, task: TaskState) -> Option<String> {
         _ => return None,
     };
     Some(format!("{key}:\t{value}\n"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::mounts;
+
+    #[test]
+    fn mounts_show_the_flags_of_a_tmpfs_but_not_of_a_bind_mount() {
+        let real = "1 0 0:1 /sandbox/dev /dev rw,nosuid,noexec - tmpfs shm rw\n\
+                    2 1 0:2 / /dev/shm rw,nosuid,nodev,noexec,relatime - tmpfs tmpfs rw\n\
+                    3 0 0:3 / /memory ro,nodev,relatime - tmpfs tmpfs rw\n";
+        let expected = "tmpfs /dev tmpfs rw,relatime 0 0\n\
+                        tmpfs /dev/shm tmpfs rw,nosuid,nodev,noexec,relatime 0 0\n\
+                        tmpfs /memory tmpfs ro,nosuid,nodev,relatime 0 0\n";
+        assert_eq!(mounts(real), expected);
+    }
 }
