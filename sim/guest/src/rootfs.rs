@@ -654,7 +654,7 @@ fn resolv_conf(net: &Net) -> String {
     let servers = servers.map(|server| format!("nameserver {}\n", server.ip()));
     let (domains, ndots) = net.search();
     let search = match &domains[..] {
-        [] => String::new(),
+        [] => "options ndots:0\n".to_owned(), // as with Docker's embedded DNS server
         domains => format!("search {}\noptions ndots:{ndots}\n", domains.join(" ")),
     };
     servers.chain([search]).collect()
