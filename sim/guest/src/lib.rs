@@ -100,10 +100,10 @@
 //! - A guest's `write` to a TCP socket that was never connected does not fail with EPIPE.
 //! - A guest's non-blocking read from a listening or unconnected TCP socket may return EAGAIN or EOF
 //!   instead of ENOTCONN, if the guest has made many other reads.
-//! - The network is IPv4-only. Guests can use `::` and `::1`, but no interface lists an IPv6 address,
-//!   and `localhost` resolves to `127.0.0.1` first. A socket that is bound to `0.0.0.0` also receives
-//!   datagrams to `::1`, and connections to `::1` from other containers of its pod, unless an IPv6
-//!   socket has its port.
+//! - The only IPv6 address of a guest is `::1`, as on an IPv4 network of Docker 26 or later. Between the
+//!   containers of a pod, traffic to `::1` also reaches IPv4 sockets, and a dual-stack listener sees such a
+//!   connection as IPv4. `bind` treats `::ffff:0.0.0.0` as `::`, and a socket that is bound to `::1` or an
+//!   IPv4-mapped address can send to the other family.
 //! - A guest's writes to an `O_SYNC` fd that it received over a Unix socket are durable, but take
 //!   no time.
 //! - Without CPUID faulting, code that a guest generates at run time, as the JVM does, reads the

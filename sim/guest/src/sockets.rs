@@ -11,6 +11,7 @@
 mod bind;
 mod events;
 pub(crate) mod interface;
+mod ipv6;
 mod listen;
 pub(crate) mod listing;
 pub(crate) mod options;
@@ -320,8 +321,8 @@ impl GuestSockets {
         theirs: OwnedFd,
         peer: SocketAddrV4,
     ) -> Result<(), i32> {
-        let is_refused = *peer.ip() == LOCALHOST_V6 && self.has_only_ipv4_listeners(peer.port());
-        let peer = self.destination(id, peer)?;
+        self.check_destination(id, peer)?;
+        let target = self.connection_target(id, peer);
         let is_remote = !peer.ip().is_loopback() && *peer.ip() != self.host_address;
         if is_remote && self.get_or_ebadf(id)?.bound_ip.is_loopback() {
             return Err(libc::EINVAL);
@@ -330,11 +331,11 @@ impl GuestSockets {
         rendezvous::make_unwritable(theirs.as_fd());
         let socket = self.all.get_mut(&id).ok_or(libc::EBADF)?;
         let local = socket.visible_local().into();
-        let PendingConnection { local, stream } = if is_refused && socket.is_ipv6 {
+        let PendingConnection { local, stream } = if let Some(target) = target {
+            self.net.start_connection(local, target.into())
+        } else {
             let error = io::Error::from_raw_os_error(libc::ECONNREFUSED);
             PendingConnection { local, stream: Box::pin(std::future::ready(Err(error))) }
-        } else {
-            self.net.start_connection(local, peer.into())
         };
         (socket.local, socket.peer) = (v4(local), Some(peer));
         socket.state = SocketState::Connecting { connection: stream, theirs };

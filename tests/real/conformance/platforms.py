@@ -86,6 +86,7 @@ def run_group(execute: Callable[[list[str]], Execution], tests: list[str]) -> di
 def on_docker(suite: Suite, timeout_s: int, tests: list[str]) -> Execution:
     name = f"squall-conformance-{uuid.uuid4().hex}"
     command = ["docker", "run", "--rm", "--init", f"--name={name}", f"--user={suite.user}", "--workdir=/tmp"]
+    command += ["--sysctl=net.ipv6.conf.lo.disable_ipv6=0"]  # the default since Docker 26
     command += [f"--volume={source}:{target}:ro" for target, source in suite.mounts.items()]
     command += [f"--env={key}={value}" for key, value in suite.environment.items()]
     done = capture([*command, IMAGE, *suite.command(tests)], timeout_s)

@@ -89,7 +89,7 @@ def cache_key(suite: Suite) -> str:
     versions = lines("docker", "info", "--format={{.ServerVersion}} {{.KernelVersion}}")
     image = lines("docker", "image", "inspect", "--format={{.Id}}", IMAGE)
     digest = hashlib.sha256(repr([versions, image]).encode())
-    for path in [*suite.inputs, HERE / "suites.py"]:
+    for path in [*suite.inputs, HERE / "platforms.py", HERE / "suites.py"]:
         digest.update(path.read_bytes())
     return digest.hexdigest()[:16]
 

@@ -3,6 +3,7 @@ x-probe: &probe
   image: debian:bookworm-slim
   command: [bash, /probe.sh]
   stop_grace_period: 1s
+  sysctls: {net.ipv6.conf.lo.disable_ipv6: 0} # the default since Docker 26
   volumes: ["./probe.sh:/probe.sh:ro"]
 
 services:
@@ -44,7 +45,7 @@ services:
     dns_search: [example.org]
     oom_score_adj: 100
     security_opt: ["no-new-privileges:true"]
-    sysctls: {net.core.somaxconn: 1000}
+    sysctls: {net.core.somaxconn: 1000, net.ipv6.conf.lo.disable_ipv6: 0}
     tty: true
 
 volumes:

@@ -161,7 +161,12 @@ fn net_file(name: &str) -> ProcContents {
             bytes    packets errs drop fifo colls carrier compressed\n    \
             lo: 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0\n  eth0: 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0\n"
         }
-        "if_inet6" | "ipv6_route" | "snmp6" => "",
+        "if_inet6" => "00000000000000000000000000000001 01 80 10 80       lo\n",
+        "ipv6_route" => {
+            "00000000000000000000000000000001 80 00000000000000000000000000000000 00 \
+            00000000000000000000000000000000 00000000 00000002 00000000 80200001       lo\n"
+        }
+        "snmp6" => "",
         "netstat" => "TcpExt: ListenOverflows ListenDrops\nTcpExt: 0 0\n",
         "snmp" => {
             "Tcp: ActiveOpens PassiveOpens CurrEstab InSegs OutSegs RetransSegs\nTcp: 0 0 0 0 0 0\n\

@@ -12,6 +12,9 @@ impl GuestSocket {
     /// Returns the address that `getsockname` reports.
     pub(crate) fn visible_local(&self) -> SocketAddrV4 {
         match self.peer {
+            Some(peer) if self.is_ipv6_loopback(peer) => {
+                SocketAddrV4::new(LOCALHOST_V6, self.local.port())
+            }
             Some(_) => self.local,
             None => SocketAddrV4::new(self.bound_ip, self.local.port()),
         }
@@ -32,7 +35,7 @@ impl GuestSocket {
 }
 
 /// Returns true if an IPv6 socket sees this address as `::` or `::1`, not as IPv4-mapped.
-fn is_ipv6(ip: Ipv4Addr) -> bool {
+pub(super) fn is_ipv6(ip: Ipv4Addr) -> bool {
     ip.is_unspecified() || ip == LOCALHOST_V6
 }
 
@@ -69,12 +72,8 @@ impl GuestSockets {
         Ok(())
     }
 
-    /// Checks that a socket may send to `to`, and replaces a wildcard with the loopback address.
-    pub(super) fn destination(
-        &self,
-        id: SocketId,
-        mut to: SocketAddrV4,
-    ) -> Result<SocketAddrV4, i32> {
+    /// Checks that a socket may send to `to`.
+    pub(super) fn check_destination(&self, id: SocketId, to: SocketAddrV4) -> Result<(), i32> {
         let socket = self.all.get(&id).ok_or(libc::EBADF)?;
         if socket.excludes(*to.ip()) {
             return Err(libc::ENETUNREACH);
@@ -83,10 +82,7 @@ impl GuestSockets {
         {
             return Err(if socket.is_udp() { libc::EACCES } else { libc::ENETUNREACH });
         }
-        if to.ip().is_unspecified() {
-            to.set_ip(if socket.is_ipv6 { LOCALHOST_V6 } else { Ipv4Addr::LOCALHOST });
-        }
-        Ok(to)
+        Ok(())
     }
 
     /// Runs `take`. On EADDRINUSE, processes pending closes and tries once more.

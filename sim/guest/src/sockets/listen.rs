@@ -2,7 +2,7 @@
 //! host's listener, and connections are distributed among them.
 
 use std::collections::VecDeque;
-use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4};
+use std::net::{SocketAddr, SocketAddrV4};
 use std::os::fd::{AsFd, OwnedFd};
 use std::task::{Context, Poll};
 
@@ -101,15 +101,6 @@ impl GuestSockets {
             return false;
         };
         others.all(|other| own.may_share_with(other))
-    }
-
-    /// Returns true if the guest listens on this port, but not for `::1`. The simulated host cannot
-    /// distinguish a listener on `0.0.0.0` from one on `::`.
-    pub(super) fn has_only_ipv4_listeners(&self, port: u16) -> bool {
-        let any = self.listeners_on(SocketAddrV4::new(Ipv4Addr::UNSPECIFIED, port));
-        !any.is_empty()
-            && any.iter().all(|id| !self.all[id].is_ipv6)
-            && self.listeners_on(SocketAddrV4::new(LOCALHOST_V6, port)).is_empty()
     }
 
     /// Returns the listeners in this listener's `SO_REUSEPORT` group, including itself.

@@ -50,7 +50,14 @@ impl GuestSocket {
     /// Returns true if this socket corresponds to an entry in the host's socket table.
     fn matches_entry(&self, listed: &ListedSocket) -> bool {
         let remote = self.peer.filter(|_| self.kernel_state() != TCP_LISTEN);
-        listed.remote.map(v4) == remote && v4(listed.local) == self.local
+        let is_same_peer = match (listed.remote, remote) {
+            // The host may have a connection to `::1` as one to `127.0.0.1`.
+            (Some(listed), Some(peer)) if self.is_ipv6_loopback(peer) => {
+                listed.port() == peer.port()
+            }
+            (listed, peer) => listed.map(v4) == peer,
+        };
+        is_same_peer && v4(listed.local) == self.local
     }
 }
 

@@ -1,7 +1,7 @@
 //! Emulates the kernel side of rtnetlink(7), which `ip`, getifaddrs(3) and Go use to list links,
 //! addresses and routes. Every host has the same read-only layout.
 
-use std::net::Ipv4Addr;
+use std::net::{Ipv4Addr, Ipv6Addr};
 
 use super::interface::{
     NetworkInterface, PREFIX, SCOPE_HOST, TX_QUEUE_LEN, gateway, links, with_host_part,
@@ -29,6 +29,8 @@ const RTA_GATEWAY: u16 = 5;
 const RTA_PREFSRC: u16 = 7;
 const RTA_TABLE: u16 = 15;
 const RT_TABLE_MAIN: u8 = 254;
+const RT_TABLE_LOCAL: u8 = 255;
+const RTPROT_KERNEL: u8 = 2;
 const RTN_UNICAST: u8 = 1;
 const RTN_LOCAL: u8 = 2;
 const SCOPE_LINK: u8 = 253;
@@ -79,6 +81,30 @@ impl NetworkInterface {
         .concat()
     }
 
+    /// Encodes the address `::1` on this link.
+    fn ipv6_address(&self) -> Vec<u8> {
+        let fixed = [libc::AF_INET6 as u8, 128, IFA_F_PERMANENT as u8, SCOPE_HOST];
+        [
+            [fixed, self.index.to_ne_bytes()].concat(),
+            attribute(IFA_ADDRESS, &Ipv6Addr::LOCALHOST.octets()),
+            attribute(IFA_FLAGS, &IFA_F_PERMANENT.to_ne_bytes()),
+        ]
+        .concat()
+    }
+
+    /// Encodes the route to `::1` over this link.
+    fn ipv6_route(&self) -> Vec<u8> {
+        let family = libc::AF_INET6 as u8;
+        [
+            vec![family, 128, 0, 0, RT_TABLE_LOCAL, RTPROT_KERNEL, 0, RTN_LOCAL, 0, 0, 0, 0],
+            attribute(RTA_TABLE, &u32::from(RT_TABLE_LOCAL).to_ne_bytes()),
+            attribute(RTA_DST, &Ipv6Addr::LOCALHOST.octets()),
+            attribute(RTA_PREFSRC, &Ipv6Addr::LOCALHOST.octets()),
+            attribute(RTA_OIF, &self.index.to_ne_bytes()),
+        ]
+        .concat()
+    }
+
     /// Encodes a route over this link as a `struct rtmsg` with attributes.
     fn route(&self, (to, prefix): (Ipv4Addr, u8), gateway: Option<Ipv4Addr>) -> Vec<u8> {
         let (kind, scope) = match gateway {
@@ -86,9 +112,8 @@ impl NetworkInterface {
             Some(_) => (RTN_UNICAST, 0),
             None => (RTN_UNICAST, SCOPE_LINK),
         };
-        const BY_KERNEL: u8 = 2;
         let family = libc::AF_INET as u8;
-        let fixed = [family, prefix, 0, 0, RT_TABLE_MAIN, BY_KERNEL, scope, kind, 0, 0, 0, 0];
+        let fixed = [family, prefix, 0, 0, RT_TABLE_MAIN, RTPROT_KERNEL, scope, kind, 0, 0, 0, 0];
         let optional = |kind, address: Option<Ipv4Addr>| {
             address.map_or(Vec::new(), |address| attribute(kind, &address.octets()))
         };
@@ -152,7 +177,8 @@ fn handle_request(
     body: &[u8],
 ) -> Result<Vec<Vec<u8>>, i32> {
     let attributes = |fixed: usize| body.get(fixed..).unwrap_or_default();
-    let is_ipv4 = [0, libc::AF_INET as u8].contains(body.first().unwrap_or(&0));
+    let [is_ipv4, is_ipv6] = [libc::AF_INET, libc::AF_INET6]
+        .map(|family| [0, family as u8].contains(body.first().unwrap_or(&0)));
     let index = word(body, 4);
     match kind {
         libc::RTM_GETLINK => {
@@ -166,10 +192,12 @@ fn handle_request(
             let links: Vec<_> = links.map(|link| link.link_message()).collect();
             if links.is_empty() { Err(libc::ENODEV) } else { Ok(links) }
         }
-        libc::RTM_GETADDR if is_ipv4 => {
-            let links = links(own).into_iter();
-            let links = links.filter(|link| index == 0 || link.index == index);
-            Ok(links.map(|link| link.address()).collect())
+        libc::RTM_GETADDR => {
+            let mut links = links(own);
+            links.retain(|link| index == 0 || link.index == index);
+            let ipv4 = links.iter().filter(|_| is_ipv4).map(NetworkInterface::address);
+            let ipv6 = links.iter().filter(|link| is_ipv6 && link.scope == SCOPE_HOST);
+            Ok(ipv4.chain(ipv6.map(NetworkInterface::ipv6_address)).collect())
         }
         libc::RTM_GETROUTE if is_ipv4 => {
             let to = find_attribute(attributes(12), &[RTA_DST]).filter(|_| !is_dump);
@@ -179,7 +207,12 @@ fn handle_request(
                 routes => Ok(routes),
             }
         }
-        // There are no neighbours, rules or IPv6 entries.
+        libc::RTM_GETROUTE if is_ipv6 && !is_dump => {
+            let to = find_attribute(attributes(12), &[RTA_DST]);
+            to.filter(|to| *to == Ipv6Addr::LOCALHOST.octets()).ok_or(libc::ENETUNREACH)?;
+            Ok(links(own).iter().take(1).map(NetworkInterface::ipv6_route).collect())
+        }
+        // There are no neighbours or rules, and the main table has no IPv6 routes.
         _ if is_dump => Ok(Vec::new()),
         _ if kind % 4 == libc::RTM_GETLINK % 4 => Err(libc::EOPNOTSUPP),
         _ => Err(libc::EPERM), // modifications are denied, as in a container
@@ -248,15 +281,28 @@ mod tests {
     }
 
     #[test]
-    fn netlink_dump_lists_two_interfaces_with_one_address_each() {
+    fn netlink_dump_lists_two_interfaces_and_their_addresses() {
         let done = libc::NLMSG_DONE as u16;
         let links = send_request(libc::RTM_GETLINK, libc::NLM_F_DUMP, &[0]);
         assert_eq!(kinds(&links), [libc::RTM_NEWLINK, libc::RTM_NEWLINK, done]);
         let addresses = send_request(libc::RTM_GETADDR, libc::NLM_F_DUMP, &[0]);
-        assert_eq!(kinds(&addresses), [libc::RTM_NEWADDR, libc::RTM_NEWADDR, done]);
+        assert_eq!(
+            kinds(&addresses),
+            [libc::RTM_NEWADDR, libc::RTM_NEWADDR, libc::RTM_NEWADDR, done]
+        );
         assert!(addresses.windows(4).any(|bytes| bytes == OWN.octets()));
         let ipv6 = send_request(libc::RTM_GETADDR, libc::NLM_F_DUMP, &[libc::AF_INET6 as u8]);
-        assert_eq!(kinds(&ipv6), [done]);
+        assert_eq!(kinds(&ipv6), [libc::RTM_NEWADDR, done]);
+    }
+
+    #[test]
+    fn only_ipv6_route_is_to_the_loopback_address() {
+        let route = |to: Ipv6Addr| {
+            let body = [vec![libc::AF_INET6 as u8; 12], attribute(RTA_DST, &to.octets())].concat();
+            send_request(libc::RTM_GETROUTE, 0, &body)
+        };
+        assert_eq!(kinds(&route(Ipv6Addr::LOCALHOST)), [libc::RTM_NEWROUTE]);
+        assert_eq!(word(&route("2001:db8::1".parse().unwrap()), HEADER) as i32, -libc::ENETUNREACH);
     }
 
     #[test]

@@ -123,11 +123,10 @@ impl GuestSockets {
         peer: Option<SocketAddrV4>,
     ) -> Result<(), i32> {
         self.send_written_datagrams(id);
-        let peer = peer.map(|peer| self.destination(id, peer)).transpose()?;
-        if peer.is_some() {
+        if let Some(peer) = peer {
+            self.check_destination(id, peer)?;
             self.bind_if_unbound(id)?;
         }
-        // `getaddrinfo` sorts by this address. It ranks `::1` last, as in a container without IPv6.
         let is_loopback = peer.is_some_and(|peer| peer.ip().is_loopback());
         let source = if is_loopback { Ipv4Addr::LOCALHOST } else { self.host_address };
         let socket = self.get_or_ebadf(id)?;
@@ -149,7 +148,7 @@ impl GuestSockets {
         to: Option<SocketAddrV4>,
     ) -> Result<(), i32> {
         let to = to.or(self.get_or_ebadf(id)?.peer).ok_or(libc::EDESTADDRREQ)?;
-        let to = self.destination(id, to)?;
+        self.check_destination(id, to)?;
         if bytes.len() > DATAGRAM_MAX {
             return Err(libc::EMSGSIZE);
         }
@@ -157,6 +156,10 @@ impl GuestSockets {
             return Err(libc::EINVAL);
         }
         self.bind_if_unbound(id)?;
+        if self.refuses_datagram(id, to) {
+            self.report_closed_port(id, to);
+            return Ok(());
+        }
         let Some(UdpState { socket: Some(udp), .. }) = self.get_or_ebadf(id)?.udp() else {
             return Err(libc::EINVAL);
         };
@@ -174,6 +177,18 @@ impl GuestSockets {
         };
         for datagram in read_guest_datagrams(ours, *is_closed_by_guest, &mut self.buffer) {
             let _ = self.send_datagram(id, &datagram, None); // the syscall has already succeeded
+        }
+    }
+
+    /// Sets the pending error of a socket if it is connected to `to`, as an ICMP error does.
+    fn report_closed_port(&mut self, id: SocketId, to: SocketAddrV4) {
+        if let Some(GuestSocket { state: SocketState::Udp(udp), ours: Some(ours), errno, .. }) =
+            self.all.get_mut(&id).filter(|socket| socket.peer == Some(to))
+        {
+            *errno = libc::ECONNREFUSED;
+            udp.notify(ours, &[]);
+            self.emulated_reads.insert(id);
+            self.udp_errors.insert(id);
         }
     }
 

@@ -1,7 +1,7 @@
 //! Reads and writes socket addresses in guest memory. The simulated network is IPv4-only. IPv6
 //! sockets are dual-stack as on Linux, and see IPv4-mapped addresses such as `::ffff:10.0.0.2`.
 
-use std::net::{Ipv4Addr, Ipv6Addr, SocketAddrV4};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddrV4};
 
 use crate::sockets::{GuestSocket, LOCALHOST_V6, to_v6};
 use crate::tracee;
@@ -9,33 +9,30 @@ use crate::tracee;
 /// Size of `struct sockaddr_storage`, in bytes.
 const ADDRESS_MAX: u32 = 128;
 
-/// Reads a `sockaddr_in` or `sockaddr_in6` (ip(7), ipv6(7)) for a socket. Returns an errno for any
-/// other address.
-pub(super) fn read(
+/// Reads the address to which a socket binds.
+pub(super) fn read_local(
     tid: i32,
-    (at, length): (u64, u64),
+    place: (u64, u64),
     socket: &GuestSocket,
 ) -> Result<SocketAddrV4, i32> {
-    let length = Some(length as u32).filter(|it| *it <= ADDRESS_MAX).ok_or(libc::EINVAL)? as usize;
-    let bytes = tracee::read(tid, at, length);
-    if bytes.len() < length {
-        return Err(libc::EFAULT);
-    }
-    let [family, _, port_high, port_low, a, b, c, d, rest @ ..] = &bytes[..] else {
-        return Err(libc::EINVAL);
+    let (ip, port) = read(tid, place, socket)?;
+    Ok(SocketAddrV4::new(to_v4(ip).ok_or(libc::EADDRNOTAVAIL)?, port))
+}
+
+/// Reads the address to which a socket connects or sends. A wildcard address means the loopback
+/// address of its family.
+pub(super) fn read_destination(
+    tid: i32,
+    place: (u64, u64),
+    socket: &GuestSocket,
+) -> Result<SocketAddrV4, i32> {
+    let (ip, port) = read(tid, place, socket)?;
+    let ip = match ip {
+        IpAddr::V4(Ipv4Addr::UNSPECIFIED) => Ipv4Addr::LOCALHOST,
+        IpAddr::V6(Ipv6Addr::UNSPECIFIED) => LOCALHOST_V6,
+        _ => to_v4(ip).ok_or(libc::ENETUNREACH)?,
     };
-    let takes_ipv4 = !socket.is_ipv6 || socket.is_udp();
-    let ip = match (i32::from(*family), rest.first_chunk::<16>()) {
-        _ if rest.len() < 8 => return Err(libc::EINVAL),
-        (libc::AF_INET, _) if takes_ipv4 => Ipv4Addr::new(*a, *b, *c, *d),
-        (libc::AF_UNSPEC, _) if !socket.is_ipv6 => Ipv4Addr::new(*a, *b, *c, *d),
-        (_, None) if socket.is_ipv6 => return Err(libc::EINVAL),
-        (libc::AF_INET6, Some(ip)) if socket.is_ipv6 => {
-            from_v6(Ipv6Addr::from(*ip)).ok_or(libc::ENETUNREACH)?
-        }
-        _ => return Err(libc::EAFNOSUPPORT),
-    };
-    Ok(SocketAddrV4::new(ip, u16::from_be_bytes([*port_high, *port_low])))
+    Ok(SocketAddrV4::new(ip, port))
 }
 
 /// Returns true if the family of an address is `AF_UNSPEC`, with which `connect` disconnects.
@@ -84,11 +81,36 @@ pub(super) fn write_netlink_address(tid: i32, at: u64, length_at: u64, port: u32
     }
 }
 
-fn from_v6(ip: Ipv6Addr) -> Option<Ipv4Addr> {
+/// Reads a `sockaddr_in` or `sockaddr_in6` (ip(7), ipv6(7)) for a socket, and converts an
+/// IPv4-mapped address to IPv4. Returns an errno for any other address.
+fn read(tid: i32, (at, length): (u64, u64), socket: &GuestSocket) -> Result<(IpAddr, u16), i32> {
+    let length = Some(length as u32).filter(|it| *it <= ADDRESS_MAX).ok_or(libc::EINVAL)? as usize;
+    let bytes = tracee::read(tid, at, length);
+    if bytes.len() < length {
+        return Err(libc::EFAULT);
+    }
+    let [family, _, port_high, port_low, a, b, c, d, rest @ ..] = &bytes[..] else {
+        return Err(libc::EINVAL);
+    };
+    let takes_ipv4 = !socket.is_ipv6 || socket.is_udp();
+    let ip = match (i32::from(*family), rest.first_chunk::<16>()) {
+        _ if rest.len() < 8 => return Err(libc::EINVAL),
+        (libc::AF_INET, _) if takes_ipv4 => IpAddr::from([*a, *b, *c, *d]),
+        (libc::AF_UNSPEC, _) if !socket.is_ipv6 => IpAddr::from([*a, *b, *c, *d]),
+        (_, None) if socket.is_ipv6 => return Err(libc::EINVAL),
+        (libc::AF_INET6, Some(ip)) if socket.is_ipv6 => IpAddr::from(*ip).to_canonical(),
+        _ => return Err(libc::EAFNOSUPPORT),
+    };
+    Ok((ip, u16::from_be_bytes([*port_high, *port_low])))
+}
+
+/// Returns the address on the simulated network, if there is one.
+fn to_v4(ip: IpAddr) -> Option<Ipv4Addr> {
     match ip {
-        Ipv6Addr::UNSPECIFIED => Some(Ipv4Addr::UNSPECIFIED),
-        Ipv6Addr::LOCALHOST => Some(LOCALHOST_V6),
-        _ => ip.to_ipv4_mapped(),
+        IpAddr::V4(ip) => Some(ip),
+        IpAddr::V6(Ipv6Addr::UNSPECIFIED) => Some(Ipv4Addr::UNSPECIFIED),
+        IpAddr::V6(Ipv6Addr::LOCALHOST) => Some(LOCALHOST_V6),
+        IpAddr::V6(_) => None,
     }
 }
 
@@ -101,9 +123,9 @@ mod tests {
         for (text, v4) in [("::", "0.0.0.0"), ("::1", "127.0.0.6"), ("::ffff:10.0.0.2", "10.0.0.2")]
         {
             let v6: Ipv6Addr = text.parse().unwrap();
-            assert_eq!(from_v6(v6).unwrap().to_string(), v4);
+            assert_eq!(to_v4(v6.to_canonical()).unwrap().to_string(), v4);
             assert_eq!(to_v6(v4.parse().unwrap()), v6);
         }
-        assert_eq!(from_v6("2001:db8::1".parse().unwrap()), None);
+        assert_eq!(to_v4("2001:db8::1".parse().unwrap()), None);
     }
 }

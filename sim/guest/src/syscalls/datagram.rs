@@ -40,7 +40,9 @@ pub(super) fn send(
     }
     let mut send_one = |buffers: SyscallBuffers, (name, length): (u64, u64)| {
         let socket = sockets.get_or_ebadf(id)?;
-        let to = (name != 0).then(|| address::read(tid, (name, length), socket)).transpose()?;
+        let to = (name != 0)
+            .then(|| address::read_destination(tid, (name, length), socket))
+            .transpose()?;
         if buffers.total_len() > DATAGRAM_MAX as u64 {
             return Err(libc::EMSGSIZE);
         }

@@ -107,10 +107,7 @@ pub(super) fn bind(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> H
         *port = asked.filter(|asked| *asked != 0).unwrap_or(*port);
         return Ok(SyscallResult::Return(0));
     }
-    let address = match address::read(sandbox.scheduler[thread].tid, place, own) {
-        Err(libc::ENETUNREACH) => Err(libc::EADDRNOTAVAIL),
-        address => address,
-    };
+    let address = address::read_local(sandbox.scheduler[thread].tid, place, own);
     let bound = sandbox.sockets.bind(socket, &file, address.map_err(fail)?);
     bound.map(|()| SyscallResult::Return(0)).map_err(fail)
 }
@@ -146,8 +143,8 @@ pub(super) fn connect(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -
     let socket = sandbox.sockets.get(id).ok_or(SyscallResult::PassThrough)?;
     let (tid, place) = (sandbox.scheduler[thread].tid, (call.args[1], call.args[2]));
     let read_peer = |socket: &GuestSocket| {
-        let peer =
-            (!address::is_unspecified(tid, place)).then(|| address::read(tid, place, socket));
+        let peer = (!address::is_unspecified(tid, place))
+            .then(|| address::read_destination(tid, place, socket));
         peer.transpose().map_err(fail)
     };
     match &mut socket.state {

@@ -56,6 +56,11 @@ fn socket_addresses_and_errors_match_linux() {
 }
 
 #[test]
+fn ipv6_loopback_matches_docker() {
+    script("ipv6.py");
+}
+
+#[test]
 fn closed_udp_port_of_another_host_refuses_datagrams() {
     if has("cc") {
         let command = [&*compile("linux/network.c", "network"), &*address(0).to_string()];

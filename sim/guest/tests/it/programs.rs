@@ -3,12 +3,17 @@
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::os::unix::fs::PermissionsExt;
+use std::time::Duration;
 
+use futures::FutureExt;
 use squall_host::Host;
 use squall_testing::has_package;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
-use crate::harness::{GuestHost, address, assert_logged, has, run_twice, simulate};
+use crate::harness::{
+    GuestHost, InjectFault, RunOptions, address, assert_logged, has, run_twice, simulate,
+    simulate_with,
+};
 
 /// Sends a GET request and returns the whole response or the error.
 async fn get(host: &Host, path: &str) -> String {
@@ -366,6 +371,32 @@ fn reuseport_and_dual_stack_listeners_accept_connections() {
     let lines = run_twice(&["python3"], &machines);
     let both = "both ::ffff:10.0.0.3";
     assert_logged(&lines, &format!("['one 10.0.0.3', 'two 10.0.0.3'] {both} {both}"));
+}
+
+#[test]
+fn service_on_the_same_host_receives_connections_to_the_ipv6_loopback_address() {
+    const CLIENT: &str = "import socket, time
+time.sleep(1)
+client = socket.create_connection(('::1', 80))
+print(client.getsockname()[0], client.getpeername()[0], client.recv(99).decode())";
+    let start_service: InjectFault = |control, host| {
+        tokio::spawn(control.exec(host, |host| {
+            Box::pin(async move {
+                let mut listener = host.net.listen(([127, 0, 0, 1], 80).into()).unwrap();
+                let (mut stream, peer) = listener.accept().await.unwrap();
+                stream.write_all(peer.ip().to_string().as_bytes()).await.unwrap();
+            })
+        }));
+        false
+    };
+    if has("python3") {
+        let (fault, fault_after) = (Some(start_service), Some(Duration::from_millis(100)));
+        let options = RunOptions { fault, fault_after, ..RunOptions::default() };
+        let run = simulate_with(options, &[GuestHost("one", &["python3", "-c", CLIENT])], |_| {
+            Box::pin(tokio::time::sleep(Duration::from_secs(9)).map(|()| String::new()))
+        });
+        assert!(run.lines.iter().any(|it| it.ends_with("one: ::1 ::1 127.0.0.1")), "{run:#?}");
+    }
 }
 
 /// Waits for two expirations of a POSIX timer and prints their `siginfo_t` values.

@@ -50,7 +50,10 @@ pub(super) fn contents(name: &str) -> ProcContents {
         "net/ipv4/tcp_syn_retries" => "6",
         "net/ipv4/tcp_wmem" => "4096\t16384\t4194304",
         "net/ipv6/bindv6only" => "0",
-        "net/ipv6/conf/all/disable_ipv6" => "1",
+        "net/ipv6/conf/all/disable_ipv6"
+        | "net/ipv6/conf/default/disable_ipv6"
+        | "net/ipv6/conf/lo/disable_ipv6" => "0",
+        "net/ipv6/conf/eth0/disable_ipv6" => "1",
         // Elasticsearch does not start with the kernel's default of 65530.
         "vm/max_map_count" => "1048576",
         "vm/mmap_min_addr" => "65536",
