@@ -5,7 +5,8 @@
 //! syscall on a pseudoterminal returns only when that work is done. These stops take no virtual time.
 //!
 //! Polling an end waits for its work, but only if it has no unread input (`n_tty_poll` in
-//! drivers/tty/n_tty.c). [`complete_read`] and [`wait_for_input`] cover the other case.
+//! drivers/tty/n_tty.c). [`complete_read`] and [`wait_for_input`] cover most of the other case. The
+//! kernel has no way to wait in the rest, which is reported as nondeterminism.
 
 use std::fs;
 use std::os::fd::OwnedFd;
@@ -38,15 +39,19 @@ pub(super) fn observe_syscall_stop(sandbox: &mut Sandbox, thread: ThreadId) -> O
     }
     let PtyCall { call, unread_bytes } = entered?;
     if let Ok(length @ 1..) = usize::try_from(registers.result()) {
-        if let Some(unread_bytes) = unread_bytes {
-            wait_for_input(sandbox, thread, &call, unread_bytes);
+        if row(call.number).operation == Operation::Write {
+            complete_write(sandbox, thread, &call, length as u64, unread_bytes);
         } else if matches!(call.number, libc::SYS_read | libc::SYS_readv) {
             complete_read(sandbox, thread, &call, length);
         }
     }
     // The slaves come first, because their work queues the echo.
+    let mut has_input = false;
     for (_, file) in open_ends(sandbox) {
-        is_ready(&file);
+        has_input |= is_ready(&file) && has_unread_input(&file);
+    }
+    if !has_input {
+        sandbox.ptys.as_mut()?.pending_bytes = 0;
     }
     Some(())
 }
@@ -64,10 +69,51 @@ fn enter(sandbox: &mut Sandbox, thread: ThreadId, call: Syscall) -> Option<()> {
     let is_input = end == PtyEnd::Master && row(call.number).operation == Operation::Write;
     let slave = is_input.then(|| slave_of(sandbox, thread, call.int(0))).flatten();
     let unread_bytes = slave.filter(is_ready).and_then(|slave| ioctl_fionread(slave).ok());
-    let ptys = sandbox.ptys.as_mut()?;
-    ptys.has_packet_mode |= call.number == libc::SYS_ioctl && call.int(1) == libc::TIOCPKT as i32;
-    ptys.calls.insert(thread, PtyCall { call, unread_bytes });
+    let is_request = |request| call.number == libc::SYS_ioctl && call.int(1) == request;
+    if end == PtyEnd::Master && is_request(libc::TIOCPKT as i32) {
+        sandbox.ptys.as_mut()?.has_packet_mode = true;
+        report_nondeterminism(sandbox, thread, "used packet mode on");
+    } else if end == PtyEnd::Master && is_request(libc::FIONREAD as i32) {
+        report_nondeterminism(sandbox, thread, "used `FIONREAD` on the master of");
+    }
+    sandbox.ptys.as_mut()?.calls.insert(thread, PtyCall { call, unread_bytes });
     Some(())
+}
+
+/// Waits for the work that a write has queued, or reports that this is not possible.
+fn complete_write(
+    sandbox: &mut Sandbox,
+    thread: ThreadId,
+    call: &Syscall,
+    length: u64,
+    unread_bytes: Option<u64>,
+) -> Option<()> {
+    let ptys = sandbox.ptys.as_mut()?;
+    ptys.pending_bytes += length;
+    if ptys.pending_bytes > INPUT_MAX_BYTES {
+        report_nondeterminism(sandbox, thread, "wrote more than 4 KiB of unread data to");
+    }
+    if !wait_for_input(sandbox, thread, call, unread_bytes?) {
+        report_nondeterminism(sandbox, thread, "added to the unread input of");
+    }
+    Some(())
+}
+
+/// Reports the first use of a pseudoterminal whose result depends on the kernel's work queue.
+fn report_nondeterminism(sandbox: &mut Sandbox, thread: ThreadId, action: &str) {
+    if let Some(ptys) = &mut sandbox.ptys
+        && !std::mem::replace(&mut ptys.has_reported_nondeterminism, true)
+    {
+        let program = &sandbox.process(thread).program;
+        sandbox.host.out.report_nondeterminism(&format!(
+            "`{program}` {action} a pseudoterminal, whose data the kernel transfers asynchronously"
+        ));
+    }
+}
+
+/// Also waits for work that has started, which may not have echoed the input yet.
+fn has_unread_input(file: &OwnedFd) -> bool {
+    ioctl_fionread(file).is_ok_and(|bytes| bytes > 0)
 }
 
 /// Extends a short read with the data that was still queued, unless it reads a single line.
@@ -102,18 +148,20 @@ fn complete_read(
 }
 
 /// Waits until a slave has received a write to its master. The wait is bounded, because some input,
-/// such as an incomplete line, does not change the number of readable bytes.
-fn wait_for_input(sandbox: &Sandbox, thread: ThreadId, call: &Syscall, unread_bytes: u64) {
+/// such as an incomplete line, does not change the number of readable bytes. Returns false if the
+/// wait times out.
+fn wait_for_input(sandbox: &Sandbox, thread: ThreadId, call: &Syscall, unread_bytes: u64) -> bool {
     const INTERVAL: Timespec = Timespec { tv_sec: 0, tv_nsec: 100_000 };
     const INTERVALS_MAX: u32 = 500;
-    let Some(slave) = slave_of(sandbox, thread, call.int(0)) else { return };
+    let Some(slave) = slave_of(sandbox, thread, call.int(0)) else { return true };
     for _ in 0..INTERVALS_MAX {
         // `FIONREAD` waits for work that has started.
         if unread_bytes >= INPUT_MAX_BYTES || ioctl_fionread(&slave) != Ok(unread_bytes) {
-            return;
+            return true;
         }
         let _ = poll(&mut [], Some(&INTERVAL)); // an interrupted sleep is only shorter
     }
+    false
 }
 
 fn slave_of(sandbox: &Sandbox, thread: ThreadId, master_fd: i32) -> Option<OwnedFd> {

@@ -15,6 +15,9 @@ pub(crate) struct PtyState {
     pub(crate) calls: BTreeMap<ThreadId, PtyCall>,
     /// Whether a guest has used `TIOCPKT`, with which each read returns a header.
     pub(crate) has_packet_mode: bool,
+    /// The bytes written since no end had unread input.
+    pub(crate) pending_bytes: u64,
+    pub(crate) has_reported_nondeterminism: bool,
 }
 
 pub(crate) struct PtyCall {

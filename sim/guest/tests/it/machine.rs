@@ -91,6 +91,30 @@ fn arm64_counter_keys_and_features_are_fixed_and_exclusive_stores_complete() {
 }
 
 #[test]
+fn asynchronous_pseudoterminal_transfer_is_reported_as_nondeterminism() {
+    if !has("cc") {
+        return;
+    }
+    let program = compile("machine/pty.c", "pty_transfer");
+    for (case, expected) in [
+        ("stream", None),
+        ("unread", Some("more than 4 KiB")),
+        ("incomplete", Some("unread input")),
+        ("count", Some("FIONREAD")),
+        ("packet", Some("packet mode")),
+    ] {
+        let run = run(&[&program, case]);
+        let lines = output(&run);
+        match (&lines[..], expected) {
+            (["done"], None) => {}
+            ([report, "done"], Some(text))
+                if report.contains("squall_nondeterminism") && report.contains(text) => {}
+            _ => panic!("{case}: {lines:#?}"),
+        }
+    }
+}
+
+#[test]
 fn reading_a_real_proc_file_is_reported_as_nondeterminism() {
     if has("cat") {
         let run = run(&["cat", "/proc/self/stat", "/proc/self/syscall"]);
