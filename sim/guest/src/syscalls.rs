@@ -23,7 +23,7 @@
 //! | `buffers` | buffer arguments of reads and writes |
 //! | `thread` | `futex` and `sched_yield` |
 //! | `pi_futex` | priority-inheritance futexes |
-//! | `ipc` | semaphores and message queues |
+//! | `ipc` | semaphores, message queues and `shmctl` |
 //! | `process` | `wait`, `kill` and signal handling |
 //! | `open` | `open`, `symlink` and `readlink` |
 //! | `procfs` | the files in /proc |

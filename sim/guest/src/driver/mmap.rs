@@ -54,17 +54,7 @@ pub(super) fn handle_memory_syscall(
             let file = sandbox.dup_guest_fd(thread, result as i32);
             file.inspect(|file| sandbox.limits.shared_memory().track_memfd(file));
         }
-        (libc::SYS_shmget, _) if sandbox.limits.shared_memory().system_v_table.is_none() => {
-            // The file lists the segments of the IPC namespace in which it was opened.
-            let args = [libc::AT_FDCWD as u64, SCRATCH_ADDRESS, libc::O_RDONLY as u64];
-            if let Some(fd) =
-                inject_from_scratch(tid, libc::SYS_openat, args, b"/proc/sysvipc/shm\0")
-            {
-                sandbox.limits.shared_memory().system_v_table =
-                    sandbox.dup_guest_fd(thread, fd as i32).map(File::from);
-                inject_from_scratch(tid, libc::SYS_close, [fd], &[]);
-            }
-        }
+        (libc::SYS_shmget, _) => track_segment(sandbox, thread, result as i32),
         _ if has_flag(libc::MAP_SHARED) && !has_flag(libc::MAP_HUGETLB) => {
             back_with_memfd(sandbox, thread, result, &call);
         }
@@ -72,6 +62,23 @@ pub(super) fn handle_memory_syscall(
         _ => {}
     }
     handle_stop(sandbox, thread, ThreadStop::Syscall)
+}
+
+/// Records the creation time of a System V segment, and starts to measure the segments' memory.
+fn track_segment(sandbox: &mut Sandbox, thread: ThreadId, id: i32) {
+    sandbox.clock.read_back();
+    let numbers = [libc::SYS_shmget, libc::SYS_shmctl];
+    sandbox.scheduler.record_ipc_creation(&sandbox.clock, &numbers, id);
+    // The file lists the segments of the IPC namespace in which it was opened.
+    let tid = sandbox.scheduler[thread].tid;
+    let args = [libc::AT_FDCWD as u64, SCRATCH_ADDRESS, libc::O_RDONLY as u64];
+    if sandbox.limits.shared_memory().system_v_table.is_none()
+        && let Some(fd) = inject_from_scratch(tid, libc::SYS_openat, args, b"/proc/sysvipc/shm\0")
+    {
+        sandbox.limits.shared_memory().system_v_table =
+            sandbox.dup_guest_fd(thread, fd as i32).map(File::from);
+        inject_from_scratch(tid, libc::SYS_close, [fd], &[]);
+    }
 }
 
 /// Replaces a new anonymous shared mapping with that of a memfd. Otherwise its pages would be

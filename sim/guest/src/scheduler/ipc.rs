@@ -93,6 +93,14 @@ impl<C> Scheduler<C> {
         self.waiters(|wait| wait.ipc_since).into_iter().filter(waits).count()
     }
 
+    /// Sets the times of these syscalls for a System V object, unless it already has them.
+    pub(crate) fn record_ipc_creation(&mut self, clock: &GuestClock, numbers: &[i64], id: i32) {
+        let now_s = clock.read_ns(libc::CLOCK_REALTIME) / S;
+        for number in numbers {
+            self.ipc_times.entry((*number, id)).or_insert(now_s);
+        }
+    }
+
     pub(crate) fn ipc_times(&mut self) -> &mut IpcTimes {
         &mut self.ipc_times
     }

@@ -1,8 +1,11 @@
-//! Syscalls for System V semaphores and message queues, and POSIX message queues.
+//! Syscalls for System V IPC and POSIX message queues.
 
 use std::mem::offset_of;
 
-use libc::{SYS_msgctl, SYS_msgrcv, SYS_msgsnd, SYS_semctl, SYS_semop, msqid_ds, semid_ds};
+use libc::{
+    SYS_msgctl, SYS_msgrcv, SYS_msgsnd, SYS_semctl, SYS_semop, SYS_shmctl, SYS_shmget, msqid_ds,
+    semid_ds, shmid_ds,
+};
 
 use super::memory::GuestMemory;
 use super::time::block_unless_expired;
@@ -12,7 +15,7 @@ use crate::sandbox::{HandlerResult, Sandbox, SyscallResult, fail};
 use crate::scheduler::wait::ThreadWait;
 use crate::tracee::{self, Syscall};
 
-// Commands of semctl(2) and msgctl(2).
+// Commands of semctl(2), msgctl(2) and shmctl(2).
 const MSG_STAT: i32 = 11;
 const MSG_STAT_ANY: i32 = 13;
 const GETNCNT: i32 = 14;
@@ -21,6 +24,8 @@ const SETVAL: i32 = 16;
 const SETALL: i32 = 17;
 const SEM_STAT: i32 = 18;
 const SEM_STAT_ANY: i32 = 20;
+const SHM_STAT: i32 = 13;
+const SHM_STAT_ANY: i32 = 15;
 
 /// The offset of each timestamp that `IPC_STAT` reports, and the syscall that updates it.
 const SEMAPHORE_TIMES: &[(usize, i64)] =
@@ -29,6 +34,12 @@ const QUEUE_TIMES: &[(usize, i64)] = &[
     (offset_of!(msqid_ds, msg_stime), SYS_msgsnd),
     (offset_of!(msqid_ds, msg_rtime), SYS_msgrcv),
     (offset_of!(msqid_ds, msg_ctime), SYS_msgctl),
+];
+/// Attaching and detaching do not stop, and are also part of `fork` and `exit`.
+const SEGMENT_TIMES: &[(usize, i64)] = &[
+    (offset_of!(shmid_ds, shm_atime), SYS_shmget),
+    (offset_of!(shmid_ds, shm_dtime), SYS_shmget),
+    (offset_of!(shmid_ds, shm_ctime), SYS_shmctl),
 ];
 
 /// Handles the operations that can block.
@@ -64,19 +75,19 @@ pub(super) fn operate(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -
 pub(super) fn get(_: &mut Sandbox, _: ThreadId, call: &Syscall) -> SyscallResult {
     let control = if call.number == libc::SYS_semget { SYS_semctl } else { SYS_msgctl };
     SyscallResult::PassThroughThen(Box::new(move |sandbox, _, result| {
-        let now_s = sandbox.clock.read_ns(libc::CLOCK_REALTIME) / S;
         if let Ok(id @ 0..) = i32::try_from(result) {
-            sandbox.scheduler.ipc_times().entry((control, id)).or_insert(now_s);
+            sandbox.scheduler.record_ipc_creation(&sandbox.clock, &[control], id);
         }
         None
     }))
 }
 
-/// Handles `semctl` and `msgctl`. The kernel knows neither the virtual times nor the waiters.
+/// Handles `semctl`, `msgctl` and `shmctl`. The kernel knows neither the virtual times nor the waiters.
 pub(super) fn control(_: &mut Sandbox, _: ThreadId, call: &Syscall) -> SyscallResult {
     let call = *call;
     let (command, buffer, times) = match call.number {
         libc::SYS_semctl => (call.int(2), call.args[3], SEMAPHORE_TIMES),
+        libc::SYS_shmctl => (call.int(1), call.args[2], SEGMENT_TIMES),
         _ => (call.int(1), call.args[2], QUEUE_TIMES),
     };
     SyscallResult::PassThroughThen(Box::new(move |sandbox, thread, result| {
@@ -86,15 +97,21 @@ pub(super) fn control(_: &mut Sandbox, _: ThreadId, call: &Syscall) -> SyscallRe
         let (scheduler, clock, id) = (&mut sandbox.scheduler, &sandbox.clock, call.int(0));
         match (call.number, command) {
             (_, libc::IPC_STAT | SEM_STAT | SEM_STAT_ANY)
-            | (libc::SYS_msgctl, MSG_STAT | MSG_STAT_ANY) => {
+            | (libc::SYS_msgctl, MSG_STAT | MSG_STAT_ANY)
+            | (libc::SYS_shmctl, SHM_STAT | SHM_STAT_ANY) => {
                 // The other commands take an index and return the id.
                 let id = if command == libc::IPC_STAT { id } else { result as i32 };
+                let tid = scheduler[thread].tid;
                 for (offset, number) in times {
+                    let at = buffer + *offset as u64;
                     let time_s = scheduler.ipc_times().get(&(*number, id)).copied().unwrap_or(0);
-                    tracee::write_words(scheduler[thread].tid, buffer + *offset as u64, &[time_s]);
+                    // The time is 0 until the operation has occurred.
+                    if tracee::read_words(tid, at) != [0] {
+                        tracee::write_words(tid, at, &[time_s]);
+                    }
                 }
             }
-            (_, GETNCNT | GETZCNT) => {
+            (libc::SYS_semctl, GETNCNT | GETZCNT) => {
                 let sign = if command == GETNCNT { -1 } else { 0 };
                 let count = scheduler.count_semaphore_waiters(id, |it| {
                     i32::from(it.sem_num) == call.int(1) && it.sem_op.signum() == sign
@@ -106,7 +123,8 @@ pub(super) fn control(_: &mut Sandbox, _: ThreadId, call: &Syscall) -> SyscallRe
                 scheduler.ipc_times().insert((call.number, id), now_s);
                 scheduler.retry_ipc(&sandbox.processes, clock);
             }
-            (_, libc::IPC_RMID) => {
+            // A removed segment exists until its last detach.
+            (libc::SYS_semctl | libc::SYS_msgctl, libc::IPC_RMID) => {
                 for (_, number) in times {
                     scheduler.ipc_times().remove(&(*number, id));
                 }

@@ -82,7 +82,7 @@ table! {
      28 233 madvise:                 KERNEL;
      29 194 shmget:                  OBSERVED.does(Map);
      30 196 shmat:                   KERNEL;
-     31 195 shmctl:                  KERNEL.partial("The timestamps of `IPC_STAT` are wall-clock times.");
+     31 195 shmctl:                  INTERCEPTED.partial("`IPC_STAT` reports the creation time as the time of the last attach and detach.") => ipc::control[0 1];
      32  23 dup:                     KERNEL;
      33   _ dup2:                    KERNEL.does(Duplicate);
      34   _ pause:                   INTERCEPTED => process::suspend[];

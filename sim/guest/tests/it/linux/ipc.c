@@ -2,6 +2,7 @@
 #include <mqueue.h>
 #include <sys/msg.h>
 #include <sys/sem.h>
+#include <sys/shm.h>
 
 // Evaluates a condition in a child process, and waits until the child blocks.
 #define START(condition) ({ int pid = fork(); if (!pid) _exit(!(condition)); CHECK(reaches(pid, ") S")); pid; })
@@ -33,7 +34,17 @@ int main(void) {
     CHECK(msgrcv(queue, &message, 8192, 0, 0) == 8192 && exit_status(first) == 0);
     struct msqid_ds status;
     CHECK(!msgctl(queue, IPC_STAT, &status) && start <= status.msg_rtime && status.msg_stime <= time(NULL) + 1);
+    CHECK(status.msg_lspid == first && status.msg_lrpid == getpid());
     msgctl(queue, IPC_RMID, NULL);
+
+    int segment = shmget(IPC_PRIVATE, 1, 0600);
+    struct shmid_ds memory;
+    CHECK(!shmctl(segment, IPC_STAT, &memory) && !memory.shm_atime && !memory.shm_dtime);
+    CHECK(shmat(segment, NULL, 0) != (void *)-1 && !shmdt(shmat(segment, NULL, 0)));
+    CHECK(!shmctl(segment, IPC_RMID, NULL) && !shmctl(segment, IPC_STAT, &memory));
+    CHECK(start <= memory.shm_ctime && memory.shm_ctime <= memory.shm_atime);
+    CHECK(memory.shm_atime <= memory.shm_dtime && memory.shm_dtime <= time(NULL) + 1);
+    CHECK(memory.shm_cpid == getpid() && memory.shm_lpid == getpid());
 
     char name[32];
     sprintf(name, "/ipc-test-%d", getpid());
