@@ -27,6 +27,11 @@ pub trait Platform: Send + Sync + 'static {
     /// Returns the time since the start of the run, on the platform's clock.
     fn now(&self) -> Duration;
 
+    /// Sleeps with the finest resolution that the platform has.
+    fn sleep_precisely(&self, duration: Duration) -> BoxFuture<'static, ()> {
+        Box::pin(tokio::time::sleep(duration))
+    }
+
     /// Adds a host for a client, outside the system. It can resolve the system's names and reach
     /// its published ports, including through `localhost`.
     fn add_client(&self, name: &str) -> HostId;

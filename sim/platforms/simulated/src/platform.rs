@@ -612,6 +612,10 @@ impl Platform for SimulatedPlatform {
         self.control.now()
     }
 
+    fn sleep_precisely(&self, duration: Duration) -> BoxFuture<'static, ()> {
+        Box::pin(squall_engine::sleep_precisely(duration))
+    }
+
     fn add_client(&self, name: &str) -> HostId {
         let address = self.lock().next_outside();
         let spec = HostSpec { name: name.to_owned(), ..HostSpec::default() };

@@ -273,10 +273,9 @@ impl<'a> ScenarioRun<'a> {
             if polls_quiet && self.is_quiet() {
                 self.heal_all();
             }
-            let next = self.pending.front().map(|event| event.at);
-            let at = self.recorder.scenario_start() + next.unwrap_or_default();
+            let next = self.sleep_until_next();
             // `until` may depend on an event that is due now.
-            let is_due = next.is_some_and(|at| at <= self.now());
+            let is_due = self.pending.front().is_some_and(|event| event.at <= self.now());
             tokio::select! {
                 biased;
                 (id, hit) = self.failpoints.next_hit() => self.fire(id, hit),
@@ -288,10 +287,24 @@ impl<'a> ScenarioRun<'a> {
                 () = self.runner.platform.hosts_changed() => self.faults.hosts_changed(),
                 Some(()) = self.command_futures.next() => {}
                 step = self.runner.progress.next_step() => self.add_step(&step),
-                () = sleep_until(at), if next.is_some() => self.execute_next(),
+                () = next => self.execute_next(),
                 value = &mut until, if !is_due => return value,
                 () = sleep(QUIET_POLL_INTERVAL), if polls_quiet => {}
             }
+        }
+    }
+
+    /// Sleeps until the next event is due. A step in whole milliseconds uses tokio's timer, like
+    /// clients and phases, so that events with the same time keep their order.
+    fn sleep_until_next(&self) -> BoxFuture<'static, ()> {
+        let Some(TimelineEvent { at, step, .. }) = self.pending.front() else {
+            return Box::pin(std::future::pending());
+        };
+        let is_whole = |time: Duration| time.as_nanos().is_multiple_of(1_000_000);
+        if is_whole(step.at) && step.duration.is_none_or(is_whole) {
+            Box::pin(sleep_until(self.recorder.scenario_start() + *at))
+        } else {
+            self.runner.platform.sleep_precisely(at.saturating_sub(self.now()))
         }
     }
 

@@ -35,6 +35,16 @@ fn failed(record: &RunRecord) -> usize {
 }
 
 #[test]
+fn step_time_has_microsecond_resolution() {
+    let kill_us = |at: &str| {
+        let scenario =
+            format!("phases: [{{phase: one, for: 1s, steps: [{{at: {at}, kill: web}}]}}]");
+        run("resolution", 1, "", &scenario).fault_intervals()[0].from_us
+    };
+    assert_eq!(kill_us("500700us") - kill_us("500200us"), 500);
+}
+
+#[test]
 fn fault_falls_between_requests_by_seed_and_request_counts_stay() {
     let seeds_with_a_request_in_flight = |at: &str| {
         let scenario = format!(
