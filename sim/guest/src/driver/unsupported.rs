@@ -11,10 +11,10 @@ pub(super) fn reject_syscall(sandbox: &mut Sandbox, thread: ThreadId, entry: &Re
     let number = entry.syscall().number;
     let row = syscalls::row(number);
     let is_confined = sandbox.config.container.has_default_seccomp_profile;
-    let (kind, adjective, limitation) = match row.support {
-        Support::Unsupported(limitation) => ("unsupported", "unsupported", limitation),
-        Support::DeniedByDefault(limitation) if is_confined => ("denied", "denied", limitation),
-        Support::DeniedByDefault(limitation) => ("probed", "unsupported", limitation),
+    let (kind, limitation) = match row.support {
+        Support::Unsupported(limitation) => ("unsupported", limitation),
+        Support::DeniedByDefault(limitation) if is_confined => ("denied", limitation),
+        Support::DeniedByDefault(limitation) => ("probed", limitation),
         _ => return,
     };
     let result = -i64::from(libc::ENOSYS);
@@ -25,6 +25,7 @@ pub(super) fn reject_syscall(sandbox: &mut Sandbox, thread: ThreadId, entry: &Re
     let command_id = sandbox.process(thread).command_id;
     if sandbox.rejected_syscalls.insert((command_id, number)) {
         let (process, name) = (sandbox.process(thread), row.name);
+        let adjective = if kind == "denied" { kind } else { "unsupported" };
         let what =
             format!("`{}` made the {adjective} syscall `{name}`: {limitation}", process.program);
         let message = serde_json::json!({"squall_rejected_call": {"what": what, "kind": kind}});
