@@ -11,6 +11,7 @@ use std::sync::MutexGuard;
 use std::time::Duration;
 
 use squall_host::Mutex;
+use squall_host::output::MAIN_PROCESS;
 use squall_record::{Event, Line, Log, Name, RunRecord, Startup, State, StateChange, TimedEvent};
 
 use crate::expectations::PodWorkloads;
@@ -51,11 +52,13 @@ pub struct JournalContents {
     pub unsupported: Vec<String>,
     /// The rejected syscalls of each container, in order of first use.
     pub(crate) rejected_calls: Vec<RejectedCall>,
-    /// When each command that exited with a non-zero status did so, by command id.
-    pub(crate) command_failures_us: BTreeMap<u32, u64>,
+    pub(crate) command_failures_us: CommandFailures,
     /// See [`squall_record::Summary::nondeterminism`].
     pub nondeterminism: Vec<String>,
 }
+
+/// When each property first did not hold for a command, by command id and property name.
+pub(crate) type CommandFailures = BTreeMap<u32, BTreeMap<String, u64>>;
 
 /// A syscall that failed because the simulation does not provide it.
 #[derive(Debug)]
@@ -71,7 +74,7 @@ pub(crate) struct RejectedCall {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct CallUse {
     pub(crate) at_us: u64,
-    /// The command that made the call, or [`squall_host::output::MAIN_PROCESS`] for all other
+    /// The command that made the call, or [`MAIN_PROCESS`] for all other
     /// processes, including health checks.
     pub(crate) command_id: u32,
 }
@@ -92,9 +95,15 @@ impl Journal {
         push_bounded(events, EVENTS_MAX, log, timed);
     }
 
-    /// Records that a command exited with a non-zero status.
-    pub(crate) fn record_command_failure(&self, at: Duration, command_id: u32) {
-        self.0.lock().command_failures_us.insert(command_id, micros(at));
+    /// Records that a property did not hold for a command. The main process is ignored.
+    pub(crate) fn record_command_failure(&self, at_us: u64, command_id: u32, property: &str) {
+        if command_id != MAIN_PROCESS {
+            let commands = &mut self.0.lock().command_failures_us;
+            let failures_us = commands.entry(command_id).or_default();
+            if failures_us.len() < EVENTS_MAX {
+                failures_us.entry(property.to_owned()).or_insert(at_us);
+            }
+        }
     }
 
     /// Adds a note to the report, unless it is a duplicate.

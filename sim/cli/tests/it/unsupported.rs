@@ -168,12 +168,13 @@ fn run_python(name: &str, script: &str, settings: &str, rest: &str) -> Option<(i
     let script = format!(
         "import ctypes, os, signal, socket, time
 call, IO_SETUP, IO_SUBMIT, IO_URING_SETUP = ctypes.CDLL(None).syscall, {io_setup}, {io_submit}, 425
-def serve(status):
+def serve(status, first=()):
+    first = list(first)
     listener = socket.create_server(('', 80))
     while True:
         with listener.accept()[0] as peer:
             peer.recv(4096)
-            peer.sendall(b'HTTP/1.1 %d X\\r\\nConnection: close\\r\\nContent-Length: 0\\r\\n\\r\\n' % status)
+            peer.sendall(b'HTTP/1.1 %d X\\r\\nConnection: close\\r\\nContent-Length: 0\\r\\n\\r\\n' % (first.pop() if first else status))
 def on_hangup(handler):
     signal.signal(signal.SIGHUP, lambda *_: handler())
 {script}"
@@ -241,6 +242,29 @@ fn unsupported_syscall_is_attributed_to_each_command_that_fails_a_check() {
 }
 
 #[test]
+fn syscall_of_a_command_explains_only_its_own_failed_check() {
+    let exec = |script: &str, status: u8| {
+        let script = format!("import ctypes; call = ctypes.CDLL(None).syscall; {script}");
+        format!("exec: {{target: app, command: [python3, -c, {script:?}], status: {status}}}")
+    };
+    let (unsupported, unrelated) = ("call(449); exit(1)", exec("exit(1)", 0));
+    let request = "call(425); import http.client; peer = http.client.HTTPConnection('peer'); \
+        peer.request('GET', '/'); peer.getresponse(); exit(1)";
+    let settings = ", privileged: true}\n  peer: {image: example/peer, expose: [80]";
+    let crashes = "time.sleep(2); ctypes.string_at(0)";
+    for (name, script, steps, expected) in [
+        ("main-crash", crashes, exec(unsupported, 1), 1),
+        ("expected-status", "serve(200)", format!("{}, {unrelated}", exec(unsupported, 1)), 1),
+        ("no-response", "serve(200)", exec("call(425); exit(1)", 0), 2),
+        ("response", "serve(200)", exec(request, 0), 1),
+    ] {
+        let rest = format!("phases: [{{phase: run, for: 3s, steps: [{steps}]}}]");
+        let Some((status, text)) = run_python(name, script, settings, &rest) else { return };
+        assert_eq!(status, expected, "{name}: {text}");
+    }
+}
+
+#[test]
 fn recent_syscall_is_unsupported() {
     let script = "FUTEX_WAITV = 449; call(FUTEX_WAITV); os._exit(1)";
     let Some((status, text)) = run_python("recent", script, "", CLIENT) else { return };
@@ -265,6 +289,7 @@ fn io_uring_is_unsupported_without_the_default_seccomp_profile() {
     let unconfined = ", security_opt: ['seccomp:unconfined']";
     let restarts = ", privileged: true, restart: always";
     let crashes_once = "os.path.exists('/tmp/x') or (open('/tmp/x', 'w'), os._exit(1)); serve(200)";
+    let worker_crashes = "os.fork() or (time.sleep(0.2), ctypes.string_at(0)); serve(200)";
     let settled = "clients: [{name: load, get: 'http://localhost:8080/', rate: 2/s}]
 phases: [{phase: settle, for: 2s}, {phase: kill, for: 2s, steps: [kill: app], expect: {success: 100%}}]";
     for (name, then, settings, rest, expected) in [
@@ -273,6 +298,8 @@ phases: [{phase: settle, for: 2s}, {phase: kill, for: 2s, steps: [kill: app], ex
         ("profile", "serve(500)", ", security_opt: ['seccomp=profile.json']", CLIENT, 2),
         ("privileged", "serve(500)", ", privileged: true", CLIENT, 2),
         ("confined", "serve(500)", ", security_opt: ['no-new-privileges:true']", CLIENT, 1),
+        ("one-error", "serve(200, first=[500])", unconfined, CLIENT, 1),
+        ("worker-crash", worker_crashes, unconfined, CLIENT, 1),
         ("unrelated-crash", crashes_once, restarts, settled, 1),
     ] {
         let script = format!("call(IO_URING_SETUP); {then}");

@@ -8,6 +8,7 @@ use regex::Regex;
 use squall_container::hosts::HostId;
 use squall_host::output::{MAIN_PROCESS, ProcessEvent};
 use squall_record::{Event, Name, PropertyExample};
+use squall_scenario::file::property::NO_CRASH;
 
 use super::{CallUse, EVENTS_MAX, Journal, RejectedCall, micros, push_distinct};
 use crate::message::{self, Assertion, Message};
@@ -179,6 +180,9 @@ impl Journal {
         let note = |text: String| self.record_event(at, host, Event::Note(text));
         match Message::parse(json) {
             Ok(Message::Assertion(assertion)) => {
+                if assertion.holds == Some(false) {
+                    self.record_command_failure(at_us, command_id, &assertion.name);
+                }
                 self.reports().add_assertion(at_us, host, assertion)
             }
             Ok(Message::Operation(event)) => {
@@ -203,6 +207,7 @@ impl Journal {
             }
             Ok(Message::OomKill) => self.record_event(at, host, Event::OomKilled),
             Ok(Message::Crash { program, signal }) => {
+                self.record_command_failure(at_us, command_id, NO_CRASH);
                 self.record_event(at, host, Event::ProcessCrashed { program, signal });
             }
             Ok(Message::Unsupported(what)) => {

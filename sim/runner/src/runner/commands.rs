@@ -62,6 +62,7 @@ const DRAIN_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// A command that exited.
 struct Completed {
+    id: u32,
     container: Name,
     output: CommandOutput,
 }
@@ -138,7 +139,7 @@ impl<'a> CommandRunner<'a> {
             return;
         };
         let (name, kind) = (property.name.as_str(), property.kind);
-        let check = |completed: Completed| self.check(completed, Some(0), stdout.as_deref());
+        let check = |completed: Completed| self.check(name, completed, Some(0), stdout.as_deref());
         let record = |(holds, detail, example)| {
             self.runner
                 .journal
@@ -233,7 +234,7 @@ impl<'a> CommandRunner<'a> {
             Ok(completed) => {
                 let is_enabled = self.runner.scenario.default_properties.commands_succeed;
                 if let Some(name) = exec.property_name().filter(|_| is_enabled) {
-                    let (holds, detail, example) = self.check(completed, exec.status, None);
+                    let (holds, detail, example) = self.check(&name, completed, exec.status, None);
                     let properties = &mut self.runner.journal.reports().properties;
                     properties.entry(&name, PropertyKind::Command).evaluate(holds, detail, example);
                 }
@@ -297,10 +298,7 @@ impl<'a> CommandRunner<'a> {
                             let observed_us = &mut journal.reports().observed_us;
                             observed_us.insert(container.clone(), micros(platform.now()));
                         }
-                        if result.as_ref().is_ok_and(|output| output.status != 0) {
-                            journal.record_command_failure(platform.now(), id);
-                        }
-                        return result.map(|output| Completed { container, output });
+                        return result.map(|output| Completed { id, container, output });
                     }
                 }
             }
@@ -325,11 +323,12 @@ impl<'a> CommandRunner<'a> {
         Ok(pods.map(|pod| (pod.member.name.into(), pod.host)).collect())
     }
 
-    /// Compares a command's result with the expected result. Returns whether it matches, a description
-    /// and the evidence.
+    /// Compares a command's result with the result that `property` expects, and records a mismatch.
+    /// Returns whether it matches, a description and the evidence.
     fn check(
         &self,
-        Completed { container, output }: Completed,
+        property: &str,
+        Completed { id, container, output }: Completed,
         status: Option<i32>,
         stdout: Option<&str>,
     ) -> (bool, String, PropertyExample) {
@@ -350,6 +349,9 @@ impl<'a> CommandRunner<'a> {
             .collect();
         let details = if lines.is_empty() { Default::default() } else { lines.join("\n").into() };
         let at_us = micros(self.runner.platform.now());
+        if !holds {
+            self.runner.journal.record_command_failure(at_us, id, property);
+        }
         (holds, detail, PropertyExample { at_us, container, details, exit_status })
     }
 

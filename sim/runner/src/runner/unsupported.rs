@@ -3,7 +3,7 @@
 //! Many programs probe a syscall and fall back to another, so the call alone decides nothing. It
 //! matters if the caller fails between its service's first call and the next fault. A service that
 //! works during that period has a fallback, so later calls and failures are not attributed. A
-//! command may use the call differently from its container, so its own call starts another period.
+//! command may use the call differently from its container, so its call explains only its own failure.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -14,13 +14,13 @@ use squall_scenario::THE_SYSTEM_STARTS;
 
 use super::notes::EXPECTED;
 use crate::diagnosis;
-use crate::journal::RejectedCall;
+use crate::journal::{CommandFailures, RejectedCall};
 use crate::message::CallKind;
 
 /// Adds the `calls` to the notes or to the unsupported behaviour of a run whose checks are complete.
 pub(super) fn attribute_failures(
     calls: &[RejectedCall],
-    command_failures_us: &BTreeMap<u32, u64>,
+    command_failures_us: &CommandFailures,
     record: &mut RunRecord,
 ) {
     let pods = Pods::new(&record.changes);
@@ -31,9 +31,10 @@ pub(super) fn attribute_failures(
     let (mut notes, mut unsupported) = (Vec::new(), Vec::new());
     for calls in by_service.values() {
         let RejectedCall { host, what, kind, uses } = calls[0];
-        let until_us = next_fault_us(record, uses[0].at_us);
+        let first_us = calls.iter().filter_map(|call| main_use_us(call)).min();
+        let until_us = next_fault_us(record, first_us.unwrap_or(uses[0].at_us));
         let failure = calls.iter().find_map(|call| {
-            let period_us = call.uses[0].at_us..until_us;
+            let period_us = main_use_us(call).unwrap_or(call.uses[0].at_us)..until_us;
             let caller = Caller { record, call, period_us, command_failures_us };
             Some(format!("{}: {} after {what}", call.host, caller.failure(&pods)?))
         });
@@ -46,6 +47,11 @@ pub(super) fn attribute_failures(
     }
     record.summary.notes.extend(notes);
     record.summary.unsupported.extend(unsupported);
+}
+
+/// Returns the time of the first use that is not a command's.
+fn main_use_us(call: &RejectedCall) -> Option<u64> {
+    call.uses.iter().find(|it| it.command_id == MAIN_PROCESS).map(|it| it.at_us)
 }
 
 /// Returns the time of the first step after `at_us` that can make a process or a request fail.
@@ -61,7 +67,7 @@ struct Caller<'a> {
     call: &'a RejectedCall,
     /// From the container's first call to the fault that follows its service's first call.
     period_us: Range<u64>,
-    command_failures_us: &'a BTreeMap<u32, u64>,
+    command_failures_us: &'a CommandFailures,
 }
 
 impl Caller<'_> {
@@ -69,8 +75,9 @@ impl Caller<'_> {
     /// mentioned for a violated property alone.
     fn failure(&self, pods: &Pods<'_>) -> Option<&'static str> {
         let has_failed_check = self.record.summary.compute_verdict() == Verdict::Failed;
-        if self.has_crashed(&self.period_us)
-            && (!self.is_routine() || has_failed_check && !self.serves_after_call())
+        let is_main = main_use_us(self.call).is_some();
+        let has_served = self.has_contact(self.period_us.start..u64::MAX, &[ContactKind::Served]);
+        if is_main && self.has_crashed() && (!self.is_routine() || has_failed_check && !has_served)
         {
             return Some("a process failed");
         }
@@ -81,16 +88,22 @@ impl Caller<'_> {
         if self.has_failed_command() {
             return Some("a command failed");
         }
-        if self.period_us.is_empty() {
+        if self.period_us.is_empty() || self.is_routine() && self.has_successful_request() {
             return None;
+        }
+        if !is_main {
+            // The container is the client of the operations that its commands report.
+            let has_failed = self.has_failed_requests(|client| *client == self.call.host);
+            return has_failed.then_some("requests failed");
         }
         let connected = self.record.influenced(pods, std::slice::from_ref(&self.call.host), 0);
         let is_connected = |host: &Name| connected.contains(pods.service(host.as_str()));
+        let is_unknown = |client: &Name| self.record.contacts_of(client, 0).next().is_none();
         if self.stays_unready(pods) {
             Some("did not become ready")
         } else if self.has_failed_startup(is_connected) {
             Some("the system did not start")
-        } else if self.has_failed_requests(is_connected) {
+        } else if self.has_failed_requests(|client| is_connected(client) || is_unknown(client)) {
             Some("requests failed")
         } else if self.call.kind != CallKind::Denied && self.has_failed_property(is_connected) {
             Some("a property was violated")
@@ -104,37 +117,55 @@ impl Caller<'_> {
         self.call.kind != CallKind::Unsupported
     }
 
-    fn events(&self, period_us: &Range<u64>) -> impl Iterator<Item = &Event> {
+    fn events(&self) -> impl Iterator<Item = &Event> {
         let own = self.record.events.iter().filter(|timed| timed.host == self.call.host);
-        own.filter(move |timed| period_us.contains(&timed.at_us)).map(|timed| &timed.event)
+        own.filter(move |timed| self.period_us.contains(&timed.at_us)).map(|timed| &timed.event)
     }
 
-    fn has_crashed(&self, period_us: &Range<u64>) -> bool {
-        self.events(period_us).any(|event| match event {
+    fn has_crashed(&self) -> bool {
+        self.events().any(|event| match event {
             Event::ContainerExited(status) => !EXPECTED.contains(status),
             Event::ProcessCrashed { .. } | Event::Unhealthy => true,
             _ => false,
         })
     }
 
-    /// Returns true if the container served a request after one of its calls, with no crash in
-    /// between. Its crashes then have another cause, such as a dependency that was not ready.
-    fn serves_after_call(&self) -> bool {
+    fn has_contact(&self, period_us: Range<u64>, kinds: &[ContactKind]) -> bool {
         let pod = Name::from(pod_name(self.call.host.as_str()));
-        self.call.uses.iter().filter(|it| it.command_id == MAIN_PROCESS).any(|call| {
-            let mut contacts = self.record.contacts_of(&pod, call.at_us);
-            let served = contacts.find(|it| matches!(it.kind, ContactKind::Served));
-            served.is_some_and(|it| !self.has_crashed(&(call.at_us..it.at_us)))
-        })
+        let mut contacts = self.record.contacts_of(&pod, period_us.start);
+        contacts.any(|it| it.at_us < period_us.end && kinds.contains(&it.kind))
     }
 
-    /// Returns true if a command failed between its call and the next fault. A routine call counts
-    /// only during the period.
+    /// Returns true if a request succeeded after the call, and its client is the container or was
+    /// served by it, directly or through other containers.
+    fn has_successful_request(&self) -> bool {
+        let Self { record, call, period_us, .. } = self;
+        let mut pending = vec![Name::from(pod_name(call.host.as_str()))];
+        let mut clients = BTreeSet::from([&call.host]);
+        while let Some(server) = pending.pop() {
+            for contact in record.contacts_of(&server, period_us.start) {
+                if contact.kind == ContactKind::Served && clients.insert(&contact.peer) {
+                    pending.push(contact.peer.clone());
+                }
+            }
+        }
+        let mut later = record.requests.iter().filter(|one| one.ended_us() >= period_us.start);
+        later.any(|one| one.is_ok() && clients.contains(&one.client))
+    }
+
+    /// Returns true if a command failed a check between its call and the next fault. A routine call
+    /// counts only during the period, and only if no response arrived before the failure.
     fn has_failed_command(&self) -> bool {
-        let uses = self.call.uses.iter();
-        uses.filter(|it| !self.is_routine() || self.period_us.contains(&it.at_us)).any(|it| {
-            let failure_us = self.command_failures_us.get(&it.command_id);
-            failure_us.is_some_and(|at_us| *at_us < next_fault_us(self.record, it.at_us))
+        let checks = &self.record.summary.invariants;
+        let failed = checks.iter().filter(|check| check.passed == Some(false));
+        self.call.uses.iter().any(|call| {
+            let own = self.command_failures_us.get(&call.command_id);
+            failed.clone().filter_map(|check| own?.get(&check.name)).any(|at_us| {
+                (call.at_us..next_fault_us(self.record, call.at_us)).contains(at_us)
+                    && (!self.is_routine()
+                        || call.at_us < self.period_us.end
+                            && !self.has_contact(call.at_us..*at_us, &[ContactKind::Response]))
+            })
         })
     }
 
@@ -145,8 +176,7 @@ impl Caller<'_> {
         let end = changes.partition_point(|change| change.at_us < self.period_us.end);
         let is_unready =
             |pods: &Pods<'_>| pods.get(self.call.host.as_str()).is_some_and(|it| !it.ready);
-        let events = self.events(&self.period_us);
-        let last_exit = events.filter(|it| matches!(it, Event::ContainerExited(_))).last();
+        let last_exit = self.events().filter(|it| matches!(it, Event::ContainerExited(_))).last();
         last_exit != Some(&Event::ContainerExited(0))
             && is_unready(&Pods::new(&changes[..end]))
             && is_unready(pods)
@@ -159,9 +189,9 @@ impl Caller<'_> {
             && (unhealthy.is_empty() || unhealthy.iter().any(is_connected))
     }
 
-    /// Returns true if a client that may depend on the container had no success, or had errors in
-    /// a phase that failed without any fault.
-    fn has_failed_requests(&self, is_connected: impl Fn(&Name) -> bool) -> bool {
+    /// Returns true if a client that may depend on the container had no success or, unless the call
+    /// is routine, had errors in a phase that failed without any fault.
+    fn has_failed_requests(&self, may_depend: impl Fn(&Name) -> bool) -> bool {
         let Self { record, period_us, .. } = self;
         let first_fault_us = next_fault_us(record, 0);
         let is_in_failed_phase = |at_ms: u64| {
@@ -173,23 +203,22 @@ impl Caller<'_> {
         };
         let later = record.requests.iter().filter(|one| one.ended_us() >= period_us.start);
         let clients = BTreeSet::from_iter(later.clone().map(|one| &one.client));
-        let is_unknown = |client: &Name| record.contacts_of(client, 0).next().is_none();
-        clients.into_iter().filter(|it| is_connected(it) || is_unknown(it)).any(|client| {
+        clients.into_iter().filter(|it| may_depend(it)).any(|client| {
             let own = later.clone().filter(|one| one.client == *client);
             // If the fault precedes the first response, any later success shows that it works.
             let has_responses = own.clone().any(|one| one.ended_us() < period_us.end);
             let mut own = own.filter(|one| !has_responses || one.ended_us() < period_us.end);
             own.clone().all(|one| !one.is_ok())
-                || own.any(|one| !one.is_ok() && is_in_failed_phase(one.sent_us / 1_000))
+                || !self.is_routine()
+                    && own.any(|one| !one.is_ok() && is_in_failed_phase(one.sent_us / 1_000))
         })
     }
 
     /// Returns true if a property was violated in a connected container during the period. A
     /// container that has served a request or received a response since its call has a fallback.
     fn has_failed_property(&self, is_connected: impl Fn(&Name) -> bool) -> bool {
-        let pod = Name::from(pod_name(self.call.host.as_str()));
-        let mut contacts = self.record.contacts_of(&pod, self.period_us.start);
-        if contacts.any(|it| matches!(it.kind, ContactKind::Served | ContactKind::Response)) {
+        let work = [ContactKind::Served, ContactKind::Response];
+        if self.has_contact(self.period_us.start..u64::MAX, &work) {
             return false;
         }
         let failed = self.record.summary.invariants.iter().filter(|it| it.passed == Some(false));
@@ -201,11 +230,8 @@ impl Caller<'_> {
     /// Entrypoint scripts routinely run commands that fail.
     fn has_failed_child(&self) -> bool {
         let failures_us = self.record.child_failures_us.get(&self.call.host).into_iter().flatten();
-        failures_us.filter(|at_us| self.period_us.contains(*at_us)).max().is_some_and(|at_us| {
-            let pod = Name::from(pod_name(self.call.host.as_str()));
-            !self.record.contacts_of(&pod, *at_us).any(|it| {
-                matches!(it.kind, ContactKind::Listen | ContactKind::Served | ContactKind::Response)
-            })
-        })
+        let last_us = failures_us.filter(|at_us| self.period_us.contains(*at_us)).max();
+        let work = [ContactKind::Listen, ContactKind::Served, ContactKind::Response];
+        last_us.is_some_and(|at_us| !self.has_contact(*at_us..u64::MAX, &work))
     }
 }
