@@ -32,7 +32,7 @@ use futures::future::BoxFuture;
 use rustix::event::epoll::EventFlags;
 use rustix::fs::{FileType, Stat};
 use rustix::net::RecvFlags;
-use squall_host::net::{Net, PendingConnection, TcpListener, TcpStream};
+use squall_host::net::{LOCALHOST_V6, Net, PendingConnection, TcpListener, TcpStream};
 
 use crate::poller::Poller;
 pub(crate) use crate::poller::SocketId;
@@ -41,9 +41,6 @@ use options::OptionValues;
 use relay::StreamRelay;
 use rendezvous::SocketRendezvous;
 use udp::UdpState;
-
-/// The IPv4 address that represents `::1`, which must be distinct from `127.0.0.1`.
-pub(crate) const LOCALHOST_V6: Ipv4Addr = Ipv4Addr::new(127, 0, 0, 6);
 
 /// Maximum number of failed sockets retained so that the guest can still query their error.
 const FAILED_MAX: usize = 1_024;

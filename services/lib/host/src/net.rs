@@ -9,7 +9,7 @@ mod endpoint;
 
 use std::fmt;
 use std::io;
-use std::net::{IpAddr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
@@ -19,6 +19,9 @@ use futures::future::BoxFuture;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 pub use endpoint::HostPort;
+
+/// The address that represents `::1` on a simulated host, which has only IPv4.
+pub const LOCALHOST_V6: Ipv4Addr = Ipv4Addr::new(127, 0, 0, 6);
 
 /// The backend of a [`Net`]. Implemented by [`crate::real`] and by the simulator.
 pub trait NetDriver: Send + Sync + 'static {

@@ -3,7 +3,9 @@
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddrV4};
 
-use crate::sockets::{GuestSocket, LOCALHOST_V6, to_v6};
+use squall_host::net::LOCALHOST_V6;
+
+use crate::sockets::{GuestSocket, to_v6};
 use crate::tracee;
 
 /// Size of `struct sockaddr_storage`, in bytes.

@@ -68,6 +68,7 @@ use squall_engine::observe::{NetworkEvent, NetworkObserver};
 use squall_engine::{Config, LineStream, SeededRandom, WrongPort};
 use squall_host::Host;
 use squall_host::command::CommandOutput;
+use squall_host::net::LOCALHOST_V6;
 use squall_host::output::MAIN_PROCESS;
 use squall_host::preemption::PreemptionLedger;
 use squall_kubernetes::Kube;
@@ -386,8 +387,9 @@ fn unterminated_tls(plan: &ScenarioPlan, record: &RunRecord) -> Option<String> {
 fn describe_wrong_port(wrong: &WrongPort) -> String {
     let listens = wrong.listens.iter().filter_map(|at| match at.ip() {
         ip if ip.is_unspecified() => Some(at.port().to_string()),
-        // Other loopback addresses represent Unix sockets.
         ip if ip == Ipv4Addr::LOCALHOST => Some(format!("{at} (loopback only)")),
+        ip if ip == LOCALHOST_V6 => Some(format!("[::1]:{} (loopback only)", at.port())),
+        // Other loopback addresses represent Unix sockets.
         ip => (!ip.is_loopback()).then(|| at.to_string()),
     });
     let listens: Vec<String> = listens.collect();
