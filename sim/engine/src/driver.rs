@@ -49,6 +49,9 @@ impl NetDriver for SimulatedNet {
         let driver = self.clone();
         let any = SocketAddr::new(Ipv4Addr::UNSPECIFIED.into(), 0);
         Box::pin(async move {
+            // `localhost` resolves only to 127.0.0.1 here, whereas a real client also tries `::1`.
+            // Guests try each address themselves, with `start_connection`.
+            let address = driver.kernel.lock().ipv6_fallback(address).unwrap_or(address);
             let (id, _) = driver.lock_kernel().connect(any, address)?;
             driver.open(id).connected().await
         })

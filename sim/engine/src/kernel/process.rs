@@ -5,11 +5,11 @@ use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::task::{Context, Poll};
 
-use squall_host::net::ListedSocket;
+use squall_host::net::{LOCALHOST_V6, ListedSocket};
 
 use super::{
     Kernel, KernelSocket, ListeningSocket, SocketId, SocketPair, StackOutput, TcpConnection,
-    TcpState,
+    TcpState, find_bound,
 };
 use crate::errno;
 use crate::observe::SocketOperation;
@@ -51,6 +51,18 @@ impl Kernel {
     pub(super) fn is_listening(&self, id: SocketId) -> bool {
         let socket = self.sockets.get(id.slot);
         matches!(socket, Some(KernelSocket::Listener(listener)) if listener.backlog > 0)
+    }
+
+    /// Returns the address for `::1` if `target` is on `127.0.0.1`, and only `::1` accepts
+    /// connections on its port.
+    pub(crate) fn ipv6_fallback(&self, target: SocketAddr) -> Option<SocketAddr> {
+        let ipv6 = SocketAddr::new(LOCALHOST_V6.into(), target.port());
+        let listens = |at| find_bound(&self.listeners, at).is_some_and(|id| self.is_listening(id));
+        let is_ipv6_only = target.ip() == Ipv4Addr::LOCALHOST
+            && listens(ipv6)
+            && !listens(target)
+            && self.routes.iter().all(|(from, _)| *from != target);
+        is_ipv6_only.then_some(ipv6)
     }
 
     pub(crate) fn poll_accept(

@@ -399,6 +399,30 @@ print(client.getsockname()[0], client.getpeername()[0], client.recv(99).decode()
     }
 }
 
+#[test]
+fn service_on_the_same_host_reaches_the_ipv6_loopback_address_as_localhost() {
+    const SERVER: &str = "import socket
+server = socket.create_server(('::1', 80), family=socket.AF_INET6)
+print(socket.socket().connect_ex(('127.0.0.1', 80)), server.accept()[1][0])";
+    let start_client: InjectFault = |control, host| {
+        tokio::spawn(control.exec(host, |host| {
+            Box::pin(async move {
+                host.net.connect((address(0), 80).into()).await.map(drop).unwrap_err();
+                let _stream = host.net.connect_name("localhost", 80).await.unwrap();
+                tokio::time::sleep(Duration::from_secs(1)).await;
+            })
+        }));
+        false
+    };
+    if has("python3") {
+        let options = RunOptions { fault: Some(start_client), ..RunOptions::default() };
+        let run = simulate_with(options, &[GuestHost("one", &["python3", "-c", SERVER])], |_| {
+            Box::pin(tokio::time::sleep(Duration::from_secs(9)).map(|()| String::new()))
+        });
+        assert!(run.lines.iter().any(|it| it.ends_with("one: 111 ::1")), "{run:#?}");
+    }
+}
+
 /// Waits for two expirations of a POSIX timer and prints their `siginfo_t` values.
 const POSIX_TIMER: &str = "
 #include <signal.h>

@@ -1,8 +1,10 @@
 //! Tests reachability between Compose services, and the files that are mounted on their disks.
 
 use std::collections::BTreeMap;
+use std::net::Ipv4Addr;
 use std::time::Duration;
 
+use squall_host::net::LOCALHOST_V6;
 use squall_host::{Diagnostics, Host, ProcessSpec, Program, ProgramInfo, Shutdown};
 use squall_scenario::{ProgramRegistry, ScenarioPlan};
 
@@ -17,7 +19,8 @@ fn load(launch: &ProcessSpec) -> Result<Program, Diagnostics> {
 
 async fn run(env: BTreeMap<String, String>, host: Host, shutdown: Shutdown) -> std::io::Result<()> {
     let port = env.get("LISTEN").map(|port| port.parse().unwrap());
-    let listener = port.map(|port: u16| host.net.listen(([0, 0, 0, 0], port).into()));
+    let ip = if env.contains_key("IPV6_LOOPBACK") { LOCALHOST_V6 } else { Ipv4Addr::UNSPECIFIED };
+    let listener = port.map(|port: u16| host.net.listen((ip, port).into()));
     let _listener = listener.transpose()?;
     if let Some(file) = env.get("FILE") {
         let content = host.disk.read(file).await?;
@@ -53,6 +56,24 @@ fn output(test: &str, compose: &str) -> BTreeMap<String, Vec<String>> {
         output.entry(line.host.to_string()).or_default().push(line.text);
     }
     output
+}
+
+#[test]
+fn listener_on_the_ipv6_loopback_address_is_reachable_only_as_localhost() {
+    let output = output(
+        "ipv6-loopback",
+        "
+services:
+  api:
+    image: x
+    hostname: api
+    ports: ['7000:80']
+    environment: {LISTEN: 80, IPV6_LOOPBACK: 1, ASK: 'localhost:80 api:80'}
+  outside: {image: x, hostname: outside, network_mode: host, environment: {ASK: 'localhost:7000'}}
+",
+    );
+    assert_eq!(output["api"], ["localhost:80 reached", "api:80 refused"]);
+    assert_eq!(output["outside"], ["localhost:7000 refused"]);
 }
 
 #[test]
