@@ -4,12 +4,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
+use squall_host::net::LOCALHOST_V6;
+
 use super::Kernel;
 
 #[derive(Debug, Default)]
 pub(super) struct PortHistory {
     listened: BTreeSet<SocketAddr>,
     refused: BTreeMap<SocketAddr, u64>,
+    /// The addresses that refused a connection while `::1` had a listener on the same port.
+    wrong_family: BTreeSet<SocketAddr>,
 }
 
 impl PortHistory {
@@ -18,8 +22,9 @@ impl PortHistory {
     }
 
     /// Records a connection that was refused because `at` had no listener.
-    pub(super) fn record_refusal(&mut self, at: SocketAddr) {
+    pub(super) fn record_refusal(&mut self, at: SocketAddr, is_wrong_family: bool) {
         *self.refused.entry(at).or_default() += 1;
+        self.wrong_family.extend(is_wrong_family.then_some(at));
     }
 }
 
@@ -38,10 +43,15 @@ impl Kernel {
     /// Returns the ports that refused connections and never had a listener on the requested
     /// address. Empty if the host has never listened on any port.
     pub(crate) fn wrong_ports(&self, host: &str) -> Vec<WrongPort> {
-        let PortHistory { listened, refused, .. } = &self.port_history;
+        let PortHistory { listened, refused, wrong_family } = &self.port_history;
         let any = IpAddr::from(Ipv4Addr::UNSPECIFIED);
         let is_heard = |at: &SocketAddr| {
-            listened.contains(at) || listened.contains(&SocketAddr::new(any, at.port()))
+            let has_listened = |ip| listened.contains(&SocketAddr::new(ip, at.port()));
+            // While `::1` has no listener, connections to it are sent to 127.0.0.1.
+            let may_be_ipv6 = at.ip() == Ipv4Addr::LOCALHOST && !wrong_family.contains(at);
+            has_listened(at.ip())
+                || has_listened(any)
+                || may_be_ipv6 && has_listened(LOCALHOST_V6.into())
         };
         let mut ports: BTreeMap<u16, u64> = BTreeMap::new();
         for (at, times) in refused.iter().filter(|(at, _)| !is_heard(at)) {

@@ -69,7 +69,8 @@ impl Kernel {
     fn deliver_syn(&mut self, source: SocketAddr, target: SocketAddr, segment: &TcpSegment) {
         let listener_id = find_bound(&self.listeners, target).filter(|id| self.is_listening(*id));
         let Some(listener_id) = listener_id else {
-            self.port_history.record_refusal(target);
+            let is_wrong_family = self.ipv6_fallback(target).is_some();
+            self.port_history.record_refusal(target, is_wrong_family);
             return self.send_reset(source, target, segment);
         };
         let is_full = self.sockets.len() >= SOCKETS_MAX;
