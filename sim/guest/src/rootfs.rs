@@ -641,14 +641,15 @@ fn set_mode(path: &Path, mode: u32) -> io::Result<()> {
 }
 
 fn hosts(setup: &SandboxSetup<'_>) -> String {
-    const STANDARD: &str = "127.0.0.1\tlocalhost\n::1\tlocalhost ip6-localhost ip6-loopback\n\
+    const IPV6: &str = "::1\tlocalhost ip6-localhost ip6-loopback\n\
         fe00::0\tip6-localnet\nff00::0\tip6-mcastprefix\nff02::1\tip6-allnodes\nff02::2\tip6-allrouters\n";
     let name = setup.hostname();
     let own = setup.address.map(|address| match &setup.config.container.domain_name {
         Some(domain) => format!("{address}\t{name}.{domain} {name}\n"),
         None => format!("{address}\t{name}\n"),
     });
-    format!("{STANDARD}{}", own.unwrap_or_default())
+    let ipv6 = if setup.config.container.has_ipv6 { IPV6 } else { "" };
+    format!("127.0.0.1\tlocalhost\n{ipv6}{}", own.unwrap_or_default())
 }
 
 fn resolv_conf(net: &Net) -> String {

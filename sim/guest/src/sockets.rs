@@ -139,6 +139,8 @@ pub(crate) enum ReconnectBehavior {
 pub(crate) struct GuestSockets {
     net: Net,
     pub(crate) host_address: Ipv4Addr,
+    /// Whether the address `::1` exists.
+    has_ipv6: bool,
     /// Device number of the kernel's sockfs.
     pub(crate) sockfs_device: u64,
     all: BTreeMap<SocketId, GuestSocket>,
@@ -185,6 +187,7 @@ impl GuestSockets {
     pub(crate) fn new(
         net: Net,
         own: Option<IpAddr>,
+        has_ipv6: bool,
         directory: &Path,
         poller: Arc<Poller>,
     ) -> io::Result<Self> {
@@ -196,6 +199,7 @@ impl GuestSockets {
                 Some(IpAddr::V4(own)) => own,
                 _ => Ipv4Addr::LOCALHOST,
             },
+            has_ipv6,
             all: BTreeMap::new(),
             by_inode: BTreeMap::new(),
             next: 0,
@@ -258,7 +262,7 @@ impl GuestSockets {
         if let Some(GuestSocket { state: SocketState::Route(port), ours: Some(ours), .. }) =
             self.all.get(&id)
         {
-            for answer in route::replies(self.host_address, *port, requests) {
+            for answer in route::replies(self.host_address, self.has_ipv6, *port, requests) {
                 let _ = rustix::net::send(ours, &answer, rendezvous::NONBLOCKING); // replies that do not fit are dropped
             }
         }

@@ -77,6 +77,8 @@ pub struct ContainerSettings {
     pub has_open_stdin: bool,
     /// Whether the file `/.dockerenv` exists.
     pub has_dockerenv: bool,
+    /// Whether the loopback interface has the address `::1`.
+    pub has_ipv6: bool,
 }
 
 /// The mount options of a tmpfs. It is always `nosuid` and `nodev`.
@@ -113,6 +115,7 @@ impl Default for ContainerSettings {
             has_init: false,
             has_open_stdin: false,
             has_dockerenv: false,
+            has_ipv6: true,
         }
     }
 }

@@ -47,6 +47,7 @@ impl GuestSockets {
         theirs: &OwnedFd,
         requested: SocketAddrV4,
     ) -> Result<(), i32> {
+        self.check_ipv6_enabled(id, requested)?;
         let own = self.get_or_ebadf(id)?;
         let mut address = requested;
         if own.excludes(*address.ip()) {
@@ -74,6 +75,7 @@ impl GuestSockets {
 
     /// Checks that a socket may send to `to`.
     pub(super) fn check_destination(&self, id: SocketId, to: SocketAddrV4) -> Result<(), i32> {
+        self.check_ipv6_enabled(id, to)?;
         let socket = self.all.get(&id).ok_or(libc::EBADF)?;
         if socket.excludes(*to.ip()) {
             return Err(libc::ENETUNREACH);

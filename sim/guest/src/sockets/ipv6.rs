@@ -18,6 +18,16 @@ impl GuestSocket {
 }
 
 impl GuestSockets {
+    /// Fails if the address is `::1` and IPv6 is disabled.
+    pub(super) fn check_ipv6_enabled(
+        &self,
+        id: SocketId,
+        address: SocketAddrV4,
+    ) -> Result<(), i32> {
+        let is_ipv6 = self.all.get(&id).is_some_and(|socket| socket.is_ipv6_loopback(address));
+        if is_ipv6 && !self.has_ipv6 { Err(libc::EADDRNOTAVAIL) } else { Ok(()) }
+    }
+
     /// Returns the address on the simulated host for a TCP connection to `peer`, or `None` if the
     /// connection is refused.
     pub(super) fn connection_target(

@@ -172,6 +172,7 @@ fn word(bytes: &[u8], at: usize) -> u32 {
 /// Returns the message bodies of the reply to one request, or an errno.
 fn handle_request(
     own: Ipv4Addr,
+    has_ipv6: bool,
     kind: u16,
     is_dump: bool,
     body: &[u8],
@@ -196,7 +197,7 @@ fn handle_request(
             let mut links = links(own);
             links.retain(|link| index == 0 || link.index == index);
             let ipv4 = links.iter().filter(|_| is_ipv4).map(NetworkInterface::address);
-            let ipv6 = links.iter().filter(|link| is_ipv6 && link.scope == SCOPE_HOST);
+            let ipv6 = links.iter().filter(|link| is_ipv6 && has_ipv6 && link.scope == SCOPE_HOST);
             Ok(ipv4.chain(ipv6.map(NetworkInterface::ipv6_address)).collect())
         }
         libc::RTM_GETROUTE if is_ipv4 => {
@@ -209,7 +210,8 @@ fn handle_request(
         }
         libc::RTM_GETROUTE if is_ipv6 && !is_dump => {
             let to = find_attribute(attributes(12), &[RTA_DST]);
-            to.filter(|to| *to == Ipv6Addr::LOCALHOST.octets()).ok_or(libc::ENETUNREACH)?;
+            to.filter(|to| has_ipv6 && *to == Ipv6Addr::LOCALHOST.octets())
+                .ok_or(libc::ENETUNREACH)?;
             Ok(links(own).iter().take(1).map(NetworkInterface::ipv6_route).collect())
         }
         // There are no neighbours or rules, and the main table has no IPv6 routes.
@@ -220,7 +222,12 @@ fn handle_request(
 }
 
 /// Returns the replies to the requests written to the netlink socket with this port ID.
-pub(super) fn replies(own: Ipv4Addr, port: u32, mut requests: &[u8]) -> Vec<Vec<u8>> {
+pub(super) fn replies(
+    own: Ipv4Addr,
+    has_ipv6: bool,
+    port: u32,
+    mut requests: &[u8],
+) -> Vec<Vec<u8>> {
     let mut answers = Vec::new();
     while requests.len() >= HEADER {
         let length = (word(requests, 0) as usize).clamp(HEADER, requests.len());
@@ -237,7 +244,7 @@ pub(super) fn replies(own: Ipv4Addr, port: u32, mut requests: &[u8]) -> Vec<Vec<
         if kind < libc::RTM_NEWLINK {
             continue; // netlink control messages get no reply
         }
-        answers.push(match handle_request(own, kind, is_dump, &request[HEADER..]) {
+        answers.push(match handle_request(own, has_ipv6, kind, is_dump, &request[HEADER..]) {
             Err(errno) => error(errno),
             Ok(bodies) => {
                 let flags = if is_dump { libc::NLM_F_MULTI } else { 0 };
@@ -266,7 +273,7 @@ mod tests {
 
     fn send_request(kind: u16, flags: i32, body: &[u8]) -> Vec<u8> {
         let request = message(kind, flags, (7, 0), body);
-        replies(OWN, 1, &request).concat()
+        replies(OWN, true, 1, &request).concat()
     }
 
     fn kinds(answer: &[u8]) -> Vec<u16> {

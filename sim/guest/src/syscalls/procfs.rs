@@ -222,7 +222,7 @@ fn proc_contents(
     let mut socket_table = |family| {
         sockets.proc_net_table(real_text().lines().next().unwrap_or_default(), family, ids)
     };
-    let path = ProcPath::parse(name);
+    let (path, has_ipv6) = (ProcPath::parse(name), sandbox.config.container.has_ipv6);
     let text = match path {
         ProcPath::Net("tcp") => socket_table(SocketFamily::Tcp),
         ProcPath::Net("tcp6") => socket_table(SocketFamily::Tcp6),
@@ -230,6 +230,10 @@ fn proc_contents(
         ProcPath::Net("udp6") => socket_table(SocketFamily::Udp6),
         ProcPath::Net("unix") => sockets.proc_net_unix(&real_text(), ids),
         ProcPath::Net("route") => route(sockets.host_address),
+        ProcPath::Net("if_inet6" | "ipv6_route") if !has_ipv6 => String::new(),
+        ProcPath::System(
+            "sys/net/ipv6/conf/all/disable_ipv6" | "sys/net/ipv6/conf/lo/disable_ipv6",
+        ) if !has_ipv6 => "1\n".to_owned(),
         ProcPath::System("sys/kernel/random/boot_id") => sandbox.boot_id.clone(),
         ProcPath::System("sys/kernel/random/uuid") => random_uuid(&mut sandbox.random),
         ProcPath::Process("mountinfo") => {

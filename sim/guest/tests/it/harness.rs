@@ -135,6 +135,7 @@ pub(crate) struct RunOptions {
     pub(crate) limits: Option<GuestLimits>,
     /// Mount points of tmpfs mounts.
     pub(crate) tmpfs: Vec<String>,
+    pub(crate) is_ipv6_disabled: bool,
     pub(crate) user: Option<GuestUser>,
     pub(crate) preemptions: PreemptionLedger,
     /// Default: the effort that the seed selects.
@@ -174,6 +175,7 @@ pub(crate) fn simulate_with(
             let mut spec = ProcessSpec { binds: course.binds.clone(), ..ProcessSpec::default() };
             let tmpfs = course.tmpfs.iter().map(|path| (path.clone(), Default::default()));
             spec.container.tmpfs_mounts.extend(tmpfs);
+            spec.container.has_ipv6 = !course.is_ipv6_disabled;
             let guest = Guest::from_command(&command, &directory, &spec);
             let mut guest = guest.unwrap_or_else(|error| panic!("{error}"));
             guest.cpu_per_request = course.cpu_per_request;

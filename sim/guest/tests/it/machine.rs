@@ -115,6 +115,22 @@ fn asynchronous_pseudoterminal_transfer_is_reported_as_nondeterminism() {
 }
 
 #[test]
+fn localhost_has_an_ipv6_address_unless_ipv6_is_disabled() {
+    const SCRIPT: &str = "from socket import *
+print(*[it[4][0] for it in getaddrinfo('localhost', 80, type=SOCK_STREAM)])
+print(len(open('/proc/net/if_inet6').readlines()), socket(AF_INET6).connect_ex(('::1', 80)))";
+    if !has("python3") {
+        return;
+    }
+    for (is_ipv6_disabled, expected) in
+        [(false, ["::1 127.0.0.1", "1 111"]), (true, ["127.0.0.1", "0 99"])]
+    {
+        let options = RunOptions { is_ipv6_disabled, ..RunOptions::default() };
+        assert_eq!(output(&run_with(&["python3", "-c", SCRIPT], options)), expected);
+    }
+}
+
+#[test]
 fn reading_a_real_proc_file_is_reported_as_nondeterminism() {
     if has("cat") {
         let run = run(&["cat", "/proc/self/stat", "/proc/self/syscall"]);

@@ -12,6 +12,10 @@ use super::file;
 use super::model::{ComposeMount, MountSource, RuntimeSettings};
 use super::service::ServiceReader;
 
+/// The sysctls that remove `::1`, in increasing order of precedence.
+pub(super) const DISABLE_IPV6: [&str; 2] =
+    ["net.ipv6.conf.all.disable_ipv6", "net.ipv6.conf.lo.disable_ipv6"];
+
 impl ServiceReader<'_> {
     pub(super) fn runtime_settings(&mut self, own: &file::Service) -> RuntimeSettings {
         let mut container = ContainerSettings { has_dockerenv: true, ..Default::default() };
@@ -74,6 +78,12 @@ impl ServiceReader<'_> {
         if let Some(init) = own.init.as_ref().filter(|init| init.value.0) {
             container.has_init = true;
             keys.push(self.at(init.line, "init"));
+        }
+        for sysctl in DISABLE_IPV6 {
+            if let Some((name, value)) = own.sysctls.0.iter().find(|(it, _)| it.value == sysctl) {
+                container.has_ipv6 = value.as_deref().is_none_or(|value| value == "0");
+                keys.push(self.at(name.line, "sysctls"));
+            }
         }
         let tty = own.tty.as_ref().filter(|tty| tty.value.0);
         container.has_open_stdin = tty.is_some() || own.stdin_open.as_ref().is_some_and(|it| it.0);

@@ -209,7 +209,7 @@ impl ServiceReader<'_> {
             let timeouts = ["keepalive_", "retries2", "syn_retries"];
             if timeouts.iter().any(|timeout| name.starts_with(&format!("net.ipv4.tcp_{timeout}"))) {
                 self.note_unsupported(*line, format!("sysctls: {name} is not simulated"));
-            } else {
+            } else if !super::runtime::DISABLE_IPV6.contains(&name.as_str()) {
                 self.note_ignored(*line, "sysctls");
             }
         }

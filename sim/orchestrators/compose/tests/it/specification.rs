@@ -252,6 +252,7 @@ fn service_values(service: &ComposeService, root: &BaseDirectory) -> Vec<(&'stat
         ("hostname", optional(service.hostname.as_ref())),
         ("image", text(&service.image)),
         ("interactive", service.runtime.container.has_open_stdin.to_string()),
+        ("ipv6", service.runtime.container.has_ipv6.to_string()),
         ("labels", pairs(&service.labels)),
         ("memory", optional(service.memory_limit_bytes)),
         ("mounts", sorted(mounts)),
