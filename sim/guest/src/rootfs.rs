@@ -180,6 +180,11 @@ impl SandboxDirectory<'_> {
         };
         put("etc/hosts", hosts(resident).as_bytes())?;
         put("etc/resolv.conf", resolv_conf(&host.net).as_bytes())?;
+        if self.mounts.image.is_none() {
+            // These determine which addresses of a name glibc returns, and their order.
+            put("etc/host.conf", b"multi on\n")?;
+            put("etc/gai.conf", b"")?;
+        }
         put("etc/hostname", format!("{}\n", resident.hostname()).as_bytes())?;
         container_files::populate(&layer, resident)?;
         let has_sdk = config.sdk_command_id.is_some();
