@@ -132,7 +132,7 @@
 //! - Each container has its own copy of a bind-mounted file. Only directories are shared.
 //! - Each container of a pod has its own `/dev/shm`.
 //! - Without root or `newuidmap`, the `uid` and `gid` options of a tmpfs have no effect.
-//! - A run may not replay if a guest writes more than 4 KiB to pseudoterminals before all of it is read,
+//! - A run may not replay if a guest writes more than 4 KiB to a pseudoterminal before all of it is read,
 //!   adds an incomplete line to unread lines, or uses `FIONREAD` or packet mode on a master. Each is
 //!   reported as nondeterminism. A blocking read from a slave ignores a `VMIN` of 0.
 //! - In a container with a `pids_limit`, a health check or another command starts after an assumed 20 to

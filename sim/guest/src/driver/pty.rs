@@ -13,13 +13,12 @@ use std::os::fd::OwnedFd;
 
 use rustix::event::{Timespec, poll};
 use rustix::io::ioctl_fionread;
-use rustix::termios::{LocalModes, tcgetattr};
+use rustix::termios::{LocalModes, OutputModes, tcgetattr};
 
 use crate::poller::is_ready;
-use crate::proc;
 use crate::processes::ThreadId;
 use crate::sandbox::Sandbox;
-use crate::sandbox::pty::{PtyCall, PtyEnd, end_of_fd, end_of_path};
+use crate::sandbox::pty::{PtyCall, PtyEnd, end_of_fd, index_of_fd};
 use crate::syscalls::{Operation, SyscallBuffers, row};
 use crate::tracee::{self, Syscall};
 
@@ -40,19 +39,16 @@ pub(super) fn observe_syscall_stop(sandbox: &mut Sandbox, thread: ThreadId) -> O
     let PtyCall { call, unread_bytes } = entered?;
     if let Ok(length @ 1..) = usize::try_from(registers.result()) {
         if row(call.number).operation == Operation::Write {
-            complete_write(sandbox, thread, &call, length as u64, unread_bytes);
+            complete_write(sandbox, thread, &call, length, unread_bytes);
         } else if matches!(call.number, libc::SYS_read | libc::SYS_readv) {
             complete_read(sandbox, thread, &call, length);
         }
     }
     // The slaves come first, because their work queues the echo.
-    let mut has_input = false;
-    for (_, file) in open_ends(sandbox) {
-        has_input |= is_ready(&file) && has_unread_input(&file);
-    }
-    if !has_input {
-        sandbox.ptys.as_mut()?.pending_bytes = 0;
-    }
+    let mut ends = open_ends(sandbox);
+    ends.retain(|(.., file)| is_ready(file) && has_unread_input(file));
+    let has_input = |index: u32| ends.iter().any(|(_, other, _)| *other == Some(index));
+    sandbox.ptys.as_mut()?.pending_bytes.retain(|index, _| has_input(*index));
     Some(())
 }
 
@@ -85,18 +81,36 @@ fn complete_write(
     sandbox: &mut Sandbox,
     thread: ThreadId,
     call: &Syscall,
-    length: u64,
+    length: usize,
     unread_bytes: Option<u64>,
 ) -> Option<()> {
-    let ptys = sandbox.ptys.as_mut()?;
-    ptys.pending_bytes += length;
-    if ptys.pending_bytes > INPUT_MAX_BYTES {
+    let index = index_of_fd(sandbox.scheduler[thread].tid, call.int(0))?;
+    let added_bytes = count_expanded_newlines(sandbox, thread, call, length).unwrap_or(0);
+    let pending_bytes = sandbox.ptys.as_mut()?.pending_bytes.entry(index).or_default();
+    *pending_bytes += (length + added_bytes) as u64;
+    if *pending_bytes > INPUT_MAX_BYTES {
         report_nondeterminism(sandbox, thread, "wrote more than 4 KiB of unread data to");
     }
     if !wait_for_input(sandbox, thread, call, unread_bytes?) {
         report_nondeterminism(sandbox, thread, "added to the unread input of");
     }
     Some(())
+}
+
+/// Counts the newlines of a write, or of its echo, that `ONLCR` expands to two bytes.
+fn count_expanded_newlines(
+    sandbox: &mut Sandbox,
+    thread: ThreadId,
+    call: &Syscall,
+    length: usize,
+) -> Option<usize> {
+    let tid = sandbox.scheduler[thread].tid;
+    let modes = tcgetattr(sandbox.dup_guest_fd(thread, call.int(0))?).ok()?;
+    let is_output = end_of_fd(tid, call.int(0))? == PtyEnd::Slave
+        || modes.local_modes.contains(LocalModes::ECHO);
+    let expands = is_output && modes.output_modes.contains(OutputModes::OPOST | OutputModes::ONLCR);
+    let data = SyscallBuffers::from_syscall(tid, call).filter(|_| expands)?.read(tid, length);
+    Some(data.into_iter().filter(|byte| *byte == b'\n').count())
 }
 
 /// Reports the first use of a pseudoterminal whose result depends on the kernel's work queue.
@@ -127,7 +141,7 @@ fn complete_read(
     let file = sandbox.dup_guest_fd(thread, call.int(0))?;
     let is_stream = match end_of_fd(tid, call.int(0))? {
         PtyEnd::Master => !sandbox.ptys.as_ref()?.has_packet_mode,
-        PtyEnd::Slave(_) => !tcgetattr(&file).ok()?.local_modes.contains(LocalModes::ICANON),
+        PtyEnd::Slave => !tcgetattr(&file).ok()?.local_modes.contains(LocalModes::ICANON),
     };
     let buffers = SyscallBuffers::from_syscall(tid, call).filter(|_| is_stream)?;
     let mut data = buffers.read(tid, length);
@@ -165,21 +179,22 @@ fn wait_for_input(sandbox: &Sandbox, thread: ThreadId, call: &Syscall, unread_by
 }
 
 fn slave_of(sandbox: &Sandbox, thread: ThreadId, master_fd: i32) -> Option<OwnedFd> {
-    let about = proc::fdinfo(sandbox.scheduler[thread].tid, master_fd);
-    let slave = PtyEnd::Slave(Some(proc::field(&about, "tty-index:")?.parse().ok()?));
-    open_ends(sandbox).into_iter().find(|(end, _)| *end == slave).map(|(_, file)| file)
+    let slave = (PtyEnd::Slave, Some(index_of_fd(sandbox.scheduler[thread].tid, master_fd)?));
+    let mut ends = open_ends(sandbox).into_iter();
+    ends.find(|(end, index, _)| (*end, *index) == slave).map(|(.., file)| file)
 }
 
-/// Duplicates all open ends, slaves first. Keeping the duplicates would prevent a hangup.
-fn open_ends(sandbox: &Sandbox) -> Vec<(PtyEnd, OwnedFd)> {
+/// Duplicates all open ends, slaves first, and returns each with its index. Keeping the duplicates
+/// would prevent a hangup.
+fn open_ends(sandbox: &Sandbox) -> Vec<(PtyEnd, Option<u32>, OwnedFd)> {
     let mut ends = Vec::new();
     for process in sandbox.processes.live() {
         let entries = fs::read_dir(format!("/proc/{}/fd", process.pid));
         ends.extend(entries.into_iter().flatten().flatten().filter_map(|entry| {
-            let end = end_of_path(&entry.path())?;
-            Some((end, process.dup_fd(entry.file_name().to_str()?.parse().ok()?)?))
+            let fd = entry.file_name().to_str()?.parse().ok()?;
+            Some((end_of_fd(process.pid, fd)?, index_of_fd(process.pid, fd), process.dup_fd(fd)?))
         }));
     }
-    ends.sort_by_key(|(end, _)| *end);
+    ends.sort_by_key(|(end, index, _)| (*end, *index));
     ends
 }

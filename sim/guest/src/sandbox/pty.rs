@@ -1,11 +1,11 @@
 //! The state of a sandbox in which a guest has opened a pseudoterminal.
 
 use std::collections::BTreeMap;
-use std::path::Path;
 
 use rustix::fs::{FileType, major, minor};
 
 use super::Sandbox;
+use crate::proc;
 use crate::processes::ThreadId;
 use crate::tracee::Syscall;
 
@@ -15,8 +15,8 @@ pub(crate) struct PtyState {
     pub(crate) calls: BTreeMap<ThreadId, PtyCall>,
     /// Whether a guest has used `TIOCPKT`, with which each read returns a header.
     pub(crate) has_packet_mode: bool,
-    /// The bytes written since no end had unread input.
-    pub(crate) pending_bytes: u64,
+    /// For each index in /dev/pts, the bytes queued since neither end had unread input.
+    pub(crate) pending_bytes: BTreeMap<u32, u64>,
     pub(crate) has_reported_nondeterminism: bool,
 }
 
@@ -28,8 +28,7 @@ pub(crate) struct PtyCall {
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum PtyEnd {
-    /// Holds the index in /dev/pts, which is unknown for /dev/tty.
-    Slave(Option<u32>),
+    Slave,
     Master,
 }
 
@@ -43,17 +42,31 @@ impl Sandbox {
     }
 }
 
-pub(crate) fn end_of_fd(tid: i32, fd: i32) -> Option<PtyEnd> {
-    end_of_path(Path::new(&format!("/proc/{tid}/fd/{fd}")))
-}
-
 /// Classifies a file by its device number (Documentation/admin-guide/devices.txt in Linux).
-pub(crate) fn end_of_path(path: &Path) -> Option<PtyEnd> {
-    let stat = rustix::fs::stat(path).ok()?;
-    match (FileType::from_raw_mode(stat.st_mode), major(stat.st_rdev), minor(stat.st_rdev)) {
-        (FileType::CharacterDevice, 5, 0) => Some(PtyEnd::Slave(None)),
-        (FileType::CharacterDevice, 5, 2) => Some(PtyEnd::Master),
-        (FileType::CharacterDevice, 136, index) => Some(PtyEnd::Slave(Some(index))),
+pub(crate) fn end_of_fd(tid: i32, fd: i32) -> Option<PtyEnd> {
+    match character_device(tid, fd)? {
+        (5, 0) | (136, _) => Some(PtyEnd::Slave),
+        (5, 2) => Some(PtyEnd::Master),
         _ => None,
     }
+}
+
+/// Returns the index in /dev/pts of the pseudoterminal to which an fd belongs.
+pub(crate) fn index_of_fd(tid: i32, fd: i32) -> Option<u32> {
+    match character_device(tid, fd)? {
+        (136, index) => Some(index),
+        (5, 2) => proc::field(&proc::fdinfo(tid, fd), "tty-index:")?.parse().ok(),
+        // /dev/tty is the controlling terminal, `tty_nr` in proc_pid_stat(5).
+        (5, 0) => {
+            let stat = std::fs::read_to_string(format!("/proc/{tid}/stat")).ok()?;
+            Some(minor(stat.rsplit_once(") ")?.1.split(' ').nth(4)?.parse().ok()?))
+        }
+        _ => None,
+    }
+}
+
+fn character_device(tid: i32, fd: i32) -> Option<(u32, u32)> {
+    let stat = rustix::fs::stat(format!("/proc/{tid}/fd/{fd}")).ok()?;
+    let is_device = FileType::from_raw_mode(stat.st_mode) == FileType::CharacterDevice;
+    is_device.then(|| (major(stat.st_rdev), minor(stat.st_rdev)))
 }

@@ -99,6 +99,8 @@ fn asynchronous_pseudoterminal_transfer_is_reported_as_nondeterminism() {
     for (case, expected) in [
         ("stream", None),
         ("unread", Some("more than 4 KiB")),
+        ("newlines", Some("more than 4 KiB")),
+        ("separate", None),
         ("incomplete", Some("unread input")),
         ("count", Some("FIONREAD")),
         ("packet", Some("packet mode")),

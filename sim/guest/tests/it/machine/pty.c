@@ -14,6 +14,13 @@ int main(int count, char **arguments) {
         if ((IS("stream") || IS("unread")) && write(slave, data, sizeof data) < 0) return 1;
         if (IS("stream") && read(master, data, sizeof data) != sizeof data) return 1;
     }
+    if (IS("newlines")) {
+        memset(data, '\n', 50);
+        for (int round = 0; round < 4; round++)
+            if (write(slave, data, sizeof data) < 0) return 1;
+    }
+    for (int round = 0; IS("separate") && round < 6; round++)
+        if (openpty(&master, &slave, NULL, NULL, NULL) || write(slave, data, sizeof data) < 0) return 1;
     if (IS("incomplete") && write(master, "a\n", 2) + write(master, "b", 1) != 3) return 1;
     if (IS("count")) ioctl(master, FIONREAD, &value);
     if (IS("packet")) ioctl(master, TIOCPKT, &value);
