@@ -116,6 +116,8 @@
 //!   that is not masked, for example through a symlink that the guest did not create itself.
 //! - An `O_RDWR` open of a simulated file in /proc fails. The exceptions are `coredump_filter`,
 //!   `oom_adj` and `oom_score_adj`, for which it opens the real file.
+//! - /proc/mounts shows `nosuid`, `nodev` and `noexec` only for tmpfs mounts. /proc, /sys, /dev, /dev/pts
+//!   and bind mounts show only `ro` or `rw`.
 //! - A guest reads constant memory usage from /proc and its cgroup, and only CPU times from
 //!   `getrusage`. Its cgroup reports no throttling, and /proc/PID/limits no `RLIMIT_CPU`.
 //! - The memory limit counts the data in pipes and Unix sockets only while a guest creates many of

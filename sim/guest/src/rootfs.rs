@@ -29,6 +29,7 @@ use crate::clock;
 use crate::config::Config;
 use crate::filesystem::{GuestFiles, disk_mount_point, remove_all};
 use crate::machine::kernel::PERSONALITY;
+use crate::machine::procfs::TMPFS_SOURCE;
 use crate::mounts::VisibleFiles;
 use crate::safe_open::GuestRoot;
 use crate::settings::GuestUser;
@@ -444,7 +445,7 @@ fn mount_tmpfs(plan: &mut SpawnPlan, target: &Path, to: &str, config: &Config) {
         format!("size={size_bytes},nr_inodes=1m,mode={mode:o}{}", owner.unwrap_or_default());
     let no_exec = if tmpfs.is_executable { 0 } else { libc::MS_NOEXEC };
     let flags = libc::MS_NOSUID | libc::MS_NODEV | no_exec;
-    mount(plan, "mount a tmpfs", "tmpfs", to, "tmpfs", flags, &options);
+    mount(plan, "mount a tmpfs", TMPFS_SOURCE, to, "tmpfs", flags, &options);
 }
 
 /// Adds a private instance of /dev/pts to the plan. Its pseudo-terminals count towards the local

@@ -39,6 +39,10 @@ pub(crate) struct ProcState {
     pub(crate) task: TaskState,
 }
 
+/// The source of a container's own tmpfs mounts, which distinguishes them from bind mounts of a
+/// local tmpfs. It is not shown to guests.
+pub(crate) const TMPFS_SOURCE: &str = "squall-tmpfs";
+
 /// A /proc file, without the pid and tid in its path.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ProcPath<'a> {

@@ -1,6 +1,6 @@
 //! The files in /proc/PID, with constant memory usage.
 
-use super::ProcContents;
+use super::{ProcContents, TMPFS_SOURCE};
 use crate::clock::cpu_time::{CpuTime, TICK_NS};
 use crate::machine::arch::auxv_value;
 use crate::machine::kernel::PENDING_SIGNALS_MAX;
@@ -146,7 +146,7 @@ fn parse_mounts(mountinfo: &str) -> Vec<Mount<'_>> {
 
 fn parse_mount(line: &str) -> Option<Mount<'_>> {
     let (fields, file_system) = line.split_once(" - ")?;
-    let [_, _, device, root, path, options, ..] = fields.split(' ').collect::<Vec<_>>()[..] else {
+    let [_, _, device, _, path, options, ..] = fields.split(' ').collect::<Vec<_>>()[..] else {
         return None;
     };
     let kind = match file_system.split(' ').next()? {
@@ -157,9 +157,9 @@ fn parse_mount(line: &str) -> Option<Mount<'_>> {
     };
     // A bind mount inherits its flags from the local machine. Whether a read-only remount keeps
     // `nosuid` depends on the user.
-    let flags = match (kind, root) {
-        ("tmpfs", "/") if options.contains("noexec") => ",nosuid,nodev,noexec",
-        ("tmpfs", "/") => ",nosuid,nodev",
+    let flags = match file_system.split(' ').nth(1)? {
+        TMPFS_SOURCE if options.contains("noexec") => ",nosuid,nodev,noexec",
+        TMPFS_SOURCE => ",nosuid,nodev",
         _ => "",
     };
     let (major, minor) = device.split_once(':')?;
@@ -231,11 +231,13 @@ mod tests {
     #[test]
     fn mounts_show_the_flags_of_a_tmpfs_but_not_of_a_bind_mount() {
         let real = "1 0 0:1 /sandbox/dev /dev rw,nosuid,noexec - tmpfs shm rw\n\
-                    2 1 0:2 / /dev/shm rw,nosuid,nodev,noexec,relatime - tmpfs tmpfs rw\n\
-                    3 0 0:3 / /memory ro,nodev,relatime - tmpfs tmpfs rw\n";
+                    2 1 0:2 / /dev/shm rw,nosuid,nodev,noexec,relatime - tmpfs squall-tmpfs rw\n\
+                    3 0 0:3 / /memory ro,nodev,relatime - tmpfs squall-tmpfs rw\n\
+                    4 0 0:4 / /run rw,nosuid,nodev,noexec - tmpfs tmpfs rw\n";
         let expected = "tmpfs /dev tmpfs rw,relatime 0 0\n\
                         tmpfs /dev/shm tmpfs rw,nosuid,nodev,noexec,relatime 0 0\n\
-                        tmpfs /memory tmpfs ro,nosuid,nodev,relatime 0 0\n";
+                        tmpfs /memory tmpfs ro,nosuid,nodev,relatime 0 0\n\
+                        tmpfs /run tmpfs rw,relatime 0 0\n";
         assert_eq!(mounts(real), expected);
     }
 }
