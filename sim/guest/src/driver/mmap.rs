@@ -68,6 +68,11 @@ pub(super) fn handle_memory_syscall(
 fn track_segment(sandbox: &mut Sandbox, thread: ThreadId, id: i32) {
     sandbox.clock.read_back();
     let numbers = [libc::SYS_shmget, libc::SYS_shmctl];
+    // A removed segment exists until its last detach, which is not intercepted.
+    if let Some(ids) = sandbox.limits.shared_memory().segment_ids() {
+        let times = sandbox.scheduler.ipc_times();
+        times.retain(|(number, id), _| !numbers.contains(number) || ids.contains(id));
+    }
     sandbox.scheduler.record_ipc_creation(&sandbox.clock, &numbers, id);
     // The file lists the segments of the IPC namespace in which it was opened.
     let tid = sandbox.scheduler[thread].tid;

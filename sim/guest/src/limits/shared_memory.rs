@@ -1,7 +1,7 @@
 //! Measures the memory of a sandbox that belongs to no single process: tmpfs files, memfds, and
 //! System V segments. Anonymous shared mappings are converted to memfds (see `mmap`).
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::io::{Seek, read_to_string};
 use std::os::fd::{AsRawFd, OwnedFd};
@@ -66,6 +66,12 @@ impl SharedMemory {
         }
     }
 
+    /// Returns the ids of the existing System V segments.
+    pub(crate) fn segment_ids(&self) -> Option<BTreeSet<i32>> {
+        let id = |line: &str| line.split_whitespace().nth(1)?.parse().ok();
+        Some(self.read_system_v_table()?.lines().filter_map(id).collect())
+    }
+
     pub(super) fn bytes(&mut self) -> u64 {
         self.close_unused_memfds();
         let mounts = self.mounts.values().filter_map(|root| fstatvfs(root).ok());
@@ -81,10 +87,14 @@ impl SharedMemory {
 
     fn system_v_bytes(&self) -> Option<u64> {
         const RSS_COLUMN: usize = 14; // followed by the swapped bytes
-        let mut file = self.system_v_table.as_ref()?;
-        file.rewind().ok()?;
-        let table = read_to_string(file).ok()?;
+        let table = self.read_system_v_table()?;
         let sizes = table.lines().flat_map(|line| line.split_whitespace().skip(RSS_COLUMN).take(2));
         Some(sizes.filter_map(|bytes| bytes.parse::<u64>().ok()).sum())
+    }
+
+    fn read_system_v_table(&self) -> Option<String> {
+        let mut file = self.system_v_table.as_ref()?;
+        file.rewind().ok()?;
+        read_to_string(file).ok()
     }
 }

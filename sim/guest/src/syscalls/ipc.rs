@@ -123,7 +123,7 @@ pub(super) fn control(_: &mut Sandbox, _: ThreadId, call: &Syscall) -> SyscallRe
                 scheduler.ipc_times().insert((call.number, id), now_s);
                 scheduler.retry_ipc(&sandbox.processes, clock);
             }
-            // A removed segment exists until its last detach.
+            // The times of a segment are removed by the first `shmget` after its last detach.
             (libc::SYS_semctl | libc::SYS_msgctl, libc::IPC_RMID) => {
                 for (_, number) in times {
                     scheduler.ipc_times().remove(&(*number, id));
