@@ -101,9 +101,12 @@
 //! - A guest's non-blocking read from a listening or unconnected TCP socket may return EAGAIN or EOF
 //!   instead of ENOTCONN, if the guest has made many other reads.
 //! - The only IPv6 address of a guest is `::1`, as on an IPv4 network of Docker 26 or later. Between the
-//!   containers of a pod, traffic to `::1` also reaches IPv4 sockets, and a dual-stack listener sees such a
-//!   connection as IPv4. `bind` treats `::ffff:0.0.0.0` as `::`, and a socket that is bound to `::1` or an
-//!   IPv4-mapped address can send to the other family.
+//!   containers of a pod, a TCP connection to `::1` also reaches an IPv4 listener, and has an IPv4-mapped
+//!   peer address on a dual-stack listener. A datagram to `::1` reaches another container's socket on
+//!   `0.0.0.0`, but not one on `127.0.0.1`. `bind` treats `::ffff:0.0.0.0` as `::`, and a socket that is
+//!   bound to `::1` or an IPv4-mapped address can send to the other family.
+//! - A TCP connection from an emulator or Rust service to `127.0.0.1` also reaches a guest that listens only
+//!   on `::1`. The `disable_ipv6` sysctls apply only in Compose, and only to the service that sets them.
 //! - A guest's writes to an `O_SYNC` fd that it received over a Unix socket are durable, but take
 //!   no time.
 //! - Without CPUID faulting, code that a guest generates at run time, as the JVM does, reads the

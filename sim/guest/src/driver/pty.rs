@@ -4,9 +4,9 @@
 //! sends signals. Once a guest has opened a master, threads therefore stop at every syscall, and a
 //! syscall on a pseudoterminal returns only when that work is done. These stops take no virtual time.
 //!
-//! Polling an end waits for its work, but only if it has no unread input (`n_tty_poll` in
-//! drivers/tty/n_tty.c). [`complete_read`] and [`wait_for_input`] cover most of the other case. The
-//! kernel has no way to wait in the rest, which is reported as nondeterminism.
+//! Polling an end flushes its work item, but only if it has no unread input (`n_tty_poll` in
+//! drivers/tty/n_tty.c). [`complete_read`] and [`wait_for_input`] handle most cases with unread input.
+//! No syscall flushes the work item in the remaining cases, which are reported as nondeterminism.
 
 use std::fs;
 use std::os::fd::OwnedFd;
@@ -76,7 +76,7 @@ fn enter(sandbox: &mut Sandbox, thread: ThreadId, call: Syscall) -> Option<()> {
     Some(())
 }
 
-/// Waits for the work that a write has queued, or reports that this is not possible.
+/// Flushes the work item that a write has queued, or reports that this is not possible.
 fn complete_write(
     sandbox: &mut Sandbox,
     thread: ThreadId,
@@ -125,7 +125,7 @@ fn report_nondeterminism(sandbox: &mut Sandbox, thread: ThreadId, action: &str) 
     }
 }
 
-/// Also waits for work that has started, which may not have echoed the input yet.
+/// Also blocks until a running work item completes, including its echo of the input.
 fn has_unread_input(file: &OwnedFd) -> bool {
     ioctl_fionread(file).is_ok_and(|bytes| bytes > 0)
 }
@@ -169,7 +169,7 @@ fn wait_for_input(sandbox: &Sandbox, thread: ThreadId, call: &Syscall, unread_by
     const INTERVALS_MAX: u32 = 500;
     let Some(slave) = slave_of(sandbox, thread, call.int(0)) else { return true };
     for _ in 0..INTERVALS_MAX {
-        // `FIONREAD` waits for work that has started.
+        // `FIONREAD` blocks until a running work item completes.
         if unread_bytes >= INPUT_MAX_BYTES || ioctl_fionread(&slave) != Ok(unread_bytes) {
             return true;
         }

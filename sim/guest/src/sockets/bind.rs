@@ -34,7 +34,7 @@ impl GuestSocket {
     }
 }
 
-/// Returns true if an IPv6 socket sees this address as `::` or `::1`, not as IPv4-mapped.
+/// Returns true if this address represents `::` or `::1` on an IPv6 socket, not an IPv4-mapped address.
 pub(super) fn is_ipv6(ip: Ipv4Addr) -> bool {
     ip.is_unspecified() || ip == LOCALHOST_V6
 }

@@ -11,7 +11,7 @@ use super::bind::is_ipv6;
 use super::{GuestSocket, GuestSockets, LOCALHOST_V6, SocketId, SocketState};
 
 impl GuestSocket {
-    /// Returns true if this socket sees the address as `::1`.
+    /// Returns true if this is an IPv6 socket and the address represents `::1`.
     pub(super) fn is_ipv6_loopback(&self, address: SocketAddrV4) -> bool {
         self.is_ipv6 && *address.ip() == LOCALHOST_V6
     }

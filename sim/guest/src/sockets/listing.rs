@@ -51,7 +51,7 @@ impl GuestSocket {
     fn matches_entry(&self, listed: &ListedSocket) -> bool {
         let remote = self.peer.filter(|_| self.kernel_state() != TCP_LISTEN);
         let is_same_peer = match (listed.remote, remote) {
-            // The host may have a connection to `::1` as one to `127.0.0.1`.
+            // `connection_target` may have replaced `::1` with `127.0.0.1`.
             (Some(listed), Some(peer)) if self.is_ipv6_loopback(peer) => {
                 listed.port() == peer.port()
             }

@@ -35,7 +35,7 @@ const QUEUE_TIMES: &[(usize, i64)] = &[
     (offset_of!(msqid_ds, msg_rtime), SYS_msgrcv),
     (offset_of!(msqid_ds, msg_ctime), SYS_msgctl),
 ];
-/// Attaching and detaching do not stop, and are also part of `fork` and `exit`.
+/// `shmat` and `shmdt` are not intercepted, so the creation time is reported for both.
 const SEGMENT_TIMES: &[(usize, i64)] = &[
     (offset_of!(shmid_ds, shm_atime), SYS_shmget),
     (offset_of!(shmid_ds, shm_dtime), SYS_shmget),
@@ -82,7 +82,8 @@ pub(super) fn get(_: &mut Sandbox, _: ThreadId, call: &Syscall) -> SyscallResult
     }))
 }
 
-/// Handles `semctl`, `msgctl` and `shmctl`. The kernel knows neither the virtual times nor the waiters.
+/// Handles `semctl`, `msgctl` and `shmctl`. Replaces the timestamps with virtual times, and the
+/// waiter counts with those of the scheduler.
 pub(super) fn control(_: &mut Sandbox, _: ThreadId, call: &Syscall) -> SyscallResult {
     let call = *call;
     let (command, buffer, times) = match call.number {
