@@ -1,6 +1,8 @@
 //! Signal delivery to blocked threads. Blocking is emulated, so the kernel cannot interrupt these
 //! syscalls itself.
 
+use rustix::process::{Pid, WaitId, WaitIdOptions, waitid};
+
 use super::Scheduler;
 use super::thread::ThreadStatus;
 use crate::clock::{GuestClock, SCRATCH_ADDRESS, inject_from_scratch};
@@ -74,10 +76,13 @@ impl<C> Scheduler<C> {
             // Disk waits are uninterruptible.
             let has_job = self.has_job(thread);
             let status = self.threads[thread].status;
-            let goes_on = || mask_contains(pending(self.threads[thread].tid), libc::SIGCONT);
-            if matches!(status, ThreadStatus::Spinning(_) | ThreadStatus::Preempted(_))
-                || status == ThreadStatus::Stopped && goes_on()
+            let tid = self.threads[thread].tid;
+            if matches!(status, ThreadStatus::Spinning(_) | ThreadStatus::Preempted(_)) {
+                self.enqueue(thread);
+            } else if status == ThreadStatus::Stopped && mask_contains(pending(tid), libc::SIGCONT)
             {
+                // SIGCONT wakes the thread, which sends SIGCHLD to its parent and stops again.
+                wait_until_stopped(tid);
                 self.enqueue(thread);
             }
             if self.threads[thread].status != ThreadStatus::Blocked
@@ -87,7 +92,7 @@ impl<C> Scheduler<C> {
                 self.threads[thread].has_unchecked_signal = true;
                 continue;
             }
-            let signals = Signals::read(self.threads[thread].tid);
+            let signals = Signals::read(tid);
             let pending = signals.own | signals.shared;
             let mask = self.threads[thread].wait.mask;
             let open = pending & !mask.unwrap_or(signals.blocked);
@@ -192,5 +197,14 @@ impl<C> Scheduler<C> {
             &handler.to_le_bytes(),
         )?;
         sys::ptrace::set_blocked_signals(tid, tracee::blocked_signals(tid).ok()? | SIGSEGV_BIT).ok()
+    }
+}
+
+/// Waits until a thread has a ptrace stop or has exited, without consuming that status.
+fn wait_until_stopped(tid: i32) {
+    let flags = libc::__WALL | libc::WEXITED | libc::WSTOPPED | libc::WNOWAIT;
+    let options = WaitIdOptions::from_bits_retain(flags as u32);
+    if let Some(tid) = Pid::from_raw(tid) {
+        let _ = rustix::io::retry_on_intr(|| waitid(WaitId::Pid(tid), options)); // the next wait reports errors
     }
 }

@@ -5,7 +5,9 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::time::{Duration, SystemTime};
 
-use crate::harness::{GuestHost, RunOptions, TestRun, has, simulate_with};
+use crate::harness::{
+    GuestHost, RunOptions, TestRun, assert_logged, compile, has, run_twice, simulate_with,
+};
 
 /// A program whose memory layout is sensitive to path length: it stores paths and iterates over a
 /// set of objects.
@@ -56,4 +58,12 @@ fn trace_is_independent_of_project_path_and_mtime() {
     let long = "somewhere/else/where-the-path-is-much-longer/than/it/was";
     let there = simulate_app(&home.path().join(long), Duration::from_secs(86_400));
     assert_eq!(here, there);
+}
+
+#[test]
+fn sigchld_for_a_continued_child_arrives_before_kill_returns() {
+    if has("cc") {
+        let program = compile("continue.c", "continue");
+        assert_logged(&run_twice(&[], &[GuestHost("one", &[&program])]), "notified 200");
+    }
 }
