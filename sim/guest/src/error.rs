@@ -18,6 +18,28 @@ pub enum Error {
     Start(#[source] SpawnError),
 }
 
+impl Error {
+    /// Describes the error if the local machine, not the container, lacked a resource.
+    pub(crate) fn describe_exhaustion(&self) -> Option<String> {
+        let (Self::Files(cause)
+        | Self::Start(SpawnError::Process(cause) | SpawnError::Step(_, cause))) = self
+        else {
+            return None;
+        };
+        Some(format!("{self}: {cause}; {}", exhaustion_help(cause)?))
+    }
+}
+
+/// Returns advice if a syscall of Squall failed because a resource of the local machine is exhausted.
+pub(crate) fn exhaustion_help(error: &io::Error) -> Option<&'static str> {
+    match error.raw_os_error()? {
+        libc::EMFILE => Some("raise the hard limit on open files (`ulimit -Hn`)"),
+        libc::ENFILE => Some("raise `fs.file-max` with sysctl"),
+        libc::ENOMEM => Some("free memory on the local machine"),
+        _ => None,
+    }
+}
+
 /// Returns advice on enabling namespaces, if the spawn failed for lack of permission.
 fn hint(error: &SpawnError) -> &'static str {
     if !is_forbidden(error) {

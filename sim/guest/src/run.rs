@@ -37,7 +37,11 @@ pub(crate) async fn run_with(
 ) -> Result<(), Error> {
     let mut commands = GuestHandle::attach(&mut config);
     let addresses = host.net.resolve(host.name()).await.unwrap_or_default();
-    let mut sandbox = start(&config, &host, addresses.first().copied())?;
+    let mut sandbox = start(&config, &host, addresses.first().copied()).inspect_err(|error| {
+        if let Some(what) = error.describe_exhaustion() {
+            host.out.report_unsupported(&what);
+        }
+    })?;
     let (door, mut visitors) = mpsc::channel(1);
     if let Some(visitor) = first {
         let _ = door.try_send(visitor); // the channel has capacity for one

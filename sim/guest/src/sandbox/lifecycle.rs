@@ -3,11 +3,11 @@
 //! The kernel terminates the threads of a process in arbitrary order. All exits are therefore
 //! collected first and then processed in a deterministic order.
 
-use rustix::io::Errno;
 use squall_host::output::ProcessEvent;
 
 use super::{Sandbox, SyscallResult};
 use crate::entry::stop_signal;
+use crate::error::exhaustion_help;
 use crate::processes::{ProcessId, ThreadId};
 use crate::scheduler::signal;
 use crate::scheduler::thread::ThreadStatus;
@@ -18,11 +18,8 @@ impl Sandbox {
     pub(crate) fn add_process(&mut self, pid: i32, parent: Option<ProcessId>) -> ProcessId {
         let process = self.processes.add(pid, parent);
         if let Err(error) = self.processes[process].open_pidfd() {
-            let help = match error {
-                Errno::MFILE => "raise the hard limit on open files (`ulimit -Hn`)",
-                Errno::NFILE => "raise `fs.file-max` with sysctl",
-                _ => "check that the local machine allows this syscall and has free memory",
-            };
+            let help = exhaustion_help(&error.into())
+                .unwrap_or("check that the local machine allows this syscall");
             self.host.out.report_unsupported(&format!(
                 "cannot trace a new process, because `pidfd_open` failed: {error}; {help}"
             ));
