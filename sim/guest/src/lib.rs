@@ -89,22 +89,25 @@
 //! - A guest gets no error if it writes a datagram that is too long or has no destination, unless it
 //!   uses `sendmsg` or names an address. `recvmmsg` waits for only one message.
 //! - A guest's UDP socket with a pending error polls as readable instead of POLLERR. `IP_RECVERR` has no
-//!   effect, and every datagram arrives with the default TTL and traffic class.
+//!   effect, and every datagram arrives with the default traffic class. Its TTL is 64, unless a control
+//!   message sets it for a loopback datagram within a guest.
 //! - Guests have only TCP and UDP, without multicast. Opening a raw, ICMP, SCTP or UDP-Lite socket fails.
 //! - Most socket options of a guest read back as set but have no effect. Keepalive, timeouts, address
 //!   reuse, broadcast, `IPV6_V6ONLY`, `SO_SNDBUF` of TCP and `SO_LINGER` of 0 do take effect. Most unset
 //!   options have the local kernel's defaults, so a program that inspects them may behave differently on
 //!   another machine. `TCP_INFO` reports the connection state, and otherwise the values of a new socket.
+//! - A guest's loopback data and connections arrive a few microseconds later, so an immediate
+//!   non-blocking check may find nothing, except for a read with `MSG_DONTWAIT`.
 //! - A guest's accept queue holds up to eight connections more than its `listen` backlog.
 //! - Data that a guest receives after `shutdown(SHUT_RD)` is dropped.
 //! - A guest's `write` to a TCP socket that was never connected does not fail with EPIPE.
 //! - A guest's non-blocking read from a listening or unconnected TCP socket may return EAGAIN or EOF
 //!   instead of ENOTCONN, if the guest has made many other reads.
 //! - The only IPv6 address of a guest is `::1`, as on an IPv4 network of Docker 26 or later. Between the
-//!   containers of a pod, a TCP connection to `::1` also reaches an IPv4 listener, and has an IPv4-mapped
-//!   peer address on a dual-stack listener. A datagram to `::1` reaches another container's socket on
-//!   `0.0.0.0`, but not one on `127.0.0.1`. `bind` treats `::ffff:0.0.0.0` as `::`, and a socket that is
-//!   bound to `::1` or an IPv4-mapped address can send to the other family.
+//!   containers that share a network namespace, a TCP connection to `::1` also reaches an IPv4 listener,
+//!   and has an IPv4-mapped peer address on a dual-stack listener. A datagram to `::1` reaches another
+//!   container's socket on `0.0.0.0`, but not one on `127.0.0.1`. `bind` treats `::ffff:0.0.0.0` as `::`,
+//!   and a socket that is bound to `::1` or an IPv4-mapped address can send to the other family.
 //! - A TCP connection from an emulator or Rust service to `127.0.0.1` also reaches a guest that listens only
 //!   on `::1`. The `disable_ipv6` sysctls apply only in Compose, and only to the service that sets them.
 //! - A guest's writes to an `O_SYNC` fd that it received over a Unix socket are durable, but take

@@ -4,7 +4,7 @@
 //! end holds a copy of the first one, so that the kernel answers reads, polls and `FIONREAD`. Each
 //! later datagram or error adds an empty message, which triggers an edge in epoll.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::os::fd::OwnedFd;
 use std::pin::pin;
@@ -23,6 +23,8 @@ pub(crate) const DATAGRAM_MAX: usize = 65_507;
 const QUEUE_MAX: usize = 8 << 20;
 /// The bytes that a datagram occupies in that buffer in addition to its data.
 const DATAGRAM_OVERHEAD: usize = 768;
+/// The default TTL.
+const HOP_LIMIT: i32 = 64;
 
 #[derive(Default)]
 pub(crate) struct UdpState {
@@ -32,12 +34,15 @@ pub(crate) struct UdpState {
     received_bytes: usize,
     /// The number of messages that were written to the guest's end since it was last drained.
     messages: usize,
+    /// The TTL of the last datagram from each loopback port of this guest, if it was not the default.
+    hop_limits: BTreeMap<u16, i32>,
 }
 
 #[derive(Clone)]
 pub(crate) struct Datagram {
     pub(crate) from: SocketAddrV4,
     pub(crate) data: Vec<u8>,
+    pub(crate) hop_limit: i32,
 }
 
 impl UdpState {
@@ -70,7 +75,9 @@ impl UdpState {
                     let data = &buffer[..length];
                     self.notify(ours, if self.received.is_empty() { data } else { &[] });
                     self.received_bytes += length + DATAGRAM_OVERHEAD;
-                    self.received.push_back(Datagram { from: v4(from), data: data.to_vec() });
+                    let set = self.hop_limits.get(&from.port()).filter(|_| from.ip().is_loopback());
+                    let (hop_limit, data) = (set.copied().unwrap_or(HOP_LIMIT), data.to_vec());
+                    self.received.push_back(Datagram { from: v4(from), data, hop_limit });
                 }
                 Err(_) if failure.is_some() => return failure,
                 Err(error) => {
@@ -146,6 +153,7 @@ impl GuestSockets {
         id: SocketId,
         bytes: &[u8],
         to: Option<SocketAddrV4>,
+        hop_limit: Option<i32>,
     ) -> Result<(), i32> {
         let to = to.or(self.get_or_ebadf(id)?.peer).ok_or(libc::EDESTADDRREQ)?;
         self.check_destination(id, to)?;
@@ -159,6 +167,10 @@ impl GuestSockets {
         if self.refuses_datagram(id, to) {
             self.report_closed_port(id, to);
             return Ok(());
+        }
+        if to.ip().is_loopback() {
+            let from_port = self.get_or_ebadf(id)?.local.port();
+            self.record_hop_limit(from_port, to.port(), hop_limit);
         }
         let Some(UdpState { socket: Some(udp), .. }) = self.get_or_ebadf(id)?.udp() else {
             return Err(libc::EINVAL);
@@ -176,7 +188,18 @@ impl GuestSockets {
             return;
         };
         for datagram in read_guest_datagrams(ours, *is_closed_by_guest, &mut self.buffer) {
-            let _ = self.send_datagram(id, &datagram, None); // the syscall has already succeeded
+            let _ = self.send_datagram(id, &datagram, None, None); // the syscall has already succeeded
+        }
+    }
+
+    /// Passes the TTL of a loopback datagram to its receivers, because simulated packets have none.
+    fn record_hop_limit(&mut self, from_port: u16, to_port: u16, hop_limit: Option<i32>) {
+        let receivers = self.all.values_mut().filter(|socket| socket.local.port() == to_port);
+        for udp in receivers.filter_map(GuestSocket::udp) {
+            match hop_limit {
+                Some(hop_limit) => udp.hop_limits.insert(from_port, hop_limit),
+                None => udp.hop_limits.remove(&from_port),
+            };
         }
     }
 

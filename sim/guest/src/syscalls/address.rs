@@ -17,7 +17,7 @@ pub(super) fn read_local(
     place: (u64, u64),
     socket: &GuestSocket,
 ) -> Result<SocketAddrV4, i32> {
-    let (ip, port) = read(tid, place, socket)?;
+    let (ip, port) = read(tid, place, socket, !socket.is_ipv6)?;
     Ok(SocketAddrV4::new(to_v4(ip).ok_or(libc::EADDRNOTAVAIL)?, port))
 }
 
@@ -28,7 +28,7 @@ pub(super) fn read_destination(
     place: (u64, u64),
     socket: &GuestSocket,
 ) -> Result<SocketAddrV4, i32> {
-    let (ip, port) = read(tid, place, socket)?;
+    let (ip, port) = read(tid, place, socket, !socket.is_ipv6 || socket.is_udp())?;
     let ip = match ip {
         IpAddr::V4(Ipv4Addr::UNSPECIFIED) => Ipv4Addr::LOCALHOST,
         IpAddr::V6(Ipv6Addr::UNSPECIFIED) => LOCALHOST_V6,
@@ -85,7 +85,12 @@ pub(super) fn write_netlink_address(tid: i32, at: u64, length_at: u64, port: u32
 
 /// Reads a `sockaddr_in` or `sockaddr_in6` (ip(7), ipv6(7)) for a socket, and converts an
 /// IPv4-mapped address to IPv4. Returns an errno for any other address.
-fn read(tid: i32, (at, length): (u64, u64), socket: &GuestSocket) -> Result<(IpAddr, u16), i32> {
+fn read(
+    tid: i32,
+    (at, length): (u64, u64),
+    socket: &GuestSocket,
+    takes_ipv4: bool,
+) -> Result<(IpAddr, u16), i32> {
     let length = Some(length as u32).filter(|it| *it <= ADDRESS_MAX).ok_or(libc::EINVAL)? as usize;
     let bytes = tracee::read(tid, at, length);
     if bytes.len() < length {
@@ -94,7 +99,6 @@ fn read(tid: i32, (at, length): (u64, u64), socket: &GuestSocket) -> Result<(IpA
     let [family, _, port_high, port_low, a, b, c, d, rest @ ..] = &bytes[..] else {
         return Err(libc::EINVAL);
     };
-    let takes_ipv4 = !socket.is_ipv6 || socket.is_udp();
     let ip = match (i32::from(*family), rest.first_chunk::<16>()) {
         _ if rest.len() < 8 => return Err(libc::EINVAL),
         (libc::AF_INET, _) if takes_ipv4 => IpAddr::from([*a, *b, *c, *d]),

@@ -21,8 +21,8 @@ const MMSGHDR_SIZE: u64 = 64;
 /// Maximum number of messages per syscall (`UIO_MAXIOV`).
 const MESSAGES_MAX: u64 = 1_024;
 const CMSGHDR_SIZE: usize = 16;
-/// The default TTL, with which every datagram arrives.
-const HOP_LIMIT: i32 = 64;
+/// Maximum size of the control messages of a send, in bytes (`net.core.optmem_max`).
+const CONTROL_MAX: usize = 20_480;
 
 /// Handles a send or write syscall. Its datagrams go directly to the simulated network.
 pub(super) fn send(
@@ -38,7 +38,7 @@ pub(super) fn send(
     if sockets.get_or_ebadf(id)?.peer.is_some() {
         sockets.send_written_datagrams(id); // they were sent first
     }
-    let mut send_one = |buffers: SyscallBuffers, (name, length): (u64, u64)| {
+    let mut send_one = |buffers: SyscallBuffers, (name, length): (u64, u64), hop_limit| {
         let socket = sockets.get_or_ebadf(id)?;
         let to = (name != 0)
             .then(|| address::read_destination(tid, (name, length), socket))
@@ -51,7 +51,7 @@ pub(super) fn send(
             return Err(libc::EFAULT);
         }
         socket.take_error(file).map_or(Ok(()), Err)?;
-        sockets.send_datagram(id, &bytes, to).map(|()| bytes.len() as u32)
+        sockets.send_datagram(id, &bytes, to, hop_limit).map(|()| bytes.len() as u32)
     };
     let mut send_message = |header: u64| {
         if tracee::read_u32(tid, header + MSG_FLAGS).is_none() {
@@ -61,7 +61,8 @@ pub(super) fn send(
             [name, length] if length as u32 != 0 => (name, length),
             _ => (0, 0),
         };
-        send_one(SyscallBuffers::from_msghdr(tid, header), name)
+        let hop_limit = ControlBuffer::new(tid, header).read_hop_limit(tid);
+        send_one(SyscallBuffers::from_msghdr(tid, header), name, hop_limit)
     };
     match call.number {
         libc::SYS_sendmsg => send_message(call.args[1]).map(i64::from),
@@ -79,7 +80,7 @@ pub(super) fn send(
         }
         _ => {
             let buffers = SyscallBuffers::from_syscall(tid, call).ok_or(libc::EINVAL)?;
-            send_one(buffers, address_args(tid, call)).map(i64::from)
+            send_one(buffers, address_args(tid, call), None).map(i64::from)
         }
     }
 }
@@ -167,7 +168,7 @@ fn write_metadata(
     let to = if from.is_loopback() { from } else { own };
     let interface = (if to == from { 1_u32 } else { 2 }).to_ne_bytes();
     let (ip, ipv6) = (libc::IPPROTO_IP, libc::IPPROTO_IPV6);
-    let (hops, to_v6) = (HOP_LIMIT.to_ne_bytes(), to_v6(to).octets());
+    let (hops, to_v6) = (datagram.hop_limit.to_ne_bytes(), to_v6(to).octets());
     // The level, the option that enables the message, its type and its data.
     let messages: [(i32, i32, i32, &[u8]); 6] = [
         (ipv6, libc::IPV6_RECVPKTINFO, libc::IPV6_PKTINFO, &[&to_v6[..], &interface].concat()),
@@ -193,6 +194,22 @@ impl ControlBuffer {
     fn new(tid: i32, header: u64) -> Self {
         let [address, size] = tracee::read_words(tid, header.wrapping_add(MSG_CONTROL));
         Self { header, address, size: if address == 0 { 0 } else { size as usize } }
+    }
+
+    /// Returns the TTL that a message sets, if any.
+    fn read_hop_limit(self, tid: i32) -> Option<i32> {
+        let bytes = tracee::read(tid, self.address, self.size.min(CONTROL_MAX));
+        let mut rest = &bytes[..];
+        loop {
+            let int = |at: usize| Some(i32::from_ne_bytes(*rest.get(at..)?.first_chunk()?));
+            if let (libc::IPPROTO_IPV6, libc::IPV6_HOPLIMIT) | (libc::IPPROTO_IP, libc::IP_TTL) =
+                (int(8)?, int(12)?)
+            {
+                return int(CMSGHDR_SIZE).filter(|it| (0..=255).contains(it));
+            }
+            let length = usize::from_ne_bytes(*rest.first_chunk()?).max(CMSGHDR_SIZE);
+            rest = rest.get(length.checked_next_multiple_of(8)?..)?;
+        }
     }
 
     /// Writes messages, given as level, type and data. They are truncated as by `put_cmsg`.

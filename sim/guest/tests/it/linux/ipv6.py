@@ -1,5 +1,5 @@
 # The expected output is from `docker run --sysctl net.ipv6.conf.lo.disable_ipv6=0`.
-import errno, socket, struct
+import ctypes, errno, socket, struct
 from socket import AF_INET, AF_INET6, SOCK_DGRAM, SOCK_STREAM
 
 def show(name, function):
@@ -32,3 +32,10 @@ for path in 'net/if_inet6', 'sys/net/ipv6/conf/lo/disable_ipv6':
 netlink = socket.socket(socket.AF_NETLINK, socket.SOCK_RAW)
 netlink.send(struct.pack('IHHIIB7x', 24, 22, 0x301, 1, 0, AF_INET6))
 show('RTM_GETADDR', lambda: netlink.recv(4096)[16:44].hex())
+udp = socket.socket(AF_INET6, SOCK_DGRAM)
+print('IPv4 address for an IPv6 socket', ctypes.CDLL(None).bind(udp.fileno(), struct.pack('H14x', AF_INET), 16))
+udp.bind(('::', 0))
+udp.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_RECVHOPLIMIT, 1)
+for control in [(socket.IPPROTO_IPV6, socket.IPV6_HOPLIMIT, struct.pack('i', 2))], []:
+    udp.sendmsg([b'a'], control, 0, ('::1', udp.getsockname()[1]))
+    print('hop limit', udp.recvmsg(1, 64)[1][0][2][0])
