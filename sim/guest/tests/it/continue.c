@@ -13,8 +13,8 @@ static void on_child(int signal) { is_notified = 1; }
 int main(void) {
     sigaction(SIGCHLD, &(struct sigaction){.sa_handler = on_child, .sa_flags = SA_RESTART}, NULL);
     pid_t child = fork();
-    // With this policy, the child does not preempt the simulator when it wakes.
-    if (child == 0) sched_setscheduler(0, SCHED_BATCH, &(struct sched_param){0});
+    // With this policy, the child wakes late on a busy machine.
+    if (child == 0) sched_setscheduler(0, SCHED_IDLE, &(struct sched_param){0});
     while (child == 0) raise(SIGSTOP);
     int notified = 0;
     for (int i = 0; i < 200; i++) {
