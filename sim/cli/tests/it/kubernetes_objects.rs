@@ -168,7 +168,7 @@ fn other_api_requests_are_inconclusive() {
 #[test]
 #[ignore = "needs the Python package `kubernetes`"]
 fn official_python_client_elects_a_leader() {
-    let import = Command::new("python3").args(["-c", "import kubernetes"]).output();
+    let import = Command::new("/usr/bin/python3").args(["-c", "import kubernetes"]).output();
     if !import.is_ok_and(|output| output.status.success()) {
         return skip("Python package `kubernetes` is not installed");
     }
