@@ -35,6 +35,7 @@ pub(crate) fn exhaustion_help(error: &io::Error) -> Option<&'static str> {
     match error.raw_os_error()? {
         libc::EMFILE => Some("raise the hard limit on open files (`ulimit -Hn`)"),
         libc::ENFILE => Some("raise `fs.file-max` with sysctl"),
+        libc::EAGAIN => Some("raise the local limit on processes (`ulimit -u` or `pids.max`)"),
         libc::ENOMEM => Some("free memory on the local machine"),
         _ => None,
     }
