@@ -1,10 +1,8 @@
 //! Signal delivery to blocked threads. Blocking is emulated, so the kernel cannot interrupt these
 //! syscalls itself.
 
-use rustix::process::{Pid, WaitId, WaitIdOptions, waitid};
-
 use super::Scheduler;
-use super::thread::ThreadStatus;
+use super::thread::{GuestThread, ThreadStatus};
 use crate::clock::{GuestClock, SCRATCH_ADDRESS, inject_from_scratch};
 use crate::processes::{ProcessId, Processes, STOP_SIGNALS, ThreadId};
 use crate::{proc, sys, tracee};
@@ -73,16 +71,19 @@ impl<C> Scheduler<C> {
         }
         self.complete_fifo_opens(processes); // these succeeded before the signal arrived
         for thread in self.threads_of(process) {
+            let GuestThread { status, tid, .. } = self.threads[thread];
+            if status == ThreadStatus::Stopped && mask_contains(pending(tid), libc::SIGCONT) {
+                // SIGCONT wakes the thread, which sends SIGCHLD to its parent and enters a ptrace stop.
+                wait_while_runnable(tid);
+                self.enqueue(thread);
+            }
+        }
+        for thread in self.threads_of(process) {
             // Disk waits are uninterruptible.
             let has_job = self.has_job(thread);
             let status = self.threads[thread].status;
             let tid = self.threads[thread].tid;
             if matches!(status, ThreadStatus::Spinning(_) | ThreadStatus::Preempted(_)) {
-                self.enqueue(thread);
-            } else if status == ThreadStatus::Stopped && mask_contains(pending(tid), libc::SIGCONT)
-            {
-                // SIGCONT wakes the thread, which sends SIGCHLD to its parent and stops again.
-                wait_until_stopped(tid);
                 self.enqueue(thread);
             }
             if self.threads[thread].status != ThreadStatus::Blocked
@@ -200,11 +201,13 @@ impl<C> Scheduler<C> {
     }
 }
 
-/// Waits until a thread has a ptrace stop or has exited, without consuming that status.
-fn wait_until_stopped(tid: i32) {
-    let flags = libc::__WALL | libc::WEXITED | libc::WSTOPPED | libc::WNOWAIT;
-    let options = WaitIdOptions::from_bits_retain(flags as u32);
-    if let Some(tid) = Pid::from_raw(tid) {
-        let _ = rustix::io::retry_on_intr(|| waitid(WaitId::Pid(tid), options)); // the next wait reports errors
+/// Waits until a thread that a signal has woken is no longer runnable. `waitid` would not return for
+/// a status that was already consumed, or for a thread group leader that has exited.
+fn wait_while_runnable(tid: i32) {
+    let is_runnable = |status: String| {
+        proc::field(&status, "State:").is_some_and(|it| it.starts_with(['R', 'D']))
+    };
+    while proc::read(format_args!("{tid}/status")).is_some_and(is_runnable) {
+        std::thread::yield_now();
     }
 }

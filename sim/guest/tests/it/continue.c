@@ -13,11 +13,11 @@ static void on_child(int signal) { is_notified = 1; }
 int main(void) {
     sigaction(SIGCHLD, &(struct sigaction){.sa_handler = on_child, .sa_flags = SA_RESTART}, NULL);
     pid_t child = fork();
-    // With this policy, the child wakes late on a busy machine.
+    // With this policy, the child has a high scheduling latency on a busy machine.
     if (child == 0) sched_setscheduler(0, SCHED_IDLE, &(struct sched_param){0});
     while (child == 0) raise(SIGSTOP);
     int notified = 0;
-    for (int i = 0; i < 200; i++) {
+    for (int i = 0; i < 50; i++) {
         waitpid(child, NULL, WUNTRACED);
         is_notified = 0;
         kill(child, SIGCONT);

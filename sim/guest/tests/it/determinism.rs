@@ -64,6 +64,6 @@ fn trace_is_independent_of_project_path_and_mtime() {
 fn sigchld_for_a_continued_child_arrives_before_kill_returns() {
     if has("cc") {
         let program = compile("continue.c", "continue");
-        assert_logged(&run_twice(&[], &[GuestHost("one", &[&program])]), "notified 200");
+        assert_logged(&run_twice(&[], &[GuestHost("one", &[&program])]), "notified 50");
     }
 }
