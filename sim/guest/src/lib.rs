@@ -90,7 +90,8 @@
 //!   uses `sendmsg` or names an address. `recvmmsg` waits for only one message.
 //! - A guest's UDP socket with a pending error polls as readable instead of POLLERR. `IP_RECVERR` has no
 //!   effect, and every datagram arrives with the default traffic class. Its TTL is 64, unless a control
-//!   message sets it for a loopback datagram within a guest.
+//!   message sets it for a loopback datagram within a guest. Datagrams of one socket that are in flight
+//!   together then all have the last value.
 //! - Guests have only TCP and UDP, without multicast. Opening a raw, ICMP, SCTP or UDP-Lite socket fails.
 //! - Most socket options of a guest read back as set but have no effect. Keepalive, timeouts, address
 //!   reuse, broadcast, `IPV6_V6ONLY`, `SO_SNDBUF` of TCP and `SO_LINGER` of 0 do take effect. Most unset
