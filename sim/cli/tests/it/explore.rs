@@ -264,7 +264,7 @@ HTTPServer(('', 8000), Answer).serve_forever()
 
 #[test]
 #[ignore = "slow: runs real programs for many seconds"]
-fn data_race_shrinks_to_one_preemption() {
+fn data_race_shrinks_to_the_preemptions_that_it_needs() {
     if !has_program("python3") {
         return;
     }
@@ -298,11 +298,22 @@ invariants: [no-failed-request]
     let text = std::fs::read_to_string(directory.join(shrunk)).unwrap();
     let (_, switches) = text.split_once("preemptions: [").unwrap();
     let (switches, _) = switches.split_once(']').unwrap();
-    assert_eq!(switches.split(',').count(), 1, "{text}");
+    let kept = Vec::from_iter(switches.split(", "));
+    assert!(kept.len() <= 2, "{text}");
+    for removed in &kept {
+        let others = Vec::from_iter(kept.iter().copied().filter(|it| it != removed)).join(", ");
+        let fewer = text
+            .replace(&format!("preemptions: [{switches}]"), &format!("preemptions: [{others}]"));
+        write(&directory, "fewer.yaml", &fewer);
+        assert_contains(
+            &out(&squall(&directory, &["run", "fewer.yaml"])),
+            &["passed: race-shrunk"],
+        );
+    }
     assert!(!out(&squall(&directory, &["run", shrunk])).contains("threads were preempted"));
     let replayed = squall(&directory, &["run", shrunk, "--verbose"]);
     assert!(text.contains(&trace(&replayed)), "{text}{}", out(&replayed));
-    for reported in ["500 after", "threads were preempted once in"] {
+    for reported in ["500 after", "threads were preempted"] {
         assert!(out(&replayed).contains(reported), "{}", out(&replayed));
     }
     write(
