@@ -13,7 +13,7 @@ mod tests;
 use std::collections::BTreeSet;
 
 use squall_history::{Anomaly, Entry, Finding, History, check_functions};
-use squall_record::PlatformKind;
+use squall_record::{PlatformKind, Symptom};
 use squall_yaml::SingleOrMany;
 
 use crate::prelude::*;
@@ -104,7 +104,9 @@ fn failure(run: &RunRecord, history: &History<'_>, mut anomalies: Vec<Anomaly>) 
         Some(problem) => InvariantResult::inconclusive(format!("{problem}; unconfirmed: {detail}")),
         None => InvariantResult::fail(detail),
     };
-    InvariantResult { cycle: first.cycle, ..result.blame(first.operations) }
+    let symptom = Symptom { class: first.class.to_owned(), ..Symptom::default() };
+    let symptom = (result.passed == Some(false)).then_some(symptom);
+    InvariantResult { cycle: first.cycle, symptom, ..result.blame(first.operations) }
 }
 
 /// Returns the reason why the order of operations that `anomaly` depends on is unreliable, if it is.

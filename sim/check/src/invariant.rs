@@ -113,6 +113,7 @@ pub fn check_run(invariants: &[Invariant], run: CheckedRun<'_>) -> Vec<squall_re
             blames: result.blames,
             cycle: result.cycle,
             property: None,
+            symptom: result.symptom,
         }
     });
     result.collect()

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use squall_record::{Dependency, Name, RequestRecord};
+use squall_record::{Dependency, Name, RequestRecord, Symptom};
 
 /// The result of checking an invariant, with its metrics.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -16,6 +16,8 @@ pub struct InvariantResult {
     pub blames: Vec<usize>,
     /// The dependency cycle of the violation, if it is one.
     pub cycle: Vec<Dependency>,
+    /// Distinguishes the violation from others of the same invariant.
+    pub symptom: Option<Symptom>,
     /// Client and send time of the first violating request, if its index is not known.
     pub(crate) first: Option<(Name, u64)>,
 }
@@ -29,6 +31,7 @@ impl InvariantResult {
             metrics: BTreeMap::new(),
             blames: Vec::new(),
             cycle: Vec::new(),
+            symptom: None,
             first: None,
         }
     }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use clap::{Parser, Subcommand, ValueEnum};
 use clap_complete::Shell;
-use squall_record::{Invocation, Replay, Selection};
+use squall_record::{Invocation, Replay, Selection, Signature};
 use squall_testbed::images::PullMode;
 
 use crate::compare::args::CompareArgs;
@@ -293,6 +293,9 @@ pub(crate) struct ShrinkArgs {
     /// Real time after which a run is killed and counts as hung
     #[arg(long, value_name = "LIMIT", default_value = "120s", value_parser = duration)]
     pub(crate) run_timeout: Duration,
+    /// The failure to preserve, if the run has it. Default: the run's first failure.
+    #[arg(skip)]
+    pub(crate) signature: Option<Signature>,
 }
 
 /// The defaults of `squall shrink`.

@@ -59,21 +59,23 @@ pub(crate) fn shrink(args: &ShrinkArgs, context: &Context) -> CommandResult {
             CommandExit::Inconclusive
         })?;
     print_problem(&first);
-    let Some((failure, others)) = first.failures.split_first() else {
+    let mut failures = first.failures.clone();
+    failures.sort_by_key(|one| Some(&one.signature) != args.signature.as_ref());
+    let Some((failure, others)) = failures.split_first() else {
         let verdict = first.verdict.as_str();
         print_stderr(format_args!("{verdict} at seed {seed}: nothing to shrink"));
         return Ok(first.verdict.into());
     };
-    print_stderr(format_args!("fails at seed {seed}: {}", failure.check));
+    print_stderr(format_args!("fails at seed {seed}: {}", failure.signature));
     if !others.is_empty() {
-        let others: Vec<String> = others.iter().map(|other| other.check.to_string()).collect();
+        let others: Vec<String> = others.iter().map(|other| other.signature.to_string()).collect();
         print_stderr(format_args!("fails as well: {}", others.join(", ")));
     }
     let layout = SystemLayout::from_plan(plan);
     let goal = ShrinkGoal { failure, layout: &layout, runs_max: args.max_runs };
     let mut shrinker = Shrinker::new(&scenario, goal);
     let save = |shrunk: &ShrunkScenario, result: &RunResult| {
-        file.write(shrunk, &failure.check, seed, result)
+        file.write(shrunk, &failure.signature.check, seed, result)
     };
     // Guests can see the file in their directory, so it must exist during all further runs.
     save(&shrinker.best(), &first)?;
@@ -98,7 +100,7 @@ pub(crate) fn shrink(args: &ShrinkArgs, context: &Context) -> CommandResult {
             Ok(replayed) => replayed,
             Err(stop) => return file.report_unverified(stop, &expected),
         };
-        let fails = replayed.failures.iter().any(|one| one.check == failure.check);
+        let fails = replayed.failures.iter().any(|one| one.signature == failure.signature);
         if fails && replayed.trace_hash == expected.trace_hash {
             return file.report_verified(&replayed);
         } else if !fails || !std::mem::take(&mut may_differ) {

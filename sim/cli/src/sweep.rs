@@ -19,6 +19,7 @@ mod page;
 pub(crate) mod progress;
 mod table;
 
+use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::{self, Write};
 use std::ops::{ControlFlow, Range};
@@ -237,10 +238,16 @@ fn exclusion_reason(args: &SweepArgs, testbed: &Testbed, is_named: bool) -> Opti
 
 /// Shrinks the first run of each distinct failure, and writes the result next to its scenario.
 fn shrink_all(sweep: &SweepArgs, summary: &SweepSummary, context: &Context) {
+    let mut runs = BTreeSet::new();
     for failure in &summary.failures {
         let (file, seed) = (Path::new(&failure.file), failure.first_seed);
         let name = origin::file_stem(&failure.scenario, failure.selection.variant.as_deref());
-        let name = format!("{name}-seed-{seed}-shrunk.yaml");
+        // One run can be the first of several failures.
+        let is_repeated = !runs.insert((failure.label(), seed));
+        let name = match failure.signature.as_ref().filter(|_| is_repeated) {
+            Some(signature) => format!("{name}-seed-{seed}-{}-shrunk.yaml", signature.short_name()),
+            None => format!("{name}-seed-{seed}-shrunk.yaml"),
+        };
         let output = Some(file.with_file_name(name));
         let args = ShrinkArgs {
             run: SelectedRun {
@@ -254,6 +261,7 @@ fn shrink_all(sweep: &SweepArgs, summary: &SweepSummary, context: &Context) {
             max_time: SHRINK_TIME,
             jobs: sweep.jobs,
             run_timeout: sweep.run_timeout,
+            signature: failure.signature.clone(),
         };
         print_stderr(format_args!("shrinking: {}", failure.name));
         // It prints its own result.

@@ -4,7 +4,7 @@
 //! |---|---|
 //! | [`size`] | the size order; every accepted candidate is smaller, so the search terminates |
 //! | `search` | accepts or rejects candidates, and selects the runs that this requires |
-//! | `signature` | how a property fails, which a candidate must preserve |
+//! | `failure` | the failure that a candidate must preserve |
 //! | `truncate` | removes the steps and the time after the violation |
 //! | `subset` | delta debugging |
 //! | `structure` | removes checks, properties, steps, phases, clients and services |
@@ -22,8 +22,8 @@
 //! concurrent faults or less recovery time than the original. Likewise, a failure that needs no
 //! fault but needs commands must disappear without them.
 //!
-//! A property must keep its [`FailureSignature`], and the workloads that precede it are never
-//! removed, because they may create the data that it reads.
+//! A failure must keep its [`Signature`](squall_record::Signature). The workloads that precede a
+//! property are never removed, because they may create the data that it reads.
 //!
 //! The search is deterministic: it uses no clock and no randomness. The caller runs the candidates
 //! and reports their failures. To run several at once, a [`Shrinker`] assumes that every run
@@ -33,9 +33,9 @@
 
 mod action;
 mod failpoint;
+mod failure;
 mod numbers;
 mod search;
-mod signature;
 pub mod size;
 mod structure;
 mod subset;
@@ -49,8 +49,8 @@ use std::rc::Rc;
 use squall_scenario::Scenario;
 
 use crate::layout::SystemLayout;
+pub use failure::CheckFailure;
 use search::{FailureCause, SearchState, ShrinkSearch};
-pub use signature::{CheckFailure, FailureSignature};
 pub use size::ScenarioSize;
 pub use subset::minimize;
 pub use truncate::{ScenarioTime, ViolationTimes};
@@ -58,7 +58,7 @@ pub use truncate::{ScenarioTime, ViolationTimes};
 /// The failure to preserve, and the search's run limit.
 #[derive(Clone, Copy, Debug)]
 pub struct ShrinkGoal<'a> {
-    /// The failure of the original scenario. Every accepted candidate must fail the same check.
+    /// The failure of the original scenario. Every accepted candidate must have its signature.
     /// Other checks may fail too.
     pub failure: &'a CheckFailure,
     pub layout: &'a SystemLayout,
@@ -128,8 +128,9 @@ impl<'a> Shrinker<'a> {
 
     /// Records the failed checks of a run.
     pub fn record(&mut self, id: RunId, failures: impl IntoIterator<Item = CheckFailure>) {
-        let mut failures = failures.into_iter();
-        self.state.record(id, failures.find(|one| one.check == self.goal.failure.check));
+        let goal = &self.goal.failure.signature;
+        let own = failures.into_iter().filter(|one| one.signature.check == goal.check);
+        self.state.record(id, own.min_by_key(|one| one.signature != *goal));
     }
 
     /// Returns the result as of the last call of [`Self::next_runs`].

@@ -1,5 +1,4 @@
-//! Identifies a failure, so that runs of different seeds or scenarios can be grouped by how they
-//! fail.
+//! Names a failed check. A [`Signature`](crate::Signature) also identifies how it failed.
 
 use std::fmt;
 
@@ -12,6 +11,7 @@ pub struct FailedCheck {
     /// Name of the invariant or expectation.
     pub what: String,
     /// The phase of the expectation, or `None` for an invariant.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub phase: Option<String>,
 }
 

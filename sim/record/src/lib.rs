@@ -4,7 +4,8 @@
 //! |---|---|
 //! | [`summary`] | verdict, phases and invariants; printed by `--format json` |
 //! | [`scope`] | what the workload exercised |
-//! | [`failed_check`] | the identity of a failure |
+//! | [`failed_check`] | the name of a failed check |
+//! | [`signature`] | the identity of a failure |
 //! | [`container`] | the implementation that ran each container |
 //! | [`request`] | one client request and its outcome |
 //! | [`exchange`] | the headers and bodies of a request and its response |
@@ -50,6 +51,7 @@ pub mod request;
 pub mod request_trace;
 pub mod scope;
 mod selection;
+pub mod signature;
 pub mod summary;
 pub mod sweep;
 pub mod text;
@@ -80,6 +82,7 @@ pub use request::{Failure, HttpResult, Outcome, RequestRecord};
 pub use request_trace::RequestTrace;
 pub use scope::{Access, Scope};
 pub use selection::{Selection, option_words};
+pub use signature::{Signature, Symptom};
 pub use squall_fault::{
     ContactKind, Fault, FaultClass, HostFault, KubectlVerb, LinkFault, ProcessAction, ProcessSignal,
 };

@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use crate::operation::Dependency;
 use crate::property::{Property, PropertyKind, UnmetProperty};
 use crate::scope::Scope;
+use crate::signature::Symptom;
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Summary {
@@ -281,9 +282,20 @@ pub struct Invariant {
     /// Set if the check is a property.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub property: Option<Property>,
+    /// Set if the check failed and can fail in different ways.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub symptom: Option<Symptom>,
 }
 
 impl Invariant {
+    /// Returns the detail, followed by the program's error message if that adds to it.
+    pub fn message(&self) -> String {
+        match self.symptom.as_ref().filter(|symptom| !self.detail.contains(&symptom.message)) {
+            Some(symptom) => format!("{}: {}", self.detail, symptom.message),
+            None => self.detail.clone(),
+        }
+    }
+
     /// Returns true for a default property that passed, which does not show that anything was
     /// tested.
     pub fn is_passed_default(&self) -> bool {

@@ -145,6 +145,9 @@ impl EditText for Invariant {
         edit(editor, name_kind, [&mut self.name]);
         edit(editor, Message, [&mut self.detail]);
         edit(editor, Message, self.cycle.iter_mut().map(|edge| &mut edge.reason));
+        if let Some(symptom) = &mut self.symptom {
+            edit(editor, Message, [&mut symptom.class, &mut symptom.message]);
+        }
         if let Some(property) = &mut self.property {
             edit(editor, Message, &mut property.location);
             if let Some(example) = &mut property.example {

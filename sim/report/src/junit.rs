@@ -89,7 +89,7 @@ impl<'a> JunitCase<'a> {
         Self {
             name: check.what,
             element,
-            message: check.detail,
+            message: check.invariant.map_or(check.detail, |one| printable(&one.message())),
             evidence: evidence.unwrap_or_default(),
         }
     }

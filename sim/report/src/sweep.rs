@@ -53,6 +53,10 @@ impl SweepReport<'_> {
         let mut value = json!(self.summary);
         for (index, failure) in self.summary.failures.iter().enumerate() {
             value["failures"][index]["replay"] = self.failure_command(failure).into();
+            if let Some(signature) = &failure.signature {
+                value["failures"][index]["signature"]["text"] = signature.to_string().into();
+                value["failures"][index]["signature"]["short_name"] = signature.short_name().into();
+            }
         }
         for (index, property) in self.summary.properties.iter().enumerate() {
             for (key, example) in [("passing", &property.passing), ("failing", &property.failing)] {

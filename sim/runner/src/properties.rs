@@ -6,10 +6,11 @@
 pub(crate) mod defaults;
 mod exits;
 pub(crate) mod recovery;
+pub(crate) mod symptom;
 
 use std::collections::BTreeMap;
 
-use squall_record::{Invariant, Property, PropertyExample, PropertyKind, UnmetProperty};
+use squall_record::{Invariant, Property, PropertyExample, PropertyKind, Symptom, UnmetProperty};
 
 /// Maximum number of properties in a run.
 const PROPERTIES_MAX: usize = 10_000;
@@ -41,6 +42,7 @@ pub(crate) struct PropertyState {
 struct Evaluation {
     detail: String,
     example: PropertyExample,
+    symptom: Option<Symptom>,
 }
 
 impl PropertyTable {
@@ -91,8 +93,19 @@ impl PropertyState {
 
     /// Records an evaluation. Only the first true and the first false one are kept.
     pub(crate) fn evaluate(&mut self, holds: bool, detail: String, example: PropertyExample) {
+        self.evaluate_with(holds, detail, example, None);
+    }
+
+    /// Like [`Self::evaluate`], for a property that can be violated in different ways.
+    pub(crate) fn evaluate_with(
+        &mut self,
+        holds: bool,
+        detail: String,
+        example: PropertyExample,
+        symptom: Option<Symptom>,
+    ) {
         let first = if holds { &mut self.first_true } else { &mut self.first_false };
-        first.get_or_insert(Evaluation { detail, example });
+        first.get_or_insert(Evaluation { detail, example, symptom });
     }
 
     /// Records an evaluation that has no result. The property can then fail, but not pass.
@@ -109,6 +122,8 @@ impl PropertyState {
         use PropertyKind::{AlwaysOrUnreachable, Default, Reachable, Sometimes, Unreachable};
         let Self { name, kind, location, first_true, first_false, inconclusive, skipped } = self;
         let is_existential = matches!(kind, Sometimes | Reachable);
+        let symptom = first_false.as_ref().filter(|_| !is_existential);
+        let symptom = symptom.and_then(|first| first.symptom.clone());
         let (passed, detail, example) = match (first_true, first_false, inconclusive) {
             (Some(first), ..) if is_existential => (Some(true), first.detail, Some(first.example)),
             (_, Some(first), _) if !is_existential => {
@@ -127,7 +142,7 @@ impl PropertyState {
             }
         };
         let property = Some(Property { kind, location, example });
-        Ok(Invariant { name, passed, detail, property, ..Invariant::default() })
+        Ok(Invariant { name, passed, detail, property, symptom, ..Invariant::default() })
     }
 }
 

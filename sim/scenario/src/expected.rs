@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use squall_record::{FailedCheck, Summary, Verdict};
+use squall_record::{Signature, Summary, Verdict};
 
 use crate::file::Scenario;
 
@@ -21,14 +21,16 @@ impl Scenario {
                 verdict.as_str()
             ));
         }
-        let fails = FailedCheck::from_summary(summary);
-        let fails: Vec<String> = fails.iter().map(FailedCheck::to_string).collect();
+        let fails = Signature::all(summary);
         let declared: BTreeSet<&str> =
             self.expected_failures.iter().map(|one| one.value.as_str()).collect();
         let is_silent = declared.is_empty() || verdict != Verdict::Failed;
-        if is_silent || declared == fails.iter().map(String::as_str).collect() {
+        let is_exact = declared.iter().all(|name| fails.iter().any(|one| one.is_named(name)))
+            && fails.iter().all(|one| declared.iter().any(|name| one.is_named(name)));
+        if is_silent || is_exact {
             return None;
         }
+        let fails: Vec<String> = fails.iter().map(Signature::to_string).collect();
         let declared: Vec<&str> = declared.into_iter().collect();
         Some(format!(
             "`expected.failures` is [{}], but these checks failed: {}",

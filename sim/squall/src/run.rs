@@ -12,7 +12,7 @@ use squall_explore::shrink::minimize;
 use squall_host::launch::chain;
 use squall_host::{Diagnostic, Diagnostics, Origin};
 use squall_record::untrusted::printable;
-use squall_record::{FailedCheck, Invariant, RunRecord, Summary, Verdict};
+use squall_record::{Invariant, RunRecord, Signature, Summary, Verdict};
 use squall_scenario::ProgramRegistry;
 use squall_testbed::{Frontend, PlannedRun, Testbed};
 
@@ -242,9 +242,9 @@ fn check_replay(mut result: Result<RunRecord, Failure>) -> Result<RunRecord, Fai
     result
 }
 
-fn breaches(failed: &Failed) -> Vec<FailedCheck> {
+fn breaches(failed: &Failed) -> Vec<Signature> {
     let record = failed.cause.as_ref();
-    record.map_or(Vec::new(), |record| FailedCheck::from_summary(&record.summary))
+    record.map_or(Vec::new(), |record| Signature::all(&record.summary))
 }
 
 fn evaluate_check((name, check): &(String, RunCheck), run: &Run) -> Invariant {
@@ -254,6 +254,7 @@ fn evaluate_check((name, check): &(String, RunCheck), run: &Run) -> Invariant {
         blames: Vec::new(),
         cycle: Vec::new(),
         property: None,
+        symptom: None,
         name: name.clone(),
         passed: Some(result.is_ok()),
         detail: result.map_or_else(|why| why, |()| "passed".to_owned()),

@@ -9,7 +9,7 @@ use squall_record::sweep::{
     FindingKind, SweepFinding, SweepOutcome, SweepProperty, SweepPropertyStatus, SweepVerdict,
 };
 use squall_record::{
-    FailedCheck, ProcessSignal, ReplacedContainers, RunRecord, Selection, Summary,
+    FailedCheck, ProcessSignal, ReplacedContainers, RunRecord, Selection, Signature, Summary,
 };
 use squall_runner::RunError;
 use squall_testbed::Testbed;
@@ -69,7 +69,8 @@ pub fn outcome(
     ended: &ChildOutcome<ChildRunResult>,
     wall: Duration,
 ) -> SweepOutcome {
-    let simulator_error = |name, text| SweepFinding { kind: FindingKind::Simulator, name, text };
+    let simulator_error =
+        |name, text| SweepFinding { kind: FindingKind::Simulator, name, text, signature: None };
     let (summary, verdict, findings) = match ended {
         ChildOutcome::Value(ChildRunResult::Completed(summary)) => {
             (Some(summary), sweep_verdict(summary), findings(summary))
@@ -130,7 +131,8 @@ fn sweep_verdict(summary: &Summary) -> SweepVerdict {
 fn findings(summary: &Summary) -> Vec<SweepFinding> {
     if !summary.unsupported.is_empty() {
         let (kind, name) = (FindingKind::Unsupported, FailedCheck::UNSUPPORTED.to_owned());
-        return vec![SweepFinding { kind, name, text: summary.unsupported.join("\n") }];
+        let text = summary.unsupported.join("\n");
+        return vec![SweepFinding { kind, name, text, signature: None }];
     }
     let against = match summary.verdict {
         squall_record::Verdict::Passed => return Vec::new(),
@@ -143,15 +145,23 @@ fn findings(summary: &Summary) -> Vec<SweepFinding> {
             kind: FindingKind::Expectation,
             name: format!("{} in `{}`", one.what, phase.name),
             text: format!("expected {}, was {}", one.expected, one.actual),
+            signature: (one.passed == Some(false)).then(|| {
+                FailedCheck { what: one.what.clone(), phase: Some(phase.name.clone()) }.into()
+            }),
         })
     });
     let against = summary.invariants.iter().filter(|one| one.passed == against);
     let invariants = against.map(|one| SweepFinding {
         kind: if one.property.is_some() { FindingKind::Property } else { FindingKind::Invariant },
         name: one.name.clone(),
-        text: one.detail.clone(),
+        text: one.message(),
+        signature: Signature::new(one),
     });
-    invariants.chain(expectations).collect()
+    let mut all = Vec::from_iter(invariants.chain(expectations));
+    // A command whose failed tests are listed has no signature.
+    all.retain(|one| one.signature.is_some() || summary.verdict != squall_record::Verdict::Failed);
+    all.sort_by_key(SweepFinding::is_during_fault);
+    all
 }
 
 /// Returns a run's metrics: invariant counters as `INVARIANT.METRIC`, and `longest_outage_ms.PHASE`

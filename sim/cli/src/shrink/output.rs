@@ -86,7 +86,8 @@ impl<'a> ShrunkFile<'a> {
         scenario.verdict = Verdict::Failed;
         // A simulator error is not a check, so it cannot be listed as an expected failure.
         let checked = result.failures.iter().filter(|_| !trace_hash.is_empty());
-        let fails = checked.map(|failure| Located { line: 0, value: failure.check.to_string() });
+        let fails =
+            checked.map(|failure| Located { line: 0, value: failure.signature.to_string() });
         scenario.expected_failures = fails.collect();
         let comment = format!(
             "Written by: {}\nFailed check: {check}\nBefore: {}\nAfter {} runs: {}\n\

@@ -31,6 +31,7 @@ mod report;
 mod secrets;
 mod shell;
 mod shrink;
+mod signatures;
 mod stats;
 mod sweep;
 mod sweep_properties;

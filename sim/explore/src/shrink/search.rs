@@ -53,7 +53,7 @@ impl SearchState {
         let (run, size) = (RunId::ORIGINAL, ScenarioSize::new(scenario, goal.layout));
         Self {
             original: Candidate { scenario: Rc::new(scenario.clone()), size, run },
-            time_to_recover: timing::time_to_recover(scenario, &goal.failure.check),
+            time_to_recover: timing::time_to_recover(scenario, &goal.failure.signature.check),
             ids: [(write(scenario, ""), run)].into(),
             results: [(run, Some(goal.failure.clone()))].into(),
             used: [run].into(),
@@ -238,35 +238,27 @@ impl<'a> ShrinkSearch<'a> {
     }
 
     fn is_harsher(&self, candidate: &Scenario) -> bool {
-        let left = timing::time_to_recover(candidate, &self.goal.failure.check);
+        let left = timing::time_to_recover(candidate, &self.goal.failure.signature.check);
         timing::max_concurrent(candidate) > timing::max_concurrent(&self.best)
             || left.zip(self.state.time_to_recover).is_some_and(|(left, had)| left < had)
-    }
-
-    /// Returns true if `failure` has the original's signature. The output must match too, unless a
-    /// control run without faults shows that the candidate is otherwise intact.
-    fn is_same(&self, failure: &CheckFailure) -> bool {
-        self.goal.failure.signature.as_ref().is_none_or(|original| {
-            let compare_output = !self.is_caused_by_faults();
-            failure.signature.as_ref().is_some_and(|own| original.matches(own, compare_output))
-        })
     }
 
     /// Returns true if the candidate lacks a command on which the failing property may depend: an
     /// earlier workload, or any earlier command other than a driver if neither a control run nor
     /// the output can show that it is not needed.
     fn lacks_setup(&self, candidate: &Scenario) -> bool {
-        let Some(signature) = &self.goal.failure.signature else {
+        if !self.goal.failure.is_property {
             return false;
-        };
-        let is_unverifiable = signature.last_line.is_empty() && !self.is_caused_by_faults();
+        }
+        let has_message = self.goal.failure.signature.pattern.contains(char::is_alphabetic);
+        let is_unverifiable = !has_message && !self.is_caused_by_faults();
         let workloads = self.best.phases.iter().filter_map(|phase| phase.length.workload());
         let is_setup = |exec: &&ExecStep| {
             exec.is_top_level_workload()
                 || workloads.clone().any(|workload| workload == *exec)
                 || (is_unverifiable && exec.driver.is_none())
         };
-        let name = Some(&self.goal.failure.check.what);
+        let name = Some(&self.goal.failure.signature.check.what);
         let all: Vec<&ExecStep> = self.best.exec_commands().collect();
         let failing = all.iter().rposition(|exec| exec.property_name().as_ref() == name);
         let mut setup = all[..failing.unwrap_or(all.len())].iter().copied().filter(is_setup);
@@ -307,7 +299,7 @@ impl<'a> ShrinkSearch<'a> {
 
     /// Returns true if the candidate has the original's failure and its control run does not.
     fn fails(&mut self, Candidate { scenario, run, .. }: &Candidate) -> bool {
-        self.failure(*run, scenario).is_some_and(|failure| self.is_same(&failure))
+        self.failure(*run, scenario).is_some_and(|it| it.signature == self.goal.failure.signature)
             && !self.cause.is_some_and(|cause| self.fails_without(cause, scenario))
             && !self.is_ended
     }
@@ -316,7 +308,7 @@ impl<'a> ShrinkSearch<'a> {
         let mut control = scenario.clone();
         cause.remove_from(&mut control);
         // Candidates that differ only in other checks share a control run.
-        structure::remove_other_checks(&mut control, &self.goal.failure.check);
+        structure::remove_other_checks(&mut control, &self.goal.failure.signature.check);
         let id = self.state.id(write(&control, ""));
         self.failure(id, &Rc::new(control)).is_some()
     }

@@ -25,7 +25,7 @@ pub(super) fn reduce_system(search: &mut ShrinkSearch<'_>) {
 }
 
 pub(super) fn remove_checks(search: &mut ShrinkSearch<'_>) {
-    let check = search.goal.failure.check.clone();
+    let check = search.goal.failure.signature.check.clone();
     search.try_change("checks removed", |scenario| remove_other_checks(scenario, &check));
 }
 
@@ -61,7 +61,7 @@ fn properties(search: &mut ShrinkSearch<'_>) {
     let all = search.best.properties.clone();
     let sdk = Some(search.best.provides_sdk());
     subset::minimize(all.len(), |some| {
-        let name = &search.goal.failure.check.what;
+        let name = &search.goal.failure.signature.check.what;
         let is_needed = |index: &usize| all[*index].name.value == *name;
         (0..all.len()).filter(is_needed).all(|index| some.contains(&index))
             && search.try_change("properties removed", |scenario| {

@@ -67,7 +67,7 @@ pub(super) fn reduce(search: &mut ShrinkSearch<'_>) {
     let early = end_of_next_fault(&search.best, first).filter(|end| *end < observed);
     let early = early.map(|end| (end, LaterPhases::Keep));
     let late = [LaterPhases::Remove, LaterPhases::Keep].map(|later| (observed, later));
-    let check = search.goal.failure.check.clone();
+    let check = search.goal.failure.signature.check.clone();
     early.into_iter().chain(late).any(|(end, later)| {
         search.try_change("truncated", |scenario| {
             let before = scenario.phases.clone();

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::{FailureAllowance, SweepProperty};
-use crate::{ReplacedContainers, Scope, Selection};
+use crate::{ReplacedContainers, Scope, Selection, Signature};
 
 /// The verdict of a run in a sweep, or the reason why it has none.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -74,6 +74,15 @@ pub struct SweepFinding {
     /// all seeds with the same finding.
     pub name: String,
     pub text: String,
+    /// Set for a failed check.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub signature: Option<Signature>,
+}
+
+impl SweepFinding {
+    pub fn is_during_fault(&self) -> bool {
+        self.signature.as_ref().is_some_and(|signature| signature.is_during_fault)
+    }
 }
 
 /// The source of a [`SweepFinding`].

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::{
     AllowedRuns, FindingKind, MetricDistribution, PropertyTally, SweepOutcome, SweepVerdict, label,
 };
-use crate::{ReplacedContainers, Scope, Selection};
+use crate::{ReplacedContainers, Scope, Selection, Signature};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
@@ -77,7 +77,10 @@ impl VerdictCounts {
     }
 }
 
-/// The runs of one scenario that have the same failed check, inconclusive check or simulator error.
+/// The runs of one scenario that have the same signature, inconclusive check or simulator error.
+///
+/// A test that fails in the same way during and outside faults is one failure. Its signature, seed and
+/// text are then those of a run in which it failed outside a fault.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DistinctFailure {
     pub scenario: String,
@@ -86,7 +89,12 @@ pub struct DistinctFailure {
     pub kind: FindingKind,
     /// The name of the invariant or expectation, or the kind of simulator error.
     pub name: String,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub signature: Option<Signature>,
     pub runs: u64,
+    /// The runs in which it occurred only during a fault. `runs` includes them.
+    #[serde(default)]
+    pub runs_during_fault: u64,
     pub first_seed: u64,
     /// The trace hash of the run with `first_seed`, if it completed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -117,7 +125,8 @@ pub struct SweepSummary {
     pub scope: Scope,
     /// Verdict counts per scenario [`label`].
     pub scenarios: BTreeMap<String, VerdictCounts>,
-    /// The distinct failures, with simulator errors last.
+    /// The distinct failures, with those that occurred only during faults after the other failed
+    /// checks, and simulator errors last.
     pub failures: Vec<DistinctFailure>,
     /// The properties of all scenarios, worst first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -208,6 +217,11 @@ impl SweepSummary {
 }
 
 impl DistinctFailure {
+    /// Returns true if it occurred only during faults.
+    pub fn is_during_fault(&self) -> bool {
+        self.signature.as_ref().is_some_and(|signature| signature.is_during_fault)
+    }
+
     /// Returns the [`label`] of the failure's scenario.
     pub fn label(&self) -> String {
         label(&self.file, self.selection.variant.as_deref())

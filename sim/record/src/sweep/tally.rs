@@ -8,10 +8,10 @@ use super::{
     AllowedRuns, DistinctFailure, FindingKind, MetricDistribution, PropertyTally, SampledReplays,
     SweepEnding, SweepOutcome, SweepSummary, SweepVerdict, VerdictCounts,
 };
-use crate::{ReplacedContainers, Scope, Selection};
+use crate::{ReplacedContainers, Scope, Selection, Signature};
 
 /// Identifies a distinct failure. The verdict comes first so that simulator errors sort last.
-type Key = (SweepVerdict, String, Selection, FindingKind, String);
+type Key = (SweepVerdict, String, Selection, FindingKind, String, Option<Signature>);
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct SweepRunKey {
@@ -69,36 +69,43 @@ impl SweepTally {
                 .or_insert_with(|| PropertyTally::new(outcome, name, property.kind))
                 .add(outcome, property);
         }
-        // A run can have several findings with one name, such as two steps that failed.
+        // A run can have several findings with one key, such as two steps that failed. Those during a
+        // fault come last.
         let mut seen = BTreeSet::new();
-        for finding in outcome.findings.iter().filter(|it| seen.insert((it.kind, &it.name))) {
+        for finding in &outcome.findings {
             let key = (
                 outcome.verdict,
                 label.clone(),
                 outcome.selection.clone(),
                 finding.kind,
                 finding.name.clone(),
+                finding.signature.as_ref().map(Signature::without_timing),
             );
-            let failure = self.failures.entry(key).or_insert_with(|| DistinctFailure {
+            if !seen.insert(key.clone()) {
+                continue;
+            }
+            let example = |runs, runs_during_fault| DistinctFailure {
                 scenario: outcome.scenario.clone(),
                 file: outcome.file.clone(),
                 verdict: outcome.verdict,
                 kind: finding.kind,
                 name: finding.name.clone(),
-                runs: 0,
+                signature: finding.signature.clone(),
+                runs,
+                runs_during_fault,
                 first_seed: outcome.seed,
                 trace_hash: outcome.trace_hash.clone(),
                 nondeterminism: outcome.nondeterminism.clone(),
                 selection: outcome.selection.clone(),
                 text: finding.text.clone(),
-            });
-            failure.runs += 1;
-            if outcome.seed < failure.first_seed {
-                failure.first_seed = outcome.seed;
-                failure.trace_hash.clone_from(&outcome.trace_hash);
-                failure.nondeterminism.clone_from(&outcome.nondeterminism);
-                failure.text.clone_from(&finding.text);
+            };
+            let failure = self.failures.entry(key).or_insert_with(|| example(0, 0));
+            let rank = (finding.is_during_fault(), outcome.seed);
+            if rank < (failure.is_during_fault(), failure.first_seed) {
+                *failure = example(failure.runs, failure.runs_during_fault);
             }
+            failure.runs += 1;
+            failure.runs_during_fault += u64::from(finding.is_during_fault());
         }
     }
 
@@ -154,6 +161,8 @@ impl SweepTally {
     ) -> SweepSummary {
         let mut properties: Vec<PropertyTally> = self.properties.values().cloned().collect();
         properties.sort_by_key(PropertyTally::severity);
+        let mut failures: Vec<DistinctFailure> = self.failures.values().cloned().collect();
+        failures.sort_by_key(|failure| (failure.verdict, failure.is_during_fault()));
         SweepSummary {
             shard,
             planned,
@@ -163,12 +172,35 @@ impl SweepTally {
             containers: self.containers.clone(),
             scope: Scope::narrowest(self.scopes.values()),
             scenarios: self.scenarios.clone(),
-            failures: self.failures.values().cloned().collect(),
+            failures,
             properties,
             allow_failure: self.allow_failure.clone(),
             distributions: self.distributions(),
             replays: SampledReplays::default(),
             fingerprints: BTreeMap::new(),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn failures_outside_faults_rank_first_and_include_the_same_failure_during_faults() {
+        let mut tally = SweepTally::default();
+        for (seed, name, is_during) in [(0, "a", true), (1, "b", true), (2, "b", false)] {
+            let signature = json!({"check": {"what": name}, "is_during_fault": is_during});
+            let finding =
+                json!({"kind": "property", "name": name, "text": "", "signature": signature});
+            let outcome = json!({"scenario": "s", "file": "s", "seed": seed, "verdict": "failed", "wall_ms": 0, "findings": [finding]});
+            tally.add(&serde_json::from_value(outcome).unwrap());
+        }
+        let failures = tally.summary("0/1".to_owned(), 3, SweepEnding::Complete, 0).failures;
+        let rows =
+            failures.iter().map(|it| (&*it.name, it.first_seed, it.runs, it.runs_during_fault));
+        assert_eq!(Vec::from_iter(rows), [("b", 2, 2, 1), ("a", 0, 1, 1)]);
     }
 }

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write};
 
-use squall_record::BuildInfo;
 use squall_record::sweep::{FindingKind, PropertyTally, SweepEnding, SweepOutcome, VerdictCounts};
+use squall_record::{BuildInfo, Signature};
 
 use super::{NamedRun, anchor, sections, with_overview};
 use crate::escape::{HtmlEscaped, HtmlWithCode};
@@ -29,8 +29,8 @@ pub struct SweepPage<'a> {
     pub run_indices: BTreeMap<usize, usize>,
 }
 
-/// A finding's scenario label, kind and name.
-type Finding<'a> = (String, FindingKind, &'a str);
+/// A finding's scenario label, kind, name and signature.
+type Finding<'a> = (String, FindingKind, &'a str, Option<&'a Signature>);
 
 /// Returns the indices of the outcomes whose runs the page should include, taking one from each
 /// group of findings in turn. Skips simulator errors, which would only recur.
@@ -196,14 +196,15 @@ fn write_cause(
     // Prefer an example run that has no other findings.
     let exact_match =
         runs.iter().find(|index| sweep.not_passed[**index].findings.len() == findings.len());
-    let (scenario, kind, name) = &findings[0];
+    let (scenario, kind, name, signature) = &findings[0];
     let mut own = sweep.not_passed[*exact_match.unwrap_or(&runs[0])].findings.iter();
-    let example = own.find(|one| one.kind == *kind && one.name == *name);
+    let example = own
+        .find(|one| one.kind == *kind && one.name == *name && one.signature.as_ref() == *signature);
     writeln!(
         out,
         "<section class=\"cause\">\n<h2><span class=\"bad\">✗</span> {}</h2>\n\
          <p class=\"note\">{} of {} runs of {}</p>\n<p>{}</p>",
-        HtmlWithCode(&Vec::from_iter(findings.iter().map(|(.., name)| *name)).join(", ")),
+        HtmlWithCode(&Vec::from_iter(findings.iter().map(|(_, _, name, _)| *name)).join(", ")),
         runs.len(),
         sweep.report.summary.runs_of(scenario),
         HtmlEscaped(scenario),
@@ -241,12 +242,14 @@ fn write_cause(
 }
 
 /// Groups findings that occur in exactly the same runs, because they probably share a cause.
-/// Returns each group's run indices and findings, largest group first.
+/// Returns each group's run indices and findings, largest group first, and those that occurred
+/// during faults last.
 fn causes(not_passed: &[SweepOutcome]) -> Vec<(Vec<usize>, Vec<Finding<'_>>)> {
     let mut runs: BTreeMap<Finding<'_>, BTreeSet<usize>> = BTreeMap::new();
     for (index, outcome) in not_passed.iter().enumerate() {
         for finding in &outcome.findings {
-            runs.entry((outcome.label(), finding.kind, &finding.name)).or_default().insert(index);
+            let key = (outcome.label(), finding.kind, &*finding.name, finding.signature.as_ref());
+            runs.entry(key).or_default().insert(index);
         }
     }
     let mut causes: BTreeMap<BTreeSet<usize>, Vec<Finding<'_>>> = BTreeMap::new();
@@ -254,7 +257,10 @@ fn causes(not_passed: &[SweepOutcome]) -> Vec<(Vec<usize>, Vec<Finding<'_>>)> {
         causes.entry(runs).or_default().push(finding);
     }
     let causes = causes.into_iter().map(|(runs, findings)| (runs.into_iter().collect(), findings));
-    let mut causes: Vec<(Vec<usize>, _)> = causes.collect();
-    causes.sort_by_key(|(runs, _)| std::cmp::Reverse(runs.len()));
+    let mut causes: Vec<(Vec<usize>, Vec<Finding<'_>>)> = causes.collect();
+    causes.sort_by_key(|(runs, findings)| {
+        let is_during_fault = findings.iter().all(|one| one.3.is_some_and(|it| it.is_during_fault));
+        (is_during_fault, std::cmp::Reverse(runs.len()))
+    });
     causes
 }

@@ -94,6 +94,12 @@ fn property_case<'a>(
     };
     let location = property.location.iter().map(|at| format!("declared in {}", printable(at)));
     let replay = property.failing.as_ref().map(|example| report.example_command(property, example));
-    let evidence = location.chain(replay.map(|command| format!("replay: {command}"))).collect();
+    let messages =
+        report.summary.failures.iter().filter(|failure| {
+            failure.name == property.name && failure.label() == property.scenario()
+        });
+    let messages = messages.map(|failure| printable(&failure.text));
+    let replay = replay.map(|command| format!("replay: {command}"));
+    let evidence = messages.chain(location).chain(replay).collect();
     JunitCase { name: &property.name, element, message, evidence }
 }

@@ -89,9 +89,14 @@ fn write_failure(
 ) -> io::Result<()> {
     let (style, runs) =
         (style(failure.verdict), run_count(report.summary.runs_of(&failure.label())));
+    let during = match failure.runs_during_fault {
+        0 => String::new(),
+        _ if failure.is_during_fault() => " (only during faults)".to_owned(),
+        count => format!(" ({count} during a fault)"),
+    };
     writeln!(
         out,
-        "\n  {style}{}{style:#} {}: {}, {} of {runs}, first with seed {}",
+        "\n  {style}{}{style:#} {}: {}, {} of {runs}{during}, first with seed {}",
         failure.verdict.as_str(),
         failure.scenario,
         name(failure.kind, &failure.name),

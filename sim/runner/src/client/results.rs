@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use squall_record::{Invariant, Property, PropertyExample, PropertyKind};
+use squall_record::{Invariant, Property, PropertyExample, PropertyKind, Symptom};
 use squall_scenario::file::client::{FlowRequest, ResponseCheck, StatusRange};
 use squall_scenario::file::{Scenario, ScenarioClient};
 
@@ -78,6 +78,7 @@ impl FlowTally {
                     .then(|| format!("{}:{}", scenario.file, violation.line)),
                 example: Some(violation.example.clone()),
             }),
+            symptom: Some(Symptom { message: violation.reason.clone(), ..Symptom::default() }),
             ..Invariant::default()
         });
         results.collect()

@@ -2,13 +2,14 @@
 
 use serde_json::Value;
 use squall_record::{
-    Event, FaultEffects, Name, ProcessSignal, PropertyExample, PropertyKind, RunRecord,
+    Event, FaultEffects, Name, ProcessSignal, PropertyExample, PropertyKind, RunRecord, Symptom,
 };
 use squall_scenario::file::DefaultProperties;
 use squall_scenario::file::property::{
     NO_CRASH, NO_OOM_KILL, NO_UNEXPECTED_EXIT, SERVICES_RECOVER,
 };
 
+use super::symptom::error_message;
 use super::{PropertyTable, exits, recovery};
 
 /// Number of log lines that are reported with a violation.
@@ -64,14 +65,39 @@ pub(crate) fn evaluate(
         if let Some(first) = observations.into_iter().find(|it| it.class == Class::Violation) {
             let Observation { container, at_us, exit_status, detail, .. } = first;
             let (details, container) = (last_lines(record, container, at_us), container.clone());
-            state.evaluate(
-                false,
-                detail,
-                PropertyExample { at_us, container, details, exit_status },
-            );
+            let example = PropertyExample { at_us, container, details, exit_status };
+            let symptom = symptom(name, &example, &effects);
+            state.evaluate_with(false, detail, example, Some(symptom));
         }
     }
     notes
+}
+
+/// Identifies a violation by its service and by how the process ended. The log has an error message
+/// only if the process terminated itself.
+fn symptom(property: &str, example: &PropertyExample, effects: &FaultEffects<'_>) -> Symptom {
+    let PropertyExample { at_us, container, details, exit_status } = example;
+    let service = effects.pods.service(container.as_str());
+    let child = effects.record.events.iter().find_map(|timed| match &timed.event {
+        Event::ProcessCrashed { program, signal }
+            if timed.host == *container && timed.at_us == *at_us =>
+        {
+            Some((format!(" of {program}"), signal.as_str()))
+        }
+        _ => None,
+    });
+    let crash = exit_status.and_then(crash_signal).map(|signal| (String::new(), signal)).or(child);
+    let (class, has_message) = match (property, crash, *exit_status) {
+        (NO_CRASH, Some((program, signal)), _) => {
+            (format!("{signal}{program} in {service}"), signal == "SIGABRT")
+        }
+        (NO_UNEXPECTED_EXIT, _, Some(status)) => {
+            (format!("status {status} in {service}"), (1..128).contains(&status))
+        }
+        _ => (service.to_owned(), false),
+    };
+    let message = details.as_str().filter(|_| has_message).map(error_message).unwrap_or_default();
+    Symptom { class, message, ..Symptom::default() }
 }
 
 /// Decodes the exit status of a process that died of a signal which indicates a bug.

@@ -9,7 +9,7 @@ use std::time::Duration;
 use squall_container::hosts::HostId;
 use squall_host::Mutex;
 use squall_host::command::CommandOutput;
-use squall_record::{Event, Name, PropertyExample, PropertyKind, TimedEvent};
+use squall_record::{Event, Name, PropertyExample, PropertyKind, Symptom, TimedEvent};
 use squall_scenario::file::property::PROPERTY_TIMEOUT;
 use squall_scenario::file::{
     DriverMode, ExecStep, PropertyCondition, PropertySchedule, ScenarioProperty,
@@ -21,6 +21,7 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 use super::{Runner, roles};
 use crate::journal::micros;
 use crate::platform::{CommandError, ContainerCommand};
+use crate::properties::symptom::error_message;
 
 /// Maximum number of parallel drivers that run at the same time.
 const DRIVERS_MAX: usize = 32;
@@ -140,14 +141,7 @@ impl<'a> CommandRunner<'a> {
         };
         let (name, kind) = (property.name.as_str(), property.kind);
         let check = |completed: Completed| self.check(name, completed, Some(0), stdout.as_deref());
-        let record = |(holds, detail, example)| {
-            self.runner
-                .journal
-                .reports()
-                .properties
-                .entry(name, kind)
-                .evaluate(holds, detail, example);
-        };
+        let record = |result| self.record(name, kind, result);
         let give_up = |reason: String| {
             self.runner.journal.reports().properties.entry(name, kind).mark_inconclusive(reason);
         };
@@ -234,9 +228,8 @@ impl<'a> CommandRunner<'a> {
             Ok(completed) => {
                 let is_enabled = self.runner.scenario.default_properties.commands_succeed;
                 if let Some(name) = exec.property_name().filter(|_| is_enabled) {
-                    let (holds, detail, example) = self.check(&name, completed, exec.status, None);
-                    let properties = &mut self.runner.journal.reports().properties;
-                    properties.entry(&name, PropertyKind::Command).evaluate(holds, detail, example);
+                    let result = self.check(&name, completed, exec.status, None);
+                    self.record(&name, PropertyKind::Command, result);
                 }
                 return;
             }
@@ -353,6 +346,18 @@ impl<'a> CommandRunner<'a> {
             self.runner.journal.record_command_failure(at_us, id, property);
         }
         (holds, detail, PropertyExample { at_us, container, details, exit_status })
+    }
+
+    /// Records a result of [`Self::check`] as an evaluation of a property.
+    fn record(&self, name: &str, kind: PropertyKind, result: (bool, String, PropertyExample)) {
+        let (holds, detail, example) = result;
+        let symptom = Symptom {
+            class: example.exit_status.map(|it| format!("status {it}")).unwrap_or_default(),
+            message: example.details.as_str().map(error_message).unwrap_or_default(),
+            ..Symptom::default()
+        };
+        let reports = &mut *self.runner.journal.reports();
+        reports.properties.entry(name, kind).evaluate_with(holds, detail, example, Some(symptom));
     }
 
     fn has_faults(&self) -> bool {

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use regex::Regex;
-use squall_record::{HttpResult, Invariant, Name, PropertyKind, RunRecord};
+use squall_record::{HttpResult, Invariant, Name, PropertyKind, RunRecord, Symptom};
 use squall_scenario::file::{Located, PropertyCondition, Scenario};
 
 use super::run_check;
@@ -68,7 +68,14 @@ pub(super) fn finish(
         match first {
             Some(line) => {
                 let holds = property.kind != PropertyKind::Unreachable;
-                state.evaluate(holds, format!("a log line matches `{pattern}`"), line);
+                let message = line.details.as_str().unwrap_or_default().to_owned();
+                let symptom = Some(Symptom { message, ..Symptom::default() });
+                state.evaluate_with(
+                    holds,
+                    format!("a log line matches `{pattern}`"),
+                    line,
+                    symptom,
+                );
             }
             None => state.skip(format!("no log line matches `{pattern}`")),
         }

@@ -4,7 +4,7 @@
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use squall_record::{FailedCheck, Summary};
+use squall_record::{FailedCheck, Signature, Summary};
 use squall_yaml::{FileProblems, Located, SingleOrMany};
 
 use crate::units::Share;
@@ -25,12 +25,11 @@ pub struct KnownFailure {
 impl KnownFailure {
     /// Returns true if the run failed only allowed checks and passed all others.
     pub fn explains(&self, summary: &Summary) -> bool {
-        let breaches = FailedCheck::from_summary(summary);
-        let is_known = |breach: &FailedCheck| {
-            self.checks.0.iter().any(|name| name.value == breach.to_string())
-        };
-        !breaches.is_empty()
-            && breaches.iter().chain(&FailedCheck::inconclusive_in(summary)).all(is_known)
+        let failures = Signature::all(summary);
+        let has_failed = !failures.is_empty();
+        let inconclusive = FailedCheck::inconclusive_in(summary).into_iter().map(Signature::from);
+        let mut all = failures.into_iter().chain(inconclusive);
+        has_failed && all.all(|one| self.checks.0.iter().any(|name| one.is_named(&name.value)))
     }
 }
 

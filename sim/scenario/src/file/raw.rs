@@ -98,8 +98,9 @@ struct ExpectedResult {
     /// The expected verdict. Default: `failed` if `failures` lists a check, otherwise `passed`.
     #[schemars(with = "Option<VerdictSchema>")]
     verdict: Option<Verdict>,
-    /// Exactly the checks that are expected to fail: invariant names, or phase expectations written
-    /// as `success in "PHASE"`. Implies `verdict: failed`. Default: any checks may cause the failure.
+    /// Exactly the checks that are expected to fail: invariant names, phase expectations written as
+    /// `success in "PHASE"`, or signatures. Implies `verdict: failed`. Default: any checks may cause
+    /// the failure.
     failures: Option<Located<CheckNames>>,
 }
 

@@ -59,7 +59,13 @@ impl Secrets {
             collector.scan_secret_objects(over, source, &BaseDirectory::from_file(&file));
         }
         system.into_iter().for_each(|system| collector.scan_system(system));
-        if let Ok(root) = squall_yaml::parse(&scenario.file, &write(scenario, "")) {
+        // A signature quotes output. Masking more of that output would change the signature.
+        let scanned = Scenario {
+            expected_failures: Vec::new(),
+            allow_failure: None,
+            ..Scenario::clone(scenario)
+        };
+        if let Ok(root) = squall_yaml::parse(&scenario.file, &write(&scanned, "")) {
             collector.scan_node("", &root);
         }
         let properties = scenario.properties.iter().map(|property| &property.name);

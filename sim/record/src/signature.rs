@@ -1,0 +1,158 @@
+//! The identity of a failure across seeds, fault schedules and edits to the system.
+//!
+//! The faults of a run are not part of it, because different faults can expose the same bug and only
+//! shrinking determines which are needed. It states only whether a test failed during a fault.
+
+mod pattern;
+
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+
+use crate::{FailedCheck, Invariant, Summary};
+
+/// Maximum length of the readable part of a short name.
+const STEM_CHARS_MAX: usize = 40;
+
+const DURING_FAULT: &str = " (during a fault)";
+
+/// A failed check and how it failed. Its text form is stable, because scenario files store it:
+/// `CHECK[: CLASS][: PATTERN][ (during a fault)]`.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Signature {
+    pub check: FailedCheck,
+    /// See [`Symptom::class`].
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub class: String,
+    /// The message, with `*` in place of ids, times, addresses and numbers.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub pattern: String,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_during_fault: bool,
+}
+
+/// What distinguishes a violation from other violations of the same check.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Symptom {
+    /// The anomaly, exit status or crash site: `lost`, `status 1`, `SIGSEGV in api`.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub class: String,
+    /// The program's error message, or the assertion that failed.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub message: String,
+    /// True for a test that failed during a fault that affected it.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_during_fault: bool,
+    /// True for a command that reported failed tests. Only those tests have signatures.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub has_failed_tests: bool,
+}
+
+impl Signature {
+    /// Returns the distinct signatures of a run, with those during a fault last. A run that depended
+    /// on unsupported behaviour has none.
+    pub fn all(summary: &Summary) -> Vec<Self> {
+        let mut all: Vec<Self> = Vec::new();
+        if summary.unsupported.is_empty() {
+            let expectations = FailedCheck::from_summary(summary).into_iter();
+            let expectations = expectations.filter(|check| check.phase.is_some()).map(Self::from);
+            for one in summary.invariants.iter().filter_map(Self::new).chain(expectations) {
+                if !all.contains(&one) {
+                    all.push(one);
+                }
+            }
+        }
+        all.sort_by_key(|one| one.is_during_fault);
+        all
+    }
+
+    /// Returns the signature of an invariant or property, if it failed and has one.
+    pub fn new(result: &Invariant) -> Option<Self> {
+        let symptom = result.symptom.clone().unwrap_or_default();
+        (result.passed == Some(false) && !symptom.has_failed_tests).then(|| Self {
+            check: FailedCheck { what: result.name.clone(), phase: None },
+            class: symptom.class,
+            pattern: pattern::from_message(&symptom.message),
+            is_during_fault: symptom.is_during_fault,
+        })
+    }
+
+    /// Returns true if `name` is this signature's text or the name of its check.
+    pub fn is_named(&self, name: &str) -> bool {
+        name == self.check.to_string() || name == self.to_string()
+    }
+
+    /// Returns true if `name` is the name of `check`, or can be the text of one of its signatures.
+    pub fn is_name_of_check(name: &str, check: &str) -> bool {
+        let rest = name.strip_prefix(check);
+        rest.is_some_and(|rest| rest.is_empty() || rest.starts_with(": ") || rest == DURING_FAULT)
+    }
+
+    /// Returns the signature that the failure has if it does not occur during a fault.
+    #[must_use]
+    pub fn without_timing(&self) -> Self {
+        Self { is_during_fault: false, ..self.clone() }
+    }
+
+    /// Returns a stable name that is valid as a file name: the check's name without its qualifiers,
+    /// and a hash of the text form, as in `test_refund-5c1e07a2`.
+    pub fn short_name(&self) -> String {
+        let name = self.check.what.rsplit("::").next().unwrap_or_default();
+        let words = name.split(|char: char| !char.is_ascii_alphanumeric() && char != '_');
+        let mut stem = Vec::from_iter(words.filter(|word| !word.is_empty())).join("-");
+        stem.truncate(STEM_CHARS_MAX);
+        // FNV-1a, because the standard library's hashes may change between releases.
+        let step = |hash: u32, byte: u8| (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193);
+        let hash = self.to_string().bytes().fold(0x811c_9dc5, step);
+        format!("{}-{hash:08x}", stem.trim_end_matches('-')).trim_start_matches('-').to_owned()
+    }
+}
+
+impl From<FailedCheck> for Signature {
+    fn from(check: FailedCheck) -> Self {
+        Self { check, class: String::new(), pattern: String::new(), is_during_fault: false }
+    }
+}
+
+impl fmt::Display for Signature {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}", self.check)?;
+        for part in [&self.class, &self.pattern].into_iter().filter(|part| !part.is_empty()) {
+            write!(f, ": {part}")?;
+        }
+        f.write_str(if self.is_during_fault { DURING_FAULT } else { "" })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn failed(name: &str, symptom: Symptom) -> Invariant {
+        let (name, symptom) = (name.to_owned(), Some(symptom));
+        Invariant { name, passed: Some(false), symptom, ..Invariant::default() }
+    }
+
+    #[test]
+    fn signatures_are_distinct_ranked_and_have_stable_names() {
+        let message = |text: &str| Symptom { message: text.to_owned(), ..Symptom::default() };
+        let invariants = vec![
+            failed("test a::test_login", Symptom { is_during_fault: true, ..message("got 500") }),
+            failed("test a::test_refund", message("order 17 refunded twice")),
+            failed("test a::test_refund", message("order 4 refunded twice")),
+            failed("set", Symptom { class: "lost".to_owned(), ..Symptom::default() }),
+            failed("pytest exits with 0", Symptom { has_failed_tests: true, ..message("2") }),
+        ];
+        let all = Signature::all(&Summary { invariants, ..Summary::default() });
+        let texts = [
+            "test a::test_refund: order * refunded twice",
+            "set: lost",
+            "test a::test_login: got * (during a fault)",
+        ];
+        assert_eq!(Vec::from_iter(all.iter().map(Signature::to_string)), texts);
+        assert_eq!(all[0].short_name(), "test_refund-20d8b9fa");
+        assert!(all[1].is_named("set") && all[1].is_named("set: lost"));
+        assert!(!all[1].is_named("set: duplicated"));
+    }
+}

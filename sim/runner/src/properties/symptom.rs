@@ -1,0 +1,53 @@
+//! Selects the error message from the output of a program that failed. It identifies the failure,
+//! and has no effect on a verdict.
+
+const KEYWORDS: [&str; 6] = ["error", "fail", "panic", "fatal", "assert", "exception"];
+
+/// Returns the last diagnostic, which is a line such as `KeyError: 'id'`, followed by the last line
+/// unless that is a summary such as `1 failed`.
+pub(crate) fn error_message(output: &str) -> String {
+    let lines = output.lines().map(str::trim).filter(|line| line.contains(char::is_alphanumeric));
+    let lines = Vec::from_iter(lines);
+    let is_diagnostic = |line: &&str| from_keyword(line).is_some_and(|rest| rest.contains(':'));
+    match (lines.iter().rposition(is_diagnostic), lines.as_slice()) {
+        // A Python exception without a message follows the statement that raised it.
+        (_, [.., source, last]) if last.ends_with("Error") && !last.contains(' ') => {
+            format!("{source} {last}")
+        }
+        (Some(start), _) => {
+            let count = if lines[start].ends_with(':') { 2 } else { 1 };
+            let (diagnostic, rest) = lines[start..].split_at(count.min(lines.len() - start));
+            let last = rest.last().filter(|line| from_keyword(line).is_none());
+            Vec::from_iter(diagnostic.iter().chain(last).copied()).join(" ")
+        }
+        (None, all) => all.last().copied().unwrap_or_default().to_owned(),
+    }
+}
+
+/// Returns the line in lowercase, from its first keyword on.
+fn from_keyword(line: &str) -> Option<String> {
+    let mut line = line.to_lowercase();
+    let start = KEYWORDS.into_iter().filter_map(|keyword| line.find(keyword)).min()?;
+    Some(line.split_off(start))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn error_message_skips_summaries_and_earlier_output() {
+        for (output, expected) in [
+            ("", ""),
+            ("starting\norder lost\n", "order lost"),
+            ("FAILED a.py::test_a - lost\n1 failed, 2 passed in 1s", "FAILED a.py::test_a - lost"),
+            ("--- FAIL: TestA (0.1s)\nFAIL\nFAIL\tshop\t0.2s", "--- FAIL: TestA (0.1s)"),
+            ("error: timeout\nKeyError: 'id'", "KeyError: 'id'"),
+            ("error: timeout\nretrying\norder lost", "error: timeout order lost"),
+            ("panicked at a.rs:2:5:\nlost", "panicked at a.rs:2:5: lost"),
+            ("  assert paid\n  ^^^^\nAssertionError", "assert paid AssertionError"),
+        ] {
+            assert_eq!(error_message(output), expected);
+        }
+    }
+}
