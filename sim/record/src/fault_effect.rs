@@ -58,12 +58,14 @@ impl<'a> FaultEffects<'a> {
     pub fn influencing(&self, process: &ProcessLife<'_>) -> Option<&'a TimedEvent> {
         let service = self.pods.service(process.container.as_str());
         let mut begun = self.faults.iter().rev().filter(|it| it.from_us <= process.ended_us());
-        let fault = begun.find(|fault| {
-            let targets = Vec::from_iter(fault.events().flat_map(|it| it.targets.iter().cloned()));
-            targets.is_empty()
-                || self.record.influenced(&self.pods, &targets, fault.from_us).contains(service)
-        });
-        fault.map(|fault| fault.event)
+        begun.find(|fault| self.influences(fault, service)).map(|fault| fault.event)
+    }
+
+    /// Returns true if a fault can have influenced a service through any chain of contacts.
+    pub(crate) fn influences(&self, fault: &FaultInterval<'_>, service: &str) -> bool {
+        let targets = Vec::from_iter(fault.events().flat_map(|it| it.targets.iter().cloned()));
+        targets.is_empty()
+            || self.record.influenced(&self.pods, &targets, fault.from_us).contains(service)
     }
 
     /// Returns true if a fault corrupted or removed files of a container before `at_us`.
@@ -176,7 +178,7 @@ impl<'a> FaultEffects<'a> {
     }
 
     /// Returns true if a contact is with a target of the fault, or over one of its links.
-    fn spans(&self, fault: &FaultInterval<'_>, contact: &Contact) -> bool {
+    pub(crate) fn spans(&self, fault: &FaultInterval<'_>, contact: &Contact) -> bool {
         let (host, peer) = (contact.host.as_str(), contact.peer.as_str());
         let is_at = |name, end: &[Name]| end.is_empty() || self.pods.is_among(name, end);
         let TimedEvent { targets, peers, .. } = fault.event;

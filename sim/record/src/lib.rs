@@ -17,6 +17,7 @@
 //! | [`process`] | when and why each container's process started and ended |
 //! | [`contact`] | which hosts communicated |
 //! | [`fault_effect`] | which processes each fault affected |
+//! | [`test_timing`] | whether a test failed during a fault or after healing |
 //! | [`log`] | process output |
 //! | [`change`] | changes to pods and endpoints |
 //! | [`request_trace`] | the path of one request through the system |
@@ -54,6 +55,7 @@ mod selection;
 pub mod signature;
 pub mod summary;
 pub mod sweep;
+pub mod test_timing;
 pub mod text;
 pub mod timed_event;
 pub mod untrusted;
@@ -90,6 +92,7 @@ pub use summary::{
     Expectation, IgnoredSetting, IneffectiveFault, Invariant, Latency, MovedRequests, Phase,
     PlatformKind, Startup, Summary, Verdict,
 };
+pub use test_timing::{TestTimes, TestTiming};
 pub use timed_event::TimedEvent;
 pub use view::PhaseView;
 
