@@ -14,6 +14,7 @@
 //! | `mmap` | syscalls that map code or create shared memory |
 //! | `pty` | completing the kernel's asynchronous work on pseudoterminals |
 //! | `exec`, `command` | additional processes, as with `docker exec` |
+//! | `xml_files` | the test reports that a command has written |
 
 mod classify;
 pub(crate) mod command;
@@ -29,6 +30,7 @@ mod step;
 mod unsupported;
 mod watchdog;
 mod write;
+mod xml_files;
 
 use std::task::{Context, Poll};
 use std::time::Duration;
@@ -132,7 +134,9 @@ fn run_batch(sandbox: &mut Sandbox, cx: &mut Context<'_>) -> BatchResult {
         sandbox.output.log().forward();
     }
     let may_have_drained = has_relayed || has_output || sandbox.output.has_commands();
-    sandbox.output.forward_command_output(&sandbox.processes, sandbox.exit.is_some());
+    let (pid, now) = (sandbox.processes[0].pid, sandbox.file_time());
+    let read_files = |paths| xml_files::read(paths, pid, sandbox.files.times(), now);
+    sandbox.output.forward_command_output(&sandbox.processes, sandbox.exit.is_some(), read_files);
     sandbox.report_computation();
     sandbox.output.remove_finished_commands();
     let runs = sandbox.scheduler.runs();

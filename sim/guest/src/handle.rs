@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 use squall_fault::disk::FileDamage;
+use squall_host::command::WrittenFile;
 use squall_host::output::StandardOutput;
 use squall_host::{Mutex, ProcessSpec};
 use tokio::sync::{mpsc, oneshot};
@@ -82,8 +83,18 @@ pub struct GuestCommand {
     pub outputs: [StandardOutput; 2],
 }
 
-/// A command, and the channel for its exit status. Dropping the receiver kills the command.
-pub(crate) type CommandRequest = (GuestCommand, oneshot::Sender<Result<i32, SpawnError>>);
+/// The result of a command that exited.
+#[derive(Debug)]
+pub struct GuestCommandExit {
+    pub status: i32,
+    /// The `.xml` files that its processes were the last to create, truncate or rename.
+    pub xml_files: Vec<WrittenFile>,
+}
+
+/// The channel for the result of a command. Dropping the receiver kills the command.
+pub(crate) type ExitSender = oneshot::Sender<Result<GuestCommandExit, SpawnError>>;
+
+pub(crate) type CommandRequest = (GuestCommand, ExitSender);
 
 /// A request to a running guest.
 pub(crate) enum GuestRequest {
@@ -150,9 +161,9 @@ impl GuestHandle {
         self.commands.lock().is_some()
     }
 
-    /// Runs a command and returns its exit status, or `None` if the guest exits first. Dropping the
+    /// Runs a command and returns its result, or `None` if the guest exits first. Dropping the
     /// future kills the command and its descendants.
-    pub async fn run(&self, command: GuestCommand) -> Option<Result<i32, SpawnError>> {
+    pub async fn run(&self, command: GuestCommand) -> Option<Result<GuestCommandExit, SpawnError>> {
         let (sender, receiver) = oneshot::channel();
         self.send(GuestRequest::Run((command, sender))).await?;
         receiver.await.ok()

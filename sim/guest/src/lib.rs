@@ -210,7 +210,9 @@ pub use entry::postgres_bin_dirs;
 pub use error::Error;
 pub use events::{EventHold, EventObserver, GuestEvent, SyscallEvent};
 pub use fingerprint::machine_fingerprint;
-pub use handle::{GuestCommand, GuestHandle, SleepFn, StartupCallback, StartupEvent};
+pub use handle::{
+    GuestCommand, GuestCommandExit, GuestHandle, SleepFn, StartupCallback, StartupEvent,
+};
 pub use mounts::VisibleFiles;
 pub use mounts::cache::MountCache;
 pub use mounts::inputs::GuestInputs;

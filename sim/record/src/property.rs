@@ -1,4 +1,5 @@
-//! Properties: named checks that come from a scenario, an SDK assertion or a command's exit status.
+//! Properties: named checks that come from a scenario, an SDK assertion, a command's exit status or a
+//! test report.
 
 use std::fmt;
 
@@ -6,6 +7,9 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::name::Name;
+
+/// The start of the name of each property of the kind [`PropertyKind::Test`].
+pub const TEST_PREFIX: &str = "test ";
 
 /// How a property is evaluated. The first five are the assertion types of the Antithesis SDKs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -27,6 +31,8 @@ pub enum PropertyKind {
     Finally,
     /// A command exits with the required status.
     Command,
+    /// A test in a JUnit XML report passes. A skipped test is unmet.
+    Test,
     /// A built-in property, such as `no-crash`. These alone never make a run pass.
     Default,
 }
@@ -81,6 +87,7 @@ impl fmt::Display for PropertyKind {
             Self::Eventually => "eventually",
             Self::Finally => "finally",
             Self::Command => "command",
+            Self::Test => "test",
             Self::Default => "default",
         })
     }

@@ -290,7 +290,8 @@ pub struct Invariant {
 impl Invariant {
     /// Returns the detail, followed by the program's error message if that adds to it.
     pub fn message(&self) -> String {
-        match self.symptom.as_ref().filter(|symptom| !self.detail.contains(&symptom.message)) {
+        let is_test = self.property.as_ref().is_some_and(|it| it.kind == PropertyKind::Test);
+        match self.symptom.as_ref().filter(|it| !is_test && !self.detail.contains(&it.message)) {
             Some(symptom) => format!("{}: {}", self.detail, symptom.message),
             None => self.detail.clone(),
         }

@@ -71,7 +71,9 @@ fn describe_violation(check: &Invariant) -> String {
     let name = one_line(&check.name, TEXT_MAX);
     match check.property.as_ref().map(|property| property.kind) {
         None | Some(PropertyKind::Default) => format!("{name} is violated"),
-        Some(PropertyKind::Command) => format!("{name}: {}", one_line(&check.detail, TEXT_MAX)),
+        Some(PropertyKind::Command | PropertyKind::Test) => {
+            format!("{name}: {}", one_line(&check.detail, TEXT_MAX))
+        }
         Some(PropertyKind::Unreachable) => format!("\"{name}\" was reached"),
         Some(_) => format!("\"{name}\" is violated"),
     }

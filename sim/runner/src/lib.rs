@@ -12,6 +12,7 @@
 //! | [`expectations`] | the metrics and expectations of a phase |
 //! | [`interceptor`] | the proxy that injects HTTP faults |
 //! | `message` | parses SDK messages and operations |
+//! | `junit` | parses the JUnit XML that commands write |
 //! | `properties` | the results of properties |
 //! | `calls` | HTTP response counts of workloads |
 //! | [`event_counts`] | the events at which failpoints can fire, counted by class |
@@ -29,6 +30,7 @@ mod examples;
 pub mod expectations;
 pub mod interceptor;
 pub mod journal;
+mod junit;
 mod message;
 pub mod platform;
 mod properties;

@@ -1,12 +1,13 @@
 //! Collects the evaluations of properties during a run, and turns them into check results.
 //!
 //! SDK assertions, scenario properties, exit statuses of commands and the default properties
-//! (`defaults`, `exits`, `recovery`) all use the same table.
+//! (`defaults`, `exits`, `recovery`) all use the same table. Tests from JUnit XML are in `test_log`.
 
 pub(crate) mod defaults;
 mod exits;
 pub(crate) mod recovery;
 pub(crate) mod symptom;
+pub(crate) mod test_log;
 
 use std::collections::BTreeMap;
 

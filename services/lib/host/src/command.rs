@@ -32,6 +32,17 @@ pub struct CommandOutput {
     pub stderr: String,
 }
 
+/// A file that a command created or overwrote, as it was when the command exited.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct WrittenFile {
+    /// The absolute path in the container.
+    pub path: String,
+    /// The contents, with invalid UTF-8 replaced.
+    pub text: String,
+    /// The time from the last write to the exit.
+    pub age: Duration,
+}
+
 impl CommandOutput {
     /// Creates a result with the given exit status and no output.
     pub fn status(status: i32) -> Self {

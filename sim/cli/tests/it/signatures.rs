@@ -1,10 +1,12 @@
-//! Tests that sweeps and shrinking tell the failures of one command apart.
+//! Tests that the failures of one command are distinguished, by its output or by its JUnit XML.
 
 use std::path::{Path, PathBuf};
 
 use serde_json::Value;
+use squall_testing::{has_package, has_program};
 
 use crate::common::{assert_contains, directory_with, read, run, run_guests};
+use crate::workloads::Run;
 
 /// Creates a project whose workload runs `command` with the local machine's programs.
 fn project(name: &str, command: &str, file: (&str, &str)) -> PathBuf {
@@ -50,4 +52,80 @@ echo "1 failed"; exit 1"#;
     assert!(!run(&project, "run x-shrunk.yaml", 1).contains("`expected.failures` is"));
     std::fs::write(project.join("t.sh"), "echo FAILED test_login: denied; exit 1").unwrap();
     assert_contains(&run(&project, "run x-shrunk.yaml", 1), &["`expected.failures` is"]);
+}
+
+#[test]
+fn two_bugs_in_a_pytest_suite_give_two_findings() {
+    if !has_package("python3-pytest", "/usr/bin/pytest-3") {
+        return;
+    }
+    let tests = "import uuid
+def test_login(): pass
+def test_refund(): raise ValueError(f'order {uuid.uuid4()} refunded twice')
+def test_order():
+    assert [uuid.uuid4().hex] == []\n";
+    let command = "/usr/bin/python3 -m pytest --junitxml=out/report.xml";
+    let Some(signatures) = sweep(&project("pytest", command, ("test_a.py", tests)), 2) else {
+        return;
+    };
+    let expected = [
+        "test test_a::test_order: assert [uuid.*().hex] == []",
+        "test test_a::test_refund: ValueError: order * refunded twice",
+    ];
+    assert_eq!(signatures, expected);
+}
+
+#[test]
+fn two_bugs_in_a_node_suite_give_two_findings() {
+    if !has_program("node") {
+        return;
+    }
+    let tests = "const test = require('node:test'), id = require('crypto').randomUUID();
+test('login', () => {});
+test('refund', () => { throw new Error(`order ${id} refunded twice`) });
+test('order', () => { throw new Error(`order ${id} lost`) });";
+    let command = "node --test-reporter=junit a.test.js";
+    let Some(signatures) = sweep(&project("node", command, ("a.test.js", tests)), 2) else {
+        return;
+    };
+    assert_eq!(signatures, ["test order: order * lost", "test refund: order * refunded twice"]);
+}
+
+#[test]
+fn only_a_complete_junit_report_that_the_command_wrote_can_pass() {
+    let passed = "<testsuite><testcase name='a'/></testsuite>";
+    for (command, status, part) in [
+        ("cp junit.xml new.xml", 0, "test a"),
+        ("touch junit.xml", 2, "it wrote no JUnit XML"),
+        ("head -c 20 junit.xml > new.xml", 2, "new.xml is incomplete or invalid"),
+        ("sed 's,/>,><error/></testcase>,' junit.xml > t; mv t new.xml", 1, "FAIL test a"),
+    ] {
+        let project = project("report", command, ("junit.xml", passed));
+        let Some(text) = run_guests(&project, "run x.yaml", status) else { return };
+        assert_contains(&text, &[part]);
+    }
+}
+
+#[test]
+fn test_that_fails_after_healing_precedes_one_that_fails_during_a_fault() {
+    if !has_program("curl") {
+        return;
+    }
+    let services = "  web: {image: nginx}\n  spare: {image: nginx}
+  tests: {image: example/tests, command: [sleep, infinity]}\n";
+    let case = |name: &str, seconds: u32| {
+        format!("<testcase name='{name}' time='{seconds}'><failure message='no'/></testcase>")
+    };
+    let xml = format!("<testsuite>{}{}{}</testsuite>", case("a", 5), case("b", 10), case("c", 5));
+    let get = "curl -so /dev/null -m 1 http://web/";
+    let script = format!("{get}; sleep 20; {get}; echo \"{xml}\" > /tmp/r.xml; exit 1");
+    let scenario = format!(
+        "phases: [{{phase: all, workload: {{service: tests, command: [sh, -c, {script:?}]}}, \
+         steps: [{{at: 2s, kill: web, for: 8s}}, {{at: 12s, kill: spare}}]}}]"
+    );
+    let Some(run) = Run::new("healing", services, &scenario, &[]) else { return };
+    assert_contains(run.expect("failed", "test a")["detail"].as_str().unwrap(), &["during `web"]);
+    let mut checks = run.0["invariants"].as_array().unwrap().iter();
+    let first = checks.find(|check| check["passed"] == false).unwrap();
+    assert_eq!([&first["name"], &first["detail"]], ["test b", "after healing: no"]);
 }

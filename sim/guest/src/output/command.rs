@@ -1,14 +1,16 @@
 //! Commands in a sandbox: `exec` steps, workloads, health checks, probes and hooks. Unlike a shell
 //! session, they stream their output and have no console.
 
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
 use std::task::Context;
 
-use tokio::sync::oneshot;
+use squall_host::command::WrittenFile;
 
 use super::Outputs;
 use super::pipe::GuestOutput;
+use crate::handle::{ExitSender, GuestCommandExit};
 use crate::processes::{ProcessId, Processes};
-use crate::spawn::SpawnError;
 
 /// A command that is running, or whose descendants still have its output pipes open.
 pub(super) struct RunningCommand {
@@ -17,7 +19,9 @@ pub(super) struct RunningCommand {
     pub(super) outputs: [GuestOutput; 2],
     is_open: bool,
     /// `None` once the exit status has been sent.
-    exit_sender: Option<oneshot::Sender<Result<i32, SpawnError>>>,
+    exit_sender: Option<ExitSender>,
+    /// See [`GuestCommandExit::xml_files`].
+    xml_paths: BTreeSet<PathBuf>,
 }
 
 impl Outputs {
@@ -30,11 +34,26 @@ impl Outputs {
         }
     }
 
-    /// Forwards the output of commands, and reports the status of those that have exited.
+    /// Records that a process of the command `command_id` has replaced the contents of a file.
+    pub(crate) fn on_file_replaced(&mut self, command_id: u32, path: &Path) {
+        if path.extension().is_some_and(|extension| extension == "xml") {
+            for command in &mut self.commands {
+                // The main process, health checks, probes and hooks have id 0.
+                if command.id == command_id && command_id != 0 {
+                    command.xml_paths.insert(path.to_owned());
+                } else {
+                    command.xml_paths.remove(path);
+                }
+            }
+        }
+    }
+
+    /// Forwards the output of commands, and reports the results of those that have exited.
     pub(crate) fn forward_command_output(
         &mut self,
         processes: &Processes,
         is_container_exited: bool,
+        mut read_files: impl FnMut(BTreeSet<PathBuf>) -> Vec<WrittenFile>,
     ) {
         for command in &mut self.commands {
             command.is_open = command.outputs.each_mut().map(GuestOutput::forward).contains(&true);
@@ -45,7 +64,8 @@ impl Outputs {
             }
             // A command that was killed along with the container has no exit status.
             if let Some((sender, status)) = sender.zip(status).filter(|_| !is_container_exited) {
-                let _ = sender.send(Ok(status)); // the caller may be gone
+                let xml_files = read_files(std::mem::take(&mut command.xml_paths));
+                let _ = sender.send(Ok(GuestCommandExit { status, xml_files })); // the caller may be gone
             }
         }
     }
@@ -59,7 +79,7 @@ impl Outputs {
         id: u32,
         process: ProcessId,
         outputs: [GuestOutput; 2],
-        sender: oneshot::Sender<Result<i32, SpawnError>>,
+        sender: ExitSender,
     ) {
         self.commands.push(RunningCommand {
             id,
@@ -67,6 +87,7 @@ impl Outputs {
             outputs,
             is_open: true,
             exit_sender: Some(sender),
+            xml_paths: BTreeSet::new(),
         });
     }
 

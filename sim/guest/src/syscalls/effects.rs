@@ -102,6 +102,13 @@ impl Effect {
             Self::Entries(unlinked) => {
                 unlinked.inspect(|times| times.lock().change(now));
                 stamp_entries(sandbox, tid, call, now);
+                let command_id = sandbox.process(thread).command_id;
+                if row.operation == Operation::Rename
+                    && command_id != 0
+                    && let Some(path) = open().and_then(|file| guest_path(&file))
+                {
+                    sandbox.output.on_file_replaced(command_id, &path);
+                }
             }
             Self::Resize => {
                 if row.operation == Operation::Truncate {
@@ -141,6 +148,10 @@ fn on_open(
         times.lock().modify(now);
         on_truncation(sandbox, thread, Some(fd));
         sandbox.files.on_operation();
+    }
+    if creates || flags & libc::O_TRUNC != 0 {
+        let command_id = sandbox.process(thread).command_id;
+        sandbox.output.on_file_replaced(command_id, &path);
     }
     if flags & libc::O_ACCMODE != libc::O_RDONLY {
         sandbox.files.times().watch(&file, times);

@@ -639,7 +639,7 @@ impl Platform for SimulatedPlatform {
 
     fn run_command(&self, host: HostId, command: ContainerCommand) -> CommandFuture {
         let (spec, exec) = (self.last_spec(host), self.exec);
-        let guest = self.guest(host);
+        let (guest, journal, id) = (self.guest(host), self.journal.clone(), command.id);
         let has_started = Arc::new(AtomicBool::new(false));
         let (started, policies) = (has_started.clone(), self.policies_of(host));
         let reach = (!command.is_fault).then(|| self.reach.clone());
@@ -653,7 +653,11 @@ impl Platform for SimulatedPlatform {
             Box::pin(async move {
                 let handle = handle.with_spec(&spec);
                 if guest.is_attached() {
-                    run_command::in_guest(&handle, &guest, spec.image.is_some(), command).await
+                    let run = run_command::in_guest(&handle, &guest, spec.image.is_some(), command);
+                    run.await.map(|(output, xml_files)| {
+                        journal.record_xml_files(id, xml_files);
+                        output
+                    })
                 } else {
                     run_command::in_emulated_shell(&handle, exec, &spec, command).await
                 }

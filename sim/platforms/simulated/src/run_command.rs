@@ -7,8 +7,8 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use squall_container::commands;
-use squall_guest::{GuestCommand, GuestHandle, SpawnError};
-use squall_host::command::CommandOutput;
+use squall_guest::{GuestCommand, GuestCommandExit, GuestHandle, SpawnError};
+use squall_host::command::{CommandOutput, WrittenFile};
 use squall_host::launch::chain;
 use squall_host::output::{MAIN_PROCESS, OutputDriver, StandardOutput};
 use squall_host::{Host, Mutex, ProcessSpec};
@@ -20,20 +20,21 @@ use crate::commands::STATUS_NOT_FOUND;
 /// The number of bytes of stdout, and of stderr, that a command's result holds.
 const TAIL_MAX_BYTES: usize = 1 << 20;
 
-/// Runs a command in a guest's sandbox.
+/// Runs a command in a guest's sandbox. Also returns the XML files that it wrote.
 pub(super) async fn in_guest(
     host: &Host,
     guest: &GuestHandle,
     has_image: bool,
     ContainerCommand { id, args, .. }: ContainerCommand,
-) -> Result<CommandOutput, CommandError> {
+) -> Result<(CommandOutput, Vec<WrittenFile>), CommandError> {
     let streams = [(); 2].map(|()| CommandStream::new(host, id));
     let outputs = streams.clone().map(StandardOutput::new);
     let result = guest.run(GuestCommand { id, args, outputs }).await;
-    let status = result.ok_or(CommandError::ContainerStopped)?;
-    let status = status.map_err(|error| cannot_spawn(&error, has_image))?;
+    let exit = result.ok_or(CommandError::ContainerStopped)?;
+    let GuestCommandExit { status, xml_files } =
+        exit.map_err(|error| cannot_spawn(&error, has_image))?;
     let [stdout, stderr] = streams.map(|stream| stream.take_tail());
-    Ok(CommandOutput { status, stdout, stderr })
+    Ok((CommandOutput { status, stdout, stderr }, xml_files))
 }
 
 /// Runs a command in the emulated shell, which returns its output only when it exits.
@@ -88,7 +89,7 @@ pub(super) async fn check(
     match in_guest(host, guest, true, ContainerCommand { id: MAIN_PROCESS, args, is_fault: false })
         .await
     {
-        Ok(output) => Some(output),
+        Ok((output, _)) => Some(output),
         Err(CommandError::CannotStart(stderr)) => {
             Some(CommandOutput { stderr, ..CommandOutput::status(STATUS_NOT_FOUND) })
         }

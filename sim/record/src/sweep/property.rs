@@ -64,9 +64,10 @@ impl PropertyTally {
         label(&self.file, self.variant.as_deref())
     }
 
-    /// Returns true if the property was unmet in some run, and neither passed nor failed in any.
+    /// Returns true if the property was unmet in some run, and neither passed nor failed in any. A
+    /// suite may skip tests on purpose.
     pub fn is_never_satisfied(&self) -> bool {
-        self.unmet > 0 && self.passed + self.failed == 0
+        self.unmet > 0 && self.passed + self.failed == 0 && self.kind != PropertyKind::Test
     }
 
     /// Returns true if the property passed in every run that listed it.

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use regex::Regex;
 use squall_container::hosts::HostId;
+use squall_host::command::WrittenFile;
 use squall_host::output::{MAIN_PROCESS, ProcessEvent};
 use squall_record::{Event, Name, PropertyExample};
 use squall_scenario::file::property::NO_CRASH;
@@ -13,6 +14,7 @@ use squall_scenario::file::property::NO_CRASH;
 use super::{CallUse, EVENTS_MAX, Journal, RejectedCall, micros, push_distinct};
 use crate::message::{self, Assertion, Message};
 use crate::properties::PropertyTable;
+use crate::properties::test_log::TestLog;
 use crate::recorder::{HostProcess, Recorder, ReportedEvent, ReportedOperation};
 
 /// Maximum number of operation events that are buffered before the first phase.
@@ -25,6 +27,9 @@ const REJECTED_CALLS_MAX: usize = 1_000;
 #[derive(Debug, Default)]
 pub(crate) struct Reports {
     pub(crate) properties: PropertyTable,
+    pub(crate) tests: TestLog,
+    /// The XML files of the commands that have just exited, by command id.
+    pub(crate) xml_files: BTreeMap<u32, Vec<WrittenFile>>,
     pub(crate) is_setup_complete: bool,
     /// No fault may be active until this time since the start of the run.
     pub(crate) quiet_until: Duration,
@@ -132,6 +137,12 @@ impl Journal {
     /// container has reported one.
     pub fn is_operation_from(&self, host: &str, line: &str) -> bool {
         message::looks_like_operation(line) && self.reports().reporters.contains(host)
+    }
+
+    /// Records all XML files that a command wrote, before its result is returned. A platform that
+    /// cannot observe them does not call this.
+    pub fn record_xml_files(&self, command_id: u32, files: Vec<WrittenFile>) {
+        self.reports().xml_files.insert(command_id, files);
     }
 
     /// Records a line of a container's output.

@@ -20,6 +20,7 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use super::{Runner, roles};
 use crate::journal::micros;
+use crate::junit::TestReport;
 use crate::platform::{CommandError, ContainerCommand};
 use crate::properties::symptom::error_message;
 
@@ -66,6 +67,13 @@ struct Completed {
     id: u32,
     container: Name,
     output: CommandOutput,
+    report: TestReport,
+}
+
+/// What a command has shown, in addition to whether it met its condition.
+struct Evidence {
+    example: PropertyExample,
+    report: TestReport,
 }
 
 /// The reason why a command has no exit status.
@@ -165,15 +173,15 @@ impl<'a> CommandRunner<'a> {
                 while start.elapsed() < limit {
                     match self.execute(exec, sleep_until(start + limit)).await {
                         Ok(completed) => match check(completed) {
-                            (true, _, example) => {
+                            (true, _, evidence) => {
                                 let elapsed = start.elapsed().as_secs_f64();
                                 return record((
                                     true,
                                     format!("held after {elapsed:.1} s"),
-                                    example,
+                                    evidence,
                                 ));
                             }
-                            (false, detail, example) => last = Some(Ok((detail, example))),
+                            (false, detail, evidence) => last = Some(Ok((detail, evidence))),
                         },
                         Err(Incomplete::Platform(error)) => last = Some(Err(error)),
                         Err(Incomplete::TimedOut) => break,
@@ -182,8 +190,8 @@ impl<'a> CommandRunner<'a> {
                 }
                 let limit = duration(limit);
                 match last {
-                    Some(Ok((detail, example))) => {
-                        record((false, format!("did not hold within {limit}: {detail}"), example));
+                    Some(Ok((detail, evidence))) => {
+                        record((false, format!("did not hold within {limit}: {detail}"), evidence));
                     }
                     Some(Err(error)) => give_up(cannot_run(exec, &error)),
                     None => give_up(format!("the first attempt was still running after {limit}")),
@@ -284,6 +292,7 @@ impl<'a> CommandRunner<'a> {
                 let id = journal.reports().add_command(exec.label());
                 let is_fault = exec.affects.is_some();
                 let command = ContainerCommand { id, args: exec.command.clone(), is_fault };
+                let started_us = micros(platform.now());
                 match platform.run_command(host, command).await {
                     Err(CommandError::NotRunning) => {}
                     result => {
@@ -291,7 +300,13 @@ impl<'a> CommandRunner<'a> {
                             let observed_us = &mut journal.reports().observed_us;
                             observed_us.insert(container.clone(), micros(platform.now()));
                         }
-                        return result.map(|output| Completed { id, container, output });
+                        let files = journal.reports().xml_files.remove(&id);
+                        let period_us = started_us..micros(platform.now());
+                        return result.map(|output| {
+                            let report =
+                                TestReport::read(&exec.command, files, &output.stdout, period_us);
+                            Completed { id, container, output, report }
+                        });
                     }
                 }
             }
@@ -321,10 +336,10 @@ impl<'a> CommandRunner<'a> {
     fn check(
         &self,
         property: &str,
-        Completed { id, container, output }: Completed,
+        Completed { id, container, output, report }: Completed,
         status: Option<i32>,
         stdout: Option<&str>,
-    ) -> (bool, String, PropertyExample) {
+    ) -> (bool, String, Evidence) {
         let actual = output.stdout.trim();
         let exit_status = status.filter(|status| *status != output.status).map(|_| output.status);
         let (holds, detail) = match stdout.map(str::trim) {
@@ -345,19 +360,34 @@ impl<'a> CommandRunner<'a> {
         if !holds {
             self.runner.journal.record_command_failure(at_us, id, property);
         }
-        (holds, detail, PropertyExample { at_us, container, details, exit_status })
+        // A command that need not succeed may have failed tests.
+        let must_succeed = status == Some(0) && stdout.is_none();
+        let report = if must_succeed { report } else { TestReport::default() };
+        for test in report.failed() {
+            self.runner.journal.record_command_failure(at_us, id, &test.name);
+        }
+        let example = PropertyExample { at_us, container, details, exit_status };
+        (holds, detail, Evidence { example, report })
     }
 
-    /// Records a result of [`Self::check`] as an evaluation of a property.
-    fn record(&self, name: &str, kind: PropertyKind, result: (bool, String, PropertyExample)) {
-        let (holds, detail, example) = result;
+    /// Records a result of [`Self::check`] as an evaluation of a property, and of its tests.
+    fn record(&self, name: &str, kind: PropertyKind, result: (bool, String, Evidence)) {
+        let (holds, detail, Evidence { example, report }) = result;
         let symptom = Symptom {
             class: example.exit_status.map(|it| format!("status {it}")).unwrap_or_default(),
             message: example.details.as_str().map(error_message).unwrap_or_default(),
-            ..Symptom::default()
+            has_failed_tests: report.failed().next().is_some(),
+            is_during_fault: false,
         };
         let reports = &mut *self.runner.journal.reports();
-        reports.properties.entry(name, kind).evaluate_with(holds, detail, example, Some(symptom));
+        let state = reports.properties.entry(name, kind);
+        if !matches!(kind, PropertyKind::Sometimes | PropertyKind::Reachable) {
+            reports.tests.add(&example.container, report.tests);
+            if let Some(problem) = report.problem {
+                state.mark_inconclusive(problem);
+            }
+        }
+        state.evaluate_with(holds, detail, example, Some(symptom));
     }
 
     fn has_faults(&self) -> bool {

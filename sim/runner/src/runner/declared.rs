@@ -83,8 +83,15 @@ pub(super) fn finish(
     let excuses =
         defaults::evaluate(&scenario.default_properties, record, end_us, &mut reports.properties);
     record.summary.notes.extend(excuses);
+    let (mut results, mut unmet) = reports.properties.into_results();
+    let (tests, skipped) = reports.tests.into_results(record);
+    results.extend(tests);
+    unmet.extend(skipped);
+    // Reports describe the first failed check.
+    results.sort_by_key(|one| {
+        one.symptom.as_ref().map_or((false, false), |it| (it.has_failed_tests, it.is_during_fault))
+    });
     let summary = &mut record.summary;
-    let (mut results, unmet) = reports.properties.into_results();
     // Scenarios that do not use properties list a default property only if it fails.
     let is_listed = scenario.provides_sdk();
     results.retain(|one| is_listed || !one.is_passed_default());

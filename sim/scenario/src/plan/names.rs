@@ -9,6 +9,7 @@ use std::net::IpAddr;
 use crate::THE_SYSTEM_STARTS;
 use squall_container::limits::REPLICAS_MAX;
 use squall_host::pattern;
+use squall_record::property::TEST_PREFIX;
 use squall_record::{FailedCheck, Implementation, Signature};
 
 use crate::file::explore::ExploreFault;
@@ -359,7 +360,8 @@ fn check_failure_names(scenario: &Scenario, secrets: &Secrets, problems: &mut Fi
     });
     let known = invariants.chain(expectations);
     let known: Vec<String> = known.map(|breach| breach.to_string()).collect();
-    for name in listed_failures(scenario) {
+    // The names of tests are known only at run time.
+    for name in listed_failures(scenario).filter(|name| !name.value.starts_with(TEST_PREFIX)) {
         if !known.iter().any(|check| Signature::is_name_of_check(&name.value, check)) {
             let message = format!("no invariant or expectation is named `{}`", name.value);
             problems.add_with_help(name.line, message, suggestion(&name.value, &known));
