@@ -19,6 +19,9 @@ use squall_yaml::SingleOrMany;
 use crate::prelude::*;
 use crate::targets::is_called;
 
+/// Maximum number of writes that a result lists for one anomaly.
+const WRITES_MAX: usize = 12;
+
 /// Runs `checker` on the operations that have one of `functions` and were reported by a client or
 /// container that matches `of`. An empty `of` matches all.
 pub fn check_history(
@@ -93,6 +96,13 @@ fn select<'a>(
 /// Describes the most severe anomaly that timing cannot have caused, and counts the rest.
 fn failure(run: &RunRecord, history: &History<'_>, mut anomalies: Vec<Anomaly>) -> InvariantResult {
     anomalies.sort_by_cached_key(|anomaly| timing_problem(run, history, anomaly).is_some());
+    let confirmed = anomalies.iter().filter(|one| timing_problem(run, history, one).is_none());
+    let confirmed = Vec::from_iter(confirmed.map(|one| squall_record::Anomaly {
+        kind: one.kind,
+        class: one.class.to_owned(),
+        count: one.count,
+        writes: sample_writes(run, &one.writes),
+    }));
     let mut anomalies = anomalies.into_iter();
     let first = anomalies.next().unwrap_or_default();
     let mut detail = format!("{} {}: {}", first.count, first.class, first.detail);
@@ -106,7 +116,27 @@ fn failure(run: &RunRecord, history: &History<'_>, mut anomalies: Vec<Anomaly>) 
     };
     let symptom = Symptom { class: first.class.to_owned(), ..Symptom::default() };
     let symptom = (result.passed == Some(false)).then_some(symptom);
-    InvariantResult { cycle: first.cycle, symptom, ..result.blame(first.operations) }
+    InvariantResult {
+        cycle: first.cycle,
+        symptom,
+        anomalies: confirmed,
+        ..result.blame(first.operations)
+    }
+}
+
+/// Returns the first and the last of the writes between each two faults, so that the sample covers
+/// different causes.
+fn sample_writes(run: &RunRecord, writes: &[usize]) -> Vec<usize> {
+    let faults_us = Vec::from_iter(requests::faults_us(run));
+    let period =
+        |index: &usize| faults_us.partition_point(|us| *us <= run.requests[*index].sent_us);
+    let mut writes = writes.to_vec();
+    writes.sort_unstable();
+    let periods = writes.chunk_by(|one, next| period(one) == period(next));
+    let mut sample = Vec::from_iter(periods.flat_map(|all| [all[0], all[all.len() - 1]]));
+    sample.dedup();
+    sample.truncate(WRITES_MAX);
+    sample
 }
 
 /// Returns the reason why the order of operations that `anomaly` depends on is unreliable, if it is.

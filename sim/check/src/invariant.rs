@@ -112,6 +112,7 @@ pub fn check_run(invariants: &[Invariant], run: CheckedRun<'_>) -> Vec<squall_re
             metrics: result.metrics,
             blames: result.blames,
             cycle: result.cycle,
+            anomalies: result.anomalies,
             property: None,
             symptom: result.symptom,
         }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use squall_record::{Dependency, Name, RequestRecord, Symptom};
+use squall_record::{Anomaly, Dependency, Name, RequestRecord, Symptom};
 
 /// The result of checking an invariant, with its metrics.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -18,6 +18,8 @@ pub struct InvariantResult {
     pub cycle: Vec<Dependency>,
     /// Distinguishes the violation from others of the same invariant.
     pub symptom: Option<Symptom>,
+    /// The confirmed violations of a history checker.
+    pub anomalies: Vec<Anomaly>,
     /// Client and send time of the first violating request, if its index is not known.
     pub(crate) first: Option<(Name, u64)>,
 }
@@ -32,6 +34,7 @@ impl InvariantResult {
             blames: Vec::new(),
             cycle: Vec::new(),
             symptom: None,
+            anomalies: Vec::new(),
             first: None,
         }
     }

@@ -1,6 +1,7 @@
 //! Checks that transfers conserve money: the balances in every `read` add up to the same total.
 
 use serde_json::Value;
+use squall_record::AnomalyKind;
 
 use crate::budget::Budget;
 use crate::text::{read_error, seconds, short};
@@ -34,8 +35,8 @@ fn try_check(
     options: BankOptions,
     budget: &mut Budget,
 ) -> Result<Finding, String> {
-    let mut wrong_total = Violations::new("wrong-total");
-    let mut negative = Violations::new("negative-balance");
+    let mut wrong_total = Violations::new(AnomalyKind::WrongTotal, "wrong-total");
+    let mut negative = Violations::new(AnomalyKind::NegativeBalance, "negative-balance");
     let (mut count, mut has_transfer, mut doubt) = (0, false, None);
     for entries in history.by_key(FUNCTIONS) {
         let (reads, transfers): (Vec<Entry<'_>>, Vec<Entry<'_>>) =

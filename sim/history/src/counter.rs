@@ -6,7 +6,7 @@
 //! can hide either, and a loss cannot be told from lag while increments continue. Prefer `set` if
 //! the system can list its elements.
 
-use squall_record::Outcome;
+use squall_record::{AnomalyKind, Outcome};
 
 use crate::text::read_error;
 use crate::violations::Violations;
@@ -33,7 +33,8 @@ pub fn check(history: &History<'_>, options: CounterOptions) -> Finding {
 }
 
 fn try_check(history: &History<'_>, options: CounterOptions) -> Result<Finding, String> {
-    let (mut low, mut high) = (Violations::new("low reads"), Violations::new("high reads"));
+    let mut low = Violations::new(AnomalyKind::LowRead, "low reads");
+    let mut high = Violations::new(AnomalyKind::HighRead, "high reads");
     let (from, ending) = (i128::from(options.from), options.ending);
     let (mut read_count, mut acknowledged, mut indeterminate, mut doubt) = (0, 0, 0, None);
     for entries in history.by_key(FUNCTIONS) {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use squall_record::Dependency;
+use squall_record::{AnomalyKind, Dependency};
 
 /// The result of checking a history.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -18,6 +18,7 @@ pub enum Finding {
 /// One class of violation, with its first or smallest example.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Anomaly {
+    pub kind: AnomalyKind,
     /// The class: `lost`, `duplicated`, `G1c`.
     pub class: &'static str,
     /// The number of occurrences that were found.
@@ -26,6 +27,8 @@ pub struct Anomaly {
     pub detail: String,
     /// The operations of the example, as [`Entry::id`](crate::Entry::id)s.
     pub operations: Vec<usize>,
+    /// The operation that wrote each lost or duplicated element.
+    pub writes: Vec<usize>,
     /// The dependency cycle, if the example is one.
     pub cycle: Vec<Dependency>,
     /// Whether the example depends on the real-time order of operations from different sources.

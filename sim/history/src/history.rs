@@ -108,8 +108,7 @@ impl<'a> Entry<'a> {
 
     /// Returns the value of the invocation or, if it has none, of a successful completion.
     pub(crate) fn argument(&self) -> &'a Value {
-        let Operation { input, output, .. } = self.operation;
-        if input.is_null() && self.is_ok() { output } else { input }
+        self.operation.argument()
     }
 
     /// Returns the reason for an inconclusive result if the value is not of the `expected` form.

@@ -13,6 +13,7 @@ mod register;
 mod search;
 
 use serde_json::Value;
+use squall_record::AnomalyKind;
 
 use crate::budget::Budget;
 use crate::text::{seconds, short};
@@ -44,6 +45,7 @@ pub fn check(history: &History<'_>, initial: &Value, limits: Limits) -> Finding 
             if anomaly.as_ref().is_none_or(|one| one.depends_on_timing && !depends_on_timing) {
                 let (class, (detail, operations)) = ("non-linearizable", example());
                 anomaly = Some(Anomaly {
+                    kind: AnomalyKind::NonLinearizable,
                     class,
                     detail,
                     operations,

@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use squall_record::{Name, Outcome};
+use squall_record::{AnomalyKind, Name, Outcome};
 
 use crate::budget::Budget;
 use crate::text::seconds;
@@ -29,7 +29,8 @@ struct Hold<'a> {
 }
 
 fn try_check(history: &History<'_>, budget: &mut Budget) -> Result<Finding, String> {
-    let (mut two_holders, mut undecided) = (Violations::new("two-holders"), Vec::new());
+    let (mut two_holders, mut undecided) =
+        (Violations::new(AnomalyKind::TwoHolders, "two-holders"), Vec::new());
     let (mut count, mut death_count, mut is_contended) = (0, 0, false);
     for entries in history.by_key(FUNCTIONS) {
         budget.spend(entries.len(), entries.len() * size_of::<Hold<'_>>())?;

@@ -8,7 +8,7 @@
 mod order;
 
 use serde_json::Value;
-use squall_record::Outcome;
+use squall_record::{AnomalyKind, Outcome};
 
 use crate::budget::Budget;
 use crate::text::{read_error, seconds, short};
@@ -39,7 +39,12 @@ fn try_check(
     options: QueueOptions,
     budget: &mut Budget,
 ) -> Result<Finding, String> {
-    let mut classes = ["lost", "duplicated", "unexpected", "reordered"].map(Violations::new);
+    let mut classes = [
+        Violations::new(AnomalyKind::Lost, "lost"),
+        Violations::new(AnomalyKind::Duplicated, "duplicated"),
+        Violations::new(AnomalyKind::Unexpected, "unexpected"),
+        Violations::new(AnomalyKind::Reordered, "reordered"),
+    ];
     let [lost, duplicated, unexpected, reordered] = &mut classes;
     let (mut acknowledged, mut delivered) = (0, 0);
     let (mut order_note, mut doubt) = (None, None);

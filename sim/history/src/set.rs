@@ -5,6 +5,8 @@
 
 mod index;
 
+use squall_record::AnomalyKind;
+
 use crate::budget::Budget;
 use crate::text::{read_error, seconds, short};
 use crate::violations::{Violations, spans_sources};
@@ -43,10 +45,10 @@ fn try_check(
     let mut checker = Checker {
         options,
         doubt: None,
-        lost: Violations::new("lost"),
-        duplicated: Violations::new("duplicated"),
-        unexpected: Violations::new("unexpected"),
-        divergent: Violations::new("divergent"),
+        lost: Violations::new(AnomalyKind::Lost, "lost"),
+        duplicated: Violations::new(AnomalyKind::Duplicated, "duplicated"),
+        unexpected: Violations::new(AnomalyKind::Unexpected, "unexpected"),
+        divergent: Violations::new(AnomalyKind::Divergent, "divergent"),
         acknowledged: 0,
         present: 0,
         unread_nodes: 0,

@@ -1,6 +1,7 @@
 //! Collects the violations of one class into an anomaly.
 
 use serde_json::Value;
+use squall_record::AnomalyKind;
 
 use crate::text::short;
 use crate::{Anomaly, Entry, Finding};
@@ -16,11 +17,12 @@ pub(crate) struct Violations {
 }
 
 impl Violations {
-    pub(crate) fn new(class: &'static str) -> Self {
-        Self { anomaly: Anomaly { class, ..Anomaly::default() }, values: Vec::new() }
+    pub(crate) fn new(kind: AnomalyKind, class: &'static str) -> Self {
+        Self { anomaly: Anomaly { kind, class, ..Anomaly::default() }, values: Vec::new() }
     }
 
-    /// Adds a violation. `value` is the element that it concerns, if any.
+    /// Adds a violation. `value` is the element that it concerns, if any, and `operations`
+    /// starts with those that wrote it.
     pub(crate) fn add(
         &mut self,
         value: Option<&Value>,
@@ -31,6 +33,10 @@ impl Violations {
         let anomaly = &mut self.anomaly;
         anomaly.count += 1;
         self.values.extend(value.filter(|_| anomaly.count <= LISTED).map(short));
+        if matches!(anomaly.kind, AnomalyKind::Lost | AnomalyKind::Duplicated) {
+            let write = operations.iter().find(|entry| Some(entry.argument()) == value);
+            anomaly.writes.extend(write.map(|entry| entry.id));
+        }
         if anomaly.count == 1 || (anomaly.depends_on_timing && !depends_on_timing) {
             anomaly.detail = detail();
             anomaly.operations = operations.iter().map(|entry| entry.id).collect();

@@ -6,6 +6,7 @@
 //! | [`scope`] | what the workload exercised |
 //! | [`failed_check`] | the name of a failed check |
 //! | [`signature`] | the identity of a failure |
+//! | [`anomaly`] | the violations that a history checker found |
 //! | [`container`] | the implementation that ran each container |
 //! | [`request`] | one client request and its outcome |
 //! | [`exchange`] | the headers and bodies of a request and its response |
@@ -33,6 +34,7 @@
 //! Times are virtual and relative to the start of the run. Out of scope: evaluating checks (apart
 //! from combining results into a verdict), formatting, and simulator types.
 
+pub mod anomaly;
 pub mod change;
 pub mod contact;
 pub mod container;
@@ -65,6 +67,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
+pub use anomaly::{Anomaly, AnomalyKind};
 pub use change::{Pod, Pods, State, StateChange};
 pub use contact::Contact;
 pub use container::{ContainerInfo, Implementation, ReplacedContainers};

@@ -46,6 +46,14 @@ pub struct Operation {
     pub owner: OperationOwner,
 }
 
+impl Operation {
+    /// Returns the value that the operation writes: its input, or its output if the server chose
+    /// the value.
+    pub fn argument(&self) -> &Value {
+        if self.input.is_null() && self.outcome == Outcome::Ok { &self.output } else { &self.input }
+    }
+}
+
 /// The operating system process that performed an operation, and when it ended.
 ///
 /// An end is the index of the first invocation or completion after it, or `None` for the end of the

@@ -7,6 +7,7 @@ use std::ops::Range;
 
 use serde::{Deserialize, Serialize};
 
+use crate::anomaly::Anomaly;
 use crate::operation::Dependency;
 use crate::property::{Property, PropertyKind, UnmetProperty};
 use crate::scope::Scope;
@@ -279,6 +280,9 @@ pub struct Invariant {
     /// The dependency cycle of the first violation, if it is one.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub cycle: Vec<Dependency>,
+    /// The confirmed violations of a history checker, most severe first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub anomalies: Vec<Anomaly>,
     /// Set if the check is a property.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub property: Option<Property>,

@@ -70,8 +70,12 @@ fn describe_checks(summary: &Summary, result: Option<bool>) -> Option<String> {
 fn describe_violation(check: &Invariant) -> String {
     let name = one_line(&check.name, TEXT_MAX);
     match check.property.as_ref().map(|property| property.kind) {
-        None | Some(PropertyKind::Default) => format!("{name} is violated"),
-        Some(PropertyKind::Command | PropertyKind::Test) => {
+        None if check.anomalies.is_empty() => format!("{name} is violated"),
+        None => {
+            let all = Vec::from_iter(check.anomalies.iter().map(ToString::to_string));
+            format!("{name}: {}", one_line(&all.join(", and "), TEXT_MAX))
+        }
+        Some(PropertyKind::Command | PropertyKind::Test | PropertyKind::Default) => {
             format!("{name}: {}", one_line(&check.detail, TEXT_MAX))
         }
         Some(PropertyKind::Unreachable) => format!("\"{name}\" was reached"),

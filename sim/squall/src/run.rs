@@ -3,7 +3,6 @@
 //! Each run needs a new process because libraries may send process-wide counters, as tokio-postgres
 //! does in statement names. A second run in the same process would differ from the first.
 
-use std::collections::BTreeMap;
 use std::io::Write;
 use std::time::{Duration, Instant};
 
@@ -250,13 +249,9 @@ fn breaches(failed: &Failed) -> Vec<Signature> {
 fn evaluate_check((name, check): &(String, RunCheck), run: &Run) -> Invariant {
     let result = squall_engine::catch_panic(|| check(run));
     Invariant {
-        metrics: BTreeMap::new(),
-        blames: Vec::new(),
-        cycle: Vec::new(),
-        property: None,
-        symptom: None,
         name: name.clone(),
         passed: Some(result.is_ok()),
         detail: result.map_or_else(|why| why, |()| "passed".to_owned()),
+        ..Invariant::default()
     }
 }

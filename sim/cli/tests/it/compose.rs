@@ -48,7 +48,7 @@ phases:
     images::save(&project.join("web.tar"));
     let Some(text) = run_guests(&project, RUN, 1) else { return };
     assert!(text.contains("localhost has written"), "{text}");
-    assert!(text.contains("failed: shared: services-recover is violated ["), "{text}");
+    assert!(text.contains("failed: shared: services-recover: "), "{text}");
 }
 
 #[test]
