@@ -399,8 +399,12 @@ impl Engine {
         let mut kernel = host.kernel.lock();
         kernel.flush(&mut self.packets);
         if let Some(calls) = &mut kernel.io.calls {
-            for call in calls.drain(..) {
-                self.trace.observe(id, NetworkEventKind::Call(call));
+            for (call, payload) in calls.drain(..) {
+                let what = match &payload {
+                    Some(data) => NetworkEventKind::Payload(call, data),
+                    None => NetworkEventKind::Call(call),
+                };
+                self.trace.observe(id, what);
             }
         }
         host.wakers.append(&mut kernel.io.wakers);

@@ -30,6 +30,9 @@ pub enum NetworkEventKind<'a> {
     Address(&'a str, IpAddr),
     /// A process made a socket call.
     Call(SocketCall),
+    /// The data of the preceding read or write call on a TCP connection. One read may be reported
+    /// in several parts, none of them empty.
+    Payload(SocketCall, &'a [u8]),
     Sent(TracedPacket<'a>),
     /// A packet was dropped, either at the sender or at the receiver.
     Lost(TracedPacket<'a>),

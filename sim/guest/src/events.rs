@@ -13,6 +13,9 @@ pub trait EventObserver: Send + Sync {
 
     /// Handles an event, and returns the failpoints that it triggers.
     fn observe(&self, event: GuestEvent<'_>) -> Vec<EventHold>;
+
+    /// Handles a completed write to a file. `data` copies the written bytes from the guest.
+    fn observe_write(&self, path: &str, data: &dyn Fn() -> Vec<u8>);
 }
 
 #[derive(Clone, Copy, Debug)]

@@ -230,7 +230,9 @@ impl TcpConnection {
             && let Some(chunk) = self.received.front_mut()
         {
             let length = chunk.len().min(buf.remaining());
-            buf.put_slice(&chunk.split_to(length));
+            let data = chunk.split_to(length);
+            buf.put_slice(&data);
+            io.record_payload(&data);
             self.received_length -= length;
             if chunk.is_empty() {
                 self.received.pop_front();
@@ -266,7 +268,9 @@ impl TcpConnection {
             return if buf.is_empty() { Poll::Ready(Ok(0)) } else { Poll::Pending };
         }
         io.record_call(self.ends, SocketOperation::Write);
-        self.unsent.push_back(Bytes::copy_from_slice(&buf[..length]));
+        let data = Bytes::copy_from_slice(&buf[..length]);
+        io.record_payload(&data);
+        self.unsent.push_back(data);
         self.written += length as u64;
         io.mark_dirty(self.id);
         Poll::Ready(Ok(length))

@@ -19,6 +19,7 @@ use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::task::Waker;
 
+use bytes::Bytes;
 use rustc_hash::FxHashMap;
 use slab::Slab;
 
@@ -56,8 +57,8 @@ pub(crate) struct StackOutput {
     pub(crate) timers: EventQueue<KernelTimer>,
     pub(crate) wakers: Vec<Waker>,
     dirty: Vec<SocketId>,
-    /// A log of socket calls, if a network observer is installed.
-    pub(crate) calls: Option<Vec<SocketCall>>,
+    /// A log of socket calls and of their payloads, if a network observer is installed.
+    pub(crate) calls: Option<Vec<(SocketCall, Option<Bytes>)>>,
     /// The hosts whose processes have begun to listen on a port.
     pub(crate) listeners: Vec<u32>,
     /// True if the last listening socket has been closed.
@@ -76,7 +77,17 @@ impl StackOutput {
     fn record_call(&mut self, SocketPair(local, remote): SocketPair, does: SocketOperation) {
         if let Some(calls) = &mut self.calls {
             let task = tokio::task::try_id();
-            calls.push(SocketCall { task, local, remote, operation: does });
+            calls.push((SocketCall { task, local, remote, operation: does }, None));
+        }
+    }
+
+    /// Records data that the last recorded call has transferred.
+    fn record_payload(&mut self, data: &Bytes) {
+        if let Some(calls) = &mut self.calls
+            && let Some(&(call, _)) = calls.last()
+            && !data.is_empty()
+        {
+            calls.push((call, Some(data.clone())));
         }
     }
 }

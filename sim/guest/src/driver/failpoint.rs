@@ -8,14 +8,14 @@
 use std::ops::RangeInclusive;
 
 use futures::future::join_all;
-use squall_fault::failpoint::SyscallEdge;
+use squall_fault::failpoint::{SyscallClass, SyscallEdge};
 
-use crate::events::{EventHold, GuestEvent};
+use crate::events::{EventHold, GuestEvent, SyscallEvent};
 use crate::processes::ThreadId;
 use crate::sandbox::failpoint::EnteredSyscall;
 use crate::sandbox::{CompletionHook, Sandbox, SyscallResult};
 use crate::scheduler::wait::ThreadWait;
-use crate::syscalls::events;
+use crate::syscalls::{SyscallBuffers, events};
 use crate::tracee::{self, Registers, ThreadStop};
 
 /// The kernel-internal results of a syscall that is going to be restarted (linux/errno.h).
@@ -96,7 +96,17 @@ fn observe_exit(
 
 /// Reports the completion of the thread's syscall, or the log lines that it wrote.
 fn observe_result(sandbox: &mut Sandbox, thread: ThreadId, result: i64) -> Option<ThreadWait> {
-    let holds = match sandbox.failpoints.entered.remove(&thread)?.event {
+    let entered = sandbox.failpoints.entered.remove(&thread)?;
+    if let Some(SyscallEvent::File(SyscallClass::Write, path)) = &entered.event
+        && let Some(observer) = &sandbox.failpoints.observer
+        && let Ok(length @ 1..) = usize::try_from(result)
+    {
+        let tid = sandbox.scheduler[thread].tid;
+        let buffers = || SyscallBuffers::from_syscall(tid, &entered.call);
+        observer
+            .observe_write(path, &|| buffers().map_or_else(Vec::new, |it| it.read(tid, length)));
+    }
+    let holds = match entered.event {
         Some(_) if result < 0 => return None,
         Some(event) => sandbox.failpoints.observe(GuestEvent::Syscall(SyscallEdge::After, &event)),
         None => {

@@ -12,6 +12,7 @@ use squall_engine::Control;
 use squall_fault::failpoint::{SyscallClass, SyscallEdge};
 use squall_guest::{EventHold, EventObserver, GuestEvent, SyscallEvent};
 use squall_host::{Mutex, pattern};
+use squall_runner::FileWriteObserver;
 use squall_runner::event_counts::{
     EventClass, EventCount, EventCounts, STARTUP_WINDOW, ServiceEvents, line_matches, shape,
 };
@@ -35,6 +36,7 @@ struct TableState {
     owners: BTreeMap<IpAddr, HostId>,
     /// The counts of each guest's host, if the run counts events.
     counts: Option<BTreeMap<HostId, HostCounts>>,
+    file_writes: Option<Arc<dyn FileWriteObserver>>,
 }
 
 struct ArmedEntry {
@@ -55,13 +57,18 @@ struct HostObserver {
     table: FailpointTable,
     control: Control,
     host: HostId,
+    /// The owner of the host's network stack.
+    network: HostId,
     started: Duration,
 }
 
 impl FailpointTable {
-    pub(crate) fn new(counts_events: bool) -> Self {
+    pub(crate) fn new(
+        counts_events: bool,
+        file_writes: Option<Arc<dyn FileWriteObserver>>,
+    ) -> Self {
         let counts = counts_events.then(BTreeMap::new);
-        Self(Arc::new(Mutex::new(TableState { counts, ..TableState::default() })))
+        Self(Arc::new(Mutex::new(TableState { counts, file_writes, ..TableState::default() })))
     }
 
     pub(crate) fn set_owner(&self, address: IpAddr, host: HostId) {
@@ -69,9 +76,14 @@ impl FailpointTable {
     }
 
     /// Returns the observer for a program that starts now, in case it is a guest.
-    pub(crate) fn observer(&self, host: HostId, control: &Control) -> Arc<dyn EventObserver> {
+    pub(crate) fn observer(
+        &self,
+        host: HostId,
+        network: HostId,
+        control: &Control,
+    ) -> Arc<dyn EventObserver> {
         let (table, started) = (self.clone(), control.now());
-        Arc::new(HostObserver { table, control: control.clone(), host, started })
+        Arc::new(HostObserver { table, control: control.clone(), host, network, started })
     }
 
     pub(crate) fn arm(&self, request: FailpointRequest) -> ArmedFailpoint {
@@ -130,7 +142,15 @@ impl EventObserver for HostObserver {
         let state = &mut *self.table.0.lock();
         state.guests.insert(self.host);
         state.armed.retain(|entry| entry.count.strong_count() > 0);
-        state.counts.is_some() || state.armed.iter().any(|it| it.request.hosts.contains(&self.host))
+        state.counts.is_some()
+            || state.armed.iter().any(|it| it.request.hosts.contains(&self.host))
+            || state.file_writes.as_ref().is_some_and(|it| it.is_active(self.control.now()))
+    }
+
+    fn observe_write(&self, path: &str, data: &dyn Fn() -> Vec<u8>) {
+        if let Some(observer) = &self.table.0.lock().file_writes {
+            observer.observe(self.control.now(), self.network, path, &data());
+        }
     }
 
     fn observe(&self, event: GuestEvent<'_>) -> Vec<EventHold> {

@@ -168,7 +168,7 @@ fn run_plan(
     let preemptions = PreemptionLedger::new(plan.scenario.system.preemptions.as_deref());
     let trace = options.trace.as_deref().map(|path| trace_file::create(path, &plan.secrets));
     let event_counts = options.event_counts.clone();
-    let failpoints = FailpointTable::new(event_counts.is_some());
+    let failpoints = FailpointTable::new(event_counts.is_some(), options.file_writes.clone());
     let observed = failpoints.clone();
     let reach = ReachTracker::default();
     let (socket_reach, output_reach, host_reach) = (reach.clone(), reach.clone(), reach.clone());

@@ -763,7 +763,8 @@ impl SimulatedPlatform {
         let guest = GuestHandle::new(&launch, self.command_words.clone());
         let guest = guest.with_cache(self.sandbox_cache.clone());
         let guest = guest.with_timer(|time| Box::pin(squall_engine::sleep_precisely(time)));
-        let guest = guest.with_observer(self.failpoints.observer(host, &self.control));
+        let observer = self.failpoints.observer(host, self.network_of(host), &self.control);
+        let guest = guest.with_observer(observer);
         let guest = guest.with_search_effort(squall_guest::SearchEffort::for_seed(self.seed));
         let guest =
             guest.with_computation(self.computations.options(&launch.topology.name, &self.control));

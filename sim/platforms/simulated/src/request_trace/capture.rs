@@ -105,7 +105,9 @@ impl ObservedTraffic {
                 }
                 return;
             }
-            NetworkEventKind::Sent(_) | NetworkEventKind::Lost(_) => return,
+            NetworkEventKind::Sent(_)
+            | NetworkEventKind::Lost(_)
+            | NetworkEventKind::Payload(..) => return,
         };
         if is_kept {
             self.events.push(ObservedEvent { at_us, host: event.host, what });
