@@ -4,6 +4,8 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
+use crate::RunRecord;
+
 /// The violations of one class. `Display` states what happened: `3 acknowledged writes were lost`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Anomaly {
@@ -34,6 +36,14 @@ pub enum AnomalyKind {
     /// A violation of an isolation level, which has several classes.
     #[default]
     Isolation,
+}
+
+impl RunRecord {
+    /// Returns the [`Anomaly::writes`] of all checks.
+    pub fn anomalous_writes(&self) -> impl Iterator<Item = (AnomalyKind, usize)> {
+        let anomalies = self.summary.invariants.iter().flat_map(|check| &check.anomalies);
+        anomalies.flat_map(|anomaly| anomaly.writes.iter().map(move |index| (anomaly.kind, *index)))
+    }
 }
 
 impl fmt::Display for Anomaly {

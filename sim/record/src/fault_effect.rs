@@ -178,7 +178,7 @@ impl<'a> FaultEffects<'a> {
     }
 
     /// Returns true if a contact is with a target of the fault, or over one of its links.
-    pub(crate) fn spans(&self, fault: &FaultInterval<'_>, contact: &Contact) -> bool {
+    pub fn spans(&self, fault: &FaultInterval<'_>, contact: &Contact) -> bool {
         let (host, peer) = (contact.host.as_str(), contact.peer.as_str());
         let is_at = |name, end: &[Name]| end.is_empty() || self.pods.is_among(name, end);
         let TimedEvent { targets, peers, .. } = fault.event;
@@ -186,15 +186,11 @@ impl<'a> FaultEffects<'a> {
         contact.kind != Listen
             && host != peer
             && (self.targets(fault, peer)
-                || (is_on_links(fault) && (is_linked(host, peer) || is_linked(peer, host))))
+                || (fault.is_on_links() && (is_linked(host, peer) || is_linked(peer, host))))
     }
 
     /// Returns true if a container is a target of a fault on hosts.
     pub fn targets(&self, fault: &FaultInterval<'_>, container: &str) -> bool {
-        !is_on_links(fault) && fault.events().any(|it| self.pods.is_among(container, &it.targets))
+        !fault.is_on_links() && fault.events().any(|it| self.pods.is_among(container, &it.targets))
     }
-}
-
-fn is_on_links(fault: &FaultInterval<'_>) -> bool {
-    matches!(fault.event.event.fault(), Some(Fault::Link(_) | Fault::Reset))
 }

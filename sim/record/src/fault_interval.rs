@@ -31,6 +31,11 @@ impl<'a> FaultInterval<'a> {
         self.event.event.stops_processes()
     }
 
+    /// Returns true if the fault acts on links instead of hosts.
+    pub fn is_on_links(&self) -> bool {
+        matches!(self.event.event.fault(), Some(Fault::Link(_) | Fault::Reset))
+    }
+
     /// Returns true if the fault was active at any time from `from_us` to `to_us`.
     pub fn overlaps(&self, from_us: u64, to_us: u64) -> bool {
         self.from_us <= to_us && self.to_us.is_none_or(|end_us| end_us > from_us)

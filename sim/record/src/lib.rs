@@ -21,7 +21,7 @@
 //! | [`test_timing`] | whether a test failed during a fault or after healing |
 //! | [`log`] | process output |
 //! | [`change`] | changes to pods and endpoints |
-//! | [`request_trace`] | the path of one request through the system |
+//! | [`request_trace`] | the path of one request or value through the system |
 //! | [`origin`] | the scenario's description, its containers and its fingerprint |
 //! | `selection` | the options that select a variant, the system and the workload |
 //! | `replay` | the command lines that repeat a run |
@@ -84,7 +84,7 @@ pub use process::{ProcessExit, ProcessLife, Terminator};
 pub use property::{Property, PropertyExample, PropertyKind, UnmetProperty};
 pub use replay::{Invocation, Replay, as_operand, shell_quote};
 pub use request::{Failure, HttpResult, Outcome, RequestRecord};
-pub use request_trace::RequestTrace;
+pub use request_trace::{RequestTrace, ValueTrace};
 pub use scope::{Access, Scope};
 pub use selection::{Selection, option_words};
 pub use signature::{Signature, Symptom};
@@ -108,6 +108,9 @@ pub struct RunRecord {
     /// Traces of selected requests, keyed by index into `requests`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub request_traces: BTreeMap<usize, RequestTrace>,
+    /// Traces of lost and duplicated values, if the run was replayed to find them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub value_traces: Vec<ValueTrace>,
     /// Headers and bodies, keyed by index into `requests`. Recorded only on request, and for a
     /// sample of the requests in a long run.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]

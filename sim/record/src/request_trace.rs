@@ -1,14 +1,28 @@
-//! The path of one request through the system.
+//! The path of one request or value through the system.
 
 use serde::{Deserialize, Serialize};
 
+use crate::anomaly::AnomalyKind;
 use crate::name::Name;
+
+/// Where a value was lost or duplicated.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ValueTrace {
+    pub kind: AnomalyKind,
+    /// The operation that wrote the value, as an index into the record's `requests`.
+    pub write: usize,
+    /// The faults that affected that hop, as indices into the record's `events`.
+    pub faults: Vec<usize>,
+    /// The messages and file writes that contain the value. The first line of its explanation names
+    /// the value and the hop, and further lines give the evidence.
+    pub trace: RequestTrace,
+}
 
 /// The messages, notes and faults that belong to one request. Hosts are indices into `hosts`; times
 /// are microseconds since the start of the run.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RequestTrace {
-    /// A one-sentence explanation of the request's outcome.
+    /// An explanation of the request's outcome.
     pub why: String,
     /// The hosts involved, in the order that the request reached them, starting with the client.
     pub hosts: Vec<Name>,

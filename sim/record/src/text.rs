@@ -50,6 +50,7 @@ impl EditText for RunRecord {
             summary,
             requests,
             request_traces,
+            value_traces,
             exchanges,
             events,
             changes,
@@ -62,6 +63,7 @@ impl EditText for RunRecord {
         summary.edit_text(editor);
         requests.edit_text(editor);
         request_traces.values_mut().for_each(|trace| trace.edit_text(editor));
+        value_traces.iter_mut().for_each(|value| value.trace.edit_text(editor));
         exchanges.values_mut().for_each(|exchange| exchange.edit_text(editor));
         events.edit_text(editor);
         for change in changes {

@@ -343,6 +343,7 @@ impl RunnerOutcome {
             },
             requests: self.requests,
             request_traces: BTreeMap::new(),
+            value_traces: Vec::new(),
             exchanges: self.exchanges,
             events: kept.events,
             changes: kept.changes,

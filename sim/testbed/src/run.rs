@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use squall_platform_simulated::{self as simulated, ShellSession};
-use squall_record::{RequestTrace, RunRecord};
+use squall_record::{RequestTrace, RunRecord, ValueTrace};
 use squall_runner::{ProgressListener, RunError, RunOptions};
 use squall_scenario::ScenarioPlan;
 use squall_service::exec;
@@ -59,6 +59,11 @@ impl PlannedRun {
         requests: impl IntoIterator<Item = usize>,
     ) -> Result<BTreeMap<usize, RequestTrace>, RunError> {
         simulated::trace_requests(&self.plan, exec, record, requests)
+    }
+
+    /// Repeats the run to trace the lost and duplicated values in its `record`, if there are any.
+    pub fn trace_values(&self, record: &RunRecord) -> Result<Vec<ValueTrace>, RunError> {
+        simulated::trace_values(&self.plan, exec, record)
     }
 
     fn finish(&self, mut record: RunRecord) -> RunRecord {

@@ -21,7 +21,7 @@
 //! | `http` | interceptors for HTTP faults |
 //! | `failpoints` | failpoints and event counts |
 //! | `contacts` | which hosts communicated, for the run record |
-//! | `request_trace` | request tracing |
+//! | `request_trace` | tracing of requests and values |
 //! | `reach` | which hosts the workload reached |
 //! | `traffic` | which hosts communicate, for discovery |
 //! | `trace_file` | the event trace as a file |
@@ -88,7 +88,7 @@ use kubernetes::KubernetesSystem;
 use platform::{NameResolution, SimulatedPlatform};
 pub use programs::{programs, user_program, with_versions};
 use reach::ReachTracker;
-pub use request_trace::trace_requests;
+pub use request_trace::{trace_requests, trace_values};
 pub use shell::ShellSession;
 pub use squall_guest::{
     GuestInputs, MountCache, become_root, machine_fingerprint, schema as settings_of_real_programs,

@@ -11,6 +11,7 @@
 //! | `diagram` | selects the messages to display |
 //! | `explain` | finds the exchange that explains the outcome |
 //! | `fault` | the faults that affected a request |
+//! | `value` | traces lost and duplicated values |
 
 mod capture;
 mod diagram;
@@ -18,11 +19,13 @@ mod exchange;
 mod explain;
 mod fault;
 mod summary;
+mod value;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use squall_engine::observe::{NetworkEvent, NetworkObserver};
 use squall_host::Mutex;
 use squall_record::{RequestTrace, RunRecord};
 
@@ -32,6 +35,7 @@ use squall_scenario::plan::ScenarioPlan;
 
 use crate::ContainerExec;
 use capture::ObservedTraffic;
+pub use value::trace_values;
 
 /// Replays a recorded run and traces the requests at these indices in its record. Indices that are
 /// out of range are ignored.
@@ -50,26 +54,8 @@ pub fn trace_requests(
     let spans = requests.iter().map(|index| exchange::capture_span(samples, *index));
     let seen = Arc::new(Mutex::new(ObservedTraffic::during(spans.collect())));
     let observer = seen.clone();
-    let options = RunOptions { seed: record.summary.seed, ..RunOptions::default() };
-    let again = run_plan(
-        plan,
-        exec,
-        &options,
-        Arc::new(()),
-        Some(Box::new(move |event| {
-            observer.lock().record(event);
-        })),
-        None,
-    )?;
-    if again.summary.trace_hash != record.summary.trace_hash {
-        return Err(RunError::Simulator {
-            host: "simulator".to_owned(),
-            at: Duration::ZERO,
-            what:
-                "the replay diverged from the recorded run; use `--check-determinism` to find where"
-                    .to_owned(),
-        });
-    }
+    let observer = Box::new(move |event: &NetworkEvent<'_>| observer.lock().record(event));
+    replay(plan, exec, record, RunOptions::default(), observer)?;
     let seen = &*seen.lock();
     let traces = requests.into_iter().map(|index| {
         let tree = exchange::build_tree(seen, samples, index);
@@ -80,4 +66,25 @@ pub fn trace_requests(
         (index, trace)
     });
     Ok(traces.collect())
+}
+
+/// Repeats a recorded run with an observer, and verifies that its trace hash is unchanged.
+fn replay(
+    plan: &ScenarioPlan,
+    exec: ContainerExec,
+    record: &RunRecord,
+    options: RunOptions,
+    observer: NetworkObserver,
+) -> Result<(), RunError> {
+    let options = RunOptions { seed: record.summary.seed, ..options };
+    let again = run_plan(plan, exec, &options, Arc::new(()), Some(observer), None)?;
+    if again.summary.trace_hash == record.summary.trace_hash {
+        return Ok(());
+    }
+    Err(RunError::Simulator {
+        host: "simulator".to_owned(),
+        at: Duration::ZERO,
+        what: "the replay diverged from the recorded run; use `--check-determinism` to find where"
+            .to_owned(),
+    })
 }

@@ -50,6 +50,7 @@ pub(crate) fn empty_record() -> RunRecord {
         },
         requests: vec![],
         request_traces: Default::default(),
+        value_traces: Vec::new(),
         contacts: None,
         child_failures_us: Default::default(),
         exchanges: Default::default(),

@@ -64,7 +64,7 @@ pub(super) fn build_trace(
     trace
 }
 
-fn host_index(trace: &mut RequestTrace, name: &Name) -> usize {
+pub(super) fn host_index(trace: &mut RequestTrace, name: &Name) -> usize {
     let known = trace.hosts.iter().position(|host| host == name);
     known.unwrap_or_else(|| {
         trace.hosts.push(name.clone());
