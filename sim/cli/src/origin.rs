@@ -7,8 +7,10 @@ use squall_report::page;
 use squall_runner::{RunError, RunOptions};
 use squall_testbed::PlannedRun;
 
+use crate::exit::print_stderr;
+
 /// Runs a plan for an HTML report, adding the container implementations, the replay command,
-/// headers and bodies, and traces of the notable requests.
+/// headers and bodies, and traces of the notable requests and of lost and duplicated values.
 pub(crate) fn simulate_with_traces(
     run: &PlannedRun,
     replay: Option<Replay>,
@@ -20,7 +22,17 @@ pub(crate) fn simulate_with_traces(
         squall_platform_simulated::with_versions(&run.plan.outline.containers);
     record.origin.build = Some(build_info());
     record.request_traces = run.trace_requests(&record, page::notable(&record))?;
+    add_value_traces(run, &mut record);
     Ok(record)
+}
+
+/// Adds the traces of lost and duplicated values. If the replay fails, the verdict is still valid,
+/// so this only prints a warning.
+pub(crate) fn add_value_traces(run: &PlannedRun, record: &mut RunRecord) {
+    match run.trace_values(record) {
+        Ok(traces) => record.value_traces = traces,
+        Err(error) => print_stderr(format_args!("warning: cannot trace the values: {error}")),
+    }
 }
 
 /// Returns the Squall version and the current date.

@@ -241,6 +241,11 @@ fn run_once(
     }
     record.origin.fingerprint.clone_from(fingerprint);
     record.origin.build = Some(origin::build_info());
+    let is_shown = verbosity != Some(Verbosity::Quiet) || records_exchanges;
+    if is_repeatable && is_shown && record.anomalous_writes().next().is_some() {
+        args.output.print_note("note: replaying the run to trace lost and duplicated values");
+        origin::add_value_traces(run, &mut record);
+    }
     let request = request_trace::suggested_request(&record);
     let request = request.filter(|_| is_repeatable && verbosity != Some(Verbosity::Quiet));
     let suggest_why = |text: &mut TextReport<TextStdout>| match request {

@@ -1,14 +1,15 @@
-//! The evidence for a check that did not pass, as plain text: a property's first violation, the
-//! operations involved and their dependency cycle. All returned text is free of control characters.
+//! The evidence for a check that did not pass, as plain text: a property's first violation, where
+//! values were lost, the operations involved and their dependency cycle. All returned text is free
+//! of control characters.
 
 use std::collections::BTreeSet;
 
 use serde_json::Value;
 use squall_record::{Dependency, Invariant, Property, RequestRecord, RunRecord};
 
-use crate::operation;
 use crate::time::{clock, span};
 use crate::untrusted::one_line;
+use crate::{operation, values};
 
 /// Number of lines of each part of the evidence in a report that is not limited to one screen.
 pub(crate) const LINES_MAX: usize = 100;
@@ -22,8 +23,11 @@ const COMPACT_MAX: usize = 100;
 /// Maximum length of an operation's label in a list.
 const LABEL_MAX: usize = 160;
 
-/// Returns the evidence for a check, with at most `lines_max` lines of details, of operations and
-/// of dependencies each.
+/// The usual number of lines of one traced value.
+const VALUE_LINES: usize = 4;
+
+/// Returns the evidence for a check, with about `lines_max` lines of traced values, and at most as
+/// many of details, of operations and of dependencies each.
 pub(crate) fn lines(record: &RunRecord, check: &Invariant, lines_max: usize) -> Vec<String> {
     if check.passed == Some(true) {
         return Vec::new();
@@ -34,6 +38,8 @@ pub(crate) fn lines(record: &RunRecord, check: &Invariant, lines_max: usize) -> 
         // The prefix keeps program output from imitating the report or a CI workflow command.
         lines.extend(details(property, lines_max).iter().map(|line| format!("│ {line}")));
     }
+    let traced = values::distinct(record, check).into_iter();
+    lines.extend(traced.take(lines_max.div_ceil(VALUE_LINES)).flat_map(values::lines));
     let operations = involved(record, check);
     let shown = operations.iter().take(lines_max);
     let shown: Vec<_> = shown.map(|(index, one)| (name(check, *index), *one)).collect();

@@ -64,6 +64,7 @@ pub(crate) fn ranked(record: &RunRecord, mut impacts: Vec<FaultImpact>) -> Vec<R
         subject: one.label,
         description: one.description,
     }));
+    findings.sort_by_key(|one| one.severity);
     findings
 }
 

@@ -52,5 +52,6 @@ pub mod table;
 pub mod text;
 mod time;
 mod timeline;
+mod values;
 
 pub use squall_record::untrusted;

@@ -4,12 +4,14 @@
 //! An outage is a fault that stops a whole host. The effects of concurrent faults are included, and
 //! the description says so.
 
-use squall_record::{Fault, FaultInterval, IneffectiveFault, RequestRecord, RunRecord};
+use squall_record::{
+    AnomalyKind, Fault, FaultInterval, IneffectiveFault, RequestRecord, RunRecord,
+};
 
 use crate::exposure::{FaultExposure, exposures};
 use crate::findings::{FindingSeverity, unreached_targets};
-use crate::operation;
 use crate::time::span;
+use crate::{operation, values};
 
 /// Maximum number of outages listed.
 pub(crate) const MAX: usize = 20;
@@ -89,6 +91,18 @@ fn impact(
             }
         }
     };
+    let value = values::affected_by(record, fault);
+    let (severity, description) = match value {
+        None => (severity, description),
+        Some(value) => {
+            let is_lost = value.kind == AnomalyKind::Lost;
+            let severity =
+                if is_lost { FindingSeverity::LostWrite } else { FindingSeverity::DuplicatedWrite };
+            let errors =
+                if failures.is_empty() { String::new() } else { format!("; {description}") };
+            (severity, values::summary(value) + &errors)
+        }
+    };
     FaultImpact {
         severity,
         slowest_us: requests.iter().map(|one| one.latency_us).max().unwrap_or(0),
@@ -100,7 +114,7 @@ fn impact(
             _ => name(fault),
         },
         description,
-        is_conclusive,
+        is_conclusive: is_conclusive || value.is_some(),
     }
 }
 

@@ -9,6 +9,7 @@ mod svg;
 use std::fmt::Write;
 
 use squall_record::RequestTrace;
+use squall_record::request_trace::FaultHit;
 
 pub use select::{failure_request, first_failed, slowest, suggested_request};
 pub use svg::svg;
@@ -16,15 +17,8 @@ pub use svg::svg;
 pub fn text(trace: &RequestTrace) -> String {
     let mut text = format!("{}\n", trace.why);
     for fault in &trace.faults {
-        // A link fault's description already names both ends.
-        let targets = match fault.hosts.as_slice() {
-            [host] => format!("{}: ", name(trace, *host)),
-            _ => String::new(),
-        };
-        let until = fault.to_us.map(|us| format!(" to {}", clock(us)));
-        let until = until.unwrap_or_default();
         // Writing to a `String` cannot fail.
-        let _ = writeln!(text, "\nfault  {targets}{}, {}{until}", fault.what, clock(fault.from_us));
+        let _ = writeln!(text, "\nfault  {}", describe_fault(trace, fault));
     }
     let lines = lines(trace);
     let widest = lines.iter().map(|line| line.who.chars().count()).max();
@@ -34,6 +28,17 @@ pub fn text(trace: &RequestTrace) -> String {
         let _ = writeln!(text, "  {}  {who:width$}  {what}", clock(*at_us));
     }
     text
+}
+
+/// Returns `db: killed, 00:08.2622 to 00:09.0000`.
+pub(crate) fn describe_fault(trace: &RequestTrace, fault: &FaultHit) -> String {
+    // A link fault's description already names both ends.
+    let targets = match fault.hosts.as_slice() {
+        [host] => format!("{}: ", name(trace, *host)),
+        _ => String::new(),
+    };
+    let until = fault.to_us.map(|us| format!(" to {}", clock(us)));
+    format!("{targets}{}, {}{}", fault.what, clock(fault.from_us), until.unwrap_or_default())
 }
 
 struct Line {

@@ -9,9 +9,9 @@ use super::{cycle, sections};
 use crate::escape::HtmlEscaped;
 use crate::evidence::{self, LINE_CHARS_MAX, LINES_MAX};
 use crate::history::draw::{svg, violation};
-use crate::operation;
 use crate::time::clock;
 use crate::untrusted::{one_line, printable};
+use crate::{operation, request_trace, values};
 
 /// Maximum number of checks whose evidence is shown.
 const CHECKS_MAX: usize = 20;
@@ -34,6 +34,12 @@ pub(super) fn write(out: &mut impl Write, record: &RunRecord, here: &str) -> io:
         )?;
         if let Some(property) = &check.property {
             write_example(out, property, here)?;
+        }
+        for value in values::distinct(record, check) {
+            write_lines(out, &values::lines(value))?;
+            if !value.trace.messages.is_empty() {
+                writeln!(out, "<div class=\"diagram\">{}</div>", request_trace::svg(&value.trace))?;
+            }
         }
         if !cycle::write(out, record, check)? {
             let edges = check.cycle.iter().take(LINES_MAX);
