@@ -15,7 +15,8 @@ pub(crate) fn simulate_with_traces(
     run: &PlannedRun,
     replay: Option<Replay>,
 ) -> Result<RunRecord, RunError> {
-    let options = RunOptions { records_exchanges: true, ..run.options() };
+    let options =
+        RunOptions { records_exchanges: true, records_guest_requests: true, ..run.options() };
     let mut record = run.simulate_with(&options, Arc::new(()), None)?;
     record.origin.replay = replay;
     record.origin.containers =

@@ -164,7 +164,8 @@ fn run_once(
 ) -> Result<RunRecord, CommandExit> {
     let (plan, seed) = (&run.plan, run.seed);
     let records_exchanges = args.record.is_some() || args.reports.need_traces();
-    let options = RunOptions { trace, records_exchanges, ..run.options() };
+    let options =
+        RunOptions { trace, records_exchanges, records_guest_requests: true, ..run.options() };
     let mut replay = Replay { run_options: shell::replay_options(args), ..replay.clone() };
     if args.on != RunPlatform::Simulation {
         replay.run_options.extend(option_words("--on", &format!("{:?}", args.on).to_lowercase()));

@@ -18,6 +18,9 @@ pub struct RunOptions {
     pub trace: Option<PathBuf>,
     /// Whether the record includes the headers and bodies of requests. This does not affect the run.
     pub records_exchanges: bool,
+    /// Whether a simulated run without clients or operations records the HTTP requests of its
+    /// workloads instead. They are added after the checks, which must not be evaluated again.
+    pub records_guest_requests: bool,
     /// Receives the event counts of a simulated run. Counting stops guests at every syscall, which
     /// takes more CPU time but does not change their behaviour.
     pub event_counts: Option<EventCountsSink>,

@@ -75,6 +75,10 @@ impl FailpointTable {
         self.0.lock().owners.insert(address, host);
     }
 
+    pub(crate) fn is_guest(&self, host: HostId) -> bool {
+        self.0.lock().guests.contains(&host)
+    }
+
     /// Returns the observer for a program that starts now, in case it is a guest.
     pub(crate) fn observer(
         &self,

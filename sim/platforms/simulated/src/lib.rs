@@ -66,11 +66,11 @@ use squall_container::hosts::HostId;
 use squall_container::{HostManager, SKIPPED};
 use squall_engine::observe::{NetworkEvent, NetworkObserver};
 use squall_engine::{Config, LineStream, SeededRandom, WrongPort};
-use squall_host::Host;
 use squall_host::command::CommandOutput;
 use squall_host::net::LOCALHOST_V6;
 use squall_host::output::MAIN_PROCESS;
 use squall_host::preemption::PreemptionLedger;
+use squall_host::{Host, Mutex};
 use squall_kubernetes::Kube;
 use squall_kubernetes::api_server::ApiServer;
 use squall_record::{Failure, HttpResult, IgnoredSetting, RunRecord};
@@ -88,6 +88,7 @@ use kubernetes::KubernetesSystem;
 use platform::{NameResolution, SimulatedPlatform};
 pub use programs::{programs, user_program, with_versions};
 use reach::ReachTracker;
+use request_trace::GuestRequests;
 pub use request_trace::{trace_requests, trace_values};
 pub use shell::ShellSession;
 pub use squall_guest::{
@@ -172,6 +173,9 @@ fn run_plan(
     let observed = failpoints.clone();
     let reach = ReachTracker::default();
     let (socket_reach, output_reach, host_reach) = (reach.clone(), reach.clone(), reach.clone());
+    let guest_requests = (options.records_guest_requests && plan.scenario.clients.is_empty())
+        .then(|| Arc::new(Mutex::new(GuestRequests::new(reach.clone(), failpoints.clone()))));
+    let observed_requests = guest_requests.clone();
     let config = Config {
         seed: options.seed,
         may_lose_power: steps
@@ -184,6 +188,9 @@ fn run_plan(
         trace: trace.transpose()?,
         observer: Some(Box::new(move |event: &NetworkEvent<'_>| {
             socket_reach.record(event);
+            if let Some(requests) = &observed_requests {
+                requests.lock().record(event);
+            }
             if let Some(observer) = &mut observer {
                 observer(event);
             }
@@ -355,6 +362,9 @@ fn run_plan(
         }
     }
     record.origin.containers.clone_from(&plan.outline.containers);
+    if let Some(requests) = guest_requests {
+        requests.lock().add_to(&mut record, records_exchanges);
+    }
     Ok(record)
 }
 

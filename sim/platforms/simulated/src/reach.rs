@@ -94,6 +94,11 @@ impl ReachTracker {
         RunningCommand { tracker: self.clone(), control: control.clone(), network }
     }
 
+    /// Returns true if a command is running on a host that uses this network stack.
+    pub(crate) fn runs_command(&self, network: HostId) -> bool {
+        self.0.lock().activities.get(&network).is_some_and(|activity| activity.commands > 0)
+    }
+
     pub(crate) fn record(&self, event: &NetworkEvent<'_>) {
         match &event.what {
             NetworkEventKind::Address(_, address) => {

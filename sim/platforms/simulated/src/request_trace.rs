@@ -11,6 +11,7 @@
 //! | `diagram` | selects the messages to display |
 //! | `explain` | finds the exchange that explains the outcome |
 //! | `fault` | the faults that affected a request |
+//! | `guest_requests` | the HTTP requests of workloads |
 //! | `value` | traces lost and duplicated values |
 
 mod capture;
@@ -18,6 +19,7 @@ mod diagram;
 mod exchange;
 mod explain;
 mod fault;
+mod guest_requests;
 mod summary;
 mod value;
 
@@ -35,6 +37,7 @@ use squall_scenario::plan::ScenarioPlan;
 
 use crate::ContainerExec;
 use capture::ObservedTraffic;
+pub(crate) use guest_requests::GuestRequests;
 pub use value::trace_values;
 
 /// Replays a recorded run and traces the requests at these indices in its record. Indices that are

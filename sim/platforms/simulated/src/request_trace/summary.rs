@@ -42,15 +42,34 @@ pub(super) fn summarize(data: &[u8], is_request: bool) -> MessageSummary {
 }
 
 fn http(data: &[u8]) -> Option<MessageSummary> {
-    let line = data.split(|byte| *byte == b'\r').next()?;
-    let line = from_utf8(line).ok()?;
-    if let Some(answer) = line.strip_prefix("HTTP/1.") {
-        let status: u16 = answer.split(' ').nth(1)?.parse().ok()?;
-        return Some(MessageSummary::new(format!("HTTP {status}"), error_if(status >= 500)));
-    }
-    match line.rsplit_once(" HTTP/")? {
-        ("PRI *", _) => Some(MessageSummary::normal("HTTP/2")),
-        (request, _) => Some(MessageSummary::normal(request)),
+    Some(match StartLine::parse(data)? {
+        StartLine::Request(request) => MessageSummary::normal(request),
+        StartLine::Status(status) => {
+            MessageSummary::new(format!("HTTP {status}"), error_if(status >= 500))
+        }
+        StartLine::Http2Preface => MessageSummary::normal("HTTP/2"),
+    })
+}
+
+/// The first line of an HTTP message.
+pub(super) enum StartLine<'a> {
+    /// The method and the target: `GET /data`.
+    Request(&'a str),
+    Status(u16),
+    Http2Preface,
+}
+
+impl<'a> StartLine<'a> {
+    pub(super) fn parse(data: &'a [u8]) -> Option<Self> {
+        let line = data.split(|byte| *byte == b'\r').next()?;
+        let line = from_utf8(line).ok()?;
+        if let Some(response) = line.strip_prefix("HTTP/1.") {
+            return response.split(' ').nth(1)?.parse().ok().map(Self::Status);
+        }
+        Some(match line.rsplit_once(" HTTP/")? {
+            ("PRI *", _) => Self::Http2Preface,
+            (request, _) => Self::Request(request),
+        })
     }
 }
 
@@ -135,6 +154,14 @@ pub(super) fn dns(data: &[u8], is_request: bool) -> MessageSummary {
     }
 }
 
+/// Returns the queried name, if this DNS response is an NXDOMAIN for an IPv4 address.
+pub(super) fn unknown_address(response: &[u8]) -> Option<String> {
+    // The record type follows the header and the name, which has two more bytes on the wire.
+    let is_ipv4 =
+        |name: &String| response.get(name.len() + 14..name.len() + 16) == Some(&[0, 1][..]);
+    dns(response, false).unknown.filter(is_ipv4)
+}
+
 fn error_if(is_error: bool) -> MessageKind {
     if is_error { MessageKind::Error } else { MessageKind::Normal }
 }
@@ -196,6 +223,7 @@ mod tests {
         let unknown = dns(&answer, false);
         assert_eq!(unknown.text, "DNS: NXDOMAIN db.local");
         assert_eq!(unknown.unknown.as_deref(), Some("db.local"));
+        assert_eq!(unknown_address(&answer).as_deref(), Some("db.local"));
         assert_eq!(dns(b"\0", true).text, "DNS: query ");
     }
 }
