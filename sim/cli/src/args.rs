@@ -71,7 +71,7 @@ pub(crate) enum CliCommand {
     Replay(ReplayArgs),
     /// Run scenarios with many seeds in parallel
     Sweep(Box<SweepArgs>),
-    /// Trace one request through the system and explain its outcome
+    /// Explain a failure, or trace one request through the system
     Why(WhyArgs),
     /// Compare two runs, the simulation with a real platform, or two versions of a configuration
     Compare(CompareArgs),

@@ -10,6 +10,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use squall_record::{PlatformKind, Replay, RunRecord, Selection, Verdict, option_words};
+use squall_report::failure::FailureExplanation;
 use squall_report::text::{self, TextReport, Verbosity};
 use squall_report::untrusted::printable;
 use squall_report::{json, page, request_trace};
@@ -247,12 +248,13 @@ fn run_once(
         args.output.print_note("note: replaying the run to trace lost and duplicated values");
         origin::add_value_traces(run, &mut record);
     }
-    let request = request_trace::suggested_request(&record);
-    let request = request.filter(|_| is_repeatable && verbosity != Some(Verbosity::Quiet));
-    let suggest_why = |text: &mut TextReport<TextStdout>| match request {
-        Some(request) => {
-            text.note("why", &format!("{} --request {request}", replay.command("why")))
-        }
+    let why_options = match FailureExplanation::new(&record) {
+        Some(_) => Some(String::new()),
+        None => request_trace::suggested_request(&record).map(|it| format!(" --request {it}")),
+    };
+    let why_options = why_options.filter(|_| is_repeatable && verbosity != Some(Verbosity::Quiet));
+    let suggest_why = |text: &mut TextReport<TextStdout>| match &why_options {
+        Some(options) => text.note("why", &(replay.command("why") + options)),
         None => Ok(()),
     };
     let printed = check_stdout(match (args.format, &live) {

@@ -1,14 +1,17 @@
-//! `squall why`: traces one request through the system, back to the fault that affected it.
+//! `squall why`: explains a run's failure, or traces one request back to the fault that affected it.
 //!
-//! The scenario runs twice: once to select the request, and once to trace it.
+//! The scenario runs twice: once to select the values or the request, and once to trace them.
 
 use std::io::Write;
 use std::path::PathBuf;
+use std::sync::Arc;
 
 use serde::Serialize;
 use squall_record::{RequestTrace, RunRecord};
+use squall_report::failure::FailureExplanation;
 use squall_report::operation::is_reported;
 use squall_report::request_trace::{self, failure_request, first_failed, slowest};
+use squall_runner::RunOptions;
 use squall_view::output::OutputFormat;
 
 use crate::args::SelectedRun;
@@ -16,7 +19,7 @@ use crate::context::Context;
 use crate::exit::{CommandExit, CommandResult, check_stdout, print_stderr, simulator_error};
 use crate::options::Format;
 use crate::permissions::PermissionArgs;
-use crate::{files, record, replay};
+use crate::{files, origin, record, replay};
 
 /// Arguments of `squall why`.
 #[derive(Debug, clap::Args)]
@@ -25,7 +28,7 @@ pub(crate) struct WhyArgs {
     #[command(flatten)]
     pub(crate) run: SelectedRun,
     /// The request to trace: its 0-based number in send order, `first-failed` or `slowest`
-    /// [default: a request involved in a failed check, otherwise the first failed or the slowest]
+    /// [default: explain the failed check, and trace its values or the most relevant request]
     #[arg(long, value_name = "WHICH")]
     request: Option<RequestSelector>,
     /// Output format
@@ -43,9 +46,9 @@ Examples:
   squall why run.json
   squall why FILE --request slowest --svg why.svg
 
-`squall run` prints this command with the most relevant request after a failure.
+`squall run` prints this command after a failure.
 
-Exit status: 0, 2 if there is no such request, or 3 if a record is not reproduced";
+Exit status: 0, 2 if there is nothing to explain or draw, or 3 if a record is not reproduced";
 
 const REPORTED: &str = "\
 error: cannot trace an operation that a program reported, only requests of the scenario's clients
@@ -79,7 +82,8 @@ pub(crate) fn why(args: &WhyArgs, context: &Context) -> CommandResult {
         files::check(file, OutputFormat::REQUEST_TRACE)?;
     }
     let (_, run) = context.plan(&args.run)?;
-    let record = run.simulate().map_err(simulator_error)?;
+    let options = RunOptions { records_guest_requests: true, ..run.options() };
+    let mut record = run.simulate_with(&options, Arc::new(()), None).map_err(simulator_error)?;
     if args.run.expected.as_ref().is_some_and(|expected| !expected.has_trace_of(&record.summary)) {
         print_stderr(
             "not reproduced: the run differs from the record, so its requests may differ too\n  \
@@ -87,19 +91,24 @@ pub(crate) fn why(args: &WhyArgs, context: &Context) -> CommandResult {
         );
         return Err(CommandExit::NotReproduced);
     }
-    let request = args.choose(&record)?;
-    let request_traces = run.trace_requests(&record, [request]).map_err(simulator_error)?;
-    let Some(trace) = request_traces.get(&request) else {
-        let sent = record.requests.len();
-        print_stderr(format_args!(
-            "error: there is no request {request}: {sent} were sent, and the first is request 0"
-        ));
-        return Err(CommandExit::Inconclusive);
+    if args.request.is_none() {
+        origin::add_value_traces(&run, &mut record);
+    }
+    let failure = FailureExplanation::new(&record).filter(|_| args.request.is_none());
+    let value = failure.as_ref().and_then(|failure| failure.value_traces.first());
+    let request = match args.choose(&record) {
+        Ok(request) => value.is_none().then_some(request),
+        Err(_) if failure.is_some() => None,
+        Err(reason) => return Err(inconclusive(&reason)),
     };
+    let traces = run.trace_requests(&record, request).map_err(simulator_error)?;
+    let trace = traces.values().next();
+    print(args.format, &Explanation { failure: failure.as_ref(), request, trace })?;
     if let Some(file) = &args.svg {
+        let trace = value.map(|value| &value.trace).or(trace);
+        let trace = trace.ok_or_else(|| inconclusive("error: there is no request to draw"))?;
         files::write(file, |out| out.write_all(request_trace::svg(trace).as_bytes()))?;
     }
-    print(args.format, request, trace)?;
     Ok(CommandExit::Passed)
 }
 
@@ -115,7 +124,8 @@ impl WhyArgs {
         Ok(())
     }
 
-    fn choose(&self, record: &RunRecord) -> Result<usize, CommandExit> {
+    /// Returns the index of the request to trace, or the reason why there is none.
+    fn choose(&self, record: &RunRecord) -> Result<usize, String> {
         let requests = &record.requests;
         let (request, none) = match self.request {
             Some(RequestSelector::Number(number))
@@ -123,31 +133,47 @@ impl WhyArgs {
             {
                 (None, REPORTED)
             }
+            Some(RequestSelector::Number(number)) if number >= requests.len() => {
+                let sent = requests.len();
+                return Err(format!(
+                    "error: there is no request {number}: {sent} were sent, and the first is request 0"
+                ));
+            }
             Some(RequestSelector::Number(number)) => (Some(number), ""),
             _ if !requests.is_empty() && requests.iter().all(is_reported) => (None, REPORTED),
             Some(RequestSelector::FirstFailed) => (first_failed(requests), "no request failed"),
             Some(RequestSelector::Slowest) => (slowest(requests), "no request was sent"),
             None => (failure_request(record).or_else(|| slowest(requests)), "no request was sent"),
         };
-        request.ok_or_else(|| {
-            print_stderr(none);
-            CommandExit::Inconclusive
-        })
+        request.ok_or_else(|| none.to_owned())
     }
 }
 
-fn print(format: Format, request: usize, trace: &RequestTrace) -> Result<(), CommandExit> {
-    #[derive(Serialize)]
-    struct Numbered<'a> {
-        request: usize,
-        #[serde(flatten)]
-        trace: &'a RequestTrace,
-    }
+#[derive(Serialize)]
+struct Explanation<'a> {
+    #[serde(flatten)]
+    failure: Option<&'a FailureExplanation<'a>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    request: Option<usize>,
+    #[serde(flatten)]
+    trace: Option<&'a RequestTrace>,
+}
+
+fn print(format: Format, explanation: &Explanation<'_>) -> Result<(), CommandExit> {
     let mut out = std::io::stdout().lock();
     check_stdout(match format {
-        Format::Text => out.write_all(request_trace::text(trace).as_bytes()),
-        Format::Json => serde_json::to_writer_pretty(&mut out, &Numbered { request, trace })
+        Format::Text => {
+            let failure = explanation.failure.map(FailureExplanation::text);
+            let parts = failure.into_iter().chain(explanation.trace.map(request_trace::text));
+            out.write_all(Vec::from_iter(parts).join("\n").as_bytes())
+        }
+        Format::Json => serde_json::to_writer_pretty(&mut out, explanation)
             .map_err(Into::into)
             .and_then(|()| writeln!(out)),
     })
+}
+
+fn inconclusive(reason: &str) -> CommandExit {
+    print_stderr(reason);
+    CommandExit::Inconclusive
 }

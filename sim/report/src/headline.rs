@@ -67,20 +67,26 @@ fn describe_checks(summary: &Summary, result: Option<bool>) -> Option<String> {
     })
 }
 
-fn describe_violation(check: &Invariant) -> String {
+pub(crate) fn describe_violation(check: &Invariant) -> String {
     let name = one_line(&check.name, TEXT_MAX);
+    if includes_detail(check) {
+        return format!("{name}: {}", one_line(&check.detail, TEXT_MAX));
+    }
     match check.property.as_ref().map(|property| property.kind) {
         None if check.anomalies.is_empty() => format!("{name} is violated"),
         None => {
             let all = Vec::from_iter(check.anomalies.iter().map(ToString::to_string));
             format!("{name}: {}", one_line(&all.join(", and "), TEXT_MAX))
         }
-        Some(PropertyKind::Command | PropertyKind::Test | PropertyKind::Default) => {
-            format!("{name}: {}", one_line(&check.detail, TEXT_MAX))
-        }
         Some(PropertyKind::Unreachable) => format!("\"{name}\" was reached"),
         Some(_) => format!("\"{name}\" is violated"),
     }
+}
+
+/// Returns true if the check's detail states what happened briefly enough for the headline.
+pub(crate) fn includes_detail(check: &Invariant) -> bool {
+    let kind = check.property.as_ref().map(|property| property.kind);
+    matches!(kind, Some(PropertyKind::Command | PropertyKind::Test | PropertyKind::Default))
 }
 
 fn unevaluated(name: &str, reason: &str) -> String {

@@ -19,6 +19,7 @@
 //! | [`untrusted`] | makes program output safe to print |
 //! | [`replay`] | the replay command of a run |
 //! | [`request_trace`] | one request's path, as text or a space-time diagram |
+//! | [`failure`] | a failed check and its possible causes |
 //!
 //! Text output always contains ANSI styles; the CLI strips them with `anstream` if the stream is
 //! not a terminal. No information is conveyed by colour alone. Out of scope: evaluating checks, and
@@ -30,6 +31,7 @@ mod containers;
 mod escape;
 mod evidence;
 mod exposure;
+pub mod failure;
 mod findings;
 mod headline;
 pub mod history;

@@ -1,6 +1,6 @@
 //! Selects the request that best explains a run's failure.
 
-use squall_record::{PlatformKind, RequestRecord, RunRecord, Summary, Verdict};
+use squall_record::{HttpResult, PlatformKind, RequestRecord, RunRecord, Summary, Verdict};
 
 use crate::operation::is_reported;
 
@@ -12,8 +12,9 @@ pub fn suggested_request(record: &RunRecord) -> Option<usize> {
     failure_request(record).filter(|_| is_replayable_failure)
 }
 
-/// Returns a request involved in a failed check, or else the first failed request. Reported
-/// operations are skipped, because they cannot be traced.
+/// Returns a request involved in a failed check, or else the error that is closest to the violation
+/// of a property, or else the first failed request. Reported operations are skipped, because they
+/// cannot be traced.
 pub fn failure_request(record: &RunRecord) -> Option<usize> {
     let mut broken = record.summary.invariants.iter().filter(|one| one.passed == Some(false));
     let by_invariant = || {
@@ -24,7 +25,18 @@ pub fn failure_request(record: &RunRecord) -> Option<usize> {
                 .find(|index| record.requests.get(*index).is_some_and(|one| !is_reported(one)))
         })
     };
-    in_failed_phase(record).or_else(by_invariant).or_else(|| first_failed(&record.requests))
+    let related = in_failed_phase(record).or_else(by_invariant);
+    related.or_else(|| near_violation(record)).or_else(|| first_failed(&record.requests))
+}
+
+/// Ignores 4xx responses, which tests provoke on purpose.
+fn near_violation(record: &RunRecord) -> Option<usize> {
+    let mut failed = record.summary.invariants.iter().filter(|one| one.passed == Some(false));
+    let at_us = failed.find_map(|one| one.property.as_ref()?.example.as_ref())?.at_us;
+    let errors = record.requests.iter().enumerate().filter(|(_, one)| {
+        matches!(one.outcome, HttpResult::Status(500..) | HttpResult::Failure(_))
+    });
+    errors.min_by_key(|(_, one)| one.ended_us().abs_diff(at_us)).map(|(index, _)| index)
 }
 
 /// Finds the first phase with a failed expectation, and returns its first failed request, or its
@@ -51,8 +63,6 @@ pub fn slowest<'a>(requests: impl IntoIterator<Item = &'a RequestRecord>) -> Opt
 
 #[cfg(test)]
 mod tests {
-    use squall_record::HttpResult;
-
     use super::*;
 
     #[test]
