@@ -1,7 +1,12 @@
 //! End-to-end tests of `squall why`.
 
+use std::path::PathBuf;
+
+use squall_testing::has_program;
+
 use crate::common::{
-    NGINX, NGINX_COMPOSE, assert_contains, directory_with, err, expect_status, out, read, squall,
+    NGINX, NGINX_COMPOSE, assert_contains, directory_with, err, expect_status, out, out_json, read,
+    run_guests, squall, write,
 };
 
 const SCENARIO: &str = "
@@ -42,4 +47,148 @@ fn failed_run_prints_a_command_that_explains_the_failed_request() {
     let none = expect_status(&directory, "why f.yaml --request 812", 2);
     assert_eq!(out(&none), "");
     assert_contains(&err(&none), &["there is no request 812: 20 were sent"]);
+}
+
+/// Creates the order system with a bug of `app.py`, and these services in addition to Redis.
+fn orders(test: &str, bug: &str, services: &[&str]) -> Option<PathBuf> {
+    let is_durable = !["encoded", "snapshots-only"].contains(&bug);
+    let options = if is_durable { " --appendonly yes --appendfsync always" } else { "" };
+    let mut compose = format!(
+        "volumes: {{data: {{}}}}\nservices:\n  redis: {{image: 'redis:7', \
+         command: redis-server{options}, restart: always, volumes: ['data:/data']}}\n"
+    );
+    for service in services {
+        let ports = if *service == "api" { "'8000:8000'" } else { "" };
+        compose += &format!(
+            "  {service}: {{image: 'python:3.11-slim', command: python3 /app/app.py {service}, \
+             volumes: ['./app.py:/app/app.py:ro'], restart: always, environment: {{BUG: {bug}}}, \
+             depends_on: [redis], ports: [{ports}]}}\n"
+        );
+    }
+    let files = [("compose.yaml", compose.as_str()), ("app.py", include_str!("../orders/app.py"))];
+    (has_program("python3") && has_program("redis-server"))
+        .then(|| directory_with(&format!("why-{test}-{bug}"), &files))
+}
+
+/// Runs `command` on a short scenario in which `step` interrupts a series of writes.
+fn interrupt_writes(bug: &str, services: &[&str], step: &str, command: &str) -> Option<String> {
+    let project = orders("short", bug, services)?;
+    let scenario = format!(
+        "scenario: x
+system: {{compose: compose.yaml}}
+clients:
+  - {{name: writer, post: 'http://localhost:8000/orders', json: {{name: 'order${{id}}'}},
+      think_time: 500ms, operation: {{f: add, value: 'order${{id}}'}}}}
+  - {{name: reader, get: 'http://localhost:8000/orders', rate: 1/s,
+      operation: {{f: read, value: '$[*].name'}}}}
+phases:
+  - {{phase: start, for: 2s}}
+  - phase: fault
+    for: 7s
+    steps: [{{at: 960ms, load: {{writer: 1ms}}}}, {{at: 1s, load: {{writer: on}}}}, {{at: 1s, for: 2s, {step}}}]
+invariants: [set]"
+    );
+    write(&project, "x.yaml", &scenario);
+    run_guests(&project, &format!("{command} x.yaml"), i32::from(command == "run"))
+}
+
+#[test]
+fn run_names_the_hop_and_the_fault_of_a_lost_write() {
+    let text = interrupt_writes("queue-pop", &["api", "worker"], "kill: worker", "run");
+    let Some(text) = text else { return };
+    let parts = [
+        " acknowledged write",
+        "without worker \"order",
+        "was lost in worker path: writer → api, api → redis, redis → worker",
+        "and never sent it to redis; no write to a file was observed fault: worker: killed",
+    ];
+    assert_contains(&text, &parts);
+}
+
+#[test]
+fn why_names_the_repeated_hop_of_a_duplicate_and_shows_file_writes() {
+    let step = "partition: {between: redis, and: [ledger]}";
+    let Some(text) = interrupt_writes("retry", &["api", "ledger"], step, "why") else { return };
+    let parts = [
+        " duplicated",
+        "was repeated from api to ledger",
+        "fault partition: redis and ledger",
+        "redis wrote it to /",
+        ".aof",
+    ];
+    assert_contains(&text, &parts);
+}
+
+#[test]
+fn loss_behind_an_encoded_hop_is_not_attributed_to_the_last_visible_host() {
+    let Some(text) = interrupt_writes("encoded", &["api"], "kill: redis", "why") else { return };
+    let parts = ["was last seen in api", "api may have sent it to redis", "fault redis: killed"];
+    assert_contains(&text, &parts);
+    assert!(!text.contains("was lost in api"), "{text}");
+}
+
+#[test]
+#[ignore = "takes two minutes"]
+fn default_scenario_names_the_hop_and_the_fault_of_each_lost_or_duplicated_order() {
+    for (bug, services, hop, fault, finding) in [
+        (
+            "queue-pop",
+            &["api", "worker"][..],
+            "lost in worker",
+            "worker: killed",
+            "lost write without worker",
+        ),
+        ("ack-first", &["api"], "lost in api", "api: killed", "lost write without api"),
+        ("swallow", &["api"], "lost in api", "redis: killed", "lost write without redis"),
+        ("snapshots-only", &["api"], "lost in redis", "redis: killed", "lost write without redis"),
+        (
+            "retry",
+            &["api", "ledger"],
+            "repeated from api to ledger",
+            "partition",
+            "duplicate partition",
+        ),
+    ] {
+        let Some(project) = orders("default", bug, services) else { return };
+        let Some(text) = run_guests(&project, "run .", 1) else { return };
+        assert_contains(&text, &[&format!("was {hop}"), &format!("fault: {fault}"), finding]);
+    }
+}
+
+#[test]
+fn failed_command_is_explained_with_its_requests_and_the_earlier_fault() {
+    let compose = "services: {web: {image: nginx}, tests: {image: example/tests, command: [sleep, infinity]}}";
+    let scenario = "scenario: x
+system: {compose: compose.yaml, use: {tests: real}}
+phases:
+  - phase: a
+    workload: {service: tests, command: 'curl -s -m 1 web/first; sleep 2; curl -sS -m 1 web/second'}
+    steps: [{at: 1s, partition: {between: web, and: [tests]}}]";
+    let project = directory_with("why-command", &[("compose.yaml", compose), ("x.yaml", scenario)]);
+    if !has_program("curl") {
+        return;
+    }
+    let Some(text) = run_guests(&project, "run x.yaml --record run.json", 1) else { return };
+    assert_contains(&text, &["REQUESTS total 2", "why: squall why x.yaml"]);
+    let record: serde_json::Value = serde_json::from_str(&read(&project, "run.json")).unwrap();
+    assert_eq!(record["exchanges"]["0"]["url"], "http://web/first");
+    assert_eq!(record["requests"][1]["outcome"]["failure"], "timeout");
+    assert_eq!(record["summary"]["phases"][0]["requests"], 0, "checks do not see them");
+    let text = out(&expect_status(&project, "why run.json", 0));
+    let parts = ["exited with status 28", "network: partition", "Request 1 failed (timeout)"];
+    assert_contains(&text, &parts);
+}
+
+#[test]
+fn crash_is_explained_without_any_request() {
+    let compose =
+        "services: {app: {image: example/app, command: [sh, -c, 'sleep 2; echo oops; exit 139']}}";
+    let scenario = "scenario: x
+system: {compose: compose.yaml, use: {app: real}}
+phases: [{phase: a, for: 4s}]";
+    let project = directory_with("why-crash", &[("compose.yaml", compose), ("x.yaml", scenario)]);
+    let Some(text) = run_guests(&project, "why x.yaml", 0) else { return };
+    assert_contains(&text, &["no-crash: ", "crashed with SIGSEGV", "│ oops", "No earlier fault"]);
+    let json = out_json(&expect_status(&project, "why x.yaml --format json", 0));
+    assert_eq!(json["check"]["name"], "no-crash");
 }

@@ -1,0 +1,124 @@
+"""An order API, a worker and a ledger. $BUG selects how they lose or duplicate an order."""
+
+import json
+import os
+import socket
+import sys
+import threading
+import time
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from urllib.request import urlopen
+
+BUG = os.environ["BUG"]
+ITEM = {"type": "object", "required": ["name"], "properties": {"name": {"type": "string"}}}
+ONE = {"application/json": {"schema": ITEM}}
+ALL = {"application/json": {"schema": {"type": "array", "items": ITEM}}}
+ORDERS = {
+    "get": {"responses": {"200": {"description": "all", "content": ALL}}},
+    "post": {
+        "requestBody": {"required": True, "content": ONE},
+        "responses": {"201": {"description": "created", "content": ONE}},
+    },
+}
+DOCUMENT = {"openapi": "3.0.0", "info": {"title": "orders", "version": "1"}, "paths": {"/orders": ORDERS}}
+
+
+def parse(stream):
+    line = stream.readline()
+    if line[:1] in (b"", b"-"):
+        raise OSError(line)
+    if line[:1] in b"+:":
+        return line[1:-2].decode()
+    length = int(line[1:])
+    if length < 0:
+        return None
+    if line[:1] == b"$":
+        return stream.read(length + 2)[:-2].decode()
+    return [parse(stream) for _ in range(length)]
+
+
+def redis(*words):
+    with socket.create_connection(("redis", 6379), 3) as connection:
+        command = f"*{len(words)}\r\n" + "".join(f"${len(word)}\r\n{word}\r\n" for word in words)
+        connection.sendall(command.encode())
+        return parse(connection.makefile("rb"))
+
+
+def encode(name):
+    """Hides the name in traffic to Redis, as TLS would. It is its own inverse."""
+    return name[::-1] if BUG == "encoded" else name
+
+
+def save(name):
+    if BUG == "ack-first":  # responds, and writes 20 ms later
+        threading.Timer(0.02, redis, ("RPUSH", "orders", name)).start()
+    elif BUG == "queue-pop":
+        redis("LPUSH", "jobs", name)
+    elif BUG == "retry":  # repeats a call that is not idempotent
+        for attempt in range(10):
+            try:
+                return urlopen("http://ledger:8000/", name.encode(), timeout=1).read()
+            except OSError:
+                if attempt == 9:
+                    raise
+    else:
+        try:
+            redis("RPUSH", "orders", encode(name))
+        except OSError:
+            if BUG != "swallow":
+                raise
+
+
+class Handler(BaseHTTPRequestHandler):
+    def log_message(self, *_):
+        pass
+
+    def reply(self, status, value):
+        body = json.dumps(value).encode()
+        self.send_response(status)
+        self.send_header("content-type", "application/json")
+        self.send_header("content-length", str(len(body)))
+        self.end_headers()
+        self.wfile.write(body)
+
+    def do_GET(self):
+        try:
+            if self.path == "/openapi.json":
+                self.reply(200, DOCUMENT)
+            elif self.path == "/":
+                self.reply(200, {"orders": "/orders", "count": redis("LLEN", "orders")})
+            elif self.path.split("?")[0] == "/orders":
+                self.reply(200, [{"name": encode(name)} for name in redis("LRANGE", "orders", "0", "-1")])
+            else:
+                self.reply(404, {})
+        except OSError:
+            self.reply(503, {})
+
+    def do_POST(self):
+        body = self.rfile.read(int(self.headers["content-length"]))
+        try:
+            if sys.argv[1] == "ledger":
+                redis("RPUSH", "orders", body.decode())
+                self.reply(200, {})
+            else:
+                save(json.loads(body)["name"])
+                self.reply(201, json.loads(body))
+        except OSError:
+            self.reply(503, {})
+
+
+def work():
+    """Removes each job from the queue before it is done."""
+    while True:
+        try:
+            if job := redis("BRPOP", "jobs", "2"):
+                time.sleep(0.02)
+                redis("RPUSH", "orders", job[1])
+        except OSError:
+            time.sleep(1)
+
+
+if sys.argv[1] == "worker":
+    work()
+else:
+    ThreadingHTTPServer(("", 8000), Handler).serve_forever()
