@@ -9,11 +9,13 @@
 //! | [`DirtyFile`] | the unsynced changes to one file's contents and size |
 //! | [`MetadataJournal`] | uncommitted metadata changes, which become durable in order |
 //! | [`PendingChanges`] | both together, with ext4's ordering rules and bounded memory |
+//! | [`discarded_contents`], [`discarded_entry`] | what a power loss discarded, for reports |
 //! | [`rollback`] | applies the model to a real directory tree |
 //! | [`sparse`] | reads and copies real files without reading their holes |
 //!
 //! Out of scope: latency, and the storage of the current contents.
 
+mod discarded;
 mod file;
 mod journal;
 mod pending;
@@ -22,6 +24,7 @@ pub mod sparse;
 
 use squall_fault::SeededRandom;
 
+pub use discarded::{discarded_contents, discarded_entry};
 pub use file::{DirtyFile, FileEdit, FileState};
 pub use journal::MetadataJournal;
 pub use pending::{CachedFile, CrashOutcome, PendingChanges};

@@ -22,6 +22,7 @@ use std::ops::Range;
 use std::path::{Path, PathBuf};
 
 use squall_fault::SeededRandom;
+use squall_fault::disk::DiscardedChange;
 
 use crate::{CachedFile, PendingChanges};
 use inode::Inode;
@@ -100,6 +101,14 @@ pub struct TreeTracker {
     random: SeededRandom,
 }
 
+/// The result of a power loss.
+#[derive(Default)]
+pub struct RollbackOutcome {
+    /// The original and the new inode number of each removed file that was recreated.
+    pub copies: Vec<(u64, u64)>,
+    pub discarded: Vec<DiscardedChange>,
+}
+
 struct UnconfirmedOperation {
     entries: Vec<EntryChange>,
     replaces: bool,
@@ -138,22 +147,27 @@ impl TreeTracker {
     }
 
     /// Simulates a power loss, and reverts the changes that do not survive it. `scratch` is an
-    /// empty directory outside the tree, on the same file system. Returns the original and the new
-    /// inode number of each removed file that was recreated.
+    /// empty directory outside the tree, on the same file system.
     ///
     /// # Errors
     /// Fails if the tree cannot be modified.
-    pub fn lose_power(mut self, now_ns: u64, scratch: &Path) -> io::Result<Vec<(u64, u64)>> {
+    pub fn lose_power(mut self, now_ns: u64, scratch: &Path) -> io::Result<RollbackOutcome> {
         self.confirm_operation();
         self.pending.advance(now_ns);
         let outcome = self.pending.lose_power(&mut self.random);
+        let mut discarded = Vec::new();
         for (file, edits) in outcome.files {
-            undo::apply_edits(&file, edits)?;
+            let kinds = undo::apply_edits(&file, edits)?;
+            let Some(path) = file.path_within(&self.root) else { continue };
+            let change = |kind| DiscardedChange { path: path.display().to_string(), kind };
+            discarded.extend(kinds.into_iter().map(change));
         }
         let scratch = Inode::open_root(scratch)?;
         let mut restorer = TreeRestorer { root: self.root, scratch, copies: BTreeMap::new() };
+        discarded.extend(restorer.discarded(&outcome.operations));
         outcome.operations.iter().try_for_each(|entries| restorer.revert(entries))?;
-        Ok(restorer.copies.iter().map(|(original, copy)| (*original, copy.id())).collect())
+        let copies = restorer.copies.iter().map(|(original, copy)| (*original, copy.id()));
+        Ok(RollbackOutcome { copies: copies.collect(), discarded })
     }
 
     fn try_record(&mut self, change: TreeChange) -> io::Result<()> {

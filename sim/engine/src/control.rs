@@ -23,7 +23,7 @@ use crate::network::LinkTraffic;
 use squall_fault::Link;
 use squall_fault::clock::ClockSkew;
 use squall_fault::cpu::{CpuLoad, CpuModel};
-use squall_fault::disk::{DiskRule, DiskSpeed};
+use squall_fault::disk::{DiscardedChange, DiskRule, DiskSpeed};
 
 pub use squall_fault::HostId;
 
@@ -81,11 +81,20 @@ pub enum ProcessExit {
     Killed,
 }
 
+/// The state of a host, as [`Control::inspect`] reports it.
+#[derive(Clone, Debug)]
+pub struct HostStatus {
+    pub has_process: bool,
+    /// What a power loss since the previous inspection discarded, apart from a guest's files.
+    pub discarded: Vec<DiscardedChange>,
+}
+
 /// A command queued through [`Control`] and executed between events.
 pub(crate) struct Command {
     /// The affected host, or the root task's host if the command is not specific to one.
     pub(crate) host: HostId,
-    pub(crate) text: String,
+    /// The trace entry. `None` for a command that does not affect the run.
+    pub(crate) text: Option<String>,
     pub(crate) execute: Box<CommandFn>,
 }
 
@@ -376,6 +385,16 @@ impl Control {
         Box::pin(async move { receiver.await.unwrap_or(ProcessExit::Killed) })
     }
 
+    /// Calls `read` in order with the other commands, while no task runs. Its clock is that of the
+    /// host. The call is not traced, so `read` must not affect the run.
+    pub fn inspect(&self, host: HostId, read: impl FnOnce(HostStatus) + Send + 'static) {
+        let execute: Box<CommandFn> = Box::new(move |engine: &mut Engine| {
+            engine.inspect(host, read);
+            Ok(())
+        });
+        self.queue.lock().commands.push_back(Command { host, text: None, execute });
+    }
+
     fn new_id(&self) -> HostId {
         let mut queue = self.queue.lock();
         queue.hosts += 1;
@@ -404,7 +423,7 @@ impl Control {
     ) {
         self.queue.lock().commands.push_back(Command {
             host,
-            text: text.into(),
+            text: Some(text.into()),
             execute: Box::new(act),
         });
     }

@@ -27,7 +27,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use futures::future::{BoxFuture, ready};
-use squall_fault::disk::{DiskOperation, DiskRule, DiskSpeed};
+use squall_fault::disk::{DiscardedChange, DiskOperation, DiskRule, DiskSpeed};
 use squall_host::Mutex;
 use squall_host::disk::{DiskDriver, DiskReply, DiskRequest, ExternalStore, SharedVolume};
 use tokio::sync::oneshot;
@@ -135,6 +135,11 @@ impl SimulatedDisk {
         let mut disks = self.0.lock();
         disks[1..].iter_mut().for_each(DiskQueue::cancel_pending);
         disks[0].lose_power();
+    }
+
+    /// Removes and returns the changes that the last power loss discarded.
+    pub(crate) fn take_discarded(&self) -> Vec<DiscardedChange> {
+        std::mem::take(&mut self.own_disk().0.lock().discarded)
     }
 
     /// Declares that this disk will not lose power for the rest of the run.

@@ -71,7 +71,7 @@ use std::io;
 
 pub use alarm::sleep_precisely;
 pub use contacts::Contacts;
-pub use control::{Control, HostId, HostMount, HostSpec, JoinSpec, ProcessExit};
+pub use control::{Control, HostId, HostMount, HostSpec, HostStatus, JoinSpec, ProcessExit};
 pub use failure::{SimulatorError, catch_panic, contain_panics};
 pub use kernel::WrongPort;
 pub use log::{LineObserver, LineStream, ProcessLine, ProcessObserver};

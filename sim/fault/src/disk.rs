@@ -1,6 +1,7 @@
 //! Disk performance and disk faults.
 
 use std::fmt;
+use std::ops::Range;
 use std::time::Duration;
 
 use schemars::JsonSchema;
@@ -125,6 +126,29 @@ impl FileDamage {
             Self::Truncate { .. } => "truncate",
         }
     }
+}
+
+/// A change that a power loss discarded.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DiscardedChange {
+    /// The file's path before the power loss.
+    pub path: String,
+    pub kind: DiscardedKind,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum DiscardedKind {
+    /// The file's length was reverted.
+    Length { from_bytes: u64, to_bytes: u64 },
+    /// Writes to some or all of the bytes at these offsets were lost.
+    Writes(Range<u64>),
+    /// The directory entry no longer exists.
+    Creation,
+    /// The directory entry exists again.
+    Removal,
+    /// The directory entry refers to an earlier file.
+    Replacement,
 }
 
 impl fmt::Display for DiskRule {

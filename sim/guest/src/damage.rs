@@ -14,7 +14,7 @@ use squall_antithesis::EXECUTABLES;
 use squall_disk::rollback::TreeChange;
 use squall_disk::sparse;
 use squall_fault::SeededRandom;
-use squall_fault::disk::FileDamage;
+use squall_fault::disk::{DiscardedChange, FileDamage};
 use squall_host::{Host, pattern};
 
 use crate::config::Config;
@@ -62,6 +62,12 @@ impl GuestDisk {
             }
         }
         Self { config: config.clone(), trees }
+    }
+
+    /// Removes and returns the changes that the last power loss discarded.
+    pub(crate) fn take_discarded(&self) -> Vec<DiscardedChange> {
+        let Some(own) = self.trees[0].files.upgrade() else { return Vec::new() };
+        std::mem::take(&mut *own.discarded.lock())
     }
 
     /// Applies `damage` durably, and describes it. Volumes that one of the `running` guests writes

@@ -13,8 +13,9 @@ use std::sync::atomic::AtomicBool;
 use rustix::mount::{
     MountFlags, MountPropagationFlags, UnmountFlags, mount_change, mount_remount, unmount,
 };
-use squall_disk::rollback::{TreeChange, TreeTracker};
+use squall_disk::rollback::{RollbackOutcome, TreeChange, TreeTracker};
 use squall_fault::SeededRandom;
+use squall_fault::disk::DiscardedChange;
 use squall_host::disk::ExternalStore;
 use squall_host::{Host, Mutex};
 use tokio::sync::mpsc;
@@ -53,6 +54,8 @@ pub(crate) struct GuestFiles {
     pub(crate) users: Mutex<VolumeUsers>,
     /// Whether the guest has created a symlink that may lead into /proc.
     pub(crate) has_procfs_symlink: AtomicBool,
+    /// What the last power loss discarded, here and in the mounted volumes.
+    pub(crate) discarded: Mutex<Vec<DiscardedChange>>,
 }
 
 /// Creation time of a guest's file system since the Unix epoch: wall-clock and virtual.
@@ -107,6 +110,7 @@ impl GuestFiles {
             volume_mounts: Mutex::default(),
             users: Mutex::default(),
             has_procfs_symlink: AtomicBool::new(false),
+            discarded: Mutex::default(),
         }
     }
 
@@ -177,16 +181,22 @@ impl GuestFiles {
         self.durable.lock().tracker.as_mut().is_some_and(|it| it.has_unsynced_changes(now_ns))
     }
 
-    /// Reverts the changes that do not survive a power loss at `now_ns`, and stops tracking.
-    pub(crate) fn revert_unsynced_changes(&self, now_ns: u64) {
+    /// Reverts and returns the changes that do not survive a power loss at `now_ns`, and stops
+    /// tracking.
+    pub(crate) fn revert_unsynced_changes(&self, now_ns: u64) -> Vec<DiscardedChange> {
         let mut state = self.durable.lock();
-        let Some(tracker) = state.tracker.take() else { return };
+        let Some(tracker) = state.tracker.take() else { return Vec::new() };
         let scratch = self.directory.join("undo");
         let reverted = fs::create_dir(&scratch).and_then(|()| tracker.lose_power(now_ns, &scratch));
-        for (original, copy) in reverted.iter().flatten() {
-            self.timestamps.insert(*copy, self.timestamps.entry(*original));
+        state.power_loss_error = remove_all(&scratch).err();
+        let RollbackOutcome { copies, discarded } = reverted.unwrap_or_else(|error| {
+            state.power_loss_error = Some(error);
+            RollbackOutcome::default()
+        });
+        for (original, copy) in copies {
+            self.timestamps.insert(copy, self.timestamps.entry(original));
         }
-        state.power_loss_error = reverted.and(remove_all(&scratch)).err();
+        discarded
     }
 
     /// Applies the file removals since the last start. No guest may be running. Fails if a power
@@ -206,8 +216,9 @@ impl GuestFiles {
 impl ExternalStore for GuestFiles {
     fn lose_power(&self) {
         let now_ns = host_ns(libc::CLOCK_MONOTONIC);
-        self.revert_unsynced_changes(now_ns);
-        self.volume_mounts.lock().iter().for_each(|mount| mount.lose_power(now_ns));
+        let mut discarded = self.revert_unsynced_changes(now_ns);
+        discarded.extend(self.volume_mounts.lock().iter().flat_map(|it| it.lose_power(now_ns)));
+        *self.discarded.lock() = discarded;
     }
 
     fn set_full(&self, is_full: bool) {

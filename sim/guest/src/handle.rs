@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
-use squall_fault::disk::FileDamage;
+use squall_fault::disk::{DiscardedChange, FileDamage};
 use squall_host::command::WrittenFile;
 use squall_host::output::StandardOutput;
 use squall_host::{Mutex, ProcessSpec};
@@ -187,6 +187,11 @@ impl GuestHandle {
         let running = others.iter().filter(|other| other.is_running());
         let running: Vec<_> = running.filter_map(|other| other.disk.lock().clone()).collect();
         disk.damage(damage, seed, &running).map_err(|error| error.to_string())
+    }
+
+    /// Removes and returns the changes to the guest's files that the last power loss discarded.
+    pub fn take_discarded(&self) -> Vec<DiscardedChange> {
+        self.disk.lock().as_ref().map(GuestDisk::take_discarded).unwrap_or_default()
     }
 
     fn is_running(&self) -> bool {

@@ -12,6 +12,7 @@ use std::sync::Arc;
 use squall_disk::WRITEBACK_NS;
 use squall_disk::rollback::TreeChange;
 use squall_fault::SeededRandom;
+use squall_fault::disk::DiscardedChange;
 use squall_host::Host;
 
 use crate::filesystem::GuestFiles;
@@ -84,8 +85,8 @@ impl VolumeMount {
         self.files.users.lock().running.remove(&self.guest);
     }
 
-    /// Handles a power loss of the guest's host.
-    pub(crate) fn lose_power(&self, now_ns: u64) {
+    /// Handles a power loss of the guest's host. Returns the discarded changes, with the guest's paths.
+    pub(crate) fn lose_power(&self, now_ns: u64) -> Vec<DiscardedChange> {
         self.release();
         let mut users = self.files.users.lock();
         let is_local = self.subdirectory.starts_with(LOCAL_VOLUME_DIRECTORY);
@@ -93,7 +94,13 @@ impl VolumeMount {
             // No guest has run since an unapplied power loss, so it can still take effect.
             let at_ns = users.unapplied.take().map_or(now_ns, |(at_ns, _)| at_ns);
             users.changed_at_ns.clear();
-            return self.files.revert_unsynced_changes(at_ns);
+            let mut discarded = self.files.revert_unsynced_changes(at_ns);
+            for change in &mut discarded {
+                if let Ok(inside) = Path::new(&change.path).strip_prefix(&self.subdirectory) {
+                    change.path = self.mount_point.join(inside).display().to_string();
+                }
+            }
+            return discarded;
         }
         let changed_at_ns = users.changed_at_ns.remove(&self.guest);
         if changed_at_ns.is_some_and(|at_ns| now_ns.saturating_sub(at_ns) < WRITEBACK_NS)
@@ -109,6 +116,7 @@ impl VolumeMount {
             let text = format!("a power loss with unsynced changes in the volume {path}, {reason}");
             users.unapplied.get_or_insert((now_ns, text));
         }
+        Vec::new()
     }
 
     /// Returns the description of a power loss that should have affected the volume, once.

@@ -5,7 +5,7 @@ use std::fs::{self, File, Metadata, Permissions};
 use std::io;
 use std::ops::Range;
 use std::os::fd::AsRawFd;
-use std::os::unix::fs::{FileExt, MetadataExt, PermissionsExt};
+use std::os::unix::fs::{FileExt, FileTypeExt, MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -73,6 +73,18 @@ impl Inode {
 
     pub(super) fn is_file(&self) -> bool {
         self.metadata.is_file()
+    }
+
+    /// Returns true for the entry with which overlayfs marks a removed file.
+    pub(super) fn is_whiteout(&self) -> bool {
+        self.metadata.file_type().is_char_device() && self.metadata.rdev() == 0
+    }
+
+    /// Returns the current path within the tree at `root`, or `None` if the inode has no name.
+    pub(super) fn path_within(&self, root: &Self) -> Option<PathBuf> {
+        let [path, root] = [self, root].map(|it| fs::read_link(it.proc_path()).ok());
+        let path = Path::new("/").join(path?.strip_prefix(root?).ok()?);
+        (!self.is_unlinked()).then_some(path)
     }
 
     pub(super) fn is_unlinked(&self) -> bool {

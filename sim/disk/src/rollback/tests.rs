@@ -95,3 +95,41 @@ fn sparse_file_stays_sparse_when_its_truncation_and_removal_are_reverted() {
     }
     assert!(restored > 0);
 }
+
+#[test]
+fn discarded_changes_describe_the_difference_that_the_power_loss_makes() {
+    use squall_fault::disk::DiscardedKind::{Creation, Length, Replacement, Writes};
+
+    let mut counts = BTreeSet::new();
+    for seed in 0..40 {
+        let (base, root) = directories();
+        ["log", "state"].iter().for_each(|name| fs::write(root.join(name), "old").unwrap());
+        let mut tracker = TreeTracker::new(&root, SeededRandom::new(seed, "")).unwrap();
+        for (name, offset) in [("log", 3), ("state", 0)] {
+            tracker
+                .record(0, TreeChange::Write { path: name.into(), offset: Some(offset), len: 3 });
+            let file = File::options().write(true).open(root.join(name)).unwrap();
+            file.write_all_at(b"new", offset).unwrap();
+        }
+        tracker.record(0, TreeChange::Entries { paths: vec!["/link".into()], replaces: false });
+        symlink("first", root.join("link")).unwrap();
+        tracker.record(0, TreeChange::Entries { paths: vec!["/link".into()], replaces: false });
+        fs::remove_file(root.join("link")).unwrap();
+        symlink("second", root.join("link")).unwrap();
+        let outcome = tracker.lose_power(0, &base.path().join("scratch")).unwrap();
+
+        let is_old = |name: &str| fs::read_to_string(root.join(name)).unwrap() == "old";
+        let link = fs::read_link(root.join("link")).ok();
+        let expected = [
+            is_old("log").then_some(("/log", Length { from_bytes: 6, to_bytes: 3 })),
+            is_old("state").then_some(("/state", Writes(0..3))),
+            link.is_none().then_some(("/link", Creation)),
+            link.is_some_and(|it| it.ends_with("first")).then_some(("/link", Replacement)),
+        ];
+        let expected = expected.into_iter().flatten();
+        let expected = expected.map(|(path, kind)| DiscardedChange { path: path.into(), kind });
+        assert_eq!(outcome.discarded, Vec::from_iter(expected), "seed {seed}");
+        counts.insert(outcome.discarded.len());
+    }
+    assert!(counts.len() > 2, "{counts:?}");
+}

@@ -9,9 +9,10 @@ use std::os::unix::fs::{FileExt, MetadataExt, lchown, symlink};
 use std::path::{Path, PathBuf};
 
 use rustix::fs::{AtFlags, CWD, FallocateFlags, FileType, Mode, XattrFlags};
+use squall_fault::disk::{DiscardedChange, DiscardedKind};
 
 use super::inode::Inode;
-use crate::{CachedFile, FileEdit, sparse};
+use crate::{CachedFile, FileEdit, discarded_contents, discarded_entry, sparse};
 
 /// The attributes that mark an overlayfs directory as opaque, with and without root.
 const OPAQUE_XATTRS: [&str; 2] = ["trusted.overlay.opaque", "user.overlay.opaque"];
@@ -32,6 +33,23 @@ pub(super) struct TreeRestorer {
 }
 
 impl TreeRestorer {
+    /// Returns the net effect of reverting `operations`, which have not been reverted yet.
+    pub(super) fn discarded(&self, operations: &[Vec<EntryChange>]) -> Vec<DiscardedChange> {
+        // The oldest operation on a path is the last one.
+        let restored = operations.iter().flatten().map(|it| (&it.path, it.previous.as_ref()));
+        let restored: BTreeMap<_, _> = restored.collect();
+        let id = |inode: Option<&Inode>| inode.filter(|it| !it.is_whiteout()).map(Inode::id);
+        let changes = restored.into_iter().filter_map(|(path, restored)| {
+            let kind = match (self.root.find(path).ok()?, restored) {
+                // The whiteout hides a file of the lower layer.
+                (Some(current), None) if current.is_whiteout() => DiscardedKind::Removal,
+                (current, _) => discarded_entry(id(current.as_ref()), id(restored))?,
+            };
+            Some(DiscardedChange { path: Path::new("/").join(path).display().to_string(), kind })
+        });
+        changes.collect()
+    }
+
     pub(super) fn revert(&mut self, entries: &[EntryChange]) -> io::Result<()> {
         // Open all parents first, because the operation may have moved one entry to another.
         let mut slots = Vec::new();
@@ -80,22 +98,25 @@ impl TreeRestorer {
     }
 }
 
-/// Applies the edits of a power loss to a regular file.
-pub(super) fn apply_edits(inode: &Inode, edits: Vec<FileEdit>) -> io::Result<()> {
-    let file = inode.reopen(true)?;
+/// Applies the edits of a power loss to a regular file, and returns the changes that they discard.
+pub(super) fn apply_edits(inode: &Inode, edits: Vec<FileEdit>) -> io::Result<Vec<DiscardedKind>> {
+    let (file, len, mut applied) = (inode.reopen(true)?, inode.size(), Vec::new());
     for edit in edits {
-        match edit {
-            FileEdit::SetLen(len) => file.set_len(len)?,
+        match &edit {
+            FileEdit::SetLen(len) => file.set_len(*len)?,
             // Writing unchanged data could fill a hole.
-            FileEdit::Write(at, data) if inode.read(at..at + data.len() as u64) == data => {}
-            FileEdit::Write(at, data) => file.write_all_at(&data, at)?,
+            FileEdit::Write(at, data) if inode.read(*at..at + data.len() as u64) == *data => {
+                continue;
+            }
+            FileEdit::Write(at, data) => file.write_all_at(data, *at)?,
             FileEdit::Zero(range) => {
                 let flags = FallocateFlags::PUNCH_HOLE | FallocateFlags::KEEP_SIZE;
                 rustix::fs::fallocate(&file, flags, range.start, range.end - range.start)?;
             }
         }
+        applied.push(edit);
     }
-    Ok(())
+    Ok(discarded_contents(len, &applied))
 }
 
 /// Creates a copy of an inode that has no name, which the kernel does not allow to be linked again.

@@ -14,7 +14,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::sync::Arc;
 
-use squall_disk::{CrashModel, MetadataJournal};
+use squall_disk::{CrashModel, MetadataJournal, discarded_entry};
+use squall_fault::disk::DiscardedChange;
 use squall_host::disk::ExternalStore;
 
 use super::file::DiskFile;
@@ -37,6 +38,8 @@ pub(crate) struct DiskFiles {
     annex: Option<Arc<dyn ExternalStore>>,
     is_full: bool,
     pub(super) is_volume: bool,
+    /// What the last power loss discarded, apart from a guest's files.
+    pub(super) discarded: Vec<DiscardedChange>,
 }
 
 /// An atomic namespace change: paths and their new file ids (`None` removes the path).
@@ -56,6 +59,7 @@ impl DiskFiles {
             annex: None,
             is_full: false,
             is_volume,
+            discarded: Vec::new(),
         }
     }
 
@@ -254,13 +258,22 @@ impl DiskFiles {
         }
         self.commit(self.journal.surviving_count(interpose::now_ns(), random));
         self.journal.retain(|_| false);
-        self.names.clone_from(&self.durable);
+        let before = std::mem::replace(&mut self.names, self.durable.clone());
         let directories = self.names.keys().flat_map(|path| ancestors(path));
         self.directories.extend(directories.map(str::to_owned));
         self.drop_unlinked();
-        for file in self.files.values_mut() {
-            file.lose_power(random);
+        let mut discarded = Vec::new();
+        for (id, file) in &mut self.files {
+            for kind in file.lose_power(random) {
+                let path = before.iter().find(|(_, own)| *own == id).map(|(path, _)| path.clone());
+                discarded.extend(path.map(|path| DiscardedChange { path, kind }));
+            }
         }
+        for path in BTreeSet::from_iter(before.keys().chain(self.names.keys())) {
+            let kind = discarded_entry(before.get(path).copied(), self.names.get(path).copied());
+            discarded.extend(kind.map(|kind| DiscardedChange { path: path.clone(), kind }));
+        }
+        self.discarded = discarded;
         self.count_used();
     }
 

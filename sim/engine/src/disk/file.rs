@@ -2,8 +2,9 @@
 //!
 //! Out of scope: paths, latency.
 
-use squall_disk::{CrashModel, DirtyFile, FileState};
+use squall_disk::{CrashModel, DirtyFile, FileState, discarded_contents};
 use squall_fault::SeededRandom;
+use squall_fault::disk::DiscardedKind;
 
 use crate::interpose;
 
@@ -41,12 +42,14 @@ impl DiskFile {
         self.dirty.fail_sync(state.len, random);
     }
 
-    pub(super) fn lose_power(&mut self, random: &mut SeededRandom) {
+    pub(super) fn lose_power(&mut self, random: &mut SeededRandom) -> Vec<DiscardedKind> {
         let FileState { len, position, .. } = self.write_back_expired();
         let dirty = std::mem::take(&mut self.dirty);
-        for edit in dirty.lose_power(CrashModel::Portable, len, position, random) {
+        let edits = dirty.lose_power(CrashModel::Portable, len, position, random);
+        for edit in &edits {
             edit.apply(&mut self.data);
         }
+        discarded_contents(len, &edits)
     }
 
     /// Performs the background writeback that is due, and returns the file's state. The position is

@@ -3,10 +3,11 @@
 use std::net::IpAddr;
 
 use super::{Engine, ROOT_HOST};
-use crate::control::{HostId, HostMount, HostSpec, JoinSpec, ProcessExit};
+use crate::control::{HostId, HostMount, HostSpec, HostStatus, JoinSpec, ProcessExit};
 use crate::disk;
 use crate::failure::SimulatorError;
 use crate::host::{SimulatedHost, SimulatedProcess};
+use crate::interpose;
 use crate::observe::NetworkEventKind;
 use crate::trace::TraceKind;
 use squall_fault::SeededRandom;
@@ -18,15 +19,29 @@ impl Engine {
     /// Executes the commands that were queued during the last event.
     pub(super) fn execute_commands(&mut self) -> Result<(), SimulatorError> {
         while let Some(command) = self.control.pop() {
+            let Some(text) = command.text else {
+                (command.execute)(self)?;
+                continue;
+            };
             let id = command.host;
             let host = self.hosts.get(id.0 as usize);
             let name = host.map_or("", |host| &host.name);
-            self.trace.text(TraceKind::Command, (id, name), &command.text);
+            self.trace.text(TraceKind::Command, (id, name), &text);
             (command.execute)(self)?;
             self.flush_log_lines();
             self.collect_all_wakeups();
         }
         Ok(())
+    }
+
+    pub(crate) fn inspect(&self, id: HostId, read: impl FnOnce(HostStatus)) {
+        let (current, host) = (interpose::host(), &self.hosts[id]);
+        self.enter(id);
+        read(HostStatus {
+            has_process: host.process.is_some(),
+            discarded: host.disk.take_discarded(),
+        });
+        self.enter(current);
     }
 
     pub(crate) fn add_host(&mut self, id: HostId, spec: HostSpec) -> Result<(), SimulatorError> {
