@@ -18,11 +18,13 @@
 //! | [`dns`] | failed or random DNS lookups |
 //! | [`failpoint`] | the syscalls at which a step can fire |
 //! | [`hit`] | tracks whether a fault affected anything |
+//! | [`activity`] | what a guest was doing when a fault hit it |
 //! | `contact` | the ways in which a host depends on another |
 //! | [`random`] | a seeded random number generator |
 //!
 //! Out of scope: targets, timing, scenario syntax, and the effect of a fault on a platform.
 
+pub mod activity;
 pub mod clock;
 mod contact;
 pub mod cpu;

@@ -1,5 +1,6 @@
 //! The file state of a running sandbox: metadata, change tracking, disk faults and synchronous fds.
 
+pub(crate) mod history;
 pub(crate) mod ids;
 pub(crate) mod times;
 pub(crate) mod write_budget;
@@ -18,6 +19,7 @@ use crate::proc;
 use crate::processes::{ProcessId, Processes};
 use crate::safe_open::GuestRoot;
 use crate::userns::is_real_root;
+use history::FileHistory;
 use ids::VirtualIds;
 use times::Timestamps;
 
@@ -28,6 +30,7 @@ pub(crate) struct Files {
     store: Arc<GuestFiles>,
     ids: VirtualIds,
     times: Timestamps,
+    history: FileHistory,
     /// Whether a file operation has completed in this batch.
     has_operation: bool,
     /// Whether an operation or an intercepted write has changed a file in this batch.
@@ -54,6 +57,7 @@ impl Files {
         Self {
             ids: VirtualIds::new(config.mounts.image.is_none() && !is_real_root()),
             times,
+            history: FileHistory::default(),
             has_operation: false,
             has_change: false,
             volume_creation_times: volume_creation_times(host, &store),
@@ -87,6 +91,10 @@ impl Files {
 
     pub(crate) fn times(&mut self) -> &mut Timestamps {
         &mut self.times
+    }
+
+    pub(crate) fn history(&mut self) -> &mut FileHistory {
+        &mut self.history
     }
 
     /// Records a file operation, which ends the batch.

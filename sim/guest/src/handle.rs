@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
+use squall_fault::activity::GuestActivity;
 use squall_fault::disk::{DiscardedChange, FileDamage};
 use squall_host::command::WrittenFile;
 use squall_host::output::StandardOutput;
@@ -41,8 +42,12 @@ pub struct GuestHandle {
     pub(crate) cache: Arc<SandboxCache>,
     pub(crate) observer: Option<Arc<dyn EventObserver>>,
     disk: Arc<Mutex<Option<GuestDisk>>>,
+    activity: Arc<Mutex<Option<ActivityFn>>>,
     pub(crate) search_effort: SearchEffort,
 }
+
+/// Returns what a guest is doing, or `None` if it has exited.
+pub(crate) type ActivityFn = Box<dyn Fn() -> Option<GuestActivity> + Send>;
 
 /// Sleeps on the host's monotonic clock.
 pub type SleepFn = fn(Duration) -> BoxFuture<'static, ()>;
@@ -189,6 +194,12 @@ impl GuestHandle {
         disk.damage(damage, seed, &running).map_err(|error| error.to_string())
     }
 
+    /// Returns what the guest is doing, or `None` if there is no running guest. This does not affect
+    /// the run. Call it outside the guest's task, with the clock of its host.
+    pub fn activity(&self) -> Option<GuestActivity> {
+        self.activity.lock().as_ref().and_then(|read| read())
+    }
+
     /// Removes and returns the changes to the guest's files that the last power loss discarded.
     pub fn take_discarded(&self) -> Vec<DiscardedChange> {
         self.disk.lock().as_ref().map(GuestDisk::take_discarded).unwrap_or_default()
@@ -200,6 +211,10 @@ impl GuestHandle {
 
     pub(crate) fn set_disk(&self, disk: GuestDisk) {
         *self.disk.lock() = Some(disk);
+    }
+
+    pub(crate) fn set_activity(&self, read: ActivityFn) {
+        *self.activity.lock() = Some(read);
     }
 
     /// Returns the handle of the calling guest.

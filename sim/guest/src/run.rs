@@ -2,11 +2,12 @@
 //! time.
 
 use std::future::{pending, poll_fn};
+use std::sync::Arc;
 use std::task::Poll;
 use std::time::Duration;
 
 use squall_host::launch::ExitError;
-use squall_host::{Host, Shutdown};
+use squall_host::{Host, Mutex, Shutdown};
 use tokio::sync::mpsc;
 use tokio::time::sleep;
 
@@ -19,6 +20,7 @@ use crate::driver::start::start;
 use crate::driver::{BatchResult, uncharged_cpu_time};
 use crate::error::Error;
 use crate::handle::{GuestHandle, SleepFn};
+use crate::syscalls::activity::guest_activity;
 
 /// Resolution of tokio's timers.
 const TICK: Duration = Duration::from_millis(1);
@@ -37,7 +39,7 @@ pub(crate) async fn run_with(
 ) -> Result<(), Error> {
     let mut commands = GuestHandle::attach(&mut config);
     let addresses = host.net.resolve(host.name()).await.unwrap_or_default();
-    let mut sandbox = start(&config, &host, addresses.first().copied()).inspect_err(|error| {
+    let sandbox = start(&config, &host, addresses.first().copied()).inspect_err(|error| {
         if let Some(what) = error.describe_exhaustion() {
             host.out.report_unsupported(&what);
         }
@@ -48,43 +50,50 @@ pub(crate) async fn run_with(
     }
     *sandbox.files.store().exec_sender.lock() = Some(door);
     GuestHandle::current().set_disk(GuestDisk::new(&config, &host, sandbox.files.store()));
+    // The handle reads the sandbox while this task waits, so the lock is never held across an await.
+    let sandbox = Arc::new(Mutex::new(sandbox));
+    let weak = Arc::downgrade(&sandbox);
+    GuestHandle::current()
+        .set_activity(Box::new(move || weak.upgrade().map(|it| guest_activity(&mut it.lock()))));
     let timer = GuestHandle::current().timer();
     let mut is_asked = false;
     loop {
         if let Ok(visitor) = visitors.try_recv() {
-            start_exec_session(&mut sandbox, visitor);
+            start_exec_session(&mut sandbox.lock(), visitor);
         }
         if let Ok(command) = commands.try_recv() {
-            handle_request(&mut sandbox, &config, command);
+            handle_request(&mut sandbox.lock(), &config, command);
         }
-        let rest = poll_fn(|cx| Poll::Ready(run_batch_with_consoles(&mut sandbox, cx))).await;
-        if sandbox.computation.is_endless {
+        let rest =
+            poll_fn(|cx| Poll::Ready(run_batch_with_consoles(&mut sandbox.lock(), cx))).await;
+        if sandbox.lock().computation.is_endless {
             return pending().await;
         }
-        let has_changed_files = sandbox.files.end_batch();
-        if sandbox.failpoints.wait_for_release().await {
+        let has_changed_files = sandbox.lock().files.end_batch();
+        let release = sandbox.lock().failpoints.wait_for_release();
+        if release.await {
             continue; // wakeups during the wait are lost, so poll the guest's operations again
         }
-        let debt = uncharged_cpu_time(&sandbox);
+        let debt = uncharged_cpu_time(&sandbox.lock());
         match rest {
             BatchResult::Exited(0) => return Ok(()),
             BatchResult::Exited(status) => {
-                let output = sandbox.output.log().exit_message.clone();
+                let output = sandbox.lock().output.log().exit_message.clone();
                 return Err(ExitError { status, message: output }.into());
             }
             BatchResult::Idle(time) if debt < TICK => tokio::select! {
                 biased;
                 () = shutdown.requested(), if !is_asked => {} // handled below
-                Some(visitor) = visitors.recv() => start_exec_session(&mut sandbox, visitor),
-                Some(command) = commands.recv() => handle_request(&mut sandbox, &config, command),
+                Some(visitor) = visitors.recv() => start_exec_session(&mut sandbox.lock(), visitor),
+                Some(command) = commands.recv() => handle_request(&mut sandbox.lock(), &config, command),
                 () = next_wakeup() => {}
-                () = sleep_or_pending(timer, time.map(|time| time + sandbox.ahead())) => {}
+                () = sleep_or_pending(timer, time.map(|time| time + sandbox.lock().ahead())) => {}
             },
             BatchResult::Busy | BatchResult::Idle(_) => {
                 host.cpu.charge(debt);
                 tokio::task::yield_now().await;
                 // Even if the host has no CPU model, the guest's CPU time must elapse.
-                let ahead = sandbox.ahead();
+                let ahead = sandbox.lock().ahead();
                 if ahead >= TICK {
                     sleep(ahead).await;
                 } else if has_changed_files && !ahead.is_zero() {
@@ -94,7 +103,7 @@ pub(crate) async fn run_with(
         }
         if !is_asked && shutdown.is_requested() {
             is_asked = true;
-            sandbox.terminate();
+            sandbox.lock().terminate();
         }
     }
 }

@@ -162,7 +162,7 @@ impl<C> Scheduler<C> {
         self.jobs.push((thread, job));
     }
 
-    fn has_job(&self, thread: ThreadId) -> bool {
+    pub(crate) fn has_job(&self, thread: ThreadId) -> bool {
         self.jobs.iter().any(|(own, _)| *own == thread)
     }
 

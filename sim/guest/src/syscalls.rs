@@ -34,9 +34,11 @@
 //! | `sync` | syncs and synchronous writes |
 //! | `changes` | file changes that a power loss can discard |
 //! | `events` | syscalls at which a failpoint can fire |
+//! | `activity` | the syscalls and files that are in use when a fault hits |
 //! | `user` | emulated uids and gids when Squall is not root |
 //! | `system` | randomness, system information and pipes |
 
+pub(crate) mod activity;
 pub(crate) mod address;
 mod bpf;
 mod buffers;

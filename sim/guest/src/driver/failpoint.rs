@@ -16,7 +16,7 @@ use crate::sandbox::failpoint::EnteredSyscall;
 use crate::sandbox::{CompletionHook, Sandbox, SyscallResult};
 use crate::scheduler::wait::ThreadWait;
 use crate::syscalls::{SyscallBuffers, events};
-use crate::tracee::{self, Registers, ThreadStop};
+use crate::tracee::{self, Registers, Syscall, ThreadStop};
 
 /// The kernel-internal results of a syscall that is going to be restarted (linux/errno.h).
 const RESTART_RESULTS: RangeInclusive<i64> = -516..=-512;
@@ -71,7 +71,7 @@ fn observe_entry(
         let entered = EnteredSyscall { call, pc: registers.pc(), event };
         sandbox.failpoints.entered.insert(thread, entered);
     }
-    hold(sandbox, thread, holds)
+    hold(sandbox, thread, call, holds)
 }
 
 fn observe_exit(
@@ -96,17 +96,17 @@ fn observe_exit(
 
 /// Reports the completion of the thread's syscall, or the log lines that it wrote.
 fn observe_result(sandbox: &mut Sandbox, thread: ThreadId, result: i64) -> Option<ThreadWait> {
-    let entered = sandbox.failpoints.entered.remove(&thread)?;
-    if let Some(SyscallEvent::File(SyscallClass::Write, path)) = &entered.event
+    let EnteredSyscall { call, event, .. } = sandbox.failpoints.entered.remove(&thread)?;
+    if let Some(SyscallEvent::File(SyscallClass::Write, path)) = &event
         && let Some(observer) = &sandbox.failpoints.observer
         && let Ok(length @ 1..) = usize::try_from(result)
     {
         let tid = sandbox.scheduler[thread].tid;
-        let buffers = || SyscallBuffers::from_syscall(tid, &entered.call);
+        let buffers = || SyscallBuffers::from_syscall(tid, &call);
         observer
             .observe_write(path, &|| buffers().map_or_else(Vec::new, |it| it.read(tid, length)));
     }
-    let holds = match entered.event {
+    let holds = match event {
         Some(_) if result < 0 => return None,
         Some(event) => sandbox.failpoints.observe(GuestEvent::Syscall(SyscallEdge::After, &event)),
         None => {
@@ -115,20 +115,27 @@ fn observe_result(sandbox: &mut Sandbox, thread: ThreadId, result: i64) -> Optio
             lines.iter().flat_map(|it| sandbox.failpoints.observe(GuestEvent::Line(it))).collect()
         }
     };
-    hold(sandbox, thread, holds)
+    hold(sandbox, thread, call, holds)
 }
 
 /// Returns the wait of a thread that has triggered failpoints, if it has.
-fn hold(sandbox: &mut Sandbox, thread: ThreadId, holds: Vec<EventHold>) -> Option<ThreadWait> {
+fn hold(
+    sandbox: &mut Sandbox,
+    thread: ThreadId,
+    call: Syscall,
+    holds: Vec<EventHold>,
+) -> Option<ThreadWait> {
     if holds.is_empty() {
         return None;
     }
     sandbox.scheduler.trace(&sandbox.processes, thread, &"reached a failpoint");
+    sandbox.failpoints.held.insert(thread, call);
     let (stalls, freezes): (Vec<_>, Vec<_>) = holds.into_iter().partition(|it| it.is_thread_only);
     sandbox.failpoints.freezes.extend(freezes.into_iter().map(|hold| hold.release));
     let job = async move {
         join_all(stalls.into_iter().map(|hold| hold.release)).await;
         Box::new(|sandbox: &mut Sandbox, thread: ThreadId| {
+            sandbox.failpoints.held.remove(&thread);
             sandbox.scheduler[thread].clear_deadline();
             SyscallResult::Retry // it has no pending syscall, so its next step resumes it
         }) as CompletionHook

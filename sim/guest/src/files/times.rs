@@ -77,6 +77,11 @@ impl Timestamps {
         times.as_ref().map(|times| *times.lock()).unwrap_or_default()
     }
 
+    /// Like [`Self::get`], but without a lookup or any other side effect.
+    pub(crate) fn peek(&self, id: (u64, u64)) -> FileTimes {
+        self.known.get(&id).and_then(Option::as_ref).map(|times| *times.lock()).unwrap_or_default()
+    }
+
     /// Returns the timestamps of a file that is being changed.
     pub(crate) fn entry(&mut self, file: &File) -> SharedTimes {
         let Ok(metadata) = file.metadata() else { return SharedTimes::default() };

@@ -15,6 +15,8 @@ pub(crate) struct FailpointState {
     pub(crate) is_observing: bool,
     /// The syscalls whose entry has been observed, but not their exit.
     pub(crate) entered: BTreeMap<ThreadId, EnteredSyscall>,
+    /// The syscall of each thread that a failpoint blocks.
+    pub(crate) held: BTreeMap<ThreadId, Syscall>,
     /// No thread may run until these are released.
     pub(crate) freezes: Vec<oneshot::Receiver<()>>,
 }
@@ -37,12 +39,14 @@ impl FailpointState {
 
     /// Waits until the failpoints that block all threads have been released. Returns false
     /// immediately if there are none.
-    pub(crate) async fn wait_for_release(&mut self) -> bool {
-        let was_frozen = self.is_frozen();
-        while let Some(release) = self.freezes.pop() {
-            let _ = release.await; // dropping the sender is the release
+    pub(crate) fn wait_for_release(&mut self) -> impl Future<Output = bool> + use<> {
+        let (was_frozen, mut freezes) = (self.is_frozen(), std::mem::take(&mut self.freezes));
+        async move {
+            while let Some(release) = freezes.pop() {
+                let _ = release.await; // dropping the sender is the release
+            }
+            was_frozen
         }
-        was_frozen
     }
 
     pub(crate) fn observe(&self, event: GuestEvent<'_>) -> Vec<EventHold> {

@@ -1,12 +1,18 @@
-//! The effects of a successful file operation on the simulation: timestamps, and the end of the batch.
+//! The effects of a successful file operation on the simulation: timestamps, the history of changed
+//! paths, and the end of the batch.
 
 use std::fs::File;
 use std::os::unix::fs::MetadataExt;
 
+use squall_fault::activity::FileChangeKind;
+
 use super::changes::open_flags;
 use super::cost::CREATE_NS;
-use super::paths::{open_argument, open_fd, open_parent, open_path};
+use super::events::path_text;
+use super::paths::{absolute_path, open_argument, open_fd, open_parent, open_path, read_path};
 use super::{Operation, row};
+use crate::files::history::HistoryEntry;
+use crate::files::on_disk;
 use crate::files::times::guest_path;
 use crate::processes::ThreadId;
 use crate::sandbox::{Sandbox, SyscallResult};
@@ -102,6 +108,7 @@ impl Effect {
             Self::Entries(unlinked) => {
                 unlinked.inspect(|times| times.lock().change(now));
                 stamp_entries(sandbox, tid, call, now);
+                record_entry(sandbox, tid, call, now);
                 let command_id = sandbox.process(thread).command_id;
                 if row.operation == Operation::Rename
                     && command_id != 0
@@ -136,9 +143,11 @@ fn on_open(
     let file = open_fd(tid, fd).filter(|it| it.metadata().is_ok_and(|it| it.is_file()))?;
     let path = guest_path(&file).filter(|it| !it.starts_with("/proc"))?;
     let times = sandbox.files.times().entry(&file);
+    let mut change = None;
     // `creates` is also true for an existing file behind a link such as /dev/stdout.
     if creates && times.lock().changed.is_none() || flags & libc::O_TMPFILE == libc::O_TMPFILE {
         times.lock().create(now);
+        change = Some((FileChangeKind::Created, now));
         sandbox.clock.advance(CREATE_NS);
         sandbox.files.on_operation();
         let parent = path.parent().filter(|_| creates).and_then(|it| open_path(tid, it, true));
@@ -146,6 +155,7 @@ fn on_open(
     }
     if flags & libc::O_TRUNC != 0 {
         times.lock().modify(now);
+        change = change.or(Some((FileChangeKind::Truncated, now)));
         on_truncation(sandbox, thread, Some(fd));
         sandbox.files.on_operation();
     }
@@ -154,10 +164,14 @@ fn on_open(
         sandbox.output.on_file_replaced(command_id, &path);
     }
     if flags & libc::O_ACCMODE != libc::O_RDONLY {
-        sandbox.files.times().watch(&file, times);
+        sandbox.files.times().watch(&file, times.clone());
     }
     // Databases open their existing files with `O_RDWR`, mostly to read them.
     let will_write = flags & (libc::O_WRONLY | libc::O_CREAT | libc::O_TRUNC) != 0;
+    if will_write && let Some(path) = on_disk(path) {
+        let entry = HistoryEntry { path: path_text(&path), change, times: Some(times) };
+        sandbox.files.history().record(entry);
+    }
     let budget = &mut sandbox.scheduler[thread].write_budget;
     if will_write {
         budget.on_open(fd);
@@ -191,6 +205,23 @@ fn stamp_entries(sandbox: &mut Sandbox, tid: i32, call: &Syscall, now: Timestamp
             _ => times.entry(&file).lock().create(now),
         }
     }
+}
+
+/// Adds the creation, renaming or removal of a directory entry to the history.
+fn record_entry(sandbox: &mut Sandbox, tid: i32, call: &Syscall, now: Timestamp) -> Option<()> {
+    let row = row(call.number);
+    let mut paths = row.files.iter().map(|file| {
+        let path = absolute_path(tid, file.fd(call), &read_path(tid, file.path(call)?)).ok()?;
+        Some(path_text(&on_disk(path)?))
+    });
+    let path = paths.next_back()??;
+    let kind = match row.operation {
+        Operation::Rename => FileChangeKind::Renamed { from: paths.next()?? },
+        Operation::Remove => FileChangeKind::Removed,
+        _ => FileChangeKind::Created,
+    };
+    sandbox.files.history().record(HistoryEntry { path, change: Some((kind, now)), times: None });
+    Some(())
 }
 
 /// Applies a syscall of the `utime` family. The kernel has stored the explicit times in the file.

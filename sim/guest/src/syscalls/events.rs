@@ -52,7 +52,7 @@ fn decode_write(sandbox: &mut Sandbox, thread: ThreadId, fd: i32) -> Option<Sysc
 
 /// Returns a path without `.` components, and without the real inode number that the kernel uses
 /// as the name of an `O_TMPFILE`.
-fn path_text(path: &Path) -> String {
+pub(super) fn path_text(path: &Path) -> String {
     let path: PathBuf = path.components().collect();
     let text = path.to_string_lossy();
     match text.rsplit_once("/#").filter(|(_, name)| name.ends_with(" (deleted)")) {
