@@ -19,6 +19,7 @@
 //! | [`contact`] | which hosts communicated |
 //! | [`fault_effect`] | which processes each fault affected |
 //! | [`test_timing`] | whether a test failed during a fault or after healing |
+//! | [`activity`] | what the target of a fault was doing |
 //! | [`log`] | process output |
 //! | [`change`] | changes to pods and endpoints |
 //! | [`request_trace`] | the path of one request or value through the system |
@@ -34,6 +35,7 @@
 //! Times are virtual and relative to the start of the run. Out of scope: evaluating checks (apart
 //! from combining results into a verdict), formatting, and simulator types.
 
+pub mod activity;
 pub mod anomaly;
 pub mod change;
 pub mod contact;
@@ -67,6 +69,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
+pub use activity::{ActivityExcerpt, ActivityTrigger, TargetActivity};
 pub use anomaly::{Anomaly, AnomalyKind};
 pub use change::{Pod, Pods, State, StateChange};
 pub use contact::Contact;
@@ -127,6 +130,10 @@ pub struct RunRecord {
     /// status, in time order. Recorded only in the simulation. Long lists lose part of their middle.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub child_failures_us: BTreeMap<Name, Vec<u64>>,
+    /// What containers were doing at the first kills, pauses, power losses and failpoints, in time
+    /// order. Recorded only in the simulation.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub activities: Vec<TargetActivity>,
     pub log: Log,
     /// Simulated wall-clock time at the start of the run, in microseconds since the Unix epoch.
     #[serde(default)]

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
+use crate::activity::{ActivityTrigger, FileChange, FileChangeKind, TargetActivity};
 use crate::{
     ContainerInfo, Event, HttpExchange, Invariant, Line, Name, Phase, RequestRecord, RequestTrace,
     RunRecord, State, Summary, TimedEvent,
@@ -56,6 +57,7 @@ impl EditText for RunRecord {
             changes,
             contacts: _,
             child_failures_us: _,
+            activities,
             log,
             epoch_us: _,
             origin,
@@ -71,6 +73,7 @@ impl EditText for RunRecord {
                 edit_names(editor, Message, [&mut pod.status]);
             }
         }
+        activities.edit_text(editor);
         log.lines.edit_text(editor);
         edit(editor, Message, &mut origin.description);
         origin.containers.edit_text(editor);
@@ -197,6 +200,30 @@ impl EditText for TimedEvent {
         | Event::Note(text) = &mut self.event
         {
             text.edit_text(editor);
+        }
+    }
+}
+
+impl EditText for TargetActivity {
+    fn edit_text(&mut self, editor: TextEditor<'_>) {
+        for trigger in &mut self.triggers {
+            if let ActivityTrigger::Failpoint(event) = trigger {
+                event.edit_text(editor);
+            }
+        }
+        edit(editor, Message, self.discarded.iter_mut().map(|change| &mut change.path));
+        let Some(guest) = &mut self.guest else { return };
+        for thread in &mut guest.threads {
+            edit(editor, Message, [&mut thread.program, &mut thread.name]);
+            edit(editor, Message, &mut thread.path);
+        }
+        for file in &mut guest.files {
+            file.path.edit_text(editor);
+            if let Some(FileChange { kind: FileChangeKind::Renamed { from }, .. }) =
+                &mut file.last_change
+            {
+                from.edit_text(editor);
+            }
         }
     }
 }

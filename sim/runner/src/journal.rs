@@ -3,6 +3,7 @@
 //! The platform writes control plane events and process output, the runner writes faults, and the
 //! run record is built from the result. Lines and events are bounded; overflow is counted.
 
+mod activities;
 mod children;
 mod messages;
 
@@ -12,7 +13,9 @@ use std::time::Duration;
 
 use squall_host::Mutex;
 use squall_host::output::MAIN_PROCESS;
-use squall_record::{Event, Line, Log, Name, RunRecord, Startup, State, StateChange, TimedEvent};
+use squall_record::{
+    Event, Line, Log, Name, RunRecord, Startup, State, StateChange, TargetActivity, TimedEvent,
+};
 
 use crate::expectations::PodWorkloads;
 use crate::message::CallKind;
@@ -43,6 +46,7 @@ pub struct JournalContents {
     pub events: Vec<TimedEvent>,
     pub changes: Vec<StateChange>,
     pub(crate) children: children::ChildLog,
+    pub(crate) activities: Vec<TargetActivity>,
     pub log: Log,
     /// Notes about things that the report's reader may not expect.
     pub notes: Vec<String>,

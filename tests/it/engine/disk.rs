@@ -7,7 +7,9 @@ use std::time::Duration;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use proptest::prelude::*;
 use squall_engine::{Config, Control, HostId, HostSpec, run};
-use squall_fault::disk::{ByteFilling, DiskEffect, DiskOperation, DiskRule, DiskSpeed};
+use squall_fault::disk::{
+    ByteFilling, DiscardedKind, DiskEffect, DiskOperation, DiskRule, DiskSpeed,
+};
 use squall_host::Host;
 use squall_host::disk::Disk;
 use squall_host::launch::BoxError;
@@ -244,6 +246,42 @@ fn background_writeback_makes_unsynced_changes_durable_after_30_seconds() {
     };
     assert!((0..10).all(|seed| is_kept(seed, 30)));
     assert!(!(0..10).all(|seed| is_kept(seed, 29)));
+}
+
+#[test]
+fn inspection_reports_discarded_changes_and_does_not_change_the_trace() {
+    let lose_power = |seed, inspects: bool| {
+        let outcome = run(Config { seed, ..Config::default() }, async move |control: Control| {
+            let host = super::common::host(&control, "machine", 2);
+            on_disk(&control, host, async |disk: Disk| {
+                disk.append(LOG, bytes(100)).await.unwrap();
+                disk.sync(LOG).await.unwrap();
+                disk.append(LOG, bytes(100)).await.unwrap();
+            })
+            .await;
+            cycle_power(&control, host);
+            let discarded = Arc::new(Mutex::new(Vec::new()));
+            if inspects {
+                let discarded = discarded.clone();
+                control.inspect(host, move |status| *discarded.lock().unwrap() = status.discarded);
+            }
+            let read = on_disk(&control, host, async |disk: Disk| disk.read(LOG).await.unwrap());
+            (read.await.len() as u64, discarded)
+        });
+        outcome.unwrap()
+    };
+    let mut losses = 0;
+    for seed in 0..20 {
+        let (plain, inspected) = (lose_power(seed, false), lose_power(seed, true));
+        assert_eq!((plain.trace_hash, plain.events), (inspected.trace_hash, inspected.events));
+        let (to_bytes, discarded) = inspected.value;
+        let length = DiscardedKind::Length { from_bytes: 200, to_bytes };
+        let is_reported =
+            discarded.lock().unwrap().iter().any(|it| it.path == LOG && it.kind == length);
+        assert_eq!(is_reported, to_bytes < 200, "seed {seed}");
+        losses += u32::from(is_reported);
+    }
+    assert!(losses > 0);
 }
 
 #[test]

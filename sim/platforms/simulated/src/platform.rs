@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, MutexGuard, OnceLock};
 use std::time::Duration;
 
-use futures::future::{BoxFuture, TryFutureExt};
+use futures::future::{BoxFuture, FutureExt, TryFutureExt};
 use squall_container::HostManager;
 use squall_container::dns::{self, DnsZone};
 use squall_container::hosts::{
@@ -23,7 +23,7 @@ use squall_host::launch::{BoxError, chain, status};
 use squall_host::output::MAIN_PROCESS;
 use squall_host::{Files, Host, Mutex, ProcessSpec, Program};
 use squall_kubernetes::PolicyFilter;
-use squall_record::{Contact, Event, State as Seen};
+use squall_record::{ActivityTrigger, Contact, Event, State as Seen};
 use tokio::sync::{Notify, oneshot};
 
 use super::computation::Computations;
@@ -491,12 +491,16 @@ impl HostManager for SimulatedPlatform {
         match signal {
             HostSignal::Terminate => self.control.terminate(host),
             HostSignal::Kill | HostSignal::Main { signal: ProcessSignal::KILL, .. } => {
+                self.activity_recorder()(host, ActivityTrigger::Kill);
                 self.control.kill(host)
             }
             HostSignal::Main { signal, is_graceful_shutdown } => {
                 self.signal_main(host, signal, is_graceful_shutdown)
             }
-            HostSignal::Stop => self.control.pause(host),
+            HostSignal::Stop => {
+                self.activity_recorder()(host, ActivityTrigger::Pause);
+                self.control.pause(host)
+            }
             HostSignal::Continue => self.control.resume(host),
         }
     }
@@ -710,14 +714,18 @@ impl Platform for SimulatedPlatform {
         if on {
             self.control.power_on(host)
         } else {
-            self.control.power_off(host)
+            self.power_off(host)
         }
         self.interceptors.change_network(host, |network| network.is_powered = on);
     }
 
     fn arm_failpoint(&self, mut request: FailpointRequest) -> Result<ArmedFailpoint, String> {
         request.peers.iter_mut().flatten().for_each(|peer| *peer = self.network_of(*peer));
-        Ok(self.failpoints.arm(request))
+        let (armed, record) = (self.failpoints.arm(request), self.activity_recorder());
+        let hit = armed.hit.inspect(move |hit| {
+            record(hit.host, ActivityTrigger::Failpoint(hit.description.clone()));
+        });
+        Ok(ArmedFailpoint { hit: Box::pin(hit), count: armed.count })
     }
 
     fn damage_files(
@@ -855,6 +863,37 @@ impl SimulatedPlatform {
                 squall_engine::ProcessExit::Killed => Err("the host was powered off".to_owned()),
             }
         })
+    }
+
+    /// Powers off a host, and with it the hosts that share its network stack.
+    fn power_off(&self, host: HostId) {
+        let mut targets = vec![host];
+        let is_joined = |(id, it): &(&HostId, &HostState)| it.network == host && **id != host;
+        targets.extend(self.lock().hosts.iter().filter(is_joined).map(|(id, _)| *id));
+        let record = self.activity_recorder();
+        let record_all = || targets.iter().for_each(|id| record(*id, ActivityTrigger::PowerLoss));
+        record_all();
+        self.control.power_off(host);
+        record_all(); // adds the discarded changes
+    }
+
+    /// Returns a function that records what a container is doing once the engine has executed the
+    /// commands so far.
+    fn activity_recorder(&self) -> impl Fn(HostId, ActivityTrigger) + Send + use<> {
+        let (control, journal, state) =
+            (self.control.clone(), self.journal.clone(), self.state.clone());
+        move |host, trigger| {
+            let target =
+                state.lock().hosts.get(&host).map(|it| (it.name.clone(), it.guest.clone()));
+            let Some((name, guest)) = target else { return };
+            let (at, journal) = (control.now(), journal.clone());
+            control.inspect(host, move |mut status| {
+                status.discarded.extend(guest.take_discarded());
+                if status.has_process || !status.discarded.is_empty() {
+                    journal.record_activity(at, &name, trigger, guest.activity(), status.discarded);
+                }
+            });
+        }
     }
 
     /// Sends a signal other than SIGKILL to a host's main process.

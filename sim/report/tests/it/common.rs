@@ -53,6 +53,7 @@ pub(crate) fn empty_record() -> RunRecord {
         value_traces: Vec::new(),
         contacts: None,
         child_failures_us: Default::default(),
+        activities: vec![],
         exchanges: Default::default(),
         events: vec![],
         changes: vec![],

@@ -1,6 +1,8 @@
-//! Tests of failpoints, of event counts, and of the steps that change a stopped container's files.
+//! Tests of failpoints, of event counts, of the recorded activity of targets, and of the steps that
+//! change a stopped container's files.
 
 use squall_fault::failpoint::SyscallClass;
+use squall_record::activity::{ActivityTrigger, DiscardedKind, FileChangeKind};
 use squall_record::{Fault, RunRecord, Verdict};
 use squall_runner::RunOptions;
 use squall_runner::event_counts::{EventClass, EventCountsSink};
@@ -151,6 +153,62 @@ fn counting_events_does_not_change_the_run() {
         let count = classes.iter().find(|(class, _)| *class == expected);
         assert_eq!(count.map(|(_, count)| count.startup), Some(3), "{expected:?}: {classes:?}");
     }
+}
+
+#[test]
+fn activity_at_a_failpoint_has_the_syscall_the_changed_files_and_the_last_lines() {
+    let step = "{when: {after: rename, nth: 2, in: db}, kill: self}";
+    let Some((record, again)) = run(step).zip(run(step)) else { return };
+    assert_eq!(record.activities, again.activities);
+    let excerpts = record.activity_excerpts();
+    let [excerpt] = &excerpts[..] else { panic!("{excerpts:#?}") };
+    let failpoint = ActivityTrigger::Failpoint("after rename of /data/state".to_owned());
+    assert_eq!(excerpt.activity.triggers, [failpoint, ActivityTrigger::Kill]);
+    assert!(excerpt.last_lines.iter().any(|line| line.text == "synced 2"), "{excerpt:#?}");
+    let guest = excerpt.activity.guest.as_ref().unwrap();
+    let (thread, file) = (&guest.threads[0], &guest.files[0]);
+    assert!(thread.is_at_failpoint && thread.program == "mv", "{thread:?}");
+    assert!(thread.syscall.as_ref().unwrap().starts_with("rename"), "{thread:?}");
+    assert_eq!((thread.path.as_deref(), &*file.path), (Some("/data/state"), "/data/state"));
+    let renamed = FileChangeKind::Renamed { from: "/data/new".to_owned() };
+    assert_eq!(file.last_change.as_ref().unwrap().kind, renamed);
+}
+
+#[test]
+fn activity_has_a_blocked_sync_and_the_files_that_are_open_for_writing() {
+    let Some(record) = run("{when: {after: write, path: /data/new, in: db}, stall: 1ms},
+         {disk: {target: db, operations: sync, slow: 3s}, for: 4s}, {at: 2500ms, pause: db}")
+    else {
+        return;
+    };
+    let [write, pause] = &record.activities[..] else { panic!("{:#?}", record.activities) };
+    let file = &write.guest.as_ref().unwrap().files[0];
+    assert!(file.path == "/data/new" && file.is_open_for_writing, "{file:?}");
+    assert_eq!(pause.triggers, [ActivityTrigger::Pause]);
+    let guest = pause.guest.as_ref().unwrap();
+    let (thread, file) = (&guest.threads[0], &guest.files[0]);
+    assert_eq!(thread.syscall.as_deref(), Some("fsync"));
+    assert_eq!(thread.path.as_deref(), Some("/data/new"));
+    let change = file.last_change.as_ref().unwrap();
+    assert!(change.kind == FileChangeKind::Modified && !file.is_open_for_writing, "{file:?}");
+    assert!(change.age_us.abs_diff(pause.at_us - write.at_us) < 5_000, "{change:?}");
+}
+
+#[test]
+fn activity_at_a_power_loss_has_the_changes_that_the_restarted_guest_lacks() {
+    let steps = "{when: {log: wrote 1, in: db}, power_off: self, for: 500ms}";
+    let mut losses = 0;
+    for seed in 0..4 {
+        let options = RunOptions { seed, ..RunOptions::default() };
+        let Some(record) = run_with(steps, &options) else { return };
+        let discarded = &record.activities[0].discarded;
+        assert!(discarded.iter().all(|change| change.path == "/data/new"), "{discarded:?}");
+        let is_removed = discarded.iter().any(|change| change.kind == DiscardedKind::Creation);
+        assert_eq!(is_removed, !log(&record).contains("found new:"), "{discarded:?}");
+        assert_eq!(discarded.is_empty(), log(&record).contains("found new: version 1"));
+        losses += usize::from(!discarded.is_empty());
+    }
+    assert!(losses > 0);
 }
 
 #[test]
