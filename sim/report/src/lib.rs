@@ -5,6 +5,7 @@
 //! |---|---|
 //! | [`text`] | terminal output: a one-screen summary, optionally with each phase |
 //! | [`sparkline`] | a phase's latency per second, as block characters |
+//! | [`activity`] | what the target of a fault was doing |
 //! | [`metrics`] | per-phase metrics and their comparison tolerance |
 //! | [`json`] | the summary and the full record as JSON |
 //! | [`page`] | one or more runs as an HTML page with charts |
@@ -25,6 +26,7 @@
 //! not a terminal. No information is conveyed by colour alone. Out of scope: evaluating checks, and
 //! how the run was executed.
 
+pub mod activity;
 mod checks;
 pub mod comparison;
 mod containers;

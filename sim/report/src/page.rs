@@ -142,6 +142,7 @@ fn run(
     sections::write_sampling_note(out, &record.requests, data.points())?;
     sections::notable(out, record, &notable, here)?;
     sections::phases(out, record)?;
+    sections::write_activity(out, record)?;
     sections::write_events(out, record, here)?;
     writeln!(out, "</div>\n<aside>")?;
     sections::write_checks(out, &record.summary)?;

@@ -131,6 +131,7 @@ impl<W: Write> TextReport<W> {
             phase::write_moved(out, &one.moved.from_earlier, &format!("\"{}\"", one.name))?;
         }
         summary::write_faults(out, record, is_verbose)?;
+        summary::write_activity(out, record)?;
         summary::write_checks(out, record, is_verbose)?;
         summary::write_notes(out, summary, is_verbose)?;
         writeln!(out, "\n{}", verdict_line(record))?;

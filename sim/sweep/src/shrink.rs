@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use squall_explore::FailedCheck;
 use squall_explore::isolated::{ChildLimits, ChildPool, ForkError, PoolEvent};
 use squall_explore::shrink::{CheckFailure, RunId, RunRequest};
-use squall_record::Verdict;
+use squall_record::{ActivityExcerpt, Verdict};
 use squall_runner::RunError;
 use squall_scenario::{Scenario, Secrets};
 use squall_testbed::PlannedRun;
@@ -21,6 +21,8 @@ use squall_testbed::PlannedRun;
 pub struct RunResult {
     pub verdict: Verdict,
     pub failures: Vec<CheckFailure>,
+    /// What the targets of the faults were doing.
+    pub activity: Vec<ActivityExcerpt>,
     /// The trace hash, or empty if the run did not complete.
     pub trace_hash: String,
     /// Real time of the child process.
@@ -36,6 +38,7 @@ impl RunResult {
         match run.simulate() {
             Ok(record) => Self {
                 failures: CheckFailure::from_record(&record),
+                activity: record.activity_excerpts(),
                 trace_hash: record.summary.trace_hash,
                 ..Self::new(record.summary.verdict)
             },
@@ -55,8 +58,8 @@ impl RunResult {
     }
 
     fn new(verdict: Verdict) -> Self {
-        let (failures, trace_hash, elapsed, error, output) = Default::default();
-        Self { verdict, failures, trace_hash, elapsed, error, output }
+        let (failures, activity, trace_hash, elapsed, error, output) = Default::default();
+        Self { verdict, failures, activity, trace_hash, elapsed, error, output }
     }
 }
 

@@ -140,6 +140,10 @@ impl<'a> ShrunkFile<'a> {
     }
 
     fn print(&self, status: &str, result: &RunResult) {
+        let activity = squall_report::activity::text(&result.activity);
+        if !activity.is_empty() {
+            print_stderr(format_args!("activity of the targets:\n{}", activity.trim_end()));
+        }
         let replay = squall_report::replay::checked(self.command.clone(), Some(&result.trace_hash));
         print_stderr(format_args!("{}: {status}\n  replay: {replay}", self.path.display()));
     }

@@ -1,4 +1,4 @@
-//! Tests the output of `squall shrink` in another directory, and after an interrupt.
+//! Tests the output of `squall shrink`: in another directory, after an interrupt, and for a kill.
 
 use std::fs;
 use std::io::{BufRead, BufReader};
@@ -48,4 +48,32 @@ fn interrupted_shrink_writes_a_file_that_replays_from_another_directory() {
     run(&project, replay, 1);
     let text = read(&project, "failures/x.yaml");
     assert!(text.contains("compose: ../system/compose.yaml"), "{text}");
+}
+
+#[test]
+fn shrink_shows_what_the_target_of_a_kill_was_doing() {
+    let scenario = "scenario: x
+system:
+  compose: compose.yaml
+  use: {a: {run: [sh, store.sh]}}
+phases: [{phase: all, for: 2s, steps: [{at: 1s, kill: a, for: 100ms}]}]
+";
+    let store = "[ -e /tmp/new ] && exit 3
+echo compacting; exec sleep infinity > /tmp/new
+";
+    let files = [
+        ("compose.yaml", "services: {a: {image: acme/a}}"),
+        ("store.sh", store),
+        ("x.yaml", scenario),
+    ];
+    let project = directory_with("shrink-activity", &files);
+    if !had_real_programs(&squall(&project, &["run", "x.yaml"])) {
+        return;
+    }
+    for command in ["run x.yaml", "shrink x.yaml --max-runs 2"] {
+        let text = run(&project, command, 1);
+        for part in ["a-1: killed", "/tmp/new: created ", "open for writing", "│ compacting"] {
+            assert!(text.contains(part), "no `{part}` in\n{text}");
+        }
+    }
 }

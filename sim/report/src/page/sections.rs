@@ -11,7 +11,7 @@ use super::selection::NotableRequest;
 use crate::checks::{self, CheckRow};
 use crate::escape::{HtmlEscaped, HtmlWithCode};
 use crate::time::{clock, millis, span};
-use crate::{containers, headline, operation, outages, reasons};
+use crate::{activity, containers, headline, operation, outages, reasons};
 
 /// Maximum number of rows in the event table.
 const EVENTS_MAX: usize = 300;
@@ -299,6 +299,31 @@ pub(super) fn write_outages(out: &mut impl Write, record: &RunRecord) -> io::Res
         writeln!(out, "<tr><th scope=\"row\">{who}</th><td class=\"text\">{what}</td></tr>")?;
     }
     end_section(out)
+}
+
+/// Writes what the target of each fault was doing. A few are expanded if the run failed.
+pub(super) fn write_activity(out: &mut impl Write, record: &RunRecord) -> io::Result<()> {
+    let all = record.activity_excerpts();
+    let is_open = record.summary.verdict == Verdict::Failed && all.len() <= EXPANDED_MAX;
+    let mut html = String::new();
+    for one in &all {
+        let rows = activity::rows(one, usize::MAX).join("\n");
+        if !rows.is_empty() {
+            html += &format!(
+                "<details{}>\n<summary>{}</summary>\n<pre tabindex=\"0\">{}</pre>\n</details>\n",
+                if is_open { " open" } else { "" },
+                HtmlEscaped(&activity::heading(&one.activity)),
+                HtmlEscaped(&rows)
+            );
+        }
+    }
+    if html.is_empty() {
+        return Ok(());
+    }
+    writeln!(
+        out,
+        "<section class=\"activity\">\n<h2>Activity of the targets</h2>\n{html}</section>"
+    )
 }
 
 /// Writes the table of faults, repairs and other events.

@@ -7,17 +7,20 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write};
 
 use squall_record::{
-    ContainerInfo, HttpResult, IgnoredSetting, Implementation, Outcome, RunRecord, Summary,
+    ContainerInfo, HttpResult, IgnoredSetting, Implementation, Outcome, RunRecord, Summary, Verdict,
 };
 
 use super::{BAD, GOOD, OPEN, PLAIN, QUIET, STRONG, TextTable, VALUE, checks};
 use crate::findings::FindingSeverity;
 use crate::time::{clock, span};
 use crate::untrusted::printable;
-use crate::{containers, findings, operation, outages, reasons, sparkline};
+use crate::{activity, containers, findings, operation, outages, reasons, sparkline};
 
 /// Maximum number of faults in a report that is not verbose.
 const ROWS_MAX: usize = 8;
+
+/// Maximum number of faults of a failed run whose report shows the activity of their targets.
+const ACTIVITY_FAULTS_MAX: usize = 3;
 
 /// Maximum number of ranked findings.
 const FINDINGS_MAX: usize = 10;
@@ -146,6 +149,20 @@ fn write_findings(out: &mut impl Write, all: &[findings::RankedFinding]) -> io::
     }
     write_section(out, "FINDINGS, worst first", &table)?;
     write_omitted(out, all.len().saturating_sub(FINDINGS_MAX))
+}
+
+/// Writes what the targets were doing, if the run failed and has few faults.
+pub(super) fn write_activity(out: &mut impl Write, record: &RunRecord) -> io::Result<()> {
+    if record.summary.verdict != Verdict::Failed
+        || record.activities.len().max(record.fault_intervals().len()) > ACTIVITY_FAULTS_MAX
+    {
+        return Ok(());
+    }
+    let text = activity::text(&record.activity_excerpts());
+    if !text.is_empty() {
+        write_heading(out, "ACTIVITY of the targets")?;
+    }
+    out.write_all(text.as_bytes())
 }
 
 pub(super) fn write_checks(

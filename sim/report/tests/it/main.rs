@@ -1,6 +1,7 @@
 //! Tests of reports, built from hand-written records.
 #![allow(clippy::unwrap_used)]
 
+mod activity;
 mod common;
 mod draw;
 mod files;

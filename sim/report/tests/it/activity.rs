@@ -1,0 +1,95 @@
+//! Tests of the activity of targets in reports.
+
+use serde_json::json;
+use squall_record::text::EditText;
+use squall_record::{Line, RunRecord, Verdict};
+use squall_report::text::{TextReport, Verbosity};
+use squall_report::{activity, page};
+
+use crate::common::empty_record;
+
+const EXPECTED: &str = "  00:02.000 db: failpoint after rename of /x/log, then power lost
+    threads     x-server (tid 7, x-compact): in rename of /x/log, at the failpoint
+                x-server (tid 1): running
+    files       /x/log: renamed from /x/tmp 20 µs earlier
+                /x/wal: modified 1.5 ms earlier, open for writing
+    discarded   /x/log: replaced file restored
+                /x/wal: length reverted from 90 to 60 bytes, writes lost within bytes 0..10
+    log         00:01.000 │ x-started
+                00:02.000 │ <compacting>
+";
+
+fn record() -> RunRecord {
+    let activity = json!({
+        "at_us": 2_000_000,
+        "container": "db",
+        "triggers": [{"failpoint": "after rename of /x/log"}, "power_loss"],
+        "guest": {
+            "threads": [
+                {"program": "x-server", "name": "x-compact", "tid": 7, "is_at_failpoint": true,
+                 "syscall": "rename", "path": "/x/log"},
+                {"program": "x-server", "name": "x-server", "tid": 1, "is_at_failpoint": false},
+            ],
+            "files": [
+                {"path": "/x/log", "is_open_for_writing": false,
+                 "last_change": {"kind": {"renamed": {"from": "/x/tmp"}}, "age_us": 20}},
+                {"path": "/x/wal", "is_open_for_writing": true,
+                 "last_change": {"kind": "modified", "age_us": 1_500}},
+            ],
+        },
+        "discarded": [
+            {"path": "/x/log", "kind": "replacement"},
+            {"path": "/x/wal", "kind": {"length": {"from_bytes": 90, "to_bytes": 60}}},
+            {"path": "/x/wal", "kind": {"writes": {"start": 0, "end": 10}}},
+        ],
+        "discarded_omitted": 0,
+    });
+    let mut record = empty_record();
+    record.activities.push(serde_json::from_value(activity).unwrap());
+    for (at_s, host, text) in
+        [(1, "db", "x-started"), (1, "api", "other"), (2, "db", "<compacting>"), (3, "db", "later")]
+    {
+        let line = Line { at_us: at_s * 1_000_000, host: host.into(), text: text.to_owned() };
+        record.log.lines.push(line);
+    }
+    record
+}
+
+fn summary(record: &RunRecord) -> String {
+    let mut report = TextReport::with_layout(Vec::new(), Verbosity::Normal, 120);
+    report.summary(record).unwrap();
+    String::from_utf8(report.into_inner()).unwrap()
+}
+
+#[test]
+fn activity_has_threads_files_discarded_changes_and_the_last_lines() {
+    assert_eq!(activity::text(&record().activity_excerpts()), EXPECTED);
+    let mut html = Vec::new();
+    page::write(&mut html, &record()).unwrap();
+    assert!(String::from_utf8(html).unwrap().contains("00:02.000 │ &lt;compacting&gt;</pre>"));
+}
+
+#[test]
+fn text_report_has_the_activity_only_for_a_failed_run_with_few_faults() {
+    let (mut passed, mut many) = (record(), record());
+    passed.summary.verdict = Verdict::Passed;
+    many.activities = vec![many.activities[0].clone(); 4];
+    assert!(summary(&record()).contains(EXPECTED), "{}", summary(&record()));
+    assert!(!(summary(&passed) + &summary(&many)).contains("ACTIVITY"));
+}
+
+#[test]
+fn last_lines_are_omitted_if_the_log_overflowed_before_the_fault() {
+    let mut record = record();
+    record.log.dropped = 1;
+    assert_eq!(record.activity_excerpts()[0].last_lines.len(), 2);
+    record.log.lines.pop();
+    assert!(record.activity_excerpts()[0].last_lines.is_empty());
+}
+
+#[test]
+fn masking_covers_all_text_of_an_activity() {
+    let mut record = record();
+    record.edit_text(&|text, _| Some(text.replace('x', "*")));
+    assert_eq!(activity::text(&record.activity_excerpts()), EXPECTED.replace('x', "*"));
+}
