@@ -114,6 +114,8 @@ impl Engine {
     ) -> Self {
         let root = HostSpec { name: "root".to_owned(), ..HostSpec::default() };
         progress.names.lock().push(root.name.clone());
+        let elapsed = move || std::time::Duration::from_nanos(interpose::now_ns() - start_ns);
+        config.preemptions.set_clock(elapsed);
         Self {
             seed: config.seed,
             may_lose_power: config.may_lose_power,

@@ -20,6 +20,7 @@
 //! | [`fault_effect`] | which processes each fault affected |
 //! | [`test_timing`] | whether a test failed during a fault or after healing |
 //! | [`activity`] | what the target of a fault was doing |
+//! | `preemption` | when guest threads were preempted |
 //! | [`log`] | process output |
 //! | [`change`] | changes to pods and endpoints |
 //! | [`request_trace`] | the path of one request or value through the system |
@@ -49,6 +50,7 @@ pub mod log;
 pub mod name;
 pub mod operation;
 pub mod origin;
+mod preemption;
 pub mod process;
 pub mod property;
 mod replay;
@@ -83,6 +85,7 @@ pub use log::{Line, Log};
 pub use name::{Name, pod_name};
 pub use operation::{Dependency, Operation, OperationOwner};
 pub use origin::{BuildInfo, Origin};
+pub use preemption::Preemption;
 pub use process::{ProcessExit, ProcessLife, Terminator};
 pub use property::{Property, PropertyExample, PropertyKind, UnmetProperty};
 pub use replay::{Invocation, Replay, as_operand, shell_quote};
@@ -134,6 +137,9 @@ pub struct RunRecord {
     /// order. Recorded only in the simulation.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub activities: Vec<TargetActivity>,
+    /// The preemption points that the run reached. `system.preemptions` numbers them from 1.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub preemptions: Vec<Preemption>,
     pub log: Log,
     /// Simulated wall-clock time at the start of the run, in microseconds since the Unix epoch.
     #[serde(default)]

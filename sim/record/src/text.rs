@@ -58,6 +58,7 @@ impl EditText for RunRecord {
             contacts: _,
             child_failures_us: _,
             activities,
+            preemptions: _,
             log,
             epoch_us: _,
             origin,

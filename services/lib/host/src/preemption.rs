@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 use crate::Mutex;
 
@@ -11,11 +12,23 @@ pub struct PreemptionLedger(Arc<Mutex<Ledger>>);
 
 #[derive(Default)]
 struct Ledger {
-    /// Sequence number of the last preemption, whether it was applied or skipped.
-    last: u32,
+    /// The preemptions so far, whether they were applied or skipped.
+    points: Vec<PreemptionPoint>,
     /// Sequence numbers of the preemptions to apply. `None` applies all.
     chosen: Option<BTreeSet<u32>>,
     by_host: BTreeMap<String, u32>,
+    clock: Option<Box<dyn Fn() -> Duration + Send>>,
+}
+
+/// A point at which a thread was preempted, or would have been if the scenario had allowed it.
+#[derive(Clone)]
+pub struct PreemptionPoint {
+    /// The time since the start of the run.
+    pub at: Duration,
+    /// The host of the thread.
+    pub host: String,
+    /// Whether the thread was preempted.
+    pub is_applied: bool,
 }
 
 /// A preemption to apply.
@@ -33,6 +46,16 @@ impl PreemptionLedger {
         Self(Arc::new(Mutex::new(Ledger { chosen, ..Ledger::default() })))
     }
 
+    /// Sets the function that returns the time since the start of the run.
+    pub fn set_clock(&self, clock: impl Fn() -> Duration + Send + 'static) {
+        self.0.lock().clock = Some(Box::new(clock));
+    }
+
+    /// Returns the points that the run has reached, in the order of their numbers.
+    pub fn points(&self) -> Vec<PreemptionPoint> {
+        self.0.lock().points.clone()
+    }
+
     /// Returns the number of applied preemptions for each host whose guest has created threads.
     pub fn counts_by_host(&self) -> BTreeMap<String, u32> {
         self.0.lock().by_host.clone()
@@ -45,16 +68,19 @@ impl PreemptionLedger {
 
     /// Returns true if all selected preemptions have occurred.
     pub fn is_complete(&self) -> bool {
-        let Ledger { last, chosen, .. } = &*self.0.lock();
-        chosen.as_ref().is_some_and(|chosen| chosen.last().is_none_or(|number| number <= last))
+        let Ledger { points, chosen, .. } = &*self.0.lock();
+        let is_reached = |number: &u32| *number as usize <= points.len();
+        chosen.as_ref().is_some_and(|chosen| chosen.last().is_none_or(is_reached))
     }
 
     /// Assigns the next preemption number. Returns `None` if that preemption is not selected.
     pub fn next_preemption(&self, host: &str) -> Option<Preemption> {
         let mut ledger = self.0.lock();
-        ledger.last += 1;
-        let number = ledger.last;
-        if ledger.chosen.as_ref().is_some_and(|chosen| !chosen.contains(&number)) {
+        let number = ledger.points.len() as u32 + 1;
+        let is_applied = ledger.chosen.as_ref().is_none_or(|chosen| chosen.contains(&number));
+        let at = ledger.clock.as_ref().map_or(Duration::ZERO, |clock| clock());
+        ledger.points.push(PreemptionPoint { at, host: host.to_owned(), is_applied });
+        if !is_applied {
             return None;
         }
         *ledger.by_host.entry(host.to_owned()).or_default() += 1;

@@ -73,7 +73,7 @@ use squall_host::preemption::PreemptionLedger;
 use squall_host::{Host, Mutex};
 use squall_kubernetes::Kube;
 use squall_kubernetes::api_server::ApiServer;
-use squall_record::{Failure, HttpResult, IgnoredSetting, RunRecord};
+use squall_record::{Failure, HttpResult, IgnoredSetting, Preemption, RunRecord};
 
 use squall_runner::event_counts::EventClass;
 use squall_runner::journal::Journal;
@@ -341,6 +341,11 @@ fn run_plan(
     }
     record.summary.unsupported.extend(unterminated_tls(plan, &record));
     record.summary.verdict = record.summary.compute_verdict();
+    record.preemptions.extend(preemptions.points().into_iter().map(|point| Preemption {
+        at_us: point.at.as_micros() as u64,
+        host: point.host.as_str().into(),
+        is_applied: point.is_applied,
+    }));
     let switches = preemptions.counts_by_host();
     let searched = preemption_note(&switches, plan.scenario.system.preemptions.is_some());
     let wrong_ports = outcome.wrong_ports.iter().map(describe_wrong_port);

@@ -54,6 +54,7 @@ pub(crate) fn empty_record() -> RunRecord {
         contacts: None,
         child_failures_us: Default::default(),
         activities: vec![],
+        preemptions: vec![],
         exchanges: Default::default(),
         events: vec![],
         changes: vec![],
