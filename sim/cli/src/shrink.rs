@@ -79,6 +79,7 @@ pub(crate) fn shrink(args: &ShrinkArgs, context: &Context) -> CommandResult {
     };
     // Guests can see the file in their directory, so it must exist during all further runs.
     save(&shrinker.best(), &first)?;
+    pool.add_result(&scenario, &first);
     let mut results = BTreeMap::from([(RunId::ORIGINAL, first.clone())]);
     let stop = search(args, &testbed, &mut shrinker, &mut pool, &mut results)?;
     let shrunk = shrinker.best();
@@ -93,7 +94,7 @@ pub(crate) fn shrink(args: &ShrinkArgs, context: &Context) -> CommandResult {
         print_stderr(format_args!("stopped at the limit; increase `{option}` to shrink further"));
     }
     // The original run preceded the file, which can change its trace.
-    let mut may_differ = shrunk.run == RunId::ORIGINAL;
+    let mut may_differ = result.trace_hash == first.trace_hash;
     let mut expected = result.clone();
     loop {
         let replayed = match pool.run_one(|| file.replay()).map_err(simulator_error)? {

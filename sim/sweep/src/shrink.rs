@@ -1,5 +1,7 @@
 //! Executes the runs of a shrinking search in child processes, and cancels them at the time limit or
-//! after an interrupt.
+//! after an interrupt. A candidate that would repeat an earlier run gets its result from `cache`.
+
+mod cache;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -16,6 +18,8 @@ use squall_runner::RunError;
 use squall_scenario::{Scenario, Secrets};
 use squall_testbed::PlannedRun;
 
+use cache::{RunCache, RunFacts};
+
 /// The parts of a run's result that shrinking needs.
 #[derive(Clone, Serialize, Deserialize)]
 pub struct RunResult {
@@ -31,6 +35,8 @@ pub struct RunResult {
     pub error: Option<String>,
     /// The output of a child process that ended without a result.
     pub output: String,
+    /// `None` if the run did not complete.
+    facts: Option<RunFacts>,
 }
 
 impl RunResult {
@@ -39,6 +45,7 @@ impl RunResult {
             Ok(record) => Self {
                 failures: CheckFailure::from_record(&record),
                 activity: record.activity_excerpts(),
+                facts: Some(RunFacts::new(&record)),
                 trace_hash: record.summary.trace_hash,
                 ..Self::new(record.summary.verdict)
             },
@@ -59,7 +66,7 @@ impl RunResult {
 
     fn new(verdict: Verdict) -> Self {
         let (failures, activity, trace_hash, elapsed, error, output) = Default::default();
-        Self { verdict, failures, activity, trace_hash, elapsed, error, output }
+        Self { verdict, failures, activity, trace_hash, elapsed, error, output, facts: None }
     }
 }
 
@@ -83,6 +90,11 @@ impl fmt::Display for Stop {
 pub struct ShrinkPool<'a> {
     children: ChildPool<RunId, RunResult>,
     started: BTreeMap<RunId, Instant>,
+    /// The argument of the last call of [`Self::set_runs`].
+    requests: Vec<RunRequest>,
+    cache: RunCache,
+    /// The result of a request that needs no run.
+    cached: Option<(RunId, RunResult)>,
     deadline: Option<Instant>,
     interrupt: BorrowedFd<'a>,
     secrets: Arc<Secrets>,
@@ -99,6 +111,9 @@ impl<'a> ShrinkPool<'a> {
         Self {
             children: ChildPool::new(ChildLimits { real_time: run_timeout, ..Default::default() }),
             started: BTreeMap::new(),
+            requests: Vec::new(),
+            cache: RunCache::default(),
+            cached: None,
             deadline,
             interrupt,
             secrets,
@@ -114,13 +129,25 @@ impl<'a> ShrinkPool<'a> {
         Ok(self.wait(Duration::ZERO)?.map(|(_, result)| result))
     }
 
-    /// Starts the requested runs that are not in progress, and cancels all others.
+    /// Adds the result of a run that [`Self::run_one`] executed, so that no candidate repeats it.
+    pub fn add_result(&mut self, scenario: &Scenario, result: &RunResult) {
+        self.cache.insert(scenario, result);
+    }
+
+    /// Starts the requested runs that are not in progress, and cancels all others. Starts none if
+    /// the result of one is already known, because that may make the others obsolete.
     pub fn set_runs(
         &mut self,
         requests: &[RunRequest],
         run: impl Fn(&Scenario) -> RunResult,
     ) -> Result<(), ForkError> {
-        self.retain(|id| requests.iter().any(|request| request.id == *id));
+        self.requests = requests.to_vec();
+        self.cached = requests.iter().find_map(|it| Some((it.id, self.cache.get(&it.scenario)?)));
+        let known = self.cached.as_ref().map(|(id, _)| *id);
+        self.retain(|id| Some(*id) != known && requests.iter().any(|request| request.id == *id));
+        if known.is_some() {
+            return Ok(());
+        }
         for request in requests {
             if !self.started.contains_key(&request.id) {
                 self.start(request.id, || run(&request.scenario))?;
@@ -135,6 +162,9 @@ impl<'a> ShrinkPool<'a> {
         &mut self,
         reserve: Duration,
     ) -> Result<Result<(RunId, RunResult), Stop>, ForkError> {
+        if let Some(cached) = self.cached.take() {
+            return Ok(Ok(cached));
+        }
         let until = self.deadline.map(|end| end.checked_sub(reserve).unwrap_or_else(Instant::now));
         let event = self.children.wait(until, Some(self.interrupt));
         let (id, outcome) = match event? {
@@ -148,7 +178,11 @@ impl<'a> ShrinkPool<'a> {
             ..RunResult::simulator_error(&what)
         });
         let elapsed = self.started.remove(&id).map(|start| start.elapsed()).unwrap_or_default();
-        Ok(Ok((id, RunResult { elapsed, ..result })))
+        let result = RunResult { elapsed, ..result };
+        if let Some(request) = self.requests.iter().find(|request| request.id == id) {
+            self.cache.insert(&request.scenario, &result);
+        }
+        Ok(Ok((id, result)))
     }
 
     fn start(&mut self, id: RunId, run: impl FnOnce() -> RunResult) -> Result<(), ForkError> {
