@@ -9,6 +9,7 @@ use squall_record::{Invocation, Replay, Selection, Signature};
 use squall_testbed::images::PullMode;
 
 use crate::compare::args::CompareArgs;
+use crate::exit::{CommandExit, bad_input};
 use crate::init::InitArgs;
 use crate::options::{Format, duration};
 use crate::output::OutputArgs;
@@ -210,6 +211,14 @@ impl SelectedRun {
     }
 }
 
+/// Rejects `--branch` for a command that writes a scenario file. Prints the error.
+pub(crate) fn reject_branch(selection: &Selection) -> Result<(), CommandExit> {
+    match selection.branch {
+        Some(_) => Err(bad_input("a branch cannot be saved as a scenario; omit `--branch`")),
+        None => Ok(()),
+    }
+}
+
 /// Returns true for the options of [`Selection`].
 pub(crate) fn is_selection(arg: &clap::Arg) -> bool {
     let options = <Selection as clap::Args>::augment_args(clap::Command::default());
@@ -217,7 +226,7 @@ pub(crate) fn is_selection(arg: &clap::Arg) -> bool {
 }
 
 #[derive(Clone, Debug, clap::Args)]
-#[command(after_help = SHELL)]
+#[command(after_help = SHELL, mut_arg("branch", |arg| arg.hide(false)))]
 pub(crate) struct RunArgs {
     #[command(flatten)]
     pub(crate) run: SelectedRun,

@@ -49,6 +49,7 @@ pub(crate) struct InitArgs {
 
 /// Runs `squall init`.
 pub(crate) fn init(args: &InitArgs, context: &Context) -> CommandResult {
+    crate::args::reject_branch(&args.selection)?;
     let is_of_run = args.seed.is_some() || args.selection.explore;
     let named = args.file.as_ref().or(args.selection.files.first()).map_or(".", String::as_str);
     // The directory may contain the scenario that an earlier `squall init` wrote.

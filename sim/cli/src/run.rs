@@ -125,7 +125,7 @@ pub(crate) fn run(args: &RunArgs, context: &Context) -> CommandResult {
 
 /// Returns the command that saves the default scenario of the selected system.
 fn init_command(args: &RunArgs, context: &Context) -> String {
-    let selection = Selection { explore: false, ..args.run.selection.clone() };
+    let selection = Selection { explore: false, branch: None, ..args.run.selection.clone() };
     context.invocation.replay(&args.run.file.path, &selection, None).command("init")
 }
 

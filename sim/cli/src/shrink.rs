@@ -17,7 +17,7 @@ use squall_scenario::Scenario;
 use squall_sweep::shrink::{RunResult, ShrinkPool, Stop};
 use squall_testbed::Testbed;
 
-use crate::args::ShrinkArgs;
+use crate::args::{ShrinkArgs, reject_branch};
 use crate::context::Context;
 use crate::exit::{CommandExit, CommandResult, print_stderr, simulator_error};
 use crate::interrupt::InterruptSignal;
@@ -37,6 +37,7 @@ const REPLAY_MARGIN: Duration = Duration::from_millis(200);
 
 /// Runs `squall shrink`.
 pub(crate) fn shrink(args: &ShrinkArgs, context: &Context) -> CommandResult {
+    reject_branch(&args.run.selection)?;
     let deadline = Instant::now().checked_add(args.max_time);
     let file = ShrunkFile::new(args, context)?;
     let (testbed, run) = context.plan(&args.run)?;

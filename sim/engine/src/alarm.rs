@@ -32,6 +32,11 @@ pub async fn sleep_precisely(duration: Duration) {
     if duration > ALARM_MAX {
         tokio::time::sleep(duration.saturating_sub(TIMER_MARGIN)).await;
     }
+    sleep_until(due_ns).await;
+}
+
+/// Sleeps until a virtual time, without a tokio timer.
+pub(crate) async fn sleep_until(due_ns: u64) {
     let waker = Arc::new(Mutex::new(None));
     poll_fn(|cx| {
         if interpose::now_ns() >= due_ns {

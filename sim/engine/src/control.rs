@@ -130,6 +130,12 @@ impl Control {
         Duration::from_nanos(interpose::now_ns().saturating_sub(self.start_ns))
     }
 
+    /// Returns a future that completes at this time since the start of the run. Unlike a tokio
+    /// timer, it does not change when its host wakes up before that time.
+    pub fn alarm(&self, at: Duration) -> BoxFuture<'static, ()> {
+        Box::pin(crate::alarm::sleep_until(self.start_ns.saturating_add(crate::time::ns(at))))
+    }
+
     /// Adds a host that is powered on and connected to the network, with no process.
     pub fn add_host(&self, spec: HostSpec) -> HostId {
         let id = self.new_id();

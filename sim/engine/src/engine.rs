@@ -15,6 +15,7 @@ use futures::future::BoxFuture;
 use rustc_hash::FxHashMap;
 use slab::Slab;
 use squall_fault::ContactKind;
+use squall_fault::random::reseed_thread;
 use squall_host::Mutex;
 use squall_host::output::ProcessEvent;
 use squall_host::preemption::PreemptionLedger;
@@ -73,6 +74,8 @@ impl RunProgress {
 
 pub(crate) struct Engine {
     seed: u64,
+    /// The elapsed nanoseconds at which the run is reseeded, and the new seed.
+    reseed: Option<(u64, u64)>,
     may_lose_power: bool,
     start_ns: u64,
     pub(crate) now_ns: u64,
@@ -118,6 +121,7 @@ impl Engine {
         config.preemptions.set_clock(elapsed);
         Self {
             seed: config.seed,
+            reseed: config.reseed.map(|(at, seed)| (ns(at), seed)),
             may_lose_power: config.may_lose_power,
             start_ns,
             now_ns: start_ns,
@@ -160,6 +164,7 @@ impl Engine {
 
     /// Runs the simulation until the root task completes.
     pub(crate) fn run(&mut self, root_task: BoxFuture<'static, ()>) -> Result<(), SimulatorError> {
+        self.reseed_if_due();
         let control = self.control.clone();
         self.start(ROOT_HOST, |process| {
             process.spawn(async move {
@@ -218,6 +223,7 @@ impl Engine {
         self.now_ns = at_ns;
         self.events_at_this_instant = 0;
         interpose::set_now_ns(at_ns);
+        self.reseed_if_due();
         let elapsed_ns = self.elapsed_ns();
         self.trace.now_ns = elapsed_ns;
         self.progress.now_ns.store(elapsed_ns, Ordering::Relaxed);
@@ -229,6 +235,13 @@ impl Engine {
             return Err(self.simulator_error(ROOT_HOST, &what));
         }
         Ok(())
+    }
+
+    fn reseed_if_due(&mut self) {
+        let elapsed_ns = self.elapsed_ns();
+        if let Some((_, seed)) = self.reseed.take_if(|(at_ns, _)| *at_ns <= elapsed_ns) {
+            reseed_thread(seed);
+        }
     }
 
     fn handle_event(&mut self, event: EngineEvent) -> Result<(), SimulatorError> {

@@ -33,6 +33,9 @@ const STACK_BYTES: usize = 16 << 20;
 pub struct Config {
     /// The seed for all randomness in the run.
     pub seed: u64,
+    /// The time since the start of the run at which all random streams are reseeded, and the new
+    /// seed. Events before that time are unchanged.
+    pub reseed: Option<(Duration, u64)>,
     /// A hostname prefix, such as a directory name, that must not affect random streams or the
     /// trace hash.
     pub prefix: String,
@@ -66,6 +69,7 @@ impl Default for Config {
     fn default() -> Self {
         Self {
             seed: 0,
+            reseed: None,
             prefix: String::new(),
             epoch: Duration::from_secs(1_735_689_600), // 2025-01-01 00:00:00 UTC
             link: Link::default(),

@@ -45,8 +45,40 @@ const WORKLOAD_TIMEOUT_MIN: Duration = Duration::from_secs(600);
 
 /// Returns the scenario with each `explore` setting replaced by the faults generated from `seed`.
 pub fn generate(scenario: &Scenario, layout: &SystemLayout, seed: u64) -> Scenario {
+    with_steps(scenario, layout, steps(scenario, layout, seed))
+}
+
+/// Like [`generate()`], but the faults that have not started come from `branch_seed`. `elapsed` has
+/// the time since the start of each phase that has started.
+///
+/// The limits hold for all faults together. A branch has no power loss unless the original run has
+/// one, because tracking unsynced data would change the run from its start.
+pub fn generate_branch(
+    scenario: &Scenario,
+    layout: &SystemLayout,
+    seed: u64,
+    branch_seed: u64,
+    elapsed: &[Duration],
+) -> Scenario {
+    let may_lose_power = generate(scenario, layout, seed).may_lose_power();
+    let branch = BranchPoint { seed: branch_seed, elapsed, may_lose_power };
+    with_steps(scenario, layout, phase_steps(scenario, layout, seed, Some(&branch)))
+}
+
+/// Returns the steps generated from `seed` for each phase.
+pub fn steps(scenario: &Scenario, layout: &SystemLayout, seed: u64) -> Vec<Vec<ScenarioStep>> {
+    phase_steps(scenario, layout, seed, None)
+}
+
+struct BranchPoint<'a> {
+    seed: u64,
+    elapsed: &'a [Duration],
+    may_lose_power: bool,
+}
+
+fn with_steps(scenario: &Scenario, layout: &SystemLayout, all: Vec<Vec<ScenarioStep>>) -> Scenario {
     let mut generated = scenario.clone();
-    for (phase, steps) in generated.phases.iter_mut().zip(steps(scenario, layout, seed)) {
+    for (phase, steps) in generated.phases.iter_mut().zip(all) {
         if phase.explore.take().is_some()
             && let Some(baseline) = layout.baseline.get(&phase.name.value)
             && let PhaseLength::Workload(exec) = &mut phase.length
@@ -60,18 +92,29 @@ pub fn generate(scenario: &Scenario, layout: &SystemLayout, seed: u64) -> Scenar
     generated
 }
 
-/// Returns the steps generated from `seed` for each phase.
-pub fn steps(scenario: &Scenario, layout: &SystemLayout, seed: u64) -> Vec<Vec<ScenarioStep>> {
+fn phase_steps(
+    scenario: &Scenario,
+    layout: &SystemLayout,
+    seed: u64,
+    branch: Option<&BranchPoint<'_>>,
+) -> Vec<Vec<ScenarioStep>> {
     let steps = scenario.phases.iter().enumerate().map(|(number, phase)| {
         let Some(space) = fault_space(phase, layout, seed) else {
             return Vec::new();
         };
         let random = SeededRandom::new(seed, &format!("faults of phase {number}"));
-        let scheduler = Scheduler::new(&space, random);
-        let faults = match (&phase.length, layout.baseline.get(&phase.name.value)) {
+        let baseline = layout.baseline.get(&phase.name.value);
+        let schedule = |scheduler: Scheduler<'_>| match (&phase.length, baseline) {
             (PhaseLength::Workload(_), Some(&baseline)) => scheduler.during_workload(baseline),
             _ => scheduler.during_phase(),
         };
+        let mut faults = schedule(Scheduler::new(&space, random));
+        if let Some(branch) = branch {
+            let random = SeededRandom::new(branch.seed, &format!("branch of phase {number}"));
+            let time = branch.elapsed.get(number).copied().unwrap_or_default();
+            let scheduler = Scheduler::new(&space, random);
+            faults = schedule(scheduler.continuing(faults, time, branch.may_lose_power));
+        }
         let steps = faults.into_iter().flat_map(|fault| fault.steps);
         let mut steps =
             Vec::from_iter(steps.map(|it| ScenarioStep { line: phase.name.line, ..it }));

@@ -1,17 +1,20 @@
 //! Turns a planned scenario into the plan of one seed, with its test commands and generated faults.
 
 use std::borrow::Cow;
+use std::sync::Arc;
 use std::time::Duration;
 
+use squall_fault::random::without_reseeding;
 use squall_host::Diagnostics;
-use squall_record::RunRecord;
+use squall_record::{Branch, RunRecord};
 use squall_runner::event_counts::EventCounts;
 use squall_scenario::file::explore::{ExploreBudget, ExploreFault};
 use squall_scenario::file::{PhaseLength, ScenarioStep};
+use squall_scenario::plan::{BranchFaults, PlannedBranch};
 use squall_scenario::{Scenario, ScenarioPlan, TestHarness};
 
 use crate::commands::{self, DRIVER_PHASE, generate_commands};
-use crate::generate::{generate, impossible_faults, steps};
+use crate::generate::{generate, generate_branch, impossible_faults, steps};
 use crate::layout::SystemLayout;
 
 /// The seed of the run without faults that measures the workloads and finds the peers.
@@ -132,19 +135,49 @@ impl RunGenerator {
 
     /// Returns the plan of one seed. It has generated faults only if `explore` is true.
     pub fn plan(&self, seed: u64, explore: bool) -> Result<Cow<'_, ScenarioPlan>, Diagnostics> {
-        let has_harness = self.harness != TestHarness::default();
-        if !explore && !has_harness {
+        if !explore && self.harness == TestHarness::default() {
             return Ok(Cow::Borrowed(&self.plan));
         }
-        let mut scenario = Scenario::clone(&self.plan.scenario);
-        if has_harness {
-            scenario = generate_commands(&scenario, &self.harness, seed);
-        }
+        let mut scenario = self.with_commands(seed);
         if explore {
             scenario = generate(&scenario, &self.layout, seed);
             // This includes the written steps, whose targets a generated fault may have stopped.
             scenario.allow_ineffective_faults = true;
         }
         self.plan.with_scenario(scenario).map(Cow::Owned)
+    }
+
+    /// Returns a branch of the plan that [`Self::plan`] returns. It keeps the test commands.
+    pub fn branch(&self, seed: u64, explore: bool, name: Branch) -> PlannedBranch {
+        let faults = explore.then(|| -> Arc<dyn BranchFaults> {
+            let (scenario, layout) = (self.with_commands(seed), self.layout.clone());
+            Arc::new(BranchGenerator { scenario, layout, seed, branch_seed: name.seed })
+        });
+        PlannedBranch { name, faults }
+    }
+
+    fn with_commands(&self, seed: u64) -> Scenario {
+        if self.harness == TestHarness::default() {
+            Scenario::clone(&self.plan.scenario)
+        } else {
+            generate_commands(&self.plan.scenario, &self.harness, seed)
+        }
+    }
+}
+
+#[derive(Debug)]
+struct BranchGenerator {
+    /// The scenario without generated faults.
+    scenario: Scenario,
+    layout: SystemLayout,
+    seed: u64,
+    branch_seed: u64,
+}
+
+impl BranchFaults for BranchGenerator {
+    fn generate(&self, elapsed: &[Duration]) -> Scenario {
+        let Self { scenario, layout, seed, branch_seed } = self;
+        // The run has been reseeded, but the faults that have started must be generated as before.
+        without_reseeding(|| generate_branch(scenario, layout, *seed, *branch_seed, elapsed))
     }
 }

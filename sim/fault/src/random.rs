@@ -1,5 +1,35 @@
 //! A seeded random number generator whose output does not depend on the platform or on library
 //! versions.
+//!
+//! [`reseed_thread`] changes the further output of all generators at once. A simulation has its own
+//! thread, so this reseeds one run, without a list of its streams.
+
+use std::cell::Cell;
+
+thread_local! {
+    /// Mixed into every output of a generator on this thread. It is 0 until the thread is reseeded.
+    static RESEED_KEY: Cell<u64> = const { Cell::new(0) };
+}
+
+/// Makes the further output of all existing and new generators on this thread depend on `seed`.
+pub fn reseed_thread(seed: u64) {
+    RESEED_KEY.set(xxhash_rust::xxh3::xxh3_64_with_seed(b"reseed", seed).max(1));
+}
+
+/// Returns a value that [`reseed_thread`] changes, or 0 if it was not called. Code that has another
+/// generator or buffers random bytes must take it into account.
+pub fn reseed_key() -> u64 {
+    RESEED_KEY.get()
+}
+
+/// Calls `derive` as if the thread had not been reseeded. Use it for a value that is derived from
+/// the seed more than once and must not change, such as the id of an object.
+pub fn without_reseeding<T>(derive: impl FnOnce() -> T) -> T {
+    let key = RESEED_KEY.replace(0);
+    let value = derive();
+    RESEED_KEY.set(key);
+    value
+}
 
 /// The SplitMix64 generator (Steele, Lea, Flood 2014). Not cryptographically secure.
 #[derive(Clone, Debug)]
@@ -26,7 +56,7 @@ impl SeededRandom {
     #[allow(clippy::should_implement_trait)] // the stream is infinite
     pub fn next(&mut self) -> u64 {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mut z = self.0;
+        let mut z = self.0 ^ reseed_key();
         z = (z ^ (z >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
         z = (z ^ (z >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
         z ^ (z >> 31)

@@ -89,6 +89,7 @@ fn run_batch(sandbox: &mut Sandbox, cx: &mut Context<'_>) -> BatchResult {
     finish_jobs(sandbox, cx);
     sandbox.watchdog.arm();
     sandbox.sample_memory(None);
+    sandbox.urandom.follow_reseed(&mut sandbox.random);
     wake_polled(sandbox);
     if sandbox.scheduler.expire(&sandbox.processes, &sandbox.clock) {
         for process in sandbox.scheduler.timers().take_killed() {

@@ -26,6 +26,7 @@
 //! | [`request_trace`] | the path of one request or value through the system |
 //! | [`origin`] | the scenario's description, its containers and its fingerprint |
 //! | `selection` | the options that select a variant, the system and the workload |
+//! | `branch` | the name of a run that is reseeded at a virtual time |
 //! | `replay` | the command lines that repeat a run |
 //! | [`sweep`] | the outcomes and the summary of a sweep |
 //! | [`view`] | the requests, events and log lines of one phase |
@@ -38,6 +39,7 @@
 
 pub mod activity;
 pub mod anomaly;
+mod branch;
 pub mod change;
 pub mod contact;
 pub mod container;
@@ -73,6 +75,7 @@ use serde::{Deserialize, Serialize};
 
 pub use activity::{ActivityExcerpt, ActivityTrigger, TargetActivity};
 pub use anomaly::{Anomaly, AnomalyKind};
+pub use branch::Branch;
 pub use change::{Pod, Pods, State, StateChange};
 pub use contact::Contact;
 pub use container::{ContainerInfo, Implementation, ReplacedContainers};

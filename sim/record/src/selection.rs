@@ -2,6 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::Branch;
+
 /// Selects a variant, the system and the workload of a scenario file.
 ///
 /// The fields are the command-line options of every command that runs a scenario, and are saved in
@@ -35,6 +37,10 @@ pub struct Selection {
     #[cfg_attr(feature = "clap", arg(long = "profile", value_name = "NAME"))]
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub profiles: Vec<String>,
+    /// Reseed the run at a virtual time, such as 7.125s:3; it is unchanged before that time
+    #[cfg_attr(feature = "clap", arg(long, value_name = "TIME:SEED", hide = true))]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub branch: Option<Branch>,
 }
 
 impl Selection {
@@ -45,13 +51,15 @@ impl Selection {
 
     /// Returns the equivalent command-line arguments, without quoting.
     pub(crate) fn to_args(&self) -> Vec<String> {
-        let Self { variant, implementations, explore, test, files, profiles } = self;
+        let Self { variant, implementations, explore, test, files, profiles, branch } = self;
+        let branch = branch.map(|branch| branch.to_string());
         let options = [
             ("-f", files.as_slice()),
             ("--profile", profiles.as_slice()),
             ("--use", implementations.as_slice()),
             ("--variant", variant.as_slice()),
             ("--test", test.as_slice()),
+            ("--branch", branch.as_slice()),
         ];
         let mut args = Vec::new();
         for (name, values) in options {

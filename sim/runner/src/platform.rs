@@ -32,6 +32,11 @@ pub trait Platform: Send + Sync + 'static {
         Box::pin(tokio::time::sleep(duration))
     }
 
+    /// Sleeps until [`Self::now`] is `at`. In a simulation, this does not change earlier events.
+    fn alarm(&self, at: Duration) -> BoxFuture<'static, ()> {
+        self.sleep_precisely(at.saturating_sub(self.now()))
+    }
+
     /// Adds a host for a client, outside the system. It can resolve the system's names and reach
     /// its published ports, including through `localhost`.
     fn add_client(&self, name: &str) -> HostId;

@@ -58,7 +58,7 @@ use crate::runner::run::ScenarioRun;
 use squall_scenario::THE_SYSTEM_STARTS;
 use squall_scenario::file::length::TIMEOUT_SLACK;
 use squall_scenario::file::{Scenario, ScenarioStep};
-use squall_scenario::plan::WorkloadClient;
+use squall_scenario::plan::{PlannedBranch, WorkloadClient};
 use squall_scenario::timeline::Timeline;
 
 /// Receives progress notifications during a run, and can add steps to it.
@@ -111,6 +111,8 @@ pub struct Runner {
     pub seed: u64,
     /// Whether the record includes the headers and bodies of requests.
     pub records_exchanges: bool,
+    /// The branch whose generated faults replace the later ones of `scenario`.
+    pub branch: Option<PlannedBranch>,
 }
 
 #[derive(Debug)]

@@ -192,6 +192,12 @@ impl Scenario {
         self.phases.iter().flat_map(|phase| &phase.steps)
     }
 
+    /// Returns true if a step powers a host off or on. Only then does a run track unsynced data.
+    pub fn may_lose_power(&self) -> bool {
+        self.steps()
+            .any(|step| matches!(step.action.fault(), Some(Fault::PowerOff | Fault::PowerOn)))
+    }
+
     /// Returns the commands that properties run.
     pub fn property_commands(&self) -> impl Iterator<Item = &ExecStep> {
         self.properties.iter().filter_map(|property| match &property.condition {

@@ -4,6 +4,7 @@
 //! Errors in all files are reported together. Files are read only once: the [`ScenarioPlan`]
 //! contains everything that a run needs.
 
+mod branch;
 mod cluster;
 mod environment;
 mod harness;
@@ -38,6 +39,7 @@ use crate::timeline::Timeline;
 use squall_view::ProjectView;
 use squall_yaml::{FileProblems, suggestion};
 
+pub use branch::{BranchFaults, PlannedBranch};
 pub use cluster::PlannedSystem;
 pub use harness::{TestHarness, TestTemplate};
 pub use inputs::PlanInputs;
@@ -239,6 +241,8 @@ pub struct ScenarioPlan {
     pub check_command: fn(&[String]) -> Result<(), String>,
     /// The project's secrets. They are already masked in the plan's warnings and outline.
     pub secrets: Arc<Secrets>,
+    /// Set if the run is reseeded at a virtual time.
+    pub branch: Option<PlannedBranch>,
 }
 
 /// A client implemented as a program. It runs on a host outside the system from the start of the
@@ -345,6 +349,7 @@ impl ScenarioPlan {
             stubbed_tests: stubbed_tests.unwrap_or_default(),
             check_command: programs.check_command,
             secrets: Arc::new(secrets),
+            branch: None,
         })
     }
 

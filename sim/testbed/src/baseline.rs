@@ -19,7 +19,7 @@ pub(crate) fn run(project: &Project) -> Result<(RunRecord, EventCounts), Diagnos
         seed: BASELINE_SEED,
     };
     let (file, secrets) = (&run.plan.scenario.file, &run.plan.secrets);
-    let selection = Selection { explore: false, ..project.selection.clone() };
+    let selection = Selection { explore: false, branch: None, ..project.selection.clone() };
     let replay = frontend.replay_command(Path::new(&**file), &selection, run.seed);
     let replay = replay.map(|command| format!("replay: {command}"));
     let status = "running the scenario without generated faults";

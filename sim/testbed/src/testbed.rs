@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use squall_explore::RunGenerator;
 use squall_host::{Diagnostic, Diagnostics, Origin};
-use squall_record::{RunRecord, Selection};
+use squall_record::{Branch, RunRecord, Selection};
 use squall_scenario::file::ScenarioStep;
 use squall_scenario::{ImageLookup, ProgramRegistry, Scenario, ScenarioPlan};
 
@@ -79,6 +79,11 @@ impl Testbed {
         programs: &ProgramRegistry,
         frontend: Arc<dyn Frontend>,
     ) -> Result<Self, OpenError> {
+        if selection.branch.is_some() {
+            let message =
+                "`--branch` requires the simulation, because real runs are not deterministic";
+            return Err(Diagnostics::from(Diagnostic::new(message)).into());
+        }
         let mut registry = ProgramRegistry::for_real_platform();
         registry.invariants = programs.invariants.clone();
         registry.permissions = programs.permissions.clone();
@@ -134,6 +139,15 @@ impl Testbed {
     /// Fails if `explore` is selected and no phase has a budget for faults, or if the generated
     /// steps are invalid.
     pub fn plan(&self, seed: Option<u64>) -> Result<PlannedRun, Diagnostics> {
+        self.plan_branch(seed, self.0.selection.branch)
+    }
+
+    /// Like [`Self::plan`], with this branch instead of the selected one.
+    pub fn plan_branch(
+        &self,
+        seed: Option<u64>,
+        branch: Option<Branch>,
+    ) -> Result<PlannedRun, Diagnostics> {
         let Project { generator, selection, .. } = &self.0;
         if selection.explore && !generator.has_budget() {
             let origin = Origin::new(self.base().scenario.file.clone(), 0);
@@ -142,7 +156,9 @@ impl Testbed {
             return Err(error.help(help).into());
         }
         let seed = seed.unwrap_or(self.default_seed());
-        Ok(PlannedRun { plan: generator.plan(seed, selection.explore)?.into_owned(), seed })
+        let mut plan = generator.plan(seed, selection.explore)?.into_owned();
+        plan.branch = branch.map(|name| generator.branch(seed, selection.explore, name));
+        Ok(PlannedRun { plan, seed })
     }
 
     /// Returns the run of a scenario with its own seed, and generates nothing. Shrinking uses this

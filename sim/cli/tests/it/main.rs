@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used)]
 
 mod bounds;
+mod causality;
 mod command;
 mod common;
 mod compare;

@@ -7,7 +7,7 @@
 
 use std::time::Duration;
 
-use squall_fault::SeededRandom;
+use squall_fault::{Fault, SeededRandom};
 use squall_scenario::file::explore::ExploreFault;
 
 use super::fault::{FaultBuilder, GeneratedFault};
@@ -44,6 +44,9 @@ pub(super) struct Scheduler<'a> {
     /// The mean time between the starts of independent faults.
     mean_gap: Duration,
     faults: Vec<GeneratedFault>,
+    /// No fault is added before this time.
+    earliest: Duration,
+    may_lose_power: bool,
 }
 
 impl<'a> Scheduler<'a> {
@@ -53,7 +56,19 @@ impl<'a> Scheduler<'a> {
         let median = sample::median(range);
         let durations = random.choose(&[range, (shortest, median), (median, longest)]);
         let mean_gap = sample::median(durations).mul_f64(random.choose(&DENSITIES));
-        Self { space, random, kinds, durations, mean_gap, faults: Vec::new() }
+        let (faults, earliest) = (Vec::new(), Duration::ZERO);
+        Self { space, random, kinds, durations, mean_gap, faults, earliest, may_lose_power: true }
+    }
+
+    /// Keeps the `faults` of another seed that start before `time`, and generates only later ones.
+    pub(super) fn continuing(
+        self,
+        mut faults: Vec<GeneratedFault>,
+        time: Duration,
+        may_lose_power: bool,
+    ) -> Self {
+        faults.retain(|fault| fault.from < time);
+        Self { faults, earliest: time, may_lose_power, ..self }
     }
 
     /// Generates the faults of a phase with a fixed duration.
@@ -114,6 +129,9 @@ impl<'a> Scheduler<'a> {
 
     /// Adds a fault that starts at `at`, and returns false if none satisfies the limits.
     fn add(&mut self, at: Duration, is_follow_up: bool) -> bool {
+        if at < self.earliest {
+            return false;
+        }
         let fault = (0..TRIES).find_map(|_| self.attempt(at, is_follow_up));
         fault.map(|fault| self.faults.push(fault)).is_some()
     }
@@ -131,7 +149,10 @@ impl<'a> Scheduler<'a> {
         let mut builder = FaultBuilder::new(space, group, at, length, random);
         let impacts = previous.iter().flat_map(|fault| &fault.impacts);
         builder.previous_targets = impacts.flat_map(|it| it.targets.containers.clone()).collect();
-        builder.build(kind).filter(|fault| space.limits.allow(fault, &self.faults))
+        let fault = builder.build(kind)?;
+        let loses_power = fault.steps.iter().any(|it| it.action.fault() == Some(&Fault::PowerOff));
+        let is_possible = self.may_lose_power || !loses_power;
+        (is_possible && space.limits.allow(&fault, &self.faults)).then_some(fault)
     }
 }
 

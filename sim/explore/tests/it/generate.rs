@@ -265,3 +265,35 @@ fn power_off_is_not_generated_for_shared_hosts() {
     assert!(powerless(true));
     assert!(!powerless(false));
 }
+
+#[test]
+fn branch_keeps_the_faults_that_have_started_and_respects_the_limits() {
+    let text = "
+scenario: x
+system: {compose: c.yml}
+phases: [{phase: a, for: 60s, explore: {faults: [pause, power_off], max_concurrent: 1, services: [db*]}}]
+";
+    let (scenario, layout) = (Scenario::read("x.yaml".into(), text).unwrap(), facts());
+    let time = Duration::from_secs(25);
+    let split = |scenario: &Scenario| -> (Vec<_>, Vec<_>) {
+        scenario.steps().cloned().partition(|step| step.at < time)
+    };
+    let mut changed = 0;
+    for seed in 0..20 {
+        let original = squall_explore::generate(&scenario, &layout, seed);
+        let branch =
+            squall_explore::generate::generate_branch(&scenario, &layout, seed, seed, &[time]);
+        let ((before, after), (kept, new)) = (split(&original), split(&branch));
+        assert_eq!(before, kept);
+        changed += usize::from(after != new);
+        assert!(original.may_lose_power() || !branch.may_lose_power());
+        let pauses = |step: &&squall_scenario::file::ScenarioStep| {
+            step.action.fault() != Some(&Fault::PowerOff)
+        };
+        let pauses = Vec::from_iter(branch.steps().filter(pauses));
+        for pair in pauses.windows(2).filter(|pair| pair[0].at != pair[1].at) {
+            assert!(pair[0].at + pair[0].duration.unwrap() <= pair[1].at, "{pair:?}");
+        }
+    }
+    assert!(changed > 10, "{changed}");
+}

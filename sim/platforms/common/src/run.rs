@@ -83,6 +83,7 @@ pub async fn run_plan<W: RealPlatform>(
         progress,
         seed: options.seed,
         records_exchanges: options.records_exchanges,
+        branch: None,
     }
     .run()
     .await;

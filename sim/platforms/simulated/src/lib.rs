@@ -79,7 +79,7 @@ use squall_runner::event_counts::EventClass;
 use squall_runner::journal::Journal;
 use squall_runner::runner::{ProgressListener, RunMeasurements, Runner};
 use squall_runner::{RunError, RunOptions};
-use squall_scenario::file::{Fault, StartMode};
+use squall_scenario::file::StartMode;
 use squall_scenario::plan::{PlannedSystem, ScenarioPlan};
 
 use computation::Computations;
@@ -165,7 +165,6 @@ fn run_plan(
         PlannedSystem::Compose(system) => system.prefix(),
         PlannedSystem::Kubernetes(..) => String::new(),
     };
-    let mut steps = plan.scenario.steps();
     let preemptions = PreemptionLedger::new(plan.scenario.system.preemptions.as_deref());
     let trace = options.trace.as_deref().map(|path| trace_file::create(path, &plan.secrets));
     let event_counts = options.event_counts.clone();
@@ -178,8 +177,8 @@ fn run_plan(
     let observed_requests = guest_requests.clone();
     let config = Config {
         seed: options.seed,
-        may_lose_power: steps
-            .any(|step| matches!(step.action.fault(), Some(Fault::PowerOff | Fault::PowerOn))),
+        reseed: plan.branch.as_ref().map(|branch| (branch.name.at(), branch.name.seed)),
+        may_lose_power: plan.scenario.may_lose_power(),
         prefix,
         epoch: usual.epoch + Duration::from_nanos(fraction),
         link: plan.scenario.network,
@@ -238,7 +237,7 @@ fn run_plan(
     let (scenario, cluster, reported) =
         (plan.scenario.clone(), plan.cluster.clone(), journal.clone());
     let (workloads, seed) = (plan.workloads.clone(), options.seed);
-    let records_exchanges = options.records_exchanges;
+    let (records_exchanges, branch) = (options.records_exchanges, plan.branch.clone());
     let startup_times = Arc::new(StartupTimes::new(plan));
     let times = startup_times.clone();
     let computations = Computations::new(plan);
@@ -295,6 +294,7 @@ fn run_plan(
             progress,
             seed,
             records_exchanges,
+            branch,
         };
         let outcome = match shell {
             Some(shell) => shell.run_scenario(runner, platform.clone()).await,

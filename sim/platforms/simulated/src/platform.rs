@@ -620,6 +620,10 @@ impl Platform for SimulatedPlatform {
         Box::pin(squall_engine::sleep_precisely(duration))
     }
 
+    fn alarm(&self, at: Duration) -> BoxFuture<'static, ()> {
+        self.control.alarm(at)
+    }
+
     fn add_client(&self, name: &str) -> HostId {
         let address = self.lock().next_outside();
         let spec = HostSpec { name: name.to_owned(), ..HostSpec::default() };

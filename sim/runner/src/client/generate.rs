@@ -7,6 +7,7 @@
 use rand::rngs::{StdRng, SysRng};
 use rand::{RngExt as _, SeedableRng as _};
 use serde_json::Value;
+use squall_fault::random::reseed_key;
 use squall_host::Mutex;
 use squall_scenario::file::{RequestVariables, VariableValues};
 
@@ -25,10 +26,7 @@ impl VariableGenerator {
     ///
     /// Panics if the operating system provides no entropy.
     pub(super) fn new(definitions: &RequestVariables) -> Self {
-        let random = (!definitions.is_empty()).then(|| {
-            let seeded = StdRng::try_from_rng(&mut SysRng);
-            Mutex::new(seeded.unwrap_or_else(|error| panic!("no entropy: {error}")))
-        });
+        let random = (!definitions.is_empty()).then(|| Mutex::new(from_entropy()));
         Self { definitions: definitions.clone(), random }
     }
 
@@ -40,6 +38,9 @@ impl VariableGenerator {
         };
         let (mut random, RequestVariables { variables, distinct }) =
             (random.lock(), &self.definitions);
+        if reseed_key() != 0 {
+            *random = from_entropy();
+        }
         loop {
             let values = variables.iter().map(|variable| {
                 let value: Value = match &variable.values {
@@ -58,4 +59,8 @@ impl VariableGenerator {
             }
         }
     }
+}
+
+fn from_entropy() -> StdRng {
+    StdRng::try_from_rng(&mut SysRng).unwrap_or_else(|error| panic!("no entropy: {error}"))
 }

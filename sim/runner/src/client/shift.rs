@@ -14,8 +14,9 @@ const MARGIN: Duration = Duration::from_millis(3);
 /// The shift of one client. The default does not shift any request.
 #[derive(Clone, Debug, Default)]
 pub struct ClientShift {
-    /// The shift as a fraction of the time between two requests.
-    fraction: f64,
+    /// The first output of this stream is the shift, as a fraction of the time between two requests.
+    /// It is computed for each request, because reseeding the run changes it.
+    random: Option<SeededRandom>,
     /// The end of each phase, relative to the start of the timeline segment.
     phase_ends: Vec<Duration>,
 }
@@ -26,7 +27,7 @@ impl ClientShift {
             PartEnd::On(phases) => phases.iter().map(|(_, to)| *to).collect(),
             _ => Vec::new(),
         };
-        Self { fraction: SeededRandom::new(seed, &format!("shift of {client}")).unit(), phase_ends }
+        Self { random: Some(SeededRandom::new(seed, &format!("shift of {client}"))), phase_ends }
     }
 
     /// Returns the delay of the request that is scheduled for `at`, if requests are `interval`
@@ -42,7 +43,8 @@ impl ClientShift {
         }
         let phase_end = self.phase_ends.get(self.phase_ends.partition_point(|end| *end <= at));
         let end = phase_end.map_or(stretch.to, |end| stretch.to.min(*end));
-        interval.min(end.saturating_sub(at + MARGIN)).mul_f64(self.fraction)
+        let fraction = self.random.clone().map_or(0.0, |mut random| random.unit());
+        interval.min(end.saturating_sub(at + MARGIN)).mul_f64(fraction)
     }
 }
 

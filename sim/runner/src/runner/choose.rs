@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 
 use squall_chaos::PodSelection;
+use squall_fault::random::reseed_key;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use crate::platform::{PodHosts, SystemUnderTest};
@@ -30,7 +31,7 @@ impl TargetChooser {
     pub(super) fn stream(&mut self, name: &str) -> FaultRandom {
         let turn = self.turns.entry(name.to_owned()).or_default();
         *turn += 1;
-        let seed = xxh3_64_with_seed(name.as_bytes(), self.seed ^ *turn);
+        let seed = xxh3_64_with_seed(name.as_bytes(), self.seed ^ *turn ^ reseed_key());
         FaultRandom { seed, drawn: 0 }
     }
 }

@@ -3,6 +3,7 @@
 //!
 //! Out of scope: checking the results, which `phases` does.
 
+mod branch;
 mod ending;
 mod failpoints;
 mod final_reads;
@@ -82,6 +83,7 @@ pub(super) struct ScenarioRun<'a> {
     /// The latest end of the scenario.
     end: Duration,
     failpoints: failpoints::Failpoints,
+    branch: branch::BranchState,
     run_errors: Vec<Invariant>,
 }
 
@@ -110,6 +112,7 @@ impl<'a> ScenarioRun<'a> {
             last_id: 0,
             end: Duration::ZERO,
             failpoints: failpoints::Failpoints::default(),
+            branch: branch::BranchState::new(runner),
             run_errors: Vec::new(),
         }
     }
@@ -135,6 +138,7 @@ impl<'a> ScenarioRun<'a> {
             self.part(part, number == last, &known).await;
         }
         drop(known);
+        self.branch = branch::BranchState::default();
         self.finish_failpoints();
         let scenario_end = self.now();
         self.prepare_ending().await;
@@ -204,7 +208,7 @@ impl<'a> ScenarioRun<'a> {
         known: &UnboundedSender<PhaseBounds>,
     ) {
         let from = self.now();
-        let events = part.events.iter().cloned();
+        let events = self.branch.start_part(part, from).into_iter();
         self.pending.extend(events.map(|event| TimelineEvent {
             at: from + event.at,
             due: from + event.due,
@@ -278,6 +282,7 @@ impl<'a> ScenarioRun<'a> {
             let is_due = self.pending.front().is_some_and(|event| event.at <= self.now());
             tokio::select! {
                 biased;
+                () = self.branch.wait() => self.start_branch(),
                 (id, hit) = self.failpoints.next_hit() => self.fire(id, hit),
                 Some(done) = self.step_futures.next() => {
                     self.recorder.addresses_changed();
@@ -380,7 +385,8 @@ impl<'a> ScenarioRun<'a> {
 
     /// Undoes the started steps of a phase whose workload has ended, and skips its other steps.
     fn cancel_steps(&mut self, part: &TimelinePart) {
-        let is_own = |event: &TimelineEvent| part.events.iter().any(|own| own.id == event.id);
+        let ids = self.branch.event_ids(part);
+        let is_own = |event: &TimelineEvent| ids.contains(&event.id);
         self.undo_started(is_own);
         for event in self.pending.iter().filter(|event| is_own(event) && !event.undo) {
             if event.step.action.is_fault() {

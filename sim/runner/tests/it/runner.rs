@@ -77,6 +77,7 @@ async fn run_with_workloads(
         progress,
         seed: fake.seed,
         records_exchanges: false,
+        branch: None,
     };
     // Run the scenario as a separate task, as the engine does.
     let reported = tokio::spawn(runner.run()).await.unwrap();

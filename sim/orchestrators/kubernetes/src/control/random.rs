@@ -1,4 +1,7 @@
-//! Generates Kubernetes' random names and ids from the seed.
+//! Generates Kubernetes' random names and ids from the seed. Some are derived again for each
+//! request, so reseeding a run does not change them.
+
+use squall_fault::random::without_reseeding;
 
 /// The alphabet for generated names, without vowels or easily confused characters
 /// (k8s.io/apimachinery, `util/rand`).
@@ -20,12 +23,12 @@ impl RandomStreams {
 
     /// Generates the suffix that the API server appends to `generateName`.
     pub(crate) fn suffix(&mut self) -> String {
-        (0..5).map(|_| letter(self.next())).collect()
+        without_reseeding(|| (0..5).map(|_| letter(self.next())).collect())
     }
 
     /// Generates a `metadata.uid`.
     pub(crate) fn uid(&mut self) -> String {
-        let (high, low) = (self.next(), self.next());
+        let (high, low) = without_reseeding(|| (self.next(), self.next()));
         // Version 4, variant 1 (RFC 9562, 5.4).
         let high = high & !0xf000 | 0x4000;
         let low = low & !(0b11 << 62) | 1 << 63;

@@ -7,6 +7,7 @@ use futures::stream::{self, BoxStream, StreamExt};
 use serde_json::{Value, json};
 use squall_container::hosts::{ContainerExit, HostId};
 use squall_fault::SeededRandom;
+use squall_fault::random::without_reseeding;
 use tokio::sync::broadcast;
 
 use super::ApiError;
@@ -84,7 +85,9 @@ impl EventLog {
 
     /// Returns an id that depends only on the seed and `object`.
     pub(super) fn id(&self, object: &str) -> String {
-        random_id(&mut SeededRandom::new(self.seed, &format!("id of {object}")))
+        without_reseeding(|| {
+            random_id(&mut SeededRandom::new(self.seed, &format!("id of {object}")))
+        })
     }
 
     pub(super) fn network_id(&self, key: &str) -> String {

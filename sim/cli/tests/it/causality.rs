@@ -1,0 +1,52 @@
+//! End-to-end tests of branches and of the analysis that uses them.
+
+use std::path::PathBuf;
+
+use crate::common::{NGINX, NGINX_COMPOSE, assert_contains, directory_with, read, run, squall};
+
+/// The faults are generated in two timeline segments.
+const GENERATED: &str = "
+scenario: generated
+system: {compose: docker-compose.yml}
+clients: [{name: load, get: 'http://localhost:8080/${id}', generate: {id: 1..99}, think_time: 300ms}]
+phases:
+  - {phase: first, for: 8s, explore: {faults: [pause, latency, loss], duration: 200ms..1s}}
+  - {phase: between, requests: 1}
+  - {phase: second, for: 4s, explore: {faults: [pause], duration: 200ms..1s}}
+";
+
+fn project(name: &str, scenario: &str) -> PathBuf {
+    let files =
+        [("f.yaml", scenario), ("docker-compose.yml", NGINX_COMPOSE), ("nginx.conf", NGINX)];
+    directory_with(name, &files)
+}
+
+#[test]
+fn branch_differs_only_after_its_time_and_replays_from_its_record() {
+    let directory = project("branch", GENERATED);
+    // Returns the trace and the faults, each split at 5 s.
+    let simulate = |options: &[&str]| {
+        let args = ["run", "f.yaml", "--explore", "--trace", "trace", "--record", "run.json"];
+        squall(&directory, &[&args[..], options].concat());
+        let is_early =
+            |line: &String| line.split('.').next().unwrap().parse::<u64>().unwrap() < 5_000;
+        let trace: (Vec<String>, Vec<String>) =
+            read(&directory, "trace").lines().map(str::to_owned).partition(is_early);
+        let record: squall_record::RunRecord =
+            serde_json::from_str(&read(&directory, "run.json")).unwrap();
+        let faults = record.events.into_iter().filter(|event| event.is_fault());
+        let faults: (Vec<_>, Vec<_>) = faults.partition(|event| event.at_us < 5_000_000);
+        (trace, faults)
+    };
+    let runs = [&[][..], &["--branch", "5s:1"], &["--branch", "5s:2"]].map(simulate);
+    for pair in runs.windows(2) {
+        let ((trace, faults), (other_trace, other_faults)) = (&pair[0], &pair[1]);
+        assert_eq!(trace.0, other_trace.0);
+        assert_ne!(trace.1, other_trace.1);
+        assert!(!faults.0.is_empty() && !other_faults.1.is_empty());
+        assert_ne!(faults.1, other_faults.1);
+    }
+    let replay = crate::common::combined(&squall(&directory, &["replay", "run.json"]));
+    assert_contains(&replay, &["--branch 5.000s:2", "\nreproduced: "]);
+    assert_contains(&run(&directory, "shrink f.yaml --branch 5s:2", 254), &["omit `--branch`"]);
+}
