@@ -1,5 +1,5 @@
-//! Executes runs in parallel child processes with a progress bar, for `squall sweep --table` and
-//! `squall compare`.
+//! Executes runs in parallel child processes with a progress bar, for `squall sweep --table`,
+//! `squall compare` and `squall why --causality`.
 //!
 //! Out of scope: other sweeps, which stream each result as it arrives (`squall_sweep`).
 
@@ -35,10 +35,37 @@ pub(crate) fn run_all<W, T: Serialize + DeserializeOwned>(
     run: impl Fn(&W) -> T,
     is_last: impl Fn(&ChildOutcome<T>) -> bool,
 ) -> Result<Vec<ChildOutcome<T>>, CommandExit> {
-    let all = || -> Result<Option<Vec<ChildOutcome<T>>>, Box<dyn Error>> {
+    let mut progress = BatchProgress::new(work.len() as u64);
+    run_batch(&mut progress, work, jobs, limits, run, is_last).inspect(|_| progress.clear())
+}
+
+/// A progress bar that several batches share.
+pub(crate) struct BatchProgress {
+    progress: SweepProgress,
+    counts: VerdictCounts,
+}
+
+impl BatchProgress {
+    pub(crate) fn new(planned: u64) -> Self {
+        Self { progress: SweepProgress::new(planned, None), counts: VerdictCounts::default() }
+    }
+
+    pub(crate) fn clear(&self) {
+        self.progress.clear();
+    }
+}
+
+/// Like [`run_all`], as one of several batches. Erases the progress bar only on an error.
+pub(crate) fn run_batch<W, T: Serialize + DeserializeOwned>(
+    BatchProgress { progress, counts }: &mut BatchProgress,
+    work: &[W],
+    jobs: NonZeroUsize,
+    limits: ChildLimits,
+    run: impl Fn(&W) -> T,
+    is_last: impl Fn(&ChildOutcome<T>) -> bool,
+) -> Result<Vec<ChildOutcome<T>>, CommandExit> {
+    let mut all = || -> Result<Option<Vec<ChildOutcome<T>>>, Box<dyn Error>> {
         let interrupt = InterruptSignal::new()?;
-        let mut progress = SweepProgress::new(work.len() as u64, None);
-        let mut counts = VerdictCounts::default();
         let mut pool: ChildPool<usize, T> = ChildPool::new(limits);
         let (mut next, mut end) = (0, work.len());
         let mut ended = BTreeMap::new();
@@ -62,12 +89,15 @@ pub(crate) fn run_all<W, T: Serialize + DeserializeOwned>(
                 PoolEvent::Interrupt => break false,
                 PoolEvent::Empty => break true,
             }
-            progress.show(&counts);
+            progress.show(counts);
         };
-        progress.clear();
         Ok(is_whole.then(|| ended.into_values().collect()))
     };
-    all().map_err(simulator_error)?.ok_or_else(interrupted)
+    let outcomes = all();
+    if !matches!(outcomes, Ok(Some(_))) {
+        progress.clear();
+    }
+    outcomes.map_err(simulator_error)?.ok_or_else(interrupted)
 }
 
 /// Reports that a signal stopped the command before it had a result.

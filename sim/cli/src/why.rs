@@ -2,6 +2,8 @@
 //!
 //! The scenario runs twice: once to select the values or the request, and once to trace them.
 
+mod causality;
+
 use std::io::Write;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -31,6 +33,13 @@ pub(crate) struct WhyArgs {
     /// [default: explain the failed check, and trace its values or the most relevant request]
     #[arg(long, value_name = "WHICH")]
     request: Option<RequestSelector>,
+    /// Instead of tracing a request, find when the failure became inevitable, by reseeding the run
+    /// at different times; takes at most 100 runs
+    #[arg(long, conflicts_with_all = ["request", "svg"])]
+    causality: bool,
+    /// Number of parallel runs, which does not affect the result [default: the number of cores]
+    #[arg(long, value_name = "N", requires = "causality")]
+    jobs: Option<std::num::NonZeroUsize>,
     /// Output format
     #[arg(long, value_enum, default_value_t = Format::Text)]
     format: Format,
@@ -44,11 +53,13 @@ Examples:
   squall why scenarios/postgres-compose/kill-backend.yaml
   squall why FILE --seed 7 --request 812
   squall why run.json
+  squall why run.json --causality
   squall why FILE --request slowest --svg why.svg
 
 `squall run` prints this command after a failure.
 
-Exit status: 0, 2 if there is nothing to explain or draw, or 3 if a record is not reproduced";
+Exit status: 0, 2 if there is nothing to explain or draw or no window is found, or 3 if a record is
+not reproduced";
 
 const REPORTED: &str = "\
 error: cannot trace an operation that a program reported, only requests of the scenario's clients
@@ -78,6 +89,9 @@ impl std::str::FromStr for RequestSelector {
 
 /// Runs `squall why`.
 pub(crate) fn why(args: &WhyArgs, context: &Context) -> CommandResult {
+    if args.causality {
+        return causality::run(args, context);
+    }
     if let Some(file) = &args.svg {
         files::check(file, OutputFormat::REQUEST_TRACE)?;
     }

@@ -9,10 +9,12 @@
 //! | `runs` | the plan of one seed, with its commands and faults |
 //! | [`layout`] | the topology of the system under test |
 //! | [`shrink`] | reduces a scenario to the smallest one that fails in the same way |
+//! | [`causality`] | finds when a failure became inevitable, by reseeding its run |
 //! | `strategies` | proptest strategies for faults and load (feature `proptest`) |
 //!
 //! Out of scope: executing a single run (`squall_runner`), and the command line.
 
+pub mod causality;
 pub mod commands;
 pub mod failpoints;
 pub mod generate;

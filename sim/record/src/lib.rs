@@ -29,6 +29,7 @@
 //! | `branch` | the name of a run that is reseeded at a virtual time |
 //! | `replay` | the command lines that repeat a run |
 //! | [`sweep`] | the outcomes and the summary of a sweep |
+//! | [`causality`] | when a failure became inevitable |
 //! | [`view`] | the requests, events and log lines of one phase |
 //! | [`name`] | shared strings |
 //! | [`text`] | visits the strings of a record, to mask them |
@@ -40,6 +41,7 @@
 pub mod activity;
 pub mod anomaly;
 mod branch;
+pub mod causality;
 pub mod change;
 pub mod contact;
 pub mod container;

@@ -21,12 +21,14 @@
 //! | [`replay`] | the replay command of a run |
 //! | [`request_trace`] | one request's path, as text or a space-time diagram |
 //! | [`failure`] | a failed check and its possible causes |
+//! | [`causality`] | when a failure became inevitable, as text |
 //!
 //! Text output always contains ANSI styles; the CLI strips them with `anstream` if the stream is
 //! not a terminal. No information is conveyed by colour alone. Out of scope: evaluating checks, and
 //! how the run was executed.
 
 pub mod activity;
+pub mod causality;
 mod checks;
 pub mod comparison;
 mod containers;

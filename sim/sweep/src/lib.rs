@@ -8,6 +8,7 @@
 //! | [`cluster`] | the executor on Kubernetes |
 //! | `outcome` | converts a child's result to the outcome of a run |
 //! | [`shrink`] | executes the runs of a shrinking search |
+//! | [`causality`] | the runs of a causality analysis |
 //! | `merge` | combines the outputs of shards |
 //! | `replay` | the runs that are repeated to detect nondeterminism |
 //!
@@ -17,6 +18,7 @@
 //!
 //! Out of scope: opening scenarios, aggregating outcomes (`squall_record::sweep`), and output.
 
+pub mod causality;
 pub mod cluster;
 mod grid;
 mod merge;

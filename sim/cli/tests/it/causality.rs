@@ -2,7 +2,10 @@
 
 use std::path::PathBuf;
 
-use crate::common::{NGINX, NGINX_COMPOSE, assert_contains, directory_with, read, run, squall};
+use crate::common::{
+    NGINX, NGINX_COMPOSE, assert_contains, directory_with, expect_status, out, out_json, read, run,
+    squall,
+};
 
 /// The faults are generated in two timeline segments.
 const GENERATED: &str = "
@@ -49,4 +52,32 @@ fn branch_differs_only_after_its_time_and_replays_from_its_record() {
     let replay = crate::common::combined(&squall(&directory, &["replay", "run.json"]));
     assert_contains(&replay, &["--branch 5.000s:2", "\nreproduced: "]);
     assert_contains(&run(&directory, "shrink f.yaml --branch 5s:2", 254), &["omit `--branch`"]);
+}
+
+/// One request fails with this seed, and none with most others.
+const RARE: &str = "
+scenario: rare
+seed: 2
+system: {compose: docker-compose.yml}
+clients: [{name: load, get: 'http://localhost:8080/', rate: 5/s}]
+phases: [{phase: a, for: 2s, steps: [{http: {target: web, port: 80, respond: 503, percent: 2%}}]}]
+invariants: [no-server-error]
+";
+
+#[test]
+fn causality_window_contains_the_random_error() {
+    let directory = project("causality", RARE);
+    let text = out(&expect_status(&directory, "why f.yaml --causality", 0));
+    assert_contains(&text, &["became inevitable between", "← window", "load: sent request "]);
+    let (_, command) = text.split_once("without the failure: squall ").expect(&text);
+    let branch = squall(&directory, &Vec::from_iter(command.split_whitespace()));
+    assert!(matches!(branch.status.code(), Some(0 | 2)), "{}", out(&branch));
+}
+
+#[test]
+fn causality_reports_a_failure_that_does_not_depend_on_randomness() {
+    let directory = project("causality-always", &RARE.replace("2%", "100%").replace("2s", "1s"));
+    let result = out_json(&expect_status(&directory, "why f.yaml --causality --format json", 0));
+    assert_eq!(result["conclusion"]["kind"], "always-fails");
+    assert_eq!(result["runs"], 31);
 }

@@ -1,0 +1,102 @@
+//! `squall why --causality`: finds when a failure became inevitable.
+
+use std::io::{self, Write};
+use std::time::Duration;
+
+use squall_explore::causality::{RUNS_MAX, analyze};
+use squall_explore::isolated::ChildLimits;
+use squall_record::Branch;
+use squall_record::causality::{Causality, Conclusion};
+use squall_report::text::wrap;
+use squall_sweep::causality::{OriginalRun, branch_fails};
+
+use super::WhyArgs;
+use crate::context::Context;
+use crate::exit::{
+    CommandExit, CommandResult, bad_input, check_stdout, print_stderr, simulator_error,
+};
+use crate::options::Format;
+use crate::output::width;
+use crate::parallel::{self, BatchProgress, run_batch};
+use crate::text_stdout::TextStdout;
+
+/// These are high because the original run is known to end.
+const LIMITS: ChildLimits =
+    ChildLimits { real_time: Duration::from_secs(1_200), memory_bytes: 8 << 30 };
+
+pub(super) fn run(args: &WhyArgs, context: &Context) -> CommandResult {
+    if args.run.selection.branch.is_some() {
+        return Err(bad_input(
+            "a branch cannot be reseeded again; analyze its seed without `--branch`",
+        ));
+    }
+    let (testbed, run) = context.plan(&args.run)?;
+    let (jobs, mut progress) = (parallel::jobs(args.jobs), BatchProgress::new(RUNS_MAX));
+    let original = run_batch(
+        &mut progress,
+        &[&run],
+        jobs,
+        LIMITS,
+        |run| OriginalRun::simulate(run),
+        |_| false,
+    )?
+    .remove(0)
+    .value()
+    .unwrap_or_else(|(what, _)| Err(format!("the run has no result: {what}")));
+    let OriginalRun { summary, failure, events } =
+        original.inspect_err(|_| progress.clear()).map_err(simulator_error)?;
+    if args.run.expected.as_ref().is_some_and(|expected| !expected.has_trace_of(&summary)) {
+        progress.clear();
+        print_stderr(
+            "not reproduced: the run differs from the record\n  \
+             help: `squall replay RECORD` names what has changed",
+        );
+        return Err(CommandExit::NotReproduced);
+    }
+    let Some(failure) = failure else {
+        progress.clear();
+        let verdict = summary.verdict.as_str();
+        print_stderr(format_args!(
+            "{verdict} at seed {}: there is no failure to analyze",
+            run.seed
+        ));
+        return Err(CommandExit::Inconclusive);
+    };
+    let end_ms = u32::try_from(summary.virtual_ms).unwrap_or(u32::MAX);
+    let result =
+        analyze(failure.signature.check.clone(), events, end_ms, |branches: &[Branch]| {
+            let fails = |branch: &Branch| branch_fails(&testbed, run.seed, *branch, &failure);
+            let outcomes = run_batch(&mut progress, branches, jobs, LIMITS, fails, |_| false);
+            outcomes
+                .map(|all| all.into_iter().map(|outcome| outcome.value().ok().flatten()).collect())
+        })?;
+    progress.clear();
+    let mut replay = args.run.replay(&context.invocation, Some(run.seed));
+    replay.selection.branch = result.last_without_failure;
+    check_stdout(print(
+        args.format,
+        &result,
+        replay.selection.branch.map(|_| replay.command("run")),
+    ))?;
+    Ok(match result.conclusion {
+        Conclusion::Window { .. } | Conclusion::AlwaysFails => CommandExit::Passed,
+        Conclusion::NoWindow => CommandExit::Inconclusive,
+    })
+}
+
+/// Prints the result. `command` runs the latest branch that does not have the failure.
+fn print(format: Format, result: &Causality, command: Option<String>) -> io::Result<()> {
+    if format == Format::Json {
+        let mut out = io::stdout().lock();
+        serde_json::to_writer_pretty(&mut out, result)?;
+        return writeln!(out);
+    }
+    let mut out = TextStdout::default();
+    for line in squall_report::causality::text(result).lines() {
+        writeln!(out, "{}", wrap(line, width(io::stdout())))?;
+    }
+    if let Some(command) = command {
+        writeln!(out, "\nwithout the failure: {command}")?;
+    }
+    out.flush()
+}

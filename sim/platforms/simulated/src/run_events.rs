@@ -1,0 +1,90 @@
+//! Lists the faults, lost packets, preemptions, failed requests and log lines of a run.
+
+use std::collections::BTreeMap;
+use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
+
+use squall_engine::observe::{NetworkEvent, NetworkEventKind, PacketKind};
+use squall_host::Mutex;
+use squall_record::causality::{RunEvent, RunEventKind};
+use squall_record::{Name, RunRecord};
+use squall_runner::{RunError, RunOptions};
+use squall_scenario::ScenarioPlan;
+
+use crate::{ContainerExec, run_plan};
+
+/// Runs a plan, and returns its masked record and its events in time order.
+pub fn run_with_events(
+    plan: &ScenarioPlan,
+    exec: ContainerExec,
+    options: &RunOptions,
+) -> Result<(RunRecord, Vec<RunEvent>), RunError> {
+    let lost = Arc::new(Mutex::new(LostPackets::default()));
+    let observed = lost.clone();
+    let observer = Box::new(move |event: &NetworkEvent<'_>| observed.lock().record(event));
+    let mut record = run_plan(plan, exec, options, Arc::new(()), Some(observer), None)?;
+    plan.secrets.mask(&mut record);
+    let mut events = std::mem::take(&mut lost.lock().events);
+    let mut add = |at_us, kind, host: &Name, text: String| {
+        events.push(RunEvent { at_us, kind, host: host.clone(), text });
+    };
+    for timed in &record.events {
+        let kind = if timed.is_fault() { RunEventKind::Fault } else { RunEventKind::Other };
+        add(timed.at_us, kind, &timed.host, timed.event.to_string());
+    }
+    for point in record.preemptions.iter().filter(|point| point.is_applied) {
+        add(
+            point.at_us,
+            RunEventKind::Preemption,
+            &point.host,
+            "a thread was preempted".to_owned(),
+        );
+    }
+    for (number, request) in record.requests.iter().enumerate().filter(|(_, it)| !it.is_ok()) {
+        let text = format!("sent request {number}, which did not succeed");
+        add(request.sent_us, RunEventKind::FailedRequest, &request.client, text);
+    }
+    for line in &record.log.lines {
+        add(line.at_us, RunEventKind::Log, &line.host, line.text.clone());
+    }
+    events.sort_by_key(|event| event.at_us);
+    Ok((record, events))
+}
+
+#[derive(Default)]
+struct LostPackets {
+    owners: BTreeMap<IpAddr, Name>,
+    events: Vec<RunEvent>,
+}
+
+impl LostPackets {
+    fn record(&mut self, event: &NetworkEvent<'_>) {
+        match &event.what {
+            NetworkEventKind::Address(name, address) => {
+                self.owners.insert(*address, (*name).into());
+            }
+            NetworkEventKind::Lost(packet) => {
+                let (bytes, port) = (packet.data.len(), packet.target.port());
+                let what = match packet.kind {
+                    PacketKind::Data => format!("TCP segment of {bytes} bytes to port {port}"),
+                    PacketKind::Datagram => format!("datagram of {bytes} bytes to port {port}"),
+                    PacketKind::Syn => format!("SYN to port {port}"),
+                    PacketKind::SynAck => "SYN-ACK".to_owned(),
+                    PacketKind::Ack => "ACK".to_owned(),
+                    PacketKind::Fin => "FIN".to_owned(),
+                    PacketKind::Reset => "RST".to_owned(),
+                    PacketKind::PortUnreachable => "ICMP error".to_owned(),
+                    PacketKind::ArpRequest | PacketKind::ArpReply => "ARP packet".to_owned(),
+                };
+                let (host, peer) = (self.name(packet.source), self.name(packet.target));
+                let (at_us, text) = (event.at_ns / 1_000, format!("packet to {peer} lost: {what}"));
+                self.events.push(RunEvent { at_us, kind: RunEventKind::LostPacket, host, text });
+            }
+            _ => {}
+        }
+    }
+
+    fn name(&self, address: SocketAddr) -> Name {
+        self.owners.get(&address.ip()).cloned().unwrap_or_else(|| address.ip().to_string().into())
+    }
+}
