@@ -140,6 +140,14 @@ pub(super) const CHECKS: &[Check] = &[
         command: "sim/guest/tests/races/shrunk.sh",
     },
     Check {
+        name: "causality",
+        summary: "The causality window contains the cause of at least eight of ten failures",
+        tier: Tier::Nightly,
+        needs: &[&[SQUALL, CC, PYTHON]],
+        timeout: Duration::from_mins(20),
+        command: "SQUALL_PULL=never SQUALL_ENGINES= tests/causality/check.py",
+    },
+    Check {
         name: "lost-writes",
         summary: "Sweeps find lost writes in Redis, RabbitMQ and PostgreSQL",
         tier: Tier::Nightly,
