@@ -11,6 +11,7 @@ use squall_testbed::images::PullMode;
 use crate::compare::args::CompareArgs;
 use crate::exit::{CommandExit, bad_input};
 use crate::init::InitArgs;
+use crate::inspect::InspectArgs;
 use crate::options::{Format, duration};
 use crate::output::OutputArgs;
 use crate::permissions::PermissionArgs;
@@ -48,7 +49,7 @@ Examples:
   squall shrink FILE --explore --seed 7              minimize a failing run
   squall run FILE --check-determinism                verify that the run is reproducible
   squall replay run.json                             repeat a recorded run and check it
-  squall run FILE --shell api --at 25s               open a shell on a simulated host
+  squall inspect run.json --at 25s --shell api       open a shell on a simulated host
   squall run FILE --on docker                        run the scenario on Docker
   squall run FILE --on kubernetes                    run the scenario on a cluster
   squall why FILE --seed 7 --request 812             trace a request back to the fault
@@ -74,6 +75,8 @@ pub(crate) enum CliCommand {
     Sweep(Box<SweepArgs>),
     /// Explain a failure, or trace one request through the system
     Why(WhyArgs),
+    /// Replay a run and open a shell in it
+    Inspect(InspectArgs),
     /// Compare two runs, the simulation with a real platform, or two versions of a configuration
     Compare(CompareArgs),
     /// Write HTML, JUnit, Markdown or Perfetto reports from a recorded run, or print its history
@@ -140,6 +143,7 @@ impl CliCommand {
             Self::Run(_)
                 | Self::Sweep(_)
                 | Self::Why(_)
+                | Self::Inspect(_)
                 | Self::Compare(_)
                 | Self::Shrink(_)
                 | Self::Init(_)
@@ -157,6 +161,7 @@ impl CliCommand {
                 PullMode::MissingOnly
             }
             Self::Why(why) if why.run.expected.is_some() => PullMode::MissingOnly,
+            Self::Inspect(args) if args.run.expected.is_some() => PullMode::MissingOnly,
             _ => PullMode::Enabled,
         }
     }
@@ -168,7 +173,7 @@ impl CliCommand {
             Self::Clean { images, .. } => *images,
             Self::Sweep(args) => !args.merge,
             Self::Compare(args) => !args.configs.is_empty(),
-            Self::Init(_) | Self::Why(_) | Self::Shrink(_) => true,
+            Self::Init(_) | Self::Why(_) | Self::Inspect(_) | Self::Shrink(_) => true,
             _ => false,
         }
     }
@@ -180,14 +185,6 @@ Examples:
   squall outages nginx-resolves-once                    fails as reported
   squall outages nginx-resolves-once --variant fixed    passes
   squall outages nginx-resolves-once --html page.html   write an HTML report";
-
-const SHELL: &str = "\
-Opening a shell during a run:
-  squall run FILE --shell api --at 25s
-  echo 'curl -s http://nginx/' | squall run FILE --shell api
-The shell uses the local machine's programs with the simulated host's network, DNS, clock and
-files. Virtual time is paused while you type and advances while a command blocks. The run resumes
-when the shell exits.";
 
 #[derive(Clone, Debug, clap::Args)]
 pub(crate) struct SelectedRun {
@@ -226,7 +223,7 @@ pub(crate) fn is_selection(arg: &clap::Arg) -> bool {
 }
 
 #[derive(Clone, Debug, clap::Args)]
-#[command(after_help = SHELL, mut_arg("branch", |arg| arg.hide(false)))]
+#[command(mut_arg("branch", |arg| arg.hide(false)))]
 pub(crate) struct RunArgs {
     #[command(flatten)]
     pub(crate) run: SelectedRun,
@@ -248,13 +245,6 @@ pub(crate) struct RunArgs {
     /// Exit with status 3 unless the run's trace hash starts with these digits
     #[arg(long, value_name = "HASH", value_parser = replay::parse_trace_hash)]
     pub(crate) expect_trace: Option<String>,
-    /// Open a shell on the simulated host of this service, container or client
-    #[arg(long, value_name = "HOST")]
-    pub(crate) shell: Option<String>,
-    /// Virtual time at which the shell opens: `25s` or `00:25.5` [default: the start of the first
-    /// phase]
-    #[arg(long, value_name = "TIME", requires = "shell", value_parser = parse_virtual_time)]
-    pub(crate) at: Option<Duration>,
     /// Write the event trace to this file, one line per event
     #[arg(long, value_name = "FILE")]
     pub(crate) trace: Option<PathBuf>,
@@ -310,20 +300,6 @@ pub(crate) struct ShrinkArgs {
 /// The defaults of `squall shrink`.
 pub(crate) const SHRINK_RUNS: u64 = 500;
 pub(crate) const SHRINK_TIME: Duration = Duration::from_secs(600);
-
-/// Parses a virtual time, written as a duration or as `MM:SS` like in reports.
-fn parse_virtual_time(text: &str) -> Result<Duration, String> {
-    let Some((minutes, seconds)) = text.split_once(':') else {
-        return duration(text);
-    };
-    let minutes = minutes.parse::<u32>().ok();
-    let seconds = seconds.parse::<f64>().ok();
-    let seconds = seconds.and_then(|seconds| Duration::try_from_secs_f64(seconds).ok());
-    match (minutes, seconds) {
-        (Some(minutes), Some(seconds)) => Ok(Duration::from_secs(60) * minutes + seconds),
-        _ => Err("expected MM:SS, such as 00:25.5, or a duration, such as 25s".to_owned()),
-    }
-}
 
 #[cfg(test)]
 mod tests;

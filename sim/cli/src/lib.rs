@@ -5,7 +5,6 @@
 //! | `args` | command-line arguments |
 //! | `usage` | accepts the command lines of similar tools, or suggests the equivalent |
 //! | `run` | `squall run` |
-//! | `shell` | `--shell`: a shell on a simulated host |
 //! | `determinism` | `--check-determinism`: repeats a run and compares the traces |
 //! | `replay` | `squall replay` and `--expect-trace` |
 //! | `sweep` | `squall sweep` |
@@ -19,6 +18,7 @@
 //! | `context` | opens a testbed, and prints the errors |
 //! | `shrink` | `squall shrink` |
 //! | `why` | `squall why` |
+//! | `inspect` | `squall inspect` |
 //! | `history` | `squall report --history` |
 //! | `terminal` | the progress output of a testbed |
 //! | `manual` | `squall completions`, `squall man` |
@@ -57,6 +57,7 @@ mod files;
 mod history;
 mod init;
 mod input;
+mod inspect;
 mod interrupt;
 mod kubernetes;
 mod manual;
@@ -71,7 +72,6 @@ mod replay;
 mod report;
 mod run;
 mod scenarios;
-mod shell;
 mod shrink;
 mod stdin;
 mod sweep;
@@ -151,6 +151,9 @@ impl Cli {
         if let CliCommand::Why(why) = &mut args.command {
             why.resolve_record(&mut args.permissions)?;
         }
+        if let CliCommand::Inspect(inspect) = &mut args.command {
+            inspect.resolve_record(&mut args.permissions)?;
+        }
         if let CliCommand::Sweep(sweep) = &mut args.command
             && !sweep.merge
         {
@@ -188,6 +191,7 @@ impl Cli {
             CliCommand::Init(args) => init::init(&args, context),
             CliCommand::Shrink(args) => shrink::shrink(&args, context),
             CliCommand::Why(args) => why::why(&args, context),
+            CliCommand::Inspect(args) => inspect::inspect(&args, context),
             CliCommand::Report(args) => report::report(&args, &context.invocation),
             CliCommand::Clean { images: true, .. } => clean::images(),
             CliCommand::Clean { images: false, context } => clean::clean(context.as_deref()),

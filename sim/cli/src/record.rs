@@ -40,13 +40,13 @@ pub(crate) fn read(file: &Path, reader: &Invocation) -> Result<RunRecord, Comman
 
 /// Returns true if a regular file starts like a record or like a sweep's results.
 pub(crate) fn is_record(file: &Path) -> bool {
-    let mut start = Vec::new();
-    // Reading from a pipe would consume its data.
-    let is_read = file.is_file()
-        && crate::input::open(file).and_then(|file| file.take(512).read_to_end(&mut start)).is_ok();
-    let start: String = String::from_utf8_lossy(&start).split_whitespace().collect();
-    let is_sweep = start.starts_with(r#"{"scenario":"#) && start.contains(r#"","file":"#);
-    is_read && (start.starts_with(r#"{"summary":"#) || is_sweep)
+    let start = read_start(file);
+    is_single_run(file) || start.starts_with(r#"{"scenario":"#) && start.contains(r#"","file":"#)
+}
+
+/// Returns true if a regular file starts like a record.
+pub(crate) fn is_single_run(file: &Path) -> bool {
+    read_start(file).starts_with(r#"{"summary":"#)
 }
 
 /// Returns an error if a record was given where a scenario is expected.
@@ -57,6 +57,16 @@ pub(crate) fn reject_as_scenario(file: &Path) -> Result<(), Diagnostic> {
     let origin = Origin::new(file.display().to_string(), 0);
     let help = "use `squall replay RECORD`, `squall why RECORD` or `squall report RECORD`";
     Err(Diagnostic::at(origin, "this is a recorded run, not a scenario").help(help))
+}
+
+/// Returns the start of a regular file without whitespace, or else an empty string.
+fn read_start(file: &Path) -> String {
+    let mut start = Vec::new();
+    // Reading from a pipe would consume its data.
+    if file.is_file() {
+        drop(crate::input::open(file).and_then(|file| file.take(512).read_to_end(&mut start)));
+    }
+    String::from_utf8_lossy(&start).split_whitespace().collect()
 }
 
 /// Rejects times that no run reaches. A report allocates memory in proportion to a run's duration.

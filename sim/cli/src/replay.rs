@@ -45,7 +45,7 @@ Exit status:
     mut_arg("seed", |arg| arg.help("The seed of the run in a sweep's results")),
     mut_arg("variant", |arg| arg.help("The variant of the run in a sweep's results")),
     mut_args(|arg| {
-        let hidden = ["on", "context", "check_determinism", "shell", "at", "expect_trace", "parent"];
+        let hidden = ["on", "context", "check_determinism", "expect_trace", "parent"];
         let id = arg.get_id().as_str();
         let is_hidden = hidden.contains(&id) || (is_selection(&arg) && id != "variant");
         arg.hide(is_hidden)
@@ -76,11 +76,7 @@ pub(crate) fn run_args(
     ReplayArgs { run: args, scenario }: ReplayArgs,
     permissions: &mut PermissionArgs,
 ) -> Result<RunArgs, CommandExit> {
-    if args.on != RunPlatform::Simulation
-        || args.shell.is_some()
-        || args.check_determinism
-        || args.expect_trace.is_some()
-    {
+    if args.on != RunPlatform::Simulation || args.check_determinism || args.expect_trace.is_some() {
         return Err(bad_input(RECORDED_OPTIONS));
     }
     let mut recorded = open(&args.run, scenario, permissions)?;
@@ -137,8 +133,13 @@ pub(crate) fn check_fingerprint(args: &RunArgs, plan: &ScenarioPlan) -> Fingerpr
     if args.on != RunPlatform::Simulation || (!is_saved && args.run.expected.is_none()) {
         return Fingerprint::new();
     }
+    compare_fingerprint(&args.run, plan)
+}
+
+/// Computes a plan's fingerprint, and prints how it differs from the recorded one, if any.
+pub(crate) fn compare_fingerprint(run: &SelectedRun, plan: &ScenarioPlan) -> Fingerprint {
     let current = fingerprint::compute(plan, crate::VERSION);
-    for difference in args.run.expected.iter().flat_map(|expected| expected.differences(&current)) {
+    for difference in run.expected.iter().flat_map(|expected| expected.differences(&current)) {
         print_stderr(format_args!("warning: {difference}"));
     }
     current

@@ -27,7 +27,7 @@ use crate::exit::{
 };
 use crate::options::Format;
 use crate::text_stdout::TextStdout;
-use crate::{determinism, docker, files, kubernetes, origin, replay, shell};
+use crate::{determinism, docker, files, kubernetes, origin, replay};
 use live::{Header, LiveReport};
 use log_filter::LogFilter;
 use partial_log::PartialLog;
@@ -43,7 +43,6 @@ pub(crate) fn run(args: &RunArgs, context: &Context) -> CommandResult {
     if let Some(trace) = &args.trace {
         files::check(trace, OutputFormat::TRACE)?;
     }
-    shell::check(args)?;
     let testbed = match args.on {
         RunPlatform::Simulation => context.simulated(file, &args.run.selection),
         _ if args.check_determinism || args.trace.is_some() || args.expect_trace.is_some() => {
@@ -60,9 +59,6 @@ pub(crate) fn run(args: &RunArgs, context: &Context) -> CommandResult {
     };
     let run = testbed.plan(args.run.seed).map_err(reject_input)?;
     let (plan, seed) = (&run.plan, run.seed);
-    if let Some(host) = &args.shell {
-        plan.check_host(host).map_err(reject_input)?;
-    }
     let of_system = match args.on {
         RunPlatform::Simulation => plan.outline.warnings.as_slice(),
         // These warnings are about emulation, which real platforms do not use.
@@ -167,7 +163,7 @@ fn run_once(
     let records_exchanges = args.record.is_some() || args.reports.need_traces();
     let options =
         RunOptions { trace, records_exchanges, records_guest_requests: true, ..run.options() };
-    let mut replay = Replay { run_options: shell::replay_options(args), ..replay.clone() };
+    let mut replay = replay.clone();
     if args.on != RunPlatform::Simulation {
         replay.run_options.extend(option_words("--on", &format!("{:?}", args.on).to_lowercase()));
     }
@@ -181,7 +177,7 @@ fn run_once(
     };
     let logs = args.logs.as_ref().map(|names| LogFilter::new(names, plan));
     let logs = logs.transpose().map_err(reject_input)?;
-    let (scenario, shell) = (&plan.scenario, shell::session(args)?);
+    let scenario = &plan.scenario;
     let verbosity = (args.format == Format::Text).then(|| args.output.verbosity());
     let live = (verbosity == Some(Verbosity::Verbose)).then(|| {
         let header = Header {
@@ -192,7 +188,7 @@ fn run_once(
         };
         Arc::new(LiveReport::new(args.output.report(), header, plan.secrets.clone()))
     });
-    let status = (verbosity == Some(Verbosity::Normal) && shell.is_none()).then(|| {
+    let status = (verbosity == Some(Verbosity::Normal)).then(|| {
         let phases = scenario.phases.iter().map(|phase| printable(&phase.name.value));
         Arc::new(StatusLine::start(phases.collect(), platform))
     });
@@ -221,8 +217,7 @@ fn run_once(
             RunError::Trace { .. } => CommandExit::BadInput,
         }
     };
-    // Shell input cannot be replayed.
-    let is_repeatable = args.on == RunPlatform::Simulation && args.shell.is_none();
+    let is_repeatable = args.on == RunPlatform::Simulation;
     let mut record = match args.on {
         RunPlatform::Docker => {
             docker::run(plan, &options, progress).inspect_err(|_| print_partial_log())?
@@ -231,7 +226,7 @@ fn run_once(
             kubernetes::run(plan, args.context.as_deref(), &options, progress)
                 .inspect_err(|_| print_partial_log())?
         }
-        RunPlatform::Simulation => run.simulate_with(&options, progress, shell).map_err(stopped)?,
+        RunPlatform::Simulation => run.simulate_with(&options, progress, None).map_err(stopped)?,
     };
     drop(on_signal);
     finish_status();

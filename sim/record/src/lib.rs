@@ -7,6 +7,7 @@
 //! | [`failed_check`] | the name of a failed check |
 //! | [`signature`] | the identity of a failure |
 //! | [`anomaly`] | the violations that a history checker found |
+//! | `failure_time` | when a run first failed |
 //! | [`container`] | the implementation that ran each container |
 //! | [`request`] | one client request and its outcome |
 //! | [`exchange`] | the headers and bodies of a request and its response |
@@ -48,6 +49,7 @@ pub mod container;
 pub mod event;
 pub mod exchange;
 pub mod failed_check;
+mod failure_time;
 pub mod fault_effect;
 pub mod fault_interval;
 pub mod log;

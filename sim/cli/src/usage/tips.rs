@@ -15,12 +15,12 @@ const COMMANDS: [(&str, &str); 14] = [
         "use `squall run FILE`, which starts, tests and stops the system",
     ),
     ("logs log", "use `squall run FILE --logs SERVICE`"),
-    ("exec attach shell", "use `squall run FILE --shell SERVICE`"),
+    ("exec attach shell", "use `squall inspect FILE --shell SERVICE`"),
     (
         "down stop rm delete prune",
         "a run stops by itself; `squall clean` removes what a killed run left",
     ),
-    ("config check lint inspect", "use `squall validate FILE`"),
+    ("config check lint", "use `squall validate FILE`"),
     (
         "ps get status describe",
         "nothing runs in the background; use `squall run FILE` or `squall list`",

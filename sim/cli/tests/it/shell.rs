@@ -1,4 +1,4 @@
-//! Tests of `squall run FILE --shell HOST` with piped commands.
+//! Tests of `squall inspect FILE --shell HOST` with piped commands.
 
 use std::io::Write;
 use std::path::{Path, PathBuf};
@@ -35,10 +35,10 @@ fn system(name: &str) -> PathBuf {
     directory_with(name, &files)
 }
 
-/// Runs `commands` in a shell on `host` and returns stdout, or an empty string if guests are
+/// Runs `commands` in a shell on `host` and returns the output, or an empty string if guests are
 /// unavailable.
 fn typed(directory: &Path, host: &str, commands: &str) -> String {
-    let mut squall = command(directory, &["run", "scenario.yaml", "--verbose", "--shell", host])
+    let mut squall = command(directory, &["inspect", "scenario.yaml", "--shell", host])
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())
@@ -52,7 +52,7 @@ fn typed(directory: &Path, host: &str, commands: &str) -> String {
         return String::new();
     }
     assert_eq!(output.status.code(), Some(0), "{}", combined(&output));
-    out(&output)
+    combined(&output)
 }
 
 fn assert_contains_all(text: &str, output: &[&str]) {
@@ -77,8 +77,8 @@ fn interactive_shell_sees_the_network_clock_and_files_of_the_simulated_host() {
             "\nhello\n",
             "Wed Jan  1 00:00:0",
             " UTC 2025\nkept\ngreen\nno-such-program: command not found. A shell",
-            "box: shell opened; a replay requires the same input",
-            "--seed 1 --shell box",
+            "note: a shell changes the run",
+            "passed: web",
         ],
     );
     let text = typed(&directory, "web", "hostname; head -n 1 /etc/nginx/nginx.conf");
@@ -91,25 +91,25 @@ fn shell_on_client_host_reaches_published_ports() {
     let commands = "exec 3<>/dev/tcp/localhost/8080 && echo connected";
     let text = typed(&directory, "load", commands);
     assert_contains_all(&text, &["\nconnected\n"]);
-    let trace = |text: &str| Some(text.split_once("trace ")?.1[..16].to_owned());
+    let trace = |text: &str| Some(text.split_once(", trace ")?.1[..16].to_owned());
     assert_eq!(trace(&text), trace(&typed(&directory, "load", commands)));
 }
 
 #[test]
 fn invalid_shell_options_are_reported() {
     let directory = system("shell-none");
-    let cases: [(&[&str], &str); 4] = [
+    let cases: [(&[&str], &str); 2] = [
         (&["--shell", "bix"], "no host `bix`\n    help: did you mean `box`?"),
-        (&["--shell", "box", "--check-determinism"], "`--check-determinism` cannot repeat"),
-        (&["--shell", "box", "--on", "docker"], "use `docker exec -it`"),
         (&["--shell", "box", "--at", "soon"], "invalid value 'soon' for '--at <TIME>'"),
     ];
     for (options, wanted) in cases {
-        let output = squall(&directory, &[&["run", "scenario.yaml"], options].concat());
+        let output = squall(&directory, &[&["inspect", "scenario.yaml"], options].concat());
         assert_eq!(output.status.code(), Some(254), "{options:?}");
         assert!(err(&output).contains(wanted), "{options:?}: {}", err(&output));
     }
-    let late = ["run", "scenario.yaml", "--shell", "box", "--at", "01:00"];
+    let removed = squall(&directory, &["run", "scenario.yaml", "--shell", "box"]);
+    assert_contains_all(&err(&removed), &["it is an option of `squall inspect`"]);
+    let late = ["inspect", "scenario.yaml", "--shell", "box", "--at", "01:00"];
     let output = squall(&directory, &late);
     assert_eq!(output.status.code(), Some(2), "{}", out(&output));
     assert_contains_all(&out(&output), &["the-shell-opens", "the run ended before"]);

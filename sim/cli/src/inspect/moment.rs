@@ -1,0 +1,79 @@
+//! The value of `--at`.
+
+use std::str::FromStr;
+use std::time::Duration;
+
+use squall_record::RunRecord;
+
+use crate::exit::{CommandExit, print_stderr};
+use crate::options::duration;
+
+/// A virtual time in a run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Moment {
+    /// The time since the start of the run.
+    Time(Duration),
+    /// This long before the run's first failure.
+    BeforeFailure(Duration),
+}
+
+impl Moment {
+    /// Returns the time since the start of the run. `record` is needed only for a time that is
+    /// relative to the failure. Prints any error.
+    pub(super) fn resolve(self, record: Option<&RunRecord>) -> Result<Duration, CommandExit> {
+        match (self, record.and_then(RunRecord::first_failure_us)) {
+            (Self::Time(time), _) => Ok(time),
+            (Self::BeforeFailure(offset), Some(at_us)) => {
+                Ok(Duration::from_micros(at_us).saturating_sub(offset))
+            }
+            (Self::BeforeFailure(_), None) => {
+                print_stderr(
+                    "error: the run has no failure\n  help: select a time with `--at 25s`",
+                );
+                Err(CommandExit::Inconclusive)
+            }
+        }
+    }
+}
+
+impl FromStr for Moment {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let moment = match text.strip_prefix("failure") {
+            Some("") => Some(Self::BeforeFailure(Duration::ZERO)),
+            Some(rest) => rest.strip_prefix('-').and_then(parse_time).map(Self::BeforeFailure),
+            None => parse_time(text).map(Self::Time),
+        };
+        moment.ok_or_else(|| {
+            "expected a time such as 25s or 00:25.5, `failure`, or an offset such as `failure-2s`"
+                .to_owned()
+        })
+    }
+}
+
+/// Parses a duration, or `MM:SS` as in reports.
+fn parse_time(text: &str) -> Option<Duration> {
+    let Some((minutes, seconds)) = text.split_once(':') else {
+        return duration(text).ok();
+    };
+    let seconds = Duration::try_from_secs_f64(seconds.parse().ok()?).ok()?;
+    seconds.checked_add(Duration::from_secs(60) * minutes.parse::<u32>().ok()?)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn times_and_offsets_from_the_failure_are_parsed() {
+        let ms = Duration::from_millis;
+        assert_eq!("01:02.5".parse::<Moment>(), Ok(Moment::Time(ms(62_500))));
+        assert_eq!("25s".parse::<Moment>(), Ok(Moment::Time(ms(25_000))));
+        assert_eq!("failure".parse::<Moment>(), Ok(Moment::BeforeFailure(ms(0))));
+        assert_eq!("failure-2s".parse::<Moment>(), Ok(Moment::BeforeFailure(ms(2_000))));
+        for text in ["failure+2s", "failure-", "failures", "soon"] {
+            assert!(text.parse::<Moment>().is_err(), "{text}");
+        }
+    }
+}

@@ -1,0 +1,33 @@
+//! When a run first failed.
+
+use crate::{Invariant, Phase, RequestRecord, RunRecord};
+
+impl RunRecord {
+    /// Returns the time of the first violation of any check, in microseconds since the start of the
+    /// run, or `None` if no check failed.
+    pub fn first_failure_us(&self) -> Option<u64> {
+        let checks = self.summary.invariants.iter().filter(|one| one.passed == Some(false));
+        let has_failed =
+            |phase: &&Phase| phase.expectations.iter().any(|one| one.passed == Some(false));
+        let phases = self.summary.phases.iter().filter(has_failed);
+        let checks_us = checks.map(|check| self.violation_us(check));
+        checks_us.chain(phases.map(|phase| self.phase_failure_us(phase))).min()
+    }
+
+    /// Returns the time of a property's example, or else the end of the last request that the check
+    /// blames, or else the end of the last phase.
+    fn violation_us(&self, check: &Invariant) -> u64 {
+        if let Some(example) = check.property.as_ref().and_then(|it| it.example.as_ref()) {
+            return example.at_us;
+        }
+        let blamed = check.blames.iter().filter_map(|index| self.requests.get(*index));
+        let end_us = self.summary.phases.last().map_or(0, |phase| phase.to_ms * 1000);
+        blamed.map(RequestRecord::ended_us).max().unwrap_or(end_us)
+    }
+
+    /// Returns when a request of a phase first failed, or else the end of the phase.
+    fn phase_failure_us(&self, phase: &Phase) -> u64 {
+        let failed = self.phase_requests(phase).into_iter().filter(|(_, one)| !one.is_ok());
+        failed.map(|(_, one)| one.ended_us()).min().unwrap_or(phase.to_ms * 1000)
+    }
+}
