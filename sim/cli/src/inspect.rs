@@ -3,16 +3,27 @@
 mod moment;
 mod shell;
 
-use std::path::PathBuf;
+use std::fs::File;
+use std::io::{self, Seek};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
-use squall_record::RunRecord;
+use clap::ArgGroup;
+use squall_platform_simulated::{Inspection, InspectionRequest};
+use squall_record::untrusted::printable;
+use squall_record::{PlatformKind, RunRecord};
 use squall_testbed::PlannedRun;
+use squall_view::output::OutputFormat;
 
 use crate::args::SelectedRun;
 use crate::context::Context;
-use crate::exit::{CommandExit, CommandResult, reject_input, simulator_error};
+use crate::exit::{
+    CommandExit, CommandResult, print_stderr, reject_input, setup_error, simulator_error,
+};
 use crate::permissions::PermissionArgs;
-use crate::{record, replay};
+use crate::replay::ExpectedRun;
+use crate::run::status::StatusLine;
+use crate::{files, record, replay};
 use moment::Moment;
 
 /// Arguments of `squall inspect`.
@@ -20,17 +31,22 @@ use moment::Moment;
 #[command(
     after_help = EXAMPLES,
     mut_arg("file", |arg| arg.help("A record from `squall run --record`, results from `squall sweep --output`, or a scenario file")),
+    group(ArgGroup::new("action").args(["pcap", "shell"]).required(true).multiple(true)),
+    group(ArgGroup::new("timed").args(["shell"]).multiple(true)),
 )]
 pub(crate) struct InspectArgs {
     #[command(flatten)]
     pub(crate) run: SelectedRun,
     /// The virtual time: `25s`, `00:25.5`, `failure` or `failure-2s` [default: the start of the
     /// first phase]
-    #[arg(long, value_name = "TIME")]
+    #[arg(long, value_name = "TIME", requires = "timed")]
     at: Option<Moment>,
+    /// Write all packets of the run to this pcapng file, without masking secrets
+    #[arg(long, value_name = "FILE")]
+    pcap: Option<PathBuf>,
     /// Open a shell on the simulated host of this service, container or client. This changes the run
-    #[arg(long, value_name = "HOST")]
-    shell: String,
+    #[arg(long, value_name = "HOST", conflicts_with_all = ["pcap"])]
+    shell: Option<String>,
     /// FILE, if it is the record of one run.
     #[arg(skip)]
     record: Option<PathBuf>,
@@ -38,20 +54,49 @@ pub(crate) struct InspectArgs {
 
 const EXAMPLES: &str = "\
 Examples:
+  squall inspect run.json --pcap run.pcapng
   squall inspect run.json --at 7.1s --shell db
   echo 'curl -s http://nginx/' | squall inspect FILE --shell api
 
-In a shell, virtual time is paused while you type and advances while a command blocks.";
+In a shell, virtual time is paused while you type and advances while a command blocks.
+
+Exit status: 0, 2 if there is nothing to inspect, or 3 if the run is not reproduced. With a shell,
+the status of `squall run`";
 
 /// Runs `squall inspect`.
 pub(crate) fn inspect(args: &InspectArgs, context: &Context) -> CommandResult {
+    if let Some(file) = &args.pcap {
+        files::check(file, OutputFormat::CAPTURE)?;
+    }
     let (_, run) = context.plan(&args.run)?;
-    run.plan.check_host(&args.shell).map_err(reject_input)?;
-    replay::compare_fingerprint(&args.run, &run.plan);
-    let needs_original = matches!(args.at, Some(Moment::BeforeFailure(_)));
+    if let Some(host) = &args.shell {
+        run.plan.check_host(host).map_err(reject_input)?;
+    }
+    let fingerprint = replay::compare_fingerprint(&args.run, &run.plan);
+    let needs_original = matches!(args.at, Some(Moment::BeforeFailure(_)))
+        || (args.run.expected.is_none() && args.shell.is_none());
     let original = needs_original.then(|| args.original(&run, context)).transpose()?;
     let at = args.at.map(|moment| moment.resolve(original.as_ref())).transpose()?;
-    shell::run(&run, &args.shell, at)
+    if let Some(host) = &args.shell {
+        return shell::run(&run, host, at);
+    }
+
+    // Outputs are temporary until the run has been verified.
+    let capture = args.pcap.as_ref().map(|_| tempfile::tempfile());
+    let capture = capture.transpose().map_err(setup_error)?;
+    let request = InspectionRequest {
+        capture: capture.as_ref().map(File::try_clone).transpose().map_err(setup_error)?,
+    };
+    let inspection = observe(&run, request)?;
+    let original = original.map(|record| ExpectedRun::new(record.summary, fingerprint.clone()));
+    if let Some(expected) = args.run.expected.as_ref().or(original.as_ref()) {
+        let replay = args.run.replay(&context.invocation, Some(run.seed));
+        expected.check(&replay, &inspection.record.summary, &fingerprint)?;
+    }
+    if let (Some(file), Some(capture)) = (&args.pcap, capture) {
+        save_capture(file, inspection.capture.map(|()| capture))?;
+    }
+    Ok(CommandExit::Passed)
 }
 
 impl InspectArgs {
@@ -75,4 +120,24 @@ impl InspectArgs {
             None => run.simulate().map_err(simulator_error),
         }
     }
+}
+
+/// Simulates the run with a status line.
+fn observe(run: &PlannedRun, request: InspectionRequest) -> Result<Inspection, CommandExit> {
+    let phases = run.plan.scenario.phases.iter().map(|phase| printable(&phase.name.value));
+    let status = Arc::new(StatusLine::start(phases.collect(), PlatformKind::Simulation));
+    let inspection = run.inspect(request, status.clone());
+    status.finish();
+    inspection.map_err(simulator_error)
+}
+
+fn save_capture(file: &Path, capture: io::Result<File>) -> Result<(), CommandExit> {
+    files::write(file, |out| {
+        let mut capture = capture?;
+        capture.rewind()?;
+        io::copy(&mut capture, out).map(drop)
+    })?;
+    let file = file.display();
+    print_stderr(format_args!("warning: {file} is not masked, and may contain secrets"));
+    Ok(())
 }

@@ -152,7 +152,7 @@ pub(crate) fn check_run(
     summary: &Summary,
     current: &Fingerprint,
 ) -> Result<(), CommandExit> {
-    let (trace, verdict) = (&summary.trace_hash, summary.verdict.as_str());
+    let trace = &summary.trace_hash;
     let Some(expected) = &args.run.expected else {
         let Some(prefix) = &args.expect_trace else { return Ok(()) };
         if trace.starts_with(prefix) {
@@ -165,35 +165,54 @@ pub(crate) fn check_run(
         ));
         return Err(CommandExit::NotReproduced);
     };
-    if (trace, verdict) == (&expected.trace_hash, expected.verdict) {
-        print_stderr(format_args!("reproduced: {verdict} with trace {trace}"));
-        return Ok(());
-    }
-    print_stderr(format_args!(
-        "not reproduced: {verdict} with trace {trace}, but the recorded run {} with trace {}",
-        if expected.verdict == "inconclusive" { "was inconclusive" } else { expected.verdict },
-        one_line(&expected.trace_hash, TEXT_CHARS_MAX)
-    ));
-    let differences = expected.differences(current);
-    differences.iter().for_each(|difference| print_stderr(format_args!("  {difference}")));
-    for source in &expected.nondeterminism {
-        print_stderr(format_args!("  nondeterministic: {}", one_line(source, TEXT_CHARS_MAX)));
-    }
-    if differences.is_empty() {
-        for (name, _) in current.iter().filter(|(_, value)| *value == fingerprint::NOT_HASHED) {
-            print_stderr(format_args!("  may have changed: {}", one_line(name, TEXT_CHARS_MAX)));
-        }
-        let command = replay.command("run");
-        print_stderr(format_args!(
-            "  the fingerprint is unchanged, but a change to a secret or a short file can go \
-             undetected, because its hash has 8 bits\n  help: look for nondeterminism with `{} --check-determinism`",
-            one_line(&command, TEXT_CHARS_MAX)
-        ));
-    }
-    Err(CommandExit::NotReproduced)
+    expected.check(replay, summary, current)
 }
 
 impl ExpectedRun {
+    pub(crate) fn new(summary: Summary, fingerprint: Fingerprint) -> Self {
+        let Summary { trace_hash, verdict, nondeterminism, .. } = summary;
+        Self { trace_hash, verdict: verdict.as_str(), nondeterminism, fingerprint }
+    }
+
+    /// Compares a run with this one, and prints the result.
+    pub(crate) fn check(
+        &self,
+        replay: &Replay,
+        summary: &Summary,
+        current: &Fingerprint,
+    ) -> Result<(), CommandExit> {
+        let (trace, verdict) = (&summary.trace_hash, summary.verdict.as_str());
+        if (trace, verdict) == (&self.trace_hash, self.verdict) {
+            print_stderr(format_args!("reproduced: {verdict} with trace {trace}"));
+            return Ok(());
+        }
+        print_stderr(format_args!(
+            "not reproduced: {verdict} with trace {trace}, but the recorded run {} with trace {}",
+            if self.verdict == "inconclusive" { "was inconclusive" } else { self.verdict },
+            one_line(&self.trace_hash, TEXT_CHARS_MAX)
+        ));
+        let differences = self.differences(current);
+        differences.iter().for_each(|difference| print_stderr(format_args!("  {difference}")));
+        for source in &self.nondeterminism {
+            print_stderr(format_args!("  nondeterministic: {}", one_line(source, TEXT_CHARS_MAX)));
+        }
+        if differences.is_empty() {
+            for (name, _) in current.iter().filter(|(_, value)| *value == fingerprint::NOT_HASHED) {
+                print_stderr(format_args!(
+                    "  may have changed: {}",
+                    one_line(name, TEXT_CHARS_MAX)
+                ));
+            }
+            let command = replay.command("run");
+            print_stderr(format_args!(
+                "  the fingerprint is unchanged, but a change to a secret or a short file can go \
+                 undetected, because its hash has 8 bits\n  help: look for nondeterminism with `{} --check-determinism`",
+                one_line(&command, TEXT_CHARS_MAX)
+            ));
+        }
+        Err(CommandExit::NotReproduced)
+    }
+
     pub(crate) fn has_trace_of(&self, summary: &Summary) -> bool {
         self.trace_hash == summary.trace_hash
     }

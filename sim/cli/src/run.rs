@@ -3,7 +3,7 @@
 mod live;
 mod log_filter;
 mod partial_log;
-mod status;
+pub(crate) mod status;
 
 use std::io;
 use std::path::PathBuf;

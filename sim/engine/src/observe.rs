@@ -76,6 +76,17 @@ pub struct TracedPacket<'a> {
     /// identifies the packet.
     pub created_ns: u64,
     pub data: &'a [u8],
+    pub tcp: TcpControl,
+}
+
+/// The remaining header fields of a TCP segment. Other packets have the default.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct TcpControl {
+    /// The acknowledgement number, if the ACK flag is set.
+    pub acknowledged: Option<u64>,
+    pub window_bytes: u32,
+    /// The FIN flag, which a segment with data can also have.
+    pub is_fin: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -121,6 +132,14 @@ impl<'a> From<&'a Packet> for TracedPacket<'a> {
             PacketBody::Arp(ArpOperation::Request) => (PacketKind::ArpRequest, 0, 0, &[]),
             PacketBody::Arp(ArpOperation::Reply) => (PacketKind::ArpReply, 0, 0, &[]),
         };
+        let tcp = match &packet.body {
+            PacketBody::Tcp(segment) => TcpControl {
+                acknowledged: segment.flags.ack.then_some(segment.acknowledged),
+                window_bytes: segment.window,
+                is_fin: segment.flags.fin,
+            },
+            _ => TcpControl::default(),
+        };
         Self {
             source: packet.source,
             target: packet.target,
@@ -128,6 +147,7 @@ impl<'a> From<&'a Packet> for TracedPacket<'a> {
             sequence,
             created_ns: made_ns,
             data,
+            tcp,
         }
     }
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use squall_platform_simulated::{self as simulated, ShellSession};
+use squall_platform_simulated::{self as simulated, Inspection, InspectionRequest, ShellSession};
 use squall_record::causality::RunEvent;
 use squall_record::{RequestTrace, RunRecord, ValueTrace};
 use squall_runner::{ProgressListener, RunError, RunOptions};
@@ -53,6 +53,18 @@ impl PlannedRun {
         let (mut record, events) = simulated::run_with_events(&self.plan, exec, &self.options())?;
         self.plan.add_unmet_commands(&mut record.summary);
         Ok((record, events))
+    }
+
+    /// Like [`Self::simulate`], with observations that do not change the run.
+    pub fn inspect(
+        &self,
+        request: InspectionRequest,
+        progress: Arc<dyn ProgressListener>,
+    ) -> Result<Inspection, RunError> {
+        let mut inspection =
+            simulated::inspect(&self.plan, exec, &self.options(), progress, request)?;
+        inspection.record = self.finish(inspection.record);
+        Ok(inspection)
     }
 
     /// Returns the default options with this run's seed.

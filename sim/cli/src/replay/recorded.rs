@@ -62,13 +62,8 @@ fn from_record(RecordHeader { summary, origin }: RecordHeader) -> Result<Recorde
         let option = one_line(option, TEXT_CHARS_MAX);
         return Err(format!("a replay does not take the option `{option}` from a record"));
     }
-    let expected = ExpectedRun {
-        trace_hash: summary.trace_hash,
-        verdict: summary.verdict.as_str(),
-        nondeterminism: summary.nondeterminism,
-        fingerprint: origin.fingerprint,
-    };
-    Ok((Replay { seed: Some(summary.seed), ..replay }, expected))
+    let replay = Replay { seed: Some(summary.seed), ..replay };
+    Ok((replay, ExpectedRun::new(summary, origin.fingerprint)))
 }
 
 /// Returns `None` if `bytes` contain no run.

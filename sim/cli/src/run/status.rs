@@ -22,14 +22,14 @@ const PRINT_EVERY_MIN: Duration = Duration::from_secs(10);
 const PRINT_EVERY_MAX: Duration = Duration::from_secs(60);
 
 /// The status line of a run. It is shown from its creation until [`Self::finish`].
-pub(super) struct StatusLine {
+pub(crate) struct StatusLine {
     /// The thread and a channel that advances it to the next phase. `None` once finished.
     thread: Mutex<Option<(Sender<()>, JoinHandle<()>)>>,
 }
 
 impl StatusLine {
     /// Starts to show the status of a run with these phases.
-    pub(super) fn start(phases: Vec<String>, platform: PlatformKind) -> Self {
+    pub(crate) fn start(phases: Vec<String>, platform: PlatformKind) -> Self {
         // Real platforms print messages of their own, which a redrawn line would garble.
         let redraws = platform == PlatformKind::Simulation && io::stderr().is_terminal();
         let (sender, receiver) = mpsc::channel();
@@ -39,7 +39,7 @@ impl StatusLine {
     }
 
     /// Stops the updates and erases the line.
-    pub(super) fn finish(&self) {
+    pub(crate) fn finish(&self) {
         let thread = self.thread.lock().take();
         if let Some((sender, thread)) = thread {
             drop(sender);

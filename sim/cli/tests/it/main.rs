@@ -19,6 +19,7 @@ mod frozen_view;
 mod guests;
 mod history;
 mod images;
+mod inspect;
 mod installed;
 mod interrupts;
 mod kubernetes_objects;

@@ -15,6 +15,7 @@
 //! | `commands` | commands that a process spawns |
 //! | `run_command` | workload commands and `exec` steps |
 //! | `shell` | an interactive shell on a simulated host |
+//! | `inspect` | observes a replay without changing it |
 //! | `startup` | the startup times of services |
 //! | `computation` | declared and undeclared long computations of guests |
 //! | `warm` | warm starts from cached files |
@@ -38,6 +39,7 @@ mod docker_api;
 mod failpoints;
 mod http;
 mod https_probe;
+mod inspect;
 mod kubernetes;
 mod kubernetes_api;
 mod package;
@@ -86,6 +88,7 @@ use squall_scenario::plan::{PlannedSystem, ScenarioPlan};
 
 use computation::Computations;
 use failpoints::FailpointTable;
+pub use inspect::{Inspection, InspectionRequest, inspect};
 use kubernetes::KubernetesSystem;
 use platform::{NameResolution, SimulatedPlatform};
 pub use programs::{programs, user_program, with_versions};

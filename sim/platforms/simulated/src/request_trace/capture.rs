@@ -180,6 +180,7 @@ mod tests {
             sequence: 0,
             created_ns: 0,
             data,
+            tcp: Default::default(),
         };
         let mut note = |at_ns, what| {
             let host = HostId(1);
