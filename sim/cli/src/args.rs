@@ -75,7 +75,7 @@ pub(crate) enum CliCommand {
     Sweep(Box<SweepArgs>),
     /// Explain a failure, or trace one request through the system
     Why(WhyArgs),
-    /// Replay a run to capture its packets or to open a shell
+    /// Replay a run to write core files, capture packets or open a shell
     Inspect(InspectArgs),
     /// Compare two runs, the simulation with a real platform, or two versions of a configuration
     Compare(CompareArgs),

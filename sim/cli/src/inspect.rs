@@ -1,5 +1,6 @@
 //! `squall inspect`: replays a run, and shows its state without changing it.
 
+mod guests;
 mod moment;
 mod shell;
 
@@ -7,6 +8,7 @@ use std::fs::File;
 use std::io::{self, Seek};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::Duration;
 
 use clap::ArgGroup;
 use squall_platform_simulated::{Inspection, InspectionRequest};
@@ -20,10 +22,12 @@ use crate::context::Context;
 use crate::exit::{
     CommandExit, CommandResult, print_stderr, reject_input, setup_error, simulator_error,
 };
+use crate::options::Format;
 use crate::permissions::PermissionArgs;
 use crate::replay::ExpectedRun;
 use crate::run::status::StatusLine;
 use crate::{files, record, replay};
+use guests::GuestQuery;
 use moment::Moment;
 
 /// Arguments of `squall inspect`.
@@ -31,22 +35,29 @@ use moment::Moment;
 #[command(
     after_help = EXAMPLES,
     mut_arg("file", |arg| arg.help("A record from `squall run --record`, results from `squall sweep --output`, or a scenario file")),
-    group(ArgGroup::new("action").args(["pcap", "shell"]).required(true).multiple(true)),
-    group(ArgGroup::new("timed").args(["shell"]).multiple(true)),
+    group(ArgGroup::new("action").args(["core", "pcap", "shell"]).required(true).multiple(true)),
+    group(ArgGroup::new("timed").args(["core", "shell"]).multiple(true)),
 )]
 pub(crate) struct InspectArgs {
     #[command(flatten)]
     pub(crate) run: SelectedRun,
-    /// The virtual time: `25s`, `00:25.5`, `failure` or `failure-2s` [default: the start of the
-    /// first phase]
+    /// The virtual time: `25s`, `00:25.5`, `failure` or `failure-2s` [default: `failure`; for a
+    /// shell, the start of the first phase]
     #[arg(long, value_name = "TIME", requires = "timed")]
     at: Option<Moment>,
+    /// Write a core file of each process in this service or container, without masking secrets, and
+    /// print the debugger commands
+    #[arg(long, value_name = "CONTAINER")]
+    core: Option<String>,
     /// Write all packets of the run to this pcapng file, without masking secrets
     #[arg(long, value_name = "FILE")]
     pcap: Option<PathBuf>,
     /// Open a shell on the simulated host of this service, container or client. This changes the run
-    #[arg(long, value_name = "HOST", conflicts_with_all = ["pcap"])]
+    #[arg(long, value_name = "HOST", conflicts_with_all = ["core", "pcap", "format"])]
     shell: Option<String>,
+    /// Output format
+    #[arg(long, value_enum, default_value_t = Format::Text)]
+    format: Format,
     /// FILE, if it is the record of one run.
     #[arg(skip)]
     record: Option<PathBuf>,
@@ -54,6 +65,7 @@ pub(crate) struct InspectArgs {
 
 const EXAMPLES: &str = "\
 Examples:
+  squall inspect run.json --at 7.1s --core api
   squall inspect run.json --pcap run.pcapng
   squall inspect run.json --at 7.1s --shell db
   echo 'curl -s http://nginx/' | squall inspect FILE --shell api
@@ -69,14 +81,16 @@ pub(crate) fn inspect(args: &InspectArgs, context: &Context) -> CommandResult {
         files::check(file, OutputFormat::CAPTURE)?;
     }
     let (_, run) = context.plan(&args.run)?;
-    if let Some(host) = &args.shell {
+    for host in args.shell.iter().chain(&args.core) {
         run.plan.check_host(host).map_err(reject_input)?;
     }
     let fingerprint = replay::compare_fingerprint(&args.run, &run.plan);
-    let needs_original = matches!(args.at, Some(Moment::BeforeFailure(_)))
+    let reads_guests = args.core.is_some();
+    let moment = args.at.or(reads_guests.then_some(Moment::BeforeFailure(Duration::ZERO)));
+    let needs_original = matches!(moment, Some(Moment::BeforeFailure(_)))
         || (args.run.expected.is_none() && args.shell.is_none());
     let original = needs_original.then(|| args.original(&run, context)).transpose()?;
-    let at = args.at.map(|moment| moment.resolve(original.as_ref())).transpose()?;
+    let at = moment.map(|moment| moment.resolve(original.as_ref())).transpose()?;
     if let Some(host) = &args.shell {
         return shell::run(&run, host, at);
     }
@@ -84,7 +98,9 @@ pub(crate) fn inspect(args: &InspectArgs, context: &Context) -> CommandResult {
     // Outputs are temporary until the run has been verified.
     let capture = args.pcap.as_ref().map(|_| tempfile::tempfile());
     let capture = capture.transpose().map_err(setup_error)?;
+    let query = at.filter(|_| reads_guests).map(|at| GuestQuery::new(args, at)).transpose()?;
     let request = InspectionRequest {
+        guests: query.as_ref().map(GuestQuery::request),
         capture: capture.as_ref().map(File::try_clone).transpose().map_err(setup_error)?,
     };
     let inspection = observe(&run, request)?;
@@ -95,6 +111,9 @@ pub(crate) fn inspect(args: &InspectArgs, context: &Context) -> CommandResult {
     }
     if let (Some(file), Some(capture)) = (&args.pcap, capture) {
         save_capture(file, inspection.capture.map(|()| capture))?;
+    }
+    if let Some(query) = query {
+        query.print(inspection.guests, &inspection.record)?;
     }
     Ok(CommandExit::Passed)
 }

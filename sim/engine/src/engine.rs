@@ -32,7 +32,7 @@ use crate::kernel::packet::Packet;
 use crate::log::{self, LineObserver, LineStream, ProcessObserver, SharedLines};
 use crate::network::{NetworkLinks, PacketOutcome};
 use crate::observe::NetworkEventKind;
-use crate::run::Config;
+use crate::run::{Breakpoint, Config};
 use crate::time::{MS, ns};
 use crate::trace::{RunTrace, TraceKind};
 use squall_fault::SeededRandom;
@@ -103,6 +103,7 @@ pub(crate) struct Engine {
     /// True if a task has run since the command queue was last drained.
     has_run: bool,
     preemptions: PreemptionLedger,
+    breakpoint: Option<Breakpoint>,
     // Buffer that is reused across events.
     packets: Vec<Packet>,
 }
@@ -149,6 +150,7 @@ impl Engine {
             is_root_task_done: false,
             has_run: false,
             preemptions: config.preemptions,
+            breakpoint: config.breakpoint,
             packets: Vec::new(),
         }
     }
@@ -182,6 +184,10 @@ impl Engine {
                     "deadlock: the root task is blocked and no events remain",
                 ));
             };
+            let start_ns = self.start_ns;
+            if let Some(due) = self.breakpoint.take_if(|it| ns(it.at) <= at_ns - start_ns) {
+                (due.callback)();
+            }
             self.advance(at_ns)?;
             let event = self.pending.remove(index);
             self.handle_event(event)?;

@@ -75,7 +75,7 @@ pub use control::{Control, HostId, HostMount, HostSpec, HostStatus, JoinSpec, Pr
 pub use failure::{SimulatorError, catch_panic, contain_panics};
 pub use kernel::WrongPort;
 pub use log::{LineObserver, LineStream, ProcessLine, ProcessObserver};
-pub use run::{Config, SimulationOutcome, prepare, run};
+pub use run::{Breakpoint, Config, SimulationOutcome, prepare, run};
 pub use squall_fault::Link;
 pub use squall_fault::SeededRandom;
 

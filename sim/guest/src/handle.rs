@@ -21,6 +21,7 @@ use crate::config::Config;
 use crate::container::{is_executable, search_paths};
 use crate::damage::GuestDisk;
 use crate::events::EventObserver;
+use crate::inspect::LiveProcesses;
 use crate::safe_open::GuestRoot;
 use crate::scheduler::preempt::SearchEffort;
 use crate::spawn::SpawnError;
@@ -44,6 +45,7 @@ pub struct GuestHandle {
     disk: Arc<Mutex<Option<GuestDisk>>>,
     activity: Arc<Mutex<Option<ActivityFn>>>,
     pub(crate) search_effort: SearchEffort,
+    pub(crate) live_processes: LiveProcesses,
 }
 
 /// Returns what a guest is doing, or `None` if it has exited.
@@ -159,6 +161,11 @@ impl GuestHandle {
     /// Runs a container's program. A guest that it starts attaches to this handle.
     pub fn scope<F: Future>(self, program: F) -> impl Future<Output = F::Output> {
         HANDLE.scope(self, program)
+    }
+
+    /// Returns the guest's processes. There are none before it starts and after it exits.
+    pub fn live_processes(&self) -> LiveProcesses {
+        self.live_processes.clone()
     }
 
     /// Returns true if the program has started a guest.

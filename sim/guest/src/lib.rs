@@ -46,6 +46,7 @@
 //! | `damage` | wiping, corrupting and truncating the files of a stopped guest |
 //! | `events` | the syscalls and log lines at which failpoints fire |
 //! | `snapshot` | saving and restoring the writable layer across runs |
+//! | `inspect` | access to the stopped processes, for debugging |
 //! | `safe_open` | symlink-safe access to guest files |
 //! | `handle`, `shell`, `console` | commands, signals and shells in a sandbox, like `docker exec` |
 //!
@@ -171,6 +172,7 @@ mod filesystem;
 mod fingerprint;
 mod handle;
 mod image;
+mod inspect;
 mod limits;
 mod machine;
 mod mounts;
@@ -213,6 +215,7 @@ pub use fingerprint::machine_fingerprint;
 pub use handle::{
     GuestCommand, GuestCommandExit, GuestHandle, SleepFn, StartupCallback, StartupEvent,
 };
+pub use inspect::LiveProcesses;
 pub use mounts::VisibleFiles;
 pub use mounts::cache::MountCache;
 pub use mounts::inputs::GuestInputs;
@@ -222,6 +225,7 @@ pub use settings::Guest;
 pub use shell::{ShellError, shell};
 pub use snapshot::{restore, save};
 pub use spawn::SpawnError;
+pub use squall_tracer::dump::StoppedProcess;
 pub use syscalls::docker_socket::DOCKER_API;
 pub use userns::become_root;
 

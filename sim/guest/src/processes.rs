@@ -68,7 +68,7 @@ impl Processes {
         let like = parent.map(|parent| &self.table[parent]);
         let process = GuestProcess {
             pid,
-            inner_pid: namespace_pid(pid).unwrap_or(0),
+            inner_pid: proc::namespace_pid(pid).unwrap_or(0),
             pidfd: None,
             parent,
             actions: like.map_or([(0, 0); 65], |like| like.actions),
@@ -228,13 +228,6 @@ impl GuestProcess {
         self.program = program.trim().to_owned();
         self.syscall_sites.clear();
     }
-}
-
-/// Returns the pid or tid of a task in the sandbox's PID namespace.
-pub(crate) fn namespace_pid(tid: i32) -> Option<i32> {
-    let status = proc::read(format_args!("{tid}/status"))?;
-    let numbers = proc::field(&status, "NSpid:")?;
-    numbers.split_whitespace().last()?.parse().ok()
 }
 
 #[cfg(test)]

@@ -29,6 +29,7 @@ use crate::clock::GuestClock;
 use crate::config::Config;
 use crate::console::ExecSession;
 use crate::files::Files;
+use crate::inspect::LiveProcesses;
 use crate::limits::Limits;
 use crate::output::Outputs;
 use crate::poller::Poller;
@@ -59,6 +60,7 @@ pub(crate) struct Sandbox {
     pub(crate) sockets: GuestSockets,
     pub(crate) scheduler: Scheduler<Self>,
     pub(crate) processes: Processes,
+    pub(crate) live_processes: LiveProcesses,
     pub(crate) limits: Limits,
     pub(crate) output: Outputs,
     pub(crate) startup: SandboxStartup,

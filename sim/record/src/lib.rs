@@ -25,6 +25,7 @@
 //! | [`log`] | process output |
 //! | [`change`] | changes to pods and endpoints |
 //! | [`request_trace`] | the path of one request or value through the system |
+//! | [`dump`] | the state of guest processes, for debugging |
 //! | [`origin`] | the scenario's description, its containers and its fingerprint |
 //! | `selection` | the options that select a variant, the system and the workload |
 //! | `branch` | the name of a run that is reseeded at a virtual time |
@@ -46,6 +47,7 @@ pub mod causality;
 pub mod change;
 pub mod contact;
 pub mod container;
+pub mod dump;
 pub mod event;
 pub mod exchange;
 pub mod failed_check;

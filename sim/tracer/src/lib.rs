@@ -4,6 +4,7 @@
 //! |---|---|
 //! | [`tracee`] | ptrace requests for one thread: registers, memory, resuming and waiting |
 //! | [`proc`], [`symbols`] | /proc parsing and symbol lookup |
+//! | [`dump`] | the state of a stopped process, for debugging |
 //! | [`affinity`] | CPU pinning |
 //! | [`fork_lock`] | keeps new children from holding copies of a guest's fds |
 //! | [`sys`] | all unsafe code: raw syscalls, assembly, and the interposed `fork` and `posix_spawnp` |
@@ -13,6 +14,7 @@
 //! detail of `squall-guest` and has no stable interface.
 
 pub mod affinity;
+pub mod dump;
 pub mod fork_lock;
 pub mod proc;
 pub mod symbols;

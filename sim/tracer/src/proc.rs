@@ -27,6 +27,12 @@ pub fn state(tid: i32) -> Option<char> {
     stat.rsplit_once(") ")?.1.chars().next()
 }
 
+/// Returns the pid or tid of a task in its own PID namespace.
+pub fn namespace_pid(tid: i32) -> Option<i32> {
+    let status = read(format_args!("{tid}/status"))?;
+    field(&status, "NSpid:")?.split_whitespace().last()?.parse().ok()
+}
+
 /// Returns the number of page faults of a process's threads. This is cheap and exact.
 pub fn page_faults(pid: i32) -> Option<u64> {
     let stat = read(format_args!("{pid}/stat"))?;

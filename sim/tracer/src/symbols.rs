@@ -22,11 +22,7 @@ pub fn describe_address(pid: i32, address: u64) -> Option<String> {
 /// Returns the demangled name of the function at an address, if its ELF file has a symbol for it.
 pub fn function_name(pid: i32, address: u64) -> Option<String> {
     let code = mapping_at(pid, address)?;
-    let path = format!("/proc/{pid}/root{}", code.path);
-    if !std::fs::metadata(&path).is_ok_and(|it| it.is_file() && it.len() <= FILE_MAX_BYTES) {
-        return None;
-    }
-    let file = std::fs::read(path).ok()?;
+    let file = read_file(&format!("/proc/{pid}/root{}", code.path))?;
     let file = object::File::parse(&*file).ok()?;
     let at = address - code.start + code.offset;
     let address = file.segments().find_map(|segment| {
@@ -39,6 +35,12 @@ pub fn function_name(pid: i32, address: u64) -> Option<String> {
     };
     let symbol = file.symbols().chain(file.dynamic_symbols()).find(is_it)?;
     Some(format!("{:#}", rustc_demangle::demangle(symbol.name().ok()?)))
+}
+
+/// Reads a regular file that is not too large.
+pub(crate) fn read_file(path: &str) -> Option<Vec<u8>> {
+    std::fs::metadata(path).ok().filter(|it| it.is_file() && it.len() <= FILE_MAX_BYTES)?;
+    std::fs::read(path).ok()
 }
 
 fn mapping_at(pid: i32, address: u64) -> Option<Mapping> {

@@ -1,8 +1,14 @@
 //! End-to-end tests of `squall inspect`. Those of `--shell` are in `shell`.
 
 use std::fs;
+use std::path::{Path, PathBuf};
 
-use crate::common::{NGINX, NGINX_COMPOSE, assert_contains, directory_with, run, write};
+use serde_json::Value;
+
+use crate::common::{
+    NGINX, NGINX_COMPOSE, assert_contains, combined, command, directory_with, isolated, out_json,
+    run, run_guests, write,
+};
 
 const LOSSY: &str = "
 scenario: lossy
@@ -30,4 +36,66 @@ fn capture_has_payloads_and_lost_packets_and_needs_the_recorded_trace() {
     write(&directory, "nginx.conf", &NGINX.replace("hello", "changed"));
     assert_contains(&run(&directory, "inspect run.json --pcap new.pcapng", 3), &["not reproduced"]);
     assert!(!directory.join("new.pcapng").exists());
+}
+
+/// The main process deadlocks, and so does a command, which times out.
+const DEADLOCK: &str = "
+scenario: deadlock
+system: {compose: compose.yaml, use: {app: {run: [./bugs]}}}
+phases: [{phase: all, for: 4s, steps: [exec: {target: app, command: [./bugs], within: 2s}]}]
+";
+
+/// Creates a project with `bugs.c` and a scenario, and records its run in `run.json`. Returns the
+/// directory and the report, or `None` if this machine cannot run guests.
+fn recorded(name: &str, scenario: &str, status: i32) -> Option<(PathBuf, String)> {
+    let files = [
+        ("bugs.c", include_str!("inspect/bugs.c")),
+        ("compose.yaml", "services: {app: {image: example/app, container_name: app}}"),
+        ("f.yaml", scenario),
+    ];
+    let directory = directory_with(name, &files);
+    let compiler = isolated("cc", &directory).args(["-pthread", "-o", "bugs", "bugs.c"]).output();
+    let compiler = compiler.unwrap();
+    assert!(compiler.status.success(), "{}", combined(&compiler));
+    let report = run_guests(&directory, "run f.yaml --record run.json", status)?;
+    Some((directory, report))
+}
+
+/// Inspects `run.json`, and returns the JSON output.
+fn inspect(directory: &Path, options: &[&str]) -> Value {
+    let temporary = crate::common::directory(&format!("{}-tmp", directory.display()));
+    let mut squall = command(directory, &["inspect", "run.json", "--format", "json"]);
+    let output = squall.args(options).env("TMPDIR", temporary).output().unwrap();
+    assert_contains(&combined(&output), &["with trace"]);
+    assert_eq!(output.status.code(), Some(0), "{}", combined(&output));
+    out_json(&output)
+}
+
+/// Returns the signal and the tid of each thread in a core file.
+fn core_threads(core: &Value) -> Vec<(u32, u32)> {
+    let file = fs::read(core["path"].as_str().unwrap()).unwrap();
+    let word = |at: usize| u32::from_le_bytes(file[at..at + 4].try_into().unwrap());
+    // The first program header is that of the notes, and 1 is `NT_PRSTATUS`.
+    let (mut at, end) = (word(72) as usize, (word(72) + word(96)) as usize);
+    let mut threads = Vec::new();
+    while at < end {
+        threads.extend((word(at + 8) == 1).then(|| (word(at + 32), word(at + 52))));
+        at += 20 + (word(at + 4) as usize).next_multiple_of(4);
+    }
+    threads
+}
+
+#[test]
+fn core_has_the_thread_ids_of_the_guest_and_leaves_the_trace_unchanged() {
+    let Some((directory, _)) = recorded("inspect-core", DEADLOCK, 2) else { return };
+    let output = inspect(&directory, &["--at", "4s", "--core", "app"]);
+    let [core] = &output["cores"].as_array().unwrap()[..] else { panic!("{output}") };
+    assert_eq!(core_threads(core), [(0, 1), (0, 2)]);
+    let executable = fs::read(core["executable"].as_str().unwrap()).unwrap();
+    assert!(executable == fs::read(directory.join("bugs")).unwrap());
+
+    let early = run(&directory, "inspect run.json --at 0s --core app", 2);
+    assert_contains(&early, &["no process of `app` is running at 0s"]);
+    let late = run(&directory, "inspect run.json --at 10m --core app", 2);
+    assert_contains(&late, &["the run ended at"]);
 }

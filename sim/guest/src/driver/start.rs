@@ -85,6 +85,7 @@ pub(crate) fn start(
         )?,
         files: Files::new(config, host, store, times),
         processes: Processes::default(),
+        live_processes: handle.live_processes,
         scheduler: Scheduler::new(host.clone(), poller.clone(), handle.search_effort, &mut random),
         poller,
         watchdog: Watchdog::new()?,

@@ -17,6 +17,7 @@ use crate::{arch, clock, proc};
 impl Sandbox {
     pub(crate) fn add_process(&mut self, pid: i32, parent: Option<ProcessId>) -> ProcessId {
         let process = self.processes.add(pid, parent);
+        self.live_processes.insert(process, pid);
         if let Err(error) = self.processes[process].open_pidfd() {
             let help = exhaustion_help(&error.into())
                 .unwrap_or("check that the local machine allows this syscall");
@@ -174,6 +175,7 @@ impl Sandbox {
 
     fn handle_process_exit(&mut self, process: ProcessId) {
         let (status, signal) = self.processes.mark_exited(process);
+        self.live_processes.remove(process);
         self.scheduler.timers().remove_alarms(process, |_| true);
         self.scheduler.release_vfork(&self.processes, process);
         if process == 0 {

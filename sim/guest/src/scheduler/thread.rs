@@ -11,7 +11,8 @@ use super::syscall::{SyscallExitHook, SyscallResult};
 use super::wait::{FutexKey, ThreadWait};
 use crate::files::write_budget::WriteBudget;
 use crate::machine::procfs::TaskState;
-use crate::processes::{ProcessId, Processes, ThreadId, namespace_pid};
+use crate::proc::namespace_pid;
+use crate::processes::{ProcessId, Processes, ThreadId};
 use crate::tracee::{self, Registers, Syscall};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -2,23 +2,31 @@
 //!
 //! | module | contents |
 //! |---|---|
+//! | `guests` | the guests of a run, and the breakpoint at which they are read |
+//! | `cores` | core files |
 //! | `pcap` | the packets of a run as a pcapng file |
 //! | `frame` | a packet as an Ethernet frame |
 
+mod cores;
 mod frame;
+pub(crate) mod guests;
 mod pcap;
 
 use std::fs::File;
 use std::io::{self, BufWriter};
 use std::sync::Arc;
+use std::time::Duration;
 
 use squall_engine::observe::{NetworkEvent, NetworkObserver};
 use squall_host::Mutex;
-use squall_record::RunRecord;
+use squall_record::dump::CoreFile;
+use squall_record::{Pods, RunRecord};
 use squall_runner::{ProgressListener, RunError, RunOptions};
 use squall_scenario::plan::ScenarioPlan;
 
-use crate::{ContainerExec, run_plan};
+use crate::{ContainerExec, RunStop, run_plan};
+pub use cores::CoreRequest;
+use guests::{GuestBreakpoint, StoppedGuest};
 use pcap::PacketCapture;
 
 /// What to observe in a run.
@@ -26,6 +34,15 @@ use pcap::PacketCapture;
 pub struct InspectionRequest {
     /// Receives all packets, in the pcapng format.
     pub capture: Option<File>,
+    pub guests: Option<GuestStateRequest>,
+}
+
+/// What to read from the guests, and when.
+#[derive(Debug)]
+pub struct GuestStateRequest {
+    /// The time since the start of the run. Events at exactly this time have not occurred yet.
+    pub at: Duration,
+    pub cores: Option<CoreRequest>,
 }
 
 /// The result of an inspection. Nothing in it is masked.
@@ -34,6 +51,13 @@ pub struct Inspection {
     pub record: RunRecord,
     /// The result of writing the capture, if one was requested.
     pub capture: io::Result<()>,
+    /// `None` if it was not requested, or if the run ended earlier.
+    pub guests: Option<GuestState>,
+}
+
+#[derive(Debug)]
+pub struct GuestState {
+    pub cores: io::Result<Vec<CoreFile>>,
 }
 
 /// Runs a plan and observes it. The run has the same trace as without inspection.
@@ -49,7 +73,21 @@ pub fn inspect(
     let observer = capture.clone().map(|capture| -> NetworkObserver {
         Box::new(move |event: &NetworkEvent<'_>| capture.lock().record(event))
     });
-    let record = run_plan(plan, exec, options, progress, observer, None)?;
+    let state = Arc::new(Mutex::new(None));
+    let stop = request.guests.map(|it| RunStop::Breakpoint(it.into_breakpoint(state.clone())));
+    let record = run_plan(plan, exec, options, progress, observer, stop)?;
     let capture = capture.map_or(Ok(()), |capture| capture.lock().finish());
-    Ok(Inspection { record, capture })
+    let guests = state.lock().take();
+    Ok(Inspection { record, capture, guests })
+}
+
+impl GuestStateRequest {
+    fn into_breakpoint(self, result: Arc<Mutex<Option<GuestState>>>) -> GuestBreakpoint {
+        let Self { at, cores } = self;
+        let callback = move |guests: &[StoppedGuest], pods: &Pods<'_>| {
+            let cores = cores.map_or(Ok(Vec::new()), |cores| cores.write(guests, pods));
+            *result.lock() = Some(GuestState { cores });
+        };
+        GuestBreakpoint { at, callback: Box::new(callback) }
+    }
 }

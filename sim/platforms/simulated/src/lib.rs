@@ -88,7 +88,10 @@ use squall_scenario::plan::{PlannedSystem, ScenarioPlan};
 
 use computation::Computations;
 use failpoints::FailpointTable;
-pub use inspect::{Inspection, InspectionRequest, inspect};
+use inspect::guests::{GuestBreakpoint, GuestTable};
+pub use inspect::{
+    CoreRequest, GuestState, GuestStateRequest, Inspection, InspectionRequest, inspect,
+};
 use kubernetes::KubernetesSystem;
 use platform::{NameResolution, SimulatedPlatform};
 pub use programs::{programs, user_program, with_versions};
@@ -119,7 +122,7 @@ const CLUSTER_DNS_NAME: &str = "kube-dns.kube-system.svc.cluster.local";
 
 /// Virtual time allowed in addition to the phases, for startup and the last responses.
 const VIRTUAL_SLACK: Duration = Duration::from_secs(3_600);
-/// The extra virtual time, and the real-time idle limit, for a run with an interactive shell.
+/// The extra virtual time, and the real-time idle limit, for a run with a [`RunStop`].
 const A_DAY: Duration = Duration::from_secs(24 * 3_600);
 
 /// Runs a plan in the simulation and returns its masked record. `exec` runs a command in a
@@ -144,10 +147,16 @@ pub fn run_unmasked(
     progress: Arc<dyn ProgressListener>,
     shell: Option<ShellSession>,
 ) -> Result<RunRecord, RunError> {
-    run_plan(plan, exec, options, progress, None, shell)
+    run_plan(plan, exec, options, progress, None, shell.map(RunStop::Shell))
 }
 
-/// Runs a plan with an optional shell and an optional network observer. The observer does not
+/// A reason to suspend the simulation, for any length of real time.
+enum RunStop {
+    Shell(ShellSession),
+    Breakpoint(GuestBreakpoint),
+}
+
+/// Runs a plan with an optional stop and an optional network observer. The observer does not
 /// affect the run.
 fn run_plan(
     plan: &ScenarioPlan,
@@ -155,15 +164,21 @@ fn run_plan(
     options: &RunOptions,
     progress: Arc<dyn ProgressListener>,
     mut observer: Option<NetworkObserver>,
-    shell: Option<ShellSession>,
+    stop: Option<RunStop>,
 ) -> Result<RunRecord, RunError> {
     let journal = Arc::new(Journal::new());
     let written = journal.clone();
     let usual = Config::default();
-    let (slack, stall_limit) = match shell {
+    let (slack, stall_limit) = match stop {
         Some(_) => (A_DAY, A_DAY),
         None => (VIRTUAL_SLACK, usual.stall_limit),
     };
+    let (shell, breakpoint) = match stop {
+        Some(RunStop::Shell(shell)) => (Some(shell), None),
+        Some(RunStop::Breakpoint(breakpoint)) => (None, Some(breakpoint)),
+        None => (None, None),
+    };
+    let guests = GuestTable::new(journal.clone(), breakpoint);
     // Real systems do not start on an exact second, which would affect programs with deadlines in
     // whole seconds.
     let fraction = SeededRandom::new(options.seed, "calendar").below(1_000_000_000);
@@ -190,6 +205,7 @@ fn run_plan(
         link: plan.scenario.network,
         virtual_limit: plan.timeline.end + plan.timeline.overtime + slack,
         stall_limit,
+        breakpoint: guests.engine_breakpoint(),
         trace: trace.transpose()?,
         observer: Some(Box::new(move |event: &NetworkEvent<'_>| {
             socket_reach.record(event);
@@ -265,6 +281,7 @@ fn run_plan(
         let platform =
             platform.with_startup_times(times.clone()).with_failpoints(failpoints.clone());
         let platform = platform.with_reach(host_reach).with_computations(guest_computations);
+        let platform = platform.with_guests(guests);
         let words = command_words::from_scenario(&scenario, &cluster);
         let platform = Arc::new(platform.with_sdk(has_sdk).with_command_words(words));
         let startup_timeout = scenario.system.startup_timeout;

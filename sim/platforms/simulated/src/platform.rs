@@ -30,6 +30,7 @@ use super::computation::Computations;
 use super::contacts::ContactLog;
 use super::failpoints::FailpointTable;
 use super::http::Interceptors;
+use super::inspect::guests::GuestTable;
 use super::policy_net::PolicyEnforcer;
 use super::reach::ReachTracker;
 use super::startup::StartupTimes;
@@ -90,6 +91,7 @@ pub(super) struct SimulatedPlatform {
     failpoints: FailpointTable,
     contacts: Arc<Mutex<ContactLog>>,
     reach: ReachTracker,
+    guests: GuestTable,
 }
 
 #[derive(Default)]
@@ -203,6 +205,7 @@ impl SimulatedPlatform {
             failpoints: FailpointTable::default(),
             contacts,
             reach: ReachTracker::default(),
+            guests: GuestTable::default(),
             control,
             exec,
             journal,
@@ -232,6 +235,10 @@ impl SimulatedPlatform {
 
     pub(super) fn with_reach(self, reach: ReachTracker) -> Self {
         Self { reach, ..self }
+    }
+
+    pub(super) fn with_guests(self, guests: GuestTable) -> Self {
+        Self { guests, ..self }
     }
 
     /// Sets whether guests get the Antithesis SDK protocol.
@@ -780,6 +787,7 @@ impl SimulatedPlatform {
         let guest = guest.with_search_effort(squall_guest::SearchEffort::for_seed(self.seed));
         let guest =
             guest.with_computation(self.computations.options(&launch.topology.name, &self.control));
+        self.guests.insert(host, self.name(host).into(), &launch, &guest);
         let (guest, program) = if is_main {
             self.startup_times.apply(guest, program, &launch, &self.journal)
         } else {
