@@ -49,6 +49,7 @@ Examples:
   squall shrink FILE --explore --seed 7              minimize a failing run
   squall run FILE --check-determinism                verify that the run is reproducible
   squall replay run.json                             repeat a recorded run and check it
+  squall inspect run.json --at failure-2s --stacks   print the stacks of all threads
   squall inspect run.json --at 25s --shell api       open a shell on a simulated host
   squall run FILE --on docker                        run the scenario on Docker
   squall run FILE --on kubernetes                    run the scenario on a cluster
@@ -75,7 +76,7 @@ pub(crate) enum CliCommand {
     Sweep(Box<SweepArgs>),
     /// Explain a failure, or trace one request through the system
     Why(WhyArgs),
-    /// Replay a run to write core files, capture packets or open a shell
+    /// Replay a run to print stacks, write core files, capture packets or open a shell
     Inspect(InspectArgs),
     /// Compare two runs, the simulation with a real platform, or two versions of a configuration
     Compare(CompareArgs),

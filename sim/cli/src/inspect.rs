@@ -35,8 +35,8 @@ use moment::Moment;
 #[command(
     after_help = EXAMPLES,
     mut_arg("file", |arg| arg.help("A record from `squall run --record`, results from `squall sweep --output`, or a scenario file")),
-    group(ArgGroup::new("action").args(["core", "pcap", "shell"]).required(true).multiple(true)),
-    group(ArgGroup::new("timed").args(["core", "shell"]).multiple(true)),
+    group(ArgGroup::new("action").args(["stacks", "core", "pcap", "shell"]).required(true).multiple(true)),
+    group(ArgGroup::new("timed").args(["stacks", "core", "shell"]).multiple(true)),
 )]
 pub(crate) struct InspectArgs {
     #[command(flatten)]
@@ -45,6 +45,9 @@ pub(crate) struct InspectArgs {
     /// shell, the start of the first phase]
     #[arg(long, value_name = "TIME", requires = "timed")]
     at: Option<Moment>,
+    /// Print the native stacks of all threads of all guests
+    #[arg(long)]
+    stacks: bool,
     /// Write a core file of each process in this service or container, without masking secrets, and
     /// print the debugger commands
     #[arg(long, value_name = "CONTAINER")]
@@ -53,7 +56,7 @@ pub(crate) struct InspectArgs {
     #[arg(long, value_name = "FILE")]
     pcap: Option<PathBuf>,
     /// Open a shell on the simulated host of this service, container or client. This changes the run
-    #[arg(long, value_name = "HOST", conflicts_with_all = ["core", "pcap", "format"])]
+    #[arg(long, value_name = "HOST", conflicts_with_all = ["stacks", "core", "pcap", "format"])]
     shell: Option<String>,
     /// Output format
     #[arg(long, value_enum, default_value_t = Format::Text)]
@@ -65,6 +68,7 @@ pub(crate) struct InspectArgs {
 
 const EXAMPLES: &str = "\
 Examples:
+  squall inspect run.json --at failure-2s --stacks
   squall inspect run.json --at 7.1s --core api
   squall inspect run.json --pcap run.pcapng
   squall inspect run.json --at 7.1s --shell db
@@ -85,7 +89,7 @@ pub(crate) fn inspect(args: &InspectArgs, context: &Context) -> CommandResult {
         run.plan.check_host(host).map_err(reject_input)?;
     }
     let fingerprint = replay::compare_fingerprint(&args.run, &run.plan);
-    let reads_guests = args.core.is_some();
+    let reads_guests = args.stacks || args.core.is_some();
     let moment = args.at.or(reads_guests.then_some(Moment::BeforeFailure(Duration::ZERO)));
     let needs_original = matches!(moment, Some(Moment::BeforeFailure(_)))
         || (args.run.expected.is_none() && args.shell.is_none());

@@ -225,7 +225,7 @@ pub use settings::Guest;
 pub use shell::{ShellError, shell};
 pub use snapshot::{restore, save};
 pub use spawn::SpawnError;
-pub use squall_tracer::dump::StoppedProcess;
+pub use squall_tracer::dump::{NativeFrame, StackUnwinder, StoppedProcess};
 pub use syscalls::docker_socket::DOCKER_API;
 pub use userns::become_root;
 

@@ -6,6 +6,44 @@ use serde::{Deserialize, Serialize};
 
 use crate::name::Name;
 
+/// The native stacks of some processes of a container.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StackDump {
+    /// Microseconds since the start of the run.
+    pub at_us: u64,
+    pub container: Name,
+    /// The processes in order of creation.
+    pub processes: Vec<ProcessStacks>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ProcessStacks {
+    /// The pid in the container.
+    pub pid: i32,
+    pub program: String,
+    pub runtime: Option<LanguageRuntime>,
+    pub threads: Vec<ThreadStack>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ThreadStack {
+    /// The tid in the container.
+    pub tid: i32,
+    pub name: String,
+    /// The innermost frame is first. A thread that a signal has stopped has none.
+    pub frames: Vec<StackFrame>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StackFrame {
+    /// `None` if the file has no symbol for the address.
+    pub function: Option<String>,
+    /// The path of the executable or library in the container, or `None` for generated code.
+    pub file: Option<String>,
+    /// The address that `addr2line` accepts for the file, or else the virtual address.
+    pub address: u64,
+}
+
 /// A runtime whose own frames or threads a native debugger does not show.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use serde_json::Value;
 
 use crate::activity::{ActivityTrigger, FileChange, FileChangeKind, TargetActivity};
+use crate::dump::StackDump;
 use crate::{
     ContainerInfo, Event, HttpExchange, Invariant, Line, Name, Phase, RequestRecord, RequestTrace,
     RunRecord, State, Summary, TimedEvent,
@@ -224,6 +225,21 @@ impl EditText for TargetActivity {
                 &mut file.last_change
             {
                 from.edit_text(editor);
+            }
+        }
+    }
+}
+
+impl EditText for StackDump {
+    fn edit_text(&mut self, editor: TextEditor<'_>) {
+        edit_names(editor, Identifier, [&mut self.container]);
+        for process in &mut self.processes {
+            process.program.edit_text(editor);
+            for thread in &mut process.threads {
+                thread.name.edit_text(editor);
+                for frame in &mut thread.frames {
+                    edit(editor, Message, frame.function.iter_mut().chain(&mut frame.file));
+                }
             }
         }
     }

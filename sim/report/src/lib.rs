@@ -16,7 +16,7 @@
 //! | [`markdown`] | a summary for a pull request |
 //! | [`perfetto`] | a trace for ui.perfetto.dev |
 //! | [`history`] | Jepsen-style histories and their diagrams |
-//! | [`dump`] | the state of guest processes, and the commands that open a core file |
+//! | [`dump`] | the stacks of guest processes, and the commands that open a core file |
 //! | [`operation`] | labels of operations |
 //! | [`untrusted`] | makes program output safe to print |
 //! | [`replay`] | the replay command of a run |

@@ -55,7 +55,8 @@ impl PlannedRun {
         Ok((record, events))
     }
 
-    /// Like [`Self::simulate`], with observations that do not change the run.
+    /// Like [`Self::simulate`], with observations that do not change the run. The record and the
+    /// stacks are masked.
     pub fn inspect(
         &self,
         request: InspectionRequest,
@@ -64,6 +65,9 @@ impl PlannedRun {
         let mut inspection =
             simulated::inspect(&self.plan, exec, &self.options(), progress, request)?;
         inspection.record = self.finish(inspection.record);
+        if let Some(guests) = &mut inspection.guests {
+            self.plan.secrets.mask(&mut guests.stacks);
+        }
         Ok(inspection)
     }
 

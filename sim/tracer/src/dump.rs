@@ -4,6 +4,7 @@
 //! keys of all later ones, so it cannot use `object::ReadCache`.
 
 mod core_file;
+mod unwind;
 
 use std::fs::{self, File};
 use std::io;
@@ -13,6 +14,7 @@ use object::Object;
 
 use crate::tracee::{self, Registers};
 use crate::{proc, symbols};
+pub use unwind::{NativeFrame, StackUnwinder};
 
 /// A process whose threads are all stopped. It is valid until one of them is resumed.
 #[derive(Clone)]

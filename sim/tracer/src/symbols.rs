@@ -24,11 +24,20 @@ pub fn function_name(pid: i32, address: u64) -> Option<String> {
     let code = mapping_at(pid, address)?;
     let file = read_file(&format!("/proc/{pid}/root{}", code.path))?;
     let file = object::File::parse(&*file).ok()?;
+    function_at(&file, link_address(&file, &code, address)?)
+}
+
+/// Translates an address in a mapping of `file` to the address that its symbols use.
+pub(crate) fn link_address(file: &object::File<'_>, code: &Mapping, address: u64) -> Option<u64> {
     let at = address - code.start + code.offset;
-    let address = file.segments().find_map(|segment| {
+    file.segments().find_map(|segment| {
         let (start, length) = segment.file_range();
         (start..start + length).contains(&at).then(|| at - start + segment.address())
-    })?;
+    })
+}
+
+/// Returns the demangled name of the function at a [`link_address`].
+pub(crate) fn function_at(file: &object::File<'_>, address: u64) -> Option<String> {
     let is_it = |symbol: &object::Symbol<'_, '_>| {
         let start = symbol.address();
         symbol.kind() == SymbolKind::Text && (start..start + symbol.size()).contains(&address)

@@ -1,4 +1,4 @@
-//! `--core`: reads the guests at one virtual time, and prints the result.
+//! `--stacks` and `--core`: reads the guests at one virtual time, and prints the result.
 
 use std::fs::Permissions;
 use std::io::{self, Write};
@@ -8,7 +8,7 @@ use std::time::Duration;
 use serde::Serialize;
 use squall_platform_simulated::{CoreRequest, GuestState, GuestStateRequest};
 use squall_record::RunRecord;
-use squall_record::dump::CoreFile;
+use squall_record::dump::{CoreFile, StackDump};
 use squall_report::dump;
 use tempfile::TempDir;
 
@@ -26,6 +26,7 @@ pub(super) struct GuestQuery<'a> {
 
 #[derive(Serialize)]
 struct Output {
+    stacks: Vec<StackDump>,
     cores: Vec<CoreFile>,
 }
 
@@ -45,7 +46,7 @@ impl<'a> GuestQuery<'a> {
             target: target.into(),
             directory: directory.path().to_owned(),
         });
-        GuestStateRequest { at: self.at, cores }
+        GuestStateRequest { at: self.at, has_stacks: self.args.stacks, cores }
     }
 
     /// Prints the state, or why there is none. The core files remain only if there is no error.
@@ -55,7 +56,7 @@ impl<'a> GuestQuery<'a> {
         record: &RunRecord,
     ) -> Result<(), CommandExit> {
         let at_s = self.at.as_secs_f64();
-        let Some(GuestState { cores }) = state else {
+        let Some(GuestState { stacks, cores }) = state else {
             let end_s = record.summary.virtual_ms as f64 / 1e3;
             print_stderr(format_args!("error: the run ended at {end_s}s, before {at_s}s"));
             return Err(CommandExit::Inconclusive);
@@ -68,13 +69,16 @@ impl<'a> GuestQuery<'a> {
         if let Some(target) = self.args.core.as_ref().filter(|_| cores.is_empty()) {
             return Err(no_process(&format!("`{target}`"), at_s));
         }
+        if self.args.stacks && stacks.is_empty() {
+            return Err(no_process("any container", at_s));
+        }
         if let Some(directory) = self.directory.map(TempDir::keep) {
             print_stderr(format_args!(
                 "warning: the core files in {} are not masked, and may contain secrets",
                 directory.display()
             ));
         }
-        check_stdout(Output { cores }.write(self.args.format))
+        check_stdout(Output { stacks, cores }.write(self.args.format))
     }
 }
 
@@ -86,7 +90,8 @@ impl Output {
             return writeln!(out);
         }
         let mut out = TextStdout::default();
-        let mut lines = self.cores.iter().flat_map(dump::core_lines);
+        let stacks = self.stacks.iter().flat_map(|it| dump::stack_lines(it, usize::MAX));
+        let mut lines = stacks.chain(self.cores.iter().flat_map(dump::core_lines));
         lines.try_for_each(|line| writeln!(out, "{line}"))
     }
 }

@@ -99,3 +99,13 @@ fn core_has_the_thread_ids_of_the_guest_and_leaves_the_trace_unchanged() {
     let late = run(&directory, "inspect run.json --at 10m --core app", 2);
     assert_contains(&late, &["the run ended at"]);
 }
+
+#[test]
+fn stacks_show_both_threads_of_a_deadlock_and_leave_the_trace_unchanged() {
+    let Some((directory, _)) = recorded("inspect-stacks", DEADLOCK, 2) else { return };
+    let text = run(&directory, "inspect run.json --at 4s --stacks", 0);
+    assert_contains(&text, &["reproduced: inconclusive", "app at 00:04.000\n  process 1 (bugs)"]);
+    let (main, other) = text.split_once("thread 2 (bugs)").unwrap_or_else(|| panic!("{text}"));
+    assert_contains(main, &["lock_both (bugs+0x", "charge (bugs+0x", "main (bugs+0x"]);
+    assert_contains(other, &["lock_both (bugs+0x", "refund (bugs+0x"]);
+}

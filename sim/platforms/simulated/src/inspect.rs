@@ -3,6 +3,7 @@
 //! | module | contents |
 //! |---|---|
 //! | `guests` | the guests of a run, and the breakpoint at which they are read |
+//! | `stacks` | the stacks of a process |
 //! | `cores` | core files |
 //! | `pcap` | the packets of a run as a pcapng file |
 //! | `frame` | a packet as an Ethernet frame |
@@ -11,6 +12,7 @@ mod cores;
 mod frame;
 pub(crate) mod guests;
 mod pcap;
+mod stacks;
 
 use std::fs::File;
 use std::io::{self, BufWriter};
@@ -19,7 +21,7 @@ use std::time::Duration;
 
 use squall_engine::observe::{NetworkEvent, NetworkObserver};
 use squall_host::Mutex;
-use squall_record::dump::CoreFile;
+use squall_record::dump::{CoreFile, StackDump};
 use squall_record::{Pods, RunRecord};
 use squall_runner::{ProgressListener, RunError, RunOptions};
 use squall_scenario::plan::ScenarioPlan;
@@ -42,6 +44,8 @@ pub struct InspectionRequest {
 pub struct GuestStateRequest {
     /// The time since the start of the run. Events at exactly this time have not occurred yet.
     pub at: Duration,
+    /// Whether to unwind all threads of all guests.
+    pub has_stacks: bool,
     pub cores: Option<CoreRequest>,
 }
 
@@ -57,6 +61,7 @@ pub struct Inspection {
 
 #[derive(Debug)]
 pub struct GuestState {
+    pub stacks: Vec<StackDump>,
     pub cores: io::Result<Vec<CoreFile>>,
 }
 
@@ -83,10 +88,15 @@ pub fn inspect(
 
 impl GuestStateRequest {
     fn into_breakpoint(self, result: Arc<Mutex<Option<GuestState>>>) -> GuestBreakpoint {
-        let Self { at, cores } = self;
+        let Self { at, has_stacks, cores } = self;
         let callback = move |guests: &[StoppedGuest], pods: &Pods<'_>| {
             let cores = cores.map_or(Ok(Vec::new()), |cores| cores.write(guests, pods));
-            *result.lock() = Some(GuestState { cores });
+            let stacks = guests.iter().filter(|_| has_stacks).map(|guest| StackDump {
+                at_us: at.as_micros() as u64,
+                container: guest.container.clone(),
+                processes: guest.processes.iter().map(stacks::unwind).collect(),
+            });
+            *result.lock() = Some(GuestState { stacks: stacks.collect(), cores });
         };
         GuestBreakpoint { at, callback: Box::new(callback) }
     }

@@ -96,6 +96,11 @@ impl Registers {
         self.sp
     }
 
+    /// Return addresses are not signed, because guests have no pointer authentication.
+    pub(crate) fn for_unwinding(&self) -> framehop::UnwindRegsNative {
+        framehop::UnwindRegsNative::new(self.x[30], self.sp, self.x[29])
+    }
+
     /// Returns the syscall at whose entry the thread is stopped.
     pub fn syscall(&self) -> Syscall {
         Syscall { number: self.number.into(), args: std::array::from_fn(|index| self.x[index]) }

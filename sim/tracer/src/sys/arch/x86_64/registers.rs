@@ -48,6 +48,10 @@ impl Registers {
         self.rsp
     }
 
+    pub(crate) fn for_unwinding(&self) -> framehop::UnwindRegsNative {
+        framehop::UnwindRegsNative::new(self.rip, self.rsp, self.rbp)
+    }
+
     /// Returns the syscall at whose entry the thread is stopped.
     pub fn syscall(&self) -> Syscall {
         let args = [self.rdi, self.rsi, self.rdx, self.r10, self.r8, self.r9];
