@@ -102,7 +102,10 @@ pub(crate) fn inspect(args: &InspectArgs, context: &Context) -> CommandResult {
     // Outputs are temporary until the run has been verified.
     let capture = args.pcap.as_ref().map(|_| tempfile::tempfile());
     let capture = capture.transpose().map_err(setup_error)?;
-    let query = at.filter(|_| reads_guests).map(|at| GuestQuery::new(args, at)).transpose()?;
+    let query = at
+        .filter(|_| reads_guests)
+        .map(|at| GuestQuery::new(args, at, original.as_ref()))
+        .transpose()?;
     let request = InspectionRequest {
         guests: query.as_ref().map(GuestQuery::request),
         capture: capture.as_ref().map(File::try_clone).transpose().map_err(setup_error)?,

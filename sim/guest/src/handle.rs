@@ -21,7 +21,7 @@ use crate::config::Config;
 use crate::container::{is_executable, search_paths};
 use crate::damage::GuestDisk;
 use crate::events::EventObserver;
-use crate::inspect::LiveProcesses;
+use crate::inspect::{CrashCallback, LiveProcesses};
 use crate::safe_open::GuestRoot;
 use crate::scheduler::preempt::SearchEffort;
 use crate::spawn::SpawnError;
@@ -46,6 +46,7 @@ pub struct GuestHandle {
     activity: Arc<Mutex<Option<ActivityFn>>>,
     pub(crate) search_effort: SearchEffort,
     pub(crate) live_processes: LiveProcesses,
+    pub(crate) on_crash: Option<CrashCallback>,
 }
 
 /// Returns what a guest is doing, or `None` if it has exited.
@@ -156,6 +157,12 @@ impl GuestHandle {
     #[must_use]
     pub fn with_observer(self, observer: Arc<dyn EventObserver>) -> Self {
         Self { observer: Some(observer), ..self }
+    }
+
+    /// Sets the receiver of the processes that crash.
+    #[must_use]
+    pub fn with_crash_callback(self, callback: CrashCallback) -> Self {
+        Self { on_crash: Some(callback), ..self }
     }
 
     /// Runs a container's program. A guest that it starts attaches to this handle.

@@ -215,7 +215,7 @@ pub use fingerprint::machine_fingerprint;
 pub use handle::{
     GuestCommand, GuestCommandExit, GuestHandle, SleepFn, StartupCallback, StartupEvent,
 };
-pub use inspect::LiveProcesses;
+pub use inspect::{CrashCallback, LiveProcesses};
 pub use mounts::VisibleFiles;
 pub use mounts::cache::MountCache;
 pub use mounts::inputs::GuestInputs;

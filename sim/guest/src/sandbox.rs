@@ -29,7 +29,7 @@ use crate::clock::GuestClock;
 use crate::config::Config;
 use crate::console::ExecSession;
 use crate::files::Files;
-use crate::inspect::LiveProcesses;
+use crate::inspect::{CrashCallback, LiveProcesses};
 use crate::limits::Limits;
 use crate::output::Outputs;
 use crate::poller::Poller;
@@ -61,6 +61,7 @@ pub(crate) struct Sandbox {
     pub(crate) scheduler: Scheduler<Self>,
     pub(crate) processes: Processes,
     pub(crate) live_processes: LiveProcesses,
+    pub(crate) on_crash: Option<CrashCallback>,
     pub(crate) limits: Limits,
     pub(crate) output: Outputs,
     pub(crate) startup: SandboxStartup,

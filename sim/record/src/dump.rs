@@ -12,8 +12,27 @@ pub struct StackDump {
     /// Microseconds since the start of the run.
     pub at_us: u64,
     pub container: Name,
+    /// `None` if `squall inspect` requested the stacks.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cause: Option<DumpCause>,
     /// The processes in order of creation.
     pub processes: Vec<ProcessStacks>,
+}
+
+/// An event at which a run records stacks.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum DumpCause {
+    /// The dump has the thread that received this signal.
+    Crash(String),
+    /// The dump has all processes of the command with this name.
+    Timeout(String),
+}
+
+impl StackDump {
+    pub fn is_crash(&self) -> bool {
+        matches!(self.cause, Some(DumpCause::Crash(_)))
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

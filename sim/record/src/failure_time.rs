@@ -1,28 +1,36 @@
 //! When a run first failed.
 
-use crate::{Invariant, Phase, RequestRecord, RunRecord};
+use crate::{Invariant, Phase, ProcessSignal, PropertyExample, RequestRecord, RunRecord};
 
 impl RunRecord {
     /// Returns the time of the first violation of any check, in microseconds since the start of the
-    /// run, or `None` if no check failed.
+    /// run. If no check failed, returns the time of the first recorded stacks, if any.
     pub fn first_failure_us(&self) -> Option<u64> {
         let checks = self.summary.invariants.iter().filter(|one| one.passed == Some(false));
         let has_failed =
             |phase: &&Phase| phase.expectations.iter().any(|one| one.passed == Some(false));
         let phases = self.summary.phases.iter().filter(has_failed);
         let checks_us = checks.map(|check| self.violation_us(check));
-        checks_us.chain(phases.map(|phase| self.phase_failure_us(phase))).min()
+        let first_us = checks_us.chain(phases.map(|phase| self.phase_failure_us(phase))).min();
+        first_us.or(self.stacks.first().map(|dump| dump.at_us))
     }
 
     /// Returns the time of a property's example, or else the end of the last request that the check
     /// blames, or else the end of the last phase.
     fn violation_us(&self, check: &Invariant) -> u64 {
         if let Some(example) = check.property.as_ref().and_then(|it| it.example.as_ref()) {
-            return example.at_us;
+            return self.crash_us(example).unwrap_or(example.at_us);
         }
         let blamed = check.blames.iter().filter_map(|index| self.requests.get(*index));
         let end_us = self.summary.phases.last().map_or(0, |phase| phase.to_ms * 1000);
         blamed.map(RequestRecord::ended_us).max().unwrap_or(end_us)
+    }
+
+    /// Returns the time of the crash that caused an exit status, which can be observed later.
+    fn crash_us(&self, exit: &PropertyExample) -> Option<u64> {
+        ProcessSignal::crash_name(exit.exit_status?.checked_sub(128)?)?;
+        let mut own = self.stacks.iter().filter(|dump| dump.container == exit.container);
+        Some(own.rfind(|dump| dump.is_crash() && dump.at_us <= exit.at_us)?.at_us)
     }
 
     /// Returns when a request of a phase first failed, or else the end of the phase.

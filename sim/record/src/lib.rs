@@ -149,6 +149,9 @@ pub struct RunRecord {
     /// The preemption points that the run reached. `system.preemptions` numbers them from 1.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub preemptions: Vec<Preemption>,
+    /// The stacks at the first crashes and command timeouts, in time order. Recorded only for guests.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub stacks: Vec<dump::StackDump>,
     pub log: Log,
     /// Simulated wall-clock time at the start of the run, in microseconds since the Unix epoch.
     #[serde(default)]

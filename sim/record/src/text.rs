@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use serde_json::Value;
 
 use crate::activity::{ActivityTrigger, FileChange, FileChangeKind, TargetActivity};
-use crate::dump::StackDump;
+use crate::dump::{DumpCause, StackDump};
 use crate::{
     ContainerInfo, Event, HttpExchange, Invariant, Line, Name, Phase, RequestRecord, RequestTrace,
     RunRecord, State, Summary, TimedEvent,
@@ -60,6 +60,7 @@ impl EditText for RunRecord {
             child_failures_us: _,
             activities,
             preemptions: _,
+            stacks,
             log,
             epoch_us: _,
             origin,
@@ -76,6 +77,7 @@ impl EditText for RunRecord {
             }
         }
         activities.edit_text(editor);
+        stacks.edit_text(editor);
         log.lines.edit_text(editor);
         edit(editor, Message, &mut origin.description);
         origin.containers.edit_text(editor);
@@ -233,6 +235,9 @@ impl EditText for TargetActivity {
 impl EditText for StackDump {
     fn edit_text(&mut self, editor: TextEditor<'_>) {
         edit_names(editor, Identifier, [&mut self.container]);
+        if let Some(DumpCause::Crash(text) | DumpCause::Timeout(text)) = &mut self.cause {
+            text.edit_text(editor);
+        }
         for process in &mut self.processes {
             process.program.edit_text(editor);
             for thread in &mut process.threads {

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use squall_record::dump::{
-    CoreFile, LanguageRuntime, ProcessStacks, StackDump, StackFrame, ThreadStack,
+    CoreFile, DumpCause, LanguageRuntime, ProcessStacks, StackDump, StackFrame, ThreadStack,
 };
 use squall_record::shell_quote;
 
@@ -14,7 +14,12 @@ use crate::untrusted::one_line;
 /// Returns a heading and the stacks, with at most `frames_max` frames of each. The newest process is
 /// first, because its parents are usually only waiting for it.
 pub fn stack_lines(dump: &StackDump, frames_max: usize) -> Vec<String> {
-    let mut lines = vec![format!("{} at {}", dump.container, clock(dump.at_us))];
+    let cause = match &dump.cause {
+        Some(DumpCause::Crash(signal)) => format!(": crashed with {signal}"),
+        Some(DumpCause::Timeout(command)) => format!(": `{command}` timed out"),
+        None => String::new(),
+    };
+    let mut lines = vec![format!("{} at {}{cause}", dump.container, clock(dump.at_us))];
     for process in dump.processes.iter().rev() {
         lines.push(format!("  process {} ({})", process.pid, process.program));
         lines.extend(process.runtime.map(|runtime| {

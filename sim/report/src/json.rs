@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::io::{self, Write};
 
 use serde::Serialize;
+use squall_record::dump::StackDump;
 use squall_record::{BuildInfo, ContainerInfo, RunRecord, Summary, ValueTrace};
 
 /// A run's summary, plus the context needed to interpret it.
@@ -14,6 +15,8 @@ struct Result<'a> {
     containers: &'a [ContainerInfo],
     #[serde(skip_serializing_if = "Vec::is_empty")]
     value_traces: &'a Vec<ValueTrace>,
+    #[serde(skip_serializing_if = "<[_]>::is_empty")]
+    stacks: &'a [StackDump],
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     fingerprint: &'a BTreeMap<String, String>,
     #[serde(flatten)]
@@ -21,12 +24,13 @@ struct Result<'a> {
 }
 
 /// Writes one JSON object and a newline. The keys are those of [`Summary`], plus `containers`,
-/// `value_traces`, `fingerprint`, `squall` and `date`.
+/// `value_traces`, `stacks`, `fingerprint`, `squall` and `date`.
 pub fn write(out: &mut impl Write, record: &RunRecord) -> io::Result<()> {
     let result = Result {
         summary: &record.summary,
         containers: &record.origin.containers,
         value_traces: &record.value_traces,
+        stacks: &record.stacks,
         fingerprint: &record.origin.fingerprint,
         build: &record.origin.build,
     };

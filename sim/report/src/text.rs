@@ -133,6 +133,7 @@ impl<W: Write> TextReport<W> {
         summary::write_faults(out, record, is_verbose)?;
         summary::write_activity(out, record)?;
         summary::write_checks(out, record, is_verbose)?;
+        summary::write_stacks(out, record, is_verbose)?;
         summary::write_notes(out, summary, is_verbose)?;
         writeln!(out, "\n{}", verdict_line(record))?;
         let untested = crate::checks::describe_untested(summary);

@@ -6,6 +6,7 @@
 mod activities;
 mod children;
 mod messages;
+mod stacks;
 
 use std::collections::BTreeMap;
 use std::sync::MutexGuard;
@@ -13,6 +14,7 @@ use std::time::Duration;
 
 use squall_host::Mutex;
 use squall_host::output::MAIN_PROCESS;
+use squall_record::dump::StackDump;
 use squall_record::{
     Event, Line, Log, Name, RunRecord, Startup, State, StateChange, TargetActivity, TimedEvent,
 };
@@ -47,6 +49,7 @@ pub struct JournalContents {
     pub changes: Vec<StateChange>,
     pub(crate) children: children::ChildLog,
     pub(crate) activities: Vec<TargetActivity>,
+    pub(crate) stacks: Vec<StackDump>,
     pub log: Log,
     /// Notes about things that the report's reader may not expect.
     pub notes: Vec<String>,

@@ -17,6 +17,7 @@ use squall_fault::{HostFault, Link, http};
 use squall_host::Program;
 use squall_host::command::CommandOutput;
 use squall_record::Contact;
+use squall_record::dump::ProcessStacks;
 use squall_yaml::Located;
 use tokio::sync::oneshot;
 
@@ -56,6 +57,12 @@ pub trait Platform: Send + Sync + 'static {
     /// Each line of output goes to [`Journal::record_output`](crate::journal::Journal::record_output)
     /// when it is written. The result holds at most the last MiB each of stdout and stderr.
     fn run_command(&self, host: HostId, command: ContainerCommand) -> CommandFuture;
+
+    /// Returns the stacks of a running command's processes, if the platform can read them without
+    /// affecting the run.
+    fn command_stacks(&self, _host: HostId, _command_id: u32) -> Vec<ProcessStacks> {
+        Vec::new()
+    }
 
     /// Returns true if the platform collects SDK messages from the main processes of containers, and
     /// not only from commands.

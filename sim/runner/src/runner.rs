@@ -353,6 +353,7 @@ impl RunnerOutcome {
             child_failures_us: kept.children.failures_us,
             activities: kept.activities,
             preemptions: Vec::new(),
+            stacks: kept.stacks,
             log: kept.log,
             epoch_us: measured.epoch.as_micros() as u64,
             origin: Origin { description: self.scenario.description.clone(), ..Origin::default() },

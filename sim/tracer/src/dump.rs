@@ -23,8 +23,10 @@ pub struct StoppedProcess {
     /// The pid in the process's own PID namespace.
     pub inner_pid: i32,
     pub name: String,
-    /// The threads in order of their tids.
+    /// The thread that has the signal, if any, and then the others in order of their tids.
     pub threads: Vec<StoppedThread>,
+    /// The fatal signal that is about to be delivered, or 0.
+    pub signal: i32,
 }
 
 #[derive(Clone)]
@@ -45,7 +47,20 @@ impl StoppedProcess {
         let mut threads = Vec::from_iter(tids.filter_map(StoppedThread::read));
         threads.sort_by_key(|thread| thread.inner_tid);
         let leader = threads.iter().find(|thread| thread.tid == pid)?;
-        Some(Self { pid, inner_pid: leader.inner_tid, name: leader.name.clone(), threads })
+        Some(Self {
+            pid,
+            inner_pid: leader.inner_tid,
+            name: leader.name.clone(),
+            threads,
+            signal: 0,
+        })
+    }
+
+    /// Records that a fatal signal is about to be delivered to the thread `tid`.
+    #[must_use]
+    pub fn with_signal(mut self, tid: i32, signal: i32) -> Self {
+        self.threads.sort_by_key(|thread| thread.tid != tid);
+        Self { signal, ..self }
     }
 
     /// Opens the executable, and returns it with its path in the process's root.

@@ -20,6 +20,7 @@ use crate::text_stdout::TextStdout;
 pub(super) struct GuestQuery<'a> {
     args: &'a InspectArgs,
     at: Duration,
+    is_at_crash: bool,
     /// The directory of the core files. It is outside the project, where a run could see them.
     directory: Option<TempDir>,
 }
@@ -31,13 +32,20 @@ struct Output {
 }
 
 impl<'a> GuestQuery<'a> {
-    pub(super) fn new(args: &'a InspectArgs, at: Duration) -> Result<Self, CommandExit> {
+    /// `original` is the record from which `at` was derived, if there is one.
+    pub(super) fn new(
+        args: &'a InspectArgs,
+        at: Duration,
+        original: Option<&RunRecord>,
+    ) -> Result<Self, CommandExit> {
         let create = |_| {
             let private = Permissions::from_mode(0o700);
             tempfile::Builder::new().prefix("squall-cores-").permissions(private).tempdir()
         };
         let directory = args.core.as_ref().map(create).transpose().map_err(setup_error)?;
-        Ok(Self { args, at, directory })
+        let mut dumps = original.into_iter().flat_map(|record| &record.stacks);
+        let is_at_crash = dumps.any(|it| it.is_crash() && Duration::from_micros(it.at_us) == at);
+        Ok(Self { args, at, is_at_crash, directory })
     }
 
     pub(super) fn request(&self) -> GuestStateRequest {
@@ -46,7 +54,12 @@ impl<'a> GuestQuery<'a> {
             target: target.into(),
             directory: directory.path().to_owned(),
         });
-        GuestStateRequest { at: self.at, has_stacks: self.args.stacks, cores }
+        GuestStateRequest {
+            at: self.at,
+            is_at_crash: self.is_at_crash,
+            has_stacks: self.args.stacks,
+            cores,
+        }
     }
 
     /// Prints the state, or why there is none. The core files remain only if there is no error.

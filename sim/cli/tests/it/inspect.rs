@@ -109,3 +109,35 @@ fn stacks_show_both_threads_of_a_deadlock_and_leave_the_trace_unchanged() {
     assert_contains(main, &["lock_both (bugs+0x", "charge (bugs+0x", "main (bugs+0x"]);
     assert_contains(other, &["lock_both (bugs+0x", "refund (bugs+0x"]);
 }
+
+#[test]
+fn report_shows_the_stacks_of_a_command_that_timed_out() {
+    let Some((directory, report)) = recorded("inspect-timeout", DEADLOCK, 2) else { return };
+    assert_contains(&report, &["STACKS app at", "bugs` timed out", "charge (", "refund ("]);
+    assert!(!report.contains("process 1 "), "{report}");
+    // The timeout is the failure, and the command is still running then.
+    let output = inspect(&directory, &["--stacks"]);
+    assert_eq!(output["stacks"][0]["processes"].as_array().unwrap().len(), 2, "{output}");
+}
+
+#[test]
+fn crash_has_a_stack_in_the_report_and_a_core_file_at_the_failure() {
+    for (name, program) in [
+        ("inspect-crash", "[./bugs, crash]"),
+        ("inspect-child-crash", "[sh, -c, './bugs crash; exec sleep 99']"),
+    ] {
+        let scenario = format!(
+            "scenario: crash
+system: {{compose: compose.yaml, use: {{app: {{run: {program}}}}}}}
+phases: [{{phase: all, for: 4s}}]"
+        );
+        let Some((directory, report)) = recorded(name, &scenario, 1) else { return };
+        assert_contains(&report, &["STACKS app at", "(bugs) corrupt (bugs+0x", "main (bugs+0x"]);
+        let output = inspect(&directory, &["--core", "app"]);
+        let core = output["cores"].as_array().unwrap().last().unwrap();
+        assert_eq!(core_threads(core), [(11, core["pid"].as_u64().unwrap() as u32)], "{name}");
+
+        let before = inspect(&directory, &["--at", "failure-500ms", "--stacks"]).to_string();
+        assert!(before.contains(r#""main""#) && !before.contains("corrupt"), "{before}");
+    }
+}

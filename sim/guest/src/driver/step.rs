@@ -224,6 +224,9 @@ fn deliver(sandbox: &mut Sandbox, thread: ThreadId, signal: i32) -> bool {
     };
     let is_end = sandbox.processes.is_fatal_signal(process, signal);
     sandbox.processes[process].reset_one_shot_handler(signal);
+    if is_end {
+        sandbox.observe_crash(thread, signal);
+    }
     if is_end && process == 0 {
         sandbox.kill_all(128 + signal);
         return true;

@@ -4,6 +4,7 @@
 //! collected first and then processed in a deterministic order.
 
 use squall_host::output::ProcessEvent;
+use squall_tracer::dump::StoppedProcess;
 
 use super::{Sandbox, SyscallResult};
 use crate::entry::stop_signal;
@@ -17,7 +18,7 @@ use crate::{arch, clock, proc};
 impl Sandbox {
     pub(crate) fn add_process(&mut self, pid: i32, parent: Option<ProcessId>) -> ProcessId {
         let process = self.processes.add(pid, parent);
-        self.live_processes.insert(process, pid);
+        self.live_processes.insert(process, &self.processes[process]);
         if let Err(error) = self.processes[process].open_pidfd() {
             let help = exhaustion_help(&error.into())
                 .unwrap_or("check that the local machine allows this syscall");
@@ -190,6 +191,17 @@ impl Sandbox {
         self.host.out.report_process(ProcessEvent::Exited { id: process as u32, is_success });
         self.scheduler.retry_ipc(&self.processes, &self.clock);
         self.scheduler.notify_parent(&self.processes, &self.clock, process);
+    }
+
+    /// Passes a thread's process to the crash callback, if the fatal `signal` indicates a crash.
+    pub(crate) fn observe_crash(&self, thread: ThreadId, signal: i32) {
+        let own = self.process(thread);
+        if let Some(callback) = &self.on_crash
+            && own.crash_message(signal).is_some()
+            && let Some(process) = StoppedProcess::read(own.pid)
+        {
+            callback(process.with_signal(self.scheduler[thread].tid, signal));
+        }
     }
 
     /// Waits until all threads of a dying process have exited. If it is init, reaps all other

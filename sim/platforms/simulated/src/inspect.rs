@@ -2,7 +2,7 @@
 //!
 //! | module | contents |
 //! |---|---|
-//! | `guests` | the guests of a run, and the breakpoint at which they are read |
+//! | `guests` | reads the guests at a breakpoint, a crash or a command timeout |
 //! | `stacks` | the stacks of a process |
 //! | `cores` | core files |
 //! | `pcap` | the packets of a run as a pcapng file |
@@ -44,6 +44,8 @@ pub struct InspectionRequest {
 pub struct GuestStateRequest {
     /// The time since the start of the run. Events at exactly this time have not occurred yet.
     pub at: Duration,
+    /// Whether to wait for the first crash at or after that time, and to include its process.
+    pub is_at_crash: bool,
     /// Whether to unwind all threads of all guests.
     pub has_stacks: bool,
     pub cores: Option<CoreRequest>,
@@ -88,16 +90,17 @@ pub fn inspect(
 
 impl GuestStateRequest {
     fn into_breakpoint(self, result: Arc<Mutex<Option<GuestState>>>) -> GuestBreakpoint {
-        let Self { at, has_stacks, cores } = self;
+        let Self { at, is_at_crash, has_stacks, cores } = self;
         let callback = move |guests: &[StoppedGuest], pods: &Pods<'_>| {
             let cores = cores.map_or(Ok(Vec::new()), |cores| cores.write(guests, pods));
             let stacks = guests.iter().filter(|_| has_stacks).map(|guest| StackDump {
                 at_us: at.as_micros() as u64,
                 container: guest.container.clone(),
+                cause: None,
                 processes: guest.processes.iter().map(stacks::unwind).collect(),
             });
             *result.lock() = Some(GuestState { stacks: stacks.collect(), cores });
         };
-        GuestBreakpoint { at, callback: Box::new(callback) }
+        GuestBreakpoint { at, is_at_crash, callback: Box::new(callback) }
     }
 }

@@ -23,6 +23,7 @@ use squall_host::launch::{BoxError, chain, status};
 use squall_host::output::MAIN_PROCESS;
 use squall_host::{Files, Host, Mutex, ProcessSpec, Program};
 use squall_kubernetes::PolicyFilter;
+use squall_record::dump::ProcessStacks;
 use squall_record::{ActivityTrigger, Contact, Event, State as Seen};
 use tokio::sync::{Notify, oneshot};
 
@@ -689,6 +690,10 @@ impl Platform for SimulatedPlatform {
         })
     }
 
+    fn command_stacks(&self, host: HostId, command_id: u32) -> Vec<ProcessStacks> {
+        self.guests.command_stacks(host, command_id)
+    }
+
     fn hosts_changed(&self) -> BoxFuture<'static, ()> {
         let added = self.added.clone();
         Box::pin(async move { added.notified().await })
@@ -787,7 +792,8 @@ impl SimulatedPlatform {
         let guest = guest.with_search_effort(squall_guest::SearchEffort::for_seed(self.seed));
         let guest =
             guest.with_computation(self.computations.options(&launch.topology.name, &self.control));
-        self.guests.insert(host, self.name(host).into(), &launch, &guest);
+        let guest =
+            self.guests.insert((host, self.name(host).into()), &launch, guest, &self.control);
         let (guest, program) = if is_main {
             self.startup_times.apply(guest, program, &launch, &self.journal)
         } else {

@@ -11,13 +11,13 @@ use crate::evidence::{self, LINE_CHARS_MAX, LINES_MAX};
 use crate::history::draw::{svg, violation};
 use crate::time::clock;
 use crate::untrusted::{one_line, printable};
-use crate::{operation, request_trace, values};
+use crate::{dump, operation, request_trace, values};
 
 /// Maximum number of checks whose evidence is shown.
 const CHECKS_MAX: usize = 20;
 
-/// Writes one section per check that has evidence, failed checks first. `here` is the prefix of
-/// links to a time or request.
+/// Writes one section per check that has evidence, failed checks first, and one with the stacks.
+/// `here` is the prefix of links to a time or request.
 pub(super) fn write(out: &mut impl Write, record: &RunRecord, here: &str) -> io::Result<()> {
     let all = record.summary.invariants.iter();
     let mut all: Vec<_> = all.filter(|one| !evidence::lines(record, one, 1).is_empty()).collect();
@@ -46,6 +46,13 @@ pub(super) fn write(out: &mut impl Write, record: &RunRecord, here: &str) -> io:
             write_lines(out, &Vec::from_iter(edges.map(|edge| evidence::dependency(check, edge))))?;
         }
         write_operations(out, record, check)?;
+        writeln!(out, "</section>")?;
+    }
+    if !record.stacks.is_empty() {
+        writeln!(out, "<section>\n<h2>Stacks</h2>")?;
+        for one in &record.stacks {
+            write_lines(out, &dump::stack_lines(one, usize::MAX))?;
+        }
         writeln!(out, "</section>")?;
     }
     Ok(())

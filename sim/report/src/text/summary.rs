@@ -14,7 +14,7 @@ use super::{BAD, GOOD, OPEN, PLAIN, QUIET, STRONG, TextTable, VALUE, checks};
 use crate::findings::FindingSeverity;
 use crate::time::{clock, span};
 use crate::untrusted::printable;
-use crate::{activity, containers, findings, operation, outages, reasons, sparkline};
+use crate::{activity, containers, dump, findings, operation, outages, reasons, sparkline};
 
 /// Maximum number of faults in a report that is not verbose.
 const ROWS_MAX: usize = 8;
@@ -24,6 +24,10 @@ const ACTIVITY_FAULTS_MAX: usize = 3;
 
 /// Maximum number of ranked findings.
 const FINDINGS_MAX: usize = 10;
+
+/// Maximum number of frames of a thread, and of lines of stacks, in a report that is not verbose.
+const FRAMES_MAX: usize = 8;
+const STACK_LINES_MAX: usize = 24;
 
 /// Maximum number of distinct stub configurations that are described.
 const STUBS_MAX: usize = 2;
@@ -173,6 +177,32 @@ pub(super) fn write_checks(
     let (table, omitted) = checks::table(record, is_verbose);
     write_section(out, "CHECKS", &table)?;
     write_omitted(out, omitted)
+}
+
+/// Writes the stacks at crashes and timeouts. A report that is not verbose has only the start of
+/// those at the failure, or else of the first.
+pub(super) fn write_stacks(
+    out: &mut impl Write,
+    record: &RunRecord,
+    is_verbose: bool,
+) -> io::Result<()> {
+    let all = &record.stacks;
+    if all.is_empty() || (record.summary.verdict == Verdict::Passed && !is_verbose) {
+        return Ok(());
+    }
+    write_heading(out, "STACKS")?;
+    if is_verbose {
+        let mut lines = all.iter().flat_map(|one| dump::stack_lines(one, usize::MAX));
+        return lines.try_for_each(|line| writeln!(out, "  {line}"));
+    }
+    let failure_us = record.first_failure_us();
+    let shown = all.iter().find(|one| Some(one.at_us) == failure_us).unwrap_or(&all[0]);
+    let lines = dump::stack_lines(shown, FRAMES_MAX);
+    lines.iter().take(STACK_LINES_MAX).try_for_each(|line| writeln!(out, "  {line}"))?;
+    if all.len() > 1 || lines.len() > STACK_LINES_MAX {
+        writeln!(out, "  {QUIET}`--verbose` lists all stacks{QUIET:#}")?;
+    }
+    Ok(())
 }
 
 /// Writes the run's notes and ignored settings.

@@ -55,6 +55,7 @@ pub(crate) fn empty_record() -> RunRecord {
         child_failures_us: Default::default(),
         activities: vec![],
         preemptions: vec![],
+        stacks: vec![],
         exchanges: Default::default(),
         events: vec![],
         changes: vec![],

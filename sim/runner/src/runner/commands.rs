@@ -9,6 +9,7 @@ use std::time::Duration;
 use squall_container::hosts::HostId;
 use squall_host::Mutex;
 use squall_host::command::CommandOutput;
+use squall_record::dump::DumpCause;
 use squall_record::{Event, Name, PropertyExample, PropertyKind, Symptom, TimedEvent};
 use squall_scenario::file::property::PROPERTY_TIMEOUT;
 use squall_scenario::file::{
@@ -279,17 +280,19 @@ impl<'a> CommandRunner<'a> {
         }
     }
 
-    /// Runs a command in the first running container of its target, and kills it when `limit`
-    /// completes.
+    /// Runs a command in the first running container of its target, and records its stacks and kills
+    /// it when `limit` completes.
     async fn execute(
         &self,
         exec: &ExecStep,
         limit: impl Future<Output = ()>,
     ) -> Result<Completed, Incomplete> {
         let Runner { journal, platform, .. } = self.runner;
+        let running = Mutex::new(None);
         let run = async {
             for (container, host) in self.containers(&exec.target)? {
                 let id = journal.reports().add_command(exec.label());
+                *running.lock() = Some((container.clone(), host, id));
                 let is_fault = exec.affects.is_some();
                 let command = ContainerCommand { id, args: exec.command.clone(), is_fault };
                 let started_us = micros(platform.now());
@@ -315,7 +318,15 @@ impl<'a> CommandRunner<'a> {
         let completed = tokio::select! {
             biased;
             result = run => result.map_err(Incomplete::Platform)?,
-            () = limit => return Err(Incomplete::TimedOut),
+            () = limit => {
+                // The command is killed only after this task has yielded.
+                if let Some((container, host, id)) = running.lock().take() {
+                    let cause = DumpCause::Timeout(exec.label().to_owned());
+                    let unwind = || platform.command_stacks(host, id);
+                    journal.record_stacks(platform.now(), container, cause, unwind);
+                }
+                return Err(Incomplete::TimedOut);
+            }
         };
         let text = format!("`{}` exited with status {}", exec.label(), completed.output.status);
         journal.record_event(platform.now(), completed.container.as_str(), Event::Note(text));

@@ -104,6 +104,8 @@ impl StoppedProcess {
     /// Returns `struct elf_prstatus`.
     fn thread_status(&self, thread: &StoppedThread) -> Vec<u8> {
         let mut status = vec![0; 112];
+        status[..4].copy_from_slice(&self.signal.to_le_bytes()); // pr_info.si_signo
+        status[12..14].copy_from_slice(&(self.signal as i16).to_le_bytes()); // pr_cursig
         status[32..36].copy_from_slice(&thread.inner_tid.to_le_bytes()); // pr_pid
         status.extend(to_bytes(thread.registers.unwrap_or_default().words())); // pr_reg
         status.extend(1_u64.to_le_bytes()); // pr_fpvalid, and padding

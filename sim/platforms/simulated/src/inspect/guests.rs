@@ -1,16 +1,21 @@
-//! The guests of a run, and the breakpoint at which they are read.
+//! The guests of a run, which are read at a breakpoint, a crash or a command timeout.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use squall_engine::{Breakpoint, HostId};
+use squall_engine::{Breakpoint, Control, HostId};
 use squall_guest::{GuestHandle, LiveProcesses, StoppedProcess};
 use squall_host::{Mutex, ProcessSpec};
-use squall_record::dump::LanguageRuntime;
-use squall_record::{Name, Pods};
+use squall_record::dump::{DumpCause, LanguageRuntime, ProcessStacks};
+use squall_record::{Name, Pods, ProcessSignal};
 use squall_runner::journal::Journal;
+
+use super::stacks;
+
+/// Maximum number of processes whose stacks are recorded at a timeout.
+const PROCESSES_MAX: usize = 16;
 
 /// The latest guest of each host. Clones share their state.
 #[derive(Clone, Default)]
@@ -24,6 +29,8 @@ pub(crate) struct GuestTable {
 /// Receives all guests at one virtual time, under the rules of [`Breakpoint`].
 pub(crate) struct GuestBreakpoint {
     pub(super) at: Duration,
+    /// See [`GuestStateRequest::is_at_crash`](super::GuestStateRequest::is_at_crash).
+    pub(super) is_at_crash: bool,
     pub(super) callback: BreakpointCallback,
 }
 
@@ -43,26 +50,59 @@ impl GuestTable {
         Self { journal, guests: Arc::default(), breakpoint: Arc::new(Mutex::new(breakpoint)) }
     }
 
-    /// Replaces a host's guest with that of a program that is about to start.
-    pub(crate) fn insert(&self, host: HostId, name: Name, spec: &ProcessSpec, guest: &GuestHandle) {
+    /// Replaces a host's guest with that of a program that is about to start, and observes its
+    /// crashes.
+    pub(crate) fn insert(
+        &self,
+        (host, name): (HostId, Name),
+        spec: &ProcessSpec,
+        guest: GuestHandle,
+        control: &Control,
+    ) -> GuestHandle {
         let image = spec.image.as_ref().map(|image| image.root.clone());
-        let entry = Guest { container: name, image, processes: guest.live_processes() };
+        let entry = Guest { container: name.clone(), image, processes: guest.live_processes() };
         self.guests.lock().insert(host, entry);
+        let (table, control) = (self.clone(), control.clone());
+        guest.with_crash_callback(Arc::new(move |process| {
+            table.record_crash(control.now(), &name, process);
+        }))
+    }
+
+    pub(crate) fn command_stacks(&self, host: HostId, command_id: u32) -> Vec<ProcessStacks> {
+        let guests = self.guests.lock();
+        let Some(guest) = guests.get(&host) else { return Vec::new() };
+        let processes = guest.processes.read(Some(command_id));
+        processes.iter().take(PROCESSES_MAX).map(stacks::unwind).collect()
     }
 
     /// Returns the breakpoint that the engine must have.
     pub(crate) fn engine_breakpoint(&self) -> Option<Breakpoint> {
-        let (at, table) = (self.breakpoint.lock().as_ref()?.at, self.clone());
-        Some(Breakpoint { at, callback: Box::new(move || table.hit_breakpoint()) })
+        let at = self.breakpoint.lock().as_ref().filter(|it| !it.is_at_crash)?.at;
+        let table = self.clone();
+        Some(Breakpoint { at, callback: Box::new(move || table.hit_breakpoint(None)) })
     }
 
-    fn hit_breakpoint(&self) {
+    fn record_crash(&self, at: Duration, container: &Name, mut process: StoppedProcess) {
+        if self.breakpoint.lock().as_ref().is_some_and(|it| it.is_at_crash && it.at <= at) {
+            self.hit_breakpoint(Some((container, &process)));
+        }
+        process.threads.truncate(1);
+        let signal = ProcessSignal::crash_name(process.signal).unwrap_or_default();
+        let cause = DumpCause::Crash(signal.to_owned());
+        self.journal.record_stacks(at, container.clone(), cause, || vec![stacks::unwind(&process)]);
+    }
+
+    fn hit_breakpoint(&self, crash: Option<(&Name, &StoppedProcess)>) {
         let Some(breakpoint) = self.breakpoint.lock().take() else { return };
-        let mut guests = Vec::from_iter(self.guests.lock().values().map(|guest| Guest {
-            container: guest.container.clone(),
-            image: guest.image.clone(),
-            processes: guest.processes.read(),
-        }));
+        let mut guests = Vec::new();
+        for Guest { container, image, processes } in self.guests.lock().values() {
+            let mut processes = processes.read(None);
+            if let Some((_, crashed)) = crash.filter(|(name, _)| *name == container) {
+                let same = processes.iter_mut().filter(|it| it.inner_pid == crashed.inner_pid);
+                same.for_each(|process| process.clone_from(crashed));
+            }
+            guests.push(Guest { container: container.clone(), image: image.clone(), processes });
+        }
         guests.retain(|guest| !guest.processes.is_empty());
         (breakpoint.callback)(&guests, &Pods::new(&self.journal.timeline().changes));
     }
