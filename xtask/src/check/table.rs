@@ -148,6 +148,18 @@ pub(super) const CHECKS: &[Check] = &[
         command: "SQUALL_PULL=never SQUALL_ENGINES= tests/causality/check.py",
     },
     Check {
+        name: "inspect",
+        summary: "Debuggers show a deadlock in four languages from a core file, and tshark reads a capture",
+        tier: Tier::Nightly,
+        needs: &[&[SQUALL, CC, GO, JDK, PYTHON], DEBUGGERS],
+        timeout: Duration::from_mins(15),
+        // PyStack from conda-forge would put another `python3` first in the PATH of every check.
+        command: r#"
+            /usr/bin/python3 -m venv target/checks/pystack
+            target/checks/pystack/bin/pip install --quiet 'pystack==1.7.*'
+            PATH=$PATH:$PWD/target/checks/pystack/bin /usr/bin/python3 -B tests/real/debuggers/run.py"#,
+    },
+    Check {
         name: "lost-writes",
         summary: "Sweeps find lost writes in Redis, RabbitMQ and PostgreSQL",
         tier: Tier::Nightly,
@@ -495,6 +507,13 @@ const PROMETHEUS: &[Need] = &[
     Debian("prometheus", "prometheus"),
     Debian("prometheus-alertmanager", "prometheus-alertmanager"),
     Debian("prometheus-postgres-exporter", "prometheus-postgres-exporter"),
+];
+
+const DEBUGGERS: &[Need] = &[
+    Debian("dlv", "delve"),
+    Debian("gdb", "gdb"),
+    Debian("tshark", "tshark"),
+    Debian("/usr/share/doc/python3-venv", "python3-venv"),
 ];
 
 const DOCKER: &[Need] = &[
