@@ -16,7 +16,7 @@ mod posterior;
 use std::collections::{BTreeMap, BTreeSet};
 
 use squall_record::causality::{BranchCounts, Causality, Conclusion, RunEvent};
-use squall_record::{Branch, FailedCheck};
+use squall_record::{Branch, Signature};
 
 use posterior::Posterior;
 
@@ -37,14 +37,14 @@ const CANDIDATES: usize = 512;
 /// a request is sent shortly before the choices that affect it.
 const MARGIN_US: u64 = 2_000;
 
-/// Analyzes the failure of `check` in a run that ends at `end_ms` and has these `events`. `execute`
-/// returns for each branch whether it fails in the same way, or `None` if it has no result.
+/// Analyzes a failure of a run that ends at `end_ms` and has these `events`. `execute` returns for
+/// each branch whether it has the failure's `signature`, or `None` if it has no result.
 ///
 /// # Errors
 ///
 /// Returns the first error of `execute`.
 pub fn analyze<E>(
-    check: FailedCheck,
+    signature: Signature,
     mut events: Vec<RunEvent>,
     end_ms: u32,
     mut execute: impl FnMut(&[Branch]) -> Result<Vec<Option<bool>>, E>,
@@ -65,7 +65,7 @@ pub fn analyze<E>(
     points.retain(|point| point.runs > 0);
     let runs_without_result = runs - 1 - points.iter().map(|point| point.runs).sum::<u64>();
     Ok(Causality {
-        check,
+        signature,
         conclusion,
         points,
         events,
@@ -153,6 +153,7 @@ fn candidate_times_ms(events: &[RunEvent], end_ms: u32) -> BTreeSet<u32> {
 #[cfg(test)]
 mod tests {
     use squall_fault::SeededRandom;
+    use squall_record::FailedCheck;
     use squall_record::causality::RunEventKind;
 
     use super::*;
@@ -168,7 +169,7 @@ mod tests {
         });
         let check = FailedCheck { what: "check".to_owned(), phase: None };
         let mut random = SeededRandom::new(seed, "test");
-        let result = analyze(check, events.collect(), 10_000, |branches: &[Branch]| {
+        let result = analyze(check.into(), events.collect(), 10_000, |branches: &[Branch]| {
             Ok::<_, ()>(branches.iter().map(|it| Some(random.chance(rate(it.at_ms)))).collect())
         });
         result.inspect(|it| assert!(it.runs <= RUNS_MAX)).unwrap()

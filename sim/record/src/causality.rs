@@ -3,11 +3,12 @@
 use serde::{Deserialize, Serialize};
 
 use crate::sweep::FailureRateInterval;
-use crate::{Branch, FailedCheck, Name};
+use crate::{Branch, Name, Signature};
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Causality {
-    pub check: FailedCheck,
+    /// The failure that each branch is compared with.
+    pub signature: Signature,
     pub conclusion: Conclusion,
     /// The results of all branches, in time order.
     pub points: Vec<BranchCounts>,
@@ -40,7 +41,7 @@ pub enum Conclusion {
 pub struct BranchCounts {
     pub at_ms: u32,
     pub runs: u64,
-    /// The number of runs that fail in the same way as the original one.
+    /// The number of runs that have the signature of the original failure.
     pub failed: u64,
 }
 

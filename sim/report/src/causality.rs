@@ -29,7 +29,7 @@ pub fn text(result: &Causality) -> String {
 }
 
 fn conclusion(result: &Causality) -> String {
-    let check = one_line(&result.check.to_string(), TEXT_CHARS_MAX);
+    let failure = one_line(&result.signature.to_string(), TEXT_CHARS_MAX);
     match result.conclusion {
         Conclusion::Window { before, after } => {
             let what = if after.failed == after.runs { "inevitable" } else { "more likely" };
@@ -37,7 +37,7 @@ fn conclusion(result: &Causality) -> String {
             let wide =
                 if length_ms > result.end_ms / 10 { " No narrow window was found." } else { "" };
             format!(
-                "The failure of {check} became {what} between {} and {} ({}).{wide}\nIn a separate test, \
+                "The failure `{failure}` became {what} between {} and {} ({}).{wide}\nIn a separate test, \
                  it recurred in {} of {} runs that were reseeded before this window, and in {} of {} after it.",
                 time(before.at_ms),
                 time(after.at_ms),
@@ -51,14 +51,14 @@ fn conclusion(result: &Causality) -> String {
         Conclusion::AlwaysFails => {
             let interval = result.points.first().and_then(|point| point.interval());
             format!(
-                "The failure of {check} does not appear to depend on randomness: it recurred in every run \
+                "The failure `{failure}` does not appear to depend on randomness: it recurred in every run \
                  that was reseeded at the start ({}, with 95% confidence). `squall shrink` finds the steps \
                  that it needs.",
                 interval.map(|it| it.to_string()).unwrap_or_default()
             )
         }
         Conclusion::NoWindow => format!(
-            "No narrow window was found for the failure of {check} in {} runs. Its probability may rise \
+            "No narrow window was found for the failure `{failure}` in {} runs. Its probability may rise \
              gradually, or be high from the start.",
             result.runs
         ),

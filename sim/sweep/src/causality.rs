@@ -1,17 +1,14 @@
 //! The runs of a causality analysis, and the results that their child processes return.
 
 use serde::{Deserialize, Serialize};
-use squall_explore::shrink::CheckFailure;
 use squall_record::causality::RunEvent;
-use squall_record::{Branch, Summary};
+use squall_record::{Branch, Signature, Summary};
 use squall_testbed::{PlannedRun, Testbed};
 
 /// The run whose failure is analyzed.
 #[derive(Serialize, Deserialize)]
 pub struct OriginalRun {
     pub summary: Summary,
-    /// The failure that `squall shrink` would select, if the run has one.
-    pub failure: Option<CheckFailure>,
     pub events: Vec<RunEvent>,
 }
 
@@ -19,8 +16,7 @@ impl OriginalRun {
     /// Simulates a run. The error is a message for the user.
     pub fn simulate(run: &PlannedRun) -> Result<Self, String> {
         let (record, events) = run.simulate_with_events().map_err(|error| error.to_string())?;
-        let failure = CheckFailure::from_record(&record).into_iter().next();
-        Ok(Self { summary: record.summary, failure, events })
+        Ok(Self { summary: record.summary, events })
     }
 }
 
@@ -29,10 +25,8 @@ pub fn branch_fails(
     testbed: &Testbed,
     seed: u64,
     branch: Branch,
-    failure: &CheckFailure,
+    failure: &Signature,
 ) -> Option<bool> {
     let record = testbed.plan_branch(Some(seed), Some(branch)).ok()?.simulate().ok()?;
-    Some(
-        CheckFailure::from_record(&record).iter().any(|other| other.signature == failure.signature),
-    )
+    Some(Signature::all(&record.summary).contains(failure))
 }

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use squall_explore::causality::{RUNS_MAX, analyze};
 use squall_explore::isolated::ChildLimits;
-use squall_record::Branch;
 use squall_record::causality::{Causality, Conclusion};
+use squall_record::{Branch, Signature};
 use squall_report::text::wrap;
 use squall_sweep::causality::{OriginalRun, branch_fails};
 
@@ -43,7 +43,7 @@ pub(super) fn run(args: &WhyArgs, context: &Context) -> CommandResult {
     .remove(0)
     .value()
     .unwrap_or_else(|(what, _)| Err(format!("the run has no result: {what}")));
-    let OriginalRun { summary, failure, events } =
+    let OriginalRun { summary, events } =
         original.inspect_err(|_| progress.clear()).map_err(simulator_error)?;
     if args.run.expected.as_ref().is_some_and(|expected| !expected.has_trace_of(&summary)) {
         progress.clear();
@@ -53,7 +53,7 @@ pub(super) fn run(args: &WhyArgs, context: &Context) -> CommandResult {
         );
         return Err(CommandExit::NotReproduced);
     }
-    let Some(failure) = failure else {
+    let Some(failure) = Signature::all(&summary).into_iter().next() else {
         progress.clear();
         let verdict = summary.verdict.as_str();
         print_stderr(format_args!(
@@ -63,13 +63,11 @@ pub(super) fn run(args: &WhyArgs, context: &Context) -> CommandResult {
         return Err(CommandExit::Inconclusive);
     };
     let end_ms = u32::try_from(summary.virtual_ms).unwrap_or(u32::MAX);
-    let result =
-        analyze(failure.signature.check.clone(), events, end_ms, |branches: &[Branch]| {
-            let fails = |branch: &Branch| branch_fails(&testbed, run.seed, *branch, &failure);
-            let outcomes = run_batch(&mut progress, branches, jobs, LIMITS, fails, |_| false);
-            outcomes
-                .map(|all| all.into_iter().map(|outcome| outcome.value().ok().flatten()).collect())
-        })?;
+    let result = analyze(failure.clone(), events, end_ms, |branches: &[Branch]| {
+        let fails = |branch: &Branch| branch_fails(&testbed, run.seed, *branch, &failure);
+        let outcomes = run_batch(&mut progress, branches, jobs, LIMITS, fails, |_| false);
+        outcomes.map(|all| all.into_iter().map(|outcome| outcome.value().ok().flatten()).collect())
+    })?;
     progress.clear();
     let mut replay = args.run.replay(&context.invocation, Some(run.seed));
     replay.selection.branch = result.last_without_failure;

@@ -79,5 +79,6 @@ fn causality_reports_a_failure_that_does_not_depend_on_randomness() {
     let directory = project("causality-always", &RARE.replace("2%", "100%").replace("2s", "1s"));
     let result = out_json(&expect_status(&directory, "why f.yaml --causality --format json", 0));
     assert_eq!(result["conclusion"]["kind"], "always-fails");
+    assert_eq!(result["signature"]["check"]["what"], "no-server-error");
     assert_eq!(result["runs"], 31);
 }
