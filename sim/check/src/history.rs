@@ -13,7 +13,7 @@ mod tests;
 use std::collections::BTreeSet;
 
 use squall_history::{Anomaly, Entry, Finding, History, check_functions};
-use squall_record::{PlatformKind, Symptom};
+use squall_record::PlatformKind;
 use squall_yaml::SingleOrMany;
 
 use crate::prelude::*;
@@ -114,14 +114,7 @@ fn failure(run: &RunRecord, history: &History<'_>, mut anomalies: Vec<Anomaly>) 
         Some(problem) => InvariantResult::inconclusive(format!("{problem}; unconfirmed: {detail}")),
         None => InvariantResult::fail(detail),
     };
-    let symptom = Symptom { class: first.class.to_owned(), ..Symptom::default() };
-    let symptom = (result.passed == Some(false)).then_some(symptom);
-    InvariantResult {
-        cycle: first.cycle,
-        symptom,
-        anomalies: confirmed,
-        ..result.blame(first.operations)
-    }
+    InvariantResult { cycle: first.cycle, anomalies: confirmed, ..result.blame(first.operations) }
 }
 
 /// Returns the first and the last of the writes between each two faults, so that the sample covers

@@ -114,7 +114,7 @@ pub fn check_run(invariants: &[Invariant], run: CheckedRun<'_>) -> Vec<squall_re
             cycle: result.cycle,
             anomalies: result.anomalies,
             property: None,
-            symptom: result.symptom,
+            symptom: None,
         }
     });
     result.collect()

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use squall_record::{Anomaly, Dependency, Name, RequestRecord, Symptom};
+use squall_record::{Anomaly, Dependency, Name, RequestRecord};
 
 /// The result of checking an invariant, with its metrics.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -16,8 +16,6 @@ pub struct InvariantResult {
     pub blames: Vec<usize>,
     /// The dependency cycle of the violation, if it is one.
     pub cycle: Vec<Dependency>,
-    /// Distinguishes the violation from others of the same invariant.
-    pub symptom: Option<Symptom>,
     /// The confirmed violations of a history checker.
     pub anomalies: Vec<Anomaly>,
     /// Client and send time of the first violating request, if its index is not known.
@@ -33,7 +31,6 @@ impl InvariantResult {
             metrics: BTreeMap::new(),
             blames: Vec::new(),
             cycle: Vec::new(),
-            symptom: None,
             anomalies: Vec::new(),
             first: None,
         }

@@ -21,7 +21,7 @@ const DURING_FAULT: &str = " (during a fault)";
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Signature {
     pub check: FailedCheck,
-    /// See [`Symptom::class`].
+    /// The class of the most severe anomaly, such as `lost`, or else [`Symptom::class`].
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub class: String,
     /// The message, with `*` in place of ids, times, addresses and numbers.
@@ -35,7 +35,7 @@ pub struct Signature {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Symptom {
-    /// The anomaly, exit status or crash site: `lost`, `status 1`, `SIGSEGV in api`.
+    /// The exit status or crash site: `status 1`, `SIGSEGV in api`.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub class: String,
     /// The program's error message, or the assertion that failed.
@@ -72,7 +72,7 @@ impl Signature {
         let symptom = result.symptom.clone().unwrap_or_default();
         (result.passed == Some(false) && !symptom.has_failed_tests).then(|| Self {
             check: FailedCheck { what: result.name.clone(), phase: None },
-            class: symptom.class,
+            class: result.anomalies.first().map_or(symptom.class, |first| first.class.clone()),
             pattern: pattern::from_message(&symptom.message),
             is_during_fault: symptom.is_during_fault,
         })
@@ -128,6 +128,7 @@ impl fmt::Display for Signature {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::{Anomaly, AnomalyKind};
 
     fn failed(name: &str, symptom: Symptom) -> Invariant {
         let (name, symptom) = (name.to_owned(), Some(symptom));
@@ -137,11 +138,13 @@ mod tests {
     #[test]
     fn signatures_are_distinct_ranked_and_have_stable_names() {
         let message = |text: &str| Symptom { message: text.to_owned(), ..Symptom::default() };
+        let lost =
+            Anomaly { kind: AnomalyKind::Lost, class: "lost".to_owned(), count: 2, writes: vec![] };
         let invariants = vec![
             failed("test a::test_login", Symptom { is_during_fault: true, ..message("got 500") }),
             failed("test a::test_refund", message("order 17 refunded twice")),
             failed("test a::test_refund", message("order 4 refunded twice")),
-            failed("set", Symptom { class: "lost".to_owned(), ..Symptom::default() }),
+            Invariant { anomalies: vec![lost], ..failed("set", Symptom::default()) },
             failed("pytest exits with 0", Symptom { has_failed_tests: true, ..message("2") }),
         ];
         let all = Signature::all(&Summary { invariants, ..Summary::default() });

@@ -286,7 +286,7 @@ pub struct Invariant {
     /// Set if the check is a property.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub property: Option<Property>,
-    /// Set if the check failed and can fail in different ways.
+    /// Set if a property failed and can fail in different ways.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub symptom: Option<Symptom>,
 }
