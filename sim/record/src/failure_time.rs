@@ -17,7 +17,7 @@ impl RunRecord {
 
     /// Returns the time of a property's example, or else the end of the last request that the check
     /// blames, or else the end of the last phase.
-    fn violation_us(&self, check: &Invariant) -> u64 {
+    pub fn violation_us(&self, check: &Invariant) -> u64 {
         if let Some(example) = check.property.as_ref().and_then(|it| it.example.as_ref()) {
             return self.crash_us(example).unwrap_or(example.at_us);
         }

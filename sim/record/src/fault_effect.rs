@@ -62,7 +62,7 @@ impl<'a> FaultEffects<'a> {
     }
 
     /// Returns true if a fault can have influenced a service through any chain of contacts.
-    pub(crate) fn influences(&self, fault: &FaultInterval<'_>, service: &str) -> bool {
+    pub fn influences(&self, fault: &FaultInterval<'_>, service: &str) -> bool {
         let targets = Vec::from_iter(fault.events().flat_map(|it| it.targets.iter().cloned()));
         targets.is_empty()
             || self.record.influenced(&self.pods, &targets, fault.from_us).contains(service)

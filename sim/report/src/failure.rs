@@ -2,7 +2,9 @@
 //! a crash or the anomalies of a history.
 
 use serde::Serialize;
-use squall_record::{FaultEffects, Invariant, RunRecord, TimedEvent, ValueTrace, Verdict};
+use squall_record::{
+    FaultEffects, Invariant, RunRecord, Signature, TimedEvent, ValueTrace, Verdict,
+};
 
 use crate::evidence::{self, LINE_CHARS_MAX};
 use crate::time::clock;
@@ -21,6 +23,7 @@ pub struct FailureExplanation<'a> {
     #[serde(skip)]
     record: &'a RunRecord,
     check: &'a Invariant,
+    signature: Signature,
     /// The faults before the violation that can have influenced it, in time order.
     earlier_faults: Vec<&'a TimedEvent>,
     /// One trace for each distinct cause of a lost or duplicated value.
@@ -28,32 +31,31 @@ pub struct FailureExplanation<'a> {
 }
 
 impl<'a> FailureExplanation<'a> {
-    /// Explains the first such check, if one failed. Lost and duplicated values take precedence.
+    /// Explains the first such check, if one failed. Lost and duplicated values take precedence, and
+    /// tests that failed during a fault come last.
     pub fn new(record: &'a RunRecord) -> Option<Self> {
-        let failed = record.summary.invariants.iter().filter(|one| {
-            let is_about_request =
-                one.property.is_none() && one.anomalies.is_empty() && !one.blames.is_empty();
-            one.passed == Some(false) && !is_about_request
+        let is_about_request = |one: &Invariant| {
+            one.property.is_none() && one.anomalies.is_empty() && !one.blames.is_empty()
+        };
+        let checks = record.summary.invariants.iter().filter(|one| !is_about_request(one));
+        let failed = checks.filter_map(|one| Some((one, Signature::new(one)?)));
+        let first = failed.min_by_key(|(one, signature)| {
+            (values::distinct(record, one).is_empty(), signature.is_during_fault)
         });
-        let check = failed.min_by_key(|one| values::distinct(record, one).is_empty());
-        let check = check.filter(|_| record.summary.verdict == Verdict::Failed)?;
+        let (check, signature) = first.filter(|_| record.summary.verdict == Verdict::Failed)?;
+        let (effects, at_us) = (FaultEffects::new(record), record.violation_us(check));
         let example = check.property.as_ref().and_then(|property| property.example.as_ref());
-        let blamed = check.blames.iter().filter_map(|index| record.requests.get(*index));
-        let at_us = example.map(|one| one.at_us).or_else(|| blamed.map(|one| one.ended_us()).max());
-        let FaultEffects { faults, pods, .. } = FaultEffects::new(record);
-        let earlier = faults.iter().filter(|fault| at_us.is_none_or(|us| fault.from_us <= us));
-        let earlier = earlier.flat_map(|fault| fault.events()).filter(|fault| {
-            example.filter(|_| !fault.targets.is_empty()).is_none_or(|example| {
-                let influenced = record.influenced(&pods, &fault.targets, fault.at_us);
-                influenced.contains(pods.service(example.container.as_str()))
-            })
+        let service = example.map(|example| effects.pods.service(example.container.as_str()));
+        let earlier = effects.faults.iter().filter(|fault| {
+            fault.from_us <= at_us && service.is_none_or(|it| effects.influences(fault, it))
         });
-        let (earlier_faults, value_traces) = (earlier.collect(), values::distinct(record, check));
-        Some(Self { record, check, earlier_faults, value_traces })
+        let earlier_faults = earlier.flat_map(|fault| fault.events()).collect();
+        let value_traces = values::distinct(record, check);
+        Some(Self { record, check, signature, earlier_faults, value_traces })
     }
 
     pub fn text(&self) -> String {
-        let Self { record, check, earlier_faults, value_traces } = self;
+        let Self { record, check, earlier_faults, value_traces, .. } = self;
         let mut lines = vec![headline::describe_violation(check)];
         if !value_traces.is_empty() {
             let traces = value_traces.iter().map(|value| request_trace::text(&value.trace));

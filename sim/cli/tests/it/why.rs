@@ -191,4 +191,5 @@ phases: [{phase: a, for: 4s}]";
     assert_contains(&text, &["no-crash: ", "crashed with SIGSEGV", "│ oops", "No earlier fault"]);
     let json = out_json(&expect_status(&project, "why x.yaml --format json", 0));
     assert_eq!(json["check"]["name"], "no-crash");
+    assert_eq!(json["signature"]["class"], "SIGSEGV in app");
 }
