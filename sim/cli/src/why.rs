@@ -9,7 +9,8 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use serde::Serialize;
-use squall_record::{RequestTrace, RunRecord};
+use squall_record::{ActivityExcerpt, RequestTrace, RunRecord};
+use squall_report::activity;
 use squall_report::failure::FailureExplanation;
 use squall_report::operation::is_reported;
 use squall_report::request_trace::{self, failure_request, first_failed, slowest};
@@ -117,7 +118,11 @@ pub(crate) fn why(args: &WhyArgs, context: &Context) -> CommandResult {
     };
     let traces = run.trace_requests(&record, request).map_err(simulator_error)?;
     let trace = traces.values().next();
-    print(args.format, &Explanation { failure: failure.as_ref(), request, trace })?;
+    let activity = match &failure {
+        Some(failure) => failure.activity(),
+        None => trace.map(|trace| activity::for_request(&record, trace)).unwrap_or_default(),
+    };
+    print(args.format, &Explanation { failure: failure.as_ref(), request, trace, activity })?;
     if let Some(file) = &args.svg {
         let trace = value.map(|value| &value.trace).or(trace);
         let trace = trace.ok_or_else(|| inconclusive("error: there is no request to draw"))?;
@@ -171,6 +176,8 @@ struct Explanation<'a> {
     request: Option<usize>,
     #[serde(flatten)]
     trace: Option<&'a RequestTrace>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    activity: Vec<ActivityExcerpt>,
 }
 
 fn print(format: Format, explanation: &Explanation<'_>) -> Result<(), CommandExit> {
@@ -178,7 +185,10 @@ fn print(format: Format, explanation: &Explanation<'_>) -> Result<(), CommandExi
     check_stdout(match format {
         Format::Text => {
             let failure = explanation.failure.map(FailureExplanation::text);
-            let parts = failure.into_iter().chain(explanation.trace.map(request_trace::text));
+            let trace = explanation.trace.map(request_trace::text);
+            let rows = activity::text(&explanation.activity);
+            let activity = (!rows.is_empty()).then(|| format!("Activity of the targets:\n{rows}"));
+            let parts = [failure, trace, activity].into_iter().flatten();
             out.write_all(Vec::from_iter(parts).join("\n").as_bytes())
         }
         Format::Json => serde_json::to_writer_pretty(&mut out, explanation)

@@ -4,7 +4,9 @@
 use squall_record::activity::{
     DiscardedChange, DiscardedKind, FileActivity, FileChangeKind, ThreadActivity,
 };
-use squall_record::{ActivityExcerpt, ActivityTrigger, TargetActivity};
+use squall_record::{
+    ActivityExcerpt, ActivityTrigger, FaultEffects, RequestTrace, RunRecord, TargetActivity,
+};
 
 use crate::time::{clock, span};
 use crate::untrusted::one_line;
@@ -16,8 +18,8 @@ const ROWS_MAX: usize = 3;
 /// Maximum length of a line, in characters.
 const LINE_CHARS_MAX: usize = 200;
 
-/// Formats excerpts from [`RunRecord::activity_excerpts`](squall_record::RunRecord::activity_excerpts)
-/// as indented plain text. Returns an empty string if none has any details.
+/// Formats excerpts from [`RunRecord::activity_excerpts`] as indented plain text. Returns an empty
+/// string if none has any details.
 pub fn text(excerpts: &[ActivityExcerpt]) -> String {
     let all = excerpts.iter().map(|one| (heading(&one.activity), rows(one, ROWS_MAX)));
     let all = Vec::from_iter(all.filter(|(_, rows)| !rows.is_empty()));
@@ -29,6 +31,31 @@ pub fn text(excerpts: &[ActivityExcerpt]) -> String {
         text += &format!("  and {more} more; `squall run --html` shows all\n");
     }
     text
+}
+
+/// Returns the excerpts for the faults that affected a request. Omits those that have only log lines,
+/// as for an emulator.
+pub fn for_request(record: &RunRecord, trace: &RequestTrace) -> Vec<ActivityExcerpt> {
+    let starts_us = Vec::from_iter(trace.faults.iter().map(|fault| fault.from_us));
+    let mut all = during_faults(record, &starts_us);
+    all.retain(|one| one.activity.guest.is_some() || !one.activity.discarded.is_empty());
+    all
+}
+
+/// Returns the excerpts for the targets of the faults that began at these times.
+pub(crate) fn during_faults(record: &RunRecord, starts_us: &[u64]) -> Vec<ActivityExcerpt> {
+    let effects = FaultEffects::new(record);
+    let faults = effects.faults.iter();
+    let faults =
+        Vec::from_iter(faults.filter(|it| it.events().any(|one| starts_us.contains(&one.at_us))));
+    let mut all = record.activity_excerpts();
+    all.retain(|ActivityExcerpt { activity, .. }| {
+        faults.iter().any(|fault| {
+            (fault.from_us..=fault.to_us.unwrap_or(u64::MAX)).contains(&activity.at_us)
+                && effects.targets(fault, activity.container.as_str())
+        })
+    });
+    all
 }
 
 /// Returns the time, the container and the faults: `00:07.512 db: killed`.

@@ -3,19 +3,22 @@
 
 use serde::Serialize;
 use squall_record::{
-    FaultEffects, Invariant, RunRecord, Signature, TimedEvent, ValueTrace, Verdict,
+    ActivityExcerpt, FaultEffects, Invariant, RunRecord, Signature, TimedEvent, ValueTrace, Verdict,
 };
 
 use crate::evidence::{self, LINE_CHARS_MAX};
 use crate::time::clock;
 use crate::untrusted::one_line;
-use crate::{headline, request_trace, values};
+use crate::{activity, headline, request_trace, values};
 
 /// Maximum number of lines of each part of the evidence.
 const LINES_MAX: usize = 12;
 
 /// Maximum number of faults in the text.
 const FAULTS_MAX: usize = 5;
+
+/// Number of earlier faults for which the activity of their targets is shown.
+const ACTIVITY_FAULTS_MAX: usize = 3;
 
 /// A failed check and its possible causes.
 #[derive(Debug, Serialize)]
@@ -52,6 +55,19 @@ impl<'a> FailureExplanation<'a> {
         let earlier_faults = earlier.flat_map(|fault| fault.events()).collect();
         let value_traces = values::distinct(record, check);
         Some(Self { record, check, signature, earlier_faults, value_traces })
+    }
+
+    /// Returns what the targets were doing at the faults of the traced values, or else at the last
+    /// earlier faults.
+    pub fn activity(&self) -> Vec<ActivityExcerpt> {
+        let starts_us = if self.value_traces.is_empty() {
+            let last = self.earlier_faults.iter().rev().take(ACTIVITY_FAULTS_MAX);
+            Vec::from_iter(last.map(|fault| fault.at_us))
+        } else {
+            let faults = self.value_traces.iter().flat_map(|value| &value.trace.faults);
+            Vec::from_iter(faults.map(|fault| fault.from_us))
+        };
+        activity::during_faults(self.record, &starts_us)
     }
 
     pub fn text(&self) -> String {

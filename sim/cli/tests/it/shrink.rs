@@ -70,8 +70,10 @@ echo compacting; exec sleep infinity > /tmp/new
     if !had_real_programs(&squall(&project, &["run", "x.yaml"])) {
         return;
     }
-    for command in ["run x.yaml", "shrink x.yaml --max-runs 2"] {
-        let text = run(&project, command, 1);
+    for (command, status) in
+        [("run x.yaml", 1), ("why x.yaml", 0), ("shrink x.yaml --max-runs 2", 1)]
+    {
+        let text = run(&project, command, status);
         for part in ["a-1: killed", "/tmp/new: created ", "open for writing", "│ compacting"] {
             assert!(text.contains(part), "no `{part}` in\n{text}");
         }
