@@ -16,6 +16,7 @@ use squall_host::{Host, Mutex, Shutdown};
 use tokio::sync::oneshot;
 
 use crate::contacts::Contacts;
+use crate::engine::inspection::Inspection;
 use crate::engine::{Engine, ROOT_HOST};
 use crate::failure::SimulatorError;
 use crate::interpose;
@@ -391,11 +392,21 @@ impl Control {
         Box::pin(async move { receiver.await.unwrap_or(ProcessExit::Killed) })
     }
 
-    /// Calls `read` in order with the other commands, while no task runs. Its clock is that of the
-    /// host. The call is not traced, so `read` must not affect the run.
-    pub fn inspect(&self, host: HostId, read: impl FnOnce(HostStatus) + Send + 'static) {
+    /// Calls `read` while no task runs, with the clock of `host`. If the time since the start of the
+    /// run has reached `at`, the call is in order with the other commands. Otherwise it precedes the
+    /// first event at or after `at`.
+    ///
+    /// The call is not traced, so `read` must not wake a task or draw random numbers. On the
+    /// simulation thread, creating a `HashMap` counts as drawing one.
+    pub fn inspect(
+        &self,
+        host: HostId,
+        at: Duration,
+        read: impl FnOnce(HostStatus) + Send + 'static,
+    ) {
+        let inspection = Inspection { host, at_ns: crate::time::ns(at), read: Box::new(read) };
         let execute: Box<CommandFn> = Box::new(move |engine: &mut Engine| {
-            engine.inspect(host, read);
+            engine.add_inspection(inspection);
             Ok(())
         });
         self.queue.lock().commands.push_back(Command { host, text: None, execute });

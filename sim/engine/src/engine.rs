@@ -5,6 +5,7 @@
 //! time costs no real time.
 
 mod commands;
+pub(crate) mod inspection;
 mod wakeups;
 
 use std::net::IpAddr;
@@ -32,15 +33,17 @@ use crate::kernel::packet::Packet;
 use crate::log::{self, LineObserver, LineStream, ProcessObserver, SharedLines};
 use crate::network::{NetworkLinks, PacketOutcome};
 use crate::observe::NetworkEventKind;
-use crate::run::{Breakpoint, Config};
+use crate::run::Config;
 use crate::time::{MS, ns};
 use crate::trace::{RunTrace, TraceKind};
+use inspection::Inspection;
 use squall_fault::SeededRandom;
 
 /// Maximum number of events at one virtual instant. More indicates a livelock.
 const EVENTS_AT_ONE_INSTANT_MAX: u64 = 1_000_000;
 
-pub(crate) const ROOT_HOST: HostId = HostId(0);
+/// The host of the root task.
+pub const ROOT_HOST: HostId = HostId(0);
 
 enum EngineEvent {
     Wake(HostId),
@@ -103,7 +106,8 @@ pub(crate) struct Engine {
     /// True if a task has run since the command queue was last drained.
     has_run: bool,
     preemptions: PreemptionLedger,
-    breakpoint: Option<Breakpoint>,
+    /// The inspections that are not due yet, latest first.
+    inspections: Vec<Inspection>,
     // Buffer that is reused across events.
     packets: Vec<Packet>,
 }
@@ -150,7 +154,7 @@ impl Engine {
             is_root_task_done: false,
             has_run: false,
             preemptions: config.preemptions,
-            breakpoint: config.breakpoint,
+            inspections: Vec::new(),
             packets: Vec::new(),
         }
     }
@@ -184,10 +188,7 @@ impl Engine {
                     "deadlock: the root task is blocked and no events remain",
                 ));
             };
-            let start_ns = self.start_ns;
-            if let Some(due) = self.breakpoint.take_if(|it| ns(it.at) <= at_ns - start_ns) {
-                (due.callback)();
-            }
+            self.execute_inspections(at_ns - self.start_ns);
             self.advance(at_ns)?;
             let event = self.pending.remove(index);
             self.handle_event(event)?;

@@ -72,10 +72,11 @@ use std::io;
 pub use alarm::sleep_precisely;
 pub use contacts::Contacts;
 pub use control::{Control, HostId, HostMount, HostSpec, HostStatus, JoinSpec, ProcessExit};
+pub use engine::ROOT_HOST;
 pub use failure::{SimulatorError, catch_panic, contain_panics};
 pub use kernel::WrongPort;
 pub use log::{LineObserver, LineStream, ProcessLine, ProcessObserver};
-pub use run::{Breakpoint, Config, SimulationOutcome, prepare, run};
+pub use run::{Config, SimulationOutcome, prepare, run};
 pub use squall_fault::Link;
 pub use squall_fault::SeededRandom;
 

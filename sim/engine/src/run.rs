@@ -63,16 +63,6 @@ pub struct Config {
     pub observer: Option<NetworkObserver>,
     /// Selects and counts the preemptions of guest threads. Shared by all hosts.
     pub preemptions: PreemptionLedger,
-    pub breakpoint: Option<Breakpoint>,
-}
-
-/// A function that runs on the simulation thread between two events. It is not an event itself, so
-/// it leaves the trace unchanged, provided that it wakes no task and draws no random numbers. On
-/// that thread, creating a `HashMap` counts as drawing one.
-pub struct Breakpoint {
-    /// The function runs before the first event at or after this time since the start of the run.
-    pub at: Duration,
-    pub callback: Box<dyn FnOnce() + Send>,
 }
 
 impl Default for Config {
@@ -92,7 +82,6 @@ impl Default for Config {
             trace: None,
             observer: None,
             preemptions: PreemptionLedger::default(),
-            breakpoint: None,
         }
     }
 }

@@ -263,7 +263,9 @@ fn inspection_reports_discarded_changes_and_does_not_change_the_trace() {
             let discarded = Arc::new(Mutex::new(Vec::new()));
             if inspects {
                 let discarded = discarded.clone();
-                control.inspect(host, move |status| *discarded.lock().unwrap() = status.discarded);
+                control.inspect(host, control.now(), move |status| {
+                    *discarded.lock().unwrap() = status.discarded
+                });
             }
             let read = on_disk(&control, host, async |disk: Disk| disk.read(LOG).await.unwrap());
             (read.await.len() as u64, discarded)

@@ -3,11 +3,10 @@
 use std::net::IpAddr;
 
 use super::{Engine, ROOT_HOST};
-use crate::control::{HostId, HostMount, HostSpec, HostStatus, JoinSpec, ProcessExit};
+use crate::control::{HostId, HostMount, HostSpec, JoinSpec, ProcessExit};
 use crate::disk;
 use crate::failure::SimulatorError;
 use crate::host::{SimulatedHost, SimulatedProcess};
-use crate::interpose;
 use crate::observe::NetworkEventKind;
 use crate::trace::TraceKind;
 use squall_fault::SeededRandom;
@@ -32,16 +31,6 @@ impl Engine {
             self.collect_all_wakeups();
         }
         Ok(())
-    }
-
-    pub(crate) fn inspect(&self, id: HostId, read: impl FnOnce(HostStatus)) {
-        let (current, host) = (interpose::host(), &self.hosts[id]);
-        self.enter(id);
-        read(HostStatus {
-            has_process: host.process.is_some(),
-            discarded: host.disk.take_discarded(),
-        });
-        self.enter(current);
     }
 
     pub(crate) fn add_host(&mut self, id: HostId, spec: HostSpec) -> Result<(), SimulatorError> {

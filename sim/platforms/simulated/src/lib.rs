@@ -205,7 +205,6 @@ fn run_plan(
         link: plan.scenario.network,
         virtual_limit: plan.timeline.end + plan.timeline.overtime + slack,
         stall_limit,
-        breakpoint: guests.engine_breakpoint(),
         trace: trace.transpose()?,
         observer: Some(Box::new(move |event: &NetworkEvent<'_>| {
             socket_reach.record(event);
@@ -265,6 +264,7 @@ fn run_plan(
     let computations = Computations::new(plan);
     let guest_computations = computations.clone();
     let outcome = squall_engine::run(config, async move |control| {
+        guests.arm_breakpoint(&control);
         let cpu = scenario.cpu;
         let names = match &cluster {
             PlannedSystem::Compose(_) => NameResolution::default(),

@@ -905,7 +905,7 @@ impl SimulatedPlatform {
                 state.lock().hosts.get(&host).map(|it| (it.name.clone(), it.guest.clone()));
             let Some((name, guest)) = target else { return };
             let (at, journal) = (control.now(), journal.clone());
-            control.inspect(host, move |mut status| {
+            control.inspect(host, at, move |mut status| {
                 status.discarded.extend(guest.take_discarded());
                 if status.has_process || !status.discarded.is_empty() {
                     journal.record_activity(at, &name, trigger, guest.activity(), status.discarded);

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use squall_engine::{Breakpoint, Control, HostId};
+use squall_engine::{Control, HostId, ROOT_HOST};
 use squall_guest::{GuestHandle, LiveProcesses, StoppedProcess};
 use squall_host::{Mutex, ProcessSpec};
 use squall_record::dump::{DumpCause, LanguageRuntime, ProcessStacks};
@@ -26,7 +26,7 @@ pub(crate) struct GuestTable {
     breakpoint: Arc<Mutex<Option<GuestBreakpoint>>>,
 }
 
-/// Receives all guests at one virtual time, under the rules of [`Breakpoint`].
+/// Receives all guests at one virtual time, under the rules of [`Control::inspect`].
 pub(crate) struct GuestBreakpoint {
     pub(super) at: Duration,
     /// See [`GuestStateRequest::is_at_crash`](super::GuestStateRequest::is_at_crash).
@@ -75,11 +75,12 @@ impl GuestTable {
         processes.iter().take(PROCESSES_MAX).map(stacks::unwind).collect()
     }
 
-    /// Returns the breakpoint that the engine must have.
-    pub(crate) fn engine_breakpoint(&self) -> Option<Breakpoint> {
-        let at = self.breakpoint.lock().as_ref().filter(|it| !it.is_at_crash)?.at;
-        let table = self.clone();
-        Some(Breakpoint { at, callback: Box::new(move || table.hit_breakpoint(None)) })
+    /// Schedules the breakpoint, unless there is none or a crash triggers it.
+    pub(crate) fn arm_breakpoint(&self, control: &Control) {
+        if let Some(breakpoint) = self.breakpoint.lock().as_ref().filter(|it| !it.is_at_crash) {
+            let table = self.clone();
+            control.inspect(ROOT_HOST, breakpoint.at, move |_| table.hit_breakpoint(None));
+        }
     }
 
     fn record_crash(&self, at: Duration, container: &Name, mut process: StoppedProcess) {
