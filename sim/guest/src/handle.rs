@@ -8,7 +8,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
-use squall_fault::activity::GuestActivity;
 use squall_fault::disk::{DiscardedChange, FileDamage};
 use squall_host::command::WrittenFile;
 use squall_host::output::StandardOutput;
@@ -21,7 +20,7 @@ use crate::config::Config;
 use crate::container::{is_executable, search_paths};
 use crate::damage::GuestDisk;
 use crate::events::EventObserver;
-use crate::inspect::{CrashCallback, LiveProcesses};
+use crate::inspect::{CrashCallback, GuestInspector};
 use crate::safe_open::GuestRoot;
 use crate::scheduler::preempt::SearchEffort;
 use crate::spawn::SpawnError;
@@ -43,14 +42,10 @@ pub struct GuestHandle {
     pub(crate) cache: Arc<SandboxCache>,
     pub(crate) observer: Option<Arc<dyn EventObserver>>,
     disk: Arc<Mutex<Option<GuestDisk>>>,
-    activity: Arc<Mutex<Option<ActivityFn>>>,
     pub(crate) search_effort: SearchEffort,
-    pub(crate) live_processes: LiveProcesses,
+    inspector: GuestInspector,
     pub(crate) on_crash: Option<CrashCallback>,
 }
-
-/// Returns what a guest is doing, or `None` if it has exited.
-pub(crate) type ActivityFn = Box<dyn Fn() -> Option<GuestActivity> + Send>;
 
 /// Sleeps on the host's monotonic clock.
 pub type SleepFn = fn(Duration) -> BoxFuture<'static, ()>;
@@ -170,9 +165,9 @@ impl GuestHandle {
         HANDLE.scope(self, program)
     }
 
-    /// Returns the guest's processes. There are none before it starts and after it exits.
-    pub fn live_processes(&self) -> LiveProcesses {
-        self.live_processes.clone()
+    /// Returns the inspector of the guest, which need not have started.
+    pub fn inspector(&self) -> GuestInspector {
+        self.inspector.clone()
     }
 
     /// Returns true if the program has started a guest.
@@ -208,12 +203,6 @@ impl GuestHandle {
         disk.damage(damage, seed, &running).map_err(|error| error.to_string())
     }
 
-    /// Returns what the guest is doing, or `None` if there is no running guest. This does not affect
-    /// the run. Call it outside the guest's task, with the clock of its host.
-    pub fn activity(&self) -> Option<GuestActivity> {
-        self.activity.lock().as_ref().and_then(|read| read())
-    }
-
     /// Removes and returns the changes to the guest's files that the last power loss discarded.
     pub fn take_discarded(&self) -> Vec<DiscardedChange> {
         self.disk.lock().as_ref().map(GuestDisk::take_discarded).unwrap_or_default()
@@ -225,10 +214,6 @@ impl GuestHandle {
 
     pub(crate) fn set_disk(&self, disk: GuestDisk) {
         *self.disk.lock() = Some(disk);
-    }
-
-    pub(crate) fn set_activity(&self, read: ActivityFn) {
-        *self.activity.lock() = Some(read);
     }
 
     /// Returns the handle of the calling guest.

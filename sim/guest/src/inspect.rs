@@ -1,41 +1,53 @@
-//! Access to the processes of a guest from outside its task, for debugging.
+//! Reads the state of a running guest from outside its task, without affecting the run.
 
-use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
+use squall_fault::activity::GuestActivity;
 use squall_host::Mutex;
 use squall_tracer::dump::StoppedProcess;
 
-use crate::processes::{GuestProcess, ProcessId};
+/// Receives a process that has crashed, before its fatal signal is delivered. All threads of all
+/// guests are stopped. It runs in the guest's task, so it must read the other processes of that
+/// guest with its second argument instead of the guest's [`GuestInspector`].
+pub type CrashCallback = Arc<dyn Fn(StoppedProcess, ProcessReader<'_>) + Send + Sync>;
 
-/// Receives a process that has crashed, before its fatal signal is delivered. It runs in the
-/// guest's task, and all threads of all guests are stopped.
-pub type CrashCallback = Arc<dyn Fn(StoppedProcess) + Send + Sync>;
+/// Returns the live processes of a guest, in order of creation.
+pub type ProcessReader<'a> = &'a dyn Fn() -> Vec<StoppedProcess>;
 
-/// The live processes of a guest. Clones share their state.
+/// Reads a guest's sandbox while its task waits. Clones share their state.
+///
+/// Use it on the thread that runs the guest, which is the tracer of its processes. A call from the
+/// guest's own task can deadlock.
 #[derive(Clone, Default)]
-pub struct LiveProcesses(Arc<Mutex<BTreeMap<ProcessId, LiveProcess>>>);
+pub struct GuestInspector(Arc<Mutex<Option<WeakSandbox>>>);
 
-struct LiveProcess {
-    pid: i32,
-    command_id: u32,
+type WeakSandbox = Weak<Mutex<dyn InspectedSandbox>>;
+
+/// The part of a sandbox that a [`GuestInspector`] uses.
+pub(crate) trait InspectedSandbox: Send {
+    fn activity(&mut self) -> GuestActivity;
+
+    fn stopped_processes(&self, command_id: Option<u32>) -> Vec<StoppedProcess>;
 }
 
-impl LiveProcesses {
-    /// Returns the processes in order of creation: all, or those of one command. Their threads are
-    /// stopped unless the guest's task is running. Call this on the thread that runs the guest,
-    /// which is their tracer.
-    pub fn read(&self, command_id: Option<u32>) -> Vec<StoppedProcess> {
-        let all = self.0.lock();
-        let selected = all.values().filter(|it| command_id.is_none_or(|id| id == it.command_id));
-        selected.filter_map(|it| StoppedProcess::read(it.pid)).collect()
+impl GuestInspector {
+    /// Returns what the guest is doing, or `None` if it is not running. The caller must have the
+    /// clock of the guest's host.
+    pub fn activity(&self) -> Option<GuestActivity> {
+        self.sandbox().map(|sandbox| sandbox.lock().activity())
     }
 
-    pub(crate) fn insert(&self, id: ProcessId, process: &GuestProcess) {
-        self.0.lock().insert(id, LiveProcess { pid: process.pid, command_id: process.command_id });
+    /// Returns the live processes in order of creation: all, or those of one command.
+    pub fn processes(&self, command_id: Option<u32>) -> Vec<StoppedProcess> {
+        let processes = self.sandbox().map(|sandbox| sandbox.lock().stopped_processes(command_id));
+        processes.unwrap_or_default()
     }
 
-    pub(crate) fn remove(&self, id: ProcessId) {
-        self.0.lock().remove(&id);
+    pub(crate) fn attach(&self, sandbox: Arc<Mutex<dyn InspectedSandbox>>) {
+        *self.0.lock() = Some(Arc::downgrade(&sandbox));
+    }
+
+    fn sandbox(&self) -> Option<Arc<Mutex<dyn InspectedSandbox>>> {
+        self.0.lock().as_ref().and_then(Weak::upgrade)
     }
 }

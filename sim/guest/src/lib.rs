@@ -46,7 +46,7 @@
 //! | `damage` | wiping, corrupting and truncating the files of a stopped guest |
 //! | `events` | the syscalls and log lines at which failpoints fire |
 //! | `snapshot` | saving and restoring the writable layer across runs |
-//! | `inspect` | access to the stopped processes, for debugging |
+//! | `inspect` | reads the activity and the processes of a running guest |
 //! | `safe_open` | symlink-safe access to guest files |
 //! | `handle`, `shell`, `console` | commands, signals and shells in a sandbox, like `docker exec` |
 //!
@@ -215,7 +215,7 @@ pub use fingerprint::machine_fingerprint;
 pub use handle::{
     GuestCommand, GuestCommandExit, GuestHandle, SleepFn, StartupCallback, StartupEvent,
 };
-pub use inspect::{CrashCallback, LiveProcesses};
+pub use inspect::{CrashCallback, GuestInspector, ProcessReader};
 pub use mounts::VisibleFiles;
 pub use mounts::cache::MountCache;
 pub use mounts::inputs::GuestInputs;

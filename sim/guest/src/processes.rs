@@ -8,6 +8,7 @@ use std::os::fd::OwnedFd;
 
 use rustix::io::Errno;
 use rustix::process::{Pid, PidfdFlags, PidfdGetfdFlags, Signal, pidfd_getfd};
+use squall_tracer::dump::StoppedProcess;
 
 use crate::proc;
 use crate::settings::GuestUser;
@@ -97,6 +98,12 @@ impl Processes {
 
     pub(crate) fn live(&self) -> impl Iterator<Item = &GuestProcess> {
         self.table.iter().filter(|process| process.is_alive())
+    }
+
+    /// Reads the threads of the live processes: all, or those of one command.
+    pub(crate) fn read_stopped(&self, command_id: Option<u32>) -> Vec<StoppedProcess> {
+        let selected = self.live().filter(|it| command_id.is_none_or(|id| id == it.command_id));
+        selected.filter_map(|process| StoppedProcess::read(process.pid)).collect()
     }
 
     /// Returns true if this signal terminates the process.

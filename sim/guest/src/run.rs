@@ -6,8 +6,10 @@ use std::sync::Arc;
 use std::task::Poll;
 use std::time::Duration;
 
+use squall_fault::activity::GuestActivity;
 use squall_host::launch::ExitError;
 use squall_host::{Host, Mutex, Shutdown};
+use squall_tracer::dump::StoppedProcess;
 use tokio::sync::mpsc;
 use tokio::time::sleep;
 
@@ -20,6 +22,8 @@ use crate::driver::start::start;
 use crate::driver::{BatchResult, uncharged_cpu_time};
 use crate::error::Error;
 use crate::handle::{GuestHandle, SleepFn};
+use crate::inspect::InspectedSandbox;
+use crate::sandbox::Sandbox;
 use crate::syscalls::activity::guest_activity;
 
 /// Resolution of tokio's timers.
@@ -50,11 +54,9 @@ pub(crate) async fn run_with(
     }
     *sandbox.files.store().exec_sender.lock() = Some(door);
     GuestHandle::current().set_disk(GuestDisk::new(&config, &host, sandbox.files.store()));
-    // The handle reads the sandbox while this task waits, so the lock is never held across an await.
+    // The inspector reads the sandbox while this task waits, so no lock is held across an await.
     let sandbox = Arc::new(Mutex::new(sandbox));
-    let weak = Arc::downgrade(&sandbox);
-    GuestHandle::current()
-        .set_activity(Box::new(move || weak.upgrade().map(|it| guest_activity(&mut it.lock()))));
+    GuestHandle::current().inspector().attach(sandbox.clone());
     let timer = GuestHandle::current().timer();
     let mut is_asked = false;
     loop {
@@ -105,6 +107,16 @@ pub(crate) async fn run_with(
             is_asked = true;
             sandbox.lock().terminate();
         }
+    }
+}
+
+impl InspectedSandbox for Sandbox {
+    fn activity(&mut self) -> GuestActivity {
+        guest_activity(self)
+    }
+
+    fn stopped_processes(&self, command_id: Option<u32>) -> Vec<StoppedProcess> {
+        self.processes.read_stopped(command_id)
     }
 }
 

@@ -29,7 +29,7 @@ use crate::clock::GuestClock;
 use crate::config::Config;
 use crate::console::ExecSession;
 use crate::files::Files;
-use crate::inspect::{CrashCallback, LiveProcesses};
+use crate::inspect::CrashCallback;
 use crate::limits::Limits;
 use crate::output::Outputs;
 use crate::poller::Poller;
@@ -60,7 +60,6 @@ pub(crate) struct Sandbox {
     pub(crate) sockets: GuestSockets,
     pub(crate) scheduler: Scheduler<Self>,
     pub(crate) processes: Processes,
-    pub(crate) live_processes: LiveProcesses,
     pub(crate) on_crash: Option<CrashCallback>,
     pub(crate) limits: Limits,
     pub(crate) output: Outputs,

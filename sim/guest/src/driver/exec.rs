@@ -74,7 +74,6 @@ pub(super) fn spawn_process(
     let pid = GuestHandle::current().cache.spawn(&plan, ProcessNamespaces::Join(init))?;
     let process = sandbox.add_process(pid, None);
     (sandbox.processes[process].user, sandbox.processes[process].command_id) = (user, command_id);
-    sandbox.live_processes.insert(process, &sandbox.processes[process]);
     let thread = sandbox.scheduler.add_thread(pid, process);
     sandbox.watchdog.arm();
     wait_for_stop(sandbox, thread); // wait for the exec stop

@@ -85,7 +85,6 @@ pub(crate) fn start(
         )?,
         files: Files::new(config, host, store, times),
         processes: Processes::default(),
-        live_processes: handle.live_processes,
         on_crash: handle.on_crash,
         scheduler: Scheduler::new(host.clone(), poller.clone(), handle.search_effort, &mut random),
         poller,

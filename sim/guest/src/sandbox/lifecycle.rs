@@ -18,7 +18,6 @@ use crate::{arch, clock, proc};
 impl Sandbox {
     pub(crate) fn add_process(&mut self, pid: i32, parent: Option<ProcessId>) -> ProcessId {
         let process = self.processes.add(pid, parent);
-        self.live_processes.insert(process, &self.processes[process]);
         if let Err(error) = self.processes[process].open_pidfd() {
             let help = exhaustion_help(&error.into())
                 .unwrap_or("check that the local machine allows this syscall");
@@ -176,7 +175,6 @@ impl Sandbox {
 
     fn handle_process_exit(&mut self, process: ProcessId) {
         let (status, signal) = self.processes.mark_exited(process);
-        self.live_processes.remove(process);
         self.scheduler.timers().remove_alarms(process, |_| true);
         self.scheduler.release_vfork(&self.processes, process);
         if process == 0 {
@@ -200,7 +198,8 @@ impl Sandbox {
             && own.crash_message(signal).is_some()
             && let Some(process) = StoppedProcess::read(own.pid)
         {
-            callback(process.with_signal(self.scheduler[thread].tid, signal));
+            let process = process.with_signal(self.scheduler[thread].tid, signal);
+            callback(process, &|| self.processes.read_stopped(None));
         }
     }
 

@@ -908,7 +908,8 @@ impl SimulatedPlatform {
             control.inspect(host, at, move |mut status| {
                 status.discarded.extend(guest.take_discarded());
                 if status.has_process || !status.discarded.is_empty() {
-                    journal.record_activity(at, &name, trigger, guest.activity(), status.discarded);
+                    let activity = guest.inspector().activity();
+                    journal.record_activity(at, &name, trigger, activity, status.discarded);
                 }
             });
         }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use squall_engine::{Control, HostId, ROOT_HOST};
-use squall_guest::{GuestHandle, LiveProcesses, StoppedProcess};
+use squall_guest::{GuestHandle, GuestInspector, ProcessReader, StoppedProcess};
 use squall_host::{Mutex, ProcessSpec};
 use squall_record::dump::{DumpCause, LanguageRuntime, ProcessStacks};
 use squall_record::{Name, Pods, ProcessSignal};
@@ -21,7 +21,7 @@ const PROCESSES_MAX: usize = 16;
 #[derive(Clone, Default)]
 pub(crate) struct GuestTable {
     journal: Arc<Journal>,
-    guests: Arc<Mutex<BTreeMap<HostId, Guest<LiveProcesses>>>>,
+    guests: Arc<Mutex<BTreeMap<HostId, Guest<GuestInspector>>>>,
     /// `None` once it has been hit.
     breakpoint: Arc<Mutex<Option<GuestBreakpoint>>>,
 }
@@ -60,18 +60,26 @@ impl GuestTable {
         control: &Control,
     ) -> GuestHandle {
         let image = spec.image.as_ref().map(|image| image.root.clone());
-        let entry = Guest { container: name.clone(), image, processes: guest.live_processes() };
+        let entry = Guest { container: name.clone(), image, processes: guest.inspector() };
         self.guests.lock().insert(host, entry);
         let (table, control) = (self.clone(), control.clone());
-        guest.with_crash_callback(Arc::new(move |process| {
-            table.record_crash(control.now(), &name, process);
-        }))
+        let on_crash = move |process: StoppedProcess, read_all: ProcessReader<'_>| {
+            let at = control.now();
+            if table.breakpoint.lock().as_ref().is_some_and(|it| it.is_at_crash && it.at <= at) {
+                let mut all = read_all();
+                let same = all.iter_mut().filter(|it| it.inner_pid == process.inner_pid);
+                same.for_each(|it| it.clone_from(&process));
+                table.hit_breakpoint(Some((host, all)));
+            }
+            table.record_crash(at, &name, process);
+        };
+        guest.with_crash_callback(Arc::new(on_crash))
     }
 
     pub(crate) fn command_stacks(&self, host: HostId, command_id: u32) -> Vec<ProcessStacks> {
         let guests = self.guests.lock();
-        let Some(guest) = guests.get(&host) else { return Vec::new() };
-        let processes = guest.processes.read(Some(command_id));
+        let Some(Guest { processes: inspector, .. }) = guests.get(&host) else { return Vec::new() };
+        let processes = inspector.processes(Some(command_id));
         processes.iter().take(PROCESSES_MAX).map(stacks::unwind).collect()
     }
 
@@ -84,24 +92,21 @@ impl GuestTable {
     }
 
     fn record_crash(&self, at: Duration, container: &Name, mut process: StoppedProcess) {
-        if self.breakpoint.lock().as_ref().is_some_and(|it| it.is_at_crash && it.at <= at) {
-            self.hit_breakpoint(Some((container, &process)));
-        }
         process.threads.truncate(1);
         let signal = ProcessSignal::crash_name(process.signal).unwrap_or_default();
         let cause = DumpCause::Crash(signal.to_owned());
         self.journal.record_stacks(at, container.clone(), cause, || vec![stacks::unwind(&process)]);
     }
 
-    fn hit_breakpoint(&self, crash: Option<(&Name, &StoppedProcess)>) {
+    /// `crashed` has the processes of the guest whose task is running, which cannot be inspected.
+    fn hit_breakpoint(&self, mut crashed: Option<(HostId, Vec<StoppedProcess>)>) {
         let Some(breakpoint) = self.breakpoint.lock().take() else { return };
         let mut guests = Vec::new();
-        for Guest { container, image, processes } in self.guests.lock().values() {
-            let mut processes = processes.read(None);
-            if let Some((_, crashed)) = crash.filter(|(name, _)| *name == container) {
-                let same = processes.iter_mut().filter(|it| it.inner_pid == crashed.inner_pid);
-                same.for_each(|process| process.clone_from(crashed));
-            }
+        for (host, Guest { container, image, processes: inspector }) in self.guests.lock().iter() {
+            let processes = match crashed.take_if(|(own, _)| *own == *host) {
+                Some((_, processes)) => processes,
+                None => inspector.processes(None),
+            };
             guests.push(Guest { container: container.clone(), image: image.clone(), processes });
         }
         guests.retain(|guest| !guest.processes.is_empty());
