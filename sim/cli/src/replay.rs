@@ -8,9 +8,10 @@ mod recorded;
 
 use std::path::{Path, PathBuf};
 
-use squall_record::{Replay, Selection, Summary, as_operand};
+use squall_record::{Invocation, Replay, Selection, Summary, as_operand};
 use squall_report::untrusted::one_line;
 use squall_scenario::ScenarioPlan;
+use squall_testbed::PlannedRun;
 use squall_testbed::fingerprint::{self, Fingerprint};
 
 use crate::args::{RunArgs, RunPlatform, SelectedRun, is_selection};
@@ -168,6 +169,18 @@ pub(crate) fn check_run(
     expected.check(replay, summary, current)
 }
 
+/// Compares a run with its record, if `selected` came from one. Prints the result.
+pub(crate) fn check_recorded(
+    selected: &SelectedRun,
+    run: &PlannedRun,
+    invocation: &Invocation,
+    summary: &Summary,
+) -> Result<(), CommandExit> {
+    let Some(expected) = &selected.expected else { return Ok(()) };
+    let current = fingerprint::compute(&run.plan, crate::VERSION);
+    expected.check(&selected.replay(invocation, Some(run.seed)), summary, &current)
+}
+
 impl ExpectedRun {
     pub(crate) fn new(summary: Summary, fingerprint: Fingerprint) -> Self {
         let Summary { trace_hash, verdict, nondeterminism, .. } = summary;
@@ -211,10 +224,6 @@ impl ExpectedRun {
             ));
         }
         Err(CommandExit::NotReproduced)
-    }
-
-    pub(crate) fn has_trace_of(&self, summary: &Summary) -> bool {
-        self.trace_hash == summary.trace_hash
     }
 
     fn differences(&self, current: &Fingerprint) -> Vec<String> {

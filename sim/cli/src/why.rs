@@ -99,13 +99,7 @@ pub(crate) fn why(args: &WhyArgs, context: &Context) -> CommandResult {
     let (_, run) = context.plan(&args.run)?;
     let options = RunOptions { records_guest_requests: true, ..run.options() };
     let mut record = run.simulate_with(&options, Arc::new(()), None).map_err(simulator_error)?;
-    if args.run.expected.as_ref().is_some_and(|expected| !expected.has_trace_of(&record.summary)) {
-        print_stderr(
-            "not reproduced: the run differs from the record, so its requests may differ too\n  \
-             help: `squall replay RECORD` names what has changed",
-        );
-        return Err(CommandExit::NotReproduced);
-    }
+    replay::check_recorded(&args.run, &run, &context.invocation, &record.summary)?;
     if args.request.is_none() {
         origin::add_value_traces(&run, &mut record);
     }

@@ -17,7 +17,8 @@ use crate::exit::{
 };
 use crate::options::Format;
 use crate::output::width;
-use crate::parallel::{self, BatchProgress, run_batch};
+use crate::parallel::{self, BatchProgress, run_all, run_batch};
+use crate::replay::check_recorded;
 use crate::text_stdout::TextStdout;
 
 /// These are high because the original run is known to end.
@@ -31,30 +32,14 @@ pub(super) fn run(args: &WhyArgs, context: &Context) -> CommandResult {
         ));
     }
     let (testbed, run) = context.plan(&args.run)?;
-    let (jobs, mut progress) = (parallel::jobs(args.jobs), BatchProgress::new(RUNS_MAX));
-    let original = run_batch(
-        &mut progress,
-        &[&run],
-        jobs,
-        LIMITS,
-        |run| OriginalRun::simulate(run),
-        |_| false,
-    )?
-    .remove(0)
-    .value()
-    .unwrap_or_else(|(what, _)| Err(format!("the run has no result: {what}")));
-    let OriginalRun { summary, events } =
-        original.inspect_err(|_| progress.clear()).map_err(simulator_error)?;
-    if args.run.expected.as_ref().is_some_and(|expected| !expected.has_trace_of(&summary)) {
-        progress.clear();
-        print_stderr(
-            "not reproduced: the run differs from the record\n  \
-             help: `squall replay RECORD` names what has changed",
-        );
-        return Err(CommandExit::NotReproduced);
-    }
+    let jobs = parallel::jobs(args.jobs);
+    let original = run_all(&[&run], jobs, LIMITS, |run| OriginalRun::simulate(run), |_| false)?
+        .remove(0)
+        .value()
+        .unwrap_or_else(|(what, _)| Err(format!("the run has no result: {what}")));
+    let OriginalRun { summary, events } = original.map_err(simulator_error)?;
+    check_recorded(&args.run, &run, &context.invocation, &summary)?;
     let Some(failure) = Signature::all(&summary).into_iter().next() else {
-        progress.clear();
         let verdict = summary.verdict.as_str();
         print_stderr(format_args!(
             "{verdict} at seed {}: there is no failure to analyze",
@@ -63,6 +48,7 @@ pub(super) fn run(args: &WhyArgs, context: &Context) -> CommandResult {
         return Err(CommandExit::Inconclusive);
     };
     let end_ms = u32::try_from(summary.virtual_ms).unwrap_or(u32::MAX);
+    let mut progress = BatchProgress::new(RUNS_MAX - 1);
     let result = analyze(failure.clone(), events, end_ms, |branches: &[Branch]| {
         let fails = |branch: &Branch| branch_fails(&testbed, run.seed, *branch, &failure);
         let outcomes = run_batch(&mut progress, branches, jobs, LIMITS, fails, |_| false);

@@ -157,7 +157,11 @@ fn compose_files_and_profiles_select_the_system_and_are_replayed() {
     }
     assert_eq!(run(&project, "why run.json").0, 0);
     write(&project, "nginx.conf", &NGINX.replace("hello", "changed"));
-    assert_eq!(run(&project, "why run.json").0, 3);
+    for line in ["why run.json", "why run.json --causality"] {
+        let (status, output) = run(&project, line);
+        assert_eq!(status, 3, "{output}");
+        assert!(output.contains("not reproduced: ") && output.contains("nginx.conf"), "{output}");
+    }
 }
 
 #[test]
