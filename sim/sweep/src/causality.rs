@@ -1,6 +1,9 @@
 //! The runs of a causality analysis, and the results that their child processes return.
 
+use std::sync::Arc;
+
 use serde::{Deserialize, Serialize};
+use squall_platform_simulated::InspectionRequest;
 use squall_record::causality::RunEvent;
 use squall_record::{Branch, Signature, Summary};
 use squall_testbed::{PlannedRun, Testbed};
@@ -15,8 +18,10 @@ pub struct OriginalRun {
 impl OriginalRun {
     /// Simulates a run. The error is a message for the user.
     pub fn simulate(run: &PlannedRun) -> Result<Self, String> {
-        let (record, events) = run.simulate_with_events().map_err(|error| error.to_string())?;
-        Ok(Self { summary: record.summary, events })
+        let request = InspectionRequest { has_lost_packets: true, ..InspectionRequest::default() };
+        let inspection = run.inspect(request, Arc::new(())).map_err(|error| error.to_string())?;
+        let events = inspection.events();
+        Ok(Self { summary: inspection.record.summary, events })
     }
 }
 

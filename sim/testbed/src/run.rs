@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use squall_platform_simulated::{self as simulated, Inspection, InspectionRequest, ShellSession};
-use squall_record::causality::RunEvent;
 use squall_record::{RequestTrace, RunRecord, ValueTrace};
 use squall_runner::{ProgressListener, RunError, RunOptions};
 use squall_scenario::ScenarioPlan;
@@ -46,13 +45,6 @@ impl PlannedRun {
         let record =
             simulated::run_unmasked(&self.plan, exec, &self.options(), Arc::new(()), None)?;
         Ok(self.finish(check(record)))
-    }
-
-    /// Like [`Self::simulate`], and also returns the events that a causality analysis lists.
-    pub fn simulate_with_events(&self) -> Result<(RunRecord, Vec<RunEvent>), RunError> {
-        let (mut record, events) = simulated::run_with_events(&self.plan, exec, &self.options())?;
-        self.plan.add_unmet_commands(&mut record.summary);
-        Ok((record, events))
     }
 
     /// Like [`Self::simulate`], with observations that do not change the run. The record and the

@@ -7,8 +7,10 @@
 //! | `cores` | core files |
 //! | `pcap` | the packets of a run as a pcapng file |
 //! | `frame` | a packet as an Ethernet frame |
+//! | `events` | the events that a causality analysis lists |
 
 mod cores;
+mod events;
 mod frame;
 pub(crate) mod guests;
 mod pcap;
@@ -21,6 +23,7 @@ use std::time::Duration;
 
 use squall_engine::observe::{NetworkEvent, NetworkObserver};
 use squall_host::Mutex;
+use squall_record::causality::RunEvent;
 use squall_record::dump::{CoreFile, StackDump};
 use squall_record::{Pods, RunRecord};
 use squall_runner::{ProgressListener, RunError, RunOptions};
@@ -28,6 +31,7 @@ use squall_scenario::plan::ScenarioPlan;
 
 use crate::{ContainerExec, RunStop, run_plan};
 pub use cores::CoreRequest;
+use events::LostPackets;
 use guests::{GuestBreakpoint, StoppedGuest};
 use pcap::PacketCapture;
 
@@ -37,6 +41,8 @@ pub struct InspectionRequest {
     /// Receives all packets, in the pcapng format.
     pub capture: Option<File>,
     pub guests: Option<GuestStateRequest>,
+    /// Whether [`Inspection::events`] includes the lost packets.
+    pub has_lost_packets: bool,
 }
 
 /// What to read from the guests, and when.
@@ -59,6 +65,7 @@ pub struct Inspection {
     pub capture: io::Result<()>,
     /// `None` if it was not requested, or if the run ended earlier.
     pub guests: Option<GuestState>,
+    lost_packets: Vec<RunEvent>,
 }
 
 #[derive(Debug)]
@@ -77,15 +84,31 @@ pub fn inspect(
 ) -> Result<Inspection, RunError> {
     let capture = request.capture.map(|file| PacketCapture::new(BufWriter::new(file)));
     let capture = capture.map(|capture| Arc::new(Mutex::new(capture)));
-    let observer = capture.clone().map(|capture| -> NetworkObserver {
-        Box::new(move |event: &NetworkEvent<'_>| capture.lock().record(event))
+    let lost = request.has_lost_packets.then(|| Arc::new(Mutex::new(LostPackets::default())));
+    let (observed_capture, observed_lost) = (capture.clone(), lost.clone());
+    let observer: NetworkObserver = Box::new(move |event: &NetworkEvent<'_>| {
+        if let Some(capture) = &observed_capture {
+            capture.lock().record(event);
+        }
+        if let Some(lost) = &observed_lost {
+            lost.lock().record(event);
+        }
     });
     let state = Arc::new(Mutex::new(None));
     let stop = request.guests.map(|it| RunStop::Breakpoint(it.into_breakpoint(state.clone())));
-    let record = run_plan(plan, exec, options, progress, observer, stop)?;
+    let record = run_plan(plan, exec, options, progress, Some(observer), stop)?;
     let capture = capture.map_or(Ok(()), |capture| capture.lock().finish());
     let guests = state.lock().take();
-    Ok(Inspection { record, capture, guests })
+    let lost_packets = lost.map(|lost| std::mem::take(&mut lost.lock().events)).unwrap_or_default();
+    Ok(Inspection { record, capture, guests, lost_packets })
+}
+
+impl Inspection {
+    /// Returns the events that a causality analysis lists, in time order. They quote the record, so
+    /// mask it first.
+    pub fn events(&self) -> Vec<RunEvent> {
+        events::list(&self.record, &self.lost_packets)
+    }
 }
 
 impl GuestStateRequest {

@@ -23,7 +23,6 @@
 //! | `failpoints` | failpoints and event counts |
 //! | `contacts` | which hosts communicated, for the run record |
 //! | `request_trace` | tracing of requests and values |
-//! | `run_events` | the events that a causality analysis lists |
 //! | `reach` | which hosts the workload reached |
 //! | `traffic` | which hosts communicate, for discovery |
 //! | `trace_file` | the event trace as a file |
@@ -50,7 +49,6 @@ mod programs;
 mod reach;
 mod request_trace;
 mod run_command;
-mod run_events;
 mod shell;
 mod startup;
 mod system;
@@ -98,7 +96,6 @@ pub use programs::{programs, user_program, with_versions};
 use reach::ReachTracker;
 use request_trace::GuestRequests;
 pub use request_trace::{trace_requests, trace_values};
-pub use run_events::run_with_events;
 pub use shell::ShellSession;
 pub use squall_guest::{
     GuestInputs, MountCache, become_root, machine_fingerprint, schema as settings_of_real_programs,

@@ -2,29 +2,14 @@
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
-use std::sync::Arc;
 
 use squall_engine::observe::{NetworkEvent, NetworkEventKind, PacketKind};
-use squall_host::Mutex;
 use squall_record::causality::{RunEvent, RunEventKind};
 use squall_record::{Name, RunRecord};
-use squall_runner::{RunError, RunOptions};
-use squall_scenario::ScenarioPlan;
 
-use crate::{ContainerExec, run_plan};
-
-/// Runs a plan, and returns its masked record and its events in time order.
-pub fn run_with_events(
-    plan: &ScenarioPlan,
-    exec: ContainerExec,
-    options: &RunOptions,
-) -> Result<(RunRecord, Vec<RunEvent>), RunError> {
-    let lost = Arc::new(Mutex::new(LostPackets::default()));
-    let observed = lost.clone();
-    let observer = Box::new(move |event: &NetworkEvent<'_>| observed.lock().record(event));
-    let mut record = run_plan(plan, exec, options, Arc::new(()), Some(observer), None)?;
-    plan.secrets.mask(&mut record);
-    let mut events = std::mem::take(&mut lost.lock().events);
+/// Returns the events of a record and its lost packets, in time order.
+pub(super) fn list(record: &RunRecord, lost_packets: &[RunEvent]) -> Vec<RunEvent> {
+    let mut events = lost_packets.to_vec();
     let mut add = |at_us, kind, host: &Name, text: String| {
         events.push(RunEvent { at_us, kind, host: host.clone(), text });
     };
@@ -48,17 +33,17 @@ pub fn run_with_events(
         add(line.at_us, RunEventKind::Log, &line.host, line.text.clone());
     }
     events.sort_by_key(|event| event.at_us);
-    Ok((record, events))
+    events
 }
 
 #[derive(Default)]
-struct LostPackets {
+pub(super) struct LostPackets {
     owners: BTreeMap<IpAddr, Name>,
-    events: Vec<RunEvent>,
+    pub(super) events: Vec<RunEvent>,
 }
 
 impl LostPackets {
-    fn record(&mut self, event: &NetworkEvent<'_>) {
+    pub(super) fn record(&mut self, event: &NetworkEvent<'_>) {
         match &event.what {
             NetworkEventKind::Address(name, address) => {
                 self.owners.insert(*address, (*name).into());
