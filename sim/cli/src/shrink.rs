@@ -14,7 +14,7 @@ use std::time::{Duration, Instant};
 use squall_explore::SystemLayout;
 use squall_explore::shrink::{RunId, ShrinkGoal, ShrinkStatistics, Shrinker, ShrunkScenario};
 use squall_scenario::Scenario;
-use squall_sweep::shrink::{RunResult, ShrinkPool, Stop};
+use squall_sweep::shrink::{OtherSeeds, RunResult, ShrinkPool, Stop};
 use squall_testbed::Testbed;
 
 use crate::args::{ShrinkArgs, reject_branch};
@@ -76,7 +76,7 @@ pub(crate) fn shrink(args: &ShrinkArgs, context: &Context) -> CommandResult {
     let goal = ShrinkGoal { failure, layout: &layout, runs_max: args.max_runs };
     let mut shrinker = Shrinker::new(&scenario, goal);
     let save = |shrunk: &ShrunkScenario, result: &RunResult| {
-        file.write(shrunk, &failure.signature.check, seed, result)
+        file.write(shrunk, &failure.signature.check, seed, result, None)
     };
     // Guests can see the file in their directory, so it must exist during all further runs.
     save(&shrinker.best(), &first)?;
@@ -104,7 +104,15 @@ pub(crate) fn shrink(args: &ShrinkArgs, context: &Context) -> CommandResult {
         };
         let fails = replayed.failures.iter().any(|one| one.signature == failure.signature);
         if fails && replayed.trace_hash == expected.trace_hash {
-            return file.report_verified(&replayed);
+            let runs = args.max_runs.saturating_sub(shrunk.statistics.runs);
+            let mut rate = OtherSeeds::new(&shrunk.scenario, &scenario, &failure.signature);
+            let stop = rate.measure(&mut pool, &testbed, runs).map_err(simulator_error)?;
+            if let Some(rate) = rate.describe() {
+                print_stderr(format_args!("failure rate: {rate}"));
+                file.write(&shrunk, &failure.signature.check, seed, &replayed, Some(&rate))?;
+            }
+            let exit = file.report_verified(&replayed);
+            return if stop == Some(Stop::Interrupt) { Err(INTERRUPTED) } else { exit };
         } else if !fails || !std::mem::take(&mut may_differ) {
             return file.report_different(&expected, &replayed);
         }

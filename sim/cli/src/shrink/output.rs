@@ -69,12 +69,14 @@ impl<'a> ShrunkFile<'a> {
     }
 
     /// Writes a shrunk scenario, which failed `check` with `result`. `seed` is the original seed.
+    /// `rate` describes the failure rate, if it was measured.
     pub(super) fn write(
         &self,
         shrunk: &ShrunkScenario,
         check: &FailedCheck,
         seed: u64,
         result: &RunResult,
+        rate: Option<&str>,
     ) -> Result<(), CommandExit> {
         let run = &self.args.run;
         let (statistics, trace_hash) = (&shrunk.statistics, &result.trace_hash);
@@ -89,9 +91,10 @@ impl<'a> ShrunkFile<'a> {
         let fails =
             checked.map(|failure| Located { line: 0, value: failure.signature.to_string() });
         scenario.expected_failures = fails.collect();
+        let rate = rate.map(|rate| format!("Failure rate: {rate}\n")).unwrap_or_default();
         let comment = format!(
             "Written by: {}\nFailed check: {check}\nBefore: {}\nAfter {} runs: {}\n\
-             Replay: {}\nTrace when this was written: {trace_hash}",
+             {rate}Replay: {}\nTrace when this was written: {trace_hash}",
             run.replay(&self.context.invocation, Some(seed)).command("shrink"),
             statistics.size_before,
             statistics.runs,

@@ -204,6 +204,7 @@ invariants: [every-request-answered]
     let text = read(&directory, "scenario-shrunk.yaml");
     assert!(text.starts_with("# Written by: squall shrink scenario.yaml --seed 5\n"), "{text}");
     for part in [
+        "\n# Failure rate: ",
         "seed: 5\n",
         "failures: every-request-answered",
         "exclude: spare",

@@ -1,6 +1,7 @@
 //! Measures and simplifies the action of a step.
 
-use squall_fault::Fault;
+use squall_fault::http::HttpMatch;
+use squall_fault::{Fault, HostFault};
 use squall_scenario::file::{FaultTargets, Links, StepAction};
 
 pub(super) fn parts(act: &StepAction) -> usize {
@@ -23,7 +24,11 @@ pub(super) fn strength(act: &StepAction) -> u128 {
     act.fault().map_or(0, Fault::strength)
 }
 
-/// Returns the same fault with fewer targets.
+pub(super) fn depends_on_chance(act: &StepAction) -> bool {
+    act.fault().is_some_and(Fault::depends_on_chance)
+}
+
+/// Returns the same fault with fewer targets, or without a percentage.
 pub(super) fn simpler(act: &StepAction) -> Vec<StepAction> {
     let StepAction::Fault(fault, targets) = act else { return Vec::new() };
     let fewer: Vec<_> = match targets {
@@ -32,7 +37,18 @@ pub(super) fn simpler(act: &StepAction) -> Vec<StepAction> {
             simpler_links(links).into_iter().map(FaultTargets::Links).collect()
         }
     };
-    fewer.into_iter().map(|targets| StepAction::Fault(fault.clone(), targets)).collect()
+    let certain = without_percentage(fault).map(|fault| StepAction::Fault(fault, targets.clone()));
+    let fewer = fewer.into_iter().map(|targets| StepAction::Fault(fault.clone(), targets));
+    certain.into_iter().chain(fewer).collect()
+}
+
+/// Returns an HTTP fault that selects messages only by content, if it also selects them by chance.
+fn without_percentage(fault: &Fault) -> Option<Fault> {
+    let Fault::Host(HostFault::Http(rules)) = fault else { return None };
+    let has_filter = rules.iter().all(|rule| rule.matches != HttpMatch::default());
+    let mut rules = rules.clone();
+    rules.iter_mut().for_each(|rule| rule.probability = 1.0);
+    (has_filter && fault.depends_on_chance()).then_some(Fault::Host(HostFault::Http(rules)))
 }
 
 /// Returns weaker versions of a fault, weakest first.
@@ -74,6 +90,19 @@ mod tests {
     use squall_scenario::Scenario;
 
     use super::*;
+
+    #[test]
+    fn percentage_is_removed_only_from_an_http_fault_that_selects_by_content() {
+        for (filter, expected) in [("path: /pay, ", &[false][..]), ("", &[])] {
+            let step = format!("http: {{{filter}port: 80, abort: true, percent: 5%, target: a}}");
+            let text = format!(
+                "scenario: x\nsystem: {{compose: c.yaml}}\nphases: [{{phase: p, for: 1s, steps: [{step}]}}]"
+            );
+            let scenario = Scenario::read("x.yaml".into(), &text).unwrap();
+            let all = simpler(&scenario.phases[0].steps[0].action);
+            assert_eq!(Vec::from_iter(all.iter().map(depends_on_chance)), expected, "{step}");
+        }
+    }
 
     #[test]
     fn host_faults_have_weaker_versions() {

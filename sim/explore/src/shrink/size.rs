@@ -21,6 +21,8 @@ pub struct ScenarioSize {
     pub checks: usize,
     /// Number of preemption points, or `usize::MAX` if the scenario does not list them.
     pub preemptions: usize,
+    /// Number of faults that select packets or messages at random.
+    pub random_faults: usize,
     /// Total complexity of the steps, counting targets and link directions.
     pub parts: usize,
     pub requests: u128,
@@ -58,6 +60,7 @@ impl ScenarioSize {
             clients: scenario.clients.len(),
             checks: expectations + scenario.invariants.len() + scenario.properties.len(),
             preemptions: scenario.system.preemptions.as_ref().map_or(usize::MAX, Vec::len),
+            random_faults: steps().filter(|step| action::depends_on_chance(&step.action)).count(),
             parts: steps().map(|step| action::parts(&step.action) + failpoint::parts(step)).sum(),
             requests: timeline.requests_max(scenario),
             duration_ns: timeline.end.as_nanos(),

@@ -77,6 +77,12 @@ fn steps(search: &mut ShrinkSearch<'_>) {
     if !search.is_caused_by_faults() {
         search.try_change("steps removed", |scenario| FailureCause::Faults.remove_from(scenario));
     }
+    // If either suffices, keep the faults that have the same effect with every seed.
+    search.try_change("steps removed", |scenario| {
+        for phase in &mut scenario.phases {
+            phase.steps.retain(|step| !action::depends_on_chance(&step.action));
+        }
+    });
     let all: Vec<Vec<ScenarioStep>> = search.best.phases.iter().map(|p| p.steps.clone()).collect();
     let count = all.iter().map(Vec::len).sum();
     subset::minimize(count, |some| {
