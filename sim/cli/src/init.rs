@@ -153,6 +153,7 @@ fn scenario_of_run(
     if args.selection.explore || scenario.seed.is_some_and(|own| own != run.seed) {
         scenario.verdict = Verdict::Passed;
         scenario.expected_failures.clear();
+        scenario.finding = None;
         scenario.allow_failure = None;
     }
     scenario.seed = Some(run.seed);

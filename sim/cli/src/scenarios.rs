@@ -12,6 +12,7 @@ use squall_host::{Diagnostic, Origin};
 use squall_record::untrusted::one_line;
 use squall_report::text::TextTable;
 use squall_scenario::file;
+use squall_view::output::FINDINGS;
 
 use crate::exit::{CommandExit, CommandResult, check_stdout, print_stderr, reject_input};
 
@@ -131,14 +132,14 @@ fn similar_file(missing: &Path) -> Option<PathBuf> {
     Some(missing.with_file_name(near))
 }
 
-/// Collects the YAML files under a directory, sorted by name. Skips hidden entries and symlinks to
-/// directories or to files outside the project.
+/// Collects the YAML files under a directory, sorted by name. Skips hidden entries, saved findings,
+/// and symlinks to directories or to files outside the project.
 fn collect(directory: &Path, depth: usize, into: &mut Vec<PathBuf>) -> io::Result<()> {
     let mut entries: Vec<_> = std::fs::read_dir(directory)?.collect::<io::Result<_>>()?;
     entries.sort_by_key(std::fs::DirEntry::file_name);
     for entry in entries {
         let (name, path) = (entry.file_name(), entry.path());
-        if name.to_string_lossy().starts_with('.') {
+        if name.to_string_lossy().starts_with('.') || path.ends_with(FINDINGS) {
             continue;
         }
         let kind = entry.file_type()?;

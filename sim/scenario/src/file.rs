@@ -7,6 +7,7 @@
 //! |---|---|
 //! | `scenario`, `description`, `seed`, `expected` | `raw` |
 //! | `allow_failure` | `allow_failure` |
+//! | `finding` | `finding` |
 //! | `system` | [`system`] |
 //! | `variants` | `variant` |
 //! | `system.use` | [`program`] |
@@ -39,6 +40,7 @@ mod allow_failure;
 pub mod client;
 pub mod expect;
 pub mod explore;
+mod finding;
 pub mod generate;
 mod hints;
 pub mod length;
@@ -77,6 +79,7 @@ pub use allow_failure::KnownFailure;
 pub use client::{HttpUrl, RequestPace, ResponseExtractor, ScenarioClient};
 pub use expect::{ExpectedQuantity, LatencyPercentile, PhaseExpectation, RequestRun, ServingLayer};
 pub use explore::ExploreBudget;
+pub use finding::SavedFinding;
 pub use generate::{GeneratedVariable, RequestVariables, VariableValues};
 pub use length::PhaseLength;
 pub use link::LinkBaseline;
@@ -116,6 +119,8 @@ pub struct Scenario {
     pub expected_failures: Vec<Located<String>>,
     /// A known failure that a sweep tolerates in a fraction of its seeds.
     pub allow_failure: Option<KnownFailure>,
+    /// Set in a file that a sweep has saved.
+    pub finding: Option<SavedFinding>,
     /// Whether the run can pass although its faults have no effect. Set for generated faults.
     pub allow_ineffective_faults: bool,
     /// Properties of every link in the absence of faults.

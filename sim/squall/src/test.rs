@@ -84,6 +84,7 @@ impl Test {
             verdict: Verdict::Passed,
             expected_failures: Vec::new(),
             allow_failure: None,
+            finding: None,
             allow_ineffective_faults: false,
             properties: Vec::new(),
             default_properties: Default::default(),

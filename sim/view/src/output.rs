@@ -15,6 +15,9 @@ pub const HEAD_BYTES: u64 = 4096;
 /// The start of the name of a file that is being written.
 pub const TEMPORARY_PREFIX: &str = ".squall-output-";
 
+/// The directory of saved findings, relative to that of their scenario.
+pub const FINDINGS: &str = "squall/findings";
+
 /// The comment that starts Markdown and JUnit reports.
 const COMMENT: &str = "<!-- Written by Squall -->";
 
@@ -76,10 +79,16 @@ pub fn mark_as_complete_output(file: impl AsFd) {
     }
 }
 
+/// Returns the directory of the scenarios whose findings are in `directory`, if it is one of
+/// [`FINDINGS`].
+pub fn findings_owner(directory: &Path) -> Option<&Path> {
+    directory.ancestors().nth(2).filter(|_| directory.ends_with(FINDINGS))
+}
+
 /// Returns true if a directory entry is the result of a run.
 pub(crate) fn is_output(entry: &DirEntry) -> bool {
     if !entry.file_type().is_ok_and(|kind| kind.is_file()) {
-        return false;
+        return has_only_findings(&entry.path());
     }
     let (name, path) = (entry.file_name(), entry.path());
     let head = read_start(&path, HEAD_BYTES).unwrap_or_default();
@@ -100,6 +109,13 @@ pub(crate) fn is_output(entry: &DirEntry) -> bool {
     name.as_encoded_bytes().starts_with(TEMPORARY_PREFIX.as_bytes())
         || formats.iter().any(|format| format.matches(&head))
         || is_marked(&path)
+}
+
+/// Returns true for [`FINDINGS`], and for its parent if that has no other entries.
+fn has_only_findings(path: &Path) -> bool {
+    let has_one_entry = || path.read_dir().is_ok_and(|entries| entries.count() == 1);
+    path.ends_with(FINDINGS)
+        || (path.ends_with("squall") && path.join("findings").is_dir() && has_one_entry())
 }
 
 fn is_marked(path: &Path) -> bool {

@@ -4,6 +4,8 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Component, Path, PathBuf};
 
+use squall_view::output::findings_owner;
+
 use crate::scripts::quoted;
 
 /// Maximum number of symlinks in a path, as in path_resolution(7).
@@ -149,6 +151,10 @@ impl Homes {
         let directory = real_path(directory);
         let mut ancestors = directory.ancestors().take_while(|path| !self.is_shared(path));
         let repository = ancestors.find(|path| path.join(".git").exists());
+        // A saved finding belongs to the project of its scenario.
+        if let Some(owner) = findings_owner(&directory).filter(|_| repository.is_none()) {
+            return self.boundary(owner);
+        }
         let is_shared = self.is_shared(&directory);
         let parent = directory.parent().filter(|parent| !is_shared && !self.is_collection(parent));
         let root = repository.or(parent).unwrap_or(&directory).to_owned();

@@ -18,7 +18,7 @@ use super::step::exec::RawWorkload;
 use super::step::links::RawLinkEnds;
 use super::test_template::{AntithesisSettings, RawTestCommand};
 use super::values::{changes, non_default, usual};
-use super::{CpuSettings, Scenario, ToleranceSettings, program, role, system};
+use super::{CpuSettings, SavedFinding, Scenario, ToleranceSettings, program, role, system};
 
 /// A scenario: a system under test, its clients, and the faults to inject in each phase.
 #[derive(Deserialize, Serialize, JsonSchema)]
@@ -35,6 +35,8 @@ pub(super) struct RawScenario {
     expected: Option<ExpectedResult>,
     /// A known failure that occurs with some seeds and does not fail a sweep. Default: none.
     allow_failure: Option<Located<KnownFailure>>,
+    /// The failure that this file reproduces. `squall sweep --shrink` writes this key. Default: none.
+    finding: Option<SavedFinding>,
     /// Allows the run to pass if faults have no effect, a target is not running, or a failpoint
     /// never fires. `--explore` sets this. Default: `false`, so such a run is inconclusive.
     #[serde(default, skip_serializing_if = "usual")]
@@ -185,6 +187,7 @@ pub(super) fn read(
         },
         expected_failures: fails.value.0,
         allow_failure,
+        finding: form.finding,
         allow_ineffective_faults: form.allow_ineffective_faults,
         network,
         links,
@@ -262,6 +265,7 @@ pub(super) fn to_raw(scenario: &Scenario) -> RawScenario {
         seed: scenario.seed,
         expected: has_expected.then_some(expected),
         allow_failure: scenario.allow_failure.clone().map(Into::into),
+        finding: scenario.finding.clone(),
         allow_ineffective_faults: scenario.allow_ineffective_faults,
         system: system::to_raw(&scenario.system).into(),
         variants: OrderedMap::default(),

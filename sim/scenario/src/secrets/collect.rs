@@ -63,6 +63,7 @@ impl Secrets {
         let scanned = Scenario {
             expected_failures: Vec::new(),
             allow_failure: None,
+            finding: None,
             ..Scenario::clone(scenario)
         };
         if let Ok(root) = squall_yaml::parse(&scenario.file, &write(&scanned, "")) {

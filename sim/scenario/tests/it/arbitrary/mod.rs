@@ -88,6 +88,7 @@ pub(crate) fn scenario() -> impl Strategy<Value = Scenario> {
                     expected_failures: fails,
                     allow_ineffective_faults: allow_failure.is_some(),
                     allow_failure,
+                    finding: None,
                     system,
                     network,
                     links,

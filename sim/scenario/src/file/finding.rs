@@ -1,0 +1,24 @@
+//! `finding`: the identity and failure rate of a failure that a sweep has saved.
+//!
+//! Only sweeps use it. It has no effect on a run.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+/// A failure that `squall sweep --shrink` has saved.
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
+pub struct SavedFinding {
+    /// Name of the file that was swept, in the directory that contains `squall/findings`.
+    pub source: String,
+    /// Signature of the failure.
+    pub signature: String,
+    /// Number of measured runs that had this failure.
+    pub failed: u32,
+    /// Number of measured runs in which the saved faults had an effect and the check passed.
+    pub passed: u32,
+    /// Hash of the scenario and options that were measured. The counts apply only while it matches.
+    pub digest: String,
+    /// Other signatures that the same check had at that time. Default: none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub other_failures: Vec<String>,
+}
