@@ -296,6 +296,9 @@ pub(crate) struct ShrinkArgs {
     /// The failure to preserve, if the run has it. Default: the run's first failure.
     #[arg(skip)]
     pub(crate) signature: Option<Signature>,
+    /// The `finding` key of the output, if a sweep saves it.
+    #[arg(skip)]
+    pub(crate) finding: Option<Box<squall_scenario::file::SavedFinding>>,
 }
 
 /// The defaults of `squall shrink`.

@@ -115,6 +115,14 @@ pub(crate) fn run(args: &RunArgs, context: &Context) -> CommandResult {
     {
         let file = file.display();
         output.print_note(format_args!("note: {file}: {contradiction}"));
+        if summary.verdict == Verdict::Passed && plan.scenario.seed.is_some() {
+            let source = plan.scenario.finding.as_ref().map(|finding| finding.source.as_str());
+            output.print_note(format_args!(
+                "help: one passing replay does not show a fix, because any edit can change the \
+                 timing; repeat the `squall sweep` of {} that found the failure",
+                source.unwrap_or("the original scenario")
+            ));
+        }
     }
     Ok(summary.verdict.into())
 }

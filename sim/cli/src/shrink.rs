@@ -46,7 +46,7 @@ pub(crate) fn shrink(args: &ShrinkArgs, context: &Context) -> CommandResult {
     // name.
     let mut scenario = Scenario::clone(&plan.scenario);
     scenario.expected_failures.clear();
-    scenario.allow_failure = None;
+    (scenario.allow_failure, scenario.finding) = (None, None);
     // Use the file's value, not that of `--explore`, so that the result needs effective faults to pass.
     scenario.allow_ineffective_faults = testbed.base().scenario.allow_ineffective_faults;
     scenario.seed = Some(seed);
@@ -104,7 +104,9 @@ pub(crate) fn shrink(args: &ShrinkArgs, context: &Context) -> CommandResult {
         };
         let fails = replayed.failures.iter().any(|one| one.signature == failure.signature);
         if fails && replayed.trace_hash == expected.trace_hash {
-            let runs = args.max_runs.saturating_sub(shrunk.statistics.runs);
+            // The sweep measures the rate of a finding.
+            let runs_max = if args.finding.is_some() { 0 } else { args.max_runs };
+            let runs = runs_max.saturating_sub(shrunk.statistics.runs);
             let mut rate = OtherSeeds::new(&shrunk.scenario, &scenario, &failure.signature);
             let stop = rate.measure(&mut pool, &testbed, runs).map_err(simulator_error)?;
             if let Some(rate) = rate.describe() {

@@ -5,6 +5,7 @@
 //! |---|---|
 //! | [`args`] | command-line arguments |
 //! | `cluster` | `--cluster` |
+//! | `findings` | tries the saved findings, and saves new ones |
 //! | `progress` | progress output |
 //! | `page` | the HTML report |
 //! | `merge` | `squall sweep --merge`: combines the outputs of shards |
@@ -14,12 +15,12 @@
 
 pub(crate) mod args;
 mod cluster;
+mod findings;
 mod merge;
 mod page;
 pub(crate) mod progress;
 mod table;
 
-use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::{self, Write};
 use std::ops::{ControlFlow, Range};
@@ -42,7 +43,6 @@ use squall_testbed::fingerprint::{self, Fingerprint};
 use squall_testbed::{OpenError, Testbed};
 use squall_view::output::{OutputFormat, mark_as_output};
 
-use crate::args::{SHRINK_RUNS, SHRINK_TIME, SelectedRun, ShrinkArgs};
 use crate::context::Context;
 use crate::excerpt::reject_project;
 use crate::exit::{
@@ -51,10 +51,10 @@ use crate::exit::{
 };
 use crate::interrupt::InterruptSignal;
 use crate::options::Format;
-use crate::scenarios::ResolvedFile;
 use crate::text_stdout::TextStdout;
-use crate::{files, origin, parallel, scenarios, shrink};
+use crate::{files, parallel, scenarios};
 use args::SweepArgs;
+use findings::SweepFindings;
 use progress::SweepProgress;
 
 pub(crate) use merge::merge;
@@ -107,6 +107,7 @@ pub(crate) fn sweep(args: &SweepArgs, context: &Context) -> CommandResult {
     let cluster = cluster::options(args, &scenarios, context)
         .map(|options| ClusterSweep::prepare(options, &scenarios, &images));
     let cluster = cluster.transpose().map_err(on_cluster)?;
+    let findings = SweepFindings::try_saved(args, &scenarios, context)?;
     // From here on, a signal must not prevent the removal of the children or the Job.
     let interrupt = InterruptSignal::new().map_err(simulator_error)?;
     let pool = cluster.map(|cluster| {
@@ -115,9 +116,15 @@ pub(crate) fn sweep(args: &SweepArgs, context: &Context) -> CommandResult {
     });
     let pool = pool.transpose()?;
     let mut sweep = SweepRunner::new(args, &scenarios, output);
-    let result = sweep.run(pool, interrupt.as_fd());
+    sweep.max_time = findings.time_left;
+    let result = if args.until_failure && pool.is_none() && findings.failures().next().is_some() {
+        (SweepEnding::Failure, SampledReplays::default())
+    } else {
+        sweep.run(pool, interrupt.as_fd())
+    };
     interrupt.release();
-    sweep.end(result, context).map_err(simulator_error)
+    findings.failures().for_each(|outcome| sweep.add_trial(outcome));
+    sweep.end(result, &findings, context).map_err(simulator_error)
 }
 
 /// Opens all scenarios and prints all their errors.
@@ -236,41 +243,6 @@ fn exclusion_reason(args: &SweepArgs, testbed: &Testbed, is_named: bool) -> Opti
         .then_some("it reproduces an expected failure of one seed; use `squall run`")
 }
 
-/// Shrinks the first run of each distinct failure, and writes the result next to its scenario.
-fn shrink_all(sweep: &SweepArgs, summary: &SweepSummary, context: &Context) {
-    let mut runs = BTreeSet::new();
-    for failure in &summary.failures {
-        let (file, seed) = (Path::new(&failure.file), failure.first_seed);
-        let name = origin::file_stem(&failure.scenario, failure.selection.variant.as_deref());
-        // One run can be the first of several failures.
-        let is_repeated = !runs.insert((failure.label(), seed));
-        let name = match failure.signature.as_ref().filter(|_| is_repeated) {
-            Some(signature) => format!("{name}-seed-{seed}-{}-shrunk.yaml", signature.short_name()),
-            None => format!("{name}-seed-{seed}-shrunk.yaml"),
-        };
-        let output = Some(file.with_file_name(name));
-        let args = ShrinkArgs {
-            run: SelectedRun {
-                file: ResolvedFile { path: file.to_owned(), note: None },
-                selection: failure.selection.clone(),
-                seed: Some(seed),
-                expected: None,
-            },
-            output,
-            max_runs: SHRINK_RUNS,
-            max_time: SHRINK_TIME,
-            jobs: sweep.jobs,
-            run_timeout: sweep.run_timeout,
-            signature: failure.signature.clone(),
-        };
-        print_stderr(format_args!("shrinking: {}", failure.name));
-        // It prints its own result.
-        if shrink::shrink(&args, context) == Err(shrink::INTERRUPTED) {
-            return;
-        }
-    }
-}
-
 fn run_count(range: &Range<u128>) -> u64 {
     u64::try_from(range.end - range.start).unwrap_or(u64::MAX)
 }
@@ -289,6 +261,8 @@ struct SweepRunner<'a> {
     not_passed: Vec<SweepOutcome>,
     sample: ReplaySample,
     error: Option<io::Error>,
+    /// The part of `--max-time` that the saved findings have left.
+    max_time: Option<Duration>,
     /// The real time of the runs, without the repeated ones.
     wall: Duration,
 }
@@ -313,6 +287,7 @@ impl<'a> SweepRunner<'a> {
             not_passed: Vec::new(),
             sample: ReplaySample::new(args.replay_sample),
             error: None,
+            max_time: args.max_time,
             wall: Duration::ZERO,
             grid,
             range,
@@ -350,7 +325,7 @@ impl<'a> SweepRunner<'a> {
     ) -> Result<SweepResult, String> {
         let (args, scenarios, grid, range) =
             (self.args, self.scenarios, self.grid, self.range.clone());
-        let settings = SweepSettings { time: args.max_time, until_failure: args.until_failure };
+        let settings = SweepSettings { time: self.max_time, until_failure: args.until_failure };
         let on_update = |update: SweepUpdate<'_>| match update {
             SweepUpdate::Outcome(outcome) => self.report(outcome),
             SweepUpdate::Tick => {
@@ -422,6 +397,18 @@ impl<'a> SweepRunner<'a> {
         }
     }
 
+    /// Adds a run in which a saved finding failed, unless the sweep has seen all of its failures.
+    fn add_trial(&mut self, outcome: &SweepOutcome) {
+        if self.tally.has_failures_of(outcome) {
+            return;
+        }
+        self.tally.add(outcome);
+        self.not_passed.push(outcome.clone());
+        if self.error.is_none() {
+            self.error = self.line(&format!("{}\n", serde_json::json!(outcome))).err();
+        }
+    }
+
     /// Writes a line of JSON to `--output`, and to stdout with `--format json`.
     fn line(&mut self, line: &str) -> io::Result<()> {
         if let Some(file) = &mut self.output {
@@ -434,19 +421,22 @@ impl<'a> SweepRunner<'a> {
         Ok(())
     }
 
-    /// Writes the summary and the reports.
+    /// Saves the new findings, and writes the summary and the reports.
     fn end(
         mut self,
         (ended, replays): SweepResult,
+        findings: &SweepFindings,
         context: &Context,
     ) -> Result<CommandExit, Box<dyn std::error::Error>> {
         let (scenarios, wall, shard) = (self.scenarios, self.wall, self.args.shard.to_string());
         let wall_ms = u64::try_from(wall.as_millis()).unwrap_or(u64::MAX);
-        let summary = SweepSummary {
+        let mut summary = SweepSummary {
             fingerprints: scenarios.iter().map(|it| (it.label(), it.fingerprint.clone())).collect(),
             replays,
             ..self.tally.summary(shard, run_count(&self.range), ended, wall_ms)
         };
+        let saves = self.args.shrink && ended != SweepEnding::Interrupted && self.error.is_none();
+        summary.findings = findings.update(self.args, scenarios, &summary, saves, context);
         let report = SweepReport { summary: &summary, invocation: &context.invocation };
         let result = match self.error.take() {
             Some(error) => Err(error),
@@ -473,9 +463,6 @@ impl<'a> SweepRunner<'a> {
             if let Err(exit) = page {
                 return Ok(exit);
             }
-        }
-        if self.args.shrink && ended != SweepEnding::Interrupted {
-            shrink_all(self.args, &summary, context);
         }
         Ok(summary.verdict().into())
     }

@@ -57,6 +57,18 @@ pub enum Undo {
 }
 
 impl Fault {
+    /// Returns true if two faults differ at most in their parameters.
+    pub fn is_same_kind(&self, other: &Self) -> bool {
+        match (self, other) {
+            (Self::Process(_), Self::Process(_)) => self == other,
+            (Self::Host(own), Self::Host(other)) => own.kind() == other.kind(),
+            (Self::Link(own), Self::Link(other)) => {
+                own.iter().any(|own| other.iter().any(|other| own.kind() == other.kind()))
+            }
+            _ => std::mem::discriminant(self) == std::mem::discriminant(other),
+        }
+    }
+
     /// Returns true if the seed selects the packets or messages that the fault affects.
     pub fn depends_on_chance(&self) -> bool {
         use LinkFault::{Corrupt, Duplicate, Loss, Reorder};

@@ -35,6 +35,11 @@ impl FailedCheck {
         unsupported.into_iter().chain(Self::with_result(None, summary)).collect()
     }
 
+    /// Returns all checks that passed.
+    pub fn passed_in(summary: &Summary) -> Vec<Self> {
+        Self::with_result(Some(true), summary)
+    }
+
     fn with_result(wanted: Option<bool>, summary: &Summary) -> Vec<Self> {
         let invariants = summary.invariants.iter();
         let invariants = invariants.map(|one| (one.passed, &one.name, None));

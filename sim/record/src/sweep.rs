@@ -8,11 +8,13 @@
 //! | `property` | the results of properties |
 //! | `distribution` | the distribution of a metric over runs |
 //! | `confidence` | confidence intervals for the failure rate |
+//! | `finding` | the status of new and saved findings |
 //! | `allowance` | failures permitted by `allow_failure` |
 
 mod allowance;
 mod confidence;
 mod distribution;
+mod finding;
 mod outcome;
 mod property;
 mod summary;
@@ -21,6 +23,7 @@ mod tally;
 pub use allowance::{AllowedRuns, FailureAllowance};
 pub use confidence::FailureRateInterval;
 pub use distribution::{HistogramBin, MetricDistribution, metric_matches};
+pub use finding::{FailureCounts, FindingStatus, TrackedFinding};
 pub use outcome::{FindingKind, SweepFinding, SweepOutcome, SweepVerdict, label};
 pub use property::{ExampleSeed, PropertyTally, SweepProperty, SweepPropertyStatus};
 pub use summary::{

@@ -4,9 +4,11 @@
 //! |---|---|
 //! | `text` | the table of verdicts, the distinct failures and the distributions |
 //! | `properties` | the table of properties |
+//! | `findings` | the status of new and saved findings |
 //! | `replay` | the runs that were not reproduced |
 //! | `junit` | JUnit XML |
 
+pub(crate) mod findings;
 mod junit;
 mod properties;
 pub(crate) mod replay;

@@ -9,6 +9,7 @@
 //! | `outcome` | converts a child's result to the outcome of a run |
 //! | [`shrink`] | executes the runs of a shrinking search |
 //! | [`causality`] | the runs of a causality analysis |
+//! | [`finding`] | decides whether a saved finding is fixed |
 //! | `merge` | combines the outputs of shards |
 //! | `replay` | the runs that are repeated to detect nondeterminism |
 //!
@@ -20,6 +21,7 @@
 
 pub mod causality;
 pub mod cluster;
+pub mod finding;
 mod grid;
 mod merge;
 mod outcome;

@@ -53,7 +53,12 @@ impl ShardMerger {
         for part in parts() {
             summary.replays.runs = summary.replays.runs.saturating_add(part.replays.runs);
             summary.replays.diverged.extend(part.replays.diverged.iter().cloned());
+            summary.findings.extend(part.findings.iter().cloned());
         }
+        // A failure in one shard overrides the passing runs of another.
+        summary.findings.sort_by_key(|finding| finding.status);
+        let mut seen = BTreeSet::new();
+        summary.findings.retain(|it| seen.insert((it.scenario.clone(), it.signature.clone())));
         let missing =
             missing.iter().map(|name| format!("{name} did not finish, or its output is missing"));
         let mixed = self.selections.iter().filter(|(_, selections)| selections.len() > 1);

@@ -86,6 +86,7 @@ impl<'a> ShrunkFile<'a> {
         scenario.name =
             origin::file_stem(&scenario.name, run.selection.variant.as_deref()) + "-shrunk";
         scenario.verdict = Verdict::Failed;
+        scenario.finding = self.args.finding.as_deref().cloned();
         // A simulator error is not a check, so it cannot be listed as an expected failure.
         let checked = result.failures.iter().filter(|_| !trace_hash.is_empty());
         let fails =

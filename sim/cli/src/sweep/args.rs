@@ -16,7 +16,7 @@ const EXAMPLES: &str = "\
 Examples:
   squall sweep scenarios/postgres-compose/kill-follower.yaml --seeds 0..200
   squall sweep scenarios --seeds 0..1000 --max-time 10m --output sweep.jsonl
-  squall sweep scenarios --explore --shrink                  generate faults, shrink failures
+  squall sweep scenarios --explore --shrink                  generate faults, save new findings
   squall sweep scenarios --until-failure                     stop at the first failing seed
   squall sweep FILE --seeds 0..500 --metric failover_ms      distribution of failover times
   squall sweep scenarios --seeds 0..9000 --shard 2/9         the third of nine shards
@@ -57,7 +57,7 @@ pub(crate) struct SweepArgs {
     pub(crate) seeds: Option<SeedRange>,
     #[command(flatten)]
     pub(crate) selection: Selection,
-    /// Shrink the first run of each distinct failure and save it next to its scenario
+    /// Shrink each new failure and save it in `squall/findings`, which later sweeps try first
     #[arg(long)]
     pub(crate) shrink: bool,
     /// Number of parallel runs [default: the number of cores, or 1 per worker with `--cluster`]

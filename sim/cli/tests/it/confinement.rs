@@ -313,7 +313,7 @@ fn project_cannot_redirect_output_files() {
         assert!(err(&project.squall(args)).contains("symlink that leaves its project"), "{args}");
     }
     project.squall("sweep s.yaml --seeds 0..1 --shrink");
-    assert!(project.root.join("..-escaped-seed-0-shrunk.yaml").exists());
+    assert_eq!(project.root.join("squall/findings").read_dir().unwrap().count(), 1);
     project.write("compose.yaml", "services: {a: {image: busybox, container_name: ../../a}}");
     assert!(err(&project.squall("run compose.yaml")).contains("must not be a path"));
 }

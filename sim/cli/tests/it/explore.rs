@@ -319,10 +319,11 @@ invariants: [no-failed-request]
     }
     write(
         &directory,
-        "none.yaml",
+        "squall/findings/none.yaml",
         &text.replace(&format!("preemptions: [{switches}]"), "preemptions: []"),
     );
-    let none = unwrapped(&out(&squall(&directory, &["run", "none.yaml", "--verbose"])));
+    let none =
+        unwrapped(&out(&squall(&directory, &["run", "squall/findings/none.yaml", "--verbose"])));
     for reported in
         ["PASS no-failed-request", "preempted never in", "`preemptions` allows no others"]
     {

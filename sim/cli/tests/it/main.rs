@@ -14,6 +14,7 @@ mod discovery;
 mod docs;
 mod explore;
 mod files;
+mod findings;
 mod frontends;
 mod frozen_view;
 mod guests;

@@ -28,11 +28,12 @@ system:
   use: {one: {run: [sh, -c, 'sleep 1; $command && exec sleep 1000']}}
 phases: [{phase: all, for: 5s}]
 END
+    rm -rf squall
     "$squall" sweep race.yaml --seeds 0..40 --until-failure --shrink >sweep.txt 2>&1 || true
-    shrunk=$(echo "$language"-seed-*-shrunk.yaml)
+    shrunk=$(echo squall/findings/*.yaml)
     "$squall" run "$shrunk" --logs >run.txt 2>&1 || true
     if grep -qE 'preemptions: \[[0-9]+\]' "$shrunk" && grep -qE '\| total (1?[0-9]{1,3})$' run.txt; then
-        echo "${shrunk%-shrunk.yaml}: $(grep -o 'total .*' run.txt | head -n 1), $(grep -o 'thread .* was preempted.*' run.txt)"
+        echo "$language: $(grep -o 'total .*' run.txt | head -n 1), $(grep -o 'thread .* was preempted.*' run.txt)"
     else
         echo "$language: no lost update with one preemption"
         cat sweep.txt "$shrunk" run.txt || true

@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    AllowedRuns, FindingKind, MetricDistribution, PropertyTally, SweepOutcome, SweepVerdict, label,
+    AllowedRuns, FindingKind, MetricDistribution, PropertyTally, SweepOutcome, SweepVerdict,
+    TrackedFinding, label,
 };
 use crate::{ReplacedContainers, Scope, Selection, Signature};
 
@@ -128,6 +129,9 @@ pub struct SweepSummary {
     /// The distinct failures, with those that occurred only during faults after the other failed
     /// checks, and simulator errors last.
     pub failures: Vec<DistinctFailure>,
+    /// The saved findings and the new ones. Empty if none exist on disk and none were to be saved.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub findings: Vec<TrackedFinding>,
     /// The properties of all scenarios, worst first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub properties: Vec<PropertyTally>,

@@ -47,6 +47,16 @@ impl SweepTally {
         }
     }
 
+    /// Returns true if every signature of a run has occurred in its scenario, during a fault or not.
+    pub fn has_failures_of(&self, outcome: &SweepOutcome) -> bool {
+        let label = outcome.label();
+        outcome.findings.iter().filter_map(|it| it.signature.as_ref()).all(|signature| {
+            let own = self.failures.values().filter(|it| it.label() == label);
+            let mut seen = own.filter_map(|it| it.signature.as_ref());
+            seen.any(|it| it == signature || *it == signature.without_timing())
+        })
+    }
+
     pub fn add(&mut self, outcome: &SweepOutcome) {
         self.counts.add(outcome);
         self.containers.extend(&outcome.containers);
@@ -173,6 +183,7 @@ impl SweepTally {
             scope: Scope::narrowest(self.scopes.values()),
             scenarios: self.scenarios.clone(),
             failures,
+            findings: Vec::new(),
             properties,
             allow_failure: self.allow_failure.clone(),
             distributions: self.distributions(),

@@ -3,12 +3,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write};
 
-use squall_record::sweep::{FindingKind, PropertyTally, SweepEnding, SweepOutcome, VerdictCounts};
+use squall_record::sweep::{
+    FindingKind, FindingStatus, PropertyTally, SweepEnding, SweepOutcome, VerdictCounts,
+};
 use squall_record::{BuildInfo, Signature};
 
 use super::{NamedRun, anchor, sections, with_overview};
 use crate::escape::{HtmlEscaped, HtmlWithCode};
 use crate::replay::checked;
+use crate::sweep::findings::evidence;
 use crate::sweep::{SweepReport, replay, run_count, share};
 use crate::{containers, request_trace};
 
@@ -87,6 +90,7 @@ pub fn write(out: &mut impl Write, sweep: &SweepPage<'_>) -> io::Result<()> {
         for warning in &replay::warnings(sweep.report) {
             writeln!(out, "<p class=\"open\">Warning: {}</p>", HtmlEscaped(warning))?;
         }
+        write_findings(out, sweep)?;
         for (runs, findings) in causes(sweep.not_passed) {
             write_cause(out, sweep, &runs, &findings)?;
         }
@@ -107,6 +111,50 @@ pub fn write(out: &mut impl Write, sweep: &SweepPage<'_>) -> io::Result<()> {
         }
         writeln!(out, "</div>\n</main>")
     })
+}
+
+/// Writes the table of new and saved findings.
+fn write_findings(out: &mut impl Write, sweep: &SweepPage<'_>) -> io::Result<()> {
+    let findings = &sweep.report.summary.findings;
+    if findings.is_empty() {
+        return Ok(());
+    }
+    sections::section(out, "Findings", &["finding", "status", "shrunk faults", "report"])?;
+    for finding in findings {
+        let runs = sweep.not_passed.iter().enumerate();
+        let runs = runs.filter(|(_, run)| run.label() == finding.scenario);
+        let examples = runs.filter_map(|(index, run)| {
+            let own = run.findings.iter().find(|one| {
+                one.signature.as_ref().is_some_and(|it| it.to_string() == finding.signature)
+            })?;
+            Some((own.text.as_str(), run.seed, sweep.run_indices.get(&index)))
+        });
+        let example = examples.min_by_key(|(_, _, report)| report.is_none());
+        let class = match finding.status {
+            FindingStatus::New | FindingStatus::Ongoing => "bad",
+            FindingStatus::Unseen => "open",
+            FindingStatus::Fixed => "good",
+        };
+        write!(
+            out,
+            "<tr><th scope=\"row\">{}<small>{}</small><small>{}</small></th>\
+             <td class=\"{class}\">{}<br>{}</td><td>",
+            HtmlEscaped(&finding.signature),
+            HtmlEscaped(example.map_or("", |(message, ..)| message)),
+            HtmlEscaped(finding.file.as_deref().unwrap_or("not saved")),
+            finding.status.as_str(),
+            HtmlEscaped(&evidence(finding))
+        )?;
+        for fault in &finding.faults {
+            write!(out, "<code>{}</code><br>", HtmlEscaped(fault))?;
+        }
+        write!(out, "</td><td>")?;
+        if let Some((_, seed, Some(report))) = example {
+            write!(out, "<a href=\"#{}\">seed {seed}</a>", anchor(*report))?;
+        }
+        writeln!(out, "</td></tr>")?;
+    }
+    sections::end_section(out)
 }
 
 /// Writes the table of a scenario's properties.

@@ -62,6 +62,7 @@ pub(super) fn write(
         writeln!(out, "\n  {OPEN}no effect{OPEN:#} {label}: no run tested fault tolerance")?;
     }
     super::replay::write(out, report)?;
+    super::findings::write(out, summary)?;
     last_line(out, summary, wall)?;
     out.flush()
 }

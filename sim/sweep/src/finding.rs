@@ -1,0 +1,176 @@
+//! Decides whether a saved finding is fixed.
+//!
+//! A shrunk scenario is no evidence: its times, durations and preemptions are minimal for one seed
+//! and one version of the system, and its clients and checks are copies. A trial is therefore an
+//! ordinary seed of the current scenario. The saved faults only select the seeds, and the failure
+//! rate is measured with trials too.
+
+mod faults;
+mod trial;
+
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+
+use squall_record::sweep::{
+    DistinctFailure, FailureCounts, FindingStatus, SweepSummary, TrackedFinding,
+};
+use squall_record::{FailedCheck, Signature};
+use squall_scenario::Scenario;
+use squall_scenario::file::SavedFinding;
+use squall_scenario::file::write::write;
+use xxhash_rust::xxh3::xxh3_64;
+
+use crate::SweepScenario;
+use faults::SavedFaults;
+pub use trial::{TrialRun, TrialTally};
+
+/// The number of seeds that are searched for the saved faults.
+const SEEDS_MAX: u64 = 20_000;
+
+/// A saved finding, and the current version of the scenario in which it was found.
+pub struct Finding<'a> {
+    pub path: PathBuf,
+    pub source: &'a SweepScenario,
+    pub saved: SavedFinding,
+    /// The seed of the saved file.
+    pub seed: Option<u64>,
+    faults: SavedFaults,
+}
+
+impl<'a> Finding<'a> {
+    /// Returns `None` if `file` is not a finding of `source`.
+    pub fn new(path: PathBuf, file: &Scenario, source: &'a SweepScenario) -> Option<Self> {
+        let saved = file.finding.clone().filter(|saved| saved.source == file_name(source))?;
+        Some(Self { path, source, saved, seed: file.seed, faults: SavedFaults::new(file) })
+    }
+
+    /// Returns the `finding` key for a failure of `source`, without counts.
+    pub fn unmeasured(source: &SweepScenario, signature: &Signature) -> SavedFinding {
+        SavedFinding {
+            source: file_name(source),
+            signature: signature.to_string(),
+            failed: 0,
+            passed: 0,
+            digest: digest(source),
+            other_failures: Vec::new(),
+        }
+    }
+
+    /// Sets the counts from trials of the system that failed in the sweep `summary`.
+    pub fn set_rate(&mut self, trials: &TrialTally, summary: &SweepSummary) {
+        (self.saved.failed, self.saved.passed) = (trials.failed, trials.passed);
+        self.saved.other_failures = self.other_failures(trials, summary).into_iter().collect();
+    }
+
+    /// Returns the seeds that generate faults like the saved ones, except [`Self::seed`].
+    pub fn seeds(&self) -> impl Iterator<Item = u64> {
+        let testbed = &self.source.testbed;
+        (0..SEEDS_MAX)
+            .filter(move |seed| Some(*seed) != self.seed && self.faults.are_planned(testbed, *seed))
+    }
+
+    /// Returns true if the failure rate was measured with another scenario or other options.
+    pub fn is_stale(&self) -> bool {
+        self.saved.digest != digest(self.source)
+    }
+
+    /// Returns the number of passing trials that show it to be fixed, if the rate is known.
+    pub fn runs_to_verify(&self) -> Option<u64> {
+        self.before().runs_to_verify()
+    }
+
+    /// Returns true if a failure of a sweep is this finding.
+    pub fn is(&self, failure: &DistinctFailure) -> bool {
+        failure.label() == self.source.label()
+            && failure.signature.as_ref().is_some_and(|it| it.to_string() == self.saved.signature)
+    }
+
+    /// Returns the status after the trials and the sweep.
+    pub fn status(&self, trials: &TrialTally, summary: &SweepSummary) -> TrackedFinding {
+        let scenario = self.source.label();
+        let now = match summary.failures.iter().find(|failure| self.is(failure)) {
+            Some(it) => FailureCounts { failed: it.runs, runs: summary.runs_of(&scenario) },
+            None => counts(trials.failed, trials.passed),
+        };
+        let reason = if now.failed > 0 { None } else { self.missing_evidence(trials, summary) };
+        let status = match reason {
+            _ if now.failed > 0 => FindingStatus::Ongoing,
+            Some(_) => FindingStatus::Unseen,
+            None => FindingStatus::Fixed,
+        };
+        let secrets = &self.source.testbed.base().secrets;
+        TrackedFinding {
+            status,
+            scenario,
+            signature: self.saved.signature.clone(),
+            now,
+            before: self.before(),
+            file: Some(self.path.display().to_string()),
+            faults: self.faults.steps.iter().map(|it| secrets.masked(&it.to_string())).collect(),
+            reason,
+        }
+    }
+
+    /// Returns why runs without the failure do not show that it is fixed.
+    fn missing_evidence(&self, trials: &TrialTally, summary: &SweepSummary) -> Option<String> {
+        let others = self.other_failures(trials, summary);
+        // An edit may have changed only the failure's message.
+        if let Some(other) = others.iter().find(|it| !self.saved.other_failures.contains(it)) {
+            return Some(format!("the check now fails as `{other}`"));
+        }
+        let reason = match self.runs_to_verify() {
+            _ if self.is_stale() => {
+                "the scenario or the options have changed since its failure rate was measured"
+            }
+            None => "it failed with no other seed when it was saved, so its rate is unknown",
+            Some(_) if trials.passed == 0 && trials.runs > 0 => {
+                "no run passed the check while the saved faults had an effect"
+            }
+            Some(needed) => {
+                let more = needed.saturating_sub(trials.passed.into());
+                return (more > 0).then(|| format!("{more} more are needed"));
+            }
+        };
+        Some(reason.to_owned())
+    }
+
+    /// Returns the other signatures of the finding's check.
+    fn other_failures(&self, trials: &TrialTally, summary: &SweepSummary) -> BTreeSet<String> {
+        let label = self.source.label();
+        let failures = summary.failures.iter().filter(|it| it.label() == label && !self.is(it));
+        let signatures = failures.filter_map(|failure| failure.signature.as_ref());
+        let own = signatures.filter(|signature| self.has_check(&signature.check));
+        own.map(Signature::to_string).chain(trials.other_failures.iter().cloned()).collect()
+    }
+
+    fn has_check(&self, check: &FailedCheck) -> bool {
+        Signature::is_name_of_check(&self.saved.signature, &check.to_string())
+    }
+
+    fn before(&self) -> FailureCounts {
+        counts(self.saved.failed, self.saved.passed)
+    }
+}
+
+fn counts(failed: u32, passed: u32) -> FailureCounts {
+    FailureCounts { failed: failed.into(), runs: u64::from(failed) + u64::from(passed) }
+}
+
+fn file_name(source: &SweepScenario) -> String {
+    source.file.rsplit('/').next().unwrap_or_default().to_owned()
+}
+
+/// Hashes how the system is tested. Omits the configuration of the system, which a fix may change.
+fn digest(source: &SweepScenario) -> String {
+    let mut scenario = Scenario::clone(&source.testbed.base().scenario);
+    scenario.name.clear();
+    (scenario.description, scenario.seed, scenario.allow_failure) = (None, None, None);
+    let system = &mut scenario.system;
+    system.over = None;
+    system.environment.clear();
+    system.images.clear();
+    system.scale.clear();
+    system.implementations.values_mut().for_each(|program| program.settings = None);
+    let text = format!("{} {}", source.selection.explore, write(&scenario, ""));
+    format!("{:016x}", xxh3_64(text.as_bytes()))
+}
