@@ -16,13 +16,14 @@ use crate::common::{err, isolated, offline_engine, out};
 
 const TUTORIAL: &str = "docs/src/tutorial.md";
 const PYTEST_TUTORIAL: &str = "docs/src/tutorial-pytest.md";
+const FIX_GUIDE: &str = "docs/src/fix.md";
 
 #[test]
 fn console_blocks_show_the_output_of_their_commands() {
     let pages = markdown_files(&root());
     assert!(pages.contains(&root().join(TUTORIAL)), "{pages:?}");
     let pages = pages.iter().map(|path| path.strip_prefix(root()).unwrap().to_str().unwrap());
-    for page in pages.filter(|page| ![TUTORIAL, PYTEST_TUTORIAL].contains(page)) {
+    for page in pages.filter(|page| ![TUTORIAL, PYTEST_TUTORIAL, FIX_GUIDE].contains(page)) {
         check_page(page, |language, block| match language {
             "console" => run_block(page, block, &mut shell(&root())),
             _ => block.to_owned(),
@@ -33,6 +34,11 @@ fn console_blocks_show_the_output_of_their_commands() {
 #[test]
 fn tutorial_shows_the_output_of_its_commands() {
     check_tutorial(TUTORIAL, "examples/tutorial", &["docker-compose.yml", "nginx.conf"]);
+}
+
+#[test]
+fn fix_guide_shows_the_output_of_its_commands() {
+    check_tutorial(FIX_GUIDE, "examples/tutorial", &[]);
 }
 
 #[test]
