@@ -160,6 +160,14 @@ pub(super) const CHECKS: &[Check] = &[
             PATH=$PATH:$PWD/target/checks/pystack/bin /usr/bin/python3 -B tests/real/debuggers/run.py"#,
     },
     Check {
+        name: "findings",
+        summary: "No harmless edit to three buggy services gives FIXED, and each real fix does",
+        tier: Tier::Nightly,
+        needs: &[&[SQUALL, PYTHON, Python("pytest", "python3-pytest")]],
+        timeout: Duration::from_mins(60),
+        command: "SQUALL_PULL=never SQUALL_ENGINES= tests/findings/check.py",
+    },
+    Check {
         name: "lost-writes",
         summary: "Sweeps find lost writes in Redis, RabbitMQ and PostgreSQL",
         tier: Tier::Nightly,
