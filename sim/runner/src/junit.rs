@@ -1,12 +1,15 @@
 //! Reads the results of tests from the JUnit XML that a command wrote to files or to its standard
 //! output.
+//!
+//! Any such document may be a fixture or the copy of an old report, so only the exit status can fail a
+//! command. A failed test that contradicts the exit status makes the result inconclusive.
 
 mod case;
 
 use std::ops::Range;
 
 use roxmltree::{Document, Node};
-use squall_host::command::WrittenFile;
+use squall_host::command::{CommandOutput, WrittenFile};
 use squall_record::TestTimes;
 use squall_record::untrusted::plain_text;
 
@@ -24,7 +27,7 @@ const ROUNDING_US: u64 = 1_000;
 #[derive(Debug, Default)]
 pub(crate) struct TestReport {
     pub(crate) tests: Vec<TestResult>,
-    /// The reason why `tests` does not show that the suite passed.
+    /// The reason why an exit status of 0 does not show that the suite passed.
     pub(crate) problem: Option<String>,
 }
 
@@ -37,31 +40,29 @@ pub(crate) struct TestResult {
 }
 
 impl TestReport {
-    /// Reads the reports of a command that ran during `period_us`. `files` is `None` if the platform
-    /// cannot observe them.
+    /// Reads the reports of a command that ran during `period_us`.
     pub(crate) fn read(
-        args: &[String],
-        files: Option<Vec<WrittenFile>>,
-        stdout: &str,
+        files: &[WrittenFile],
+        output: &CommandOutput,
         period_us: Range<u64>,
     ) -> Self {
-        let line = args.join(" ").to_lowercase();
-        let mut is_expected = files.is_some() && line.contains("junit") && line.contains(".xml");
-        let (mut report, mut has_xml) = (Self::default(), false);
-        for WrittenFile { path, text, age } in files.unwrap_or_default() {
-            // A framework may create its report long before it writes to it.
-            is_expected |= text.trim().is_empty() || text.trim_end().ends_with("?>");
-            let written_us = period_us.end.saturating_sub(micros(age)).max(period_us.start);
-            has_xml |= report.add(&path, &text, period_us.start..written_us);
+        let mut report = Self::default();
+        for WrittenFile { path, text, age } in files {
+            let written_us = period_us.end.saturating_sub(micros(*age)).max(period_us.start);
+            report.add(path, text, period_us.start..written_us);
         }
-        if !has_xml && let Some(text) = embedded_xml(stdout) {
-            has_xml = report.add("the standard output", &text, period_us);
+        if report.tests.is_empty()
+            && let Some(text) = embedded_xml(&output.stdout)
+        {
+            report.add("its standard output", &text, period_us);
         }
-        let has_run = report.tests.iter().any(|it| !matches!(it.outcome, TestOutcome::Skipped));
-        if has_xml && !has_run {
-            report.problem.get_or_insert_with(|| "its JUnit XML has no test that ran".to_owned());
-        } else if is_expected && !has_xml {
-            report.problem = Some("it wrote no JUnit XML; check the command's output".to_owned());
+        let is_skipped = |test: &TestResult| matches!(test.outcome, TestOutcome::Skipped);
+        if output.status != 0 {
+            report.problem = None;
+        } else if report.problem.is_some() {
+            report.tests.clear();
+        } else if !report.tests.is_empty() && report.tests.iter().all(is_skipped) {
+            report.problem = Some("all tests in its JUnit XML were skipped".to_owned());
         }
         report
     }
@@ -70,27 +71,28 @@ impl TestReport {
         self.tests.iter().filter(|test| matches!(test.outcome, TestOutcome::Failed(_)))
     }
 
-    /// Adds the tests of a document that was complete at the end of `period_us`. Returns false if it
-    /// is not JUnit XML.
-    fn add(&mut self, source: &str, text: &str, period_us: Range<u64>) -> bool {
+    /// Adds the tests of a document that was complete at the end of `period_us`, if it is JUnit XML.
+    fn add(&mut self, source: &str, text: &str, period_us: Range<u64>) {
         if !text.contains(START_TAG) {
-            return false;
+            return;
         }
         // Frameworks copy control characters from messages, although XML forbids them.
         let lines = Vec::from_iter(text.lines().map(plain_text));
         let text = lines.join("\n").replace(|it: char| it < ' ' && !"\n\t".contains(it), "");
-        match Document::parse(&text) {
+        let has_failure = match Document::parse(&text) {
             Ok(document) if case::is_suite(document.root_element()) => {
                 self.add_cases(&case::all(&document), period_us);
+                self.failed().next().is_some()
             }
-            Ok(_) => return false,
-            Err(error) => {
-                let problem =
-                    format!("the JUnit XML in {source} is incomplete or invalid: {error}");
-                self.problem.get_or_insert(problem);
-            }
+            Ok(_) => false,
+            Err(_) => text.contains("<failure") || text.contains("<error"),
+        };
+        if has_failure && self.problem.is_none() {
+            self.problem = Some(format!(
+                "it exited with 0, but {source} lists a failed test; exit with the status of the \
+                 tests, or delete XML that is not their report"
+            ));
         }
-        true
     }
 
     /// Tests ran one after the other until the report was written, unless their durations exceed the
@@ -118,12 +120,12 @@ impl TestReport {
 
 /// Returns the reports in a command's output as one document.
 fn embedded_xml(stdout: &str) -> Option<String> {
-    let last_tag = stdout.rfind(END_TAG);
-    let start = stdout.find(START_TAG).or(last_tag)?;
-    let end = last_tag.filter(|tag| *tag >= start);
-    let end = end.and_then(|tag| Some(tag + stdout[tag..].find('>')? + 1));
+    let last_tag = stdout.rfind(END_TAG)?;
+    let end = last_tag + stdout[last_tag..].find('>')? + 1;
+    // The start of a long output is not retained.
+    let start = stdout[..end].find(START_TAG).unwrap_or(0);
     // Only the start of a document may have a declaration.
-    let reports = stdout[start..end.unwrap_or(stdout.len())].replace("<?xml ", "<?declaration ");
+    let reports = stdout[start..end].replace("<?xml ", "<?declaration ");
     Some(format!("<testsuites>{reports}</testsuites>"))
 }
 
@@ -135,11 +137,11 @@ mod tests {
 
     const PASSED: &str = r#"<?xml version="1.0"?><testsuite><testcase name="a"/></testsuite>"#;
 
-    fn read(command: &str, files: &[&str], stdout: &str) -> TestReport {
+    fn read(status: i32, files: &[&str], stdout: &str) -> TestReport {
         let age = Duration::from_secs(1);
         let file = |text: &&str| WrittenFile { path: "r.xml".into(), text: (*text).into(), age };
-        let files = Some(files.iter().map(file).collect());
-        TestReport::read(&[command.to_owned()], files, stdout, 0..10_000_000)
+        let output = CommandOutput { stdout: stdout.to_owned(), ..CommandOutput::status(status) };
+        TestReport::read(&Vec::from_iter(files.iter().map(file)), &output, 0..10_000_000)
     }
 
     #[test]
@@ -165,7 +167,7 @@ E       assert 500 == 201</failure></testcase>
 <testcase classname='a.T' name='u'><failure message='no'/><rerunFailure/></testcase></testsuite>";
         let nextest = "<testsuite name='shop'><testcase classname='shop' name='pays'>
 <failure message='panicked at a.rs:1:2'>panicked at a.rs:1:2:\nunpaid</failure></testcase></testsuite>";
-        let report = read("", &[pytest, node, jest, go, maven, nextest, "<project/>"], "");
+        let report = read(1, &[pytest, node, jest, go, maven, nextest, "<project/>"], "");
         let rows = report.tests.iter().map(|TestResult { name, outcome, .. }| match outcome {
             TestOutcome::Passed(detail) => format!("{name}: {detail}"),
             TestOutcome::Skipped => format!("{name}: skipped"),
@@ -188,20 +190,24 @@ E       assert 500 == 201</failure></testcase>
     }
 
     #[test]
-    fn missing_truncated_or_empty_junit_report_is_a_problem() {
-        let (head, tail) = PASSED.split_at(PASSED.len() - 20);
-        for (command, files, stdout) in [
-            ("make", &[""][..], ""),
-            ("pytest --junitxml=r.xml", &[], ""),
-            ("make", &[PASSED, head], ""),
-            ("make", &["<testsuites/>"], ""),
-            ("make", &[], head),
-            ("make", &[], tail),
+    fn successful_command_is_inconclusive_only_if_tests_failed_or_all_were_skipped() {
+        let with = |child: &str| PASSED.replace("/>", &format!("><{child}/></testcase>"));
+        let (failed, skipped) = (with("failure"), with("skipped"));
+        let (head, tail) = (&failed[..failed.len() - 5], &failed[40..]);
+        for (files, stdout, is_inconclusive) in [
+            (vec![PASSED, failed.as_str()], "", true),
+            (vec![PASSED, head], "", true),
+            (vec![skipped.as_str()], "", true),
+            (vec![], failed.as_str(), true),
+            (vec![], tail, true),
+            (vec!["", "<project/>", "<testsuites/>", "<testsuite"], "", false),
+            (vec![], "test_parse[<testsuite></testsuite>] PASSED", false),
         ] {
-            assert!(read(command, files, stdout).problem.is_some(), "{files:?} {stdout}");
+            let report = read(0, &files, stdout);
+            assert_eq!(report.problem.is_some(), is_inconclusive, "{files:?} {stdout}");
+            assert_eq!(report.failed().count(), 0);
         }
-        assert_eq!(read("make", &["<project/>"], "ok").problem, None);
-        let printed = read("make", &[], &format!("1 < 2\n{PASSED}\n{PASSED}\ndone"));
+        let printed = read(0, &[], &format!("1 < 2\n{PASSED}\n{PASSED}\ndone"));
         assert_eq!((printed.tests.len(), printed.problem), (2, None));
     }
 
@@ -212,7 +218,7 @@ E       assert 500 == 201</failure></testcase>
         {
             let case = format!("<testcase name='a' time='{seconds}'/>");
             let xml = format!("<testsuite>{case}{case}</testsuite>");
-            assert_eq!(read("", &[&xml], "").tests[0].times, TestTimes { started_us, ended_us });
+            assert_eq!(read(0, &[&xml], "").tests[0].times, TestTimes { started_us, ended_us });
         }
     }
 }

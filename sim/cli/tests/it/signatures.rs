@@ -92,13 +92,14 @@ test('order', () => { throw new Error(`order ${id} lost`) });";
 }
 
 #[test]
-fn only_a_complete_junit_report_that_the_command_wrote_can_pass() {
+fn junit_report_with_a_failure_neither_passes_nor_overrides_the_exit_status() {
     let passed = "<testsuite><testcase name='a'/></testsuite>";
+    let fail = "sed 's,/>,><error/></testcase>,' junit.xml > t; mv t new.xml";
     for (command, status, part) in [
         ("cp junit.xml new.xml", 0, "test a"),
-        ("touch junit.xml", 2, "it wrote no JUnit XML"),
-        ("head -c 20 junit.xml > new.xml", 2, "new.xml is incomplete or invalid"),
-        ("sed 's,/>,><error/></testcase>,' junit.xml > t; mv t new.xml", 1, "FAIL test a"),
+        ("touch junit.xml empty.xml", 0, "passed"),
+        (fail, 2, "new.xml lists a failed test"),
+        (format!("{fail}; exit 1").as_str(), 1, "FAIL test a"),
     ] {
         let project = project("report", command, ("junit.xml", passed));
         let Some(text) = run_guests(&project, "run x.yaml", status) else { return };

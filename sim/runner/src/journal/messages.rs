@@ -139,8 +139,7 @@ impl Journal {
         message::looks_like_operation(line) && self.reports().reporters.contains(host)
     }
 
-    /// Records all XML files that a command wrote, before its result is returned. A platform that
-    /// cannot observe them does not call this.
+    /// Records all XML files that a command wrote, before its result is returned.
     pub fn record_xml_files(&self, command_id: u32, files: Vec<WrittenFile>) {
         self.reports().xml_files.insert(command_id, files);
     }

@@ -303,11 +303,10 @@ impl<'a> CommandRunner<'a> {
                             let observed_us = &mut journal.reports().observed_us;
                             observed_us.insert(container.clone(), micros(platform.now()));
                         }
-                        let files = journal.reports().xml_files.remove(&id);
+                        let files = journal.reports().xml_files.remove(&id).unwrap_or_default();
                         let period_us = started_us..micros(platform.now());
                         return result.map(|output| {
-                            let report =
-                                TestReport::read(&exec.command, files, &output.stdout, period_us);
+                            let report = TestReport::read(&files, &output, period_us);
                             Completed { id, container, output, report }
                         });
                     }
