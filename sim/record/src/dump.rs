@@ -6,6 +6,13 @@ use serde::{Deserialize, Serialize};
 
 use crate::name::Name;
 
+/// Prefixes of the file names of the C and C++ runtime libraries.
+const RUNTIME_FILES: [&str; 6] =
+    ["libc.", "libc-", "ld-musl-", "libpthread", "libstdc++", "libgcc_s"];
+
+/// Prefixes of the functions of statically linked C and Rust runtimes.
+const RUNTIME_FUNCTIONS: [&str; 4] = ["__", "std::", "core::", "rust_"];
+
 /// The native stacks of some processes of a container.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StackDump {
@@ -32,6 +39,23 @@ pub enum DumpCause {
 impl StackDump {
     pub fn is_crash(&self) -> bool {
         matches!(self.cause, Some(DumpCause::Crash(_)))
+    }
+
+    /// Returns the innermost named function of a crashed thread that is not part of the runtime.
+    pub fn crash_site(&self) -> Option<&str> {
+        // Go raises every fatal signal again in its signal handler.
+        let process =
+            self.processes.first().filter(|it| it.runtime != Some(LanguageRuntime::Go))?;
+        let frames = &process.threads.first()?.frames;
+        let abort = frames.iter().position(|it| it.function.as_deref() == Some("abort"));
+        frames[abort.map_or(0, |index| index + 1)..].iter().find_map(|frame| {
+            let file = frame.file.as_deref()?.rsplit('/').next()?;
+            // Suffixes such as `.cold` and `.isra.0` depend on the optimizer.
+            let function = frame.function.as_deref()?.split('.').next()?;
+            let is_runtime = RUNTIME_FILES.iter().any(|it| file.starts_with(it))
+                || RUNTIME_FUNCTIONS.iter().any(|it| function.starts_with(it));
+            (!is_runtime).then_some(function)
+        })
     }
 }
 

@@ -1,6 +1,7 @@
 //! When a run first failed.
 
-use crate::{Invariant, Phase, ProcessSignal, PropertyExample, RequestRecord, RunRecord};
+use crate::dump::StackDump;
+use crate::{Invariant, Name, Phase, ProcessSignal, PropertyExample, RequestRecord, RunRecord};
 
 impl RunRecord {
     /// Returns the time of the first violation of any check, in microseconds since the start of the
@@ -26,11 +27,17 @@ impl RunRecord {
         blamed.map(RequestRecord::ended_us).max().unwrap_or(end_us)
     }
 
+    /// Returns the stack of a container's last recorded crash until `at_us`.
+    pub fn last_crash(&self, container: &Name, at_us: u64) -> Option<&StackDump> {
+        self.stacks
+            .iter()
+            .rfind(|it| it.is_crash() && it.container == *container && it.at_us <= at_us)
+    }
+
     /// Returns the time of the crash that caused an exit status, which can be observed later.
     fn crash_us(&self, exit: &PropertyExample) -> Option<u64> {
         ProcessSignal::crash_name(exit.exit_status?.checked_sub(128)?)?;
-        let mut own = self.stacks.iter().filter(|dump| dump.container == exit.container);
-        Some(own.rfind(|dump| dump.is_crash() && dump.at_us <= exit.at_us)?.at_us)
+        Some(self.last_crash(&exit.container, exit.at_us)?.at_us)
     }
 
     /// Returns when a request of a phase first failed, or else the end of the phase.

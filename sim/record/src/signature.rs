@@ -35,7 +35,7 @@ pub struct Signature {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Symptom {
-    /// The exit status or crash site: `status 1`, `SIGSEGV in api`.
+    /// The exit status or crash site: `status 1`, `SIGSEGV in api at parse_header`.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub class: String,
     /// The program's error message, or the assertion that failed.

@@ -66,6 +66,13 @@ impl PropertyTable {
         &mut self.all[index]
     }
 
+    /// Adds another result for a property, which has failed in a different way.
+    fn repeat(&mut self, name: &str, kind: PropertyKind) -> &mut PropertyState {
+        let index = self.all.len();
+        self.all.push(PropertyState::new(name, kind));
+        &mut self.all[index]
+    }
+
     /// Returns the properties that count towards the verdict, and those that are unmet.
     pub(crate) fn into_results(self) -> (Vec<Invariant>, Vec<UnmetProperty>) {
         let (mut results, mut unmet) = (Vec::new(), Vec::new());

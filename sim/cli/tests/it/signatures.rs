@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use serde_json::Value;
 use squall_testing::{has_package, has_program};
 
-use crate::common::{assert_contains, directory_with, read, run, run_guests};
+use crate::common::{assert_contains, directory_with, isolated, read, run, run_guests};
 use crate::workloads::Run;
 
 /// Creates a project whose workload runs `command` with the local machine's programs.
@@ -89,6 +89,24 @@ test('order', () => { throw new Error(`order ${id} lost`) });";
         return;
     };
     assert_eq!(signatures, ["test order: order * lost", "test refund: order * refunded twice"]);
+}
+
+#[test]
+fn crashes_in_different_functions_are_different_findings() {
+    let source = r#"#include <stdlib.h>
+#include <string.h>
+char *none;
+int parse(void) { return *none; }
+int measure(void) { return strlen(none); }
+int check(void) { abort(); }
+int main(int count, char **words) { return count == 1 ? parse() : count == 2 ? measure() : check(); }"#;
+    let project = project("crash-sites", "./a; ./a 1; ./a; ./a 1 2; true", ("a.c", source));
+    assert!(isolated("cc", &project).args(["-o", "a", "a.c"]).status().unwrap().success());
+    let Some(signatures) = sweep(&project, 1) else { return };
+    let expected = [("SIGABRT", "check"), ("SIGSEGV", "measure"), ("SIGSEGV", "parse")];
+    let expected =
+        expected.map(|(signal, site)| format!("no-crash: {signal} of a in tests at {site}"));
+    assert_eq!(signatures, expected);
 }
 
 #[test]

@@ -1,5 +1,7 @@
 //! Evaluates the default properties on the record, and implements `no-crash` and `no-oom-kill`.
 
+use std::collections::BTreeSet;
+
 use serde_json::Value;
 use squall_record::{
     Event, FaultEffects, Name, ProcessSignal, PropertyExample, PropertyKind, RunRecord, Symptom,
@@ -62,20 +64,38 @@ pub(crate) fn evaluate(
         if let Some(doubt) = observations.iter().find(|it| it.class == Class::Unknown) {
             state.mark_inconclusive(doubt.detail.clone());
         }
-        if let Some(first) = observations.into_iter().find(|it| it.class == Class::Violation) {
-            let Observation { container, at_us, exit_status, detail, .. } = first;
+        observations.retain(|it| it.class == Class::Violation);
+        // Report the first violation, and each crash at a new site.
+        let mut sites = BTreeSet::new();
+        for (index, violation) in observations.into_iter().enumerate() {
+            let Observation { container, at_us, exit_status, mut detail, .. } = violation;
+            let crash = record.last_crash(container, at_us).filter(|_| name == NO_CRASH);
+            let site = crash.and_then(|dump| dump.crash_site());
+            let service = effects.pods.service(container.as_str());
+            let is_new = site.is_some_and(|site| sites.insert((service, site)));
+            let state = match index {
+                0 => table.entry(name, PropertyKind::Default),
+                _ if is_new => table.repeat(name, PropertyKind::Default),
+                _ => continue,
+            };
+            detail.extend(site.map(|site| format!(" at `{site}`")));
             let (details, container) = (last_lines(record, container, at_us), container.clone());
             let example = PropertyExample { at_us, container, details, exit_status };
-            let symptom = symptom(name, &example, &effects);
+            let symptom = symptom(name, &example, site, &effects);
             state.evaluate_with(false, detail, example, Some(symptom));
         }
     }
     notes
 }
 
-/// Identifies a violation by its service and by how the process ended. The log has an error message
-/// only if the process terminated itself.
-fn symptom(property: &str, example: &PropertyExample, effects: &FaultEffects<'_>) -> Symptom {
+/// Identifies a violation by its service, by how the process ended, and by the crash site or else the
+/// error message. The log has such a message only if the process terminated itself.
+fn symptom(
+    property: &str,
+    example: &PropertyExample,
+    site: Option<&str>,
+    effects: &FaultEffects<'_>,
+) -> Symptom {
     let PropertyExample { at_us, container, details, exit_status } = example;
     let service = effects.pods.service(container.as_str());
     let child = effects.record.events.iter().find_map(|timed| match &timed.event {
@@ -88,9 +108,10 @@ fn symptom(property: &str, example: &PropertyExample, effects: &FaultEffects<'_>
     });
     let crash = exit_status.and_then(crash_signal).map(|signal| (String::new(), signal)).or(child);
     let (class, has_message) = match (property, crash, *exit_status) {
-        (NO_CRASH, Some((program, signal)), _) => {
-            (format!("{signal}{program} in {service}"), signal == "SIGABRT")
-        }
+        (NO_CRASH, Some((program, signal)), _) => match site {
+            Some(site) => (format!("{signal}{program} in {service} at {site}"), false),
+            None => (format!("{signal}{program} in {service}"), signal == "SIGABRT"),
+        },
         (NO_UNEXPECTED_EXIT, _, Some(status)) => {
             (format!("status {status} in {service}"), (1..128).contains(&status))
         }
