@@ -102,7 +102,7 @@ pub(crate) fn shrink(args: &ShrinkArgs, context: &Context) -> CommandResult {
             Ok(replayed) => replayed,
             Err(stop) => return file.report_unverified(stop, &expected),
         };
-        let fails = replayed.failures.iter().any(|one| one.signature == failure.signature);
+        let fails = replayed.failures.iter().any(|one| one.signature.matches(&failure.signature));
         if fails && replayed.trace_hash == expected.trace_hash {
             // The sweep measures the rate of a finding.
             let runs_max = if args.finding.is_some() { 0 } else { args.max_runs };

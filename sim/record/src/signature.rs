@@ -3,7 +3,7 @@
 //! The faults of a run are not part of it, because different faults can expose the same bug and only
 //! shrinking determines which are needed. It states only whether a test failed during a fault.
 
-mod pattern;
+pub(crate) mod pattern;
 
 use std::fmt;
 
@@ -78,9 +78,22 @@ impl Signature {
         })
     }
 
-    /// Returns true if `name` is this signature's text or the name of its check.
+    /// Returns true if both can be the same failure: `*` in either pattern matches any word.
+    pub fn matches(&self, other: &Self) -> bool {
+        self.check == other.check
+            && self.class == other.class
+            && self.is_during_fault == other.is_during_fault
+            && pattern::matches(&self.pattern, &other.pattern)
+    }
+
+    /// Returns true if `text` is the text of a signature that matches this one.
+    pub fn matches_text(&self, text: &str) -> bool {
+        self.parse_matching(text).is_some()
+    }
+
+    /// Returns true if `name` is the name of this signature's check, or a matching text.
     pub fn is_named(&self, name: &str) -> bool {
-        name == self.check.to_string() || name == self.to_string()
+        name == self.check.to_string() || self.matches_text(name)
     }
 
     /// Returns true if `name` is the name of `check`, or can be the text of one of its signatures.
@@ -106,6 +119,16 @@ impl Signature {
         let step = |hash: u32, byte: u8| (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193);
         let hash = self.to_string().bytes().fold(0x811c_9dc5, step);
         format!("{}-{hash:08x}", stem.trim_end_matches('-')).trim_start_matches('-').to_owned()
+    }
+
+    /// Returns the signature with this text, if it matches this one.
+    fn parse_matching(&self, text: &str) -> Option<Self> {
+        let head = Self { pattern: String::new(), ..self.without_timing() }.to_string();
+        let rest = text.strip_prefix(head.as_str())?;
+        let rest = if self.is_during_fault { rest.strip_suffix(DURING_FAULT)? } else { rest };
+        let pattern = if rest.is_empty() { rest } else { rest.strip_prefix(": ")? };
+        let is_match = pattern::matches(pattern, &self.pattern);
+        is_match.then(|| Self { pattern: pattern.to_owned(), ..self.clone() })
     }
 }
 
@@ -157,5 +180,9 @@ mod tests {
         assert_eq!(all[0].short_name(), "test_refund-20d8b9fa");
         assert!(all[1].is_named("set") && all[1].is_named("set: lost"));
         assert!(!all[1].is_named("set: duplicated"));
+        assert!(
+            all[0].is_named("test a::test_refund: order * * twice") && all[2].is_named(texts[2])
+        );
+        assert!(!all[2].is_named("test a::test_login: got *"));
     }
 }

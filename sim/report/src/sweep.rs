@@ -57,7 +57,6 @@ impl SweepReport<'_> {
             value["failures"][index]["replay"] = self.failure_command(failure).into();
             if let Some(signature) = &failure.signature {
                 value["failures"][index]["signature"]["text"] = signature.to_string().into();
-                value["failures"][index]["signature"]["short_name"] = signature.short_name().into();
             }
         }
         for (index, property) in self.summary.properties.iter().enumerate() {

@@ -33,5 +33,5 @@ pub fn branch_fails(
     failure: &Signature,
 ) -> Option<bool> {
     let record = testbed.plan_branch(Some(seed), Some(branch)).ok()?.simulate().ok()?;
-    Some(Signature::all(&record.summary).contains(failure))
+    Some(Signature::all(&record.summary).iter().any(|it| it.matches(failure)))
 }

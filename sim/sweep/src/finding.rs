@@ -82,7 +82,7 @@ impl<'a> Finding<'a> {
     /// Returns true if a failure of a sweep is this finding.
     pub fn is(&self, failure: &DistinctFailure) -> bool {
         failure.label() == self.source.label()
-            && failure.signature.as_ref().is_some_and(|it| it.to_string() == self.saved.signature)
+            && failure.signature.as_ref().is_some_and(|it| it.matches_text(&self.saved.signature))
     }
 
     /// Returns the status after the trials and the sweep.

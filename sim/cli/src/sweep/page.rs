@@ -24,7 +24,7 @@ pub(super) fn write(
     report: SweepReport<'_>,
     not_passed: &[SweepOutcome],
 ) -> Result<(), CommandExit> {
-    let chosen = sweep::select_runs(not_passed);
+    let chosen = sweep::select_runs(report.summary, not_passed);
     print_stderr(format_args!("repeating {} runs for {}", chosen.len(), file.display()));
     let limits = ChildLimits { real_time: 2 * args.run_timeout, ..args.limits() };
     let run_one = |place: &usize| -> Option<RunRecord> {

@@ -31,14 +31,14 @@ fn sweep(project: &Path, seeds: u32) -> Option<Vec<String>> {
 
 #[test]
 fn command_that_fails_in_two_ways_gives_two_findings_whatever_their_ids() {
-    let script = r#"id=$(od -An -N8 -tx8 /dev/urandom)
+    let script = r#"id=$(od -An -N8 -tx8 /dev/urandom | tr 0-9a-f g-v)
 case $(( $(od -An -N1 -tu1 /dev/urandom) % 2 )) in
 0) echo "FAILED test_refund: order $id refunded twice" ;;
 1) echo "FAILED test_order: order $id lost" ;;
 esac
 echo "1 failed"; exit 1"#;
     let project = project("two-failures", "sh t.sh", ("t.sh", script));
-    let Some(signatures) = sweep(&project, 16) else { return };
+    let Some(signatures) = sweep(&project, 24) else { return };
     let expected = ["test_order: order * lost", "test_refund: order * refunded twice"];
     let expected = expected.map(|end| format!("sh t.sh exits with 0: status 1: FAILED {end}"));
     assert_eq!(signatures, expected);
@@ -47,8 +47,7 @@ echo "1 failed"; exit 1"#;
     }
 
     run(&project, "shrink x.yaml --max-runs 1", 1);
-    let shrunk = read(&project, "x-shrunk.yaml");
-    assert!(expected.iter().any(|signature| shrunk.contains(signature)), "{shrunk}");
+    assert_contains(&read(&project, "x-shrunk.yaml"), &["status 1: FAILED test_"]);
     assert!(!run(&project, "run x-shrunk.yaml", 1).contains("`expected.failures` is"));
     std::fs::write(project.join("t.sh"), "echo FAILED test_login: denied; exit 1").unwrap();
     assert_contains(&run(&project, "run x-shrunk.yaml", 1), &["`expected.failures` is"]);
@@ -59,18 +58,20 @@ fn two_bugs_in_a_pytest_suite_give_two_findings() {
     if !has_package("python3-pytest", "/usr/bin/pytest-3") {
         return;
     }
-    let tests = "import uuid
+    let tests = "import random, string
+id = ''.join(random.choices(string.ascii_lowercase, k=8))
 def test_login(): pass
-def test_refund(): raise ValueError(f'order {uuid.uuid4()} refunded twice')
+def test_refund():
+    raise ValueError('order %s refunded twice' % id)
 def test_order():
-    assert [uuid.uuid4().hex] == []\n";
+    assert [id] == []\n";
     let command = "/usr/bin/python3 -m pytest --junitxml=out/report.xml";
     let Some(signatures) = sweep(&project("pytest", command, ("test_a.py", tests)), 2) else {
         return;
     };
     let expected = [
-        "test test_a::test_order: assert [uuid.*().hex] == []",
-        "test test_a::test_refund: ValueError: order * refunded twice",
+        "test test_a::test_order: assert [id] == []",
+        "test test_a::test_refund: raise ValueError('order %s refunded twice' % id)",
     ];
     assert_eq!(signatures, expected);
 }

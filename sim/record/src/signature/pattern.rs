@@ -1,24 +1,22 @@
 //! Replaces the parts of a message that differ between runs: ids, times, addresses and numbers.
 
-const WILDCARD: char = '*';
+use std::collections::{BTreeMap, BTreeSet};
+
+const WILDCARD: &str = "*";
 
 const PATTERN_CHARS_MAX: usize = 200;
 
-/// The parts of dates and durations that have no digits.
-const TIME_WORDS: &str =
-    "Mon Tue Wed Thu Fri Sat Sun Jan Feb Mar Apr May Jun Jul Aug Sep Oct Nov Dec s ms us µs ns";
+/// Minimum number of messages from which [`generalize`] derives a pattern.
+const MESSAGES_MIN: usize = 3;
 
-/// Returns one line with `*` in place of each variable part. Variable parts with only punctuation
-/// between them, such as the items of a list, become one.
+/// Returns one line with `*` in place of each word that has digits or is hexadecimal. Such words with
+/// only punctuation between them, such as the items of a list, become one.
 pub(super) fn from_message(message: &str) -> String {
-    let is_in_token = |char: char| char.is_alphanumeric() || matches!(char, '-' | '_');
-    let chars = Vec::from_iter(message.chars());
     let mut pattern = String::new();
-    for token in chars.chunk_by(|one, next| is_in_token(*one) == is_in_token(*next)) {
-        let token = String::from_iter(token);
+    for token in tokens(message) {
         let parts = || token.split(['-', '_']);
         if !parts().any(is_variable) {
-            pattern.push_str(&token);
+            pattern.push_str(token);
             continue;
         }
         // An identifier such as `test_v2_refund` keeps its words.
@@ -29,30 +27,72 @@ pub(super) fn from_message(message: &str) -> String {
         let before = pattern.trim_end_matches(is_separator);
         if words.len() >= 2 {
             pattern.push_str(&words.join("_"));
-            pattern.push(WILDCARD);
+            pattern.push_str(WILDCARD);
         } else if let Some(length) = before.ends_with(WILDCARD).then_some(before.len()) {
             pattern.truncate(length);
         } else {
-            pattern.push(WILDCARD);
+            pattern.push_str(WILDCARD);
         }
     }
     let line = Vec::from_iter(pattern.split_whitespace()).join(" ");
     String::from_iter(line.chars().take(PATTERN_CHARS_MAX)).trim_end().to_owned()
 }
 
+/// Finds the ids that have no digits, by comparing the patterns of all failures of one check. Returns
+/// each pattern with `*` in place of the words that occur in no other, if that makes several of them
+/// equal and replaces at most half of the words.
+pub(crate) fn generalize(patterns: &[&str]) -> Vec<String> {
+    let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
+    for word in patterns.iter().flat_map(|it| BTreeSet::from_iter(words(it))) {
+        *counts.entry(word).or_default() += 1;
+    }
+    let is_unique = |token: &str| counts.get(token) == Some(&1);
+    let templates = Vec::from_iter(patterns.iter().map(|pattern| {
+        String::from_iter(tokens(pattern).map(|it| if is_unique(it) { WILDCARD } else { it }))
+    }));
+    let mut sizes: BTreeMap<&str, usize> = BTreeMap::new();
+    for template in &templates {
+        *sizes.entry(template.as_str()).or_default() += 1;
+    }
+    let all = patterns.iter().zip(&templates).map(|(pattern, template)| {
+        let replaced = words(pattern).filter(|word| is_unique(word)).count();
+        if sizes[template.as_str()] >= MESSAGES_MIN && 2 * replaced <= words(pattern).count() {
+            template.clone()
+        } else {
+            (*pattern).to_owned()
+        }
+    });
+    all.collect()
+}
+
+/// Returns true if two patterns differ only in words for which one of them has `*`.
+pub(super) fn matches(one: &str, other: &str) -> bool {
+    tokens(one).count() == tokens(other).count()
+        && tokens(one).zip(tokens(other)).all(|(a, b)| a == b || a == WILDCARD || b == WILDCARD)
+}
+
 fn is_variable(word: &str) -> bool {
     word.chars().any(|char| char.is_ascii_digit())
         || (word.len() >= 4 && word.chars().all(|char| char.is_ascii_hexdigit()))
-        || TIME_WORDS.split(' ').any(|known| known == word)
-        || has_random_case(word)
 }
 
-/// Returns true for a word in mixed case in which most runs of lowercase letters are not syllables.
-fn has_random_case(word: &str) -> bool {
-    let runs = word.split(|char: char| char.is_ascii_uppercase()).filter(|run| !run.is_empty());
-    let is_syllable = |run: &&str| run.len() >= 2 && run.contains(['a', 'e', 'i', 'o', 'u', 'y']);
-    let count = runs.clone().count();
-    word.len() >= 6 && count >= 2 && 2 * runs.filter(is_syllable).count() < count
+fn words(text: &str) -> impl Iterator<Item = &str> {
+    tokens(text).filter(|token| token.starts_with(is_in_word))
+}
+
+/// Splits a text into words and the separators between them.
+fn tokens(mut text: &str) -> impl Iterator<Item = &str> {
+    std::iter::from_fn(move || {
+        let is_word = is_in_word(text.chars().next()?);
+        let end = text.find(|char: char| is_in_word(char) != is_word).unwrap_or(text.len());
+        let (token, rest) = text.split_at(end);
+        text = rest;
+        Some(token)
+    })
+}
+
+fn is_in_word(char: char) -> bool {
+    char.is_alphanumeric() || matches!(char, '-' | '_' | '*')
 }
 
 #[cfg(test)]
@@ -63,8 +103,8 @@ mod tests {
     fn ids_times_addresses_and_counts_are_replaced() {
         for (message, expected) in [
             ("order 0cc0062c-abcd-4341-aa82-7e8d5e0dbdb6 is lost", "order * is lost"),
-            ("order ord_beefcafe, key xKqZtRwb, token Zx-9_Qpl", "order *, key *, token *"),
-            ("at Tue Jan  5 12:00:01.5 after 3 ms", "at * after *"),
+            ("order ord_beefcafe, token Zx-9_Qpl", "order *, token *"),
+            ("at 2025-01-01 12:00:01.5 after 3ms", "at * after *"),
             ("10.0.0.7:5432 refused <Conn at 0x7fde39e172d0>", "* refused <Conn at *>"),
             ("missing [1, 22, -3]\n of 40", "missing [*] of *"),
             ("app.py:32: AssertionError: 500 == 201", "app.py:*: AssertionError: * == *"),
@@ -72,5 +112,15 @@ mod tests {
         ] {
             assert_eq!(from_message(message), expected);
         }
+    }
+
+    #[test]
+    fn words_are_generalized_only_if_several_similar_messages_never_repeat_them() {
+        let ids = ["order qwrt of AX lost", "order zpxv of BY lost", "order * of CZ lost"];
+        let others = ["order lost", "order duplicated", "E: no route", "E: bad sum", "E: too late"];
+        let all = generalize(&[&ids[..], &others[..]].concat());
+        assert_eq!(all[..3], ["order * of * lost"; 3]);
+        assert_eq!(all[3..], others);
+        assert!(matches(&all[0], ids[0]) && !matches("order *", "order * lost"));
     }
 }

@@ -8,10 +8,15 @@ use super::{
     AllowedRuns, DistinctFailure, FindingKind, MetricDistribution, PropertyTally, SampledReplays,
     SweepEnding, SweepOutcome, SweepSummary, SweepVerdict, VerdictCounts,
 };
+use crate::signature::pattern;
 use crate::{ReplacedContainers, Scope, Selection, Signature};
 
-/// Identifies a distinct failure. The verdict comes first so that simulator errors sort last.
-type Key = (SweepVerdict, String, Selection, FindingKind, String, Option<Signature>);
+/// Identifies the failures that differ only in their messages. The last parts are the name and the
+/// signature's class. The verdict comes first so that simulator errors sort last.
+type Key = (SweepVerdict, String, Selection, FindingKind, String, Option<String>);
+
+/// The number of a run, and one of its failures.
+type Occurrence = (u64, DistinctFailure);
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct SweepRunKey {
@@ -27,7 +32,7 @@ pub struct SweepTally {
     /// By scenario label.
     scopes: BTreeMap<String, Scope>,
     scenarios: BTreeMap<String, VerdictCounts>,
-    failures: BTreeMap<Key, DistinctFailure>,
+    failures: BTreeMap<Key, Vec<Occurrence>>,
     /// By scenario label and property name.
     properties: BTreeMap<(String, String), PropertyTally>,
     allow_failure: BTreeMap<String, AllowedRuns>,
@@ -51,8 +56,8 @@ impl SweepTally {
     pub fn has_failures_of(&self, outcome: &SweepOutcome) -> bool {
         let label = outcome.label();
         outcome.findings.iter().filter_map(|it| it.signature.as_ref()).all(|signature| {
-            let own = self.failures.values().filter(|it| it.label() == label);
-            let mut seen = own.filter_map(|it| it.signature.as_ref());
+            let own = self.failures.values().flatten().filter(|(_, it)| it.label() == label);
+            let mut seen = own.filter_map(|(_, it)| it.signature.as_ref());
             seen.any(|it| it == signature || *it == signature.without_timing())
         })
     }
@@ -79,9 +84,6 @@ impl SweepTally {
                 .or_insert_with(|| PropertyTally::new(outcome, name, property.kind))
                 .add(outcome, property);
         }
-        // A run can have several findings with one key, such as two steps that failed. Those during a
-        // fault come last.
-        let mut seen = BTreeSet::new();
         for finding in &outcome.findings {
             let key = (
                 outcome.verdict,
@@ -89,33 +91,24 @@ impl SweepTally {
                 outcome.selection.clone(),
                 finding.kind,
                 finding.name.clone(),
-                finding.signature.as_ref().map(Signature::without_timing),
+                finding.signature.as_ref().map(|it| it.class.clone()),
             );
-            if !seen.insert(key.clone()) {
-                continue;
-            }
-            let example = |runs, runs_during_fault| DistinctFailure {
+            let failure = DistinctFailure {
                 scenario: outcome.scenario.clone(),
                 file: outcome.file.clone(),
                 verdict: outcome.verdict,
                 kind: finding.kind,
                 name: finding.name.clone(),
                 signature: finding.signature.clone(),
-                runs,
-                runs_during_fault,
+                runs: 1,
+                runs_during_fault: 0,
                 first_seed: outcome.seed,
                 trace_hash: outcome.trace_hash.clone(),
                 nondeterminism: outcome.nondeterminism.clone(),
                 selection: outcome.selection.clone(),
                 text: finding.text.clone(),
             };
-            let failure = self.failures.entry(key).or_insert_with(|| example(0, 0));
-            let rank = (finding.is_during_fault(), outcome.seed);
-            if rank < (failure.is_during_fault(), failure.first_seed) {
-                *failure = example(failure.runs, failure.runs_during_fault);
-            }
-            failure.runs += 1;
-            failure.runs_during_fault += u64::from(finding.is_during_fault());
+            self.failures.entry(key).or_default().push((self.counts.runs, failure));
         }
     }
 
@@ -171,7 +164,7 @@ impl SweepTally {
     ) -> SweepSummary {
         let mut properties: Vec<PropertyTally> = self.properties.values().cloned().collect();
         properties.sort_by_key(PropertyTally::severity);
-        let mut failures: Vec<DistinctFailure> = self.failures.values().cloned().collect();
+        let mut failures = Vec::from_iter(self.failures.values().flat_map(|all| distinct(all)));
         failures.sort_by_key(|failure| (failure.verdict, failure.is_during_fault()));
         SweepSummary {
             shard,
@@ -191,6 +184,31 @@ impl SweepTally {
             fingerprints: BTreeMap::new(),
         }
     }
+}
+
+/// Groups the failures that have one [`Key`] by their generalized patterns.
+fn distinct(all: &[Occurrence]) -> Vec<DistinctFailure> {
+    let signatures = all.iter().map(|(_, failure)| failure.signature.as_ref());
+    let patterns = Vec::from_iter(signatures.map(|it| it.map_or("", |it| it.pattern.as_str())));
+    let mut groups: BTreeMap<String, Vec<&Occurrence>> = BTreeMap::new();
+    for (pattern, occurrence) in pattern::generalize(&patterns).into_iter().zip(all) {
+        groups.entry(pattern).or_default().push(occurrence);
+    }
+    let failures = groups.into_iter().filter_map(|(pattern, group)| {
+        let (_, first) =
+            group.iter().min_by_key(|(_, it)| (it.is_during_fault(), it.first_seed))?;
+        // A run can have a failure several times.
+        let outside = group.iter().filter(|(_, it)| !it.is_during_fault());
+        let runs_outside = BTreeSet::from_iter(outside.map(|(run, _)| *run)).len() as u64;
+        let runs = BTreeSet::from_iter(group.iter().map(|(run, _)| *run)).len() as u64;
+        Some(DistinctFailure {
+            signature: first.signature.clone().map(|it| Signature { pattern, ..it }),
+            runs,
+            runs_during_fault: runs - runs_outside,
+            ..first.clone()
+        })
+    });
+    failures.collect()
 }
 
 #[cfg(test)]

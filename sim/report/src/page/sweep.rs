@@ -4,7 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write};
 
 use squall_record::sweep::{
-    FindingKind, FindingStatus, PropertyTally, SweepEnding, SweepOutcome, VerdictCounts,
+    FindingKind, FindingStatus, PropertyTally, SweepEnding, SweepOutcome, SweepSummary,
+    VerdictCounts,
 };
 use squall_record::{BuildInfo, Signature};
 
@@ -37,8 +38,8 @@ type Finding<'a> = (String, FindingKind, &'a str, Option<&'a Signature>);
 
 /// Returns the indices of the outcomes whose runs the page should include, taking one from each
 /// group of findings in turn. Skips simulator errors, which would only recur.
-pub fn select_runs(not_passed: &[SweepOutcome]) -> Vec<usize> {
-    let causes = causes(not_passed);
+pub fn select_runs(summary: &SweepSummary, not_passed: &[SweepOutcome]) -> Vec<usize> {
+    let causes = causes(summary, not_passed);
     let mut chosen = BTreeSet::new();
     let most = causes.iter().map(|(runs, _)| runs.len()).max().unwrap_or(0);
     for number in 0..most {
@@ -91,7 +92,7 @@ pub fn write(out: &mut impl Write, sweep: &SweepPage<'_>) -> io::Result<()> {
             writeln!(out, "<p class=\"open\">Warning: {}</p>", HtmlEscaped(warning))?;
         }
         write_findings(out, sweep)?;
-        for (runs, findings) in causes(sweep.not_passed) {
+        for (runs, findings) in causes(summary, sweep.not_passed) {
             write_cause(out, sweep, &runs, &findings)?;
         }
         if summary.scenarios.len() > 1 {
@@ -125,7 +126,7 @@ fn write_findings(out: &mut impl Write, sweep: &SweepPage<'_>) -> io::Result<()>
         let runs = runs.filter(|(_, run)| run.label() == finding.scenario);
         let examples = runs.filter_map(|(index, run)| {
             let own = run.findings.iter().find(|one| {
-                one.signature.as_ref().is_some_and(|it| it.to_string() == finding.signature)
+                one.signature.as_ref().is_some_and(|it| it.matches_text(&finding.signature))
             })?;
             Some((own.text.as_str(), run.seed, sweep.run_indices.get(&index)))
         });
@@ -246,8 +247,10 @@ fn write_cause(
         runs.iter().find(|index| sweep.not_passed[**index].findings.len() == findings.len());
     let (scenario, kind, name, signature) = &findings[0];
     let mut own = sweep.not_passed[*exact_match.unwrap_or(&runs[0])].findings.iter();
-    let example = own
-        .find(|one| one.kind == *kind && one.name == *name && one.signature.as_ref() == *signature);
+    let example = own.find(|one| {
+        let is_same = one.signature.as_ref().zip(*signature).is_none_or(|(a, b)| a.matches(b));
+        one.kind == *kind && one.name == *name && is_same
+    });
     writeln!(
         out,
         "<section class=\"cause\">\n<h2><span class=\"bad\">✗</span> {}</h2>\n\
@@ -292,11 +295,19 @@ fn write_cause(
 /// Groups findings that occur in exactly the same runs, because they probably share a cause.
 /// Returns each group's run indices and findings, largest group first, and those that occurred
 /// during faults last.
-fn causes(not_passed: &[SweepOutcome]) -> Vec<(Vec<usize>, Vec<Finding<'_>>)> {
+fn causes<'a>(
+    summary: &'a SweepSummary,
+    not_passed: &'a [SweepOutcome],
+) -> Vec<(Vec<usize>, Vec<Finding<'a>>)> {
     let mut runs: BTreeMap<Finding<'_>, BTreeSet<usize>> = BTreeMap::new();
     for (index, outcome) in not_passed.iter().enumerate() {
         for finding in &outcome.findings {
-            let key = (outcome.label(), finding.kind, &*finding.name, finding.signature.as_ref());
+            // The summary has `*` in place of the ids that only several runs reveal.
+            let signature = finding.signature.as_ref().map(|own| {
+                let all = summary.failures.iter().filter_map(|it| it.signature.as_ref());
+                all.filter(|it| it.matches(own)).min_by_key(|it| *it != own).unwrap_or(own)
+            });
+            let key = (outcome.label(), finding.kind, &*finding.name, signature);
             runs.entry(key).or_default().insert(index);
         }
     }

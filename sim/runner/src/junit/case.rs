@@ -28,7 +28,7 @@ pub(crate) enum TestOutcome {
 #[derive(Debug)]
 pub(crate) struct TestFailure {
     pub(crate) message: String,
-    /// The source of the assertion if the message only adds values to it, otherwise the message.
+    /// The source of the failed statement if the message only adds values to it, otherwise the message.
     pub(crate) identity: String,
     pub(crate) output: String,
 }
@@ -117,18 +117,18 @@ fn describe(failure: Node<'_, '_>) -> TestFailure {
     };
     let message = truncated(&message).to_owned();
     let is_generated = message.trim_start_matches("AssertionError: ").starts_with("assert ");
-    let assertion = assertion(&lines)
-        .filter(|source| is_generated || source.contains(", f\"") || source.contains(", f'"));
+    // A statement without a string literal can report different problems: `assert ok, reason`.
+    let source = statement(&lines).filter(|it| is_generated || it.contains(['"', '\'']));
     let output = lines[lines.len().saturating_sub(OUTPUT_LINES_MAX)..].join("\n");
-    TestFailure { identity: assertion.unwrap_or_else(|| message.clone()), message, output }
+    TestFailure { identity: source.unwrap_or_else(|| message.clone()), message, output }
 }
 
-/// Returns the statement that pytest marks with `>` in a traceback, if that is an assertion.
-fn assertion(lines: &[&str]) -> Option<String> {
-    let start = lines.iter().rposition(|line| line.starts_with('>'))?;
-    let statement = lines[start..].iter().take_while(|line| !line.starts_with('E'));
-    let statement = Vec::from_iter(statement.map(|line| line.trim_matches(['>', ' ', '^'])));
-    Some(statement.join(" ").trim_end().to_owned()).filter(|it| it.starts_with("assert "))
+/// Returns the last statement that pytest marks with `>` in a traceback.
+fn statement(lines: &[&str]) -> Option<String> {
+    let lines = &lines[lines.iter().rposition(|line| line.starts_with("> "))?..];
+    let source = &lines[..lines.iter().position(|line| line.starts_with("E "))?];
+    let source = Vec::from_iter(source.iter().map(|line| line.trim_matches(['>', ' ', '^'])));
+    Some(source.join(" ").trim_end().to_owned())
 }
 
 fn truncated(line: &str) -> &str {

@@ -32,7 +32,7 @@ impl TrialRun {
     /// Returns true if the run has the finding's signature.
     pub fn has_failure(&self, finding: &Finding<'_>) -> bool {
         let ChildRunResult::Completed(summary) = &self.result else { return false };
-        Signature::all(summary).iter().any(|it| it.to_string() == finding.saved.signature)
+        Signature::all(summary).iter().any(|it| it.matches_text(&finding.saved.signature))
     }
 }
 

@@ -47,7 +47,7 @@ impl<'a> OtherSeeds<'a> {
                 Ok(result) => result,
                 Err(stop) => return Ok(Some(stop)),
             };
-            let has_failed = result.failures.iter().any(|it| it.signature == *self.signature);
+            let has_failed = result.failures.iter().any(|it| it.signature.matches(self.signature));
             self.failed += u64::from(has_failed);
             self.runs += u64::from(result.verdict != Verdict::Inconclusive);
         }
