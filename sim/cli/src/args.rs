@@ -9,7 +9,7 @@ use squall_record::{Invocation, Replay, Selection, Signature};
 use squall_testbed::images::PullMode;
 
 use crate::compare::args::CompareArgs;
-use crate::exit::{CommandExit, bad_input};
+use crate::exit::{CommandExit, bad_input, print_stderr};
 use crate::init::InitArgs;
 use crate::inspect::InspectArgs;
 use crate::options::{Format, duration};
@@ -209,6 +209,28 @@ impl SelectedRun {
     }
 }
 
+#[derive(Debug, clap::Args)]
+pub(crate) struct FailureArg {
+    /// One of the run's failures: its signature, or a part of it such as the name of a test
+    /// [default: the first]
+    #[arg(long, value_name = "TEXT")]
+    pub(crate) failure: Option<String>,
+}
+
+impl FailureArg {
+    /// Selects one of the failures of a run, unless it has none. Prints any error.
+    pub(crate) fn select(&self, all: &[Signature]) -> Result<Option<Signature>, CommandExit> {
+        let Some(text) = self.failure.as_ref().filter(|_| !all.is_empty()) else {
+            return Ok(all.first().cloned());
+        };
+        Signature::select(all, text).map(Some).ok_or_else(|| {
+            let all = Vec::from_iter(all.iter().map(Signature::to_string)).join("\n  ");
+            print_stderr(format_args!("error: `{text}` is not among the run's failures:\n  {all}"));
+            CommandExit::Inconclusive
+        })
+    }
+}
+
 /// Rejects `--branch` for a command that writes a scenario file. Prints the error.
 pub(crate) fn reject_branch(selection: &Selection) -> Result<(), CommandExit> {
     match selection.branch {
@@ -293,9 +315,8 @@ pub(crate) struct ShrinkArgs {
     /// Real time after which a run is killed and counts as hung
     #[arg(long, value_name = "LIMIT", default_value = "120s", value_parser = duration)]
     pub(crate) run_timeout: Duration,
-    /// The failure to preserve, if the run has it. Default: the run's first failure.
-    #[arg(skip)]
-    pub(crate) signature: Option<Signature>,
+    #[command(flatten)]
+    pub(crate) failure: FailureArg,
     /// The `finding` key of the output, if a sweep saves it.
     #[arg(skip)]
     pub(crate) finding: Option<Box<squall_scenario::file::SavedFinding>>,

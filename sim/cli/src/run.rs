@@ -9,7 +9,7 @@ use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use squall_record::{PlatformKind, Replay, RunRecord, Selection, Verdict, option_words};
+use squall_record::{PlatformKind, Replay, RunRecord, Selection, Signature, Verdict, option_words};
 use squall_report::failure::FailureExplanation;
 use squall_report::text::{self, TextReport, Verbosity};
 use squall_report::untrusted::printable;
@@ -251,7 +251,8 @@ fn run_once(
         args.output.print_note("note: replaying the run to trace lost and duplicated values");
         origin::add_value_traces(run, &mut record);
     }
-    let why_options = match FailureExplanation::new(&record) {
+    let failure = Signature::all(&record.summary).into_iter().next();
+    let why_options = match failure.and_then(|it| FailureExplanation::new(&record, &it)) {
         Some(_) => Some(String::new()),
         None => request_trace::suggested_request(&record).map(|it| format!(" --request {it}")),
     };

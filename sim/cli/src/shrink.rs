@@ -12,7 +12,9 @@ use std::os::fd::AsFd;
 use std::time::{Duration, Instant};
 
 use squall_explore::SystemLayout;
-use squall_explore::shrink::{RunId, ShrinkGoal, ShrinkStatistics, Shrinker, ShrunkScenario};
+use squall_explore::shrink::{
+    CheckFailure, RunId, ShrinkGoal, ShrinkStatistics, Shrinker, ShrunkScenario,
+};
 use squall_scenario::Scenario;
 use squall_sweep::shrink::{OtherSeeds, RunResult, ShrinkPool, Stop};
 use squall_testbed::Testbed;
@@ -60,23 +62,27 @@ pub(crate) fn shrink(args: &ShrinkArgs, context: &Context) -> CommandResult {
             CommandExit::Inconclusive
         })?;
     print_problem(&first);
-    let mut failures = first.failures.clone();
-    failures.sort_by_key(|one| Some(&one.signature) != args.signature.as_ref());
-    let Some((failure, others)) = failures.split_first() else {
+    let signatures = Vec::from_iter(first.failures.iter().map(|one| one.signature.clone()));
+    let selected = args.failure.select(&signatures)?.and_then(|signature| {
+        let own = first.failures.iter().find(|one| one.signature.matches(&signature))?;
+        Some(CheckFailure { signature, ..own.clone() })
+    });
+    let Some(failure) = &selected else {
         let verdict = first.verdict.as_str();
         print_stderr(format_args!("{verdict} at seed {seed}: nothing to shrink"));
         return Ok(first.verdict.into());
     };
     print_stderr(format_args!("fails at seed {seed}: {}", failure.signature));
+    let others = signatures.iter().filter(|other| !other.matches(&failure.signature));
+    let others = Vec::from_iter(others.map(ToString::to_string));
     if !others.is_empty() {
-        let others: Vec<String> = others.iter().map(|other| other.signature.to_string()).collect();
         print_stderr(format_args!("fails as well: {}", others.join(", ")));
     }
     let layout = SystemLayout::from_plan(plan);
     let goal = ShrinkGoal { failure, layout: &layout, runs_max: args.max_runs };
     let mut shrinker = Shrinker::new(&scenario, goal);
     let save = |shrunk: &ShrunkScenario, result: &RunResult| {
-        file.write(shrunk, &failure.signature.check, seed, result, None)
+        file.write(shrunk, &failure.signature, seed, result, None)
     };
     // Guests can see the file in their directory, so it must exist during all further runs.
     save(&shrinker.best(), &first)?;
@@ -111,7 +117,7 @@ pub(crate) fn shrink(args: &ShrinkArgs, context: &Context) -> CommandResult {
             let stop = rate.measure(&mut pool, &testbed, runs).map_err(simulator_error)?;
             if let Some(rate) = rate.describe() {
                 print_stderr(format_args!("failure rate: {rate}"));
-                file.write(&shrunk, &failure.signature.check, seed, &replayed, Some(&rate))?;
+                file.write(&shrunk, &failure.signature, seed, &replayed, Some(&rate))?;
             }
             let exit = file.report_verified(&replayed);
             return if stop == Some(Stop::Interrupt) { Err(INTERRUPTED) } else { exit };

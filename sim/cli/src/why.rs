@@ -9,7 +9,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use serde::Serialize;
-use squall_record::{ActivityExcerpt, RequestTrace, RunRecord};
+use squall_record::{ActivityExcerpt, RequestTrace, RunRecord, Signature};
 use squall_report::activity;
 use squall_report::failure::FailureExplanation;
 use squall_report::operation::is_reported;
@@ -17,7 +17,7 @@ use squall_report::request_trace::{self, failure_request, first_failed, slowest}
 use squall_runner::RunOptions;
 use squall_view::output::OutputFormat;
 
-use crate::args::SelectedRun;
+use crate::args::{FailureArg, SelectedRun};
 use crate::context::Context;
 use crate::exit::{CommandExit, CommandResult, check_stdout, print_stderr, simulator_error};
 use crate::options::Format;
@@ -30,9 +30,11 @@ use crate::{files, origin, record, replay};
 pub(crate) struct WhyArgs {
     #[command(flatten)]
     pub(crate) run: SelectedRun,
+    #[command(flatten)]
+    failure: FailureArg,
     /// The request to trace: its 0-based number in send order, `first-failed` or `slowest`
     /// [default: explain the failed check, and trace its values or the most relevant request]
-    #[arg(long, value_name = "WHICH")]
+    #[arg(long, value_name = "WHICH", conflicts_with = "failure")]
     request: Option<RequestSelector>,
     /// Instead of tracing a request, find when the failure became inevitable, by reseeding the run
     /// at different times; takes at most 100 runs
@@ -54,6 +56,7 @@ Examples:
   squall why scenarios/postgres-compose/kill-backend.yaml
   squall why FILE --seed 7 --request 812
   squall why run.json
+  squall why run.json --failure test_refund
   squall why run.json --causality
   squall why FILE --request slowest --svg why.svg
 
@@ -100,12 +103,14 @@ pub(crate) fn why(args: &WhyArgs, context: &Context) -> CommandResult {
     let options = RunOptions { records_guest_requests: true, ..run.options() };
     let mut record = run.simulate_with(&options, Arc::new(()), None).map_err(simulator_error)?;
     replay::check_recorded(&args.run, &run, &context.invocation, &record.summary)?;
+    let selected = args.failure.select(&Signature::all(&record.summary))?;
     if args.request.is_none() {
         origin::add_value_traces(&run, &mut record);
     }
-    let failure = FailureExplanation::new(&record).filter(|_| args.request.is_none());
+    let explained = selected.as_ref().filter(|_| args.request.is_none());
+    let failure = explained.and_then(|it| FailureExplanation::new(&record, it));
     let value = failure.as_ref().and_then(|failure| failure.value_traces.first());
-    let request = match args.choose(&record) {
+    let request = match args.choose(&record, explained) {
         Ok(request) => value.is_none().then_some(request),
         Err(_) if failure.is_some() => None,
         Err(reason) => return Err(inconclusive(&reason)),
@@ -138,7 +143,7 @@ impl WhyArgs {
     }
 
     /// Returns the index of the request to trace, or the reason why there is none.
-    fn choose(&self, record: &RunRecord) -> Result<usize, String> {
+    fn choose(&self, record: &RunRecord, failure: Option<&Signature>) -> Result<usize, String> {
         let requests = &record.requests;
         let (request, none) = match self.request {
             Some(RequestSelector::Number(number))
@@ -156,7 +161,10 @@ impl WhyArgs {
             _ if !requests.is_empty() && requests.iter().all(is_reported) => (None, REPORTED),
             Some(RequestSelector::FirstFailed) => (first_failed(requests), "no request failed"),
             Some(RequestSelector::Slowest) => (slowest(requests), "no request was sent"),
-            None => (failure_request(record).or_else(|| slowest(requests)), "no request was sent"),
+            None => (
+                failure_request(record, failure).or_else(|| slowest(requests)),
+                "no request was sent",
+            ),
         };
         request.ok_or_else(|| none.to_owned())
     }

@@ -1,19 +1,21 @@
-//! When a run first failed.
+//! When a run failed.
 
 use crate::dump::StackDump;
-use crate::{Invariant, Name, Phase, ProcessSignal, PropertyExample, RequestRecord, RunRecord};
+use crate::{
+    Invariant, Name, Phase, ProcessSignal, PropertyExample, RequestRecord, RunRecord, Signature,
+};
 
 impl RunRecord {
-    /// Returns the time of the first violation of any check, in microseconds since the start of the
-    /// run. If no check failed, returns the time of the first recorded stacks, if any.
-    pub fn first_failure_us(&self) -> Option<u64> {
-        let checks = self.summary.invariants.iter().filter(|one| one.passed == Some(false));
-        let has_failed =
-            |phase: &&Phase| phase.expectations.iter().any(|one| one.passed == Some(false));
-        let phases = self.summary.phases.iter().filter(has_failed);
-        let checks_us = checks.map(|check| self.violation_us(check));
-        let first_us = checks_us.chain(phases.map(|phase| self.phase_failure_us(phase))).min();
-        first_us.or(self.stacks.first().map(|dump| dump.at_us))
+    /// Returns the time of the default failure, in microseconds since the start of the run. If no check
+    /// failed, returns the time of the first recorded stacks, if any.
+    pub fn failure_us(&self) -> Option<u64> {
+        let Some(failure) = Signature::all(&self.summary).into_iter().next() else {
+            return self.stacks.first().map(|dump| dump.at_us);
+        };
+        match failure.invariant(&self.summary) {
+            Some(check) => Some(self.violation_us(check)),
+            None => failure.phase(&self.summary).map(|phase| self.phase_failure_us(phase)),
+        }
     }
 
     /// Returns the time of a property's example, or else the end of the last request that the check

@@ -7,7 +7,7 @@
 //! | [`failed_check`] | the name of a failed check |
 //! | [`signature`] | the identity of a failure |
 //! | [`anomaly`] | the violations that a history checker found |
-//! | `failure_time` | when a run first failed |
+//! | `failure_time` | when a run failed |
 //! | [`container`] | the implementation that ran each container |
 //! | [`request`] | one client request and its outcome |
 //! | [`exchange`] | the headers and bodies of a request and its response |

@@ -81,6 +81,12 @@ impl Replay {
         Vec::from_iter(words.map(shell_quote)).join(" ")
     }
 
+    /// Returns the `shrink` command for the default failure, or for one that `--failure` selects.
+    pub fn shrink_command(&self, failure: Option<&str>) -> String {
+        let option = failure.map(|text| format!(" --failure {}", shell_quote(text)));
+        self.command("shrink") + &option.unwrap_or_default()
+    }
+
     /// Makes a command from an untrusted record safe to run. It keeps the selected run and the
     /// restrictions, and takes the program and the permissions from `reader`. Returns the recorded
     /// options that it omits, without quoting.

@@ -9,7 +9,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{FailedCheck, Invariant, Summary};
+use crate::{FailedCheck, Invariant, Phase, Summary};
 
 /// Maximum length of the readable part of a short name.
 const STEM_CHARS_MAX: usize = 40;
@@ -41,6 +41,9 @@ pub struct Symptom {
     /// The program's error message, or the assertion that failed.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub message: String,
+    /// True if a process crashed.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_crash: bool,
     /// True for a test that failed during a fault that affected it.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_during_fault: bool,
@@ -50,14 +53,20 @@ pub struct Symptom {
 }
 
 impl Signature {
-    /// Returns the distinct signatures of a run, with those during a fault last. A run that depended
-    /// on unsupported behaviour has none.
+    /// Returns the distinct signatures of a run. The first is its default failure in all commands.
+    ///
+    /// Anomalies and crashes come first, because they often cause the other failures. Tests that failed
+    /// during a fault come last. A run that depended on unsupported behaviour has no signatures.
     pub fn all(summary: &Summary) -> Vec<Self> {
         let mut all: Vec<Self> = Vec::new();
         if summary.unsupported.is_empty() {
             let expectations = FailedCheck::from_summary(summary).into_iter();
             let expectations = expectations.filter(|check| check.phase.is_some()).map(Self::from);
-            for one in summary.invariants.iter().filter_map(Self::new).chain(expectations) {
+            let mut invariants = Vec::from_iter(&summary.invariants);
+            invariants.sort_by_key(|one| {
+                one.anomalies.is_empty() && !one.symptom.as_ref().is_some_and(|it| it.is_crash)
+            });
+            for one in invariants.into_iter().filter_map(Self::new).chain(expectations) {
                 if !all.contains(&one) {
                     all.push(one);
                 }
@@ -75,6 +84,30 @@ impl Signature {
             class: result.anomalies.first().map_or(symptom.class, |first| first.class.clone()),
             pattern: pattern::from_message(&symptom.message),
             is_during_fault: symptom.is_during_fault,
+        })
+    }
+
+    /// Returns the signature whose text is `text` or matches it, or else the first that contains it.
+    /// The result has the wildcards of a matching `text`.
+    pub fn select(all: &[Self], text: &str) -> Option<Self> {
+        let equal = all.iter().find(|it| it.to_string() == text).cloned();
+        equal
+            .or_else(|| all.iter().find_map(|it| it.parse_matching(text)))
+            .or_else(|| all.iter().find(|it| it.to_string().contains(text)).cloned())
+    }
+
+    /// Returns the invariant or property that has this failure.
+    pub fn invariant<'a>(&self, summary: &'a Summary) -> Option<&'a Invariant> {
+        let failed = summary.invariants.iter().filter_map(|one| Some((one, Self::new(one)?)));
+        let matching = failed.filter(|(_, own)| own.matches(self));
+        matching.min_by_key(|(_, own)| own != self).map(|(one, _)| one)
+    }
+
+    /// Returns the phase that has this failure, if it is that of an expectation.
+    pub fn phase<'a>(&self, summary: &'a Summary) -> Option<&'a Phase> {
+        summary.phases.iter().find(|phase| {
+            self.check.phase.as_ref() == Some(&phase.name)
+                && phase.expectations.iter().any(|one| one.passed == Some(false))
         })
     }
 
@@ -172,16 +205,16 @@ mod tests {
         ];
         let all = Signature::all(&Summary { invariants, ..Summary::default() });
         let texts = [
-            "test a::test_refund: order * refunded twice",
             "set: lost",
+            "test a::test_refund: order * refunded twice",
             "test a::test_login: got * (during a fault)",
         ];
         assert_eq!(Vec::from_iter(all.iter().map(Signature::to_string)), texts);
-        assert_eq!(all[0].short_name(), "test_refund-20d8b9fa");
-        assert!(all[1].is_named("set") && all[1].is_named("set: lost"));
-        assert!(!all[1].is_named("set: duplicated"));
+        assert_eq!(all[1].short_name(), "test_refund-20d8b9fa");
+        assert!(all[0].is_named("set") && all[0].is_named("set: lost"));
+        assert!(!all[0].is_named("set: duplicated"));
         assert!(
-            all[0].is_named("test a::test_refund: order * * twice") && all[2].is_named(texts[2])
+            all[1].is_named("test a::test_refund: order * * twice") && all[2].is_named(texts[2])
         );
         assert!(!all[2].is_named("test a::test_login: got *"));
     }

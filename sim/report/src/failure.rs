@@ -3,7 +3,7 @@
 
 use serde::Serialize;
 use squall_record::{
-    ActivityExcerpt, FaultEffects, Invariant, RunRecord, Signature, TimedEvent, ValueTrace, Verdict,
+    ActivityExcerpt, FaultEffects, Invariant, RunRecord, Signature, TimedEvent, ValueTrace,
 };
 
 use crate::evidence::{self, LINE_CHARS_MAX};
@@ -34,18 +34,12 @@ pub struct FailureExplanation<'a> {
 }
 
 impl<'a> FailureExplanation<'a> {
-    /// Explains the first such check, if one failed. Lost and duplicated values take precedence, and
-    /// tests that failed during a fault come last.
-    pub fn new(record: &'a RunRecord) -> Option<Self> {
+    /// Returns `None` if the trace of a request explains the failure.
+    pub fn new(record: &'a RunRecord, failure: &Signature) -> Option<Self> {
         let is_about_request = |one: &Invariant| {
             one.property.is_none() && one.anomalies.is_empty() && !one.blames.is_empty()
         };
-        let checks = record.summary.invariants.iter().filter(|one| !is_about_request(one));
-        let failed = checks.filter_map(|one| Some((one, Signature::new(one)?)));
-        let first = failed.min_by_key(|(one, signature)| {
-            (values::distinct(record, one).is_empty(), signature.is_during_fault)
-        });
-        let (check, signature) = first.filter(|_| record.summary.verdict == Verdict::Failed)?;
+        let check = failure.invariant(&record.summary).filter(|one| !is_about_request(one))?;
         let (effects, at_us) = (FaultEffects::new(record), record.violation_us(check));
         let example = check.property.as_ref().and_then(|property| property.example.as_ref());
         let service = example.map(|example| effects.pods.service(example.container.as_str()));
@@ -54,7 +48,7 @@ impl<'a> FailureExplanation<'a> {
         });
         let earlier_faults = earlier.flat_map(|fault| fault.events()).collect();
         let value_traces = values::distinct(record, check);
-        Some(Self { record, check, signature, earlier_faults, value_traces })
+        Some(Self { record, check, signature: failure.clone(), earlier_faults, value_traces })
     }
 
     /// Returns what the targets were doing at the faults of the traced values, or else at the last

@@ -160,7 +160,8 @@ fn findings(summary: &Summary) -> Vec<SweepFinding> {
     let mut all = Vec::from_iter(invariants.chain(expectations));
     // A command whose failed tests are listed has no signature.
     all.retain(|one| one.signature.is_some() || summary.verdict != squall_record::Verdict::Failed);
-    all.sort_by_key(SweepFinding::is_during_fault);
+    let order = Signature::all(summary);
+    all.sort_by_key(|one| order.iter().position(|it| one.signature.as_ref() == Some(it)));
     all
 }
 

@@ -13,7 +13,7 @@ use crate::options::duration;
 pub(super) enum Moment {
     /// The time since the start of the run.
     Time(Duration),
-    /// This long before the run's first failure.
+    /// This long before the run's default failure.
     BeforeFailure(Duration),
 }
 
@@ -21,7 +21,7 @@ impl Moment {
     /// Returns the time since the start of the run. `record` is needed only for a time that is
     /// relative to the failure. Prints any error.
     pub(super) fn resolve(self, record: Option<&RunRecord>) -> Result<Duration, CommandExit> {
-        match (self, record.and_then(RunRecord::first_failure_us)) {
+        match (self, record.and_then(RunRecord::failure_us)) {
             (Self::Time(time), _) => Ok(time),
             (Self::BeforeFailure(offset), Some(at_us)) => {
                 Ok(Duration::from_micros(at_us).saturating_sub(offset))

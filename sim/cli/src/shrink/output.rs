@@ -3,9 +3,8 @@
 use std::io::Write;
 use std::path::{Path, PathBuf};
 
-use squall_explore::FailedCheck;
 use squall_explore::shrink::ShrunkScenario;
-use squall_record::{Selection, Verdict};
+use squall_record::{Selection, Signature, Verdict};
 use squall_scenario::file::Located;
 use squall_scenario::file::relocate;
 use squall_scenario::file::write::write;
@@ -68,17 +67,17 @@ impl<'a> ShrunkFile<'a> {
             })
     }
 
-    /// Writes a shrunk scenario, which failed `check` with `result`. `seed` is the original seed.
+    /// Writes a shrunk scenario, which had the failure `goal` in `result`. `seed` is the original seed.
     /// `rate` describes the failure rate, if it was measured.
     pub(super) fn write(
         &self,
         shrunk: &ShrunkScenario,
-        check: &FailedCheck,
+        goal: &Signature,
         seed: u64,
         result: &RunResult,
         rate: Option<&str>,
     ) -> Result<(), CommandExit> {
-        let run = &self.args.run;
+        let (run, check) = (&self.args.run, &goal.check);
         let (statistics, trace_hash) = (&shrunk.statistics, &result.trace_hash);
         let mut scenario = shrunk.scenario.clone();
         scenario.description =
@@ -89,14 +88,17 @@ impl<'a> ShrunkFile<'a> {
         scenario.finding = self.args.finding.as_deref().cloned();
         // A simulator error is not a check, so it cannot be listed as an expected failure.
         let checked = result.failures.iter().filter(|_| !trace_hash.is_empty());
+        // The goal may have `*` in place of an id.
         let fails =
-            checked.map(|failure| Located { line: 0, value: failure.signature.to_string() });
-        scenario.expected_failures = fails.collect();
+            checked.map(|one| if one.signature.matches(goal) { goal } else { &one.signature });
+        scenario.expected_failures =
+            fails.map(|it| Located { line: 0, value: it.to_string() }).collect();
+        let selected = self.args.failure.failure.as_deref();
         let rate = rate.map(|rate| format!("Failure rate: {rate}\n")).unwrap_or_default();
         let comment = format!(
             "Written by: {}\nFailed check: {check}\nBefore: {}\nAfter {} runs: {}\n\
              {rate}Replay: {}\nTrace when this was written: {trace_hash}",
-            run.replay(&self.context.invocation, Some(seed)).command("shrink"),
+            run.replay(&self.context.invocation, Some(seed)).shrink_command(selected),
             statistics.size_before,
             statistics.runs,
             statistics.size,

@@ -19,7 +19,7 @@ use squall_sweep::{SweepGrid, SweepScenario};
 use squall_view::output::FINDINGS;
 
 use super::args::SweepArgs;
-use crate::args::{SHRINK_RUNS, SHRINK_TIME, SelectedRun, ShrinkArgs};
+use crate::args::{FailureArg, SHRINK_RUNS, SHRINK_TIME, SelectedRun, ShrinkArgs};
 use crate::context::Context;
 use crate::exit::{CommandExit, bad_input, print_stderr, reject_input};
 use crate::parallel::{self, BatchProgress};
@@ -204,7 +204,7 @@ fn shrink_to(
         max_time: SHRINK_TIME,
         jobs: args.jobs,
         run_timeout: args.run_timeout,
-        signature: failure.signature.clone(),
+        failure: FailureArg { failure: failure.signature.as_ref().map(Signature::to_string) },
         finding: finding.map(Box::new),
     };
     print_stderr(format_args!("shrinking: {}", failure.name));

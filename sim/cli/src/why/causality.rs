@@ -39,7 +39,7 @@ pub(super) fn run(args: &WhyArgs, context: &Context) -> CommandResult {
         .unwrap_or_else(|(what, _)| Err(format!("the run has no result: {what}")));
     let OriginalRun { summary, events } = original.map_err(simulator_error)?;
     check_recorded(&args.run, &run, &context.invocation, &summary)?;
-    let Some(failure) = Signature::all(&summary).into_iter().next() else {
+    let Some(failure) = args.failure.select(&Signature::all(&summary))? else {
         let verdict = summary.verdict.as_str();
         print_stderr(format_args!(
             "{verdict} at seed {}: there is no failure to analyze",

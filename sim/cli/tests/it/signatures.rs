@@ -46,8 +46,10 @@ echo "1 failed"; exit 1"#;
         assert_contains(&read(&project, file), &["exited with status 1: FAILED test_order: order"]);
     }
 
-    run(&project, "shrink x.yaml --max-runs 1", 1);
-    assert_contains(&read(&project, "x-shrunk.yaml"), &["status 1: FAILED test_"]);
+    let summary = run(&project, "sweep --merge s.json", 1);
+    let shrink = summary.lines().find_map(|line| line.trim().strip_prefix("shrink: squall "));
+    run(&project, &format!("{} --max-runs 1", shrink.unwrap()), 1);
+    assert_contains(&read(&project, "x-shrunk.yaml"), &[expected[0].as_str()]);
     assert!(!run(&project, "run x-shrunk.yaml", 1).contains("`expected.failures` is"));
     std::fs::write(project.join("t.sh"), "echo FAILED test_login: denied; exit 1").unwrap();
     assert_contains(&run(&project, "run x-shrunk.yaml", 1), &["`expected.failures` is"]);
@@ -108,6 +110,22 @@ int main(int count, char **words) { return count == 1 ? parse() : count == 2 ? m
     let expected =
         expected.map(|(signal, site)| format!("no-crash: {signal} of a in tests at {site}"));
     assert_eq!(signatures, expected);
+}
+
+#[test]
+fn commands_agree_on_the_default_failure_and_can_select_another() {
+    let case = |name: &str| format!("<testcase name='{name}'><failure message='no'/></testcase>");
+    let xml = format!("<testsuite>{}{}</testsuite>", case("order"), case("refund"));
+    let project = project("selection", "cat r.xml; exit 1", ("r.xml", xml.as_str()));
+    let Some(text) = run_guests(&project, "sweep x.yaml --seeds 0..1", 1) else { return };
+    assert_eq!(text.matches("--failure").count(), 1, "{text}");
+    assert_contains(&text, &["--failure 'test refund: no'"]);
+    for (option, failure) in [("", "test order: no"), ("--failure refund", "test refund: no")] {
+        assert_contains(&run(&project, &format!("why x.yaml {option}"), 0), &[failure]);
+        let text = run(&project, &format!("shrink x.yaml --max-runs 0 {option}"), 1);
+        assert_contains(&text, &[&format!("fails at seed 1: {failure}")]);
+    }
+    assert_contains(&run(&project, "why x.yaml --failure login", 2), &["test refund: no"]);
 }
 
 #[test]

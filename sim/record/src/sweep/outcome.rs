@@ -79,12 +79,6 @@ pub struct SweepFinding {
     pub signature: Option<Signature>,
 }
 
-impl SweepFinding {
-    pub fn is_during_fault(&self) -> bool {
-        self.signature.as_ref().is_some_and(|signature| signature.is_during_fault)
-    }
-}
-
 /// The source of a [`SweepFinding`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
@@ -127,7 +121,7 @@ pub struct SweepOutcome {
     /// The run's properties by name, if it completed.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub properties: BTreeMap<String, SweepProperty>,
-    /// The reasons why the run did not pass. Empty if it passed.
+    /// The reasons why the run did not pass, in the order of [`Signature::all`]. Empty if it passed.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub findings: Vec<SweepFinding>,
     /// The scenario's `allow_failure` setting, if it covers this failure.

@@ -97,6 +97,9 @@ pub struct DistinctFailure {
     #[serde(default)]
     pub runs_during_fault: u64,
     pub first_seed: u64,
+    /// True if `signature` differs from that of the default failure of the run with `first_seed`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub needs_selection: bool,
     /// The trace hash of the run with `first_seed`, if it completed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub trace_hash: Option<String>,

@@ -103,6 +103,7 @@ impl SweepTally {
                 runs: 1,
                 runs_during_fault: 0,
                 first_seed: outcome.seed,
+                needs_selection: finding.signature != outcome.findings[0].signature,
                 trace_hash: outcome.trace_hash.clone(),
                 nondeterminism: outcome.nondeterminism.clone(),
                 selection: outcome.selection.clone(),
@@ -201,8 +202,10 @@ fn distinct(all: &[Occurrence]) -> Vec<DistinctFailure> {
         let outside = group.iter().filter(|(_, it)| !it.is_during_fault());
         let runs_outside = BTreeSet::from_iter(outside.map(|(run, _)| *run)).len() as u64;
         let runs = BTreeSet::from_iter(group.iter().map(|(run, _)| *run)).len() as u64;
+        let signature = first.signature.clone().map(|it| Signature { pattern, ..it });
         Some(DistinctFailure {
-            signature: first.signature.clone().map(|it| Signature { pattern, ..it }),
+            needs_selection: first.needs_selection || signature != first.signature,
+            signature,
             runs,
             runs_during_fault: runs - runs_outside,
             ..first.clone()

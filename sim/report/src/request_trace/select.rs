@@ -1,6 +1,9 @@
 //! Selects the request that best explains a run's failure.
 
-use squall_record::{HttpResult, PlatformKind, RequestRecord, RunRecord, Summary, Verdict};
+use squall_record::{
+    HttpResult, Invariant, Phase, PlatformKind, RequestRecord, RunRecord, Signature, Summary,
+    Verdict,
+};
 
 use crate::operation::is_reported;
 
@@ -9,42 +12,36 @@ use crate::operation::is_reported;
 pub fn suggested_request(record: &RunRecord) -> Option<usize> {
     let Summary { verdict, platform, .. } = record.summary;
     let is_replayable_failure = verdict == Verdict::Failed && platform == PlatformKind::Simulation;
-    failure_request(record).filter(|_| is_replayable_failure)
+    failure_request(record, None).filter(|_| is_replayable_failure)
 }
 
-/// Returns a request involved in a failed check, or else the error that is closest to the violation
-/// of a property, or else the first failed request. Reported operations are skipped, because they
-/// cannot be traced.
-pub fn failure_request(record: &RunRecord) -> Option<usize> {
-    let mut broken = record.summary.invariants.iter().filter(|one| one.passed == Some(false));
-    let by_invariant = || {
-        broken.find_map(|one| {
-            one.blames
-                .iter()
-                .copied()
-                .find(|index| record.requests.get(*index).is_some_and(|one| !is_reported(one)))
-        })
-    };
-    let related = in_failed_phase(record).or_else(by_invariant);
-    related.or_else(|| near_violation(record)).or_else(|| first_failed(&record.requests))
+/// Returns a request that is related to the `selected` failure, or else to another failure, or else the
+/// first failed request. Reported operations are skipped, because they cannot be traced.
+pub fn failure_request(record: &RunRecord, selected: Option<&Signature>) -> Option<usize> {
+    let all = Signature::all(&record.summary);
+    let related = selected.into_iter().chain(&all).find_map(|failure| {
+        let Some(check) = failure.invariant(&record.summary) else {
+            return in_phase(record, failure.phase(&record.summary)?);
+        };
+        let is_traceable =
+            |index: &usize| record.requests.get(*index).is_some_and(|one| !is_reported(one));
+        check.blames.iter().copied().find(is_traceable).or_else(|| near_violation(record, check))
+    });
+    related.or_else(|| first_failed(&record.requests))
 }
 
-/// Ignores 4xx responses, which tests provoke on purpose.
-fn near_violation(record: &RunRecord) -> Option<usize> {
-    let mut failed = record.summary.invariants.iter().filter(|one| one.passed == Some(false));
-    let at_us = failed.find_map(|one| one.property.as_ref()?.example.as_ref())?.at_us;
+/// Returns the error that is closest to the violation of a property. Ignores 4xx responses, which tests
+/// provoke on purpose.
+fn near_violation(record: &RunRecord, check: &Invariant) -> Option<usize> {
+    let at_us = check.property.as_ref()?.example.as_ref()?.at_us;
     let errors = record.requests.iter().enumerate().filter(|(_, one)| {
         matches!(one.outcome, HttpResult::Status(500..) | HttpResult::Failure(_))
     });
     errors.min_by_key(|(_, one)| one.ended_us().abs_diff(at_us)).map(|(index, _)| index)
 }
 
-/// Finds the first phase with a failed expectation, and returns its first failed request, or its
-/// slowest request if none failed.
-fn in_failed_phase(record: &RunRecord) -> Option<usize> {
-    let mut phases = record.summary.phases.iter();
-    let phase =
-        phases.find(|phase| phase.expectations.iter().any(|one| one.passed == Some(false)))?;
+/// Returns the first failed request of a phase, or its slowest request if none failed.
+fn in_phase(record: &RunRecord, phase: &Phase) -> Option<usize> {
     let counted = record.phase_requests(phase);
     let requests = || counted.iter().map(|(_, request)| *request);
     first_failed(requests()).or_else(|| slowest(requests())).map(|place| counted[place].0)

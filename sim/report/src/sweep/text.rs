@@ -117,7 +117,9 @@ fn write_failure(
         writeln!(out, "    {OPEN}warning{OPEN:#}: {warning}")?;
     }
     writeln!(out, "    replay: {}", report.failure_command(failure))?;
-    writeln!(out, "    shrink: {}", report.first_run(failure).command("shrink"))
+    let selected = failure.signature.as_ref().filter(|_| failure.needs_selection);
+    let selected = selected.map(ToString::to_string);
+    writeln!(out, "    shrink: {}", report.first_run(failure).shrink_command(selected.as_deref()))
 }
 
 /// Prints percentiles and a histogram for each requested metric.

@@ -195,7 +195,7 @@ pub(super) fn write_stacks(
         let mut lines = all.iter().flat_map(|one| dump::stack_lines(one, usize::MAX));
         return lines.try_for_each(|line| writeln!(out, "  {line}"));
     }
-    let failure_us = record.first_failure_us();
+    let failure_us = record.failure_us();
     let shown = all.iter().find(|one| Some(one.at_us) == failure_us).unwrap_or(&all[0]);
     let lines = dump::stack_lines(shown, FRAMES_MAX);
     lines.iter().take(STACK_LINES_MAX).try_for_each(|line| writeln!(out, "  {line}"))?;

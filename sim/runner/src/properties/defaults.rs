@@ -118,7 +118,7 @@ fn symptom(
         _ => (service.to_owned(), false),
     };
     let message = details.as_str().filter(|_| has_message).map(error_message).unwrap_or_default();
-    Symptom { class, message, ..Symptom::default() }
+    Symptom { class, message, is_crash: property == NO_CRASH, ..Symptom::default() }
 }
 
 /// Decodes the exit status of a process that died of a signal which indicates a bug.

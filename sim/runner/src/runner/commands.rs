@@ -387,7 +387,7 @@ impl<'a> CommandRunner<'a> {
             class: example.exit_status.map(|it| format!("status {it}")).unwrap_or_default(),
             message: example.details.as_str().map(error_message).unwrap_or_default(),
             has_failed_tests: report.failed().next().is_some(),
-            is_during_fault: false,
+            ..Symptom::default()
         };
         let reports = &mut *self.runner.journal.reports();
         let state = reports.properties.entry(name, kind);
