@@ -6,6 +6,7 @@
 //! | [`mod@generate`] | generates fault schedules from seeds, within a budget |
 //! | [`failpoints`] | generates failpoints from the events that a run had |
 //! | [`commands`] | generates schedules of test commands from seeds |
+//! | `shift` | shifts the written steps by amounts that the seed selects |
 //! | `runs` | the plan of one seed, with its commands and faults |
 //! | [`layout`] | the topology of the system under test |
 //! | [`shrink`] | reduces a scenario to the smallest one that fails in the same way |
@@ -21,6 +22,7 @@ pub mod generate;
 pub mod isolated;
 pub mod layout;
 mod runs;
+mod shift;
 pub mod shrink;
 #[cfg(feature = "proptest")]
 pub mod strategies;

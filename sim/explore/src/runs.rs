@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use squall_fault::random::without_reseeding;
 use squall_host::Diagnostics;
-use squall_record::{Branch, RunRecord};
+use squall_record::{Branch, RunRecord, Selection};
 use squall_runner::event_counts::EventCounts;
 use squall_scenario::file::explore::{ExploreBudget, ExploreFault};
 use squall_scenario::file::{PhaseLength, ScenarioStep};
@@ -16,6 +16,7 @@ use squall_scenario::{Scenario, ScenarioPlan, TestHarness};
 use crate::commands::{self, DRIVER_PHASE, generate_commands};
 use crate::generate::{generate, generate_branch, impossible_faults, steps};
 use crate::layout::SystemLayout;
+use crate::shift::{is_timed, shift_steps};
 
 /// The seed of the run without faults that measures the workloads and finds the peers.
 pub const BASELINE_SEED: u64 = 0;
@@ -75,8 +76,20 @@ impl RunGenerator {
         self.plan.scenario.phases.iter().any(|phase| phase.explore.is_some())
     }
 
-    /// Returns true if the generated faults depend on [`RunGenerator::set_baseline`].
-    pub fn needs_baseline(&self) -> bool {
+    /// Returns true if [`Selection::shift_steps`] has an effect.
+    pub fn has_timed_steps(&self) -> bool {
+        self.plan.scenario.steps().any(is_timed)
+    }
+
+    /// Returns true if the runs of `selection` depend on [`RunGenerator::set_baseline`].
+    pub fn needs_baseline(&self, selection: &Selection) -> bool {
+        let mut phases = self.plan.scenario.phases.iter();
+        let shifts_in_unknown_length = selection.shift_steps
+            && phases.any(|it| it.length.fixed().is_none() && it.steps.iter().any(is_timed));
+        shifts_in_unknown_length || (selection.explore && self.faults_need_baseline())
+    }
+
+    fn faults_need_baseline(&self) -> bool {
         let mut budgets = self.plan.scenario.phases.iter().filter_map(|it| it.explore.as_ref());
         let uses_peers = |kind: &ExploreFault| {
             matches!(kind, ExploreFault::Partition | ExploreFault::OneWay | ExploreFault::Reset)
@@ -124,22 +137,26 @@ impl RunGenerator {
         notes
     }
 
-    /// Returns the generated faults of one seed, for each phase of [`Self::base`]. Empty if there is a
-    /// test template, because its commands add phases.
-    pub fn faults(&self, seed: u64) -> Vec<Vec<ScenarioStep>> {
-        if !self.harness.templates.is_empty() {
+    /// Returns the generated faults of one seed, for each phase of [`Self::base`]. Empty without
+    /// `explore`, and if there is a test template, because its commands add phases.
+    pub fn faults(&self, seed: u64, selection: &Selection) -> Vec<Vec<ScenarioStep>> {
+        if !selection.explore || !self.harness.templates.is_empty() {
             return Vec::new();
         }
-        steps(&self.plan.scenario, &self.layout, seed)
+        steps(&self.written(seed, selection), &self.layout, seed)
     }
 
-    /// Returns the plan of one seed. It has generated faults only if `explore` is true.
-    pub fn plan(&self, seed: u64, explore: bool) -> Result<Cow<'_, ScenarioPlan>, Diagnostics> {
-        if !explore && self.harness == TestHarness::default() {
+    /// Returns the plan of one seed. It has generated faults only if `explore` is selected.
+    pub fn plan(
+        &self,
+        seed: u64,
+        selection: &Selection,
+    ) -> Result<Cow<'_, ScenarioPlan>, Diagnostics> {
+        if !selection.explore && !selection.shift_steps && self.harness == TestHarness::default() {
             return Ok(Cow::Borrowed(&self.plan));
         }
-        let mut scenario = self.with_commands(seed);
-        if explore {
+        let mut scenario = self.with_commands(seed, selection);
+        if selection.explore {
             scenario = generate(&scenario, &self.layout, seed);
             // This includes the written steps, whose targets a generated fault may have stopped.
             scenario.allow_ineffective_faults = true;
@@ -148,19 +165,30 @@ impl RunGenerator {
     }
 
     /// Returns a branch of the plan that [`Self::plan`] returns. It keeps the test commands.
-    pub fn branch(&self, seed: u64, explore: bool, name: Branch) -> PlannedBranch {
-        let faults = explore.then(|| -> Arc<dyn BranchFaults> {
-            let (scenario, layout) = (self.with_commands(seed), self.layout.clone());
+    pub fn branch(&self, seed: u64, selection: &Selection, name: Branch) -> PlannedBranch {
+        let faults = selection.explore.then(|| -> Arc<dyn BranchFaults> {
+            let (scenario, layout) = (self.with_commands(seed, selection), self.layout.clone());
             Arc::new(BranchGenerator { scenario, layout, seed, branch_seed: name.seed })
         });
         PlannedBranch { name, faults }
     }
 
-    fn with_commands(&self, seed: u64) -> Scenario {
+    fn with_commands(&self, seed: u64, selection: &Selection) -> Scenario {
+        let written = self.written(seed, selection);
         if self.harness == TestHarness::default() {
-            Scenario::clone(&self.plan.scenario)
+            written.into_owned()
         } else {
-            generate_commands(&self.plan.scenario, &self.harness, seed)
+            generate_commands(&written, &self.harness, seed)
+        }
+    }
+
+    /// Returns the scenario without generated commands and faults.
+    fn written(&self, seed: u64, selection: &Selection) -> Cow<'_, Scenario> {
+        let scenario: &Scenario = &self.plan.scenario;
+        if selection.shift_steps {
+            Cow::Owned(shift_steps(scenario, &self.layout, seed))
+        } else {
+            Cow::Borrowed(scenario)
         }
     }
 }

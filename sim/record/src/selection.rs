@@ -41,6 +41,10 @@ pub struct Selection {
     #[cfg_attr(feature = "clap", arg(long, value_name = "TIME:SEED", hide = true))]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub branch: Option<Branch>,
+    /// Shift the times of the scenario's own faults by amounts that the seed selects
+    #[cfg_attr(feature = "clap", arg(long, hide = true))]
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub shift_steps: bool,
 }
 
 impl Selection {
@@ -51,7 +55,8 @@ impl Selection {
 
     /// Returns the equivalent command-line arguments, without quoting.
     pub(crate) fn to_args(&self) -> Vec<String> {
-        let Self { variant, implementations, explore, test, files, profiles, branch } = self;
+        let Self { variant, implementations, explore, test, files, profiles, branch, shift_steps } =
+            self;
         let branch = branch.map(|branch| branch.to_string());
         let options = [
             ("-f", files.as_slice()),
@@ -66,6 +71,7 @@ impl Selection {
             args.extend(values.iter().flat_map(|value| option_words(name, value)));
         }
         args.extend(explore.then(|| "--explore".to_owned()));
+        args.extend(shift_steps.then(|| "--shift-steps".to_owned()));
         args
     }
 }

@@ -14,12 +14,13 @@ use crate::{PlannedRun, Project, child};
 /// Runs the baseline, and prints a note if it does not pass.
 pub(crate) fn run(project: &Project) -> Result<(RunRecord, EventCounts), Diagnostics> {
     let Project { generator, frontend, .. } = project;
+    let selection =
+        Selection { explore: false, branch: None, shift_steps: false, ..project.selection.clone() };
     let run = PlannedRun {
-        plan: generator.plan(BASELINE_SEED, false)?.into_owned(),
+        plan: generator.plan(BASELINE_SEED, &selection)?.into_owned(),
         seed: BASELINE_SEED,
     };
     let (file, secrets) = (&run.plan.scenario.file, &run.plan.secrets);
-    let selection = Selection { explore: false, branch: None, ..project.selection.clone() };
     let replay = frontend.replay_command(Path::new(&**file), &selection, run.seed);
     let replay = replay.map(|command| format!("replay: {command}"));
     let status = "running the scenario without generated faults";
@@ -35,6 +36,8 @@ pub(crate) fn run(project: &Project) -> Result<(RunRecord, EventCounts), Diagnos
     })?;
     let summary = &record.summary;
     let (result, checks) = match summary.verdict {
+        // Steps are shifted to repeat a known failure.
+        _ if project.selection.shift_steps => return Ok((record, events)),
         Verdict::Failed => ("fails", FailedCheck::from_summary(summary)),
         Verdict::Inconclusive if generator.measures_workload() => {
             ("is inconclusive", FailedCheck::inconclusive_in(summary))

@@ -101,8 +101,16 @@ pub(crate) fn read_scenario(
     programs: &ProgramRegistry,
     frontend: &dyn Frontend,
 ) -> Result<Scenario, Diagnostics> {
-    let Selection { variant, implementations, test, files, profiles, explore: _, branch: _ } =
-        selection;
+    let Selection {
+        variant,
+        implementations,
+        test,
+        files,
+        profiles,
+        explore: _,
+        branch: _,
+        shift_steps: _,
+    } = selection;
     let compose = ComposeSelection { files: files.clone(), profiles: profiles.clone() };
     let mut scenario = programs.open_scenario_with(file, variant.as_deref(), &compose)?;
     for entry in implementations {

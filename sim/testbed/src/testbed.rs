@@ -39,11 +39,21 @@ impl Testbed {
         if let Some(default) = DefaultScenario::discover(&project)? {
             project = project.with_scenario(default.scenario(&project.programs, true)?)?;
         }
-        if project.selection.explore && project.generator.needs_baseline() {
+        if project.generator.needs_baseline(&project.selection) {
             let (record, events) = baseline::run(&project)?;
             project.generator.set_baseline(&record, events);
         }
         Ok(Self(project))
+    }
+
+    /// Returns this testbed with [`Selection::shift_steps`], or `None` if its runs would be the same.
+    pub fn with_shifted_steps(&self) -> Result<Option<Self>, OpenError> {
+        if self.0.selection.shift_steps || !self.0.generator.has_timed_steps() {
+            return Ok(None);
+        }
+        let mut project = self.0.clone();
+        project.selection.shift_steps = true;
+        Self::open(project).map(Some)
     }
 
     /// Reads a scenario for a caller that plans it with other files. Unless the scenario requires
@@ -117,7 +127,7 @@ impl Testbed {
             discovery::check_reachable(&scenario)?;
             project = real(&scenario)?;
         }
-        if selection.explore && project.generator.needs_baseline() {
+        if project.generator.needs_baseline(selection) {
             let result = plan(scenario, programs)
                 .and_then(|plan| Project::from_plan(plan, selection, programs, frontend.clone()))
                 .and_then(|simulated| baseline::run(&simulated));
@@ -156,8 +166,8 @@ impl Testbed {
             return Err(error.help(help).into());
         }
         let seed = seed.unwrap_or(self.default_seed());
-        let mut plan = generator.plan(seed, selection.explore)?.into_owned();
-        plan.branch = branch.map(|name| generator.branch(seed, selection.explore, name));
+        let mut plan = generator.plan(seed, selection)?.into_owned();
+        plan.branch = branch.map(|name| generator.branch(seed, selection, name));
         Ok(PlannedRun { plan, seed })
     }
 
@@ -174,7 +184,7 @@ impl Testbed {
 
     /// Returns the faults that [`Self::plan`] generates from a seed. See [`RunGenerator::faults`].
     pub fn generated_faults(&self, seed: u64) -> Vec<Vec<ScenarioStep>> {
-        if self.0.selection.explore { self.0.generator.faults(seed) } else { Vec::new() }
+        self.0.generator.faults(seed, &self.0.selection)
     }
 
     /// Returns the scenario's `seed`, or 1.
