@@ -317,9 +317,6 @@ pub(crate) struct ShrinkArgs {
     pub(crate) run_timeout: Duration,
     #[command(flatten)]
     pub(crate) failure: FailureArg,
-    /// The `finding` key of the output, if a sweep saves it.
-    #[arg(skip)]
-    pub(crate) finding: Option<Box<squall_scenario::file::SavedFinding>>,
 }
 
 /// The defaults of `squall shrink`.

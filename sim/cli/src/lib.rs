@@ -17,6 +17,7 @@
 //! | `init` | `squall init` |
 //! | `context` | opens a testbed, and prints the errors |
 //! | `shrink` | `squall shrink` |
+//! | `trials` | measures the failure rate of a finding, and verifies its fix |
 //! | `why` | `squall why` |
 //! | `inspect` | `squall inspect` |
 //! | `history` | `squall report --history` |
@@ -77,6 +78,7 @@ mod stdin;
 mod sweep;
 mod terminal;
 mod text_stdout;
+mod trials;
 mod usage;
 mod validate;
 mod why;

@@ -9,24 +9,32 @@ mod output;
 
 use std::collections::BTreeMap;
 use std::os::fd::AsFd;
+use std::path::Path;
 use std::time::{Duration, Instant};
 
 use squall_explore::SystemLayout;
+use squall_explore::isolated::ChildLimits;
 use squall_explore::shrink::{
     CheckFailure, RunId, ShrinkGoal, ShrinkStatistics, Shrinker, ShrunkScenario,
 };
+use squall_record::Verdict;
+use squall_record::sweep::DistinctFailure;
 use squall_scenario::Scenario;
-use squall_sweep::shrink::{OtherSeeds, RunResult, ShrinkPool, Stop};
+use squall_sweep::SweepScenario;
+use squall_sweep::finding::Finding;
+use squall_sweep::shrink::{RunResult, ShrinkPool, Stop};
 use squall_testbed::Testbed;
+use squall_testbed::fingerprint::Fingerprint;
 
 use crate::args::{ShrinkArgs, reject_branch};
 use crate::context::Context;
 use crate::exit::{CommandExit, CommandResult, print_stderr, simulator_error};
 use crate::interrupt::InterruptSignal;
 use crate::parallel;
-use output::ShrunkFile;
+use crate::trials::{self, TrialLimits};
+use output::{FileContents, ShrunkFile};
 
-/// The error that [`shrink`] returns after a termination signal.
+/// The error that [`minimize`] returns after a termination signal.
 pub(crate) const INTERRUPTED: CommandExit = CommandExit::Inconclusive;
 
 /// Minimum number of runs between progress messages, unless the scenario has become smaller.
@@ -37,8 +45,67 @@ const PROGRESS_INTERVAL: u64 = 25;
 const REPLAY_FACTOR: f64 = 1.25;
 const REPLAY_MARGIN: Duration = Duration::from_millis(200);
 
+/// Maximum number of trials with which `squall shrink` measures the failure rate.
+const TRIALS_MAX: u64 = 20;
+
 /// Runs `squall shrink`.
 pub(crate) fn shrink(args: &ShrinkArgs, context: &Context) -> CommandResult {
+    let deadline = Instant::now().checked_add(args.max_time);
+    let saved = match minimize(args, context)? {
+        Ok(saved) => saved,
+        Err(verdict) => return Ok(verdict.into()),
+    };
+    let limits = TrialLimits {
+        runs: args.max_runs.saturating_sub(saved.runs).min(TRIALS_MAX),
+        deadline: deadline.map(|end| end.checked_sub(saved.run_time).unwrap_or_else(Instant::now)),
+        jobs: parallel::jobs(args.jobs),
+        child: ChildLimits { real_time: args.run_timeout, ..ChildLimits::default() },
+    };
+    if limits.runs > 0 && limits.deadline.is_none_or(|end| Instant::now() < end) {
+        saved.measure(limits, &[], context)?;
+    }
+    Ok(CommandExit::Failed)
+}
+
+/// A failure that has been shrunk and written to a file.
+pub(crate) struct SavedFailure<'a> {
+    file: ShrunkFile<'a>,
+    contents: FileContents,
+    source: SweepScenario,
+    /// The number of runs that the search used.
+    runs: u64,
+    /// The real time to reserve for a run of `source`.
+    run_time: Duration,
+}
+
+impl SavedFailure<'_> {
+    /// Measures the failure rate and adds it to the file. `failures` are those that the system is
+    /// known to have. Returns `None` for a simulator error, which is not a finding.
+    pub(crate) fn measure(
+        mut self,
+        limits: TrialLimits,
+        failures: &[DistinctFailure],
+        context: &Context,
+    ) -> Result<Option<Finding>, CommandExit> {
+        let finding = Finding::new(self.file.path.clone(), &self.contents.scenario, &self.source);
+        let finding = finding.map_err(context.reject(Path::new(&self.source.file)))?;
+        let Some(mut finding) = finding else { return Ok(None) };
+        let trials = trials::measure(&finding, limits)?;
+        let (failed, runs) = (trials.failed, trials.failed + trials.passed);
+        print_stderr(format_args!("failure rate: {failed} of {runs} trials with other seeds"));
+        finding.set_rate(&trials, failures);
+        self.contents.scenario.finding = Some(finding.saved.clone());
+        self.file.write(&self.contents)?;
+        Ok(Some(finding))
+    }
+}
+
+/// Shrinks the failure of a run, and writes and replays the result. The inner error is the verdict
+/// of a run without a failure.
+pub(crate) fn minimize<'a>(
+    args: &'a ShrinkArgs,
+    context: &Context,
+) -> Result<Result<SavedFailure<'a>, Verdict>, CommandExit> {
     reject_branch(&args.run.selection)?;
     let deadline = Instant::now().checked_add(args.max_time);
     let file = ShrunkFile::new(args, context)?;
@@ -70,7 +137,7 @@ pub(crate) fn shrink(args: &ShrinkArgs, context: &Context) -> CommandResult {
     let Some(failure) = &selected else {
         let verdict = first.verdict.as_str();
         print_stderr(format_args!("{verdict} at seed {seed}: nothing to shrink"));
-        return Ok(first.verdict.into());
+        return Ok(Err(first.verdict));
     };
     print_stderr(format_args!("fails at seed {seed}: {}", failure.signature));
     let others = signatures.iter().filter(|other| !other.matches(&failure.signature));
@@ -81,20 +148,28 @@ pub(crate) fn shrink(args: &ShrinkArgs, context: &Context) -> CommandResult {
     let layout = SystemLayout::from_plan(plan);
     let goal = ShrinkGoal { failure, layout: &layout, runs_max: args.max_runs };
     let mut shrinker = Shrinker::new(&scenario, goal);
+    let source = SweepScenario {
+        file: args.run.file.path.display().to_string(),
+        selection: args.run.selection.clone(),
+        testbed,
+        fingerprint: Fingerprint::new(),
+    };
+    let finding = Finding::unmeasured(&source, &failure.signature);
     let save = |shrunk: &ShrunkScenario, result: &RunResult| {
-        file.write(shrunk, &failure.signature, seed, result, None)
+        let contents = file.contents(shrunk, &failure.signature, seed, result, &finding);
+        file.write(&contents).map(|()| contents)
     };
     // Guests can see the file in their directory, so it must exist during all further runs.
     save(&shrinker.best(), &first)?;
     pool.add_result(&scenario, &first);
     let mut results = BTreeMap::from([(RunId::ORIGINAL, first.clone())]);
-    let stop = search(args, &testbed, &mut shrinker, &mut pool, &mut results)?;
+    let stop = search(args, &source.testbed, &mut shrinker, &mut pool, &mut results)?;
     let shrunk = shrinker.best();
     let result = &results[&shrunk.run];
-    save(&shrunk, result)?;
+    let mut contents = save(&shrunk, result)?;
     print_stderr(progress_message(&shrunk.statistics));
     if stop == Some(Stop::Interrupt) {
-        return file.report_unverified(Stop::Interrupt, result);
+        file.report_unverified(Stop::Interrupt, result)?;
     }
     if !shrunk.statistics.is_finished {
         let option = if stop.is_some() { "--max-time" } else { "--max-runs" };
@@ -106,27 +181,24 @@ pub(crate) fn shrink(args: &ShrinkArgs, context: &Context) -> CommandResult {
     loop {
         let replayed = match pool.run_one(|| file.replay()).map_err(simulator_error)? {
             Ok(replayed) => replayed,
-            Err(stop) => return file.report_unverified(stop, &expected),
+            Err(stop) => {
+                file.report_unverified(stop, &expected)?;
+                break;
+            }
         };
         let fails = replayed.failures.iter().any(|one| one.signature.matches(&failure.signature));
         if fails && replayed.trace_hash == expected.trace_hash {
-            // The sweep measures the rate of a finding.
-            let runs_max = if args.finding.is_some() { 0 } else { args.max_runs };
-            let runs = runs_max.saturating_sub(shrunk.statistics.runs);
-            let mut rate = OtherSeeds::new(&shrunk.scenario, &scenario, &failure.signature);
-            let stop = rate.measure(&mut pool, &testbed, runs).map_err(simulator_error)?;
-            if let Some(rate) = rate.describe() {
-                print_stderr(format_args!("failure rate: {rate}"));
-                file.write(&shrunk, &failure.signature, seed, &replayed, Some(&rate))?;
-            }
-            let exit = file.report_verified(&replayed);
-            return if stop == Some(Stop::Interrupt) { Err(INTERRUPTED) } else { exit };
+            file.report_verified(&replayed);
+            break;
         } else if !fails || !std::mem::take(&mut may_differ) {
-            return file.report_different(&expected, &replayed);
+            return Err(file.report_different(&expected, &replayed));
         }
-        save(&shrunk, &replayed)?;
+        contents = save(&shrunk, &replayed)?;
         expected = replayed;
     }
+    let (runs, run_time) =
+        (shrunk.statistics.runs, first.elapsed.mul_f64(REPLAY_FACTOR) + REPLAY_MARGIN);
+    Ok(Ok(SavedFailure { file, contents, source, runs, run_time }))
 }
 
 /// Runs candidates until the search ends, and adds their results to `results`. Returns the reason

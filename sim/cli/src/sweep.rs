@@ -435,8 +435,10 @@ impl<'a> SweepRunner<'a> {
             replays,
             ..self.tally.summary(shard, run_count(&self.range), ended, wall_ms)
         };
-        let saves = self.args.shrink && ended != SweepEnding::Interrupted && self.error.is_none();
-        summary.findings = findings.update(self.args, scenarios, &summary, saves, context);
+        summary.findings = findings.statuses(self.args, &summary);
+        if self.args.shrink && ended != SweepEnding::Interrupted && self.error.is_none() {
+            summary.findings = findings.save(self.args, &summary, context);
+        }
         let report = SweepReport { summary: &summary, invocation: &context.invocation };
         let result = match self.error.take() {
             Some(error) => Err(error),

@@ -119,7 +119,7 @@ pub struct Scenario {
     pub expected_failures: Vec<Located<String>>,
     /// A known failure that a sweep tolerates in a fraction of its seeds.
     pub allow_failure: Option<KnownFailure>,
-    /// Set in a file that a sweep has saved.
+    /// Set in a file that shrinking has written.
     pub finding: Option<SavedFinding>,
     /// Whether the run can pass although its faults have no effect. Set for generated faults.
     pub allow_ineffective_faults: bool,

@@ -18,6 +18,7 @@ use squall_record::{FailedCheck, Signature};
 use squall_scenario::Scenario;
 use squall_scenario::file::SavedFinding;
 use squall_scenario::file::write::write;
+use squall_testbed::OpenError;
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::SweepScenario;
@@ -28,20 +29,26 @@ pub use trial::{TrialRun, TrialTally};
 const SEEDS_MAX: u64 = 20_000;
 
 /// A saved finding, and the current version of the scenario in which it was found.
-pub struct Finding<'a> {
+pub struct Finding {
     pub path: PathBuf,
-    pub source: &'a SweepScenario,
     pub saved: SavedFinding,
     /// The seed of the saved file.
     pub seed: Option<u64>,
     faults: SavedFaults,
+    source: SweepScenario,
 }
 
-impl<'a> Finding<'a> {
+impl Finding {
     /// Returns `None` if `file` is not a finding of `source`.
-    pub fn new(path: PathBuf, file: &Scenario, source: &'a SweepScenario) -> Option<Self> {
-        let saved = file.finding.clone().filter(|saved| saved.source == file_name(source))?;
-        Some(Self { path, source, saved, seed: file.seed, faults: SavedFaults::new(file) })
+    pub fn new(
+        path: PathBuf,
+        file: &Scenario,
+        source: &SweepScenario,
+    ) -> Result<Option<Self>, OpenError> {
+        let saved = file.finding.clone().filter(|saved| saved.source == file_name(source));
+        let Some(saved) = saved else { return Ok(None) };
+        let (seed, faults) = (file.seed, SavedFaults::new(file));
+        Ok(Some(Self { path, saved, seed, faults, source: source.clone() }))
     }
 
     /// Returns the `finding` key for a failure of `source`, without counts.
@@ -56,10 +63,11 @@ impl<'a> Finding<'a> {
         }
     }
 
-    /// Sets the counts from trials of the system that failed in the sweep `summary`.
-    pub fn set_rate(&mut self, trials: &TrialTally, summary: &SweepSummary) {
+    /// Sets the counts from trials of the system that has `failures`.
+    pub fn set_rate(&mut self, trials: &TrialTally, failures: &[DistinctFailure]) {
         (self.saved.failed, self.saved.passed) = (trials.failed, trials.passed);
-        self.saved.other_failures = self.other_failures(trials, summary).into_iter().collect();
+        let others = self.other_failures(trials, failures);
+        self.saved.other_failures = others.iter().map(Signature::to_string).collect();
     }
 
     /// Returns the seeds that generate faults like the saved ones, except [`Self::seed`].
@@ -69,20 +77,27 @@ impl<'a> Finding<'a> {
             .filter(move |seed| Some(*seed) != self.seed && self.faults.are_planned(testbed, *seed))
     }
 
-    /// Returns true if the failure rate was measured with another scenario or other options.
-    pub fn is_stale(&self) -> bool {
-        self.saved.digest != digest(self.source)
-    }
-
-    /// Returns the number of passing trials that show it to be fixed, if the rate is known.
+    /// Returns the number of passing trials that show it to be fixed, if a valid rate is known.
     pub fn runs_to_verify(&self) -> Option<u64> {
-        self.before().runs_to_verify()
+        self.before().runs_to_verify().filter(|_| !self.is_stale())
     }
 
     /// Returns true if a failure of a sweep is this finding.
     pub fn is(&self, failure: &DistinctFailure) -> bool {
         failure.label() == self.source.label()
-            && failure.signature.as_ref().is_some_and(|it| it.matches_text(&self.saved.signature))
+            && failure.signature.as_ref().is_some_and(|it| self.has_signature(it))
+    }
+
+    /// Returns a signature that its check did not have when it was saved. An edit may have changed
+    /// only the failure's message.
+    pub fn changed_signature(
+        &self,
+        trials: &TrialTally,
+        summary: &SweepSummary,
+    ) -> Option<Signature> {
+        let known = &self.saved.other_failures;
+        let mut others = self.other_failures(trials, &summary.failures).into_iter();
+        others.find(|other| !known.iter().any(|saved| other.matches_text(saved)))
     }
 
     /// Returns the status after the trials and the sweep.
@@ -113,16 +128,14 @@ impl<'a> Finding<'a> {
 
     /// Returns why runs without the failure do not show that it is fixed.
     fn missing_evidence(&self, trials: &TrialTally, summary: &SweepSummary) -> Option<String> {
-        let others = self.other_failures(trials, summary);
-        // An edit may have changed only the failure's message.
-        if let Some(other) = others.iter().find(|it| !self.saved.other_failures.contains(it)) {
+        if let Some(other) = self.changed_signature(trials, summary) {
             return Some(format!("the check now fails as `{other}`"));
         }
         let reason = match self.runs_to_verify() {
             _ if self.is_stale() => {
                 "the scenario or the options have changed since its failure rate was measured"
             }
-            None => "it failed with no other seed when it was saved, so its rate is unknown",
+            None => "its failure rate is unknown; before the fix, use `--shrink` with more seeds",
             Some(_) if trials.passed == 0 && trials.runs > 0 => {
                 "no run passed the check while the saved faults had an effect"
             }
@@ -134,13 +147,26 @@ impl<'a> Finding<'a> {
         Some(reason.to_owned())
     }
 
+    /// Returns true if the failure rate was measured with another scenario or other options.
+    fn is_stale(&self) -> bool {
+        self.saved.digest != digest(&self.source)
+    }
+
     /// Returns the other signatures of the finding's check.
-    fn other_failures(&self, trials: &TrialTally, summary: &SweepSummary) -> BTreeSet<String> {
+    fn other_failures(
+        &self,
+        trials: &TrialTally,
+        failures: &[DistinctFailure],
+    ) -> BTreeSet<Signature> {
         let label = self.source.label();
-        let failures = summary.failures.iter().filter(|it| it.label() == label && !self.is(it));
+        let failures = failures.iter().filter(|it| it.label() == label && !self.is(it));
         let signatures = failures.filter_map(|failure| failure.signature.as_ref());
         let own = signatures.filter(|signature| self.has_check(&signature.check));
-        own.map(Signature::to_string).chain(trials.other_failures.iter().cloned()).collect()
+        own.chain(&trials.other_failures).cloned().collect()
+    }
+
+    fn has_signature(&self, signature: &Signature) -> bool {
+        signature.matches_text(&self.saved.signature)
     }
 
     fn has_check(&self, check: &FailedCheck) -> bool {

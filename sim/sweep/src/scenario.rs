@@ -12,6 +12,7 @@ use squall_testbed::fingerprint::Fingerprint;
 use crate::{ChildRunResult, outcome};
 
 /// An opened scenario, with the file and the options that select it.
+#[derive(Clone)]
 pub struct SweepScenario {
     /// The path as the user gave it.
     pub file: String,

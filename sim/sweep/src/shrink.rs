@@ -2,7 +2,6 @@
 //! after an interrupt. A candidate that would repeat an earlier run gets its result from `cache`.
 
 mod cache;
-mod rate;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -20,7 +19,6 @@ use squall_scenario::{Scenario, Secrets};
 use squall_testbed::PlannedRun;
 
 use cache::{RunCache, RunFacts};
-pub use rate::OtherSeeds;
 
 /// The parts of a run's result that shrinking needs.
 #[derive(Clone, Serialize, Deserialize)]

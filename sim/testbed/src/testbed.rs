@@ -17,6 +17,7 @@ use crate::{DefaultScenario, Frontend, PlannedRun, Project, baseline, discovery}
 const DEFAULT_SEED: u64 = 1;
 
 /// A project that is ready to run.
+#[derive(Clone)]
 pub struct Testbed(Project);
 
 /// The reason why a project cannot run.

@@ -5,9 +5,8 @@ use std::path::{Path, PathBuf};
 
 use squall_explore::shrink::ShrunkScenario;
 use squall_record::{Selection, Signature, Verdict};
-use squall_scenario::file::Located;
-use squall_scenario::file::relocate;
 use squall_scenario::file::write::write;
+use squall_scenario::file::{Located, SavedFinding, relocate};
 use squall_scenario::{Scenario, ScenarioPlan};
 use squall_sweep::shrink::{RunResult, Stop};
 use squall_view::output::OutputFormat;
@@ -15,17 +14,23 @@ use squall_view::output::OutputFormat;
 use super::INTERRUPTED;
 use crate::args::ShrinkArgs;
 use crate::context::Context;
-use crate::exit::{CommandExit, CommandResult, bad_input, print_stderr};
+use crate::exit::{CommandExit, bad_input, print_stderr};
 use crate::{files, origin};
 
 /// The output file.
 pub(super) struct ShrunkFile<'a> {
     args: &'a ShrinkArgs,
-    path: PathBuf,
+    pub(super) path: PathBuf,
     /// The command line that runs the file.
     command: String,
     /// The context with the permissions of `command`.
     context: Context,
+}
+
+/// The contents of the output file, with paths relative to the input.
+pub(super) struct FileContents {
+    header: String,
+    pub(super) scenario: Scenario,
 }
 
 impl<'a> ShrunkFile<'a> {
@@ -67,16 +72,16 @@ impl<'a> ShrunkFile<'a> {
             })
     }
 
-    /// Writes a shrunk scenario, which had the failure `goal` in `result`. `seed` is the original seed.
-    /// `rate` describes the failure rate, if it was measured.
-    pub(super) fn write(
+    /// Returns the contents for a shrunk scenario, which had the failure `goal` in `result`. `seed` is
+    /// the original seed.
+    pub(super) fn contents(
         &self,
         shrunk: &ShrunkScenario,
         goal: &Signature,
         seed: u64,
         result: &RunResult,
-        rate: Option<&str>,
-    ) -> Result<(), CommandExit> {
+        finding: &SavedFinding,
+    ) -> FileContents {
         let (run, check) = (&self.args.run, &goal.check);
         let (statistics, trace_hash) = (&shrunk.statistics, &result.trace_hash);
         let mut scenario = shrunk.scenario.clone();
@@ -85,8 +90,8 @@ impl<'a> ShrunkFile<'a> {
         scenario.name =
             origin::file_stem(&scenario.name, run.selection.variant.as_deref()) + "-shrunk";
         scenario.verdict = Verdict::Failed;
-        scenario.finding = self.args.finding.as_deref().cloned();
-        // A simulator error is not a check, so it cannot be listed as an expected failure.
+        // A simulator error is not a check, so it is neither a finding nor an expected failure.
+        scenario.finding = (!trace_hash.is_empty()).then(|| finding.clone());
         let checked = result.failures.iter().filter(|_| !trace_hash.is_empty());
         // The goal may have `*` in place of an id.
         let fails =
@@ -94,17 +99,20 @@ impl<'a> ShrunkFile<'a> {
         scenario.expected_failures =
             fails.map(|it| Located { line: 0, value: it.to_string() }).collect();
         let selected = self.args.failure.failure.as_deref();
-        let rate = rate.map(|rate| format!("Failure rate: {rate}\n")).unwrap_or_default();
-        let comment = format!(
+        let header = format!(
             "Written by: {}\nFailed check: {check}\nBefore: {}\nAfter {} runs: {}\n\
-             {rate}Replay: {}\nTrace when this was written: {trace_hash}",
+             Replay: {}\nTrace when this was written: {trace_hash}",
             run.replay(&self.context.invocation, Some(seed)).shrink_command(selected),
             statistics.size_before,
             statistics.runs,
             statistics.size,
             self.command,
         );
-        let text = self.text(scenario, &comment);
+        FileContents { header, scenario }
+    }
+
+    pub(super) fn write(&self, contents: &FileContents) -> Result<(), CommandExit> {
+        let text = self.text(contents.scenario.clone(), &contents.header);
         files::write(&self.path, |out| out.write_all(text.as_bytes()))
     }
 
@@ -116,25 +124,24 @@ impl<'a> ShrunkFile<'a> {
             .map_or_else(RunResult::not_run, |run| RunResult::simulate(&run))
     }
 
-    pub(super) fn report_verified(&self, result: &RunResult) -> CommandResult {
+    pub(super) fn report_verified(&self, result: &RunResult) {
         let trace_hash = &result.trace_hash;
         self.print(
             &format!("fails in the same way, replayed to the same trace {trace_hash}"),
             result,
         );
-        Ok(CommandExit::Failed)
     }
 
-    pub(super) fn report_unverified(&self, stop: Stop, result: &RunResult) -> CommandResult {
-        self.print(&format!("written, but not replayed because {stop}"), result);
-        if stop == Stop::Interrupt { Err(INTERRUPTED) } else { Ok(CommandExit::Failed) }
-    }
-
-    pub(super) fn report_different(
+    pub(super) fn report_unverified(
         &self,
-        expected: &RunResult,
-        actual: &RunResult,
-    ) -> CommandResult {
+        stop: Stop,
+        result: &RunResult,
+    ) -> Result<(), CommandExit> {
+        self.print(&format!("written, but not replayed because {stop}"), result);
+        if stop == Stop::Interrupt { Err(INTERRUPTED) } else { Ok(()) }
+    }
+
+    pub(super) fn report_different(&self, expected: &RunResult, actual: &RunResult) -> CommandExit {
         super::print_problem(actual);
         print_stderr(format_args!(
             "error: {} does not replay: its trace is {}, and was {}",
@@ -142,7 +149,7 @@ impl<'a> ShrunkFile<'a> {
             actual.trace_hash,
             expected.trace_hash
         ));
-        Err(CommandExit::SimulatorError)
+        CommandExit::SimulatorError
     }
 
     fn print(&self, status: &str, result: &RunResult) {

@@ -204,7 +204,7 @@ invariants: [every-request-answered]
     let text = read(&directory, "scenario-shrunk.yaml");
     assert!(text.starts_with("# Written by: squall shrink scenario.yaml --seed 5\n"), "{text}");
     for part in [
-        "\n# Failure rate: ",
+        "source: scenario.yaml",
         "seed: 5\n",
         "failures: every-request-answered",
         "exclude: spare",
@@ -213,6 +213,7 @@ invariants: [every-request-answered]
     ] {
         assert!(text.contains(part), "{part:?} in\n{text}");
     }
+    assert!(output.contains("failure rate: ") && !text.contains("failed: 0"), "{output}{text}");
     assert_eq!(text.matches("phase: ").count(), 1, "{text}");
     assert!(text.contains("kill: web"), "{text}");
     assert!(!text.contains("pause") && !text.contains("loss"), "{text}");

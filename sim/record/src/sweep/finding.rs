@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::FailureRateInterval;
+use super::{DistinctFailure, FailureRateInterval};
 
 /// The probability that a failure is missed by all required runs.
 const MISS_PROBABILITY: f64 = 0.05;
@@ -69,6 +69,14 @@ pub struct TrackedFinding {
     pub faults: Vec<String>,
     /// Why the status is [`FindingStatus::Unseen`].
     pub reason: Option<String>,
+}
+
+impl TrackedFinding {
+    /// Returns true if a failure of a sweep is this finding.
+    pub fn is(&self, failure: &DistinctFailure) -> bool {
+        failure.label() == self.scenario
+            && failure.signature.as_ref().is_some_and(|it| it.matches_text(&self.signature))
+    }
 }
 
 #[cfg(test)]

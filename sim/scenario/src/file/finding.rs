@@ -1,14 +1,14 @@
-//! `finding`: the identity and failure rate of a failure that a sweep has saved.
+//! `finding`: the identity and failure rate of a shrunk failure.
 //!
 //! Only sweeps use it. It has no effect on a run.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// A failure that `squall sweep --shrink` has saved.
+/// A failure that `squall shrink` has saved.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
 pub struct SavedFinding {
-    /// Name of the file that was swept, in the directory that contains `squall/findings`.
+    /// Name of the file that was shrunk. Sweeps of it try the findings in `squall/findings` next to it.
     pub source: String,
     /// Signature of the failure.
     pub signature: String,

@@ -35,7 +35,7 @@ pub(super) struct RawScenario {
     expected: Option<ExpectedResult>,
     /// A known failure that occurs with some seeds and does not fail a sweep. Default: none.
     allow_failure: Option<Located<KnownFailure>>,
-    /// The failure that this file reproduces. `squall sweep --shrink` writes this key. Default: none.
+    /// The failure that this file reproduces. `squall shrink` writes this key. Default: none.
     finding: Option<SavedFinding>,
     /// Allows the run to pass if faults have no effect, a target is not running, or a failpoint
     /// never fires. `--explore` sets this. Default: `false`, so such a run is inconclusive.

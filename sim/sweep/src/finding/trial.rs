@@ -21,7 +21,7 @@ pub struct TrialRun {
 
 impl TrialRun {
     /// Simulates one seed in this process.
-    pub fn simulate(finding: &Finding<'_>, seed: u64) -> Self {
+    pub fn simulate(finding: &Finding, seed: u64) -> Self {
         let mut has_effective_faults = false;
         let result = ChildRunResult::simulate_with(&finding.source.testbed, seed, |record| {
             has_effective_faults = finding.faults.had_effect(record);
@@ -30,9 +30,9 @@ impl TrialRun {
     }
 
     /// Returns true if the run has the finding's signature.
-    pub fn has_failure(&self, finding: &Finding<'_>) -> bool {
+    pub fn has_failure(&self, finding: &Finding) -> bool {
         let ChildRunResult::Completed(summary) = &self.result else { return false };
-        Signature::all(summary).iter().any(|it| it.matches_text(&finding.saved.signature))
+        Signature::all(summary).iter().any(|it| finding.has_signature(it))
     }
 }
 
@@ -45,11 +45,11 @@ pub struct TrialTally {
     pub passed: u32,
     pub first_failure: Option<SweepOutcome>,
     /// The other signatures of the finding's check.
-    pub(super) other_failures: BTreeSet<String>,
+    pub(super) other_failures: BTreeSet<Signature>,
 }
 
 impl TrialTally {
-    pub fn add(&mut self, finding: &Finding<'_>, ended: ChildOutcome<TrialRun>) {
+    pub fn add(&mut self, finding: &Finding, ended: ChildOutcome<TrialRun>) {
         self.runs += 1;
         let ChildOutcome::Value(run) = ended else { return };
         if run.has_failure(finding) {
@@ -64,7 +64,7 @@ impl TrialTally {
         if let Some(check) = own(FailedCheck::from_summary(summary)) {
             // A command that reports failed tests has no signature.
             let signature = Signature::all(summary).into_iter().find(|it| it.check == check);
-            self.other_failures.insert(signature.unwrap_or_else(|| check.into()).to_string());
+            self.other_failures.insert(signature.unwrap_or_else(|| check.into()));
         } else if run.has_effective_faults
             && summary.verdict != Verdict::Inconclusive
             && summary.unsupported.is_empty()
