@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Checks that no harmless edit to three buggy services gives FIXED, and that each real fix does.
+"""Checks that no harmless edit to four buggy services gives FIXED, and that each real fix does.
 
 Usage: SQUALL=target/release/squall tests/findings/check.py [CASE...]
 """
@@ -21,6 +21,7 @@ HARMLESS = [
     "import decimal, fractions",
     "print('starting', flush=True)",
     "import time; time.sleep(0.137)",
+    "import time; time.sleep(1.3)",
     "import os; os.urandom(64)",
     "TABLE = [str(number) for number in range(5000)]",
     "import threading, time; threading.Thread(target=time.sleep, args=[1e6], daemon=True).start()",
@@ -39,12 +40,14 @@ CASES = {
     ),
     "retry": ("examples/payments", "scenario.yaml", "payments.py", {"order_id TEXT": "order_id TEXT PRIMARY KEY"}),
     "unsynced": ("tests/findings/unsynced", "scenario.yaml", "store.py", {"SYNC = 0": "SYNC = os.O_SYNC"}),
+    "torn": ("tests/findings/torn", "scenario.yaml", "store.py", {'exists("/tmp/state")': 'exists("/tmp/state") or not os.path.getsize("/tmp/state")'}),
 }
 
 
 def sweep(directory, scenario, *args):
     """Returns the statuses of the findings."""
-    command = [SQUALL, "sweep", scenario, "--explore", "--seeds", "0..2000", "--format", "json", *args]
+    explore = ["--explore"] * ("--explore" in (directory / scenario).read_text())
+    command = [SQUALL, "sweep", scenario, *explore, "--seeds", "0..2000", "--format", "json", *args]
     lines = subprocess.run(command, cwd=directory, stdout=subprocess.PIPE, text=True).stdout.splitlines()
     findings = json.loads(lines[-1])["summary"].get("findings", [])
     for it in findings:

@@ -461,7 +461,8 @@ impl<'a> SweepRunner<'a> {
             return Ok(exit);
         }
         if let Some(page) = &self.args.html {
-            let page = page::write(page, self.args, scenarios, report, &self.not_passed);
+            let scenarios = Vec::from_iter(scenarios.iter().chain(findings.shifted_scenarios()));
+            let page = page::write(page, self.args, &scenarios, report, &self.not_passed);
             if let Err(exit) = page {
                 return Ok(exit);
             }

@@ -53,6 +53,12 @@ impl Selection {
         Self { variant: variant.map(str::to_owned), ..Self::default() }
     }
 
+    /// Returns the selection of the sweep that a run or a trial of a finding belongs to.
+    #[must_use]
+    pub fn without_shift(&self) -> Self {
+        Self { shift_steps: false, ..self.clone() }
+    }
+
     /// Returns the equivalent command-line arguments, without quoting.
     pub(crate) fn to_args(&self) -> Vec<String> {
         let Self { variant, implementations, explore, test, files, profiles, branch, shift_steps } =

@@ -1,11 +1,12 @@
 //! Decides whether a saved finding is fixed.
 //!
 //! A shrunk scenario is no evidence: its times, durations and preemptions are minimal for one seed
-//! and one version of the system, and its clients and checks are copies. A trial is therefore an
-//! ordinary seed of the current scenario. The saved faults only select the seeds, and the failure
-//! rate is measured with trials too.
+//! and one version of the system, and its clients and checks are copies. A trial is therefore a
+//! seed of the current scenario, with its written steps shifted. The saved faults only select the
+//! seeds, and the failure rate is measured with trials too.
 
 mod faults;
+mod gaps;
 mod trial;
 
 use std::collections::BTreeSet;
@@ -14,7 +15,7 @@ use std::path::PathBuf;
 use squall_record::sweep::{
     DistinctFailure, FailureCounts, FindingStatus, SweepSummary, TrackedFinding,
 };
-use squall_record::{FailedCheck, Signature};
+use squall_record::{FailedCheck, Selection, Signature};
 use squall_scenario::Scenario;
 use squall_scenario::file::SavedFinding;
 use squall_scenario::file::write::write;
@@ -36,30 +37,42 @@ pub struct Finding {
     pub seed: Option<u64>,
     faults: SavedFaults,
     source: SweepScenario,
+    /// `source` with shifted steps, if it has any to shift.
+    pub shifted: Option<SweepScenario>,
 }
 
 impl Finding {
-    /// Returns `None` if `file` is not a finding of `source`.
+    /// Returns `None` if `file` is not a finding of `source` and its variant.
     pub fn new(
         path: PathBuf,
         file: &Scenario,
         source: &SweepScenario,
     ) -> Result<Option<Self>, OpenError> {
-        let saved = file.finding.clone().filter(|saved| saved.source == file_name(source));
-        let Some(saved) = saved else { return Ok(None) };
+        let is_own = |it: &SavedFinding| {
+            it.source == file_name(source) && it.variant == source.selection.variant
+        };
+        let Some(saved) = file.finding.clone().filter(is_own) else { return Ok(None) };
+        let shifted = source.testbed.with_shifted_steps()?.map(|testbed| SweepScenario {
+            file: source.file.clone(),
+            selection: Selection { shift_steps: true, ..source.selection.clone() },
+            testbed,
+            fingerprint: source.fingerprint.clone(),
+        });
         let (seed, faults) = (file.seed, SavedFaults::new(file));
-        Ok(Some(Self { path, saved, seed, faults, source: source.clone() }))
+        Ok(Some(Self { path, saved, seed, faults, source: source.clone(), shifted }))
     }
 
     /// Returns the `finding` key for a failure of `source`, without counts.
     pub fn unmeasured(source: &SweepScenario, signature: &Signature) -> SavedFinding {
         SavedFinding {
             source: file_name(source),
+            variant: source.selection.variant.clone(),
             signature: signature.to_string(),
             failed: 0,
             passed: 0,
             digest: digest(source),
             other_failures: Vec::new(),
+            gaps: Vec::new(),
         }
     }
 
@@ -68,13 +81,15 @@ impl Finding {
         (self.saved.failed, self.saved.passed) = (trials.failed, trials.passed);
         let others = self.other_failures(trials, failures);
         self.saved.other_failures = others.iter().map(Signature::to_string).collect();
+        self.saved.gaps = trials.new_gaps.iter().cloned().collect();
     }
 
     /// Returns the seeds that generate faults like the saved ones, except [`Self::seed`].
     pub fn seeds(&self) -> impl Iterator<Item = u64> {
-        let testbed = &self.source.testbed;
-        (0..SEEDS_MAX)
-            .filter(move |seed| Some(*seed) != self.seed && self.faults.are_planned(testbed, *seed))
+        (0..SEEDS_MAX).filter(move |seed| {
+            Some(*seed) != self.seed
+                && self.faults.are_planned(&self.scenario(*seed).testbed, *seed)
+        })
     }
 
     /// Returns the number of passing trials that show it to be fixed, if a valid rate is known.
@@ -136,15 +151,22 @@ impl Finding {
                 "the scenario or the options have changed since its failure rate was measured"
             }
             None => "its failure rate is unknown; before the fix, use `--shrink` with more seeds",
-            Some(_) if trials.passed == 0 && trials.runs > 0 => {
-                "no run passed the check while the saved faults had an effect"
-            }
+            Some(_) if trials.passed == 0 && trials.runs > 0 => trials.new_gaps.first().map_or(
+                "no run passed the check while the saved faults had an effect",
+                String::as_str,
+            ),
             Some(needed) => {
                 let more = needed.saturating_sub(trials.passed.into());
                 return (more > 0).then(|| format!("{more} more are needed"));
             }
         };
         Some(reason.to_owned())
+    }
+
+    /// Returns the scenario of a trial. The saved seed runs as written, which repeats the failure if
+    /// the system has not changed.
+    fn scenario(&self, seed: u64) -> &SweepScenario {
+        self.shifted.as_ref().filter(|_| Some(seed) != self.seed).unwrap_or(&self.source)
     }
 
     /// Returns true if the failure rate was measured with another scenario or other options.

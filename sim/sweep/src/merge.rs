@@ -5,7 +5,10 @@ use std::error::Error;
 
 use serde_json::Value;
 use squall_record::Selection;
-use squall_record::sweep::{SweepEnding, SweepOutcome, SweepSummary, SweepTally};
+use squall_record::sweep::{
+    FailureCounts, FindingStatus, SweepEnding, SweepOutcome, SweepSummary, SweepTally,
+    TrackedFinding,
+};
 use squall_testbed::fingerprint;
 
 use crate::SweepShard;
@@ -35,7 +38,10 @@ impl ShardMerger {
         } else {
             let outcome: SweepOutcome = serde_json::from_value(value)?;
             self.tally.merge(&outcome);
-            self.selections.entry(outcome.label()).or_default().insert(outcome.selection);
+            self.selections
+                .entry(outcome.label())
+                .or_default()
+                .insert(outcome.selection.without_shift());
         }
         Ok(())
     }
@@ -53,12 +59,8 @@ impl ShardMerger {
         for part in parts() {
             summary.replays.runs = summary.replays.runs.saturating_add(part.replays.runs);
             summary.replays.diverged.extend(part.replays.diverged.iter().cloned());
-            summary.findings.extend(part.findings.iter().cloned());
         }
-        // A failure in one shard overrides the passing runs of another.
-        summary.findings.sort_by_key(|finding| finding.status);
-        let mut seen = BTreeSet::new();
-        summary.findings.retain(|it| seen.insert((it.scenario.clone(), it.signature.clone())));
+        summary.findings = self.findings(&summary);
         let missing =
             missing.iter().map(|name| format!("{name} did not finish, or its output is missing"));
         let mixed = self.selections.iter().filter(|(_, selections)| selections.len() > 1);
@@ -66,6 +68,27 @@ impl ShardMerger {
         let mut warnings = Vec::from_iter(missing.chain(mixed));
         warnings.extend(self.merge_fingerprints(&mut summary));
         (summary, warnings)
+    }
+
+    /// Returns the most severe status of each finding, given the failures of all shards in `summary`.
+    fn findings(&self, summary: &SweepSummary) -> Vec<TrackedFinding> {
+        let parts = self.summaries.iter().flat_map(|(_, part)| &part.findings);
+        let mut all = Vec::from_iter(parts.cloned());
+        for finding in &mut all {
+            // The shard that had the failure may not have written its summary.
+            if let Some(failure) = summary.failures.iter().find(|failure| finding.is(failure)) {
+                finding.status = finding.status.min(FindingStatus::Ongoing);
+                finding.now = FailureCounts {
+                    failed: failure.runs,
+                    runs: summary.runs_of(&finding.scenario),
+                };
+                finding.reason = None;
+            }
+        }
+        all.sort_by_key(|finding| (finding.status, finding.file.is_none()));
+        let mut seen = BTreeSet::new();
+        all.retain(|it| seen.insert((it.scenario.clone(), it.signature.clone())));
+        all
     }
 
     /// Adds the first fingerprint of each scenario to `summary`, and describes those that differ.

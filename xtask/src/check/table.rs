@@ -161,7 +161,7 @@ pub(super) const CHECKS: &[Check] = &[
     },
     Check {
         name: "findings",
-        summary: "No harmless edit to three buggy services gives FIXED, and each real fix does",
+        summary: "No harmless edit to four buggy services gives FIXED, and each real fix does",
         tier: Tier::Nightly,
         needs: &[&[SQUALL, PYTHON, Python("pytest", "python3-pytest")]],
         timeout: Duration::from_mins(60),

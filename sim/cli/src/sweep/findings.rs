@@ -68,13 +68,22 @@ impl SweepFindings {
         all.filter(|outcome| outcome.allow_failure.is_none())
     }
 
+    /// Returns the scenarios of the trials that have shifted steps.
+    pub(super) fn shifted_scenarios(&self) -> impl Iterator<Item = &SweepScenario> {
+        self.saved.iter().filter_map(|(finding, _)| finding.shifted.as_ref())
+    }
+
     /// Returns the status of each saved finding, and of the new failures if there is a saved finding
     /// or `--shrink` will save them.
     pub(super) fn statuses(&self, args: &SweepArgs, summary: &SweepSummary) -> Vec<TrackedFinding> {
         let (mut all, no_trials) = (Vec::new(), TrialTally::default());
         for (finding, trials) in &self.saved {
             let status = finding.status(trials.as_ref().unwrap_or(&no_trials), summary);
-            if trials.is_some() || status.status == FindingStatus::Ongoing {
+            // A shard without trials reports only evidence against a fix.
+            if trials.is_some()
+                || status.status == FindingStatus::Ongoing
+                || finding.changed_signature(&no_trials, summary).is_some()
+            {
                 all.push(status);
             }
         }

@@ -20,7 +20,7 @@ use crate::{files, origin, parallel};
 pub(super) fn write(
     file: &Path,
     args: &SweepArgs,
-    scenarios: &[SweepScenario],
+    scenarios: &[&SweepScenario],
     report: SweepReport<'_>,
     not_passed: &[SweepOutcome],
 ) -> Result<(), CommandExit> {

@@ -3,7 +3,8 @@
 use std::path::{Path, PathBuf};
 
 use crate::common::{
-    assert_contains, directory_with, expect_status, out, read, run, run_guests, unwrapped, write,
+    NGINX_COMPOSE, assert_contains, directory_with, expect_status, out, read, run, run_guests,
+    unwrapped, write,
 };
 
 const SCENARIO: &str = "scenario: x
@@ -59,4 +60,81 @@ fn finding_is_not_fixed_by_another_message_or_another_check() {
 
     write(&project, "x.yaml", &SCENARIO.replace("sh t.sh", "sh -c true"));
     assert_contains(&statuses(&project, "0..2", 0), &["unseen", "have changed"]);
+}
+
+#[test]
+fn edit_that_moves_a_bug_away_from_a_written_step_is_not_a_fix() {
+    let scenario = "scenario: x
+system: {compose: compose.yaml, use: {a: {run: [sh, store.sh]}}}
+phases:
+  - {phase: faults, for: 3s, steps: [{at: 1s, kill: a, for: 100ms}]}
+  - {phase: audit, workload: {service: a, command: 'test ! -e /tmp/torn'}}
+";
+    let store = "[ -e /tmp/new ] && exec sleep infinity > /tmp/torn
+sleep 0.2; sleep 1.5 > /tmp/new; rm /tmp/new; exec sleep infinity
+";
+    let files = [
+        ("compose.yaml", "services: {a: {image: acme/a}}"),
+        ("x.yaml", scenario),
+        ("store.sh", store),
+        ("squall/findings/torn.yaml", ""),
+    ];
+    let (project, saved) = (directory_with("findings-shifted", &files), files[3].0);
+    // Neither shrink nor measure, to save time.
+    let shrink = format!("shrink x.yaml --max-runs 0 --output {saved}");
+    let Some(_) = run_guests(&project, &shrink, 1) else { return };
+    write(&project, saved, &read(&project, saved).replace("failed: 0", "failed: 10"));
+
+    write(&project, "store.sh", &store.replace("0.2", "1.2"));
+    run(&project, "run x.yaml", 0);
+    let text = run(&project, "sweep x.yaml --seeds 0..20 --until-failure", 1);
+    assert_contains(&text, &["ONGOING", "--shift-steps"]);
+    let replay = text.lines().find_map(|line| line.strip_prefix("    replay: squall ")).unwrap();
+    assert_contains(&run(&project, replay, 1), &["reproduced: trace "]);
+
+    write(&project, "store.sh", "exec sleep infinity");
+    assert_eq!(statuses(&project, "0..40 --shard 0/40", 0), "fixed");
+}
+
+/// Sets the statuses with which nginx responds to two clients. 444 closes the connection.
+fn set_responses(project: &Path, a: u16, b: u16) {
+    let locations = format!("location /a {{ return {a}; }} location /b {{ return {b}; }}");
+    let text = format!("events {{}} http {{ server {{ listen 80; {locations} }} }}");
+    write(project, "nginx.conf", &text);
+}
+
+/// Returns a project without guests, in which every run fails.
+fn emulated_project(name: &str) -> PathBuf {
+    let scenario = "scenario: x
+system: {compose: compose.yaml}
+clients:
+  - {name: a, get: 'http://localhost:8080/a', rate: 5/s}
+  - {name: b, get: 'http://localhost:8080/b', rate: 5/s}
+phases: [{phase: all, for: 1s}]
+invariants: [every-request-answered]
+variants: {other: {system: {environment: {A: b}}}}
+";
+    let project = directory_with(name, &[("compose.yaml", NGINX_COMPOSE), ("x.yaml", scenario)]);
+    set_responses(&project, 444, 200);
+    project
+}
+
+#[test]
+fn finding_is_not_fixed_by_a_vacuous_pass_another_variant_or_another_shard() {
+    let project = emulated_project("findings-vacuous");
+    run(&project, "sweep x.yaml --until-failure --shrink", 1);
+    run(&project, "sweep x.yaml --seeds 0..10 --shard 1/2 --output failed.jsonl", 1);
+
+    set_responses(&project, 404, 404);
+    assert_eq!(statuses(&project, "0..10", 0), "unseen, no request of b succeeded");
+
+    set_responses(&project, 200, 200);
+    assert_eq!(statuses(&project, "0..10", 0), "fixed");
+    assert!(!run(&project, "sweep x.yaml --seeds 0..10 --variant other", 0).contains("FIXED"));
+
+    // The shard with the failure was killed before it wrote its summary.
+    run(&project, "sweep x.yaml --seeds 0..10 --shard 0/2 --output passed.jsonl", 0);
+    write(&project, "killed.jsonl", read(&project, "failed.jsonl").lines().next().unwrap());
+    let merged = run(&project, "sweep --merge passed.jsonl killed.jsonl", 1);
+    assert!(merged.contains("ONGOING") && !merged.contains("FIXED"), "{merged}");
 }

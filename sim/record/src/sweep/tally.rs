@@ -88,7 +88,7 @@ impl SweepTally {
             let key = (
                 outcome.verdict,
                 label.clone(),
-                outcome.selection.clone(),
+                outcome.selection.without_shift(),
                 finding.kind,
                 finding.name.clone(),
                 finding.signature.as_ref().map(|it| it.class.clone()),

@@ -10,6 +10,9 @@ use serde::{Deserialize, Serialize};
 pub struct SavedFinding {
     /// Name of the file that was shrunk. Sweeps of it try the findings in `squall/findings` next to it.
     pub source: String,
+    /// Variant in which the failure was found. Only sweeps of that variant try it. Default: none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub variant: Option<String>,
     /// Signature of the failure.
     pub signature: String,
     /// Number of measured runs that had this failure.
@@ -21,4 +24,8 @@ pub struct SavedFinding {
     /// Other signatures that the same check had at that time. Default: none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub other_failures: Vec<String>,
+    /// What the measured runs did not test, such as unreached services. A run with other
+    /// gaps does not show a fix. Default: none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub gaps: Vec<String>,
 }

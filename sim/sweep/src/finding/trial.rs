@@ -9,6 +9,7 @@ use squall_record::sweep::SweepOutcome;
 use squall_record::{FailedCheck, Signature, Verdict};
 
 use super::Finding;
+use super::gaps::find_gaps;
 use crate::ChildRunResult;
 
 /// The result that the child process of a trial returns.
@@ -17,22 +18,34 @@ pub struct TrialRun {
     seed: u64,
     result: ChildRunResult,
     has_effective_faults: bool,
+    gaps: BTreeSet<String>,
 }
 
 impl TrialRun {
     /// Simulates one seed in this process.
     pub fn simulate(finding: &Finding, seed: u64) -> Self {
-        let mut has_effective_faults = false;
-        let result = ChildRunResult::simulate_with(&finding.source.testbed, seed, |record| {
-            has_effective_faults = finding.faults.had_effect(record);
-        });
-        Self { seed, result, has_effective_faults }
+        let (mut has_effective_faults, mut gaps) = (false, BTreeSet::new());
+        let result =
+            ChildRunResult::simulate_with(&finding.scenario(seed).testbed, seed, |record| {
+                has_effective_faults = finding.faults.had_effect(record);
+                gaps = find_gaps(finding, record);
+            });
+        Self { seed, result, has_effective_faults, gaps }
     }
 
     /// Returns true if the run has the finding's signature.
     pub fn has_failure(&self, finding: &Finding) -> bool {
         let ChildRunResult::Completed(summary) = &self.result else { return false };
         Signature::all(summary).iter().any(|it| finding.has_signature(it))
+    }
+
+    fn into_failure(self, finding: &Finding) -> SweepOutcome {
+        let ended = ChildOutcome::Value(self.result);
+        let mut outcome = finding.scenario(self.seed).outcome(self.seed, &ended, Duration::ZERO);
+        let all = &mut outcome.findings;
+        all.retain(|it| it.signature.as_ref().is_some_and(|it| finding.has_signature(it)));
+        outcome.properties.retain(|name, _| all.iter().any(|it| it.name == *name));
+        outcome
     }
 }
 
@@ -41,22 +54,29 @@ pub struct TrialTally {
     /// All trials, including those that are no evidence.
     pub runs: u32,
     pub failed: u32,
-    /// The conclusive trials in which the saved faults had an effect and the check passed.
+    /// The conclusive trials in which the saved faults had an effect and the check passed,
+    /// without a gap that the measured trials did not have.
     pub passed: u32,
+    /// It lists only the finding, because other checks may depend on the written times of steps.
     pub first_failure: Option<SweepOutcome>,
     /// The other signatures of the finding's check.
     pub(super) other_failures: BTreeSet<Signature>,
+    /// The gaps that the finding does not list.
+    pub(super) new_gaps: BTreeSet<String>,
 }
 
 impl TrialTally {
     pub fn add(&mut self, finding: &Finding, ended: ChildOutcome<TrialRun>) {
         self.runs += 1;
         let ChildOutcome::Value(run) = ended else { return };
+        let new_gaps =
+            Vec::from_iter(run.gaps.iter().filter(|it| !finding.saved.gaps.contains(it)).cloned());
+        // While the rate is measured, every gap becomes a known one.
+        let has_known_gaps = new_gaps.is_empty() || finding.saved.failed == 0;
+        self.new_gaps.extend(new_gaps);
         if run.has_failure(finding) {
             self.failed += 1;
-            let (seed, ended) = (run.seed, ChildOutcome::Value(run.result));
-            let outcome = || finding.source.outcome(seed, &ended, Duration::ZERO);
-            self.first_failure.get_or_insert_with(outcome);
+            self.first_failure.get_or_insert_with(|| run.into_failure(finding));
             return;
         }
         let ChildRunResult::Completed(summary) = &run.result else { return };
@@ -66,6 +86,7 @@ impl TrialTally {
             let signature = Signature::all(summary).into_iter().find(|it| it.check == check);
             self.other_failures.insert(signature.unwrap_or_else(|| check.into()));
         } else if run.has_effective_faults
+            && has_known_gaps
             && summary.verdict != Verdict::Inconclusive
             && summary.unsupported.is_empty()
             && own(FailedCheck::passed_in(summary)).is_some()
