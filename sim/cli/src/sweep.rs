@@ -421,7 +421,8 @@ impl<'a> SweepRunner<'a> {
         Ok(())
     }
 
-    /// Saves the new findings, and writes the summary and the reports.
+    /// Writes the summary and the reports. Only then saves the new findings and updates both, so
+    /// that no result is lost if the process is killed while it shrinks.
     fn end(
         mut self,
         (ended, replays): SweepResult,
@@ -436,9 +437,6 @@ impl<'a> SweepRunner<'a> {
             ..self.tally.summary(shard, run_count(&self.range), ended, wall_ms)
         };
         summary.findings = findings.statuses(self.args, &summary);
-        if self.args.shrink && ended != SweepEnding::Interrupted && self.error.is_none() {
-            summary.findings = findings.save(self.args, &summary, context);
-        }
         let report = SweepReport { summary: &summary, invocation: &context.invocation };
         let result = match self.error.take() {
             Some(error) => Err(error),
@@ -451,22 +449,38 @@ impl<'a> SweepRunner<'a> {
             }
             result => result?,
         }
-        if self.args.format == Format::Text {
+        let is_text = self.args.format == Format::Text;
+        if is_text {
+            ignore_broken_pipe(report.write_results(&mut TextStdout::default()))?;
+        }
+        let mut written = self.write_reports(report, findings);
+        let mut updated = summary.clone();
+        if self.args.shrink && ended != SweepEnding::Interrupted && written.is_ok() {
+            updated.findings = findings.save(self.args, &summary, context);
+        }
+        let report = SweepReport { summary: &updated, ..report };
+        if updated.findings != summary.findings {
+            ignore_broken_pipe(self.line(&report.json_line()))?;
+            written = self.write_reports(report, findings);
+        }
+        if is_text {
             let out = &mut TextStdout::default();
-            ignore_broken_pipe(report.write_text(out, Some(wall), &self.args.metric))?;
+            ignore_broken_pipe(report.write_conclusion(out, Some(wall), &self.args.metric))?;
         }
-        if let Some(path) = &self.args.junit
-            && let Err(exit) = files::write(path, |out| report.write_junit(out))
-        {
-            return Ok(exit);
+        Ok(written.err().unwrap_or(summary.verdict().into()))
+    }
+
+    /// Writes the JUnit and HTML reports. Prints any error.
+    fn write_reports(
+        &self,
+        report: SweepReport<'_>,
+        findings: &SweepFindings,
+    ) -> Result<(), CommandExit> {
+        if let Some(path) = &self.args.junit {
+            files::write(path, |out| report.write_junit(out))?;
         }
-        if let Some(page) = &self.args.html {
-            let scenarios = Vec::from_iter(scenarios.iter().chain(findings.shifted_scenarios()));
-            let page = page::write(page, self.args, &scenarios, report, &self.not_passed);
-            if let Err(exit) = page {
-                return Ok(exit);
-            }
-        }
-        Ok(summary.verdict().into())
+        let Some(path) = &self.args.html else { return Ok(()) };
+        let scenarios = Vec::from_iter(self.scenarios.iter().chain(findings.shifted_scenarios()));
+        page::write(path, self.args, &scenarios, report, &self.not_passed)
     }
 }

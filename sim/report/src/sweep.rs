@@ -34,14 +34,21 @@ pub struct SweepReport<'a> {
 }
 
 impl SweepReport<'_> {
-    /// Writes the summary and the distributions of `metrics`. `wall` is the real time of the runs.
-    pub fn write_text(
+    /// Writes the first part of the text summary: the verdict counts and the failures.
+    pub fn write_results(self, out: &mut impl Write) -> io::Result<()> {
+        text::write(out, self)
+    }
+
+    /// Writes the rest: the findings, the verdict and the distributions of `metrics`. `wall` is the
+    /// real time of the runs.
+    pub fn write_conclusion(
         self,
         out: &mut impl Write,
         wall: Option<Duration>,
         metrics: &[String],
     ) -> io::Result<()> {
-        text::write(out, self, wall)?;
+        findings::write(out, self.summary)?;
+        text::last_line(out, self.summary, wall)?;
         text::distributions(out, self.summary, metrics)
     }
 

@@ -24,7 +24,12 @@ pub(crate) fn merge(args: &SweepArgs, invocation: &Invocation) -> CommandResult 
     warnings.iter().for_each(|warning| print_stderr(format_args!("warning: {warning}")));
     let report = SweepReport { summary: &summary, invocation };
     check_stdout(match args.format {
-        Format::Text => report.write_text(&mut TextStdout::default(), None, &args.metric),
+        Format::Text => {
+            let out = &mut TextStdout::default();
+            report
+                .write_results(out)
+                .and_then(|()| report.write_conclusion(out, None, &args.metric))
+        }
         Format::Json => std::io::stdout().write_all(report.json_line().as_bytes()),
     })?;
     let mut is_repeatable = true;

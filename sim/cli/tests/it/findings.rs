@@ -1,10 +1,12 @@
 //! Tests the status of saved findings after edits to the system and the scenario.
 
+use std::io::{BufRead, BufReader};
 use std::path::{Path, PathBuf};
+use std::process::Stdio;
 
 use crate::common::{
-    NGINX_COMPOSE, assert_contains, directory_with, expect_status, out, read, run, run_guests,
-    unwrapped, write,
+    NGINX_COMPOSE, assert_contains, command, directory_with, expect_status, out, read, run,
+    run_guests, unwrapped, write,
 };
 
 const SCENARIO: &str = "scenario: x
@@ -137,4 +139,22 @@ fn finding_is_not_fixed_by_a_vacuous_pass_another_variant_or_another_shard() {
     write(&project, "killed.jsonl", read(&project, "failed.jsonl").lines().next().unwrap());
     let merged = run(&project, "sweep --merge passed.jsonl killed.jsonl", 1);
     assert!(merged.contains("ONGOING") && !merged.contains("FIXED"), "{merged}");
+}
+
+#[test]
+fn reports_are_written_before_shrinking_and_updated_afterwards() {
+    let project = emulated_project("findings-reports");
+    let line = "sweep x.yaml --until-failure --shrink --junit s.xml --html s.html --output s.jsonl";
+    let mut sweep = command(&project, &Vec::from_iter(line.split(' ')));
+    let mut child = sweep.stdout(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap();
+    let mut lines = BufReader::new(child.stderr.take().unwrap()).lines().map(Result::unwrap);
+    assert!(lines.any(|line| line.starts_with("shrinking: ")));
+    for file in ["s.xml", "s.html"] {
+        assert_contains(&read(&project, file), &["every-request-answered"]);
+    }
+    assert_contains(&read(&project, "s.jsonl"), &["{\"summary\":"]);
+    let output = Vec::from_iter(lines).join("\n");
+    assert_eq!(child.wait().unwrap().code(), Some(1), "{output}");
+    assert_contains(&read(&project, "s.html"), &["squall/findings/"]);
+    assert_contains(&run(&project, "sweep --merge s.jsonl", 1), &["saved as squall/findings/"]);
 }

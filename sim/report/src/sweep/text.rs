@@ -40,11 +40,7 @@ pub fn write_outcome(out: &mut impl Write, outcome: &SweepOutcome) -> io::Result
     writeln!(out)
 }
 
-pub(super) fn write(
-    out: &mut impl Write,
-    report: SweepReport<'_>,
-    wall: Option<Duration>,
-) -> io::Result<()> {
+pub(super) fn write(out: &mut impl Write, report: SweepReport<'_>) -> io::Result<()> {
     let summary = report.summary;
     writeln!(out, "\n{STRONG}======= summary ========{STRONG:#}")?;
     table(out, summary)?;
@@ -62,8 +58,6 @@ pub(super) fn write(
         writeln!(out, "\n  {OPEN}no effect{OPEN:#} {label}: no run tested fault tolerance")?;
     }
     super::replay::write(out, report)?;
-    super::findings::write(out, summary)?;
-    last_line(out, summary, wall)?;
     out.flush()
 }
 
@@ -203,7 +197,7 @@ fn table(out: &mut impl Write, summary: &SweepSummary) -> io::Result<()> {
     table.write(out)
 }
 
-fn last_line(
+pub(super) fn last_line(
     out: &mut impl Write,
     summary: &SweepSummary,
     wall: Option<Duration>,
