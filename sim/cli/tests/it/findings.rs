@@ -124,7 +124,9 @@ variants: {other: {system: {environment: {A: b}}}}
 #[test]
 fn finding_is_not_fixed_by_a_vacuous_pass_another_variant_or_another_shard() {
     let project = emulated_project("findings-vacuous");
-    run(&project, "sweep x.yaml --until-failure --shrink", 1);
+    let help = "repeat the sweep with `--shrink`";
+    assert_contains(&run(&project, "sweep x.yaml --until-failure", 1), &[help]);
+    assert!(!run(&project, "sweep x.yaml --until-failure --shrink", 1).contains(help));
     run(&project, "sweep x.yaml --seeds 0..10 --shard 1/2 --output failed.jsonl", 1);
 
     set_responses(&project, 404, 404);

@@ -1,8 +1,8 @@
-//! Prints one line for each new or saved finding.
+//! Prints one line for each new or saved finding, and how to save the new ones.
 
 use std::io::{self, Write};
 
-use squall_record::sweep::{FindingStatus, SweepSummary, TrackedFinding};
+use squall_record::sweep::{DistinctFailure, FindingStatus, SweepSummary, TrackedFinding};
 
 use super::{run_count, share};
 use crate::text::{BAD, GOOD, OPEN, QUIET};
@@ -15,24 +15,33 @@ pub(super) fn write(out: &mut impl Write, summary: &SweepSummary) -> io::Result<
     if !summary.findings.is_empty() {
         writeln!(out)?;
     }
+    let name = |finding: &TrackedFinding| match summary.scenarios.len() {
+        1 => one_line(&finding.signature, SIGNATURE_MAX),
+        _ => one_line(&format!("{}: {}", finding.scenario, finding.signature), SIGNATURE_MAX),
+    };
+    let width = summary.findings.iter().map(|it| name(it).chars().count()).max().unwrap_or(0);
     for finding in &summary.findings {
         let style = match finding.status {
             FindingStatus::New | FindingStatus::Ongoing => BAD,
             FindingStatus::Unseen => OPEN,
             FindingStatus::Fixed => GOOD,
         };
-        let place = match (&finding.file, finding.status) {
-            (Some(file), FindingStatus::New) => format!("saved as {file}"),
-            (Some(file), _) => file.clone(),
-            (None, _) => "not saved; `--shrink` saves it".to_owned(),
-        };
+        let (status, evidence) =
+            (finding.status.as_str(), one_line(&evidence(finding), usize::MAX));
+        write!(out, "  {style}{status:<7}{style:#}  {:<width$}   {evidence}", name(finding))?;
+        if let (Some(file), FindingStatus::New) = (&finding.file, finding.status) {
+            write!(out, "   saved as {}", one_line(file, usize::MAX))?;
+        }
+        writeln!(out)?;
+    }
+    let is_unsaved = |failure: &DistinctFailure| {
+        failure.signature.is_some()
+            && !summary.findings.iter().any(|it| it.file.is_some() && it.is(failure))
+    };
+    if summary.has_failed() && summary.failures.iter().any(is_unsaved) {
         writeln!(
             out,
-            "  {style}{:<7}{style:#}  {}   {}   {QUIET}{}{QUIET:#}",
-            finding.status.as_str(),
-            one_line(&finding.signature, SIGNATURE_MAX),
-            one_line(&evidence(finding), usize::MAX),
-            one_line(&place, usize::MAX)
+            "\n  {QUIET}help{QUIET:#}: to save new failures and verify their fixes, repeat the sweep with `--shrink`"
         )?;
     }
     Ok(())
