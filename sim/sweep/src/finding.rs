@@ -1,6 +1,6 @@
 //! Decides whether a saved finding is fixed.
 //!
-//! A shrunk scenario is no evidence: its times, durations and preemptions are minimal for one seed
+//! A shrunk scenario cannot show a fix: its times, durations and preemptions are minimal for one seed
 //! and one version of the system, and its clients and checks are copies. A trial is therefore a
 //! seed of the current scenario, with its written steps shifted. The saved faults only select the
 //! seeds, and the failure rate is measured with trials too.

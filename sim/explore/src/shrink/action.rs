@@ -42,7 +42,7 @@ pub(super) fn simpler(act: &StepAction) -> Vec<StepAction> {
     certain.into_iter().chain(fewer).collect()
 }
 
-/// Returns an HTTP fault that selects messages only by content, if it also selects them by chance.
+/// Returns an HTTP fault that selects messages only by content, if it also selects them at random.
 fn without_percentage(fault: &Fault) -> Option<Fault> {
     let Fault::Host(HostFault::Http(rules)) = fault else { return None };
     let has_filter = rules.iter().all(|rule| rule.matches != HttpMatch::default());

@@ -51,7 +51,7 @@ impl TrialRun {
 
 #[derive(Default)]
 pub struct TrialTally {
-    /// All trials, including those that are no evidence.
+    /// All trials, including those that count as neither failed nor passed.
     pub runs: u32,
     pub failed: u32,
     /// The conclusive trials in which the saved faults had an effect and the check passed,
