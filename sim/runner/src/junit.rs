@@ -1,10 +1,11 @@
 //! Reads the results of tests from the JUnit XML that a command wrote to files or to its standard
 //! output.
 //!
-//! Any such document may be a fixture or the copy of an old report, so only the exit status can fail a
-//! command. A failed test that contradicts the exit status makes the result inconclusive.
+//! Any such document may be a fixture or the copy of an old report. Unless its timestamp decides that,
+//! a failed test that contradicts the exit status makes the result inconclusive.
 
 mod case;
+mod origin;
 
 use std::ops::Range;
 
@@ -14,7 +15,9 @@ use squall_record::TestTimes;
 use squall_record::untrusted::plain_text;
 
 use crate::journal::micros;
+use crate::platform::SimulatedClock;
 pub(crate) use case::{TestFailure, TestOutcome};
+use origin::Origin;
 
 /// The start of both root elements, `testsuite` and `testsuites`.
 const START_TAG: &str = "<testsuite";
@@ -40,29 +43,27 @@ pub(crate) struct TestResult {
 }
 
 impl TestReport {
-    /// Reads the reports of a command that ran during `period_us`.
+    /// Reads the reports of a command that ran during `period_us` and has just exited.
     pub(crate) fn read(
         files: &[WrittenFile],
         output: &CommandOutput,
         period_us: Range<u64>,
+        clock: Option<SimulatedClock>,
     ) -> Self {
-        let mut report = Self::default();
+        let (mut report, Range { start, end }) = (Self::default(), period_us);
+        let origin = |test: Node<'_, '_>| Origin::new(test, clock, end - start);
         for WrittenFile { path, text, age } in files {
-            let written_us = period_us.end.saturating_sub(micros(*age)).max(period_us.start);
-            report.add(path, text, period_us.start..written_us);
+            let written_us = end.saturating_sub(micros(*age)).max(start);
+            report.add(path, text, start..written_us, output.status, origin);
         }
         if report.tests.is_empty()
             && let Some(text) = embedded_xml(&output.stdout)
         {
-            report.add("its standard output", &text, period_us);
+            report.add("its standard output", &text, start..end, output.status, origin);
         }
         let is_skipped = |test: &TestResult| matches!(test.outcome, TestOutcome::Skipped);
-        if output.status != 0 {
-            report.problem = None;
-        } else if report.problem.is_some() {
-            report.tests.clear();
-        } else if !report.tests.is_empty() && report.tests.iter().all(is_skipped) {
-            report.problem = Some("all tests in its JUnit XML were skipped".to_owned());
+        if output.status == 0 && !report.tests.is_empty() && report.tests.iter().all(is_skipped) {
+            report.problem.get_or_insert_with(|| "all tests in its JUnit XML were skipped".into());
         }
         report
     }
@@ -72,25 +73,43 @@ impl TestReport {
     }
 
     /// Adds the tests of a document that was complete at the end of `period_us`, if it is JUnit XML.
-    fn add(&mut self, source: &str, text: &str, period_us: Range<u64>) {
+    fn add(
+        &mut self,
+        source: &str,
+        text: &str,
+        period_us: Range<u64>,
+        status: i32,
+        origin: impl Fn(Node<'_, '_>) -> Origin,
+    ) {
         if !text.contains(START_TAG) {
             return;
         }
         // Frameworks copy control characters from messages, although XML forbids them.
         let lines = Vec::from_iter(text.lines().map(plain_text));
         let text = lines.join("\n").replace(|it: char| it < ' ' && !"\n\t".contains(it), "");
-        let has_failure = match Document::parse(&text) {
+        let is_inconclusive = match Document::parse(&text) {
             Ok(document) if case::is_suite(document.root_element()) => {
-                self.add_cases(&case::all(&document), period_us);
-                self.failed().next().is_some()
+                let mut cases = case::all(&document);
+                let is_inconclusive = status == 0
+                    && cases.iter().any(|test| {
+                        origin(*test) == Origin::Unknown
+                            && matches!(case::outcome(*test), TestOutcome::Failed(_))
+                    });
+                cases.retain(|test| match origin(*test) {
+                    Origin::Current => true,
+                    Origin::Stale => false,
+                    Origin::Unknown => !is_inconclusive,
+                });
+                self.add_cases(&cases, period_us);
+                is_inconclusive
             }
             Ok(_) => false,
-            Err(_) => text.contains("<failure") || text.contains("<error"),
+            Err(_) => status == 0 && (text.contains("<failure") || text.contains("<error")),
         };
-        if has_failure && self.problem.is_none() {
+        if is_inconclusive && self.problem.is_none() {
             self.problem = Some(format!(
-                "it exited with 0, but {source} lists a failed test; exit with the status of the \
-                 tests, or delete XML that is not their report"
+                "it exited with 0, but {source} lists a failed test that may be from another run; \
+                 exit with the status of the tests, or delete XML that is not their report"
             ));
         }
     }
@@ -131,7 +150,7 @@ fn embedded_xml(stdout: &str) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
+    use std::time::{Duration, SystemTime};
 
     use super::*;
 
@@ -141,7 +160,7 @@ mod tests {
         let age = Duration::from_secs(1);
         let file = |text: &&str| WrittenFile { path: "r.xml".into(), text: (*text).into(), age };
         let output = CommandOutput { stdout: stdout.to_owned(), ..CommandOutput::status(status) };
-        TestReport::read(&Vec::from_iter(files.iter().map(file)), &output, 0..10_000_000)
+        TestReport::read(&Vec::from_iter(files.iter().map(file)), &output, 0..10_000_000, None)
     }
 
     #[test]
@@ -209,6 +228,35 @@ E       assert 500 == 201</failure></testcase>
         }
         let printed = read(0, &[], &format!("1 < 2\n{PASSED}\n{PASSED}\ndone"));
         assert_eq!((printed.tests.len(), printed.problem), (2, None));
+    }
+
+    #[test]
+    fn timestamp_decides_whether_a_failed_test_counts() {
+        // 2025-01-01 00:00:10 UTC
+        let now = SystemTime::UNIX_EPOCH + Duration::from_secs(1_735_689_610);
+        let [exact, skewed] =
+            [false, true].map(|was_skewed| Some(SimulatedClock { now, was_skewed }));
+        let (counted, ignored, inconclusive) = ((1, false), (0, false), (0, true));
+        for (timestamp, clock, status, expected) in [
+            ("2025-01-01T00:00:01.250000", exact, 0, counted),
+            ("2024-12-31T16:00:01", exact, 0, counted),
+            ("2025-01-01T14:00:01+14:00", exact, 0, counted),
+            ("2025-01-01T01:00:01Z", skewed, 0, counted),
+            ("2025-03-01T00:00:01", exact, 0, ignored),
+            ("2024-12-30T00:00:01", exact, 1, ignored),
+            ("2025-03-01T00:00:01", skewed, 0, inconclusive),
+            ("2025-03-01T00:00:01", skewed, 1, counted),
+            ("2025-01-01T00:00:01", None, 0, inconclusive),
+            ("1970-01-01T00:00:00", exact, 0, inconclusive),
+            ("", exact, 0, inconclusive),
+        ] {
+            let test = "<testcase name='a'><failure/></testcase>";
+            let xml = format!("<testsuite timestamp='{timestamp}'>{test}</testsuite>");
+            let output = CommandOutput::with_stdout(status, xml);
+            let report = TestReport::read(&[], &output, 0..10_000_000, clock);
+            let actual = (report.failed().count(), report.problem.is_some());
+            assert_eq!(actual, expected, "{timestamp} {clock:?} {status}");
+        }
     }
 
     #[test]

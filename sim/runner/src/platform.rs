@@ -7,7 +7,7 @@
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use futures::future::BoxFuture;
 use squall_chaos::{SelectablePod, ServiceRef};
@@ -27,6 +27,11 @@ use squall_scenario::file::{FailpointEvent, KubectlCommand, ProcessAction};
 pub trait Platform: Send + Sync + 'static {
     /// Returns the time since the start of the run, on the platform's clock.
     fn now(&self) -> Duration;
+
+    /// Returns the wall clock of a simulation, or `None` on a real platform.
+    fn simulated_clock(&self) -> Option<SimulatedClock> {
+        None
+    }
 
     /// Sleeps with the finest resolution that the platform has.
     fn sleep_precisely(&self, duration: Duration) -> BoxFuture<'static, ()> {
@@ -120,6 +125,15 @@ pub trait Platform: Send + Sync + 'static {
     ) -> SystemFuture<Vec<String>> {
         Box::pin(async { Err("this platform cannot change a container's files".to_owned()) })
     }
+}
+
+/// The wall clock of a simulation.
+#[derive(Clone, Copy, Debug)]
+pub struct SimulatedClock {
+    /// The current time, without clock faults.
+    pub now: SystemTime,
+    /// Whether any host has had a clock fault.
+    pub was_skewed: bool,
 }
 
 /// A failpoint whose names have been resolved to hosts.

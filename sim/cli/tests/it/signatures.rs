@@ -67,7 +67,7 @@ def test_refund():
     raise ValueError('order %s refunded twice' % id)
 def test_order():
     assert [id] == []\n";
-    let command = "/usr/bin/python3 -m pytest --junitxml=out/report.xml";
+    let command = "/usr/bin/python3 -m pytest --junitxml=out/report.xml || true";
     let Some(signatures) = sweep(&project("pytest", command, ("test_a.py", tests)), 2) else {
         return;
     };
@@ -129,19 +129,34 @@ fn commands_agree_on_the_default_failure_and_can_select_another() {
 }
 
 #[test]
-fn junit_report_with_a_failure_neither_passes_nor_overrides_the_exit_status() {
+fn failed_test_overrides_the_exit_status_only_if_its_suite_has_the_simulated_date() {
     let passed = "<testsuite><testcase name='a'/></testsuite>";
     let fail = "sed 's,/>,><error/></testcase>,' junit.xml > t; mv t new.xml";
+    let dated =
+        |date: &str| format!("{fail}; sed -i \"s/<testsuite/& timestamp='{date}'/\" new.xml");
     for (command, status, part) in [
         ("cp junit.xml new.xml", 0, "test a"),
         ("touch junit.xml empty.xml", 0, "passed"),
         (fail, 2, "new.xml lists a failed test"),
         (format!("{fail}; exit 1").as_str(), 1, "FAIL test a"),
+        (dated("$(date +%FT%T)").as_str(), 1, "FAIL test a"),
+        (dated("2023-05-06T07:08:09").as_str(), 0, "passed"),
     ] {
         let project = project("report", command, ("junit.xml", passed));
         let Some(text) = run_guests(&project, "run x.yaml", status) else { return };
         assert_contains(&text, &[part]);
     }
+}
+
+#[test]
+fn eventually_property_is_retried_while_a_test_fails() {
+    let script = r#"[ -e /tmp/ready ] || failure='<failure/>'; touch /tmp/ready
+echo "<testsuite timestamp='$(date +%FT%T)'><testcase name='a'>$failure</testcase></testsuite>""#;
+    let project = project("retried", "sh -c true", ("t.sh", script));
+    let property = "properties: [{eventually: ready, service: tests, command: sh t.sh}]\n";
+    std::fs::write(project.join("x.yaml"), read(&project, "x.yaml") + property).unwrap();
+    let Some(text) = run_guests(&project, "run x.yaml", 0) else { return };
+    assert_contains(&text, &["held after 1."]);
 }
 
 #[test]

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, MutexGuard, OnceLock};
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use futures::future::{BoxFuture, FutureExt, TryFutureExt};
 use squall_container::HostManager;
@@ -40,7 +40,7 @@ use crate::ContainerExec;
 use squall_runner::journal::Journal;
 use squall_runner::platform::{
     ArmedFailpoint, CommandError, CommandFuture, ContainerCommand, FailpointRequest, Platform,
-    SystemFuture,
+    SimulatedClock, SystemFuture,
 };
 use squall_scenario::file;
 
@@ -108,6 +108,8 @@ struct State {
     /// return.
     powered_off: BTreeSet<HostId>,
     waiting: Vec<(HostId, oneshot::Sender<()>)>,
+    /// Whether any host has had a clock fault.
+    was_skewed: bool,
 }
 
 struct HostState {
@@ -624,6 +626,10 @@ impl Platform for SimulatedPlatform {
         self.control.now()
     }
 
+    fn simulated_clock(&self) -> Option<SimulatedClock> {
+        Some(SimulatedClock { now: SystemTime::now(), was_skewed: self.lock().was_skewed })
+    }
+
     fn sleep_precisely(&self, duration: Duration) -> BoxFuture<'static, ()> {
         Box::pin(squall_engine::sleep_precisely(duration))
     }
@@ -767,7 +773,10 @@ impl Platform for SimulatedPlatform {
         match fault {
             HostFault::Stress(stressors) => self.control.set_stress(host, stressors),
             HostFault::Disk(rules) => self.control.set_disk(host, rules),
-            HostFault::Clock(skew) => self.control.set_clock(host, skew),
+            HostFault::Clock(skew) => {
+                self.lock().was_skewed = true;
+                self.control.set_clock(host, skew);
+            }
             HostFault::Http(rules) => {
                 self.change(host, |host| host.http = rules);
                 self.apply_http_rules(host);

@@ -174,7 +174,8 @@ impl<'a> CommandRunner<'a> {
                 while start.elapsed() < limit {
                     match self.execute(exec, sleep_until(start + limit)).await {
                         Ok(completed) => match check(completed) {
-                            (true, _, evidence) => {
+                            // A command can exit with 0 although a test failed.
+                            (true, _, evidence) if evidence.report.failed().count() == 0 => {
                                 let elapsed = start.elapsed().as_secs_f64();
                                 return record((
                                     true,
@@ -182,7 +183,7 @@ impl<'a> CommandRunner<'a> {
                                     evidence,
                                 ));
                             }
-                            (false, detail, evidence) => last = Some(Ok((detail, evidence))),
+                            (_, detail, evidence) => last = Some(Ok((detail, evidence))),
                         },
                         Err(Incomplete::Platform(error)) => last = Some(Err(error)),
                         Err(Incomplete::TimedOut) => break,
@@ -306,7 +307,8 @@ impl<'a> CommandRunner<'a> {
                         let files = journal.reports().xml_files.remove(&id).unwrap_or_default();
                         let period_us = started_us..micros(platform.now());
                         return result.map(|output| {
-                            let report = TestReport::read(&files, &output, period_us);
+                            let clock = platform.simulated_clock();
+                            let report = TestReport::read(&files, &output, period_us, clock);
                             Completed { id, container, output, report }
                         });
                     }
