@@ -124,9 +124,13 @@ impl Signature {
         self.parse_matching(text).is_some()
     }
 
-    /// Returns true if `name` is the name of this signature's check, or a matching text.
+    /// Returns true if `name` is the name of this signature's check, or a matching text that is at least
+    /// as general: `got None` does not name `got *`.
     pub fn is_named(&self, name: &str) -> bool {
-        name == self.check.to_string() || self.matches_text(name)
+        name == self.check.to_string()
+            || self
+                .parse_matching(name)
+                .is_some_and(|it| pattern::covers(&it.pattern, &self.pattern))
     }
 
     /// Returns true if `name` is the name of `check`, or can be the text of one of its signatures.
@@ -217,5 +221,7 @@ mod tests {
             all[1].is_named("test a::test_refund: order * * twice") && all[2].is_named(texts[2])
         );
         assert!(!all[2].is_named("test a::test_login: got *"));
+        let specific = "test a::test_refund: order None refunded twice";
+        assert!(all[1].matches_text(specific) && !all[1].is_named(specific));
     }
 }

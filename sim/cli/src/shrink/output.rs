@@ -94,8 +94,9 @@ impl<'a> ShrunkFile<'a> {
         scenario.finding = (!trace_hash.is_empty()).then(|| finding.clone());
         let checked = result.failures.iter().filter(|_| !trace_hash.is_empty());
         // The goal may have `*` in place of an id.
+        let name = goal.to_string();
         let fails =
-            checked.map(|one| if one.signature.matches(goal) { goal } else { &one.signature });
+            checked.map(|one| if one.signature.is_named(&name) { goal } else { &one.signature });
         scenario.expected_failures =
             fails.map(|it| Located { line: 0, value: it.to_string() }).collect();
         let selected = self.args.failure.failure.as_deref();

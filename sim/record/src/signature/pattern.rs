@@ -71,6 +71,12 @@ pub(super) fn matches(one: &str, other: &str) -> bool {
         && tokens(one).zip(tokens(other)).all(|(a, b)| a == b || a == WILDCARD || b == WILDCARD)
 }
 
+/// Returns true if `general` differs from `specific` only in words for which it has `*`.
+pub(super) fn covers(general: &str, specific: &str) -> bool {
+    matches(general, specific)
+        && tokens(general).zip(tokens(specific)).all(|(a, b)| a == b || a == WILDCARD)
+}
+
 fn is_variable(word: &str) -> bool {
     word.chars().any(|char| char.is_ascii_digit())
         || (word.len() >= 4 && word.chars().all(|char| char.is_ascii_hexdigit()))
