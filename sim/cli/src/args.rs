@@ -9,7 +9,7 @@ use squall_record::{Invocation, Replay, Selection, Signature};
 use squall_testbed::images::PullMode;
 
 use crate::compare::args::CompareArgs;
-use crate::exit::{CommandExit, bad_input, print_stderr};
+use crate::exit::{CommandExit, bad_input};
 use crate::init::InitArgs;
 use crate::inspect::InspectArgs;
 use crate::options::{Format, duration};
@@ -225,8 +225,7 @@ impl FailureArg {
         };
         Signature::select(all, text).map(Some).ok_or_else(|| {
             let all = Vec::from_iter(all.iter().map(Signature::to_string)).join("\n  ");
-            print_stderr(format_args!("error: `{text}` is not among the run's failures:\n  {all}"));
-            CommandExit::Inconclusive
+            bad_input(format_args!("`{text}` is not among the run's failures:\n  {all}"))
         })
     }
 }

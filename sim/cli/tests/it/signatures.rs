@@ -125,7 +125,7 @@ fn commands_agree_on_the_default_failure_and_can_select_another() {
         let text = run(&project, &format!("shrink x.yaml --max-runs 0 {option}"), 1);
         assert_contains(&text, &[&format!("fails at seed 1: {failure}")]);
     }
-    assert_contains(&run(&project, "why x.yaml --failure login", 2), &["test refund: no"]);
+    assert_contains(&run(&project, "why x.yaml --failure login", 254), &["test refund: no"]);
 }
 
 #[test]
