@@ -111,7 +111,10 @@ impl SweepFindings {
             }
             match save(args, failure, old.map(|old| old.path.clone()), summary, context) {
                 Ok(Some(finding)) => {
-                    if let Some(own) = all.iter_mut().find(|own| own.is(failure)) {
+                    // With `*` in a signature, other findings can match too.
+                    let matching = all.iter_mut().filter(|own| own.is(failure));
+                    let own = matching.min_by_key(|own| own.signature != finding.saved.signature);
+                    if let Some(own) = own {
                         let saved = finding.status(&TrialTally::default(), summary);
                         *own = TrackedFinding { status: own.status, ..saved };
                     }
