@@ -90,7 +90,7 @@ sleep 0.2; sleep 1.5 > /tmp/new; rm /tmp/new; exec sleep infinity
     write(&project, "store.sh", &store.replace("0.2", "1.2"));
     run(&project, "run x.yaml", 0);
     let text = run(&project, "sweep x.yaml --seeds 0..20 --until-failure", 1);
-    assert_contains(&text, &["ONGOING", "--shift-steps"]);
+    assert_contains(&text, &["ONGOING", "--shift-steps", "--failure"]);
     let replay = text.lines().find_map(|line| line.strip_prefix("    replay: squall ")).unwrap();
     assert_contains(&run(&project, replay, 1), &["reproduced: trace "]);
 

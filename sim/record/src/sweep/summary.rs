@@ -191,6 +191,11 @@ impl SweepSummary {
             || self.allow_failure.keys().any(|label| self.fails_too_often(label))
     }
 
+    /// Returns true if a failure is a finding that has a file.
+    pub fn is_saved(&self, failure: &DistinctFailure) -> bool {
+        self.findings.iter().any(|it| it.file.is_some() && it.is(failure))
+    }
+
     /// Returns true if this is one of several shards.
     pub fn is_shard(&self) -> bool {
         self.shard != "0/1"

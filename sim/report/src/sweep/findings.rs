@@ -34,10 +34,8 @@ pub(super) fn write(out: &mut impl Write, summary: &SweepSummary) -> io::Result<
         }
         writeln!(out)?;
     }
-    let is_unsaved = |failure: &DistinctFailure| {
-        failure.signature.is_some()
-            && !summary.findings.iter().any(|it| it.file.is_some() && it.is(failure))
-    };
+    let is_unsaved =
+        |failure: &DistinctFailure| failure.signature.is_some() && !summary.is_saved(failure);
     if summary.has_failed() && summary.failures.iter().any(is_unsaved) {
         writeln!(
             out,

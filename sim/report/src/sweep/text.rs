@@ -111,7 +111,9 @@ fn write_failure(
         writeln!(out, "    {OPEN}warning{OPEN:#}: {warning}")?;
     }
     writeln!(out, "    replay: {}", report.failure_command(failure))?;
-    let selected = failure.signature.as_ref().filter(|_| failure.needs_selection);
+    // The trial of a saved finding does not list the other failures of its run.
+    let is_saved = report.summary.is_saved(failure);
+    let selected = failure.signature.as_ref().filter(|_| failure.needs_selection || is_saved);
     let selected = selected.map(ToString::to_string);
     writeln!(out, "    shrink: {}", report.first_run(failure).shrink_command(selected.as_deref()))
 }
