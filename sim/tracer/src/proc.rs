@@ -69,7 +69,7 @@ pub fn mappings(pid: i32) -> Vec<Mapping> {
         Some(libc::makedev(number(major)? as u32, number(minor)? as u32))
     };
     let mapping = |line: &str| {
-        let mut fields = line.split_whitespace();
+        let mut fields = line.splitn(6, ' ');
         let (start, end) = fields.next()?.split_once('-')?;
         Some(Mapping {
             start: number(start)?,
@@ -78,7 +78,12 @@ pub fn mappings(pid: i32) -> Vec<Mapping> {
             offset: number(fields.next()?)?,
             device: device(fields.next()?)?,
             inode: fields.next()?.parse().ok()?,
-            path: fields.next().unwrap_or_default().to_owned(),
+            path: fields
+                .next()
+                .unwrap_or_default()
+                .trim_start()
+                .trim_end_matches(" (deleted)")
+                .to_owned(),
         })
     };
     let maps = read(format_args!("{pid}/maps")).unwrap_or_default();

@@ -125,6 +125,10 @@ fn crash_has_a_stack_in_the_report_and_a_core_file_at_the_failure() {
     for (name, program) in [
         ("inspect-crash", "[./bugs, crash]"),
         ("inspect-child-crash", "[sh, -c, './bugs crash; exec sleep 99']"),
+        (
+            "inspect-path-with-space",
+            r#"[sh, -c, 'install -D bugs "/tmp/a b/bugs"; exec /tmp/a?b/bugs crash']"#,
+        ),
     ] {
         let scenario = format!(
             "scenario: crash
