@@ -107,6 +107,6 @@ pub struct CoreFile {
     pub path: PathBuf,
     /// A copy of the executable.
     pub executable: PathBuf,
-    /// The unpacked image, or `None` if the guest uses the local machine's libraries.
-    pub sysroot: Option<PathBuf>,
+    /// A directory with copies of the mapped files. It also has each library by its soname.
+    pub sysroot: PathBuf,
 }

@@ -4,11 +4,11 @@
 //! keys of all later ones, so it cannot use `object::ReadCache`.
 
 mod core_file;
+mod sysroot;
 mod unwind;
 
 use std::fs::{self, File};
 use std::io;
-use std::path::PathBuf;
 
 use object::Object;
 
@@ -61,11 +61,6 @@ impl StoppedProcess {
     pub fn with_signal(mut self, tid: i32, signal: i32) -> Self {
         self.threads.sort_by_key(|thread| thread.tid != tid);
         Self { signal, ..self }
-    }
-
-    /// Opens the executable, and returns it with its path in the process's root.
-    pub fn executable(&self) -> io::Result<(File, PathBuf)> {
-        Ok((self.open("exe")?, fs::read_link(format!("/proc/{}/exe", self.pid))?))
     }
 
     /// Returns true if the executable has an ELF section with this name.

@@ -115,6 +115,7 @@ def check_deadlock(language, project):
     command = next((line for line in output.splitlines() if re.match(rf"  (\S+=\S+ )?{debugger} ", line)), None)
     if frame not in output or not command:
         return f"no frame `{frame}`, or no command for {debugger}:\n{output}"
+    shutil.rmtree(os.environ["SQUALL_IMAGES"])  # The debugger must not need the image.
     stacks = run("bash", "-c", command + options)
     if "charge" not in stacks or "refund" not in stacks:
         return f"{debugger} does not show both sides of the deadlock:\n{stacks}"

@@ -94,6 +94,10 @@ fn core_has_the_thread_ids_of_the_guest_and_leaves_the_trace_unchanged() {
     let executable = fs::read(core["executable"].as_str().unwrap()).unwrap();
     assert!(executable == fs::read(directory.join("bugs")).unwrap());
 
+    // The dynamic linker is opened through a symlink, so debuggers find it by its soname.
+    let mut names = fs::read_dir(core["sysroot"].as_str().unwrap()).unwrap();
+    assert!(names.any(|it| it.unwrap().file_name().to_string_lossy().starts_with("ld-linux")));
+
     let early = run(&directory, "inspect run.json --at 0s --core app", 2);
     assert_contains(&early, &["no process of `app` is running at 0s"]);
     let late = run(&directory, "inspect run.json --at 10m --core app", 2);

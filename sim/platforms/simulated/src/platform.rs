@@ -801,8 +801,7 @@ impl SimulatedPlatform {
         let guest = guest.with_search_effort(squall_guest::SearchEffort::for_seed(self.seed));
         let guest =
             guest.with_computation(self.computations.options(&launch.topology.name, &self.control));
-        let guest =
-            self.guests.insert((host, self.name(host).into()), &launch, guest, &self.control);
+        let guest = self.guests.insert(host, self.name(host).into(), guest, &self.control);
         let (guest, program) = if is_main {
             self.startup_times.apply(guest, program, &launch, &self.journal)
         } else {

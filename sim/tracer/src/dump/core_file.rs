@@ -222,7 +222,7 @@ fn add_note(notes: &mut Vec<u8>, kind: u32, contents: &[u8]) {
     notes.resize(notes.len().next_multiple_of(4), 0);
 }
 
-fn is_private_file(mapping: &Mapping) -> bool {
+pub(super) fn is_private_file(mapping: &Mapping) -> bool {
     mapping.path.starts_with('/') && mapping.permissions.ends_with('p')
 }
 

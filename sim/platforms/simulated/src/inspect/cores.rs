@@ -1,10 +1,9 @@
 //! Writes the core files of a container's processes.
 
-use std::fs::{self, File};
+use std::fs::File;
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
-use squall_guest::StoppedProcess;
 use squall_record::dump::CoreFile;
 use squall_record::{Name, Pods};
 
@@ -30,8 +29,10 @@ impl CoreRequest {
         let mut cores = Vec::new();
         for guest in guests.iter().filter(|it| pods.is_among(it.container.as_str(), targets)) {
             let name = guest.container.as_str().replace('/', ".");
-            let files = self.directory.join(format!("files.{name}"));
+            let sysroot = self.directory.join(format!("root.{name}"));
             for process in &guest.processes {
+                // gdb warns about an executable that is newer than the core file.
+                let executable = process.copy_mapped_files(&sysroot)?;
                 let path = self.directory.join(format!("core.{name}.{}", process.inner_pid));
                 process.write_core(&File::create(&path)?)?;
                 cores.push(CoreFile {
@@ -40,23 +41,11 @@ impl CoreRequest {
                     program: process.name.clone(),
                     runtime: language_runtime(process),
                     path,
-                    executable: copy_executable(process, &files)?,
-                    sysroot: guest.image.as_ref().map(std::path::absolute).transpose()?,
+                    executable,
+                    sysroot: sysroot.clone(),
                 });
             }
         }
         Ok(cores)
     }
-}
-
-/// Copies a process's executable below `root`, because it may be in a layer or volume that is removed
-/// after the run. Returns the path of the copy.
-fn copy_executable(process: &StoppedProcess, root: &Path) -> io::Result<PathBuf> {
-    let (mut file, path) = process.executable()?;
-    let copy = root.join(path.strip_prefix("/").unwrap_or(&path));
-    if !copy.exists() {
-        fs::create_dir_all(copy.parent().unwrap_or(root))?;
-        io::copy(&mut file, &mut File::create(&copy)?)?;
-    }
-    Ok(copy)
 }

@@ -1,13 +1,12 @@
 //! The guests of a run, which are read at a breakpoint, a crash or a command timeout.
 
 use std::collections::BTreeMap;
-use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
 use squall_engine::{Control, HostId, ROOT_HOST};
 use squall_guest::{GuestHandle, GuestInspector, ProcessReader, StoppedProcess};
-use squall_host::{Mutex, ProcessSpec};
+use squall_host::Mutex;
 use squall_record::dump::{DumpCause, LanguageRuntime, ProcessStacks};
 use squall_record::{Name, Pods, ProcessSignal};
 use squall_runner::journal::Journal;
@@ -21,7 +20,7 @@ const PROCESSES_MAX: usize = 16;
 #[derive(Clone, Default)]
 pub(crate) struct GuestTable {
     journal: Arc<Journal>,
-    guests: Arc<Mutex<BTreeMap<HostId, Guest<GuestInspector>>>>,
+    guests: Arc<Mutex<BTreeMap<HostId, (Name, GuestInspector)>>>,
     /// `None` once it has been hit.
     breakpoint: Arc<Mutex<Option<GuestBreakpoint>>>,
 }
@@ -36,14 +35,10 @@ pub(crate) struct GuestBreakpoint {
 
 type BreakpointCallback = Box<dyn FnOnce(&[StoppedGuest], &Pods<'_>) + Send>;
 
-pub(super) struct Guest<P> {
+pub(super) struct StoppedGuest {
     pub(super) container: Name,
-    /// The root directory of the unpacked image, if the guest has one.
-    pub(super) image: Option<PathBuf>,
-    pub(super) processes: P,
+    pub(super) processes: Vec<StoppedProcess>,
 }
-
-pub(super) type StoppedGuest = Guest<Vec<StoppedProcess>>;
 
 impl GuestTable {
     pub(crate) fn new(journal: Arc<Journal>, breakpoint: Option<GuestBreakpoint>) -> Self {
@@ -54,14 +49,12 @@ impl GuestTable {
     /// crashes.
     pub(crate) fn insert(
         &self,
-        (host, name): (HostId, Name),
-        spec: &ProcessSpec,
+        host: HostId,
+        name: Name,
         guest: GuestHandle,
         control: &Control,
     ) -> GuestHandle {
-        let image = spec.image.as_ref().map(|image| image.root.clone());
-        let entry = Guest { container: name.clone(), image, processes: guest.inspector() };
-        self.guests.lock().insert(host, entry);
+        self.guests.lock().insert(host, (name.clone(), guest.inspector()));
         let (table, control) = (self.clone(), control.clone());
         let on_crash = move |process: StoppedProcess, read_all: ProcessReader<'_>| {
             let at = control.now();
@@ -78,7 +71,7 @@ impl GuestTable {
 
     pub(crate) fn command_stacks(&self, host: HostId, command_id: u32) -> Vec<ProcessStacks> {
         let guests = self.guests.lock();
-        let Some(Guest { processes: inspector, .. }) = guests.get(&host) else { return Vec::new() };
+        let Some((_, inspector)) = guests.get(&host) else { return Vec::new() };
         let processes = inspector.processes(Some(command_id));
         processes.iter().take(PROCESSES_MAX).map(stacks::unwind).collect()
     }
@@ -102,12 +95,12 @@ impl GuestTable {
     fn hit_breakpoint(&self, mut crashed: Option<(HostId, Vec<StoppedProcess>)>) {
         let Some(breakpoint) = self.breakpoint.lock().take() else { return };
         let mut guests = Vec::new();
-        for (host, Guest { container, image, processes: inspector }) in self.guests.lock().iter() {
+        for (host, (container, inspector)) in self.guests.lock().iter() {
             let processes = match crashed.take_if(|(own, _)| *own == *host) {
                 Some((_, processes)) => processes,
                 None => inspector.processes(None),
             };
-            guests.push(Guest { container: container.clone(), image: image.clone(), processes });
+            guests.push(StoppedGuest { container: container.clone(), processes });
         }
         guests.retain(|guest| !guest.processes.is_empty());
         (breakpoint.callback)(&guests, &Pods::new(&self.journal.timeline().changes));
