@@ -13,14 +13,14 @@ use std::time::Duration;
 use clap::ArgGroup;
 use squall_platform_simulated::{Inspection, InspectionRequest};
 use squall_record::untrusted::printable;
-use squall_record::{PlatformKind, RunRecord};
+use squall_record::{PlatformKind, RunRecord, Signature};
 use squall_testbed::PlannedRun;
 use squall_view::output::OutputFormat;
 
-use crate::args::SelectedRun;
+use crate::args::{FailureArg, SelectedRun};
 use crate::context::Context;
 use crate::exit::{
-    CommandExit, CommandResult, print_stderr, reject_input, setup_error, simulator_error,
+    CommandExit, CommandResult, bad_input, print_stderr, reject_input, setup_error, simulator_error,
 };
 use crate::options::Format;
 use crate::permissions::PermissionArgs;
@@ -45,6 +45,8 @@ pub(crate) struct InspectArgs {
     /// shell, the start of the first phase]
     #[arg(long, value_name = "TIME", requires = "timed")]
     at: Option<Moment>,
+    #[command(flatten)]
+    failure: FailureArg,
     /// Print the native stacks of all threads of all guests
     #[arg(long)]
     stacks: bool,
@@ -69,6 +71,7 @@ pub(crate) struct InspectArgs {
 const EXAMPLES: &str = "\
 Examples:
   squall inspect run.json --at failure-2s --stacks
+  squall inspect run.json --failure test_refund --stacks
   squall inspect run.json --at 7.1s --core api
   squall inspect run.json --pcap run.pcapng
   squall inspect run.json --at 7.1s --shell db
@@ -90,11 +93,19 @@ pub(crate) fn inspect(args: &InspectArgs, context: &Context) -> CommandResult {
     }
     let fingerprint = replay::compare_fingerprint(&args.run, &run.plan);
     let reads_guests = args.stacks || args.core.is_some();
-    let moment = args.at.or(reads_guests.then_some(Moment::BeforeFailure(Duration::ZERO)));
-    let needs_original = matches!(moment, Some(Moment::BeforeFailure(_)))
-        || (args.run.expected.is_none() && args.shell.is_none());
+    let selects_failure = args.failure.failure.is_some();
+    let is_at_failure = reads_guests || (selects_failure && args.shell.is_some());
+    let moment = args.at.or(is_at_failure.then_some(Moment::BeforeFailure(Duration::ZERO)));
+    let is_relative = matches!(moment, Some(Moment::BeforeFailure(_)));
+    if selects_failure && !is_relative {
+        return Err(bad_input(
+            "`--failure` has no effect here; it selects the time of `--at failure`",
+        ));
+    }
+    let needs_original = is_relative || (args.run.expected.is_none() && args.shell.is_none());
     let original = needs_original.then(|| args.original(&run, context)).transpose()?;
-    let at = moment.map(|moment| moment.resolve(original.as_ref())).transpose()?;
+    let failure_us = original.as_ref().map_or(Ok(None), |record| args.failure_us(record))?;
+    let at = moment.map(|moment| moment.resolve(failure_us)).transpose()?;
     if let Some(host) = &args.shell {
         return shell::run(&run, host, at);
     }
@@ -138,6 +149,12 @@ impl InspectArgs {
             self.record = record::is_single_run(&file).then_some(file);
         }
         Ok(())
+    }
+
+    /// Returns the time of the selected failure. Prints any error.
+    fn failure_us(&self, record: &RunRecord) -> Result<Option<u64>, CommandExit> {
+        let failure = self.failure.select(&Signature::all(&record.summary))?;
+        Ok(record.failure_us(failure.as_ref()))
     }
 
     /// Returns the record of the run without inspection: FILE, or else a new one.

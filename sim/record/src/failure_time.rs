@@ -6,10 +6,10 @@ use crate::{
 };
 
 impl RunRecord {
-    /// Returns the time of the default failure, in microseconds since the start of the run. If no check
-    /// failed, returns the time of the first recorded stacks, if any.
-    pub fn failure_us(&self) -> Option<u64> {
-        let Some(failure) = Signature::all(&self.summary).into_iter().next() else {
+    /// Returns the time of one of the run's failures, in microseconds since the start of the run.
+    /// Without one, returns the time of the first recorded stacks, if any.
+    pub fn failure_us(&self, failure: Option<&Signature>) -> Option<u64> {
+        let Some(failure) = failure else {
             return self.stacks.first().map(|dump| dump.at_us);
         };
         match failure.invariant(&self.summary) {

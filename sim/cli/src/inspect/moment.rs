@@ -3,8 +3,6 @@
 use std::str::FromStr;
 use std::time::Duration;
 
-use squall_record::RunRecord;
-
 use crate::exit::{CommandExit, print_stderr};
 use crate::options::duration;
 
@@ -13,15 +11,14 @@ use crate::options::duration;
 pub(super) enum Moment {
     /// The time since the start of the run.
     Time(Duration),
-    /// This long before the run's default failure.
+    /// This long before the selected failure.
     BeforeFailure(Duration),
 }
 
 impl Moment {
-    /// Returns the time since the start of the run. `record` is needed only for a time that is
-    /// relative to the failure. Prints any error.
-    pub(super) fn resolve(self, record: Option<&RunRecord>) -> Result<Duration, CommandExit> {
-        match (self, record.and_then(RunRecord::failure_us)) {
+    /// Returns the time since the start of the run. Prints any error.
+    pub(super) fn resolve(self, failure_us: Option<u64>) -> Result<Duration, CommandExit> {
+        match (self, failure_us) {
             (Self::Time(time), _) => Ok(time),
             (Self::BeforeFailure(offset), Some(at_us)) => {
                 Ok(Duration::from_micros(at_us).saturating_sub(offset))

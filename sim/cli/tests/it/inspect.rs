@@ -149,3 +149,17 @@ phases: [{{phase: all, for: 4s}}]"
         assert!(before.contains(r#""main""#) && !before.contains("corrupt"), "{before}");
     }
 }
+
+#[test]
+fn failure_option_selects_the_time() {
+    let scenario = "
+scenario: two-failures
+system: {compose: compose.yaml, use: {app: {run: [./bugs, crash]}}}
+phases: [{phase: all, for: 4s, steps: [exec: {target: app, command: ['false']}]}]
+";
+    let Some((directory, _)) = recorded("inspect-failure", scenario, 1) else { return };
+    let stacks = inspect(&directory, &["--failure", "false exits", "--stacks"]).to_string();
+    assert!(stacks.contains(r#""main""#) && !stacks.contains("corrupt"), "{stacks}");
+    let unknown = run(&directory, "inspect run.json --failure other --stacks", 254);
+    assert_contains(&unknown, &["not among the run's failures", "no-crash"]);
+}

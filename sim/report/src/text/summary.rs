@@ -7,7 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write};
 
 use squall_record::{
-    ContainerInfo, HttpResult, IgnoredSetting, Implementation, Outcome, RunRecord, Summary, Verdict,
+    ContainerInfo, HttpResult, IgnoredSetting, Implementation, Outcome, RunRecord, Signature,
+    Summary, Verdict,
 };
 
 use super::{BAD, GOOD, OPEN, PLAIN, QUIET, STRONG, TextTable, VALUE, checks};
@@ -195,7 +196,7 @@ pub(super) fn write_stacks(
         let mut lines = all.iter().flat_map(|one| dump::stack_lines(one, usize::MAX));
         return lines.try_for_each(|line| writeln!(out, "  {line}"));
     }
-    let failure_us = record.failure_us();
+    let failure_us = record.failure_us(Signature::all(&record.summary).first());
     let shown = all.iter().find(|one| Some(one.at_us) == failure_us).unwrap_or(&all[0]);
     let lines = dump::stack_lines(shown, FRAMES_MAX);
     lines.iter().take(STACK_LINES_MAX).try_for_each(|line| writeln!(out, "  {line}"))?;
