@@ -25,13 +25,15 @@ impl OriginalRun {
     }
 }
 
-/// Simulates a branch of a seed, and returns whether it has `failure`, or `None` if it has no result.
+/// Simulates a branch of a seed, and returns whether it has `failure`. Returns `None` after a simulator
+/// error or unsupported behaviour, because such a run has no signatures even if it fails.
 pub fn branch_fails(
     testbed: &Testbed,
     seed: u64,
     branch: Branch,
     failure: &Signature,
 ) -> Option<bool> {
-    let record = testbed.plan_branch(Some(seed), Some(branch)).ok()?.simulate().ok()?;
-    Some(Signature::all(&record.summary).iter().any(|it| it.matches(failure)))
+    let summary = testbed.plan_branch(Some(seed), Some(branch)).ok()?.simulate().ok()?.summary;
+    let fails = Signature::all(&summary).iter().any(|it| it.matches(failure));
+    summary.unsupported.is_empty().then_some(fails)
 }
