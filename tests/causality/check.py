@@ -2,6 +2,7 @@
 """Checks that `squall why --causality` finds the causes of ten injected failures of different kinds.
 
 Each case takes the first failing seed, and reads the time of the cause from the record of that run.
+At most one case in five may miss its cause.
 Usage: SQUALL=target/release/squall tests/causality/check.py [CASE...]
 """
 
@@ -14,8 +15,9 @@ import tempfile
 from pathlib import Path
 
 SQUALL = os.path.abspath(os.environ["SQUALL"])
-MISSES_MAX = 2
 RUNS_MAX = 100
+# The cases have similar events without consequences at this interval, which a window must exclude.
+WINDOW_US_MAX = 200_000
 # The report also lists the events that are this close to the window.
 MARGIN_US = 2_000
 
@@ -95,6 +97,7 @@ def finds_cause(directory, name):
     args = write_case(directory, *files)
     record = directory / "run.json"
     for seed in range(1, 100):
+        record.unlink(missing_ok=True)
         squall(directory, "run", *args, "--seed", str(seed), "--record", record.name, "--quiet")
         run = json.loads(record.read_text())
         if run["summary"]["verdict"] == "failed":
@@ -108,7 +111,7 @@ def finds_cause(directory, name):
     if conclusion["kind"] != "window":
         return False
     from_us, to_us = (conclusion[end]["at_ms"] * 1000 for end in ("before", "after"))
-    is_narrow = to_us - from_us <= result["end_ms"] * 100
+    is_narrow = to_us - from_us < WINDOW_US_MAX
     return from_us - MARGIN_US <= cause_us < to_us + MARGIN_US and is_narrow and result["runs"] <= RUNS_MAX
 
 
@@ -118,9 +121,10 @@ def main():
         (directory / "nginx.conf").write_text(NGINX)
         source = Path(__file__).with_name("guest.c")
         subprocess.run(["cc", "-w", "-pthread", "-o", directory / "guest", source], check=True)
-        misses = [name for name in sys.argv[1:] or CASES if not finds_cause(directory, name)]
+        names = sys.argv[1:] or CASES
+        misses = [name for name in names if not finds_cause(directory, name)]
     print("missed:", ", ".join(misses) or "none")
-    sys.exit(len(misses) > MISSES_MAX)
+    sys.exit(len(misses) > len(names) // 5)
 
 
 if __name__ == "__main__":
