@@ -70,7 +70,6 @@ pub fn analyze<E>(
         points,
         events,
         last_without_failure,
-        end_ms,
         runs,
         runs_without_result,
     })

@@ -16,11 +16,10 @@ pub struct Causality {
     pub events: Vec<RunEvent>,
     /// The latest branch that does not have the failure.
     pub last_without_failure: Option<Branch>,
-    /// The end of the original run.
-    pub end_ms: u32,
     /// The number of runs, including the original one.
     pub runs: u64,
-    /// The number of branches that hung or had a simulator error. `points` omits them.
+    /// The number of branches that hung, or had a simulator error or unsupported behaviour. `points`
+    /// omits them.
     pub runs_without_result: u64,
 }
 

@@ -33,15 +33,12 @@ fn conclusion(result: &Causality) -> String {
     match result.conclusion {
         Conclusion::Window { before, after } => {
             let what = if after.failed == after.runs { "inevitable" } else { "more likely" };
-            let length_ms = after.at_ms - before.at_ms;
-            let wide =
-                if length_ms > result.end_ms / 10 { " No narrow window was found." } else { "" };
             format!(
-                "The failure `{failure}` became {what} between {} and {} ({}).{wide}\nIn a separate test, \
-                 it recurred in {} of {} runs that were reseeded before this window, and in {} of {} after it.",
+                "The failure `{failure}` became {what} between {} and {} ({}).\nIt recurred \
+                 in {} of {} new runs reseeded at the start of this window, and in {} of {} at its end.",
                 time(before.at_ms),
                 time(after.at_ms),
-                span(u64::from(length_ms) * 1_000),
+                span(u64::from(after.at_ms - before.at_ms) * 1_000),
                 before.failed,
                 before.runs,
                 after.failed,
@@ -58,7 +55,7 @@ fn conclusion(result: &Causality) -> String {
             )
         }
         Conclusion::NoWindow => format!(
-            "No narrow window was found for the failure `{failure}` in {} runs. Its probability may rise \
+            "No window was found for the failure `{failure}` in {} runs. Its probability may rise \
              gradually, or be high from the start.",
             result.runs
         ),

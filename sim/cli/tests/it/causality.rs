@@ -68,7 +68,7 @@ invariants: [no-server-error]
 fn causality_window_contains_the_random_error() {
     let directory = project("causality", RARE);
     let text = out(&expect_status(&directory, "why f.yaml --causality", 0));
-    assert_contains(&text, &["became inevitable between", "← window", "load: sent request "]);
+    assert_contains(&text, &["became inevitable between", "← window", "whose result was 503"]);
     let (_, command) = text.split_once("without the failure: squall ").expect(&text);
     let branch = squall(&directory, &Vec::from_iter(command.split_whitespace()));
     assert!(matches!(branch.status.code(), Some(0 | 2)), "{}", out(&branch));

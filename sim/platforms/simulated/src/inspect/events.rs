@@ -26,7 +26,7 @@ pub(super) fn list(record: &RunRecord, lost_packets: &[RunEvent]) -> Vec<RunEven
         );
     }
     for (number, request) in record.requests.iter().enumerate().filter(|(_, it)| !it.is_ok()) {
-        let text = format!("sent request {number}, which did not succeed");
+        let text = format!("sent request {number}, whose result was {}", request.outcome);
         add(request.sent_us, RunEventKind::FailedRequest, &request.client, text);
     }
     for line in &record.log.lines {
