@@ -110,10 +110,9 @@ pub(crate) fn why(args: &WhyArgs, context: &Context) -> CommandResult {
     let explained = selected.as_ref().filter(|_| args.request.is_none());
     let failure = explained.and_then(|it| FailureExplanation::new(&record, it));
     let value = failure.as_ref().and_then(|failure| failure.value_traces.first());
-    let request = match args.choose(&record, explained) {
-        Ok(request) => value.is_none().then_some(request),
-        Err(_) if failure.is_some() => None,
-        Err(reason) => return Err(inconclusive(&reason)),
+    let request = match &failure {
+        Some(failure) => failure.request(),
+        None => Some(args.choose(&record, explained).map_err(|reason| inconclusive(&reason))?),
     };
     let traces = run.trace_requests(&record, request).map_err(simulator_error)?;
     let trace = traces.values().next();

@@ -51,6 +51,12 @@ impl<'a> FailureExplanation<'a> {
         Some(Self { record, check, signature: failure.clone(), earlier_faults, value_traces })
     }
 
+    /// Returns the request to trace in addition, if there is a related one and no traced value.
+    pub fn request(&self) -> Option<usize> {
+        request_trace::check_request(self.record, self.check)
+            .filter(|_| self.value_traces.is_empty())
+    }
+
     /// Returns what the targets were doing at the faults of the traced values, or else at the last
     /// earlier faults.
     pub fn activity(&self) -> Vec<ActivityExcerpt> {
@@ -85,6 +91,9 @@ impl<'a> FailureExplanation<'a> {
         for TimedEvent { at_us, host, event, .. } in &earlier_faults[skipped..] {
             let fault = one_line(&format!("{host}: {event}"), LINE_CHARS_MAX);
             lines.push(format!("  {}  {fault}", clock(*at_us)));
+        }
+        if self.request().is_some_and(|index| !check.blames.contains(&index)) {
+            lines.push("\nThe failed request that is closest in time, and may be unrelated:".into());
         }
         lines.join("\n") + "\n"
     }

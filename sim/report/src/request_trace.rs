@@ -11,6 +11,7 @@ use std::fmt::Write;
 use squall_record::RequestTrace;
 use squall_record::request_trace::FaultHit;
 
+pub(crate) use select::check_request;
 pub use select::{failure_request, first_failed, slowest, suggested_request};
 pub use svg::svg;
 

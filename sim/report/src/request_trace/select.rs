@@ -20,14 +20,19 @@ pub fn suggested_request(record: &RunRecord) -> Option<usize> {
 pub fn failure_request(record: &RunRecord, selected: Option<&Signature>) -> Option<usize> {
     let all = Signature::all(&record.summary);
     let related = selected.into_iter().chain(&all).find_map(|failure| {
-        let Some(check) = failure.invariant(&record.summary) else {
-            return in_phase(record, failure.phase(&record.summary)?);
-        };
-        let is_traceable =
-            |index: &usize| record.requests.get(*index).is_some_and(|one| !is_reported(one));
-        check.blames.iter().copied().find(is_traceable).or_else(|| near_violation(record, check))
+        match failure.invariant(&record.summary) {
+            Some(check) => check_request(record, check),
+            None => in_phase(record, failure.phase(&record.summary)?),
+        }
     });
     related.or_else(|| first_failed(&record.requests))
+}
+
+/// Returns a request that a failed check blames, or else the error closest to its violation.
+pub(crate) fn check_request(record: &RunRecord, check: &Invariant) -> Option<usize> {
+    let is_traceable =
+        |index: &usize| record.requests.get(*index).is_some_and(|one| !is_reported(one));
+    check.blames.iter().copied().find(is_traceable).or_else(|| near_violation(record, check))
 }
 
 /// Returns the error that is closest to the violation of a property. Ignores 4xx responses, which tests
@@ -36,6 +41,7 @@ fn near_violation(record: &RunRecord, check: &Invariant) -> Option<usize> {
     let at_us = check.property.as_ref()?.example.as_ref()?.at_us;
     let errors = record.requests.iter().enumerate().filter(|(_, one)| {
         matches!(one.outcome, HttpResult::Status(500..) | HttpResult::Failure(_))
+            && !is_reported(one)
     });
     errors.min_by_key(|(_, one)| one.ended_us().abs_diff(at_us)).map(|(index, _)| index)
 }
