@@ -14,6 +14,9 @@ pub trait EventObserver: Send + Sync {
     /// Handles an event, and returns the failpoints that it triggers.
     fn observe(&self, event: GuestEvent<'_>) -> Vec<EventHold>;
 
+    /// Returns true if file writes are needed now, at the same cost as events.
+    fn needs_writes(&self) -> bool;
+
     /// Handles a completed write to a file. `data` copies the written bytes from the guest.
     fn observe_write(&self, path: &str, data: &dyn Fn() -> Vec<u8>);
 }

@@ -93,7 +93,8 @@ impl<'a> FailureExplanation<'a> {
             lines.push(format!("  {}  {fault}", clock(*at_us)));
         }
         if self.request().is_some_and(|index| !check.blames.contains(&index)) {
-            lines.push("\nThe failed request that is closest in time, and may be unrelated:".into());
+            lines
+                .push("\nThe failed request that is closest in time, and may be unrelated:".into());
         }
         lines.join("\n") + "\n"
     }

@@ -71,7 +71,9 @@ def save(name):
 
 class Handler(BaseHTTPRequestHandler):
     def log_message(self, *_):
-        pass
+        """Logs, because tracing a value must not reorder log lines in the event trace."""
+        if self.command == "POST":
+            print("handled a write", flush=True)
 
     def reply(self, status, value):
         body = json.dumps(value).encode()

@@ -25,10 +25,11 @@ const RESTART_RESULTS: RangeInclusive<i64> = -516..=-512;
 pub(super) fn update_observation(sandbox: &mut Sandbox) {
     let state = &mut sandbox.failpoints;
     let is_active = state.observer.as_ref().is_some_and(|observer| observer.is_active());
-    if is_active != state.is_observing {
-        state.is_observing = is_active;
+    state.is_observing = is_active || state.observer.as_ref().is_some_and(|it| it.needs_writes());
+    let captured = &mut sandbox.output.log().captured;
+    if is_active != captured.is_some() {
         state.entered.clear();
-        sandbox.output.log().captured = is_active.then(Vec::new);
+        *captured = is_active.then(Vec::new);
     }
 }
 
@@ -109,6 +110,8 @@ fn observe_result(sandbox: &mut Sandbox, thread: ThreadId, result: i64) -> Optio
     let holds = match event {
         Some(_) if result < 0 => return None,
         Some(event) => sandbox.failpoints.observe(GuestEvent::Syscall(SyscallEdge::After, &event)),
+        // Forwarding the log here moves its lines within the trace, which changes the trace hash.
+        None if sandbox.output.log().captured.is_none() => return None,
         None => {
             sandbox.output.log().forward();
             let lines = std::mem::take(sandbox.output.log().captured.as_mut()?);

@@ -146,9 +146,11 @@ impl EventObserver for HostObserver {
         let state = &mut *self.table.0.lock();
         state.guests.insert(self.host);
         state.armed.retain(|entry| entry.count.strong_count() > 0);
-        state.counts.is_some()
-            || state.armed.iter().any(|it| it.request.hosts.contains(&self.host))
-            || state.file_writes.as_ref().is_some_and(|it| it.is_active(self.control.now()))
+        state.counts.is_some() || state.armed.iter().any(|it| it.request.hosts.contains(&self.host))
+    }
+
+    fn needs_writes(&self) -> bool {
+        self.table.0.lock().file_writes.as_ref().is_some_and(|it| it.is_active(self.control.now()))
     }
 
     fn observe_write(&self, path: &str, data: &dyn Fn() -> Vec<u8>) {
