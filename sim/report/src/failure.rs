@@ -60,20 +60,19 @@ impl<'a> FailureExplanation<'a> {
     /// Returns what the targets were doing at the faults of the traced values, or else at the last
     /// earlier faults.
     pub fn activity(&self) -> Vec<ActivityExcerpt> {
-        let starts_us = if self.value_traces.is_empty() {
+        let faults = self.value_traces.iter().flat_map(|value| &value.trace.faults);
+        let mut starts_us = Vec::from_iter(faults.map(|fault| fault.from_us));
+        if starts_us.is_empty() {
             let last = self.earlier_faults.iter().rev().take(ACTIVITY_FAULTS_MAX);
-            Vec::from_iter(last.map(|fault| fault.at_us))
-        } else {
-            let faults = self.value_traces.iter().flat_map(|value| &value.trace.faults);
-            Vec::from_iter(faults.map(|fault| fault.from_us))
-        };
+            starts_us.extend(last.map(|fault| fault.at_us));
+        }
         activity::during_faults(self.record, &starts_us)
     }
 
     pub fn text(&self) -> String {
         let Self { record, check, earlier_faults, value_traces, .. } = self;
         let mut lines = vec![headline::describe_violation(check)];
-        if !value_traces.is_empty() {
+        if value_traces.iter().any(|value| !value.trace.faults.is_empty()) {
             let traces = value_traces.iter().map(|value| request_trace::text(&value.trace));
             return format!("{}\n\n{}", lines[0], Vec::from_iter(traces).join("\n"));
         }
