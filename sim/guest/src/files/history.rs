@@ -1,6 +1,7 @@
 //! The paths that a guest has changed most recently, for reports.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::path::Path;
 
 use squall_fault::activity::{FileActivity, FileChange, FileChangeKind};
 
@@ -31,7 +32,9 @@ impl FileHistory {
             Some((FileChangeKind::Renamed { from }, _)) => Some(from),
             _ => None,
         };
-        self.0.retain(|it| it.path != entry.path && Some(&it.path) != old_name);
+        // Renaming a directory also moves the files below it.
+        let is_moved = |path: &str| old_name.is_some_and(|old| Path::new(path).starts_with(old));
+        self.0.retain(|it| it.path != entry.path && !is_moved(&it.path));
         if self.0.len() == ENTRIES_MAX {
             self.0.pop_front();
         }
