@@ -175,7 +175,12 @@ phases:
     assert_eq!(record["requests"][1]["outcome"]["failure"], "timeout");
     assert_eq!(record["summary"]["phases"][0]["requests"], 0, "checks do not see them");
     let text = out(&expect_status(&project, "why run.json", 0));
-    let parts = ["exited with status 28", "network: partition", "Request 1 failed (timeout)"];
+    let parts = [
+        "exited with status 28",
+        "network: partition",
+        "may be unrelated",
+        "Request 1 failed (timeout)",
+    ];
     assert_contains(&text, &parts);
 }
 
