@@ -138,7 +138,6 @@ fn hold(
     let job = async move {
         join_all(stalls.into_iter().map(|hold| hold.release)).await;
         Box::new(|sandbox: &mut Sandbox, thread: ThreadId| {
-            sandbox.failpoints.held.remove(&thread);
             sandbox.scheduler[thread].clear_deadline();
             SyscallResult::Retry // it has no pending syscall, so its next step resumes it
         }) as CompletionHook

@@ -19,6 +19,7 @@ use crate::tracee::{self, Registers, RunUntil, ThreadStop};
 
 /// Handles the thread's pending syscall, if any, and runs the thread to its next ptrace stop.
 pub(crate) fn step(sandbox: &mut Sandbox, thread: ThreadId) {
+    sandbox.failpoints.held.remove(&thread);
     sandbox.clock.switch_to(thread, sandbox.scheduler[thread].process);
     if let Some(wait) = sandbox.computation_wait(thread) {
         return sandbox.block(thread, wait);

@@ -15,7 +15,7 @@ pub(crate) struct FailpointState {
     pub(crate) is_observing: bool,
     /// The syscalls whose entry has been observed, but not their exit.
     pub(crate) entered: BTreeMap<ThreadId, EnteredSyscall>,
-    /// The syscall of each thread that a failpoint blocks.
+    /// The syscall of each thread that has not run since it reached a failpoint.
     pub(crate) held: BTreeMap<ThreadId, Syscall>,
     /// No thread may run until these are released.
     pub(crate) freezes: Vec<oneshot::Receiver<()>>,

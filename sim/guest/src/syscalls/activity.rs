@@ -42,7 +42,7 @@ fn thread_activity(sandbox: &Sandbox, thread: ThreadId) -> Option<ThreadActivity
         _ => return None,
     };
     let has_job = sandbox.scheduler.has_job(thread);
-    let held = sandbox.failpoints.held.get(&thread).copied().filter(|_| has_job);
+    let held = sandbox.failpoints.held.get(&thread).copied();
     // A synchronous write and a lock request block after the kernel has executed them.
     let is_at_exit = has_job || own.wait().lock_since.is_some();
     let call = held.or(own.call).or(is_at_exit.then(|| own.registers.syscall()));
