@@ -93,9 +93,16 @@ impl GuestRequests {
 
     /// Makes the completed requests those of a record that has none. Its checks must have been
     /// evaluated, because they must not see these requests.
-    pub(crate) fn add_to(&self, record: &mut RunRecord, records_exchanges: bool) {
+    pub(crate) fn add_to(&mut self, record: &mut RunRecord, records_exchanges: bool) {
         if !record.requests.is_empty() {
             return;
+        }
+        // The simulated handshake continues after a guest has closed its socket. Commands have ended.
+        let end = (record.summary.virtual_ms * 1_000, HttpResult::Failure(Failure::Timeout));
+        let connecting = self.connections.values().filter(|it| !it.is_established);
+        for index in connecting.filter_map(|it| it.attempt) {
+            let attempt = &mut self.attempts[index];
+            attempt.end = Some(end).filter(|end| attempt.is_command && end.0 > attempt.sent_us);
         }
         for Attempt { host, is_command, destination, request, sent_us, end } in &self.attempts {
             let is_workload = *is_command || !self.servers.contains(host);
