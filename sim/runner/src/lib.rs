@@ -39,5 +39,5 @@ pub mod recorder;
 mod run;
 pub mod runner;
 
-pub use run::{FileWriteObserver, RunError, RunOptions};
+pub use run::{RunError, RunOptions};
 pub use runner::{ProgressListener, Runner};

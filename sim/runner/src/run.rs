@@ -1,11 +1,7 @@
 //! The options of a run, and the errors that prevent it from producing a result.
 
-use std::fmt::Debug;
 use std::path::PathBuf;
-use std::sync::Arc;
 use std::time::Duration;
-
-use squall_container::hosts::HostId;
 
 use crate::event_counts::EventCountsSink;
 
@@ -24,17 +20,6 @@ pub struct RunOptions {
     /// Receives the event counts of a simulated run. Counting stops guests at every syscall, which
     /// takes more CPU time but does not change their behaviour.
     pub event_counts: Option<EventCountsSink>,
-    /// Receives the file writes of guests in a simulated run, at the same cost as `event_counts`.
-    pub file_writes: Option<Arc<dyn FileWriteObserver>>,
-}
-
-/// Receives the data that guests write to files. It runs on the simulation thread.
-pub trait FileWriteObserver: Debug + Send + Sync {
-    /// Returns true if writes are needed at this virtual time.
-    fn is_active(&self, now: Duration) -> bool;
-
-    /// Handles a write. `host` is the owner of the writer's network stack.
-    fn observe(&self, now: Duration, host: HostId, path: &str, data: &[u8]);
 }
 
 #[derive(Debug, thiserror::Error)]

@@ -12,13 +12,14 @@ use squall_engine::Control;
 use squall_fault::failpoint::{SyscallClass, SyscallEdge};
 use squall_guest::{EventHold, EventObserver, GuestEvent, SyscallEvent};
 use squall_host::{Mutex, pattern};
-use squall_runner::FileWriteObserver;
 use squall_runner::event_counts::{
     EventClass, EventCount, EventCounts, STARTUP_WINDOW, ServiceEvents, line_matches, shape,
 };
 use squall_runner::platform::{ArmedFailpoint, FailpointHit, FailpointRequest};
 use squall_scenario::file::FailpointEvent;
 use tokio::sync::oneshot;
+
+use crate::request_trace::ValueSearch;
 
 /// Maximum number of counted classes per host.
 const CLASSES_MAX: usize = 2_000;
@@ -36,7 +37,7 @@ struct TableState {
     owners: BTreeMap<IpAddr, HostId>,
     /// The counts of each guest's host, if the run counts events.
     counts: Option<BTreeMap<HostId, HostCounts>>,
-    file_writes: Option<Arc<dyn FileWriteObserver>>,
+    file_writes: Option<Arc<ValueSearch>>,
 }
 
 struct ArmedEntry {
@@ -63,10 +64,7 @@ struct HostObserver {
 }
 
 impl FailpointTable {
-    pub(crate) fn new(
-        counts_events: bool,
-        file_writes: Option<Arc<dyn FileWriteObserver>>,
-    ) -> Self {
+    pub(crate) fn new(counts_events: bool, file_writes: Option<Arc<ValueSearch>>) -> Self {
         let counts = counts_events.then(BTreeMap::new);
         Self(Arc::new(Mutex::new(TableState { counts, file_writes, ..TableState::default() })))
     }
@@ -150,12 +148,12 @@ impl EventObserver for HostObserver {
     }
 
     fn needs_writes(&self) -> bool {
-        self.table.0.lock().file_writes.as_ref().is_some_and(|it| it.is_active(self.control.now()))
+        self.table.0.lock().file_writes.as_ref().is_some_and(|it| it.from <= self.control.now())
     }
 
     fn observe_write(&self, path: &str, data: &dyn Fn() -> Vec<u8>) {
-        if let Some(observer) = &self.table.0.lock().file_writes {
-            observer.observe(self.control.now(), self.network, path, &data());
+        if let Some(search) = &self.table.0.lock().file_writes {
+            search.record_write(self.control.now(), self.network, path, &data());
         }
     }
 

@@ -29,7 +29,7 @@ use squall_record::{Pods, RunRecord};
 use squall_runner::{ProgressListener, RunError, RunOptions};
 use squall_scenario::plan::ScenarioPlan;
 
-use crate::{ContainerExec, RunStop, run_plan};
+use crate::{ContainerExec, RunHooks, run_plan};
 pub use cores::CoreRequest;
 use events::LostPackets;
 use guests::{GuestBreakpoint, StoppedGuest};
@@ -95,8 +95,9 @@ pub fn inspect(
         }
     });
     let state = Arc::new(Mutex::new(None));
-    let stop = request.guests.map(|it| RunStop::Breakpoint(it.into_breakpoint(state.clone())));
-    let record = run_plan(plan, exec, options, progress, Some(observer), stop)?;
+    let breakpoint = request.guests.map(|it| it.into_breakpoint(state.clone()));
+    let hooks = RunHooks { observer: Some(observer), breakpoint, ..RunHooks::default() };
+    let record = run_plan(plan, exec, options, progress, hooks)?;
     let capture = capture.map_or(Ok(()), |capture| capture.lock().finish());
     let guests = state.lock().take();
     let lost_packets = lost.map(|lost| std::mem::take(&mut lost.lock().events)).unwrap_or_default();

@@ -94,7 +94,7 @@ use kubernetes::KubernetesSystem;
 use platform::{NameResolution, SimulatedPlatform};
 pub use programs::{programs, user_program, with_versions};
 use reach::ReachTracker;
-use request_trace::GuestRequests;
+use request_trace::{GuestRequests, ValueSearch};
 pub use request_trace::{trace_requests, trace_values};
 pub use shell::ShellSession;
 pub use squall_guest::{
@@ -119,7 +119,7 @@ const CLUSTER_DNS_NAME: &str = "kube-dns.kube-system.svc.cluster.local";
 
 /// Virtual time allowed in addition to the phases, for startup and the last responses.
 const VIRTUAL_SLACK: Duration = Duration::from_secs(3_600);
-/// The extra virtual time, and the real-time idle limit, for a run with a [`RunStop`].
+/// The extra virtual time, and the real-time idle limit, for a run with a shell or a breakpoint.
 const A_DAY: Duration = Duration::from_secs(24 * 3_600);
 
 /// Runs a plan in the simulation and returns its masked record. `exec` runs a command in a
@@ -144,37 +144,32 @@ pub fn run_unmasked(
     progress: Arc<dyn ProgressListener>,
     shell: Option<ShellSession>,
 ) -> Result<RunRecord, RunError> {
-    run_plan(plan, exec, options, progress, None, shell.map(RunStop::Shell))
+    run_plan(plan, exec, options, progress, RunHooks { shell, ..RunHooks::default() })
 }
 
-/// A reason to suspend the simulation, for any length of real time.
-enum RunStop {
-    Shell(ShellSession),
-    Breakpoint(GuestBreakpoint),
+/// Optional additions to a run. Only a shell affects it.
+#[derive(Default)]
+struct RunHooks {
+    observer: Option<NetworkObserver>,
+    /// Receives the file writes of guests, at the same cost as [`RunOptions::event_counts`].
+    file_writes: Option<Arc<ValueSearch>>,
+    breakpoint: Option<GuestBreakpoint>,
+    shell: Option<ShellSession>,
 }
 
-/// Runs a plan with an optional stop and an optional network observer. The observer does not
-/// affect the run.
 fn run_plan(
     plan: &ScenarioPlan,
     exec: ContainerExec,
     options: &RunOptions,
     progress: Arc<dyn ProgressListener>,
-    mut observer: Option<NetworkObserver>,
-    stop: Option<RunStop>,
+    RunHooks { mut observer, file_writes, breakpoint, shell }: RunHooks,
 ) -> Result<RunRecord, RunError> {
     let journal = Arc::new(Journal::new());
     let written = journal.clone();
     let usual = Config::default();
-    let (slack, stall_limit) = match stop {
-        Some(_) => (A_DAY, A_DAY),
-        None => (VIRTUAL_SLACK, usual.stall_limit),
-    };
-    let (shell, breakpoint) = match stop {
-        Some(RunStop::Shell(shell)) => (Some(shell), None),
-        Some(RunStop::Breakpoint(breakpoint)) => (None, Some(breakpoint)),
-        None => (None, None),
-    };
+    let may_suspend = shell.is_some() || breakpoint.is_some();
+    let (slack, stall_limit) =
+        if may_suspend { (A_DAY, A_DAY) } else { (VIRTUAL_SLACK, usual.stall_limit) };
     let guests = GuestTable::new(journal.clone(), breakpoint);
     // Real systems do not start on an exact second, which would affect programs with deadlines in
     // whole seconds.
@@ -186,7 +181,7 @@ fn run_plan(
     let preemptions = PreemptionLedger::new(plan.scenario.system.preemptions.as_deref());
     let trace = options.trace.as_deref().map(|path| trace_file::create(path, &plan.secrets));
     let event_counts = options.event_counts.clone();
-    let failpoints = FailpointTable::new(event_counts.is_some(), options.file_writes.clone());
+    let failpoints = FailpointTable::new(event_counts.is_some(), file_writes);
     let observed = failpoints.clone();
     let reach = ReachTracker::default();
     let (socket_reach, output_reach, host_reach) = (reach.clone(), reach.clone(), reach.clone());

@@ -31,13 +31,14 @@ use squall_engine::observe::{NetworkEvent, NetworkObserver};
 use squall_host::Mutex;
 use squall_record::{RequestTrace, RunRecord};
 
-use super::run_plan;
+use super::{RunHooks, run_plan};
 use squall_runner::{RunError, RunOptions};
 use squall_scenario::plan::ScenarioPlan;
 
 use crate::ContainerExec;
 use capture::ObservedTraffic;
 pub(crate) use guest_requests::GuestRequests;
+pub(crate) use value::search::ValueSearch;
 pub use value::trace_values;
 
 /// Replays a recorded run and traces the requests at these indices in its record. Indices that are
@@ -58,7 +59,7 @@ pub fn trace_requests(
     let seen = Arc::new(Mutex::new(ObservedTraffic::during(spans.collect())));
     let observer = seen.clone();
     let observer = Box::new(move |event: &NetworkEvent<'_>| observer.lock().record(event));
-    replay(plan, exec, record, RunOptions::default(), observer)?;
+    replay(plan, exec, record, observer, None)?;
     let seen = &*seen.lock();
     let traces = requests.into_iter().map(|index| {
         let tree = exchange::build_tree(seen, samples, index);
@@ -76,11 +77,12 @@ fn replay(
     plan: &ScenarioPlan,
     exec: ContainerExec,
     record: &RunRecord,
-    options: RunOptions,
     observer: NetworkObserver,
+    file_writes: Option<Arc<ValueSearch>>,
 ) -> Result<(), RunError> {
-    let options = RunOptions { seed: record.summary.seed, ..options };
-    let again = run_plan(plan, exec, &options, Arc::new(()), Some(observer), None)?;
+    let options = RunOptions { seed: record.summary.seed, ..RunOptions::default() };
+    let hooks = RunHooks { observer: Some(observer), file_writes, ..RunHooks::default() };
+    let again = run_plan(plan, exec, &options, Arc::new(()), hooks)?;
     if again.summary.trace_hash == record.summary.trace_hash {
         return Ok(());
     }

@@ -41,7 +41,8 @@ impl TrafficLog {
     ) -> Result<RunRecord, RunError> {
         let state = self.0.clone();
         let observer = Box::new(move |event: &NetworkEvent<'_>| state.lock().record(event));
-        crate::run_plan(plan, exec, options, progress, Some(observer), None)
+        let hooks = crate::RunHooks { observer: Some(observer), ..Default::default() };
+        crate::run_plan(plan, exec, options, progress, hooks)
     }
 
     /// Starts a new trace at the host `origin`. A host is reached when the origin, or a host that

@@ -9,7 +9,7 @@
 
 mod cause;
 mod needle;
-mod search;
+pub(super) mod search;
 mod trail;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -20,7 +20,7 @@ use squall_record::untrusted::one_line;
 use squall_record::{
     AnomalyKind, FaultEffects, Operation, Outcome, RequestTrace, RunRecord, ValueTrace,
 };
-use squall_runner::{RunError, RunOptions};
+use squall_runner::RunError;
 use squall_scenario::ScenarioPlan;
 
 use crate::ContainerExec;
@@ -50,10 +50,9 @@ pub fn trace_values(
     let from_us = needles.keys().filter_map(|index| Some(operation(*index)?.invoked_us)).min();
     let search = Arc::new(ValueSearch::new(needles, from_us.unwrap_or_default()));
     if from_us.is_some() {
-        let options = RunOptions { file_writes: Some(search.clone()), ..RunOptions::default() };
-        let search = search.clone();
-        let observer = Box::new(move |event: &NetworkEvent<'_>| search.record(event));
-        super::replay(plan, exec, record, options, observer)?;
+        let observed = search.clone();
+        let observer = Box::new(move |event: &NetworkEvent<'_>| observed.record(event));
+        super::replay(plan, exec, record, observer, Some(search.clone()))?;
     }
     let (effects, found) = (FaultEffects::new(record), search.finish());
     let trail = |index: usize| {

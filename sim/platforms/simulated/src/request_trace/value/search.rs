@@ -3,7 +3,6 @@
 //! This runs on the simulation thread, so it must not consume entropy, as a `HashMap` does.
 
 use std::collections::BTreeMap;
-use std::fmt;
 use std::net::SocketAddr;
 use std::time::Duration;
 
@@ -11,15 +10,14 @@ use squall_engine::HostId;
 use squall_engine::observe::{NetworkEvent, NetworkEventKind, SocketCall, SocketOperation};
 use squall_host::Mutex;
 use squall_record::Name;
-use squall_runner::FileWriteObserver;
 
 use super::needle::Needle;
 use crate::request_trace::capture::{ObservedConnection, ObservedTraffic};
 
 /// The search for several values, each keyed by the index of its write.
-pub(super) struct ValueSearch {
+pub(crate) struct ValueSearch {
     /// The time from which file writes are searched.
-    from: Duration,
+    pub(crate) from: Duration,
     state: Mutex<SearchState>,
 }
 
@@ -115,25 +113,14 @@ impl ValueSearch {
         }
         values
     }
-}
 
-impl FileWriteObserver for ValueSearch {
-    fn is_active(&self, now: Duration) -> bool {
-        now >= self.from
-    }
-
-    fn observe(&self, now: Duration, host: HostId, path: &str, data: &[u8]) {
+    /// Searches a write to a file. `host` is the owner of the writer's network stack.
+    pub(crate) fn record_write(&self, now: Duration, host: HostId, path: &str, data: &[u8]) {
         let SearchState { hosts, values, .. } = &mut *self.state.lock();
         for value in values.values_mut().filter(|value| value.needle.find(data, 0).is_some()) {
             let (at_us, host) = (now.as_micros() as u64, hosts.name(host));
             value.files.push(FileWrite { at_us, host, path: path.to_owned() });
         }
-    }
-}
-
-impl fmt::Debug for ValueSearch {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("ValueSearch").finish_non_exhaustive()
     }
 }
 
