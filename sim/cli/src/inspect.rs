@@ -120,7 +120,6 @@ pub(crate) fn inspect(args: &InspectArgs, context: &Context) -> CommandResult {
     let request = InspectionRequest {
         guests: query.as_ref().map(GuestQuery::request),
         capture: capture.as_ref().map(File::try_clone).transpose().map_err(setup_error)?,
-        has_lost_packets: false,
     };
     let inspection = observe(&run, request)?;
     let original = original.map(|record| ExpectedRun::new(record.summary, fingerprint.clone()));

@@ -18,7 +18,7 @@ pub struct OriginalRun {
 impl OriginalRun {
     /// Simulates a run. The error is a message for the user.
     pub fn simulate(run: &PlannedRun) -> Result<Self, String> {
-        let request = InspectionRequest { has_lost_packets: true, ..InspectionRequest::default() };
+        let request = InspectionRequest::default();
         let inspection = run.inspect(request, Arc::new(())).map_err(|error| error.to_string())?;
         let events = inspection.events();
         Ok(Self { summary: inspection.record.summary, events })

@@ -41,8 +41,6 @@ pub struct InspectionRequest {
     /// Receives all packets, in the pcapng format.
     pub capture: Option<File>,
     pub guests: Option<GuestStateRequest>,
-    /// Whether [`Inspection::events`] includes the lost packets.
-    pub has_lost_packets: bool,
 }
 
 /// What to read from the guests, and when.
@@ -84,15 +82,13 @@ pub fn inspect(
 ) -> Result<Inspection, RunError> {
     let capture = request.capture.map(|file| PacketCapture::new(BufWriter::new(file)));
     let capture = capture.map(|capture| Arc::new(Mutex::new(capture)));
-    let lost = request.has_lost_packets.then(|| Arc::new(Mutex::new(LostPackets::default())));
+    let lost = Arc::new(Mutex::new(LostPackets::default()));
     let (observed_capture, observed_lost) = (capture.clone(), lost.clone());
     let observer: NetworkObserver = Box::new(move |event: &NetworkEvent<'_>| {
         if let Some(capture) = &observed_capture {
             capture.lock().record(event);
         }
-        if let Some(lost) = &observed_lost {
-            lost.lock().record(event);
-        }
+        observed_lost.lock().record(event);
     });
     let state = Arc::new(Mutex::new(None));
     let breakpoint = request.guests.map(|it| it.into_breakpoint(state.clone()));
@@ -100,7 +96,7 @@ pub fn inspect(
     let record = run_plan(plan, exec, options, progress, hooks)?;
     let capture = capture.map_or(Ok(()), |capture| capture.lock().finish());
     let guests = state.lock().take();
-    let lost_packets = lost.map(|lost| std::mem::take(&mut lost.lock().events)).unwrap_or_default();
+    let lost_packets = std::mem::take(&mut lost.lock().events);
     Ok(Inspection { record, capture, guests, lost_packets })
 }
 
