@@ -91,7 +91,8 @@ pub fn inspect(
         observed_lost.lock().record(event);
     });
     let state = Arc::new(Mutex::new(None));
-    let breakpoint = request.guests.map(|it| it.into_breakpoint(state.clone()));
+    let breakpoint =
+        request.guests.map(|request| GuestBreakpoint { request, result: state.clone() });
     let hooks = RunHooks { observer: Some(observer), breakpoint, ..RunHooks::default() };
     let record = run_plan(plan, exec, options, progress, hooks)?;
     let capture = capture.map_or(Ok(()), |capture| capture.lock().finish());
@@ -109,18 +110,15 @@ impl Inspection {
 }
 
 impl GuestStateRequest {
-    fn into_breakpoint(self, result: Arc<Mutex<Option<GuestState>>>) -> GuestBreakpoint {
-        let Self { at, is_at_crash, has_stacks, cores } = self;
-        let callback = move |guests: &[StoppedGuest], pods: &Pods<'_>| {
-            let cores = cores.map_or(Ok(Vec::new()), |cores| cores.write(guests, pods));
-            let stacks = guests.iter().filter(|_| has_stacks).map(|guest| StackDump {
-                at_us: at.as_micros() as u64,
-                container: guest.container.clone(),
-                cause: None,
-                processes: guest.processes.iter().map(stacks::unwind).collect(),
-            });
-            *result.lock() = Some(GuestState { stacks: stacks.collect(), cores });
-        };
-        GuestBreakpoint { at, is_at_crash, callback: Box::new(callback) }
+    fn read(self, guests: &[StoppedGuest], pods: &Pods<'_>) -> GuestState {
+        let Self { at, has_stacks, cores, .. } = self;
+        let cores = cores.map_or(Ok(Vec::new()), |cores| cores.write(guests, pods));
+        let stacks = guests.iter().filter(|_| has_stacks).map(|guest| StackDump {
+            at_us: at.as_micros() as u64,
+            container: guest.container.clone(),
+            cause: None,
+            processes: guest.processes.iter().map(stacks::unwind).collect(),
+        });
+        GuestState { stacks: stacks.collect(), cores }
     }
 }

@@ -11,7 +11,7 @@ use squall_record::dump::{DumpCause, LanguageRuntime, ProcessStacks};
 use squall_record::{Name, Pods, ProcessSignal};
 use squall_runner::journal::Journal;
 
-use super::stacks;
+use super::{GuestState, GuestStateRequest, stacks};
 
 /// Maximum number of processes whose stacks are recorded at a timeout.
 const PROCESSES_MAX: usize = 16;
@@ -25,15 +25,11 @@ pub(crate) struct GuestTable {
     breakpoint: Arc<Mutex<Option<GuestBreakpoint>>>,
 }
 
-/// Receives all guests at one virtual time, under the rules of [`Control::inspect`].
+/// Reads all guests at one virtual time, under the rules of [`Control::inspect`].
 pub(crate) struct GuestBreakpoint {
-    pub(super) at: Duration,
-    /// See [`GuestStateRequest::is_at_crash`](super::GuestStateRequest::is_at_crash).
-    pub(super) is_at_crash: bool,
-    pub(super) callback: BreakpointCallback,
+    pub(super) request: GuestStateRequest,
+    pub(super) result: Arc<Mutex<Option<GuestState>>>,
 }
-
-type BreakpointCallback = Box<dyn FnOnce(&[StoppedGuest], &Pods<'_>) + Send>;
 
 pub(super) struct StoppedGuest {
     pub(super) container: Name,
@@ -58,7 +54,8 @@ impl GuestTable {
         let (table, control) = (self.clone(), control.clone());
         let on_crash = move |process: StoppedProcess, read_all: ProcessReader<'_>| {
             let at = control.now();
-            if table.breakpoint.lock().as_ref().is_some_and(|it| it.is_at_crash && it.at <= at) {
+            let is_due = |it: &GuestBreakpoint| it.request.is_at_crash && it.request.at <= at;
+            if table.breakpoint.lock().as_ref().is_some_and(is_due) {
                 let mut all = read_all();
                 let same = all.iter_mut().filter(|it| it.inner_pid == process.inner_pid);
                 same.for_each(|it| it.clone_from(&process));
@@ -78,9 +75,11 @@ impl GuestTable {
 
     /// Schedules the breakpoint, unless there is none or a crash triggers it.
     pub(crate) fn arm_breakpoint(&self, control: &Control) {
-        if let Some(breakpoint) = self.breakpoint.lock().as_ref().filter(|it| !it.is_at_crash) {
+        if let Some(breakpoint) =
+            self.breakpoint.lock().as_ref().filter(|it| !it.request.is_at_crash)
+        {
             let table = self.clone();
-            control.inspect(ROOT_HOST, breakpoint.at, move |_| table.hit_breakpoint(None));
+            control.inspect(ROOT_HOST, breakpoint.request.at, move |_| table.hit_breakpoint(None));
         }
     }
 
@@ -93,7 +92,9 @@ impl GuestTable {
 
     /// `crashed` has the processes of the guest whose task is running, which cannot be inspected.
     fn hit_breakpoint(&self, mut crashed: Option<(HostId, Vec<StoppedProcess>)>) {
-        let Some(breakpoint) = self.breakpoint.lock().take() else { return };
+        let Some(GuestBreakpoint { request, result }) = self.breakpoint.lock().take() else {
+            return;
+        };
         let mut guests = Vec::new();
         for (host, (container, inspector)) in self.guests.lock().iter() {
             let processes = match crashed.take_if(|(own, _)| *own == *host) {
@@ -103,7 +104,8 @@ impl GuestTable {
             guests.push(StoppedGuest { container: container.clone(), processes });
         }
         guests.retain(|guest| !guest.processes.is_empty());
-        (breakpoint.callback)(&guests, &Pods::new(&self.journal.timeline().changes));
+        let state = request.read(&guests, &Pods::new(&self.journal.timeline().changes));
+        *result.lock() = Some(state);
     }
 }
 
