@@ -23,7 +23,6 @@ use crate::exit::{
     CommandExit, CommandResult, bad_input, print_stderr, reject_input, setup_error, simulator_error,
 };
 use crate::options::Format;
-use crate::permissions::PermissionArgs;
 use crate::replay::ExpectedRun;
 use crate::run::status::StatusLine;
 use crate::{files, record, replay};
@@ -65,7 +64,7 @@ pub(crate) struct InspectArgs {
     format: Format,
     /// FILE, if it is the record of one run.
     #[arg(skip)]
-    record: Option<PathBuf>,
+    pub(crate) record: Option<PathBuf>,
 }
 
 const EXAMPLES: &str = "\
@@ -137,19 +136,6 @@ pub(crate) fn inspect(args: &InspectArgs, context: &Context) -> CommandResult {
 }
 
 impl InspectArgs {
-    /// If FILE is a record, replaces it with the recorded scenario and options. Prints any error.
-    pub(crate) fn resolve_record(
-        &mut self,
-        permissions: &mut PermissionArgs,
-    ) -> Result<(), CommandExit> {
-        let file = self.run.file.path.clone();
-        if record::is_record(&file) {
-            self.run = replay::open(&self.run, None, permissions)?;
-            self.record = record::is_single_run(&file).then_some(file);
-        }
-        Ok(())
-    }
-
     /// Returns the time of the selected failure. Prints any error.
     fn failure_us(&self, record: &RunRecord) -> Result<Option<u64>, CommandExit> {
         let failure = self.failure.select(&Signature::all(&record.summary))?;

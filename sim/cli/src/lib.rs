@@ -151,10 +151,12 @@ impl Cli {
             args.command = CliCommand::Run(replay::run_args(replay, &mut args.permissions)?);
         }
         if let CliCommand::Why(why) = &mut args.command {
-            why.resolve_record(&mut args.permissions)?;
+            replay::resolve_record(&mut why.run, &mut args.permissions)?;
         }
         if let CliCommand::Inspect(inspect) = &mut args.command {
-            inspect.resolve_record(&mut args.permissions)?;
+            let file = &inspect.run.file.path;
+            inspect.record = record::is_single_run(file).then(|| file.clone());
+            replay::resolve_record(&mut inspect.run, &mut args.permissions)?;
         }
         if let CliCommand::Sweep(sweep) = &mut args.command
             && !sweep.merge

@@ -86,9 +86,20 @@ pub(crate) fn run_args(
     Ok(RunArgs { run: recorded, ..args })
 }
 
+/// If FILE is a record, replaces it with the recorded scenario and options. Prints any error.
+pub(crate) fn resolve_record(
+    run: &mut SelectedRun,
+    permissions: &mut PermissionArgs,
+) -> Result<(), CommandExit> {
+    if crate::record::is_record(&run.file.path) {
+        *run = open(run, None, permissions)?;
+    }
+    Ok(())
+}
+
 /// Reads the run in the record that `given` names, and adds its restrictions to `permissions`.
 /// Prints any error.
-pub(crate) fn open(
+fn open(
     given: &SelectedRun,
     scenario: Option<PathBuf>,
     permissions: &mut PermissionArgs,

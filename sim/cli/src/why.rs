@@ -21,8 +21,7 @@ use crate::args::{FailureArg, SelectedRun};
 use crate::context::Context;
 use crate::exit::{CommandExit, CommandResult, check_stdout, print_stderr, simulator_error};
 use crate::options::Format;
-use crate::permissions::PermissionArgs;
-use crate::{files, origin, record, replay};
+use crate::{files, origin, replay};
 
 /// Arguments of `squall why`.
 #[derive(Debug, clap::Args)]
@@ -130,17 +129,6 @@ pub(crate) fn why(args: &WhyArgs, context: &Context) -> CommandResult {
 }
 
 impl WhyArgs {
-    /// If FILE is a record, replaces it with the recorded scenario and options. Prints any error.
-    pub(crate) fn resolve_record(
-        &mut self,
-        permissions: &mut PermissionArgs,
-    ) -> Result<(), CommandExit> {
-        if record::is_record(&self.run.file.path) {
-            self.run = replay::open(&self.run, None, permissions)?;
-        }
-        Ok(())
-    }
-
     /// Returns the index of the request to trace, or the reason why there is none.
     fn choose(&self, record: &RunRecord, failure: Option<&Signature>) -> Result<usize, String> {
         let requests = &record.requests;
