@@ -100,12 +100,7 @@ impl PropertyState {
     }
 
     /// Records an evaluation. Only the first true and the first false one are kept.
-    pub(crate) fn evaluate(&mut self, holds: bool, detail: String, example: PropertyExample) {
-        self.evaluate_with(holds, detail, example, None);
-    }
-
-    /// Like [`Self::evaluate`], for a property that can be violated in different ways.
-    pub(crate) fn evaluate_with(
+    pub(crate) fn evaluate(
         &mut self,
         holds: bool,
         detail: String,
@@ -169,7 +164,7 @@ mod tests {
                 details: Default::default(),
                 exit_status: None,
             };
-            table.entry("a", kind).evaluate(*holds, String::new(), example);
+            table.entry("a", kind).evaluate(*holds, String::new(), example, None);
         }
         table.into_results().0.first().map(|result| result.passed)
     }

@@ -122,6 +122,7 @@ impl Reports {
                 holds,
                 detail,
                 PropertyExample { at_us, container: host.into(), details, exit_status: None },
+                None,
             );
         }
     }

@@ -82,7 +82,7 @@ pub(crate) fn evaluate(
             let (details, container) = (last_lines(record, container, at_us), container.clone());
             let example = PropertyExample { at_us, container, details, exit_status };
             let symptom = symptom(name, &example, site, &effects);
-            state.evaluate_with(false, detail, example, Some(symptom));
+            state.evaluate(false, detail, example, Some(symptom));
         }
     }
     notes

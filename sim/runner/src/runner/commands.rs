@@ -399,7 +399,7 @@ impl<'a> CommandRunner<'a> {
                 state.mark_inconclusive(problem);
             }
         }
-        state.evaluate_with(holds, detail, example, Some(symptom));
+        state.evaluate(holds, detail, example, Some(symptom));
     }
 
     fn has_faults(&self) -> bool {

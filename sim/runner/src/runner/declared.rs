@@ -70,12 +70,7 @@ pub(super) fn finish(
                 let holds = property.kind != PropertyKind::Unreachable;
                 let message = line.details.as_str().unwrap_or_default().to_owned();
                 let symptom = Some(Symptom { message, ..Symptom::default() });
-                state.evaluate_with(
-                    holds,
-                    format!("a log line matches `{pattern}`"),
-                    line,
-                    symptom,
-                );
+                state.evaluate(holds, format!("a log line matches `{pattern}`"), line, symptom);
             }
             None => state.skip(format!("no log line matches `{pattern}`")),
         }
