@@ -188,7 +188,7 @@ E       assert 500 == 201</failure></testcase>
 <failure message='panicked at a.rs:1:2'>panicked at a.rs:1:2:\nunpaid</failure></testcase></testsuite>";
         let report = read(1, &[pytest, node, jest, go, maven, nextest, "<project/>"], "");
         let rows = report.tests.iter().map(|TestResult { name, outcome, .. }| match outcome {
-            TestOutcome::Passed(detail) => format!("{name}: {detail}"),
+            TestOutcome::Passed => format!("{name}: passed"),
             TestOutcome::Skipped => format!("{name}: skipped"),
             TestOutcome::Failed(failure) => format!("{name} FAILS {}", failure.identity),
         });
@@ -200,7 +200,7 @@ E       assert 500 == 201</failure></testcase>
             "test orders::refund::later: skipped",
             "test cart sums FAILS Error: wrong sum",
             "test shop::TestA/b FAILS a_test.go:9: lost",
-            "test a.T::t: passed in attempt 2",
+            "test a.T::t: passed",
             "test a.T::u FAILS no",
             "test shop::pays FAILS panicked at a.rs:1:2: unpaid",
         ];

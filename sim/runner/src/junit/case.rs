@@ -19,8 +19,7 @@ const GO_MESSAGE: &str = "Failed";
 
 #[derive(Debug)]
 pub(crate) enum TestOutcome {
-    /// Holds the text for reports.
-    Passed(String),
+    Passed,
     Skipped,
     Failed(TestFailure),
 }
@@ -82,15 +81,12 @@ pub(super) fn outcome(node: Node<'_, '_>) -> TestOutcome {
     // Node.js reports the failure of a test that is marked as unfinished, and ignores it.
     let is_todo = skipped.is_some_and(|it| it.attribute("type") == Some("todo"));
     if let Some(failure) = failure(node).filter(|_| !is_todo) {
-        return TestOutcome::Failed(describe(failure));
+        TestOutcome::Failed(describe(failure))
     } else if skipped.is_some() || node.attribute("status") == Some("notrun") {
-        return TestOutcome::Skipped;
+        TestOutcome::Skipped
+    } else {
+        TestOutcome::Passed
     }
-    let flaky = node.children().filter(|it| it.tag_name().name().starts_with("flaky"));
-    TestOutcome::Passed(match flaky.count() {
-        0 => "passed".to_owned(),
-        count => format!("passed in attempt {}", count + 1),
-    })
 }
 
 fn failure<'a, 'input>(node: Node<'a, 'input>) -> Option<Node<'a, 'input>> {

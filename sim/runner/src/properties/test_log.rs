@@ -16,8 +16,7 @@ pub(crate) struct TestLog(BTreeMap<String, TestState>);
 /// A test that neither passed nor failed was skipped.
 #[derive(Debug, Default)]
 struct TestState {
-    /// The description of its first pass.
-    pass: Option<String>,
+    has_passed: bool,
     failures: Vec<(Name, TestTimes, TestFailure)>,
 }
 
@@ -26,7 +25,7 @@ impl TestLog {
         for TestResult { name, outcome, times } in tests {
             let state = self.0.entry(name).or_default();
             match outcome {
-                TestOutcome::Passed(detail) => _ = state.pass.get_or_insert(detail),
+                TestOutcome::Passed => state.has_passed = true,
                 TestOutcome::Failed(it) => state.failures.push((container.clone(), times, it)),
                 TestOutcome::Skipped => {}
             }
@@ -37,15 +36,15 @@ impl TestLog {
     pub(crate) fn into_results(self, record: &RunRecord) -> (Vec<Invariant>, Vec<UnmetProperty>) {
         let (mut results, mut skipped) = (Vec::new(), Vec::new());
         let (kind, mut effects) = (PropertyKind::Test, None);
-        for (name, TestState { pass, failures }) in self.0 {
+        for (name, TestState { has_passed, failures }) in self.0 {
             if !failures.is_empty() {
                 let effects = effects.get_or_insert_with(|| FaultEffects::new(record));
                 let all = failures.into_iter().map(|failure| failed(&name, failure, effects));
                 let mut seen = BTreeSet::new();
                 results.extend(all.filter(|result| seen.insert(Signature::new(result))));
-            } else if let Some(detail) = pass {
-                let (passed, property) =
-                    (Some(true), Some(Property { kind, location: None, example: None }));
+            } else if has_passed {
+                let (passed, detail) = (Some(true), "passed".to_owned());
+                let property = Some(Property { kind, location: None, example: None });
                 results.push(Invariant { name, passed, detail, property, ..Invariant::default() });
             } else {
                 skipped.push(UnmetProperty {
