@@ -84,8 +84,7 @@ pub(crate) fn rows(excerpt: &ActivityExcerpt, rows_max: usize) -> Vec<String> {
         }
     };
     if let Some(guest) = &activity.guest {
-        let idle = guest.threads.is_empty().then(|| "none running or in a file syscall".to_owned());
-        add("threads", guest.threads.iter().map(describe_thread).chain(idle).collect());
+        add("threads", guest.threads.iter().map(describe_thread).collect());
         add("files", guest.files.iter().map(describe_file).collect());
     }
     let files = activity.discarded.chunk_by(|a, b| a.path == b.path);

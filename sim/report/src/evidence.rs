@@ -27,7 +27,8 @@ const LABEL_MAX: usize = 160;
 const VALUE_LINES: usize = 4;
 
 /// Returns the evidence for a check, with about `lines_max` lines of traced values, and at most as
-/// many of details, of operations and of dependencies each.
+/// many of details, of operations and of dependencies each. Below [`LINES_MAX`], a value that
+/// was traced to a fault replaces the operations.
 pub(crate) fn lines(record: &RunRecord, check: &Invariant, lines_max: usize) -> Vec<String> {
     if check.passed == Some(true) {
         return Vec::new();
@@ -38,8 +39,12 @@ pub(crate) fn lines(record: &RunRecord, check: &Invariant, lines_max: usize) -> 
         // The prefix keeps program output from imitating the report or a CI workflow command.
         lines.extend(details(property, lines_max).iter().map(|line| format!("│ {line}")));
     }
-    let traced = values::distinct(record, check).into_iter();
-    lines.extend(traced.take(lines_max.div_ceil(VALUE_LINES)).flat_map(values::lines));
+    let traced = values::distinct(record, check);
+    let is_explained = traced.iter().any(|value| !value.faults.is_empty());
+    lines.extend(traced.into_iter().take(lines_max.div_ceil(VALUE_LINES)).flat_map(values::lines));
+    if is_explained && lines_max < LINES_MAX {
+        return lines;
+    }
     let operations = involved(record, check);
     let shown = operations.iter().take(lines_max);
     let shown: Vec<_> = shown.map(|(index, one)| (name(check, *index), *one)).collect();

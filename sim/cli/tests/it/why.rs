@@ -103,6 +103,7 @@ fn run_names_the_hop_and_the_fault_of_a_lost_write() {
         "and never sent it to redis; no write to a file was observed fault: worker: killed",
     ];
     assert_contains(&text, &parts);
+    assert!(!text.contains("read →"), "{text}");
 }
 
 #[test]

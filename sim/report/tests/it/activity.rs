@@ -79,6 +79,17 @@ fn text_report_has_the_activity_only_for_a_failed_run_with_few_faults() {
 }
 
 #[test]
+fn idle_target_without_files_or_lines_is_omitted() {
+    let mut record = record();
+    let guest = record.activities[0].guest.as_mut().unwrap();
+    guest.threads.clear();
+    guest.files.clear();
+    record.activities[0].discarded.clear();
+    record.log.lines.clear();
+    assert_eq!(activity::text(&record.activity_excerpts()), "");
+}
+
+#[test]
 fn last_lines_are_omitted_if_the_log_overflowed_before_the_fault() {
     let mut record = record();
     record.log.dropped = 1;
