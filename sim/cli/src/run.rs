@@ -248,8 +248,10 @@ fn run_once(
     record.origin.build = Some(origin::build_info());
     let is_shown = verbosity != Some(Verbosity::Quiet) || records_exchanges;
     if is_repeatable && is_shown && record.anomalous_writes().next().is_some() {
-        args.output.print_note("note: replaying the run to trace lost and duplicated values");
+        let text = "replaying the run to trace lost and duplicated values";
+        let status = status.is_some().then(|| StatusLine::with_text(text));
         origin::add_value_traces(run, &mut record);
+        status.iter().for_each(StatusLine::finish);
     }
     let failure = Signature::all(&record.summary).into_iter().next();
     let why_options = match failure.and_then(|it| FailureExplanation::new(&record, &it)) {

@@ -30,12 +30,19 @@ pub(crate) struct StatusLine {
 impl StatusLine {
     /// Starts to show the status of a run with these phases.
     pub(crate) fn start(phases: Vec<String>, platform: PlatformKind) -> Self {
+        let count = phases.len();
+        let phases = (1_usize..).zip(phases);
+        let mut stages = vec!["starting the system".to_owned()];
+        stages.extend(phases.map(|(number, name)| format!("phase {number} of {count}: {name}")));
+        stages.push("finishing".to_owned());
         // Real platforms print messages of their own, which a redrawn line would garble.
         let redraws = platform == PlatformKind::Simulation && io::stderr().is_terminal();
-        let (sender, receiver) = mpsc::channel();
-        let thread = thread::Builder::new().spawn(move || show(&phases, &receiver, redraws));
-        // The run does not depend on the status line.
-        Self { thread: Mutex::new(thread.ok().map(|thread| (sender, thread))) }
+        Self::spawn(stages, redraws)
+    }
+
+    /// Starts to show a fixed text with the elapsed time.
+    pub(crate) fn with_text(text: &str) -> Self {
+        Self::spawn(vec![text.to_owned()], io::stderr().is_terminal())
     }
 
     /// Stops the updates and erases the line.
@@ -45,6 +52,13 @@ impl StatusLine {
             drop(sender);
             drop(thread.join());
         }
+    }
+
+    fn spawn(stages: Vec<String>, redraws: bool) -> Self {
+        let (sender, receiver) = mpsc::channel();
+        let thread = thread::Builder::new().spawn(move || show(&stages, &receiver, redraws));
+        // The run does not depend on the status line.
+        Self { thread: Mutex::new(thread.ok().map(|thread| (sender, thread))) }
     }
 
     fn advance(&self) {
@@ -65,8 +79,9 @@ impl ProgressListener for StatusLine {
     }
 }
 
-/// Prints the status at regular intervals until the channel is closed.
-fn show(phases: &[String], advances: &Receiver<()>, redraws: bool) {
+/// Prints the current stage at regular intervals until the channel is closed. `stages` must not be
+/// empty.
+fn show(stages: &[String], advances: &Receiver<()>, redraws: bool) {
     let mut interval = if redraws { REDRAW_EVERY } else { PRINT_EVERY_MIN };
     // A failure to write to stderr cannot be reported.
     let redraw = |line: &str| drop(write!(io::stderr(), "\r\u{1b}[K{line}"));
@@ -77,11 +92,7 @@ fn show(phases: &[String], advances: &Receiver<()>, redraws: bool) {
             Ok(()) => number += 1,
             Err(RecvTimeoutError::Disconnected) => break,
             Err(RecvTimeoutError::Timeout) => {
-                let status = match number.checked_sub(1).map(|index| phases.get(index)) {
-                    None => "starting the system".to_owned(),
-                    Some(Some(name)) => format!("phase {number} of {}: {name}", phases.len()),
-                    Some(None) => "finishing".to_owned(),
-                };
+                let status = &stages[number.min(stages.len() - 1)];
                 let line = format!("[{} s] {status}", started.elapsed().as_secs());
                 let line: String = line.chars().take(output::width(io::stderr()) - 1).collect();
                 if redraws {

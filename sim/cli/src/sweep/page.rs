@@ -25,7 +25,8 @@ pub(super) fn write(
     not_passed: &[SweepOutcome],
 ) -> Result<(), CommandExit> {
     let chosen = sweep::select_runs(report.summary, not_passed);
-    print_stderr(format_args!("repeating {} runs for {}", chosen.len(), file.display()));
+    let noun = if chosen.len() == 1 { "run" } else { "runs" };
+    print_stderr(format_args!("repeating {} {noun} for {}", chosen.len(), file.display()));
     let limits = ChildLimits { real_time: 2 * args.run_timeout, ..args.limits() };
     let run_one = |place: &usize| -> Option<RunRecord> {
         let outcome = &not_passed[*place];
