@@ -186,7 +186,7 @@ pub(crate) fn minimize<'a>(
                 break;
             }
         };
-        let fails = replayed.failures.iter().any(|one| one.signature.matches(&failure.signature));
+        let fails = replayed.failures.iter().any(|one| one.signature.preserves(&failure.signature));
         if fails && replayed.trace_hash == expected.trace_hash {
             file.report_verified(&replayed);
             break;

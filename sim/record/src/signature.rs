@@ -119,6 +119,12 @@ impl Signature {
             && pattern::matches(&self.pattern, &other.pattern)
     }
 
+    /// Returns true if shrinking may replace the failure `goal` with this one. Removing a fault that
+    /// only overlapped a failed test changes its timing.
+    pub fn preserves(&self, goal: &Self) -> bool {
+        self.matches(goal) || self.matches(&goal.without_timing())
+    }
+
     /// Returns true if `text` is the text of a signature that matches this one.
     pub fn matches_text(&self, text: &str) -> bool {
         self.parse_matching(text).is_some()
@@ -221,6 +227,8 @@ mod tests {
             all[1].is_named("test a::test_refund: order * * twice") && all[2].is_named(texts[2])
         );
         assert!(!all[2].is_named("test a::test_login: got *"));
+        let outside = all[2].without_timing();
+        assert!(outside.preserves(&all[2]) && !all[2].preserves(&outside));
         let specific = "test a::test_refund: order None refunded twice";
         assert!(all[1].matches_text(specific) && !all[1].is_named(specific));
     }

@@ -300,7 +300,7 @@ impl<'a> ShrinkSearch<'a> {
     /// Returns true if the candidate has the original's failure and its control run does not.
     fn fails(&mut self, Candidate { scenario, run, .. }: &Candidate) -> bool {
         self.failure(*run, scenario)
-            .is_some_and(|it| it.signature.matches(&self.goal.failure.signature))
+            .is_some_and(|it| it.signature.preserves(&self.goal.failure.signature))
             && !self.cause.is_some_and(|cause| self.fails_without(cause, scenario))
             && !self.is_ended
     }
