@@ -92,7 +92,11 @@ impl SavedFailure<'_> {
         let Some(mut finding) = finding else { return Ok(None) };
         let trials = trials::measure(&finding, limits)?;
         let (failed, runs) = (trials.failed, trials.failed + trials.passed);
-        print_stderr(format_args!("failure rate: {failed} of {runs} trials with other seeds"));
+        if runs == 0 {
+            print_stderr("failure rate: unknown; no trial had this failure or passed its check");
+        } else {
+            print_stderr(format_args!("failure rate: {failed} of {runs} trials with other seeds"));
+        }
         finding.set_rate(&trials, failures);
         self.contents.scenario.finding = Some(finding.saved.clone());
         self.file.write(&self.contents)?;
