@@ -92,6 +92,14 @@ test('order', () => { throw new Error(`order ${id} lost`) });";
         return;
     };
     assert_eq!(signatures, ["test order: order * lost", "test refund: order * refunded twice"]);
+
+    let tests = "const { describe, it } = require('node:test');
+describe('shop', () => {
+  it('refund', () => { throw new Error('refunded twice') });
+  for (let i = 0; i < 10; i++) it('login', () => {});
+});";
+    let tap = project("tap", "node --test-reporter=tap a.test.js", ("a.test.js", tests));
+    assert_contains(&sweep(&tap, 1).unwrap()[0], &["not ok * - refund error: 'refunded twice'"]);
 }
 
 #[test]

@@ -1,6 +1,10 @@
 //! Selects the error message from the output of a program that failed. It identifies the failure,
 //! and has no effect on a verdict.
 
+use crate::message::is_message;
+
+const MESSAGE_BYTES_MAX: usize = 500;
+
 const KEYWORDS: [&str; 6] = ["error", "fail", "panic", "fatal", "assert", "exception"];
 
 /// Returns the last diagnostic, which is a line such as `KeyError: 'id'`, followed by the last line
@@ -22,6 +26,25 @@ pub(crate) fn error_message(output: &str) -> String {
         }
         (None, all) => all.last().copied().unwrap_or_default().to_owned(),
     }
+}
+
+/// Returns the heading and the error message of the first failed test in TAP or in the output of
+/// Python's unittest. In TAP, a test precedes its suite.
+pub(crate) fn failed_test_message(output: &str) -> Option<String> {
+    let (mut lines, mut previous) = (output.lines().filter(|line| !is_message(line)), "");
+    let heading = lines.find(|&line| {
+        let follows_separator = std::mem::replace(&mut previous, line).starts_with("======");
+        (follows_separator && (line.starts_with("FAIL: ") || line.starts_with("ERROR: ")))
+            || (line.trim_start().starts_with("not ok ") && !line.contains("# TODO"))
+    })?;
+    // Node.js writes `code` between the message and the stack.
+    let is_end = |line: &str| {
+        line.is_empty()
+            || ["code: ", "ok ", "not ok ", "1.."].iter().any(|it| line.trim().starts_with(it))
+    };
+    let report = Vec::from_iter(lines.take_while(|line| !is_end(line))).join("\n");
+    let message = format!("{} {}", heading.trim(), error_message(&report));
+    Some(message[..message.floor_char_boundary(MESSAGE_BYTES_MAX)].trim_end().to_owned())
 }
 
 /// Returns the line in lowercase, from its first keyword on.
@@ -48,6 +71,24 @@ mod tests {
             ("  assert paid\n  ^^^^\nAssertionError", "assert paid AssertionError"),
         ] {
             assert_eq!(error_message(output), expected);
+        }
+    }
+
+    #[test]
+    fn failed_test_message_names_the_first_failed_test() {
+        for (output, expected) in [
+            ("ERROR: retrying\nnot ok 1 - a # TODO", None),
+            ("not ok 1 - a\nok 2 - b", Some("not ok 1 - a")),
+            (
+                "  not ok 1 - a\n  error: 'lost'\n  code: 'E'\nnot ok 1 - suite\nerror: '1 failed'",
+                Some("not ok 1 - a error: 'lost'"),
+            ),
+            (
+                "F.\n======\nFAIL: test_a\n------\nAssertionError: 1 != 2\n\nRan 2 tests",
+                Some("FAIL: test_a AssertionError: 1 != 2"),
+            ),
+        ] {
+            assert_eq!(failed_test_message(output).as_deref(), expected);
         }
     }
 }

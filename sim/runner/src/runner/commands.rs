@@ -23,7 +23,7 @@ use super::{Runner, roles};
 use crate::journal::micros;
 use crate::junit::TestReport;
 use crate::platform::{CommandError, ContainerCommand};
-use crate::properties::symptom::error_message;
+use crate::properties::symptom::{error_message, failed_test_message};
 
 /// Maximum number of parallel drivers that run at the same time.
 const DRIVERS_MAX: usize = 32;
@@ -75,6 +75,8 @@ struct Completed {
 struct Evidence {
     example: PropertyExample,
     report: TestReport,
+    /// The error message in its output.
+    message: String,
 }
 
 /// The reason why a command has no exit status.
@@ -368,6 +370,9 @@ impl<'a> CommandRunner<'a> {
             .flat_map(|text| last_lines(text))
             .collect();
         let details = if lines.is_empty() { Default::default() } else { lines.join("\n").into() };
+        let message = failed_test_message(&output.stdout)
+            .or_else(|| failed_test_message(&output.stderr))
+            .unwrap_or_else(|| error_message(&lines.join("\n")));
         let at_us = micros(self.runner.platform.now());
         if !holds {
             self.runner.journal.record_command_failure(at_us, id, property);
@@ -379,15 +384,15 @@ impl<'a> CommandRunner<'a> {
             self.runner.journal.record_command_failure(at_us, id, &test.name);
         }
         let example = PropertyExample { at_us, container, details, exit_status };
-        (holds, detail, Evidence { example, report })
+        (holds, detail, Evidence { example, report, message })
     }
 
     /// Records a result of [`Self::check`] as an evaluation of a property, and of its tests.
     fn record(&self, name: &str, kind: PropertyKind, result: (bool, String, Evidence)) {
-        let (holds, detail, Evidence { example, report }) = result;
+        let (holds, detail, Evidence { example, report, message }) = result;
         let symptom = Symptom {
             class: example.exit_status.map(|it| format!("status {it}")).unwrap_or_default(),
-            message: example.details.as_str().map(error_message).unwrap_or_default(),
+            message,
             has_failed_tests: report.failed().next().is_some(),
             ..Symptom::default()
         };
