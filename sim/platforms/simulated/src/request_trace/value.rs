@@ -27,7 +27,7 @@ use crate::ContainerExec;
 use cause::TracedValue;
 use needle::{Needle, plain};
 use search::ValueSearch;
-use trail::Trail;
+use trail::{NOT_UNIQUE, Trail};
 
 /// Maximum length of a quoted value, in characters.
 const VALUE_CHARS_MAX: usize = 60;
@@ -61,20 +61,20 @@ pub fn trace_values(
         Trail::new(found, write, &effects)
     };
     let traces = writes.iter().map(|&(kind, index, write, control)| {
-        let (faults, mut trace) = match trail(index) {
-            Ok(own) => {
-                let value = TracedValue { effects: &effects, write, trail: &own };
-                if kind == AnomalyKind::Lost {
-                    value.explain_loss(control.and_then(|index| trail(index).ok()).as_ref())
-                } else {
-                    value.explain_duplicate()
-                }
-            }
-            Err(reason) => {
-                let why = format!("cannot be traced: {reason}");
-                (Vec::new(), RequestTrace { why, ..RequestTrace::default() })
-            }
-        };
+        let explanation = trail(index).and_then(|own| {
+            let value = TracedValue { effects: &effects, write, trail: &own };
+            let (faults, trace) = if kind == AnomalyKind::Lost {
+                value.explain_loss(control.and_then(|index| trail(index).ok()).as_ref())
+            } else {
+                value.explain_duplicate()
+            };
+            // A number also matches lengths and counters, so its hop needs a fault as evidence.
+            if own.is_number && faults.is_empty() { Err(NOT_UNIQUE) } else { Ok((faults, trace)) }
+        });
+        let (faults, mut trace) = explanation.unwrap_or_else(|reason| {
+            let why = format!("cannot be traced: {reason}");
+            (Vec::new(), RequestTrace { why, ..RequestTrace::default() })
+        });
         let value = one_line(&write.argument().to_string(), VALUE_CHARS_MAX);
         trace.why = format!("{value} {}", trace.why);
         plan.secrets.mask(&mut trace);

@@ -6,6 +6,10 @@ use squall_record::{FaultEffects, Name, Operation, Pod};
 
 use super::search::{FileWrite, Occurrences, SocketMessage};
 
+/// The reason why a value cannot be traced if its bytes may be part of other data.
+pub(super) const NOT_UNIQUE: &str =
+    "its bytes can also occur in other data; write unique strings such as `order17`";
+
 pub(super) struct Trail {
     /// In send order, and never empty. Responses that only echo their request are omitted.
     pub(super) hops: Vec<Hop>,
@@ -36,7 +40,7 @@ impl Trail {
         effects: &FaultEffects<'_>,
     ) -> Result<Self, &'static str> {
         if found.messages.iter().any(|one| !one.is_write && one.at_us < write.invoked_us) {
-            return Err("it is not unique, because its bytes were sent before it was written");
+            return Err(NOT_UNIQUE);
         }
         let clients = effects.record.requests.iter().map(|request| &request.client);
         let clients = clients.map(|name| effects.pods.get(name.as_str()).map_or(name, Pod::host));
