@@ -306,9 +306,9 @@ invariants: [no-failed-request]
         let others = Vec::from_iter(kept.iter().copied().filter(|it| it != removed)).join(", ");
         let fewer = text
             .replace(&format!("preemptions: [{switches}]"), &format!("preemptions: [{others}]"));
-        write(&directory, "fewer.yaml", &fewer);
+        write(&directory, "squall/findings/fewer.yaml", &fewer);
         assert_contains(
-            &out(&squall(&directory, &["run", "fewer.yaml"])),
+            &out(&squall(&directory, &["run", "squall/findings/fewer.yaml"])),
             &["passed: race-shrunk"],
         );
     }
