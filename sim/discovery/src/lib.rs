@@ -70,7 +70,7 @@ struct SelectedRequest {
     services: Vec<String>,
 }
 
-/// See [`squall_openapi::DerivedWorkload`].
+/// See [`squall_learn::DerivedWorkload`].
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 struct ApiWorkload {
     host: Option<String>,

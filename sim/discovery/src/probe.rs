@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use squall_host::net::Net;
-use squall_openapi::ApiDocument;
+use squall_learn::ApiDocument;
 use squall_platform_simulated::TrafficLog;
 use squall_record::{Failure, HttpResult, Name};
 use squall_runner::client::redirect_location;
@@ -228,7 +228,7 @@ impl Prober<'_> {
         for paths in responding.take(DOCUMENT_SEARCHES_MAX) {
             let index = paths[0].entry;
             let origin = &self.entries[index].origin;
-            let Some(document) = squall_openapi::find(origin, &mut self.transport(index)).await
+            let Some(document) = squall_learn::find(origin, &mut self.transport(index)).await
             else {
                 continue;
             };
@@ -271,7 +271,7 @@ impl Prober<'_> {
 
     async fn derive_workload(&self, entry: usize, document: &ApiDocument) -> ApiWorkload {
         let mut transport = self.transport(entry);
-        let derived = squall_openapi::derive(document, self.variables, &mut transport).await;
+        let derived = squall_learn::derive(document, self.variables, &mut transport).await;
         ApiWorkload {
             host: self.entries[entry].host.clone(),
             read_clients: derived.read_clients,

@@ -5,7 +5,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use http::{HeaderValue, Request, Response, header};
 use squall_host::net::Net;
-use squall_openapi::ApiTransport;
+use squall_learn::ApiTransport;
 use squall_record::Failure;
 use squall_runner::client::send_once;
 use squall_scenario::file::HttpUrl;
