@@ -57,7 +57,7 @@ pub(super) const CHECKS: &[Check] = &[
         needs: &[TEST_PROGRAMS],
         timeout: Duration::from_mins(40),
         // Some tests read the metadata of all dependencies, including those of other platforms.
-        command: "cargo fetch --locked; cargo test --workspace",
+        command: "cargo fetch --locked; tests/concurrent.sh",
     },
     Check {
         name: "lints",

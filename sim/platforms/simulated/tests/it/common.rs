@@ -47,7 +47,8 @@ pub(crate) fn exec(
 
 /// Writes `scenario.yaml` and `files` to the test's directory, and returns the scenario's path.
 pub(crate) fn write_scenario(test: &str, scenario: &str, files: &[(&str, &str)]) -> PathBuf {
-    let directory = Path::new(env!("CARGO_TARGET_TMPDIR")).join(test);
+    // The tests of all crates share the parent directory.
+    let directory = Path::new(env!("CARGO_TARGET_TMPDIR")).join("simulated").join(test);
     fs::create_dir_all(&directory).unwrap();
     for (name, text) in files {
         fs::write(directory.join(name), text).unwrap();
