@@ -19,14 +19,18 @@ pub enum Error {
 }
 
 impl Error {
-    /// Describes the error if the local machine, not the container, lacked a resource.
-    pub(crate) fn describe_exhaustion(&self) -> Option<String> {
-        let (Self::Files(cause)
-        | Self::Start(SpawnError::Process(cause) | SpawnError::Step(_, cause))) = self
-        else {
-            return None;
+    /// Describes the error if the local machine, not the container, lacked a resource or a
+    /// permission. Such an error is not a failure of the system under test.
+    pub(crate) fn describe_local_cause(&self) -> Option<String> {
+        let (cause, is_denied) = match self {
+            Self::Ended(_) => return None,
+            Self::Files(cause) => (cause, false),
+            Self::Start(error) => (error.io_error(), is_forbidden(error)),
         };
-        Some(format!("{self}: {cause}; {}", exhaustion_help(cause)?))
+        match exhaustion_help(cause) {
+            Some(help) => Some(format!("{self}: {cause}; {help}")),
+            None => is_denied.then(|| format!("{self}: {cause}")),
+        }
     }
 }
 
@@ -50,13 +54,39 @@ fn hint(error: &SpawnError) -> &'static str {
     } else {
         " (guests need user namespaces: `sysctl kernel.unprivileged_userns_clone=1`, \
              `sysctl kernel.apparmor_restrict_unprivileged_userns=0` or `sysctl user.max_user_namespaces=10000`; \
-             or run as root)"
+             or run as root; in a container, also start it with `--privileged`)"
     }
 }
 
 fn is_forbidden(error: &SpawnError) -> bool {
-    let (SpawnError::Process(cause) | SpawnError::Step(_, cause)) = error;
+    let (SpawnError::Process(cause) | SpawnError::Step(_, cause)) = error else { return false };
     // ENOSPC and EUSERS mean that a namespace limit was reached.
     let forbidden = [libc::EPERM, libc::EACCES, libc::ENOSPC, libc::EUSERS];
     cause.raw_os_error().is_some_and(|errno| forbidden.contains(&errno))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::sys::fork::StepError;
+
+    fn failed_step(number: i64, errno: i32) -> Error {
+        let (what, error) = (Some("start".to_owned()), io::Error::from_raw_os_error(errno));
+        Error::Start(StepError { what, number: Some(number), error }.into())
+    }
+
+    #[test]
+    fn denied_sandbox_has_a_local_cause_and_a_denied_program_does_not() {
+        // Seccomp profiles return EPERM, and AppArmor returns EACCES.
+        for errno in [libc::EPERM, libc::EACCES] {
+            let cause = failed_step(libc::SYS_mount, errno).describe_local_cause();
+            assert!(cause.is_some_and(|cause| cause.contains("(guests need")));
+            for number in [libc::SYS_chdir, libc::SYS_execve] {
+                let error = failed_step(number, errno);
+                assert_eq!(error.describe_local_cause(), None);
+                assert_eq!(error.to_string(), "cannot start");
+            }
+        }
+        assert!(failed_step(libc::SYS_execve, libc::ENOMEM).describe_local_cause().is_some());
+    }
 }

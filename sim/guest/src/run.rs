@@ -44,7 +44,7 @@ pub(crate) async fn run_with(
     let mut commands = GuestHandle::attach(&mut config);
     let addresses = host.net.resolve(host.name()).await.unwrap_or_default();
     let sandbox = start(&config, &host, addresses.first().copied()).inspect_err(|error| {
-        if let Some(what) = error.describe_exhaustion() {
+        if let Some(what) = error.describe_local_cause() {
             host.out.report_unsupported(&what);
         }
     })?;

@@ -29,6 +29,17 @@ pub enum SpawnError {
     Process(#[source] io::Error),
     #[error("cannot {0}")]
     Step(String, #[source] io::Error),
+    /// The program cannot be executed, or its working directory cannot be entered.
+    #[error("cannot {0}")]
+    Program(String, #[source] io::Error),
+}
+
+impl SpawnError {
+    /// Returns the error of the syscall that failed.
+    pub fn io_error(&self) -> &io::Error {
+        let (Self::Process(error) | Self::Step(_, error) | Self::Program(_, error)) = self;
+        error
+    }
 }
 
 impl From<io::Error> for SpawnError {
@@ -38,8 +49,11 @@ impl From<io::Error> for SpawnError {
 }
 
 impl From<StepError> for SpawnError {
-    fn from(StepError { what, error }: StepError) -> Self {
+    fn from(StepError { what, number, error }: StepError) -> Self {
         match what {
+            Some(what) if matches!(number, Some(libc::SYS_chdir | libc::SYS_execve)) => {
+                Self::Program(what, error)
+            }
             Some(what) => Self::Step(what, error),
             None => Self::Process(error),
         }

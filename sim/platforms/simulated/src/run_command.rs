@@ -120,8 +120,7 @@ async fn emulate(
 }
 
 fn cannot_spawn(error: &SpawnError, has_image: bool) -> CommandError {
-    let (SpawnError::Process(cause) | SpawnError::Step(_, cause)) = error;
-    let hint = if !has_image && cause.kind() == std::io::ErrorKind::NotFound {
+    let hint = if !has_image && error.io_error().kind() == std::io::ErrorKind::NotFound {
         "; a container without an image has only the programs in the local `PATH`, its project and its \
          `mounts`: install the program, or build the image"
     } else {

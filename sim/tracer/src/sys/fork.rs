@@ -27,6 +27,8 @@ pub struct Step {
 pub struct StepError {
     /// The description of the step, or `None` if no step failed.
     pub what: Option<String>,
+    /// The syscall number of that step.
+    pub number: Option<i64>,
     pub error: io::Error,
 }
 
@@ -98,7 +100,7 @@ pub fn pad_args<const N: usize>(given: [u64; N]) -> [u64; 6] {
 
 impl From<io::Error> for StepError {
     fn from(error: io::Error) -> Self {
-        Self { what: None, error }
+        Self { what: None, number: None, error }
     }
 }
 
@@ -143,10 +145,12 @@ impl<'a> Task<'a> {
     }
 
     fn result(&self) -> Result<(), StepError> {
-        let what = self.steps.get(self.index.load(SeqCst)).and_then(|step| step.what.clone());
+        let step = self.steps.get(self.index.load(SeqCst));
+        let what = step.and_then(|step| step.what.clone());
+        let number = step.map(|step| step.number);
         match self.errno.load(SeqCst) {
             0 => Ok(()),
-            errno => Err(StepError { what, error: io::Error::from_raw_os_error(errno) }),
+            errno => Err(StepError { what, number, error: io::Error::from_raw_os_error(errno) }),
         }
     }
 
