@@ -1,14 +1,17 @@
 name: Squall
-description: Simulates failures in your system and uploads an HTML report of their impact on clients
+description: Simulates failures in your system, annotates failed checks, and uploads reports and findings
 inputs:
   scenario:
     description: A scenario file, a Compose file, or a directory with one. If empty, the action only installs `squall`.
     default: ""
+  command:
+    description: "`run` or `sweep`"
+    default: run
   options:
-    description: Options for `squall run`, such as `--seed 7`
+    description: "Options of the command, such as `--explore --test 'tests: pytest -x'`. Quotes work as in a shell, but nothing is expanded."
     default: ""
   artifact:
-    description: Name of the artifact that contains the HTML and JUnit reports
+    description: Name of the artifact that contains the reports. The findings of a sweep are in `NAME-findings`.
     default: squall
 runs:
   using: composite
@@ -24,19 +27,27 @@ runs:
         sysctl=/proc/sys/kernel/apparmor_restrict_unprivileged_userns
         [ ! -e "$sysctl" ] || echo 0 | sudo -n tee "$sysctl" >/dev/null || echo "cannot write to $sysctl"
         "$GITHUB_ACTION_PATH/.ci/install"
-    - name: Run the scenario
+    - name: Run Squall
       if: inputs.scenario != ''
       shell: bash
       env:
+        # Inputs are passed as variables, so that no shell evaluates them.
+        COMMAND: ${{ inputs.command }}
         SCENARIO: ${{ inputs.scenario }}
         OPTIONS: ${{ inputs.options }}
         REPORTS: ${{ runner.temp }}/squall-reports
-      run: |
-        mkdir -p "$REPORTS"
-        squall run "$SCENARIO" $OPTIONS --html "$REPORTS/run.html" --junit "$REPORTS/junit.xml" --markdown "$GITHUB_STEP_SUMMARY"
+        FINDINGS: ${{ runner.temp }}/squall-findings
+      run: exec python3 -I "$GITHUB_ACTION_PATH/.ci/action.py"
     - uses: actions/upload-artifact@v4
       # Upload the reports of failed runs too.
       if: always() && inputs.scenario != ''
       with:
         name: ${{ inputs.artifact }}
         path: ${{ runner.temp }}/squall-reports
+    - uses: actions/upload-artifact@v4
+      if: always() && inputs.scenario != ''
+      with:
+        name: ${{ inputs.artifact }}-findings
+        path: ${{ runner.temp }}/squall-findings
+        if-no-files-found: ignore
+        include-hidden-files: true

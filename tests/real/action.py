@@ -17,6 +17,17 @@ import yaml
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 ACTION = yaml.safe_load((ROOT / "action.yml").read_text())
 
+FAILING_SCENARIO = """\
+scenario: outage
+system: {compose: docker-compose.yml}
+clients: [{name: load, get: 'http://localhost:8080/', rate: 5/s}]
+phases:
+  - {phase: outage, for: 2s, steps: [{at: 1s, kill: web}], expect: {failed: 0}}
+invariants: [no-failed-request]
+properties:
+  - {unreachable: '100%: up, always', log: '.', service: web}
+"""
+
 
 class Quiet(http.server.SimpleHTTPRequestHandler):
     def log_message(self, *_):
@@ -24,7 +35,8 @@ class Quiet(http.server.SimpleHTTPRequestHandler):
 
 
 def run_action(runner, server, inputs):
-    """Runs the steps in the directory `runner`. Returns the exit status of the first failing step, or 0."""
+    """Runs the steps with `runner` as their temporary directory. Returns the exit status of the first failing step, or 0,
+    and the annotations."""
     for name in ("GITHUB_PATH", "GITHUB_STEP_SUMMARY"):
         (runner / name).touch()
     inputs = {name: inputs.get(name, spec["default"]) for name, spec in ACTION["inputs"].items()}
@@ -34,6 +46,7 @@ def run_action(runner, server, inputs):
     for step in ACTION["runs"]["steps"]:
         if "uses" in step or ("if" in step and not inputs["scenario"]):
             continue
+        assert "${{" not in step["run"], "the shell would evaluate the value of an expression"
         before = ":".join((runner / "GITHUB_PATH").read_text().split())
         variables = {
             "GITHUB_ACTION_PATH": str(ROOT),
@@ -43,12 +56,59 @@ def run_action(runner, server, inputs):
             "HOME": os.environ["HOME"],
             "PATH": f"{before}:/usr/bin:/bin",
             "RUNNER_TEMP": str(runner),
+            "SQUALL_ENGINES": "",
+            "SQUALL_PULL": "never",
         } | {name: filled(value) for name, value in step["env"].items()}
         shell = ["bash", "--noprofile", "--norc", "-eo", "pipefail", "-c", step["run"]]
-        status = subprocess.run(shell, cwd=ROOT / "examples/tutorial", env=variables).returncode
-        if status:
-            return status
-    return 0
+        result = subprocess.run(shell, cwd=runner / "workspace", env=variables, stdout=subprocess.PIPE, text=True)
+        print(result.stdout, end="")
+        if result.returncode:
+            break
+    return result.returncode, [line for line in result.stdout.splitlines() if line.startswith("::")]
+
+
+def files(directory):
+    return {str(path.relative_to(directory)) for path in directory.rglob("*") if path.is_file()}
+
+
+def check_run(action, runner):
+    assert action({"scenario": "shop", "options": "--seed 7"}) == (0, [])
+    assert files(runner / "squall-reports") == {"run.html", "junit.xml", "run.json"}
+    assert "without api-1" in (runner / "GITHUB_STEP_SUMMARY").read_text()
+
+    (runner / "workspace/shop/a,b.yaml").write_text(FAILING_SCENARIO)
+    status, annotations = action({"scenario": "shop/a,b.yaml"})
+    assert status == 1 and len(annotations) == 3, annotations
+    assert annotations[0].startswith("::error file=shop/a%2Cb.yaml,title=no-failed-request::"), annotations
+    assert annotations[1].startswith("::error file=shop/a%2Cb.yaml,line=8,title=100%25%3A up%2C always::"), annotations
+    assert annotations[2].startswith("::error file=shop/a%2Cb.yaml,title=failed in outage::"), annotations
+
+
+def check_sweep(action, runner):
+    options = "--seeds 0..2 \\\n  --shrink\n"
+    status, annotations = action({"command": "sweep", "scenario": "shop/a,b.yaml", "options": options})
+    assert status == 1 and all("%0Areplay: squall run " in line for line in annotations), annotations
+    assert any(line.startswith("::error file=shop/a%2Cb.yaml,line=8,") for line in annotations), annotations
+    assert files(runner / "squall-reports") == {"sweep.html", "junit.xml", "sweep.jsonl"}
+    findings = files(runner / "squall-findings")
+    assert findings and findings == {path for path in files(runner / "workspace") if path.startswith("shop/squall/findings/")}
+
+
+def check_invalid_inputs(action, runner):
+    for inputs in [{"scenario": "missing.yaml"}, {"scenario": "--help"}, {"command": "clean"}, {"options": "--test 'a"}]:
+        status, annotations = action({"scenario": "shop"} | inputs)
+        assert status == 254 and len(annotations) == 1 and annotations[0].startswith("::error title=Squall::"), annotations
+        assert not files(runner / "squall-reports") and not files(runner / "squall-findings")
+
+
+def check_quoting(action, runner):
+    """Replaces `squall` with a script that saves its arguments."""
+    (runner / "squall/bin/squall").write_text("#!/bin/sh\nprintf '%s\\n' \"$@\" >arguments\n")
+    options = r"""--test 'tests: pytest -x' --request "curl -d '{\"a\": 1}' localhost" $(id) `id` ; * $HOME #"""
+    assert action({"scenario": "a b; id", "options": options}) == (0, [])
+    expected = ["--test", "tests: pytest -x", "--request", """curl -d '{"a": 1}' localhost"""]
+    expected += ["$(id)", "`id`", ";", "*", "$HOME", "#", "--", "a b; id"]
+    assert (runner / "workspace/arguments").read_text().splitlines()[-len(expected) :] == expected
 
 
 with tempfile.TemporaryDirectory() as directory:
@@ -58,11 +118,8 @@ with tempfile.TemporaryDirectory() as directory:
     with http.server.ThreadingHTTPServer(("127.0.0.1", 0), handler) as server:
         threading.Thread(target=server.serve_forever, daemon=True).start()
         runner = directory / "runner"
-        runner.mkdir()
-        address = f"http://127.0.0.1:{server.server_port}"
-        assert run_action(runner, address, {"scenario": ".", "options": "--seed 7"}) == 0
-        reports = {path.name for path in (runner / "squall-reports").iterdir()}
-        assert reports == {"run.html", "junit.xml"}, reports
-        assert "without api-1" in (runner / "GITHUB_STEP_SUMMARY").read_text()
-        assert run_action(runner, address, {"scenario": "missing.yaml"}) == 254
+        shutil.copytree(ROOT / "examples/tutorial", runner / "workspace/shop")
+        action = functools.partial(run_action, runner, f"http://127.0.0.1:{server.server_port}")
+        for check in (check_run, check_sweep, check_invalid_inputs, check_quoting):
+            check(action, runner)
         server.shutdown()

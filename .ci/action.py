@@ -1,0 +1,109 @@
+"""The main step of `action.yml`, which sets its environment variables. Runs `squall`, prints an annotation for each failure in
+its JSON output, and copies the findings of a sweep. The working directory is the root of the repository under test."""
+
+import json
+import os
+import pathlib
+import shlex
+import shutil
+import subprocess
+import sys
+
+REPORTS = pathlib.Path(os.environ["REPORTS"])
+FINDINGS = pathlib.Path(os.environ["FINDINGS"])
+# Squall's exit status for invalid arguments.
+BAD_INPUT = 254
+
+
+def main():
+    # An earlier step of the job may have used the action.
+    for directory in (REPORTS, FINDINGS):
+        shutil.rmtree(directory, ignore_errors=True)
+        directory.mkdir()
+    command = os.environ["COMMAND"]
+    if command == "run":
+        results, read = REPORTS / "run.json", read_run
+        outputs = ["--record", results, "--markdown", os.environ["GITHUB_STEP_SUMMARY"]]
+    elif command == "sweep":
+        results, read = REPORTS / "sweep.jsonl", read_sweep
+        outputs = ["--output", results]
+    else:
+        fail(f"invalid `command` {command!r}: expected run or sweep", BAD_INPUT)
+    try:
+        # `shlex` does not support line continuations.
+        options = shlex.split(os.environ["OPTIONS"].replace("\\\n", ""))
+    except ValueError as error:
+        fail(f"invalid `options`: {error}", BAD_INPUT)
+    outputs += ["--html", REPORTS / f"{command}.html", "--junit", REPORTS / "junit.xml"]
+    status = subprocess.call(["squall", command, *outputs, *options, "--", os.environ["SCENARIO"]])
+
+    problems = list(read(results.read_text(encoding="utf-8"))) if results.exists() else []
+    for is_failure, title, message, scenario, location in problems:
+        # A sweep with `allow_failure` can pass despite failures.
+        annotate("error" if is_failure and status else "warning", message, **position(scenario, location), title=title)
+    if status and not problems:
+        fail(f"squall {command} exited with status {status}; see the log", status)
+    sys.exit(status)
+
+
+def read_run(text):
+    """Yields (is_failure, title, message, scenario file, location) for each check of a run record that did not pass."""
+    record = json.loads(text)
+    summary, scenario = record["summary"], record["origin"]["replay"]["file"]
+    checks = [(it["passed"], it["name"], it["detail"], it.get("property", {}).get("location")) for it in summary["invariants"]]
+    for phase in summary["phases"]:
+        for it in phase["expectations"]:
+            checks.append((it["passed"], f"{it['what']} in {phase['name']}", f"expected {it['expected']}, got {it['actual']}", None))
+    checks += [(None, "unsupported behaviour", what, None) for what in summary.get("unsupported", [])]
+    for passed, title, message, location in checks:
+        if not passed:
+            yield passed is False and summary["verdict"] == "failed", title, message, scenario, location
+
+
+def read_sweep(text):
+    """Like `read_run`, for each distinct failure of a sweep. Also copies its findings."""
+    # An interrupted sweep may have no summary, and `--shrink` appends an updated one.
+    summaries = [line["summary"] for line in map(json.loads, text.split("\n")[:-1]) if "summary" in line]
+    for summary in summaries[-1:]:
+        for finding in summary.get("findings", []):
+            path = finding["file"] and repository_file(finding["file"])
+            if path:
+                (FINDINGS / path).parent.mkdir(parents=True, exist_ok=True)
+                shutil.copyfile(path, FINDINGS / path)
+        locations = {(it["file"], it["name"]): it.get("location") for it in summary.get("properties", [])}
+        for it in summary["failures"]:
+            message = f"{it['text']}\nreplay: {it['replay']}"
+            yield it["verdict"] != "inconclusive", it["name"], message, it["file"], locations.get((it["file"], it["name"]))
+
+
+def position(scenario, location):
+    """Returns the `file` and `line` of an annotation. The location of an SDK assertion may be relative to the scenario."""
+    file, _, line = (location or "").rpartition(":")
+    path = repository_file(file) or repository_file(pathlib.Path(scenario).parent / file)
+    if path and line.isdigit():
+        return {"file": path, "line": line}
+    return {"file": repository_file(scenario)}
+
+
+def repository_file(path):
+    """Returns the path relative to the repository, or None if it is not a file there."""
+    path = os.path.relpath(os.path.realpath(path))
+    return path if os.path.isfile(path) and not path.startswith("../") else None
+
+
+def annotate(level, message, **properties):
+    """Prints a workflow command. Both arguments can contain output of the system under test."""
+
+    def escape(text, separators=""):
+        return "".join(f"%{ord(char):02X}" if char in "%\r\n" + separators else char for char in text)
+
+    properties = ",".join(f"{key}={escape(value, ':,')}" for key, value in properties.items() if value)
+    print(f"::{level} {properties}::{escape(message)}")
+
+
+def fail(message, status):
+    annotate("error", message, title="Squall")
+    sys.exit(status)
+
+
+main()
