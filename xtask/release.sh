@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Builds the release artifacts in target/dist. For x86-64 and for arm64: a tarball with the binary, man pages and
-# completions, and an equivalent Debian package. To publish: `gh release create v0.1.0 target/dist/*`.
+# completions, an equivalent Debian package, a wheel and npm packages. To publish: `gh release create v0.1.0 target/dist/*`.
 #
 #     cargo xtask release              builds both binaries first, which takes about an hour of CPU time
 #     cargo xtask release BINARY...    packages existing binaries, one per architecture, as does setting SQUALL
@@ -8,8 +8,10 @@
 #
 # On x86-64, the arm64 artifacts need the packages in `cargo xtask arm64 --help`. On arm64, only the native binary is
 # built. `--image` needs the packages buildah and qemu-user-static, and passes BUILDAH_FLAGS to `buildah build`.
+# The wheels and npm packages need Python 3.11 or later.
 source "$(dirname "$0")/arm64/common.sh"
 
+need python3 python3
 has_image=false
 if [ "${1:-}" = --image ]; then
     need buildah 'buildah qemu-user-static'
@@ -38,7 +40,7 @@ build_programs() {
     fi
 }
 
-# package BINARY: writes the tarball and the Debian package, and appends the architecture to `platforms`.
+# package BINARY: writes the artifacts of one architecture, and appends the architecture to `platforms`.
 package() {
     local program=$1 machine architecture
     case $(LC_ALL=C readelf --file-header "$program") in
@@ -76,6 +78,7 @@ Description: deterministic simulation testing for replicated services
 END
     dpkg-deb --root-owner-group --build "$root" "$dist/squall_${version}_$architecture.deb"
     tar --sort=name --owner=0 --group=0 --mtime="@$SOURCE_DATE_EPOCH" -C "$root/usr" -c bin share | gzip -9n >"$dist/squall-$machine-linux.tar.gz"
+    xtask/packages/build.py "$program" $machine "$version" "${glibc#GLIBC_}" "$dist"
     platforms+=("linux/$architecture")
 }
 
