@@ -247,7 +247,7 @@ pub(super) const CHECKS: &[Check] = &[
         name: "pages",
         summary: "The HTML reports and SplitDim's page work in Chromium",
         tier: Tier::Nightly,
-        needs: &[&[SQUALL, Debian("chromium", "chromium"), NODE, Debian("npm", "npm"), CURL]],
+        needs: &[&[SQUALL, Debian("chromium", "chromium"), NODE, NPM, CURL]],
         timeout: Duration::from_mins(10),
         command: "sim/report/tests/page/run.sh; services/apps/splitdim/tests/page/run.sh",
     },
@@ -302,16 +302,25 @@ pub(super) const CHECKS: &[Check] = &[
     },
     Check {
         name: "packages",
-        summary: "The crates, the release archive and the GitHub action can be installed",
+        summary: "The crates, the release archive, the wheel, the npm packages and the GitHub action work",
         tier: Tier::Nightly,
-        needs: &[&[SQUALL, CURL, YAML, Debian("dpkg-deb", "dpkg"), Debian("readelf", "binutils")]],
+        needs: &[&[SQUALL, CURL, NODE, NPM, VENV, YAML], RELEASE_PROGRAMS],
         timeout: Duration::from_mins(15),
         command: "
             cargo package --locked --allow-dirty --workspace --no-verify \
                 --exclude '*-example' --exclude squall-tests --exclude squall-calibrate \
                 --exclude workspace-hack --exclude xtask
             xtask/release.sh
+            /usr/bin/python3 tests/real/packages.py
             /usr/bin/python3 tests/real/action.py",
+    },
+    Check {
+        name: "wheel-tutorial",
+        summary: "In a container without Rust, the wheel and one command reproduce the pytest tutorial",
+        tier: Tier::Nightly,
+        needs: &[&[SQUALL, Python("pip", "python3-pip")], RELEASE_PROGRAMS, DOCKER],
+        timeout: Duration::from_mins(20),
+        command: "xtask/release.sh; tests/real/wheel-tutorial.sh",
     },
     Check {
         name: "long-sweeps",
@@ -497,6 +506,7 @@ const KUBECTL: Need = Conda("kubectl", "kubernetes-client=1.34");
 const MONGODB: Need = Conda("mongod", "mongodb");
 const NGINX: Need = Debian("nginx", "nginx-light");
 const NODE: Need = Debian("node", "nodejs");
+const NPM: Need = Debian("npm", "npm");
 const OPENSSL: Need = Debian("openssl", "openssl");
 const PHP_FPM: Need = Debian("php-fpm8.2", "php-fpm");
 const PIKA: Need = Python("pika", "python3-pika");
@@ -507,6 +517,7 @@ const PYTHON: Need = Debian("/usr/bin/python3", "python3");
 const RABBITMQ: Need = Debian("rabbitmq-server", "rabbitmq-server");
 const REDIS: Need = Debian("redis-server", "redis-server");
 const SENTINEL: Need = Debian("redis-sentinel", "redis-sentinel");
+const VENV: Need = Debian("/usr/share/doc/python3-venv", "python3-venv");
 const YAML: Need = Python("yaml", "python3-yaml");
 
 const PATRONI: &[Need] = &[Debian("patroni", "patroni"), Python("etcd", "python3-etcd")];
@@ -517,12 +528,11 @@ const PROMETHEUS: &[Need] = &[
     Debian("prometheus-postgres-exporter", "prometheus-postgres-exporter"),
 ];
 
-const DEBUGGERS: &[Need] = &[
-    Debian("dlv", "delve"),
-    Debian("gdb", "gdb"),
-    Debian("tshark", "tshark"),
-    Debian("/usr/share/doc/python3-venv", "python3-venv"),
-];
+const RELEASE_PROGRAMS: &[Need] =
+    &[PYTHON, Debian("dpkg-deb", "dpkg"), Debian("readelf", "binutils")];
+
+const DEBUGGERS: &[Need] =
+    &[Debian("dlv", "delve"), Debian("gdb", "gdb"), Debian("tshark", "tshark"), VENV];
 
 const DOCKER: &[Need] = &[
     Debian("dockerd", "docker.io"),
