@@ -53,7 +53,7 @@ Examples:
   squall inspect run.json --at 25s --shell api       open a shell on a simulated host
   squall run FILE --on docker                        run the scenario on Docker
   squall run FILE --on kubernetes                    run the scenario on a cluster
-  squall why FILE --seed 7 --request 812             trace a request back to the fault
+  squall why FILE --seed 7 --trace-request 812       trace a request back to the fault
   squall run FILE --html run.html                    write an HTML report with charts
   squall report run.json --history edn               export a history for Jepsen checkers
   squall sweep scenarios --seeds 0..200              run many seeds on all cores

@@ -256,7 +256,9 @@ fn run_once(
     let failure = Signature::all(&record.summary).into_iter().next();
     let why_options = match failure.and_then(|it| FailureExplanation::new(&record, &it)) {
         Some(_) => Some(String::new()),
-        None => request_trace::suggested_request(&record).map(|it| format!(" --request {it}")),
+        None => {
+            request_trace::suggested_request(&record).map(|it| format!(" --trace-request {it}"))
+        }
     };
     let why_options = why_options.filter(|_| is_repeatable && verbosity != Some(Verbosity::Quiet));
     let suggest_why = |text: &mut TextReport<TextStdout>| match &why_options {

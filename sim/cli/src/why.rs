@@ -33,7 +33,7 @@ pub(crate) struct WhyArgs {
     failure: FailureArg,
     /// The request to trace: its 0-based number in send order, `first-failed` or `slowest`
     /// [default: explain the failed check, and trace its values or the most relevant request]
-    #[arg(long, value_name = "WHICH", conflicts_with = "failure")]
+    #[arg(long = "trace-request", value_name = "WHICH", conflicts_with = "failure")]
     request: Option<RequestSelector>,
     /// Instead of tracing a request, find when the failure became inevitable, by reseeding the run
     /// at different times; takes at most 100 runs
@@ -53,11 +53,11 @@ pub(crate) struct WhyArgs {
 const EXAMPLES: &str = "\
 Examples:
   squall why scenarios/postgres-compose/kill-backend.yaml
-  squall why FILE --seed 7 --request 812
+  squall why FILE --seed 7 --trace-request 812
   squall why run.json
   squall why run.json --failure test_refund
   squall why run.json --causality
-  squall why FILE --request slowest --svg why.svg
+  squall why FILE --trace-request slowest --svg why.svg
 
 `squall run` prints this command after a failure.
 

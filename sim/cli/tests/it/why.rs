@@ -33,10 +33,10 @@ fn failed_run_prints_a_command_that_explains_the_failed_request() {
     assert!(text.contains("load called web, which was killed at "), "{text}");
 
     // Once the port is no longer published, a request fails without sending a packet.
-    let text = out(&squall(&directory, &["why", "f.yaml", "--request", "15"]));
+    let text = out(&squall(&directory, &["why", "f.yaml", "--trace-request", "15"]));
     assert!(text.contains("; the latest fault was web: killed at "), "{text}");
 
-    // Without `--request`, the same request is selected.
+    // Without `--trace-request`, the same request is selected.
     let args = ["why", "f.yaml", "--format", "json", "--svg", "why.svg"];
     let json: serde_json::Value = serde_json::from_str(&out(&squall(&directory, &args))).unwrap();
     assert_eq!(json["request"].to_string(), *number);
@@ -44,7 +44,7 @@ fn failed_run_prints_a_command_that_explains_the_failed_request() {
     let svg = read(&directory, "why.svg");
     assert!(svg.starts_with("<svg") && svg.contains("killed"), "{svg}");
 
-    let none = expect_status(&directory, "why f.yaml --request 812", 2);
+    let none = expect_status(&directory, "why f.yaml --trace-request 812", 2);
     assert_eq!(out(&none), "");
     assert_contains(&err(&none), &["there is no request 812: 20 were sent"]);
 }

@@ -76,7 +76,7 @@ const tests = {
   async 'a request without a trace shows the why command'(page) {
     await page.evaluate(() => { location.hash = 'request=700'; });
     const text = await viewerText(page);
-    assert.ok(text.includes('squall why scenarios/postgres-compose/kill-follower.yaml --seed 1 --request 700'), text);
+    assert.ok(text.includes('squall why scenarios/postgres-compose/kill-follower.yaml --seed 1 --trace-request 700'), text);
   },
 
   async 'a request shows its headers and response next to the log lines of that moment'(page) {

@@ -10,7 +10,7 @@ const ROWS: usize = 38;
 const ROW_PX: usize = 18;
 
 /// The commands shown, in order.
-const TYPED: [&[&str]; 2] = [&["run", "."], &["why", ".", "--request", "slowest"]];
+const TYPED: [&[&str]; 2] = [&["run", "."], &["why", ".", "--trace-request", "slowest"]];
 
 /// Colours and fonts of the SVG. With reduced motion, only the final frame is shown.
 const STYLE: &str = "

@@ -233,7 +233,7 @@ function traceView({article, data}, place) {
   if (trace) return [make('h3', {}, 'Trace'), make('div', {class: 'path'}, trace.content.cloneNode(true))];
   if (!data.why) return [];
   const command = make('p', {class: 'command'}, make('span', {}, 'Trace this request'), ' ',
-    make('code', {}, `${data.why} --request ${place}`));
+    make('code', {}, `${data.why} --trace-request ${place}`));
   addCopy(command);
   return [command];
 }
