@@ -6,6 +6,7 @@
 //!
 //! | module | purpose |
 //! |---|---|
+//! | [`source`] | reads examples from curl commands, HAR files and recorded traffic |
 //! | `find` | locates the document on a server |
 //! | `document`, `schema` | read OpenAPI 3.0, 3.1 and Swagger 2.0, one operation at a time |
 //! | `body`, `pattern` | generate values from schemas |
@@ -22,6 +23,7 @@ mod body;
 mod collection;
 mod credentials;
 mod document;
+mod example;
 mod find;
 mod json;
 mod pattern;
@@ -30,6 +32,7 @@ mod read_back;
 mod references;
 mod render;
 mod schema;
+pub mod source;
 mod step;
 #[cfg(test)]
 mod tests;
@@ -37,6 +40,7 @@ mod tests;
 use std::collections::BTreeMap;
 
 pub use document::ApiDocument;
+pub use example::{ExampleRequest, ExampleResponse};
 pub use find::find;
 
 /// Sends requests to the system under test.
