@@ -32,6 +32,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use squall_learn::DerivedWorkload;
 use squall_scenario::ScenarioPlan;
 
 pub use run::{DiscoveryOutcome, discover};
@@ -42,7 +43,9 @@ pub use startup_race::StartupRace;
 pub struct Discovery {
     /// The selected requests. The first one reaches the most services.
     requests: Vec<SelectedRequest>,
-    workload: ApiWorkload,
+    workload: DerivedWorkload,
+    /// The `Host` header of the clients in `workload`, if it differs from the URL's.
+    workload_host: Option<String>,
     /// The observed dependencies, as the calling and the called service.
     calls: BTreeSet<(String, String)>,
     /// See [`squall_record::RunRecord::completed_jobs`].
@@ -68,19 +71,6 @@ struct SelectedRequest {
     is_redirect: bool,
     /// The services that the request reached. Empty if it was not verified.
     services: Vec<String>,
-}
-
-/// See [`squall_learn::DerivedWorkload`].
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
-struct ApiWorkload {
-    host: Option<String>,
-    read_clients: String,
-    write_clients: String,
-    final_phase: String,
-    invariants: String,
-    writers: Vec<String>,
-    notes: Vec<String>,
-    anomalies: Vec<String>,
 }
 
 /// Returns true if the system has a port that may serve HTTP.

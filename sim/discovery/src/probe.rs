@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use squall_host::net::Net;
-use squall_learn::ApiDocument;
+use squall_learn::{ApiDocument, DerivedWorkload};
 use squall_platform_simulated::TrafficLog;
 use squall_record::{Failure, HttpResult, Name};
 use squall_runner::client::redirect_location;
@@ -14,7 +14,6 @@ use squall_scenario::ScenarioPlan;
 use squall_scenario::file::HttpUrl;
 use tokio::time::{Instant, sleep};
 
-use crate::ApiWorkload;
 use crate::entry::{EntryPoint, is_valid_path};
 use crate::transport::EntryTransport;
 
@@ -73,9 +72,9 @@ pub(crate) struct ProbedPath {
 #[derive(Debug, Default)]
 pub(crate) struct ProbeResults {
     pub(crate) paths: Vec<ProbedPath>,
-    pub(crate) workload: ApiWorkload,
-    /// The time from the start of the client until all entry points had settled.
-    pub(crate) api_works_after: Duration,
+    pub(crate) workload: DerivedWorkload,
+    /// Index of the entry point that `workload` uses.
+    pub(crate) workload_entry: Option<usize>,
 }
 
 pub(crate) struct Prober<'a> {
@@ -144,9 +143,9 @@ impl Prober<'_> {
                 self.measure(path).await;
             }
             if let Some((entry, document)) = document {
-                let own = paths.iter().filter(|path| path.entry == entry);
-                results.api_works_after = own.map(|one| one.works_after).max().unwrap_or_default();
-                results.workload = self.derive_workload(entry, &document).await;
+                let transport = &mut self.transport(entry);
+                results.workload = squall_learn::derive(&document, self.variables, transport).await;
+                results.workload_entry = Some(entry);
             }
             results.paths.extend(paths);
             if results.has_load() {
@@ -269,21 +268,6 @@ impl Prober<'_> {
         }
     }
 
-    async fn derive_workload(&self, entry: usize, document: &ApiDocument) -> ApiWorkload {
-        let mut transport = self.transport(entry);
-        let derived = squall_learn::derive(document, self.variables, &mut transport).await;
-        ApiWorkload {
-            host: self.entries[entry].host.clone(),
-            read_clients: derived.read_clients,
-            write_clients: derived.write_clients,
-            final_phase: derived.final_phase,
-            invariants: derived.invariants,
-            writers: derived.writers,
-            anomalies: derived.anomalies,
-            notes: derived.notes.iter().map(|note| self.plan.secrets.masked(note)).collect(),
-        }
-    }
-
     fn transport(&self, entry: usize) -> EntryTransport<'_> {
         let deadline = self.start + TOTAL_TIME_MAX;
         EntryTransport { net: self.net, entry: &self.entries[entry], deadline }
@@ -293,7 +277,7 @@ impl Prober<'_> {
 impl ProbeResults {
     /// Returns true if a scenario can have a client.
     pub(crate) fn has_load(&self) -> bool {
-        let ApiWorkload { read_clients, write_clients, .. } = &self.workload;
+        let DerivedWorkload { read_clients, write_clients, .. } = &self.workload;
         self.paths.iter().any(ProbedPath::works)
             || !read_clients.is_empty()
             || !write_clients.is_empty()
@@ -302,7 +286,7 @@ impl ProbeResults {
     /// Returns the requests that the server fails, if only trivial requests to it succeed: `/` or
     /// health checks that reach no further host. Those alone would pass despite a broken system.
     pub(crate) fn hidden_failures(&self, entries: &[EntryPoint]) -> Vec<&ProbedPath> {
-        let ApiWorkload { read_clients, write_clients, .. } = &self.workload;
+        let DerivedWorkload { read_clients, write_clients, .. } = &self.workload;
         let failed = self.paths.iter().filter(|path| {
             let is_failure = matches!(
                 path.result,

@@ -27,10 +27,11 @@ struct RequestCandidate<'a> {
 pub(crate) fn select(
     plan: &ScenarioPlan,
     entries: &[EntryPoint],
-    results: ProbeResults,
+    mut results: ProbeResults,
     traffic: &TrafficLog,
     record: &RunRecord,
 ) -> Discovery {
+    plan.secrets.mask(&mut results.workload.notes);
     let workloads = BTreeMap::from_iter(record.changes.iter().filter_map(|one| match &one.state {
         State::Pod(pod) => Some((pod.name.as_str(), pod.workload.as_str())),
         _ => None,
@@ -49,14 +50,15 @@ pub(crate) fn select(
     });
     let calls = traffic.calls().into_iter();
     let calls = calls.filter_map(|(from, to)| service(&from).zip(service(&to)));
-    let warm_ups = selected.iter().map(|one| one.probed.works_after);
+    let of_workload = results.paths.iter().filter(|one| Some(one.entry) == results.workload_entry);
+    let warm_ups = selected.iter().map(|one| one.probed).chain(of_workload);
     let note = unresponsive_note(entries, &results.paths, record);
     Discovery {
         requests: requests.collect(),
         calls: calls.filter(|(from, to)| from != to).collect(),
         completed_jobs: record.completed_jobs(),
         system_startup: Duration::ZERO,
-        warm_up: warm_ups.fold(results.api_works_after, Duration::max),
+        warm_up: warm_ups.map(|probed| probed.works_after).max().unwrap_or_default(),
         container_startup: container_startup(record),
         latency: selected.iter().map(|one| one.probed.latency).max().unwrap_or_default(),
         notes: note.iter().map(|note| plan.secrets.masked(note)).collect(),
@@ -66,6 +68,7 @@ pub(crate) fn select(
             .iter()
             .map(|one| plan.secrets.masked(one))
             .collect(),
+        workload_host: results.workload_entry.and_then(|entry| entries[entry].host.clone()),
         workload: results.workload,
     }
 }

@@ -60,7 +60,8 @@ impl Discovery {
             client(plan, request, index, if index == 0 { rate } else { 1 })
         });
         let derived = workload.read_clients.clone() + &if_writes(&workload.write_clients);
-        let clients = String::from_iter(clients) + &with_host(&derived, workload.host.as_deref());
+        let clients =
+            String::from_iter(clients) + &with_host(&derived, self.workload_host.as_deref());
         let writers = if allows_writes { &workload.writers[..] } else { &[] };
         let phases = faults.iter().map(|fault| self.phases(plan, fault, recovery_s, writers));
         let phases = String::from_iter(phases);

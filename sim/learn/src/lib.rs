@@ -53,7 +53,7 @@ pub trait ApiTransport: Send {
 }
 
 /// Scenario text: YAML list items, indented by two spaces. Contains no secret values.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, serde::Serialize, serde::Deserialize)]
 pub struct DerivedWorkload {
     /// Clients that change nothing.
     pub read_clients: String,
