@@ -25,6 +25,7 @@
 //! | `request_trace` | tracing of requests and values |
 //! | `reach` | which hosts the workload reached |
 //! | `traffic` | which hosts communicate, for discovery |
+//! | `http_log` | the HTTP messages of commands, for discovery |
 //! | `trace_file` | the event trace as a file |
 //!
 //! DNS is served by a dedicated host outside the system. Every host has a route to it from the
@@ -37,6 +38,7 @@ mod contacts;
 mod docker_api;
 mod failpoints;
 mod http;
+mod http_log;
 mod https_probe;
 mod inspect;
 mod kubernetes;
@@ -86,6 +88,7 @@ use squall_scenario::plan::{PlannedSystem, ScenarioPlan};
 
 use computation::Computations;
 use failpoints::FailpointTable;
+pub use http_log::{RawExchange, record_http};
 use inspect::guests::{GuestBreakpoint, GuestTable};
 pub use inspect::{
     CoreRequest, GuestState, GuestStateRequest, Inspection, InspectionRequest, inspect,
@@ -151,6 +154,8 @@ pub fn run_unmasked(
 #[derive(Default)]
 struct RunHooks {
     observer: Option<NetworkObserver>,
+    /// The run's tracker, which an observer may read.
+    reach: ReachTracker,
     /// Receives the file writes of guests, at the same cost as [`RunOptions::event_counts`].
     file_writes: Option<Arc<ValueSearch>>,
     breakpoint: Option<GuestBreakpoint>,
@@ -162,7 +167,7 @@ fn run_plan(
     exec: ContainerExec,
     options: &RunOptions,
     progress: Arc<dyn ProgressListener>,
-    RunHooks { mut observer, file_writes, breakpoint, shell }: RunHooks,
+    RunHooks { mut observer, reach, file_writes, breakpoint, shell }: RunHooks,
 ) -> Result<RunRecord, RunError> {
     let journal = Arc::new(Journal::new());
     let written = journal.clone();
@@ -183,7 +188,6 @@ fn run_plan(
     let event_counts = options.event_counts.clone();
     let failpoints = FailpointTable::new(event_counts.is_some(), file_writes);
     let observed = failpoints.clone();
-    let reach = ReachTracker::default();
     let (socket_reach, output_reach, host_reach) = (reach.clone(), reach.clone(), reach.clone());
     let guest_requests = (options.records_guest_requests && plan.scenario.clients.is_empty())
         .then(|| Arc::new(Mutex::new(GuestRequests::new(reach.clone(), failpoints.clone()))));
