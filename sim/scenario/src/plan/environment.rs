@@ -64,6 +64,9 @@ impl ScenarioPlan {
         let (path, own) =
             (dotenv_path(&self.scenario, directory), &self.scenario.system.environment);
         let mut variables = self.cluster.variables();
+        let allowed = self.permissions.variables.iter();
+        variables
+            .extend(allowed.filter_map(|name| Some((name.clone(), std::env::var(name).ok()?))));
         let dotenv = read_dotenv(&path, &self.permissions.source(directory), own);
         variables.extend(dotenv.unwrap_or_default().into_iter().chain(own.clone()));
         variables

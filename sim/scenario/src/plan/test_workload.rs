@@ -49,6 +49,26 @@ impl Scenario {
             .map_err(|errors| self.masked(errors, directory, source))
     }
 
+    /// Returns the Compose services whose own command appears to run tests, and whether each is
+    /// active. Such a service is named like a test suite, or its command starts like `test`.
+    pub fn test_services(
+        &self,
+        test: &[String],
+        directory: &Path,
+        source: &FileSource,
+    ) -> Vec<(String, bool)> {
+        let SystemManifests::Compose(files) = &self.system.manifests else { return Vec::new() };
+        let project = cluster::project(files, self, directory, source);
+        let Ok(ComposeProject { services, inactive, .. }) = &project else { return Vec::new() };
+        let tests = services.iter().chain(inactive).enumerate().filter(|(_, service)| {
+            let line = command_line(service);
+            let length = line.len().min(test.len());
+            (has_test_name(service) || (length > 0 && line[..length] == test[..length]))
+                && may_be_one_shot(service, services.iter())
+        });
+        tests.map(|(index, service)| (service.name.clone(), index < services.len())).collect()
+    }
+
     fn masked(&self, errors: Diagnostics, directory: &Path, source: &FileSource) -> Diagnostics {
         let manifest = super::ManifestSource::In(directory, source);
         crate::Secrets::collect(self, manifest, None).masked_errors(errors)

@@ -4,6 +4,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use regex::Regex;
 use squall_record::HttpExchange;
 use squall_record::untrusted::printable;
@@ -67,18 +69,40 @@ pub fn mask_body_credentials<'a>(bodies: impl IntoIterator<Item = &'a mut String
     }
 }
 
+impl Secrets {
+    /// Collects the credentials in the headers and in the paths and bodies of requests, except
+    /// those that are `${NAME}`. Returns `None` if there are none.
+    pub fn of_requests<'a>(
+        requests: impl IntoIterator<Item = (&'a [(String, String)], [&'a str; 2])>,
+    ) -> Option<Self> {
+        let (mut masker, mut found) = (CredentialMasker::new(), SecretCollector::default());
+        for (headers, texts) in requests {
+            headers.iter().for_each(|(name, value)| drop(masker.mask_header(name, value)));
+            texts.iter().for_each(|text| drop(masker.mask_text(text)));
+        }
+        for value in &masker.masked {
+            let basic = STANDARD.decode(value).ok().and_then(|it| String::from_utf8(it).ok());
+            let password = basic.as_deref().and_then(|it| it.trim_end_matches(':').split_once(':'));
+            found.add(password.map_or(value.as_str(), |(_, password)| password), UNNAMED);
+        }
+        (!found.values.is_empty()).then(|| Self::new(found, BTreeSet::new()))
+    }
+}
+
 struct CredentialMasker {
     field: Regex,
     unnamed: Regex,
     /// The masked values that are long enough to be masked everywhere.
     found: SecretCollector,
+    /// All masked values.
+    masked: BTreeSet<String>,
 }
 
 impl CredentialMasker {
     fn new() -> Self {
         let [field, unnamed] = [FIELD, UNNAMED_CREDENTIAL]
             .map(|pattern| Regex::new(pattern).expect("a valid pattern"));
-        Self { field, unnamed, found: SecretCollector::default() }
+        Self { field, unnamed, found: SecretCollector::default(), masked: BTreeSet::new() }
     }
 
     fn mask_header(&mut self, name: &str, value: &str) -> String {
@@ -133,6 +157,7 @@ impl CredentialMasker {
 
     fn remember(&mut self, value: &str, bytes_min: usize) {
         let value = value.trim_end_matches('…');
+        self.masked.insert(value.to_owned());
         // A JSON Web Token is recognized everywhere, and a phrase is more likely an error message.
         if value.len() >= bytes_min && !value.starts_with("eyJ") && !value.contains(' ') {
             self.found.values.insert(value.to_owned(), UNNAMED.to_owned());
@@ -253,6 +278,20 @@ mod tests {
             let expected = parts.clone().step_by(2).collect::<Vec<_>>().join("***");
             assert_eq!(masked("", &[], &String::from_iter(parts)).request.body, expected);
         }
+    }
+
+    #[test]
+    fn literal_credentials_of_a_request_are_secrets_but_variables_are_not() {
+        let secrets = |authorization: &str, body: &str| {
+            let headers = [("authorization".to_owned(), authorization.to_owned())];
+            Secrets::of_requests([(&headers[..], ["/a", body])])
+        };
+        let basic = |user: &str| format!("Basic {}", STANDARD.encode(user));
+        let found = secrets(&basic("ann:hunter2x"), r#"{"token":"5f0c1d7e"}"#).unwrap();
+        assert_eq!(found.masked("ann hunter2x 5f0c1d7e"), "ann *** ***");
+        assert!(secrets(&basic("api-key:"), "").is_some() && secrets("", "password=a").is_some());
+        assert!(secrets(&basic("ann:${PASSWORD}"), "name=a&password=${PASSWORD}").is_none());
+        assert!(secrets("Bearer ${TOKEN}", r#"{"password":"${PASSWORD}"}"#).is_none());
     }
 
     #[test]
