@@ -282,6 +282,7 @@ fn simulator_crates_import_only_their_allowed_dependencies() {
                 "squall-explore",
                 "squall-host",
                 "squall-image",
+                "squall-learn",
                 "squall-platform-simulated",
                 "squall-record",
                 "squall-runner",

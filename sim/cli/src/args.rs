@@ -1,5 +1,6 @@
 //! Command-line arguments.
 
+use std::convert::Infallible;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -27,6 +28,7 @@ use crate::why::WhyArgs;
 /// checks the results. The same seed always reproduces the same run.
 #[derive(Debug, Parser)]
 #[command(name = "squall", version = env!("SQUALL_VERSION"), max_term_width = 100, after_help = EXAMPLES)]
+#[command(mut_subcommands(|command| command.mut_args(mask_requests)))]
 pub(crate) struct CliArgs {
     #[command(subcommand)]
     pub(crate) command: CliCommand,
@@ -41,6 +43,7 @@ Examples:
   squall run scenarios/postgres-compose/steady.yaml
   squall run .                                       test a project with its default scenario
   squall init                                        save that scenario for editing
+  squall run . --request 'curl -d a=1 localhost/x'   find lost writes from an example request
   squall run FILE --verbose                          print the details of each phase
   squall run FILE --seed 7 --format json             print the result as JSON
   squall run FILE --variant kvstore                  run one of the scenario's variants
@@ -236,6 +239,12 @@ pub(crate) fn reject_branch(selection: &Selection) -> Result<(), CommandExit> {
         Some(_) => Err(bad_input("a branch cannot be saved as a scenario; omit `--branch`")),
         None => Ok(()),
     }
+}
+
+/// Gives each value of `--request` its masked form.
+fn mask_requests(arg: clap::Arg) -> clap::Arg {
+    let parse = |value: &str| Ok::<_, Infallible>(squall_testbed::request_option(value));
+    if arg.get_id() == "requests" { arg.value_parser(parse) } else { arg }
 }
 
 /// Returns true for the options of [`Selection`].

@@ -48,7 +48,8 @@ Exit status:
     mut_args(|arg| {
         let hidden = ["on", "context", "check_determinism", "expect_trace", "parent"];
         let id = arg.get_id().as_str();
-        let is_hidden = hidden.contains(&id) || (is_selection(&arg) && id != "variant");
+        let is_accepted = ["variant", "requests"].contains(&id);
+        let is_hidden = hidden.contains(&id) || (is_selection(&arg) && !is_accepted);
         arg.hide(is_hidden)
     }),
 )]
@@ -106,7 +107,8 @@ fn open(
 ) -> Result<SelectedRun, CommandExit> {
     let (record, wanted) = (&given.file.path, &given.selection);
     // Only the variant and the seed select a run in a sweep's results.
-    if *wanted != Selection::from_variant(wanted.variant.as_deref()) {
+    let variant = Selection::from_variant(wanted.variant.as_deref());
+    if *wanted != (Selection { requests: wanted.requests.clone(), ..variant }) {
         return Err(bad_input(RECORDED_OPTIONS));
     }
     let reject = |message: String| bad_input(format_args!("{}: {message}", record.display()));
@@ -121,10 +123,13 @@ fn open(
         ))),
     });
     let files = files.collect::<Result<_, _>>()?;
+    // A record omits the examples that have credentials.
+    let examples = if wanted.requests.is_empty() { &replay.selection } else { wanted };
+    let requests = examples.requests.clone();
     permissions.restrict(&replay.invocation);
     Ok(SelectedRun {
         file: ResolvedFile { path: as_operand(path), note: None },
-        selection: Selection { files, ..replay.selection },
+        selection: Selection { requests, files, ..replay.selection },
         seed: replay.seed,
         expected: Some(expected),
     })

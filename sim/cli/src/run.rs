@@ -16,11 +16,12 @@ use squall_report::untrusted::printable;
 use squall_report::{json, page, request_trace};
 use squall_runner::{ProgressListener, RunError, RunOptions};
 use squall_testbed::fingerprint::Fingerprint;
-use squall_testbed::{OpenError, PlannedRun};
+use squall_testbed::{OpenError, PlannedRun, RequestHint, Testbed};
 use squall_view::output::OutputFormat;
 
 use crate::args::{RunArgs, RunPlatform};
 use crate::context::Context;
+use crate::excerpt::reject_project;
 use crate::exit::{
     CommandExit, CommandResult, bad_input, check_stdout, print_error, print_stderr, reject_input,
     setup_error,
@@ -43,8 +44,14 @@ pub(crate) fn run(args: &RunArgs, context: &Context) -> CommandResult {
     if let Some(trace) = &args.trace {
         files::check(trace, OutputFormat::TRACE)?;
     }
+    let mut hint = None;
     let testbed = match args.on {
-        RunPlatform::Simulation => context.simulated(file, &args.run.selection),
+        RunPlatform::Simulation => {
+            let project = context.project(file, &args.run.selection);
+            let project = project.map_err(reject_project(file, &context.programs))?;
+            hint = project.request_hint().filter(|_| args.run.selection.requests.is_empty());
+            Testbed::open(project)
+        }
         _ if args.check_determinism || args.trace.is_some() || args.expect_trace.is_some() => {
             let why = "`--check-determinism`, `--expect-trace` and `--trace` require the simulation, because real runs are not deterministic";
             return Err(bad_input(why));
@@ -53,7 +60,7 @@ pub(crate) fn run(args: &RunArgs, context: &Context) -> CommandResult {
     };
     let testbed = match testbed {
         Err(OpenError::NoWorkingRequest(record)) => {
-            return print_discovery_run(args, context, *record);
+            return print_discovery_run(args, context, *record).inspect(|_| print_hint(args, hint));
         }
         testbed => testbed.map_err(context.reject(file))?,
     };
@@ -124,7 +131,20 @@ pub(crate) fn run(args: &RunArgs, context: &Context) -> CommandResult {
             ));
         }
     }
+    print_hint(args, testbed.request_hint());
     Ok(summary.verdict.into())
+}
+
+/// Shows the option that adds writes, on one line.
+fn print_hint(args: &RunArgs, hint: Option<RequestHint>) {
+    let is_shown =
+        args.on == RunPlatform::Simulation && args.output.verbosity() != Verbosity::Quiet;
+    let Some(RequestHint { origin, test_service }) = hint.filter(|_| is_shown) else { return };
+    let tests = test_service.map(|name| format!(" or --request '{name}: COMMAND'"));
+    print_stderr(format_args!(
+        "help: to find lost writes, add --request 'curl -d BODY {origin}/PATH'{}",
+        tests.unwrap_or_default()
+    ));
 }
 
 /// Returns the command that saves the default scenario of the selected system.

@@ -24,6 +24,10 @@ pub(crate) struct EntryPoint {
     pub(crate) origin: String,
     /// The `Host` header that a proxy routes by.
     pub(crate) host: Option<String>,
+    /// The names of the service inside the system.
+    pub(crate) names: Vec<String>,
+    /// The port on which the server listens.
+    pub(crate) target_port: u16,
     /// The paths to try, the most promising first. Never empty.
     pub(crate) paths: Vec<String>,
     /// Whether this is tried only if no external entry point works.
@@ -93,12 +97,12 @@ fn is_same_server(one: &EntryPoint, other: &EntryPoint) -> bool {
 }
 
 impl EntryPoint {
-    /// Creates an external entry point. `target_port` is the port on which the server listens.
-    fn new(address: &str, port: u16, target_port: u16, paths: Vec<String>) -> Self {
+    /// Creates an external entry point.
+    pub(crate) fn new(address: &str, port: u16, target_port: u16, paths: Vec<String>) -> Self {
         let scheme = if [443, 8443].contains(&target_port) { "https" } else { "http" };
         let paths = std::iter::once("/".to_owned()).chain(paths).collect();
         let origin = format!("{scheme}://{address}:{port}");
-        Self { origin, host: None, paths, is_internal: false }
+        Self { origin, host: None, names: Vec::new(), target_port, paths, is_internal: false }
     }
 
     /// Returns this entry point as seen through a route, whose backend serves `backend_paths`.

@@ -7,6 +7,7 @@
 //! | module | contents |
 //! |---|---|
 //! | `entry` | the ports, host names and paths that the manifests declare |
+//! | `examples` | maps the examples of `--request` to entry points |
 //! | `run` | the discovery run, and the explanation if no request works |
 //! | `probe` | the client of that run |
 //! | `transport` | sends one request |
@@ -19,6 +20,7 @@
 
 mod crash_loop;
 mod entry;
+mod examples;
 mod faults;
 mod probe;
 mod required;
@@ -35,6 +37,7 @@ use serde::{Deserialize, Serialize};
 use squall_learn::DerivedWorkload;
 use squall_scenario::ScenarioPlan;
 
+pub use examples::{ExampleDocument, Examples};
 pub use run::{DiscoveryOutcome, discover};
 pub use startup_race::StartupRace;
 
@@ -73,9 +76,11 @@ struct SelectedRequest {
     services: Vec<String>,
 }
 
-/// Returns true if the system has a port that may serve HTTP.
-pub fn has_entry_points(plan: &ScenarioPlan) -> bool {
-    !entry::entry_points(plan).is_empty()
+/// Returns the origin of the plan's first client, or else of the system's first entry point.
+pub fn main_origin(plan: &ScenarioPlan) -> Option<String> {
+    let request = plan.scenario.clients.iter().flat_map(|client| client.requests()).next();
+    let entry = || entry::entry_points(plan).into_iter().next().map(|entry| entry.origin);
+    request.map(|request| request.url.value.origin()).or_else(entry)
 }
 
 impl Discovery {

@@ -14,6 +14,7 @@ use squall_scenario::ScenarioPlan;
 use squall_scenario::file::HttpUrl;
 use tokio::time::{Instant, sleep};
 
+use crate::Examples;
 use crate::entry::{EntryPoint, is_valid_path};
 use crate::transport::EntryTransport;
 
@@ -75,12 +76,15 @@ pub(crate) struct ProbeResults {
     pub(crate) workload: DerivedWorkload,
     /// Index of the entry point that `workload` uses.
     pub(crate) workload_entry: Option<usize>,
+    /// Why the user's examples cannot be used.
+    pub(crate) example_error: Option<String>,
 }
 
 pub(crate) struct Prober<'a> {
     pub(crate) net: &'a Net,
     pub(crate) plan: &'a ScenarioPlan,
     pub(crate) entries: &'a [EntryPoint],
+    pub(crate) examples: &'a Examples,
     pub(crate) traffic: &'a TrafficLog,
     pub(crate) variables: &'a BTreeMap<String, String>,
     pub(crate) start: Instant,
@@ -137,17 +141,29 @@ impl Prober<'_> {
             });
             let mut groups = Vec::from_iter(groups);
             self.wait_for_responses(&mut groups).await;
-            let document = self.find_documents(&mut groups).await;
+            let probed = Vec::from_iter(groups.iter().map(|paths| paths[0].entry));
+            if probed.is_empty() {
+                continue;
+            }
+            let given = self.given_document(&probed).await;
+            results.example_error = given.as_ref().err().cloned();
+            let document = self.find_documents(&mut groups, given.unwrap_or_default()).await;
             let mut paths = groups.concat();
             for path in &mut paths {
                 self.measure(path).await;
             }
-            if let Some((entry, document)) = document {
+            results.paths.extend(paths);
+            let has_writes = self.examples.requests.iter().any(|one| one.is_write());
+            if let Some((entry, document)) = document.filter(|_| !has_writes) {
                 let transport = &mut self.transport(entry);
                 results.workload = squall_learn::derive(&document, self.variables, transport).await;
                 results.workload_entry = Some(entry);
             }
-            results.paths.extend(paths);
+            if results.workload.invariants.is_empty()
+                && let Err(error) = self.derive_from_examples(&probed, results).await
+            {
+                results.example_error = Some(error);
+            }
             if results.has_load() {
                 return;
             }
@@ -219,18 +235,25 @@ impl Prober<'_> {
     }
 
     /// Adds the GET operations of each OpenAPI document to its entry point's paths. Returns the
-    /// first document, with the index of its entry point.
-    async fn find_documents(&self, groups: &mut [Vec<ProbedPath>]) -> Option<(usize, ApiDocument)> {
+    /// first document, with the index of its entry point. `given` replaces the search.
+    async fn find_documents(
+        &self,
+        groups: &mut [Vec<ProbedPath>],
+        given: Option<(usize, ApiDocument)>,
+    ) -> Option<(usize, ApiDocument)> {
         let mut first = None;
-        let responding =
-            groups.iter_mut().filter(|paths| paths.iter().any(ProbedPath::has_response));
+        let responding = groups.iter_mut().filter(|paths| match &given {
+            Some((entry, _)) => paths[0].entry == *entry,
+            None => paths.iter().any(ProbedPath::has_response),
+        });
         for paths in responding.take(DOCUMENT_SEARCHES_MAX) {
             let index = paths[0].entry;
             let origin = &self.entries[index].origin;
-            let Some(document) = squall_learn::find(origin, &mut self.transport(index)).await
-            else {
-                continue;
+            let document = match &given {
+                Some((_, document)) => Some(document.clone()),
+                None => squall_learn::find(origin, &mut self.transport(index)).await,
             };
+            let Some(document) = document else { continue };
             let works_after = paths.iter().map(|path| path.works_after).max().unwrap_or_default();
             for url in document.read_urls().iter().take(OPERATIONS_MAX) {
                 let Ok(HttpUrl { path, .. }) = HttpUrl::parse(url) else { continue };
@@ -268,7 +291,7 @@ impl Prober<'_> {
         }
     }
 
-    fn transport(&self, entry: usize) -> EntryTransport<'_> {
+    pub(crate) fn transport(&self, entry: usize) -> EntryTransport<'_> {
         let deadline = self.start + TOTAL_TIME_MAX;
         EntryTransport { net: self.net, entry: &self.entries[entry], deadline }
     }

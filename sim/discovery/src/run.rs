@@ -8,7 +8,8 @@ use std::time::Duration;
 use futures::future::BoxFuture;
 use serde::{Deserialize, Serialize};
 use squall_host::{Mutex, Program, ProgramInfo};
-use squall_platform_simulated::{ContainerExec, TrafficLog};
+use squall_learn::source::{LOCALHOST, SourceRequest, main_requests, parse_exchange};
+use squall_platform_simulated::{ContainerExec, TrafficLog, record_http};
 use squall_record::{HttpResult, Name, RunRecord, Verdict};
 use squall_runner::journal::Journal;
 use squall_runner::{ProgressListener, RunError, RunOptions, diagnosis};
@@ -19,7 +20,7 @@ use tokio::time::Instant;
 
 use crate::entry::{self, EntryPoint};
 use crate::probe::{CLIENT, ProbeResults, ProbedPath, Prober};
-use crate::{Discovery, crash_loop, select};
+use crate::{Discovery, Examples, crash_loop, select};
 
 /// The seed of every discovery run, so that a project has only one default scenario.
 const SEED: u64 = 1;
@@ -27,8 +28,16 @@ const SEED: u64 = 1;
 /// Limit on the startup time that health checks and probes can extend the timeout to.
 const STARTUP_TIMEOUT_MAX: Duration = Duration::from_secs(600);
 
+/// The time before a test starts, in which servers without a health check can begin to listen.
+const TEST_DELAY: Duration = Duration::from_secs(20);
+
+const NO_HTTP: &str = "the tests got no plaintext HTTP/1 response, as with an in-process test \
+                       client; pass a curl command to `--request` instead";
+
 /// Maximum number of failed requests that an explanation lists.
 const LISTED_MAX: usize = 3;
+
+type ClientInput = (ScenarioPlan, Vec<EntryPoint>, BTreeMap<String, String>, Examples);
 
 /// The result of a discovery run.
 #[derive(Debug, Serialize, Deserialize)]
@@ -54,33 +63,43 @@ struct DiscoveryState {
 pub fn discover(
     plan: &ScenarioPlan,
     variables: BTreeMap<String, String>,
+    mut examples: Examples,
     exec: ContainerExec,
 ) -> Result<DiscoveryOutcome, RunError> {
-    let (entries, state) = (entry::entry_points(plan), Arc::new(DiscoveryState::default()));
+    // Each test has its own run, so that its data is absent when the examples are verified.
+    for test in &examples.tests {
+        let (requests, record) = record_test(test, exec)?;
+        if requests.is_empty() {
+            let failed = record.summary.invariants.iter().find(|one| one.passed != Some(true));
+            let detail = failed.map(|one| format!(" ({}: {})", one.name, one.detail));
+            let cause = format!("{NO_HTTP}{}", detail.unwrap_or_default());
+            return Ok(inconclusive(test, record, cause));
+        }
+        examples.requests.extend(requests);
+    }
+    let (entries, state) = (examples.entry_points(plan), Arc::new(DiscoveryState::default()));
     let mut scenario = Scenario::clone(&plan.scenario);
     scenario.description = None;
     scenario.phases =
         vec![ScenarioPhase::new("discovery", PhaseLength::For(Duration::from_millis(1)))];
-    scenario.system.startup_timeout =
-        entry::declared_startup(plan).clamp(DEFAULT_STARTUP_TIMEOUT, STARTUP_TIMEOUT_MAX);
-    let program = client(Arc::new((plan.clone(), entries.clone(), variables)), state.clone());
-    let run = ScenarioPlan {
-        timeline: Arc::new(Timeline::new(&scenario)),
-        scenario: Arc::new(scenario),
-        workloads: vec![WorkloadClient { name: CLIENT.to_owned().into(), program }],
-        ..plan.clone()
-    };
+    let program =
+        client(Arc::new((plan.clone(), entries.clone(), variables, examples)), state.clone());
+    let workloads = vec![WorkloadClient { name: CLIENT.to_owned().into(), program }];
+    let run = ScenarioPlan { workloads, ..with_scenario(plan, scenario) };
     let options = RunOptions { seed: SEED, ..RunOptions::default() };
-    let mut record = state.traffic.run(&run, exec, &options, state.clone())?;
+    let record = state.traffic.run(&run, exec, &options, state.clone())?;
     let results = std::mem::take(&mut *state.results.lock());
     let (hidden, anomalies) = (results.hidden_failures(&entries), &results.workload.anomalies);
-    if results.has_load() && hidden.is_empty() && anomalies.is_empty() {
+    let has_response = results.paths.iter().any(ProbedPath::has_response);
+    let example_error =
+        results.example_error.clone().filter(|_| has_response || results.has_load());
+    if results.has_load() && hidden.is_empty() && anomalies.is_empty() && example_error.is_none() {
         let up_after = state.up_after.get().copied().unwrap_or_default();
         let mut discovery = select::select(plan, &entries, results, &state.traffic, &record);
         discovery.system_startup = up_after;
         return Ok(DiscoveryOutcome::Found(Box::new(discovery)));
     }
-    let mut checks = std::mem::take(&mut record.summary.invariants).into_iter();
+    let mut checks = record.summary.invariants.iter();
     let cause = match (checks.find(|one| one.name == THE_SYSTEM_STARTS), state.crash_loop.get()) {
         (Some(check), _) => format!("the system did not start: {}", check.detail),
         (None, Some(crash_loop)) => {
@@ -91,6 +110,7 @@ pub fn discover(
         (None, None) if !anomalies.is_empty() => {
             format!("without faults, {}", anomalies.join("; "))
         }
+        (None, None) if example_error.is_some() => example_error.unwrap_or_default(),
         (None, None) if results.has_load() => {
             let failures = describe_failures(&entries, &hidden, &record);
             format!("only `/` or health checks succeeded without faults: {failures}")
@@ -100,11 +120,44 @@ pub fn discover(
             format!("no request succeeded without faults: {failures}")
         }
     };
+    Ok(inconclusive(plan, record, cause))
+}
+
+/// Runs a plan whose workload is a test, and returns the test's requests to the application.
+fn record_test(
+    plan: &ScenarioPlan,
+    exec: ContainerExec,
+) -> Result<(Vec<SourceRequest>, RunRecord), RunError> {
+    let workload = plan.scenario.phases.iter().find_map(|phase| phase.length.workload());
+    let service = workload.map_or("", |workload| &workload.target.value);
+    let mut scenario = Scenario::clone(&plan.scenario);
+    scenario.phases.insert(0, ScenarioPhase::new("warm-up", PhaseLength::For(TEST_DELAY)));
+    let options = RunOptions { seed: SEED, ..RunOptions::default() };
+    let (record, exchanges) = record_http(&with_scenario(plan, scenario), exec, &options)?;
+    let requests = exchanges.iter().filter_map(|(sent, received)| parse_exchange(sent, received));
+    let mut requests = Vec::from_iter(requests);
+    for one in requests.iter_mut().filter(|one| one.origin.host == LOCALHOST) {
+        one.origin.host = service.to_owned();
+    }
+    // In the application's container, the requests to other hosts may be the application's own.
+    Ok((main_requests(requests, |host| host == service), record))
+}
+
+/// Returns the plan with this scenario, and the startup timeout that the manifests allow.
+fn with_scenario(plan: &ScenarioPlan, mut scenario: Scenario) -> ScenarioPlan {
+    scenario.system.startup_timeout =
+        entry::declared_startup(plan).clamp(DEFAULT_STARTUP_TIMEOUT, STARTUP_TIMEOUT_MAX);
+    let timeline = Arc::new(Timeline::new(&scenario));
+    ScenarioPlan { timeline, scenario: Arc::new(scenario), ..plan.clone() }
+}
+
+fn inconclusive(plan: &ScenarioPlan, mut record: RunRecord, cause: String) -> DiscoveryOutcome {
     record.summary.unsupported.push(cause);
+    record.summary.invariants.clear();
     record.summary.phases.clear();
     record.summary.verdict = Verdict::Inconclusive;
     plan.secrets.mask(&mut record);
-    Ok(DiscoveryOutcome::NoWorkingRequest(Box::new(record)))
+    DiscoveryOutcome::NoWorkingRequest(Box::new(record))
 }
 
 /// Describes the results of failed requests, and the log errors of the hosts that caused them.
@@ -141,16 +194,13 @@ pub(crate) fn describe_failures(
     diagnosis::with_log_errors(&message, record, &hosts, u64::MAX)
 }
 
-fn client(
-    input: Arc<(ScenarioPlan, Vec<EntryPoint>, BTreeMap<String, String>)>,
-    state: Arc<DiscoveryState>,
-) -> Program {
+fn client(input: Arc<ClientInput>, state: Arc<DiscoveryState>) -> Program {
     Program::new(ProgramInfo::default(), move |host, _| {
         let (input, state) = (input.clone(), state.clone());
         async move {
-            let (plan, entries, variables) = &*input;
+            let (plan, entries, variables, examples) = &*input;
             let (net, traffic, start) = (&host.net, &state.traffic, Instant::now());
-            let prober = Prober { net, plan, entries, traffic, variables, start };
+            let prober = Prober { net, plan, entries, examples, traffic, variables, start };
             let mut results = ProbeResults::default();
             tokio::select! {
                 biased;

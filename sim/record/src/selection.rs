@@ -1,5 +1,7 @@
 //! The options that, together with the files and the seed, determine a run.
 
+use std::cmp::Ordering;
+
 use serde::{Deserialize, Serialize};
 
 use crate::Branch;
@@ -29,6 +31,11 @@ pub struct Selection {
     #[cfg_attr(feature = "clap", arg(long, value_name = "SERVICE: COMMAND"))]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub test: Option<String>,
+    /// Derive writes from an example: a curl command, a HAR file, an OpenAPI file or URL, or tests
+    /// as 'SERVICE: COMMAND' (repeatable)
+    #[cfg_attr(feature = "clap", arg(long = "request", value_name = "EXAMPLE"))]
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub requests: Vec<RequestOption>,
     /// Merge this Compose file over the others (repeatable); the first one is the default FILE
     #[cfg_attr(feature = "clap", arg(short = 'f', long = "file", value_name = "FILE"))]
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -47,6 +54,15 @@ pub struct Selection {
     pub shift_steps: bool,
 }
 
+/// A value of `--request`. Commands, records and comparisons use only `masked`.
+#[derive(Clone, Debug, Eq, Serialize, Deserialize)]
+#[serde(from = "String", into = "String")]
+pub struct RequestOption {
+    pub value: String,
+    /// The value, or a description of it if it contains credentials.
+    pub masked: String,
+}
+
 impl Selection {
     /// Selects the base scenario or one of its variants.
     pub fn from_variant(variant: Option<&str>) -> Self {
@@ -61,8 +77,18 @@ impl Selection {
 
     /// Returns the equivalent command-line arguments, without quoting.
     pub(crate) fn to_args(&self) -> Vec<String> {
-        let Self { variant, implementations, explore, test, files, profiles, branch, shift_steps } =
-            self;
+        let Self {
+            variant,
+            implementations,
+            explore,
+            test,
+            requests,
+            files,
+            profiles,
+            branch,
+            shift_steps,
+        } = self;
+        let requests = Vec::from_iter(requests.iter().cloned().map(String::from));
         let branch = branch.map(|branch| branch.to_string());
         let options = [
             ("-f", files.as_slice()),
@@ -70,6 +96,7 @@ impl Selection {
             ("--use", implementations.as_slice()),
             ("--variant", variant.as_slice()),
             ("--test", test.as_slice()),
+            ("--request", requests.as_slice()),
             ("--branch", branch.as_slice()),
         ];
         let mut args = Vec::new();
@@ -79,6 +106,36 @@ impl Selection {
         args.extend(explore.then(|| "--explore".to_owned()));
         args.extend(shift_steps.then(|| "--shift-steps".to_owned()));
         args
+    }
+}
+
+impl From<String> for RequestOption {
+    fn from(value: String) -> Self {
+        Self { masked: value.clone(), value }
+    }
+}
+
+impl From<RequestOption> for String {
+    fn from(option: RequestOption) -> Self {
+        option.masked
+    }
+}
+
+impl Ord for RequestOption {
+    fn cmp(&self, other: &Self) -> Ordering {
+        self.masked.cmp(&other.masked)
+    }
+}
+
+impl PartialOrd for RequestOption {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+impl PartialEq for RequestOption {
+    fn eq(&self, other: &Self) -> bool {
+        self.masked == other.masked
     }
 }
 

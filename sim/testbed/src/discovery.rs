@@ -5,6 +5,7 @@ use squall_host::{Diagnostic, Diagnostics, Origin};
 use squall_scenario::file::{SystemManifests, SystemSpec};
 use squall_scenario::{ProgramRegistry, Scenario, ScenarioPlan};
 
+use crate::examples::credentials;
 use crate::{OpenError, Project, child, project};
 
 /// A system, and the requests that work against it.
@@ -79,7 +80,15 @@ fn run(plan: &ScenarioPlan, project: &Project) -> Result<DiscoveryOutcome, OpenE
     let status = "starting the system without faults, to find requests that work";
     child::run(&*project.frontend, status, || {
         let variables = plan.client_variables(&plan.inputs.directory);
-        squall_discovery::discover(plan, variables, squall_service::exec)
+        let examples = &project.examples.examples;
+        let mut outcome =
+            squall_discovery::discover(plan, variables, examples.clone(), squall_service::exec)?;
+        if let DiscoveryOutcome::NoWorkingRequest(record) = &mut outcome
+            && let Some(secrets) = credentials(&examples.requests)
+        {
+            secrets.mask(&mut **record);
+        }
+        Ok(outcome)
     })
     .map_err(|error| {
         let error = plan.secrets.masked(&error);

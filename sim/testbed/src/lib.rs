@@ -10,6 +10,7 @@
 //! | `project` | reads and plans a scenario, without running it |
 //! | `testbed` | runs discovery and the baseline, and plans each seed |
 //! | `discovery` | the run that generates a default scenario |
+//! | `examples` | reads the values of `--request` |
 //! | `baseline` | the run from which generated faults are derived |
 //! | `versions` | opens a project with two versions of one of its files |
 //! | `run` | the run of one seed |
@@ -23,6 +24,7 @@
 mod baseline;
 mod child;
 mod discovery;
+mod examples;
 pub mod fingerprint;
 mod frontend;
 pub mod images;
@@ -32,8 +34,9 @@ mod testbed;
 mod versions;
 
 pub use discovery::DefaultScenario;
+pub use examples::request_option;
 pub use frontend::Frontend;
-pub use project::Project;
+pub use project::{Project, RequestHint};
 pub use run::PlannedRun;
 pub use testbed::{OpenError, Testbed};
 pub use versions::{ScenarioVersion, open_versions};

@@ -10,6 +10,7 @@ use squall_scenario::file::{ComposeSelection, ExecStep, ScenarioProgram, parse_c
 use squall_scenario::{ProgramRegistry, Scenario, ScenarioPlan, TestHarness};
 
 use crate::Frontend;
+use crate::examples::ProjectExamples;
 
 /// A validated scenario with its system and test harness. [`Testbed`](crate::Testbed) runs it.
 #[derive(Clone)]
@@ -18,6 +19,14 @@ pub struct Project {
     pub(crate) selection: Selection,
     pub(crate) programs: ProgramRegistry,
     pub(crate) frontend: Arc<dyn Frontend>,
+    pub(crate) examples: Arc<ProjectExamples>,
+}
+
+/// What a user needs to give an example of a write.
+pub struct RequestHint {
+    /// The URL of the system's entry point, without a path.
+    pub origin: String,
+    pub test_service: Option<String>,
 }
 
 impl Project {
@@ -36,8 +45,18 @@ impl Project {
         let mut programs = programs.clone();
         programs.view.get_or_insert_default();
         let programs = &programs;
-        let scenario = read_scenario(file, selection, programs, &*frontend)?;
-        Self::from_plan(plan(scenario, programs)?, selection, programs, frontend)
+        let (scenario, examples) = read_scenario(file, selection, programs, &*frontend)?;
+        let project = Self::from_plan(plan(scenario, programs)?, selection, programs, frontend)?;
+        let project = Self { examples, ..project };
+        if !selection.requests.is_empty() && !project.needs_discovery() {
+            let error = Diagnostic::new(
+                "`--request` needs a port for HTTP, and a system without an Antithesis harness",
+            );
+            return Err(error
+                .help("publish the port, or use the service's name in the URL")
+                .into());
+        }
+        Ok(project)
     }
 
     /// Creates a project from a plan that was made with `programs`. Only `selection.explore` still
@@ -54,7 +73,8 @@ impl Project {
     ) -> Result<Self, Diagnostics> {
         let harness = harness(&plan)?;
         let generator = RunGenerator::new(plan, harness)?;
-        Ok(Self { generator, selection: selection.clone(), programs: programs.clone(), frontend })
+        let (selection, programs) = (selection.clone(), programs.clone());
+        Ok(Self { generator, selection, programs, frontend, examples: Arc::default() })
     }
 
     /// Returns this project with another scenario.
@@ -63,7 +83,8 @@ impl Project {
     ///
     /// Fails if the scenario is invalid.
     pub fn with_scenario(&self, scenario: Scenario) -> Result<Self, Diagnostics> {
-        let plan = plan(scenario, &self.programs)?;
+        let mut plan = plan(scenario, &self.programs)?;
+        self.examples.add_inputs(&mut plan);
         Self::from_plan(plan, &self.selection, &self.programs, self.frontend.clone())
     }
 
@@ -91,7 +112,18 @@ impl Project {
         plan.scenario.is_generated()
             && !has_load
             && !plan.provides_sdk()
-            && squall_discovery::has_entry_points(plan)
+            && self.examples.examples.has_entry_points(plan)
+    }
+
+    /// Returns a hint if the scenario is generated, sends HTTP and checks no writes.
+    pub fn request_hint(&self) -> Option<RequestHint> {
+        let (plan, scenario) = (self.base(), &self.base().scenario);
+        let checks_writes = scenario.invariants.iter().any(|one| one.checks_history());
+        let lacks_writes = scenario.is_generated() && !plan.provides_sdk() && !checks_writes;
+        let origin = lacks_writes.then(|| squall_discovery::main_origin(plan))??;
+        let directory = &plan.inputs.directory;
+        let tests = scenario.test_services(&[], directory, &self.programs.source(directory));
+        Some(RequestHint { origin, test_service: tests.into_iter().next().map(|(name, _)| name) })
     }
 }
 
@@ -100,13 +132,14 @@ pub(crate) fn read_scenario(
     selection: &Selection,
     programs: &ProgramRegistry,
     frontend: &dyn Frontend,
-) -> Result<Scenario, Diagnostics> {
+) -> Result<(Scenario, Arc<ProjectExamples>), Diagnostics> {
     let Selection {
         variant,
         implementations,
         test,
         files,
         profiles,
+        requests: _,
         explore: _,
         branch: _,
         shift_steps: _,
@@ -117,6 +150,7 @@ pub(crate) fn read_scenario(
         let (name, program) = use_entry(entry).map_err(|error| invalid("--use", entry, error))?;
         scenario.system.implementations.insert(name.to_owned(), ScenarioProgram::named(0, program));
     }
+    let examples = ProjectExamples::read(&mut scenario, selection, programs)?;
     if let Some(test) = test {
         let workload = test_workload(test).map_err(|error| invalid("--test", test, &error))?;
         let (service, directory) = (workload.target.value.clone(), directory(file));
@@ -126,7 +160,7 @@ pub(crate) fn read_scenario(
             ));
         }
     }
-    Ok(scenario)
+    Ok((scenario, Arc::new(examples)))
 }
 
 /// Plans a scenario, and resolves its paths relative to its file.
@@ -142,7 +176,7 @@ pub(crate) fn harness(plan: &ScenarioPlan) -> Result<TestHarness, Diagnostics> {
     TestHarness::discover(plan).map_err(|errors| plan.secrets.masked_errors(errors))
 }
 
-fn directory(file: &Path) -> &Path {
+pub(crate) fn directory(file: &Path) -> &Path {
     file.parent().unwrap_or(Path::new(""))
 }
 
@@ -153,7 +187,7 @@ fn use_entry(text: &str) -> Result<(&str, &str), &'static str> {
 }
 
 /// Parses `SERVICE: COMMAND`. The command is split as in Compose.
-fn test_workload(text: &str) -> Result<ExecStep, String> {
+pub(crate) fn test_workload(text: &str) -> Result<ExecStep, String> {
     let (service, command) = text.split_once(':').unwrap_or_default();
     let (service, command) = (service.trim(), parse_command(command)?);
     if service.is_empty() || service.contains(char::is_whitespace) || command.is_empty() {

@@ -11,7 +11,7 @@ use squall_scenario::{ImageLookup, ProgramRegistry, Scenario, ScenarioPlan};
 
 use crate::images::{self, PullMode};
 use crate::project::{harness, plan, read_scenario};
-use crate::{DefaultScenario, Frontend, PlannedRun, Project, baseline, discovery};
+use crate::{DefaultScenario, Frontend, PlannedRun, Project, RequestHint, baseline, discovery};
 
 /// The seed of a run if neither the user nor the scenario sets one.
 const DEFAULT_SEED: u64 = 1;
@@ -65,7 +65,7 @@ impl Testbed {
         programs: &ProgramRegistry,
         frontend: Arc<dyn Frontend>,
     ) -> Result<Scenario, OpenError> {
-        let scenario = read_scenario(file, selection, programs, &*frontend)?;
+        let (scenario, examples) = read_scenario(file, selection, programs, &*frontend)?;
         if scenario.is_generated() {
             let project = Project::from_plan(
                 plan(scenario.clone(), programs)?,
@@ -73,7 +73,7 @@ impl Testbed {
                 programs,
                 frontend,
             )?;
-            if let Some(default) = DefaultScenario::discover(&project)? {
+            if let Some(default) = DefaultScenario::discover(&Project { examples, ..project })? {
                 return Ok(default.scenario(programs, true)?);
             }
         }
@@ -113,13 +113,15 @@ impl Testbed {
                 selection: selection.clone(),
                 programs: registry.clone(),
                 frontend: frontend.clone(),
+                examples: Arc::default(),
             })
         };
-        let mut scenario = read_scenario(file, selection, &registry, &*frontend)?;
+        let (mut scenario, _) = read_scenario(file, selection, &registry, &*frontend)?;
         let mut project = real(&scenario)?;
-        if project.needs_discovery() {
+        if project.needs_discovery() || !selection.requests.is_empty() {
             let default = match Project::read(file, selection, programs, frontend.clone()) {
                 Ok(simulated) => DefaultScenario::discover(&simulated)?,
+                Err(errors) if !selection.requests.is_empty() => return Err(errors.into()),
                 // The real platform may accept what the simulation rejects.
                 Err(_) => None,
             };
@@ -196,6 +198,11 @@ impl Testbed {
     /// Returns the plan without generated commands and faults. It must not be run.
     pub fn base(&self) -> &ScenarioPlan {
         self.0.base()
+    }
+
+    /// See [`Project::request_hint`].
+    pub fn request_hint(&self) -> Option<RequestHint> {
+        self.0.request_hint()
     }
 
     /// Returns true if any phase has an `explore` budget.

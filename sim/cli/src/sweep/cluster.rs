@@ -57,7 +57,9 @@ pub(super) fn options(
         format!("--run-timeout={}ms", args.run_timeout.as_millis().max(1)),
         format!("--memory-limit={}", args.memory_limit),
     ];
-    worker_args.extend(context.invocation.options(&args.selection, None));
+    let mut selection = args.selection.clone();
+    selection.requests.iter_mut().for_each(|request| request.masked.clone_from(&request.value));
+    worker_args.extend(context.invocation.options(&selection, None));
     worker_args.push("--".to_owned());
     worker_args.extend(scenarios.iter().map(|scenario| scenario.file.clone()));
     Some(ClusterOptions {

@@ -38,7 +38,8 @@ pub(super) fn entry_points(system: &ComposePlan) -> Vec<EntryPoint> {
                 ip if ip.is_unspecified() || ip.is_ipv6() || ip.is_loopback() => "localhost".into(),
                 ip => ip.to_string(),
             };
-            let entry = EntryPoint::new(&address, port.host.port(), port.port, paths.clone());
+            let mut entry = EntryPoint::new(&address, port.host.port(), port.port, paths.clone());
+            entry.names.clone_from(&container.names);
             let routed = routes.iter().filter(|_| is_proxy);
             let routed =
                 Vec::from_iter(routed.map(|(route, paths)| entry.with_route(route, paths)));

@@ -37,8 +37,9 @@ pub(super) fn entry_points(system: &KubePlan) -> Vec<EntryPoint> {
             if is_grpc || !may_be_http(port.port) || !may_be_http(target_port) {
                 continue;
             }
-            let entry = |address, port| {
-                EntryPoint::new(address, port, target_port, probe_paths(system, service))
+            let entry = |address, port| EntryPoint {
+                names: vec![service.name.clone()],
+                ..EntryPoint::new(address, port, target_port, probe_paths(system, service))
             };
             match (object, port.node_port) {
                 // Only the generated ingress controller is not among the user's objects.

@@ -3,7 +3,7 @@
 
 mod fake_api;
 
-use squall_discovery::{DiscoveryOutcome, discover};
+use squall_discovery::{DiscoveryOutcome, Examples, discover};
 use squall_record::Verdict;
 use squall_scenario::{ProgramRegistry, Scenario, ScenarioPlan};
 
@@ -33,7 +33,8 @@ fn run(mode: &str) -> (Verdict, String) {
         ScenarioPlan::new(scenario, directory.path(), &programs).unwrap()
     };
     let system = plan("scenario: x\nsystem: {compose: compose.yaml, use: {test/api: api}}");
-    let outcome = discover(&system, system.client_variables(directory.path()), exec).unwrap();
+    let variables = system.client_variables(directory.path());
+    let outcome = discover(&system, variables, Examples::default(), exec).unwrap();
     let discovery = match outcome {
         DiscoveryOutcome::Found(discovery) => discovery,
         DiscoveryOutcome::NoWorkingRequest(record) => {

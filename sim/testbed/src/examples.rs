@@ -1,0 +1,146 @@
+//! Reads the values of `--request`.
+
+use std::io::ErrorKind;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use squall_container::FileSource;
+use squall_discovery::{ExampleDocument, Examples};
+use squall_host::{Diagnostic, Diagnostics};
+use squall_learn::ApiDocument;
+use squall_learn::source::{SourceRequest, parse_curl, parse_har};
+use squall_record::{RequestOption, Selection};
+use squall_scenario::file::Located;
+use squall_scenario::{ProgramRegistry, Scenario, ScenarioPlan, Secrets};
+
+use crate::project::{directory, plan, test_workload};
+
+/// The start of a masked value.
+const MASKED: &str = "***";
+
+/// A HAR file contains the page's scripts and images.
+const FILE_BYTES_MAX: u64 = 256 << 20;
+
+/// The examples of a project, and the files that they were read from.
+#[derive(Default)]
+pub(crate) struct ProjectExamples {
+    pub(crate) examples: Examples,
+    files: Vec<PathBuf>,
+}
+
+/// Returns a value of `--request`. If it contains credentials, its masked form has only the method
+/// and the path, because the shell's quoting can hide a credential from a search.
+pub fn request_option(value: &str) -> RequestOption {
+    let requests = parse_curl(value, &mut |_| Ok(String::new())).unwrap_or_default();
+    let requests = Vec::from_iter(requests.into_iter().chain(document_url(value)));
+    let masked = credentials(&requests).and(requests.first()).map(|first| {
+        let path = first.request.path.split('?').next().unwrap_or_default();
+        format!("{MASKED} {} {path}", first.request.method)
+    });
+    RequestOption { value: value.to_owned(), masked: masked.unwrap_or_else(|| value.to_owned()) }
+}
+
+pub(crate) fn credentials(requests: &[SourceRequest]) -> Option<Secrets> {
+    let requests = requests.iter().map(|one| &one.request);
+    Secrets::of_requests(requests.map(|one| (&one.headers[..], [&*one.path, &*one.body])))
+}
+
+impl ProjectExamples {
+    /// Reads the examples. If they are tests, excludes the test services from `scenario`.
+    pub(crate) fn read(
+        scenario: &mut Scenario,
+        selection: &Selection,
+        programs: &ProgramRegistry,
+    ) -> Result<Self, Diagnostics> {
+        if !selection.requests.is_empty() && (selection.test.is_some() || !scenario.is_generated())
+        {
+            let error =
+                Diagnostic::new("`--request` cannot be used with `--test` or a scenario file");
+            let help = "name the Compose file or the manifests, and pass tests as \
+                        `--request 'SERVICE: COMMAND'`";
+            return Err(error.help(help).into());
+        }
+        let (mut read, system) = (Self::default(), scenario.clone());
+        let directory = directory(Path::new(&*system.file));
+        let source = &programs.source(directory);
+        for (number, RequestOption { value, .. }) in (1..).zip(&selection.requests) {
+            let invalid =
+                |error: String| Diagnostic::new(format!("invalid `--request` {number}: {error}"));
+            if read.add(value.trim(), source).map_err(invalid)? {
+                continue;
+            }
+            let expected = "expected a curl command, an existing file, a URL or 'SERVICE: COMMAND'";
+            let workload = test_workload(value).map_err(|_| invalid(expected.to_owned()))?;
+            let suites = scenario.test_services(&workload.command, directory, source).into_iter();
+            let active = suites.filter(|(_, is_active)| *is_active);
+            scenario.system.exclude.extend(active.map(|(name, _)| Located::<String>::from(name)));
+            let mut test = system.clone();
+            test.use_test(workload, directory, source)?;
+            read.examples.tests.push(plan(test, programs)?);
+        }
+        Ok(read)
+    }
+
+    /// Adds what the examples read to the inputs of a plan, for fingerprints and for workers.
+    pub(crate) fn add_inputs(&self, plan: &mut ScenarioPlan) {
+        let inputs = Arc::make_mut(&mut plan.inputs);
+        inputs.files.extend(self.files.iter().cloned());
+        for test in &self.examples.tests {
+            inputs.images.extend(test.inputs.images.clone());
+            inputs.guests.extend(test.inputs.guests.iter().cloned());
+        }
+    }
+
+    /// Adds a value. Returns false if it is neither a curl command nor a URL nor a file.
+    fn add(&mut self, value: &str, source: &FileSource) -> Result<bool, String> {
+        let is_file = Path::new(value).is_file();
+        let mut read = |path: &str| {
+            self.files.push(path.into());
+            read_file(Path::new(path), source).map_err(|error| format!("{path}: {error}"))
+        };
+        let document = if value.starts_with(MASKED) {
+            return Err(format!(
+                "`{value}` omits a request with credentials; pass that request again. To avoid \
+                 this, put the command in a file, or write `$NAME` for each credential"
+            ));
+        } else if let Some(url) = document_url(value).filter(|_| !is_file) {
+            ExampleDocument::Url(Box::new(url))
+        } else if is_file || value.trim_start_matches(['$', ' ']).starts_with("curl ") {
+            let text = if is_file { read(value)? } else { value.to_owned() };
+            if let Err(not_openapi) = ApiDocument::parse("", value, &text) {
+                let requests = match parse_har(&text) {
+                    Some(requests) => requests,
+                    None if text.contains("curl") => parse_curl(&text, &mut read)?,
+                    None => return Err(format!("{not_openapi}; nor is it a HAR file")),
+                };
+                let is_used = !requests.is_empty();
+                self.examples.requests.extend(requests);
+                return is_used
+                    .then_some(true)
+                    .ok_or_else(|| "it has no request to an API".to_owned());
+            }
+            ExampleDocument::File { name: value.to_owned(), text }
+        } else {
+            return Ok(false);
+        };
+        let is_first = self.examples.document.replace(document).is_none();
+        is_first.then_some(true).ok_or_else(|| "pass only one OpenAPI document".to_owned())
+    }
+}
+
+/// Returns the request for a value such as `http://api/spec` or `localhost:8000/openapi.json`.
+fn document_url(value: &str) -> Option<SourceRequest> {
+    let (_, rest) = value.split_once(':').filter(|_| !value.contains(char::is_whitespace))?;
+    let is_url = rest.starts_with("//") || rest.starts_with(|c: char| c.is_ascii_digit());
+    SourceRequest::new("GET", value, Vec::new(), String::new()).ok().filter(|_| is_url)
+}
+
+fn read_file(path: &Path, source: &FileSource) -> Result<String, String> {
+    source.check(path)?;
+    let bytes = source.view().read(path).map(|bytes| bytes.to_vec()).or_else(|error| {
+        let is_large = error.kind() == ErrorKind::FileTooLarge;
+        if is_large { squall_view::read_start(path, FILE_BYTES_MAX) } else { Err(error) }
+    });
+    let text = String::from_utf8(bytes.map_err(|error| error.to_string())?);
+    Ok(text.map_err(|_| "the file is not UTF-8 text")?.trim_start_matches('\u{feff}').to_owned())
+}
