@@ -11,6 +11,9 @@ pub trait EventObserver: Send + Sync {
     /// Returns true if events are needed now. The guest then stops at every syscall, which is slow.
     fn is_active(&self) -> bool;
 
+    /// Returns true if a failpoint waits for a log line. Only then are the lines of commands reported.
+    fn has_log_failpoint(&self) -> bool;
+
     /// Handles an event, and returns the failpoints that it triggers.
     fn observe(&self, event: GuestEvent<'_>) -> Vec<EventHold>;
 

@@ -58,6 +58,23 @@ impl Outputs {
         std::iter::once(&mut self.log).chain(own.flat_map(|command| &mut command.outputs).take(2))
     }
 
+    /// Sets whether the lines of commands are retained for [`Self::take_captured`].
+    pub(crate) fn capture_commands(&mut self, is_capturing: bool) {
+        for pipe in self.commands.iter_mut().flat_map(|command| &mut command.outputs) {
+            pipe.captured = is_capturing.then(|| pipe.captured.take().unwrap_or_default());
+        }
+    }
+
+    /// Forwards those [`Self::logged_pipes`] that retain their lines, and returns the lines.
+    pub(crate) fn take_captured(&mut self, command_id: u32) -> Vec<String> {
+        let mut lines = Vec::new();
+        for pipe in self.logged_pipes(command_id).filter(|pipe| pipe.captured.is_some()) {
+            pipe.forward();
+            lines.extend(pipe.captured.replace(Vec::new()).unwrap_or_default());
+        }
+        lines
+    }
+
     /// Records that a thread of `process` is about to run. Message files must have been read.
     pub(crate) fn set_writer(&mut self, processes: &Processes, process: ProcessId) {
         if std::mem::replace(&mut self.writer, process) == process {

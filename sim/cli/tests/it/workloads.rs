@@ -164,6 +164,21 @@ fn stop_faults_heals_active_faults_and_suppresses_new_ones() {
 }
 
 #[test]
+fn log_failpoint_fires_at_the_output_of_a_workload() {
+    if !has_program("curl") {
+        return;
+    }
+    for redirect in ["", ">&2"] {
+        let script = format!("set -e; {GET}; echo cut here {redirect}; ! {GET}");
+        let step = "{when: {log: cut here, in: tests}, isolate: web}";
+        let scenario =
+            format!("phases: [{{phase: a, workload: {{{}}}, steps: [{step}]}}]", shell(&script));
+        let Some(run) = Run::new("log", &format!("{IDLE}{WEB}"), &scenario, &[]) else { return };
+        run.expect("passed", "exits with 0");
+    }
+}
+
+#[test]
 fn serial_driver_excludes_parallel_drivers() {
     let parallel = shell("touch /tmp/$$.busy; sleep 2; rm /tmp/$$.busy");
     let serial = shell("! ls /tmp/*.busy");

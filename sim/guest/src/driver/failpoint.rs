@@ -31,6 +31,8 @@ pub(super) fn update_observation(sandbox: &mut Sandbox) {
         state.entered.clear();
         *captured = is_active.then(Vec::new);
     }
+    let needs_lines = is_active && state.observer.as_ref().is_some_and(|it| it.has_log_failpoint());
+    sandbox.output.capture_commands(needs_lines);
 }
 
 /// Reports the events at a ptrace stop. Returns true if a failpoint has blocked the thread.
@@ -113,8 +115,8 @@ fn observe_result(sandbox: &mut Sandbox, thread: ThreadId, result: i64) -> Optio
         // Forwarding the log here moves its lines within the trace, which changes the trace hash.
         None if sandbox.output.log().captured.is_none() => return None,
         None => {
-            sandbox.output.log().forward();
-            let lines = std::mem::take(sandbox.output.log().captured.as_mut()?);
+            let command_id = sandbox.process(thread).command_id;
+            let lines = sandbox.output.take_captured(command_id);
             lines.iter().flat_map(|it| sandbox.failpoints.observe(GuestEvent::Line(it))).collect()
         }
     };

@@ -147,6 +147,12 @@ impl EventObserver for HostObserver {
         state.counts.is_some() || state.armed.iter().any(|it| it.request.hosts.contains(&self.host))
     }
 
+    fn has_log_failpoint(&self) -> bool {
+        self.table.0.lock().armed.iter().any(|ArmedEntry { request, .. }| {
+            matches!(request.event, FailpointEvent::Log(_)) && request.hosts.contains(&self.host)
+        })
+    }
+
     fn needs_writes(&self) -> bool {
         self.table.0.lock().file_writes.as_ref().is_some_and(|it| it.from <= self.control.now())
     }

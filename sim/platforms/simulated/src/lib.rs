@@ -217,7 +217,10 @@ fn run_plan(
             match line.stream {
                 LineStream::ReportNote => written.add_note(format!("{host}: {}", line.text)),
                 LineStream::Panic => written.record_panic(at, host, &line.text),
-                LineStream::Command(id) => written.record_output(at, host, id, &line.text, writer),
+                LineStream::Command(id) => {
+                    observed.on_line(line.host, &line.text);
+                    written.record_output(at, host, id, &line.text, writer)
+                }
                 LineStream::Message(id) => written.record_message(at, host, id, &line.text, writer),
                 _ => {
                     observed.on_line(line.host, &line.text);
