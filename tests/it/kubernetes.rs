@@ -35,7 +35,7 @@ fn unknown_workload_and_node_names_are_rejected() {
     for: 10s
     steps:
       - delete_pod: bakend
-      - power_off: backend
+      - power_off: bakend
       - drain: agent-9
       - set_image: {bakend: x}
       - rollout_restart: nginx-1
@@ -45,7 +45,7 @@ fn unknown_workload_and_node_names_are_rejected() {
         validation_errors(SYSTEM, phases, "postgres-k8s"),
         [
             "no workload `bakend` exists in the system under test",
-            "`backend` is not a node; only nodes can be powered off or on",
+            "`bakend` is not a node, workload, pod or role",
             "unknown node `agent-9` in the cluster",
             "no workload `bakend` exists in the system under test",
             "no workload `nginx-1` exists in the system under test",

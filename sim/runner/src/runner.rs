@@ -58,7 +58,7 @@ use crate::runner::run::ScenarioRun;
 use squall_scenario::THE_SYSTEM_STARTS;
 use squall_scenario::file::length::TIMEOUT_SLACK;
 use squall_scenario::file::{Scenario, ScenarioStep};
-use squall_scenario::plan::{PlannedBranch, WorkloadClient};
+use squall_scenario::plan::{PlannedBranch, SystemOutline, WorkloadClient};
 use squall_scenario::timeline::Timeline;
 
 /// Receives progress notifications during a run, and can add steps to it.
@@ -100,6 +100,7 @@ const SETUP_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 pub struct Runner {
     pub scenario: Arc<Scenario>,
+    pub outline: Arc<SystemOutline>,
     /// The workloads that run in addition to the scenario's clients.
     pub workloads: Vec<WorkloadClient>,
     pub platform: Arc<dyn Platform>,

@@ -76,6 +76,7 @@ pub async fn run_plan<W: RealPlatform>(
     scenario.network = healthy_link();
     let outcome = Runner {
         scenario: Arc::new(scenario),
+        outline: plan.outline.clone(),
         workloads: plan.workloads.clone(),
         platform: Arc::new(real.clone()),
         system: Arc::new(real.clone()),

@@ -691,6 +691,7 @@ impl SystemUnderTest for ClusterPlatform {
         let (real, node) = (self.clone(), node.to_owned());
         self.0.pending.spawn(async move {
             let taken = async {
+                power::missing(&node).map_or(Ok(()), Err)?;
                 real.run_in_order(&[real.label_node_command(&node)]).await?;
                 power::power_off(&real.system().kubectl, &node).await
             };

@@ -228,9 +228,11 @@ impl<'a> PlannedSteps<'a> {
                 Vec::from_iter(on_links("resets connections".to_owned(), NetworkRequirement::Reset))
             }
             Fault::PowerOff | Fault::PowerOn => {
-                let requirement = |node: &Located<String>| {
-                    self.unknown_node(&node.value).unwrap_or_else(|| {
-                        let need = match power::missing(&node.value) {
+                let requirement = |name: &Located<String>| {
+                    // The node of a pod is checked when it loses power.
+                    let node = self.manifests.parameters.nodes.iter().find(|it| **it == name.value);
+                    node.and_then(|node| self.unknown_node(node)).unwrap_or_else(|| {
+                        let need = match node.and_then(|node| power::missing(node)) {
                             Some(why) => Err(why),
                             None => Ok(NodeRequirement::LocalNodes),
                         };

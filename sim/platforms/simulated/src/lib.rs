@@ -256,7 +256,7 @@ fn run_plan(
     let (wall, epoch) = (Instant::now(), config.epoch);
     let (scenario, cluster, reported) =
         (plan.scenario.clone(), plan.cluster.clone(), journal.clone());
-    let (workloads, seed) = (plan.workloads.clone(), options.seed);
+    let (outline, workloads, seed) = (plan.outline.clone(), plan.workloads.clone(), options.seed);
     let (records_exchanges, branch) = (options.records_exchanges, plan.branch.clone());
     let startup_times = Arc::new(StartupTimes::new(plan));
     let times = startup_times.clone();
@@ -309,6 +309,7 @@ fn run_plan(
         };
         let runner = Runner {
             scenario: scenario.clone(),
+            outline,
             workloads,
             platform: platform.clone(),
             system: system.clone(),

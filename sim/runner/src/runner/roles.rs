@@ -1,44 +1,57 @@
-//! Resolves the roles that steps target to containers.
+//! Resolves the roles that steps target to containers, and the pods of a power step to their nodes.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use squall_chaos::SelectablePod;
-use squall_record::Line;
+use squall_record::{Line, pod_name};
 
 use super::Runner;
-use squall_scenario::file::{RoleRule, ScenarioRole, StepAction, texts};
+use squall_scenario::file::{
+    Fault, FaultTargets, Located, RoleRule, ScenarioRole, StepAction, texts,
+};
 use squall_scenario::timeline::TimelineEvent;
 
-/// The resolved action of each step that targets a role, so that healing it targets the same
-/// container.
+/// Earlier resolutions, so that healing a fault targets the same container or node.
 #[derive(Default)]
-pub(super) struct RoleBindings(BTreeMap<usize, StepAction>);
+pub(super) struct RoleBindings {
+    /// The resolved action of each step, by event id.
+    actions: BTreeMap<usize, StepAction>,
+    /// The node that `power_off` selected for each target, whose pod may have moved since.
+    nodes: BTreeMap<String, String>,
+}
 
 impl RoleBindings {
-    /// Resolves the roles in an event's action. For an undo event, returns the original resolution,
+    /// Resolves the names in an event's action. For an undo event, returns the original resolution,
     /// or `None` if the step never started. Fails if a role matches no container.
     pub(super) fn resolve(
         &mut self,
         event: &TimelineEvent,
         runner: &Runner,
     ) -> Result<Option<StepAction>, String> {
+        if event.undo {
+            return Ok(self.actions.remove(&event.id));
+        }
         let mut act = event.step.action.clone();
-        let mut named: Vec<(&mut String, &ScenarioRole)> = Vec::new();
-        for name in act.names_mut() {
-            if let Some(role) = role(&runner.scenario.roles, name) {
-                named.push((name, role));
+        match &mut act {
+            StepAction::Fault(fault, FaultTargets::Hosts(names))
+                if matches!(fault, Fault::PowerOff | Fault::PowerOn)
+                    && !runner.outline.nodes.is_empty() =>
+            {
+                for Located { value: name, .. } in names.iter_mut() {
+                    let earlier = self.nodes.remove(&*name).filter(|_| *fault == Fault::PowerOn);
+                    let node = earlier.map_or_else(|| current_node(name, runner), Ok)?;
+                    self.nodes.insert(std::mem::replace(name, node.clone()), node);
+                }
+                let mut seen = BTreeSet::new();
+                names.retain(|node| seen.insert(node.value.clone()));
+            }
+            other => {
+                for name in other.names_mut() {
+                    *name = resolve_name(name, runner)?;
+                }
             }
         }
-        if named.is_empty() {
-            return Ok(Some(act));
-        }
-        if event.undo {
-            return Ok(self.0.remove(&event.id));
-        }
-        for (name, role) in named {
-            *name = resolve_role(role, runner)?;
-        }
-        self.0.insert(event.id, act.clone());
+        self.actions.insert(event.id, act.clone());
         Ok(Some(act))
     }
 }
@@ -49,6 +62,21 @@ pub(super) fn resolve_name(name: &str, runner: &Runner) -> Result<String, String
         Some(role) => resolve_role(role, runner),
         None => Ok(name.to_owned()),
     }
+}
+
+/// Returns the node `name`, or the only node of the pods that `name` matches.
+fn current_node(name: &str, runner: &Runner) -> Result<String, String> {
+    if runner.outline.nodes.iter().any(|node| node == name) {
+        return Ok(name.to_owned());
+    }
+    let target = resolve_name(name, runner)?;
+    // A role can resolve to `POD/CONTAINER`.
+    let hosts = runner.system.hosts(if target == name { name } else { pod_name(&target) });
+    let (mut pods, mut nodes) = (runner.system.members(), runner.journal.nodes());
+    pods.retain(|pod| hosts.contains(&pod.host));
+    nodes.retain(|_, own| pods.iter().any(|pod| own.contains(&pod.member.name.as_str().into())));
+    let only = nodes.keys().next().filter(|_| nodes.len() == 1).map(ToString::to_string);
+    only.ok_or_else(|| format!("`{name}` has pods on {} nodes; name one running pod", nodes.len()))
 }
 
 fn role<'a>(roles: &'a [ScenarioRole], name: &str) -> Option<&'a ScenarioRole> {

@@ -11,7 +11,7 @@ use squall_runner::runner::RunMeasurements;
 use squall_runner::{ProgressListener, Runner};
 use squall_scenario::Scenario;
 use squall_scenario::file::{ProcessAction, ScenarioStep};
-use squall_scenario::plan::WorkloadClient;
+use squall_scenario::plan::{OutlineUnit, SystemOutline, WorkloadClient};
 
 use crate::fake::{Fake, Handle};
 
@@ -68,8 +68,10 @@ async fn run_with_workloads(
 ) -> RunRecord {
     let (handle, journal) = (Handle(fake.clone()), Arc::new(Journal::new()));
     fake.state.lock().unwrap().log = Some(journal.clone());
+    let units = ["a", "b"].map(|name| OutlineUnit { name: name.to_owned(), ..Default::default() });
     let runner = Runner {
         scenario: Arc::new(Scenario::read("x.yaml".into(), text).unwrap()),
+        outline: Arc::new(SystemOutline { units: units.into(), ..Default::default() }),
         workloads,
         platform: Arc::new(handle.clone()),
         system: Arc::new(handle),

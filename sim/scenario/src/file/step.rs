@@ -261,7 +261,7 @@ pub(super) enum RawAction {
     Heal(Option<HealScope>),
     /// Reset open TCP connections on the selected links.
     Reset(RawLinks),
-    /// Cut power to the target's host. In Kubernetes the target must be a node.
+    /// Cut power to the target's host. In Kubernetes, this is a node or the node of the matching pod.
     PowerOff(RawNames),
     /// Restore power to the target's host.
     PowerOn(RawNames),

@@ -266,16 +266,16 @@ impl TargetLookup<'_> {
         })
     }
 
-    /// Checks the target of a power step. In Kubernetes it must be a node, not a pod.
+    /// Checks the target of a power step. In Kubernetes, the help also lists the nodes.
     fn powered(&mut self, name: &Located<String>) {
         let nodes = &self.outline.nodes;
-        if nodes.is_empty() || nodes.contains(&name.value) {
+        if nodes.is_empty() || self.is_role(name) || self.outline.is_target(&name.value) {
             return self.target(name);
         }
-        let message =
-            format!("`{}` is not a node; only nodes can be powered off or on", name.value);
-        let help = format!("name the node that fails: {}", nodes.join(", "));
-        self.problems.add_with_help(name.line, message, help);
+        let mut known = self.outline.unit_names();
+        known.extend(nodes.iter().map(String::as_str));
+        let message = format!("`{}` is not a node, workload, pod or role", name.value);
+        self.problems.add_with_help(name.line, message, suggestion(&name.value, &known));
     }
 
     fn kubectl(&mut self, verb: &KubectlVerb, name: &Located<String>) {

@@ -7,7 +7,9 @@ use axum::Router;
 use axum::http::Uri;
 use bytes::Bytes;
 use squall_host::{Diagnostics, Host, ProcessSpec, Program, ProgramInfo, Shutdown};
-use squall_record::{HttpResult, RequestRecord, RunRecord, TimedEvent, Verdict};
+use squall_record::{
+    Event, Fault, HttpResult, RequestRecord, RunRecord, State, TimedEvent, Verdict,
+};
 use squall_scenario::{ProgramRegistry, ScenarioPlan};
 
 use crate::common::{simulate, write_scenario};
@@ -247,4 +249,55 @@ fn every_fault_step_yields_an_interval_with_its_fault() {
         assert_eq!(duration_us, step.contains("for: 1s").then_some(1_000_000), "{step}");
         assert!(interval.to_us.is_some(), "{step}");
     }
+}
+
+#[test]
+fn power_off_of_a_pod_or_role_affects_its_node_until_power_on() {
+    // The role `any` resolves to the only pod.
+    let roles = "roles: {any: {last_logged: serving, among: [logger]}}";
+    for target in ["logger", "logger-1", "any"] {
+        // The pod is replaced on another node before `power_on`.
+        for steps in [
+            format!("{{at: 1s, power_off: {target}, for: 400s}}"),
+            format!("{{at: 1s, power_off: {target}}}, {{at: 401s, power_on: {target}}}"),
+        ] {
+            let text = format!(
+                "scenario: test\nsystem: {{kubernetes: [system.yaml], use: {{test/logger: logger}}}}
+{roles}\nphases: [{{phase: a, for: 410s, steps: [{steps}]}}]"
+            );
+            let path = write_scenario("kube-power", &text, &[("system.yaml", LOGGER)]);
+            let programs = ProgramRegistry::new([("logger", load_logger)], |_| Ok(()));
+            let record = simulate(&ScenarioPlan::open(&path, &programs).unwrap(), 1);
+            let mut nodes = record.changes.iter().filter_map(|change| match &change.state {
+                State::Pod(pod) => pod.node.clone(),
+                _ => None,
+            });
+            let first = nodes.next().unwrap();
+            assert!(nodes.any(|node| node != first), "{steps}");
+            for fault in [Fault::PowerOff, Fault::PowerOn] {
+                let events =
+                    record.events.iter().filter(|it| it.event == Event::from(fault.clone()));
+                assert_eq!(Vec::from_iter(events.map(|it| &it.host)), [&first], "{steps}");
+            }
+        }
+    }
+}
+
+const LOGGER: &str = "
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: logger}
+spec:
+  selector: {matchLabels: {app: logger}}
+  template:
+    metadata: {labels: {app: logger}}
+    spec: {containers: [{name: main, image: test/logger}]}
+";
+
+fn load_logger(_: &ProcessSpec) -> Result<Program, Diagnostics> {
+    Ok(Program::new(ProgramInfo::default(), |host: Host, shutdown: Shutdown| async move {
+        host.out.line("serving");
+        shutdown.requested().await;
+        Ok::<_, std::io::Error>(())
+    }))
 }
