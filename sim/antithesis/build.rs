@@ -1,4 +1,4 @@
-//! Compiles the SDK library and the stop-faults program.
+//! Compiles the SDK library and the helper program.
 
 #[path = "c/compile.rs"]
 mod compile;
@@ -10,5 +10,5 @@ const LIBRARY_FLAGS: &str = "-shared -fPIC -Wl,-soname,libvoidstar.so,--hash-sty
 fn main() -> Result<(), Box<dyn std::error::Error>> {
     println!("cargo::rerun-if-changed=c");
     compile("c/voidstar.c", "libvoidstar.so", LIBRARY_FLAGS)?;
-    compile("c/stop_faults.c", "stop-faults", PROGRAM_FLAGS)
+    compile("c/helper.c", "helper", PROGRAM_FLAGS)
 }

@@ -2,8 +2,8 @@
 
 #ifdef __x86_64__
 
-enum { SYS_write = 1, SYS_close = 3, SYS_writev = 20, SYS_nanosleep = 35 };
-enum { SYS_exit_group = 231, SYS_openat = 257, SYS_getrandom = 318 };
+enum { SYS_read = 0, SYS_write = 1, SYS_close = 3, SYS_writev = 20, SYS_nanosleep = 35 };
+enum { SYS_exit_group = 231, SYS_openat = 257, SYS_unlinkat = 263, SYS_getrandom = 318 };
 enum { SYS_clone = 56, SYS_execve = 59, SYS_wait4 = 61, SYS_kill = 62, SYS_setpgid = 109 };
 enum { SYS_rt_sigprocmask = 14, SYS_rt_sigtimedwait = 128 };
 
@@ -21,8 +21,8 @@ static inline long arch_syscall(long number, long a, long b, long c, long d) {
 
 #else /* arm64 */
 
-enum { SYS_write = 64, SYS_close = 57, SYS_writev = 66, SYS_nanosleep = 101 };
-enum { SYS_exit_group = 94, SYS_openat = 56, SYS_getrandom = 278 };
+enum { SYS_read = 63, SYS_write = 64, SYS_close = 57, SYS_writev = 66, SYS_nanosleep = 101 };
+enum { SYS_exit_group = 94, SYS_openat = 56, SYS_unlinkat = 35, SYS_getrandom = 278 };
 enum { SYS_clone = 220, SYS_execve = 221, SYS_wait4 = 260, SYS_kill = 129, SYS_setpgid = 154 };
 enum { SYS_rt_sigprocmask = 135, SYS_rt_sigtimedwait = 137 };
 

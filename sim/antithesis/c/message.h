@@ -5,7 +5,8 @@
 #include "arch.h"
 
 /* Must match `MESSAGE_DIRECTORY` and `LIBRARY_FILE` in src/lib.rs. */
-#define MESSAGE_FILE "/dev/antithesis/library.jsonl"
+#define MESSAGE_DIRECTORY "/dev/antithesis"
+#define MESSAGE_FILE MESSAGE_DIRECTORY "/library.jsonl"
 
 enum { O_WRONLY = 01, O_CREAT = 0100, O_APPEND = 02000, O_CLOEXEC = 02000000 };
 enum { AT_FDCWD = -100, EINTR = 4 };

@@ -7,14 +7,14 @@
 //! | module | contents |
 //! |---|---|
 //! | `reader` | reading new messages from a directory |
-//! | `watcher` | reading only the files that inotify reports as changed |
+//! | `watcher` | reading only the files that inotify reports as changed; responses to the helper |
 
 mod reader;
 mod watcher;
 
 use std::fs::{self, Permissions};
 use std::io;
-use std::os::unix::fs::PermissionsExt;
+use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::Path;
 
 pub use reader::{MessageReader, SdkMessage};
@@ -25,17 +25,16 @@ pub use watcher::MessageWatcher;
 pub const MESSAGE_DIRECTORY: &str = "/dev/antithesis";
 /// The container path from which the SDKs load [`LIBRARY`].
 pub const LIBRARY_PATH: &str = "/usr/lib/libvoidstar.so";
-/// The container path of [`STOP_FAULTS`].
-pub const STOP_FAULTS_PATH: &str = "/usr/lib/antithesis-stop-faults";
+/// The container path of [`HELPER`].
+pub const HELPER_PATH: &str = "/usr/lib/antithesis-stop-faults";
 
 /// The SDK library. It appends messages to a file in [`MESSAGE_DIRECTORY`].
 pub const LIBRARY: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/libvoidstar.so"));
-/// A static program that sends `{"squall_stop_faults":{"seconds":N}}` for its argument N, then
-/// sleeps for 100 ms.
-pub const STOP_FAULTS: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/stop-faults"));
+/// The static program behind `$SQUALL` and `$ANTITHESIS_STOP_FAULTS`. It sends
+/// `{"squall_request":{"id":ID,"args":[…]}}`, and waits for [`MessageWatcher::respond`].
+pub const HELPER: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/helper"));
 /// The files to install with mode 0755, as (container path, contents).
-pub const EXECUTABLES: [(&str, &[u8]); 2] =
-    [(LIBRARY_PATH, LIBRARY), (STOP_FAULTS_PATH, STOP_FAULTS)];
+pub const EXECUTABLES: [(&str, &[u8]); 2] = [(LIBRARY_PATH, LIBRARY), (HELPER_PATH, HELPER)];
 
 /// The maximum length of a line that starts with `{`, which may be a message or an operation.
 pub const JSON_LINE_MAX_BYTES: usize = 16 << 20;
@@ -46,21 +45,26 @@ pub const DIRECTORY_MAX_BYTES: u64 = 1 << 30;
 
 /// The command id of the main process and of files that all processes share.
 const MAIN_PROCESS: u32 = 0;
-/// The file to which the library and the stop-faults program append.
+/// The file to which the library and the helper append.
 const LIBRARY_FILE: &str = "library.jsonl";
+/// The symlink to the helper that `$SQUALL` names.
+const HELPER_LINK: &str = "squall";
 /// The variables that name a per-command file, each with the prefix of its file names.
 const COMMAND_FILES: [(&str, &str); 2] =
     [("ANTITHESIS_SDK_LOCAL_OUTPUT", "command-"), ("SQUALL_HISTORY", "history-")];
 
-/// Returns the environment variables for a command. The main process has id 0.
+/// Returns the environment variables for a command. The main process has id 0, and gets no `SQUALL`.
 pub fn environment(command_id: u32) -> Vec<(String, String)> {
     let shared = [
         ("ANTITHESIS_OUTPUT_DIR", MESSAGE_DIRECTORY.to_owned()),
-        ("ANTITHESIS_STOP_FAULTS", STOP_FAULTS_PATH.to_owned()),
+        ("ANTITHESIS_STOP_FAULTS", HELPER_PATH.to_owned()),
     ];
     let files = COMMAND_FILES
         .map(|(name, prefix)| (name, format!("{MESSAGE_DIRECTORY}/{prefix}{command_id}.jsonl")));
-    shared.into_iter().chain(files).map(|(name, value)| (name.to_owned(), value)).collect()
+    let helper = (command_id != MAIN_PROCESS)
+        .then(|| ("SQUALL", format!("{MESSAGE_DIRECTORY}/{HELPER_LINK}")));
+    let all = shared.into_iter().chain(files).chain(helper);
+    all.map(|(name, value)| (name.to_owned(), value)).collect()
 }
 
 /// Creates a message directory and the files in it that processes of different users share. Any
@@ -76,7 +80,10 @@ pub fn create_message_directory(directory: &Path) -> io::Result<()> {
             created => created?.set_permissions(Permissions::from_mode(0o666))?,
         }
     }
-    Ok(())
+    match symlink(HELPER_PATH, directory.join(HELPER_LINK)) {
+        Err(error) if error.kind() == io::ErrorKind::AlreadyExists => Ok(()),
+        created => created,
+    }
 }
 
 /// Returns true if buffered output ends with a newline or has reached the maximum line length.

@@ -1,10 +1,11 @@
 //! Reads a message directory cheaply enough to do so after every syscall of a guest.
 
 use std::collections::BTreeSet;
-use std::fs::File;
-use std::io;
+use std::fs::{self, File, Permissions};
+use std::io::{self, Write};
 use std::mem::MaybeUninit;
 use std::os::fd::{AsFd, AsRawFd, OwnedFd};
+use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
 use rustix::fs::inotify::{self, CreateFlags, WatchFlags};
@@ -49,6 +50,21 @@ impl MessageWatcher {
         }
     }
 
+    /// Writes the response to the helper's request `id`. The file appears complete, and any user can
+    /// read it.
+    pub fn respond(&self, id: &str, response: &str) -> io::Result<()> {
+        // The container controls `id` and the directory. Neither operation below follows a symlink.
+        if !id.bytes().all(|byte| byte.is_ascii_hexdigit()) {
+            return Err(io::Error::other("invalid request id"));
+        }
+        let path = format!("/proc/self/fd/{}/response-{id}", self.directory.as_raw_fd());
+        let partial = format!("{path}.partial");
+        let mut file = File::create_new(&partial)?;
+        file.set_permissions(Permissions::from_mode(0o644))?;
+        file.write_all(response.as_bytes())?;
+        fs::rename(partial, path)
+    }
+
     /// Sets `O_APPEND` on an open file if it is in the directory. The Go SDK does not, so processes
     /// that share a file would overwrite each other's lines.
     pub fn force_append(&self, file: impl AsFd) {
@@ -75,5 +91,24 @@ impl MessageWatcher {
             names.extend(event.file_name()?.to_str().map(str::to_owned));
         }
         Some(names)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn response_cannot_be_redirected_out_of_the_directory() {
+        let root = tempfile::tempdir().unwrap();
+        let (directory, outside) = (root.path().join("messages"), root.path().join("outside"));
+        let watcher = MessageWatcher::create(&directory).unwrap();
+        fs::create_dir(directory.join("response-")).unwrap();
+        for name in ["response-a", "response-b.partial"] {
+            std::os::unix::fs::symlink(&outside, directory.join(name)).unwrap();
+        }
+        let results = ["a", "b", "/../../outside"].map(|id| watcher.respond(id, "0").is_ok());
+        assert_eq!(results, [true, false, false]);
+        assert!(!outside.exists());
     }
 }

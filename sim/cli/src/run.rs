@@ -82,7 +82,7 @@ pub(crate) fn run(args: &RunArgs, context: &Context) -> CommandResult {
         let mut phases = plan.scenario.phases.iter();
         let has_key = phases.any(|phase| phase.explore.is_some() && phase.name.line > 0);
         output.print_note(if is_generated || !has_key {
-            "note: this run has no faults; add `--explore` to generate some"
+            "note: this run has no generated faults; add `--explore` to generate some"
         } else {
             "note: `explore` in this file has no effect without `--explore`"
         });

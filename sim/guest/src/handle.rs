@@ -104,6 +104,8 @@ pub(crate) enum GuestRequest {
     Run(CommandRequest),
     /// Sends this signal to the main process.
     Signal(i32),
+    /// Writes the response to a request of the helper program: its id and its text.
+    Respond(String, String),
     /// Queries whether the sandbox has all of these programs.
     FindPrograms(Vec<String>, oneshot::Sender<bool>),
 }
@@ -228,6 +230,11 @@ impl GuestHandle {
     /// Sends a signal to the main process. Does nothing if the guest has exited.
     pub async fn signal(&self, signal: i32) {
         self.send(GuestRequest::Signal(signal)).await;
+    }
+
+    /// Responds to a request of the helper program. Does nothing if the guest has exited.
+    pub async fn respond(&self, id: String, response: String) {
+        self.send(GuestRequest::Respond(id, response)).await;
     }
 
     /// Returns true if a command in the sandbox would find all of these programs, or `None` if the

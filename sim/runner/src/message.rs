@@ -1,8 +1,6 @@
 //! Parses the JSON lines that programs send to the runner: Antithesis SDK messages, operations of a
 //! history, and control messages.
 
-use std::time::Duration;
-
 use serde::Deserialize;
 use serde_json::Value;
 use squall_record::{Outcome, PropertyKind};
@@ -12,8 +10,7 @@ pub(crate) enum Message {
     Assertion(Assertion),
     Operation(OperationEvent),
     SetupComplete,
-    /// A request to heal all faults and inject none for this duration.
-    StopFaults(Duration),
+    Request(HelperRequest),
     OomKill,
     Crash {
         program: String,
@@ -32,6 +29,14 @@ pub(crate) enum Message {
     Ignored,
     /// Any other JSON: a user event, which is added to the log.
     UserEvent,
+}
+
+/// A call of `$SQUALL` or `$ANTITHESIS_STOP_FAULTS`, which waits for a response.
+#[derive(Debug, PartialEq, Deserialize)]
+pub(crate) struct HelperRequest {
+    /// Identifies the call to the platform.
+    pub(crate) id: String,
+    pub(crate) args: Vec<String>,
 }
 
 /// How a syscall that a guest could not make behaves in a real container.
@@ -88,10 +93,9 @@ impl Message {
             let is_complete = setup["status"] == "complete";
             return Ok(if is_complete { Self::SetupComplete } else { Self::UserEvent });
         }
-        if let Some(request) = json.get("squall_stop_faults") {
-            let seconds = request["seconds"].as_f64().map(Duration::try_from_secs_f64);
-            let seconds = seconds.and_then(Result::ok).ok_or("`seconds` is not a duration")?;
-            return Ok(Self::StopFaults(seconds));
+        if let Some(request) = json.remove("squall_request") {
+            let request = HelperRequest::deserialize(request).map_err(|error| error.to_string())?;
+            return Ok(Self::Request(request));
         }
         if json.contains_key("squall_oom_kill") {
             return Ok(Self::OomKill);

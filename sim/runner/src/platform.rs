@@ -7,6 +7,7 @@
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
+use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use futures::future::BoxFuture;
@@ -21,7 +22,9 @@ use squall_record::dump::ProcessStacks;
 use squall_yaml::Located;
 use tokio::sync::oneshot;
 
-use squall_scenario::file::{FailpointEvent, KubectlCommand, ProcessAction};
+use squall_scenario::file::{
+    FailpointEvent, KubectlCommand, ProcessAction, Scenario, ScenarioStep,
+};
 
 /// Hosts and the network between them, with fault injection.
 pub trait Platform: Send + Sync + 'static {
@@ -62,6 +65,19 @@ pub trait Platform: Send + Sync + 'static {
     /// Each line of output goes to [`Journal::record_output`](crate::journal::Journal::record_output)
     /// when it is written. The result holds at most the last MiB each of stdout and stderr.
     fn run_command(&self, host: HostId, command: ContainerCommand) -> CommandFuture;
+
+    /// Responds to a request of the helper program in the container `host`, unless that has
+    /// stopped. `response` is the exit status as one digit, followed by the text for stderr.
+    fn respond(&self, host: String, id: String, response: String) -> SystemFuture;
+
+    /// Checks that this run can perform a step that `scenario` does not have.
+    fn check_step(&self, scenario: &Arc<Scenario>, step: &ScenarioStep) -> SystemFuture;
+
+    /// Returns a future that waits until the faults set so far are in effect. It fails if an
+    /// operation has failed since this call.
+    fn faults_applied(&self) -> SystemFuture {
+        Box::pin(async { Ok(()) })
+    }
 
     /// Returns the stacks of a running command's processes, if the platform can read them without
     /// affecting the run.

@@ -8,6 +8,7 @@
 //! | `attribution` | decides in which phase each request counts |
 //! | `faults`, `active_faults`, `choose` | executes steps |
 //! | `commands` | runs workloads and other commands in containers |
+//! | `requests` | handles `$SQUALL step` and `$ANTITHESIS_STOP_FAULTS` |
 //! | `invariants` | checks the invariants of the scenario |
 //! | `declared` | evaluates the properties of the scenario |
 //! | `roles` | resolves the roles that steps target |
@@ -27,6 +28,7 @@ mod faults;
 mod invariants;
 mod notes;
 mod phases;
+mod requests;
 mod roles;
 mod run;
 mod scope;
@@ -43,7 +45,7 @@ use squall_record::{
     Access, Contact, Event, Invariant, Name, Origin, PhaseView, PlatformKind as Where, RunRecord,
     Scope, Summary, Verdict,
 };
-use tokio::sync::mpsc::unbounded_channel;
+use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use crate::calls::ResponseTally;
@@ -56,27 +58,18 @@ use crate::runner::fault_coverage::FaultCoverage;
 use crate::runner::faults::FaultInjector;
 use crate::runner::run::ScenarioRun;
 use squall_scenario::THE_SYSTEM_STARTS;
+use squall_scenario::file::Scenario;
 use squall_scenario::file::length::TIMEOUT_SLACK;
-use squall_scenario::file::{Scenario, ScenarioStep};
 use squall_scenario::plan::{PlannedBranch, SystemOutline, WorkloadClient};
 use squall_scenario::timeline::Timeline;
 
-/// Receives progress notifications during a run, and can add steps to it.
+/// Receives progress notifications during a run.
 pub trait ProgressListener: Send + Sync + 'static {
     /// Called first, with the journal that the run writes its events and log lines to.
     fn run_started(&self, _journal: &Arc<Journal>) {}
 
     /// Returns a future that ends the startup with an error message when it completes.
     fn abort_startup(&self) -> BoxFuture<'_, String> {
-        Box::pin(std::future::pending())
-    }
-
-    /// Returns a future that completes with a step to add to the running scenario. The step's `at`
-    /// counts from that time. The future must be cancel-safe.
-    ///
-    /// The step is not validated against the system. It cannot change the load, and a simulation
-    /// accepts a power loss only if the scenario also has one.
-    fn next_step(&self) -> BoxFuture<'_, ScenarioStep> {
         Box::pin(std::future::pending())
     }
 
@@ -154,6 +147,18 @@ pub struct RunMeasurements {
 
 impl Runner {
     pub async fn run(self) -> RunnerOutcome {
+        let (sender, queue) = unbounded_channel();
+        tokio::select! {
+            biased;
+            never = requests::serve(&self, sender) => match never {},
+            outcome = self.run_scenario(queue) => outcome,
+        }
+    }
+
+    async fn run_scenario(
+        &self,
+        queue: UnboundedReceiver<requests::QueuedAction>,
+    ) -> RunnerOutcome {
         let mut reported = RunnerOutcome {
             scenario: self.scenario.clone(),
             phases: Vec::new(),
@@ -174,7 +179,7 @@ impl Runner {
         let clients: Vec<HostId> = clients.collect();
         // Apply the baseline link settings before anything starts.
         let trials = Mutex::new(FaultCoverage::default());
-        let mut faults = FaultInjector::new(&self, &clients, &trials);
+        let mut faults = FaultInjector::new(self, &clients, &trials);
         if let Err(why) = self.bring_up(&mut faults).await {
             reported.run_checks = vec![run_check(THE_SYSTEM_STARTS, Some(false), why)];
             return reported;
@@ -199,8 +204,8 @@ impl Runner {
             self.platform.start_client(*host, &program);
         }
         let (known, bounds) = unbounded_channel();
-        let commands = CommandRunner::new(&self);
-        let scenario_run = ScenarioRun::new(&self, &recorder, faults, &commands, of_scenario);
+        let commands = CommandRunner::new(self);
+        let scenario_run = ScenarioRun::new(self, &recorder, faults, &commands, of_scenario, queue);
         reported.sessions = scenario_run.sessions.clone();
         let (phases, (run_errors, workload_deadline)) = futures::join!(
             self.check_phases(bounds, &recorder),

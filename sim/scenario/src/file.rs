@@ -26,6 +26,7 @@
 //! | a phase's `steps` | [`step`] |
 //! | a phase's `expect` | [`expect`] |
 //! | a phase's `explore` | [`explore`] |
+//! | a step from `$SQUALL step` | `requested_step` |
 //! | the default scenario for manifests | `starter` |
 //! | `-f` and `--profile` | `selection` |
 //! | help for unknown keys and misshapen values | `hints` |
@@ -52,6 +53,7 @@ pub mod program;
 pub mod property;
 mod raw;
 pub mod relocate;
+pub(crate) mod requested_step;
 pub mod role;
 mod selection;
 mod settings;
@@ -197,10 +199,10 @@ impl Scenario {
         self.phases.iter().flat_map(|phase| &phase.steps)
     }
 
-    /// Returns true if a step powers a host off or on. Only then does a run track unsynced data.
+    /// Returns true if a run tracks unsynced data, which a power loss requires.
     pub fn may_lose_power(&self) -> bool {
-        self.steps()
-            .any(|step| matches!(step.action.fault(), Some(Fault::PowerOff | Fault::PowerOn)))
+        let mut faults = self.steps().filter_map(|step| step.action.fault());
+        self.system.tracks_writes || faults.any(|it| matches!(it, Fault::PowerOff | Fault::PowerOn))
     }
 
     /// Returns the commands that properties run.

@@ -79,6 +79,7 @@ impl Test {
                 exclude: Vec::new(),
                 scale: BTreeMap::new(),
                 preemptions: None,
+                tracks_writes: false,
             },
             seed: None,
             verdict: Verdict::Passed,

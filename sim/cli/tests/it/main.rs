@@ -31,6 +31,7 @@ mod output;
 mod pull;
 mod replay;
 mod report;
+mod requested_steps;
 mod requests;
 mod secrets;
 mod shell;

@@ -59,7 +59,7 @@ fn workload_in_a_file_enables_its_service_and_a_sweep_writes_junit() {
     let scenario = "workload: {service: tests, command: [sh, -c, 'sleep 2; exit 3'], name: suite}
 properties: [{sometimes: retried, log: retry}]";
     let project = project("profile", services, Some(scenario));
-    if !check(&project, "run x.yaml", 1, "this run has no faults") {
+    if !check(&project, "run x.yaml", 1, "this run has no generated faults") {
         return;
     }
     check(&project, "sweep x.yaml --seeds 0..2 --junit j.xml", 1, "own command");

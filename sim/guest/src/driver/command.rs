@@ -1,4 +1,4 @@
-//! Requests through a [`GuestHandle`](crate::GuestHandle): commands, signals and program lookups.
+//! Requests through a [`GuestHandle`](crate::GuestHandle): commands, signals, responses and lookups.
 
 use std::io;
 
@@ -19,6 +19,7 @@ pub(crate) fn handle_request(sandbox: &mut Sandbox, container: &Config, request:
         GuestRequest::Signal(signal) => {
             sandbox.scheduler.send_signal(&sandbox.processes, &sandbox.clock, 0, signal)
         }
+        GuestRequest::Respond(id, response) => sandbox.output.respond(&id, &response),
         GuestRequest::FindPrograms(names, sender) => {
             let result = has_programs(sandbox.processes[0].pid, container, &names);
             let _ = sender.send(result); // the caller may be gone

@@ -27,6 +27,13 @@ impl Outputs {
         self.unsent_messages.extend(messages.into_iter().map(|message| (writer, message)));
     }
 
+    /// Responds to a request of the helper program.
+    pub(crate) fn respond(&self, id: &str, response: &str) {
+        if let Some(Err(error)) = self.messages.as_ref().map(|it| it.respond(id, response)) {
+            self.out.report_unsupported(&format!("cannot respond to a request: {error}"));
+        }
+    }
+
     /// Returns the watcher of the message files, if the guest has the SDK.
     pub(crate) fn message_watcher(&self) -> Option<&MessageWatcher> {
         self.messages.as_ref()

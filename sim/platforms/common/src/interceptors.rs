@@ -18,7 +18,7 @@ use squall_host::{Host, Mutex};
 use squall_runner::interceptor::Interceptor;
 use tokio::net::UdpSocket;
 use tokio::runtime::Builder;
-use tokio::sync::{oneshot, watch};
+use tokio::sync::{mpsc, oneshot, watch};
 
 use crate::namespace::ContainerNetwork;
 use crate::packets;
@@ -29,13 +29,14 @@ pub type ProblemListener = Arc<dyn Fn(String) + Send + Sync>;
 /// A thread that runs a proxy in a network namespace. Dropping it stops and joins the thread,
 /// because a later simulation may fork, which requires a single-threaded process.
 struct NamespaceThread {
-    stop: Option<oneshot::Sender<()>>,
+    /// The thread drops each value once the proxy has run, and stops when the channel is closed.
+    probes: Option<mpsc::UnboundedSender<oneshot::Sender<()>>>,
     thread: Option<JoinHandle<()>>,
 }
 
 impl Drop for NamespaceThread {
     fn drop(&mut self) {
-        drop(self.stop.take());
+        drop(self.probes.take());
         // The thread has already printed its panic, if any.
         let _ = self.thread.take().map(JoinHandle::join);
     }
@@ -51,29 +52,42 @@ impl NamespaceThread {
         F: Future<Output = Result<(), BoxError>>,
     {
         let namespace = network.open()?;
-        let (stop, stopped) = oneshot::channel();
+        let (probes, mut received) = mpsc::unbounded_channel::<oneshot::Sender<()>>();
         let serve = move || -> Result<(), BoxError> {
             move_into_link_name_space(namespace.as_fd(), Some(LinkNameSpaceType::Network))?;
             // An open descriptor would keep the namespace alive after the container exits.
             drop(namespace);
             let runtime = Builder::new_current_thread().enable_all().build()?;
+            let stopped = async move {
+                while let Some(_probe) = received.recv().await {
+                    tokio::task::yield_now().await;
+                }
+            };
             runtime.block_on(async {
                 tokio::select! {
-                    _ = stopped => Ok(()),
+                    biased;
                     ended = run() => ended,
+                    () = stopped => Ok(()),
                 }
             })
         };
         let thread = thread::Builder::new().name("interceptor".to_owned());
         let thread =
             thread.spawn(move || serve().unwrap_or_else(|error| on_problem(error.to_string())))?;
-        Ok(Self { stop: Some(stop), thread: Some(thread) })
+        Ok(Self { probes: Some(probes), thread: Some(thread) })
+    }
+
+    /// Waits until the proxy has applied its current rules, or has failed.
+    async fn synchronize(&self) {
+        let (probe, dropped) = oneshot::channel();
+        drop(self.probes.as_ref().map(move |probes| probes.send(probe)));
+        let _ = dropped.await; // nothing is ever sent
     }
 }
 
 /// Runs a proxy in front of a container's ports that applies HTTP fault rules.
 pub struct HttpInterceptor {
-    _thread: NamespaceThread,
+    thread: NamespaceThread,
     rules: watch::Sender<Arc<Vec<http::HttpRule>>>,
 }
 
@@ -104,17 +118,18 @@ impl HttpInterceptor {
             };
             interceptor.run(Host::real())
         });
-        Ok(Self { _thread: thread?, rules })
+        Ok(Self { thread: thread?, rules })
     }
 
-    pub fn set(&self, rules: Vec<http::HttpRule>) {
+    pub async fn set(&self, rules: Vec<http::HttpRule>) {
         self.rules.send_replace(Arc::new(rules));
+        self.thread.synchronize().await;
     }
 }
 
 /// Runs a proxy in front of a container's DNS server that applies DNS fault rules.
 pub struct DnsInterceptor {
-    _thread: NamespaceThread,
+    thread: NamespaceThread,
     /// An empty DNS zone, so that only names that match a fault rule are resolved here.
     zone: Arc<DnsZone>,
 }
@@ -129,14 +144,15 @@ impl DnsInterceptor {
         let zone = Arc::<DnsZone>::default();
         let asked = zone.clone();
         Ok(Self {
-            _thread: NamespaceThread::start(network, on_problem, move || serve_dns(asked, server))?,
+            thread: NamespaceThread::start(network, on_problem, move || serve_dns(asked, server))?,
             zone,
         })
     }
 
-    pub fn set(&self, rules: Vec<dns::DnsRule>, mut random: SeededRandom) {
+    pub async fn set(&self, rules: Vec<dns::DnsRule>, mut random: SeededRandom) {
         let draw = Box::new(move || random.next());
         self.zone.set_faults(DNS_CLIENT, rules, draw);
+        self.thread.synchronize().await;
     }
 }
 

@@ -40,6 +40,6 @@ pub use clients::{ClientView, RunningClient};
 pub use logs::split_timestamp;
 pub use owner::{CleanupReport, LABEL, RunOwner};
 pub use run::{
-    RealPlatform, RunStart, healthy_link, is_hangup_ignored, run_plan, unless_interrupted,
-    wait_for_pending,
+    RealPlatform, RunStart, faults_applied, healthy_link, is_hangup_ignored, run_plan,
+    unless_interrupted, wait_for_pending,
 };

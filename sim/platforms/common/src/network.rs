@@ -48,15 +48,15 @@ impl AppliedNetworkFaults {
     ) {
         let done = [
             self.links.reconcile(of.network, wanted.links.clone()).await.map_err(BoxError::from),
-            self.set_http(of, &wanted.http, on_problem),
-            self.set_dns(of, &wanted.names, on_problem),
+            self.set_http(of, &wanted.http, on_problem).await,
+            self.set_dns(of, &wanted.names, on_problem).await,
         ];
         let failed = done.into_iter().filter_map(Result::err);
         failed.for_each(|why| on_problem(why.to_string()));
         self.current = wanted;
     }
 
-    fn set_http(
+    async fn set_http(
         &mut self,
         of: NetworkOwner<'_>,
         rules: &[http::HttpRule],
@@ -67,12 +67,12 @@ impl AppliedNetworkFaults {
                 Some(http) => http,
                 None => HttpInterceptor::start(of.network, of.random("http"), on_problem.clone())?,
             };
-            self.http.insert(http).set(rules.to_vec());
+            self.http.insert(http).set(rules.to_vec()).await;
         }
         Ok(())
     }
 
-    fn set_dns(
+    async fn set_dns(
         &mut self,
         of: NetworkOwner<'_>,
         rules: &[dns::DnsRule],
@@ -83,7 +83,7 @@ impl AppliedNetworkFaults {
                 Some(names) => names,
                 None => DnsInterceptor::start(of.network, of.name_server, on_problem.clone())?,
             };
-            self.names.insert(names).set(rules.to_vec(), of.random("dns"));
+            self.names.insert(names).set(rules.to_vec(), of.random("dns")).await;
         }
         Ok(())
     }

@@ -6,15 +6,15 @@ use std::time::{Duration, SystemTime};
 
 use futures::future::BoxFuture;
 use squall_fault::Link;
-use squall_record::{IgnoredSetting, PlatformKind, RunRecord};
+use squall_record::{Event, IgnoredSetting, PlatformKind, RunRecord};
 use squall_runner::journal::Journal;
-use squall_runner::platform::{Platform, SystemUnderTest};
+use squall_runner::platform::{Platform, SystemFuture, SystemUnderTest};
 use squall_runner::runner::{RunMeasurements, run_check};
 use squall_runner::{ProgressListener, RunOptions, Runner};
 use squall_scenario::file::{Fault, StartMode};
 use squall_scenario::{Scenario, ScenarioPlan};
 use tokio::signal::unix::{SignalKind, signal};
-use tokio::time::{Instant, timeout};
+use tokio::time::{Instant, sleep, timeout};
 use tokio_util::task::TaskTracker;
 
 use crate::busy::{self, ThreadCpuTime};
@@ -39,6 +39,8 @@ pub fn healthy_link() -> Link {
     Link { latency: Duration::ZERO, ..Link::default() }
 }
 
+const KEEPS_WRITES: &str = "power_off: unsynced writes are not lost";
+
 /// Returns the effects of steps that Docker and Kubernetes cannot reproduce, such as losing
 /// unsynced writes on power-off.
 fn ignored_settings(scenario: &Scenario) -> Vec<IgnoredSetting> {
@@ -48,7 +50,7 @@ fn ignored_settings(scenario: &Scenario) -> Vec<IgnoredSetting> {
         .map(|step| IgnoredSetting {
             file: scenario.file.to_string(),
             line: step.line,
-            what: "power_off: unsynced writes are not lost".to_owned(),
+            what: KEEPS_WRITES.to_owned(),
         })
         .collect()
 }
@@ -100,6 +102,10 @@ pub async fn run_plan<W: RealPlatform>(
     let mut record = outcome.into_record(measured, &journal);
     record.summary.platform = kind;
     record.summary.set_ignored(ignored_settings(&plan.scenario));
+    let has_lost_power = record.events.iter().any(|it| it.event == Event::from(Fault::PowerOff));
+    if has_lost_power && record.summary.ignored.is_empty() {
+        record.summary.notes.push(KEEPS_WRITES.to_owned()); // the step was requested
+    }
     busy::discount_failures_if_overloaded(&mut record.summary, &turns);
     if !failed.is_empty() {
         let missing = run_check("all-faults-applied", None, failed.join("; "));
@@ -121,6 +127,20 @@ pub async fn wait_for_pending(doing: &TaskTracker) -> Option<String> {
         format!(
             "a fault is still being injected or healed {DONE_TIMEOUT:?} after the scenario ended"
         )
+    })
+}
+
+/// Implements [`Platform::faults_applied`]. `failures` returns the messages of all failed operations.
+pub fn faults_applied(
+    pending: TaskTracker,
+    failures: impl Fn() -> Vec<String> + Send + 'static,
+) -> SystemFuture {
+    let known = failures().len();
+    Box::pin(async move {
+        while !pending.is_empty() {
+            sleep(Duration::from_millis(5)).await;
+        }
+        failures().into_iter().nth(known).map_or(Ok(()), Err)
     })
 }
 

@@ -9,6 +9,7 @@ mod messages;
 mod startup;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::future::ready;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::{Arc, MutexGuard};
 use std::time::Duration;
@@ -31,9 +32,9 @@ use squall_platform_common::{ClientView, RealPlatform, RunStart, RunningClient};
 use squall_record::{Event, State as Seen};
 use squall_runner::journal::Journal;
 use squall_runner::platform::{
-    CommandFuture, ContainerCommand, Platform, PodHosts, SystemUnderTest,
+    CommandFuture, ContainerCommand, Platform, PodHosts, SystemFuture, SystemUnderTest,
 };
-use squall_scenario::file::ProcessAction;
+use squall_scenario::file::{ProcessAction, Scenario, ScenarioStep};
 use squall_scenario::{PlannedSystem, ScenarioPlan, members};
 use tokio::sync::Notify;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
@@ -45,7 +46,7 @@ use crate::containers::{self, DockerContainer, NetworkAttachment, PROJECT};
 use crate::reconcile::{AppliedFaults, ContainerFaults};
 use crate::sdk::SdkMounts;
 use crate::stack::ComposeStack;
-use crate::{client_addresses, logs};
+use crate::{client_addresses, logs, preflight};
 use squall_platform_common::interceptors::ProblemListener;
 use squall_platform_common::namespace::ContainerNetwork;
 use squall_platform_common::packets::{self, TrafficBlock};
@@ -538,12 +539,31 @@ impl Platform for DockerPlatform {
     fn client_exit(&self, client: HostId) -> BoxFuture<'static, ContainerExit> {
         match self.lock().running(client) {
             Some(running) => running.exit(),
-            None => Box::pin(std::future::ready(ContainerExit::Killed)),
+            None => Box::pin(ready(ContainerExit::Killed)),
         }
     }
 
     fn run_command(&self, host: HostId, command: ContainerCommand) -> CommandFuture {
         self.0.commands.spawn(|dropped| self.clone().execute(host, command, dropped))
+    }
+
+    fn respond(&self, host: String, id: String, response: String) -> SystemFuture {
+        let state = self.lock();
+        // The messages of a service with several containers have the name of the service.
+        let container = state.containers.values().find(|container| container.name == host);
+        let service = container.map_or(&host, |container| &container.service);
+        let written =
+            self.0.sdk.as_ref().map_or(Ok(()), |sdk| sdk.respond(service, &id, &response));
+        Box::pin(ready(written.map_err(|error| error.to_string())))
+    }
+
+    fn check_step(&self, _: &Arc<Scenario>, step: &ScenarioStep) -> SystemFuture {
+        Box::pin(ready(preflight::check_step(step)))
+    }
+
+    fn faults_applied(&self) -> SystemFuture {
+        let (real, pending) = (self.clone(), self.0.pending.clone());
+        squall_platform_common::faults_applied(pending, move || real.lock().failed.clone())
     }
 
     fn hosts_changed(&self) -> BoxFuture<'static, ()> {

@@ -41,6 +41,14 @@ pub(crate) fn unsupported_steps(plan: &ScenarioPlan) -> Vec<Diagnostic> {
     found
 }
 
+/// Checks a step that a program requests during the run. The error is a user-facing message.
+pub(crate) fn check_step(step: &ScenarioStep) -> Result<(), String> {
+    step_requirements(step).into_iter().try_for_each(|(what, needs)| match needs.missing() {
+        Some(help) => Err(format!("this step {what}, which is not supported on Docker: {help}")),
+        None => Ok(()),
+    })
+}
+
 /// Returns the services whose disk is filled by a step.
 pub(crate) fn services_with_full_disk<'a>(
     scenario: &'a Scenario,

@@ -93,7 +93,9 @@ impl AppliedFaults {
         }
         self.is_full = Some(is_full);
         if is_full && disks.is_empty() {
-            return Err("a disk can be filled only if the step names its service".into());
+            return Err(
+                "a disk can be filled only if a step in the scenario file names its service".into(),
+            );
         }
         for disk in disks {
             disks::fill(self.pid, disk, is_full)

@@ -77,6 +77,11 @@ impl SdkMounts {
         self.command_hosts.lock().insert(command_id, container.to_owned());
     }
 
+    /// Responds to a request of the helper program in a container of `service`.
+    pub(crate) fn respond(&self, service: &str, id: &str, response: &str) -> io::Result<()> {
+        self.readers.lock().get(service).map_or(Ok(()), |reader| reader.respond(id, response))
+    }
+
     /// Returns the new messages. `service_host` returns the host name for a service's messages that
     /// belong to no command, or `None` to leave the service's messages for a later call.
     ///

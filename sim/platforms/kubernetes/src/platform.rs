@@ -30,7 +30,9 @@ use squall_runner::journal::Journal;
 use squall_runner::platform::{
     CommandFuture, ContainerCommand, Platform, PodHosts, SystemFuture, SystemUnderTest,
 };
-use squall_scenario::file::{KubectlCommand, KubectlVerb, KubernetesManifests, ProcessAction};
+use squall_scenario::file::{
+    KubectlCommand, KubectlVerb, KubernetesManifests, ProcessAction, Scenario, ScenarioStep,
+};
 use squall_subprocess::kubectl::Kubectl;
 use tokio::sync::{Notify, oneshot, watch};
 use tokio::time::{Instant, sleep, timeout};
@@ -40,7 +42,7 @@ use crate::links::{AppliedPodFaults, PodFaults};
 use crate::nodes::NodeAccess;
 use crate::objects::{create, namespace};
 use crate::pods::{ClusterPod, PodContainer};
-use crate::{claims, power, wrapper};
+use crate::{claims, power, preflight, wrapper};
 
 /// Interval for polling whether a pod is stuck or has exited.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
@@ -54,6 +56,7 @@ pub(crate) struct ClusterSystem {
     pub(crate) kubectl: Kubectl,
     pub(crate) owner: RunOwner,
     pub(crate) access: NodeAccess,
+    pub(crate) node_names: BTreeSet<String>,
     pub(crate) plan: KubePlan,
     pub(crate) manifests: KubernetesManifests,
     pub(crate) objects: Vec<Value>,
@@ -523,6 +526,20 @@ impl Platform for ClusterPlatform {
 
     fn run_command(&self, host: HostId, command: ContainerCommand) -> CommandFuture {
         self.0.commands.spawn(|dropped| self.clone().execute(host, command, dropped))
+    }
+
+    fn respond(&self, host: String, id: String, response: String) -> SystemFuture {
+        Box::pin(self.clone().write_response(host, id, response))
+    }
+
+    fn check_step(&self, scenario: &Arc<Scenario>, step: &ScenarioStep) -> SystemFuture {
+        let (real, scenario, step) = (self.clone(), scenario.clone(), step.clone());
+        Box::pin(async move { preflight::check_step(real.system(), &scenario, &step).await })
+    }
+
+    fn faults_applied(&self) -> SystemFuture {
+        let (failures, pending) = (self.0.failures.clone(), self.0.pending.clone());
+        squall_platform_common::faults_applied(pending, move || failures.all.lock().clone())
     }
 
     fn hosts_changed(&self) -> BoxFuture<'static, ()> {

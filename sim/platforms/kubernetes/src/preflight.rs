@@ -15,6 +15,7 @@ use squall_scenario::file::{
 use squall_scenario::{PlannedSystem, Scenario, ScenarioPlan};
 
 use crate::nodes::{NodeAccess, NodeRequirement};
+use crate::platform::ClusterSystem;
 use crate::power;
 
 /// A Kubernetes scenario plan, with the names of the cluster's nodes.
@@ -22,7 +23,7 @@ pub(crate) struct PlannedSteps<'a> {
     scenario: &'a Scenario,
     pub(crate) system: &'a KubePlan,
     pub(crate) manifests: &'a KubernetesManifests,
-    nodes: &'a BTreeSet<String>,
+    pub(crate) nodes: &'a BTreeSet<String>,
 }
 
 /// A description of what a step does, and its requirement or the reason that it is unsupported.
@@ -84,13 +85,17 @@ impl<'a> PlannedSteps<'a> {
 
     /// Returns true if any step affects the links of clients.
     pub(crate) fn affects_client_links(&self) -> bool {
-        self.scenario.steps().any(|step| match &step.action {
+        self.scenario.steps().any(|step| self.reaches_clients(step))
+    }
+
+    fn reaches_clients(&self, step: &ScenarioStep) -> bool {
+        match &step.action {
             StepAction::Fault(_, FaultTargets::Links(links)) => self.links_reach_clients(links),
             StepAction::Chaos(applied) => {
                 applied.experiments().any(|one| self.chaos_reaches_clients(&one))
             }
             _ => false,
-        })
+        }
     }
 
     fn is_client(&self, name: &Located<String>) -> bool {
@@ -249,6 +254,34 @@ impl<'a> PlannedSteps<'a> {
             | Fault::Command(_) => vec![],
         }
     }
+}
+
+/// Checks a step that a program requests during the run. The error is a user-facing message.
+pub(crate) async fn check_step(
+    system: &ClusterSystem,
+    scenario: &Scenario,
+    step: &ScenarioStep,
+) -> Result<(), String> {
+    const UNPREPARED: &str = "add such a step to the scenario file, so that the run prepares it";
+    let ClusterSystem { plan, manifests, node_names: nodes, access, .. } = system;
+    let steps = PlannedSteps { scenario, system: plan, manifests, nodes };
+    let is_prepared = scenario.clients.is_empty() || system.has_disturbed_clients;
+    if !is_prepared && steps.reaches_clients(step) {
+        return Err(format!("this step affects the links of clients; {UNPREPARED}"));
+    }
+    for (what, need) in steps.requirements(step) {
+        let lacks = match (need, access) {
+            (Err(why), _) => Some(why),
+            (_, NodeAccess::Unavailable(_)) => Some(format!("it needs node access; {UNPREPARED}")),
+            (Ok(need), _) => access.missing(need).await,
+        };
+        if let Some(help) = lacks {
+            return Err(format!(
+                "this step {what}, which is not supported on this cluster: {help}"
+            ));
+        }
+    }
+    Ok(())
 }
 
 fn unsupported(what: &str) -> Vec<StepRequirement> {

@@ -149,6 +149,7 @@ async fn prepare(
         kubectl: kubectl.clone(),
         owner: owner.clone(),
         access,
+        node_names: steps.nodes.clone(),
         plan: system.clone(),
         manifests: steps.manifests.clone(),
         objects: objects.all(),

@@ -1,7 +1,7 @@
 //! A shell wrapper for commands, because `kubectl exec` cannot set variables or share files.
 //!
 //! The wrapper reports on stderr, in lines that start with a marker. SDK messages go to a temporary
-//! directory and are printed when the command exits. Operations and stop-faults requests are printed
+//! directory and are printed when the command exits. Operations and the helper's requests are printed
 //! immediately, because their time matters.
 
 use squall_antithesis::LIBRARY_PATH;
@@ -15,6 +15,8 @@ pub(crate) const SDK_NOTE: &str = "on Kubernetes, SDK assertions are collected o
 
 /// The start of a wrapper line. The brace gives it the maximum length of a JSON line.
 const MARKER: &str = "{squall} ";
+
+const HELPER: &str = include_str!("helper.sh");
 
 /// The line that `kubectl exec` prints before a non-zero exit status.
 const KUBECTL_STATUS: &str = "command terminated with exit code ";
@@ -44,6 +46,12 @@ echo '{MARKER}started' >&2
     wrapper.into_iter().chain(command.args.iter().cloned()).collect()
 }
 
+/// Returns the arguments that respond to the helper's request `id`, which is the path of a file.
+pub(crate) fn respond<'a>(id: &'a str, response: &'a str) -> [&'a str; 6] {
+    let script = r#"[ ! -e "$1" ] || { printf %s "$2" >"$1.new" && mv "$1.new" "$1"; }"#;
+    ["sh", "-c", script, "sh", id, response]
+}
+
 /// Splits a line of stderr into the command's own output and a line that follows it. A line has
 /// both if the command's output does not end with a newline.
 pub(crate) fn parse_stderr(line: &str) -> (&str, Option<StderrLine<'_>>) {
@@ -69,14 +77,15 @@ fn with_sdk(run: &str) -> String {
         r#"[ -e {LIBRARY_PATH} ] && echo '{MARKER}uncollected the image has its own {LIBRARY_PATH}' >&2
 dir=$(mktemp -d 2>/dev/null || mktemp -d /dev/shm/squall.XXXXXX) ||
   {{ echo '{MARKER}uncollected cannot create a temporary directory' >&2; {run}; }}
-cat >"$dir/stop-faults" <<EOF
+cat >"$dir/squall" <<EOF
 #!/bin/sh
-echo "{MARKER}message {{\"squall_stop_faults\":{{\"seconds\":\$1}}}}" >>/proc/$$/fd/2
-sleep 1
+send() {{ printf '%s\n' "{MARKER}message \$1" >>/proc/$$/fd/2; }}
 EOF
-chmod +x "$dir/stop-faults"
+cat >>"$dir/squall" <<'EOF'
+{HELPER}EOF
+chmod +x "$dir/squall"
 export ANTITHESIS_OUTPUT_DIR="$dir" ANTITHESIS_SDK_LOCAL_OUTPUT="$dir/command.jsonl"
-export ANTITHESIS_STOP_FAULTS="$dir/stop-faults" SQUALL_HISTORY=/proc/$$/fd/1
+export SQUALL="$dir/squall" ANTITHESIS_STOP_FAULTS="$dir/squall" SQUALL_HISTORY=/proc/$$/fd/1
 ({run})
 status=$?
 for file in "$dir"/*.jsonl "$dir"/*.json; do
@@ -91,18 +100,27 @@ exit $status"#
 
 #[cfg(test)]
 mod tests {
-    use std::process::{Command, Output};
+    use std::io::{BufRead, BufReader};
+    use std::process::{Command, Output, Stdio};
+
+    use serde_json::{Value, json};
 
     use super::*;
 
     fn run(args: &[&str]) -> Output {
+        wrapped(args).output().unwrap()
+    }
+
+    fn wrapped(args: &[&str]) -> Command {
         let command = ContainerCommand {
             id: 3,
             args: args.iter().map(|&it| it.into()).collect(),
             is_fault: false,
         };
         let args = wrap(&command, true);
-        Command::new(&args[0]).args(&args[1..]).output().unwrap()
+        let mut command = Command::new(&args[0]);
+        command.args(&args[1..]).env("SQUALL", "/inherited");
+        command
     }
 
     #[test]
@@ -115,6 +133,31 @@ mod tests {
         let lines: Vec<_> = stderr.lines().map(parse_stderr).collect();
         let message = StderrLine::Message(r#"{"a":"\n"}"#);
         assert_eq!(lines, [("", Some(StderrLine::Started)), ("partial", Some(message))]);
+    }
+
+    #[test]
+    fn concurrent_helpers_send_their_arguments_and_exit_as_their_responses_specify() {
+        let step = "{log: \"a\\b\t'é' $(false) `false` %s {squall} \"}\n# *";
+        let script = r#"("$SQUALL" step "$1" 2>&1; echo "step $?") &
+            "$ANTITHESIS_STOP_FAULTS" 5; status=$?; wait; echo "stop $status""#;
+        let mut command = wrapped(&["sh", "-c", script, "sh", step]);
+        let mut child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+        let mut lines = BufReader::new(child.stderr.take().unwrap()).lines();
+        let messages = lines.by_ref().filter_map(|line| match parse_stderr(&line.unwrap()).1? {
+            StderrLine::Message(text) => Some(serde_json::from_str::<Value>(text).unwrap()),
+            _ => None,
+        });
+        // Both requests arrive before either has a response.
+        for message in Vec::from_iter(messages.take(2)) {
+            let request = &message["squall_request"];
+            let is_step = request["args"] == json!(["step", step]);
+            assert!(is_step || request["args"] == json!(["5"]), "{request}");
+            let response = if is_step { "2no `*`\n    help: %s\n" } else { "0" };
+            let args = respond(request["id"].as_str().unwrap(), response);
+            assert!(Command::new(args[0]).args(&args[1..]).status().unwrap().success());
+        }
+        let output = String::from_utf8(child.wait_with_output().unwrap().stdout).unwrap();
+        assert_eq!(output, "no `*`\n    help: %s\nstep 2\nstop 0\n");
     }
 
     #[test]

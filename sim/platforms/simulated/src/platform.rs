@@ -42,7 +42,7 @@ use squall_runner::platform::{
     ArmedFailpoint, CommandError, CommandFuture, ContainerCommand, FailpointRequest, Platform,
     SimulatedClock, SystemFuture,
 };
-use squall_scenario::file;
+use squall_scenario::file::{self, Scenario, ScenarioStep};
 
 /// Address prefix of hosts outside the system: RFC 2544's range, which manifests should not use.
 const OUTSIDE: [u8; 2] = [198, 18];
@@ -694,6 +694,22 @@ impl Platform for SimulatedPlatform {
                 None => Err(CommandError::NotRunning),
             }
         })
+    }
+
+    fn respond(&self, host: String, id: String, response: String) -> SystemFuture {
+        let state = self.lock();
+        // A replaced pod can have the name of its successor.
+        let sender = state.hosts.values().rfind(|it| *it.name == *host && it.guest.is_attached());
+        let guest = sender.map(|it| it.guest.clone()).unwrap_or_default();
+        Box::pin(async move { guest.respond(id, response).await }.map(Ok))
+    }
+
+    fn check_step(&self, scenario: &Arc<Scenario>, step: &ScenarioStep) -> SystemFuture {
+        let is_possible =
+            scenario.may_lose_power() || step.action.fault() != Some(&file::Fault::PowerOff);
+        let error = "this run does not track unsynced writes, which `power_off` needs; set \
+                     `track_writes: true` under `system` in the scenario file";
+        Box::pin(async move { is_possible.then_some(()).ok_or_else(|| error.to_owned()) })
     }
 
     fn command_stacks(&self, host: HostId, command_id: u32) -> Vec<ProcessStacks> {

@@ -2,6 +2,7 @@
 //! patterns of properties.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::Duration;
 
 use regex::Regex;
@@ -10,9 +11,10 @@ use squall_host::command::WrittenFile;
 use squall_host::output::{MAIN_PROCESS, ProcessEvent};
 use squall_record::{Event, Name, PropertyExample};
 use squall_scenario::file::property::NO_CRASH;
+use tokio::sync::Notify;
 
 use super::{CallUse, EVENTS_MAX, Journal, RejectedCall, micros, push_distinct};
-use crate::message::{self, Assertion, Message};
+use crate::message::{self, Assertion, HelperRequest, Message};
 use crate::properties::PropertyTable;
 use crate::properties::test_log::TestLog;
 use crate::recorder::{HostProcess, Recorder, ReportedEvent, ReportedOperation};
@@ -33,6 +35,9 @@ pub(crate) struct Reports {
     pub(crate) is_setup_complete: bool,
     /// No fault may be active until this time since the start of the run.
     pub(crate) quiet_until: Duration,
+    /// The requests that the runner has not taken yet, each with its host.
+    pub(crate) requests: Vec<(String, HelperRequest)>,
+    pub(crate) request_added: Arc<Notify>,
     pub(crate) has_evaluations: bool,
     pub(crate) has_declarations: bool,
     /// A description of the first message that could not be used.
@@ -44,7 +49,7 @@ pub(crate) struct Reports {
     /// The hosts whose main process has reported an operation.
     reporters: BTreeSet<Name>,
     log_searches: Vec<LogSearch>,
-    recorder: Option<Recorder>,
+    pub(crate) recorder: Option<Recorder>,
     early_events: Vec<ReportedEvent>,
 }
 
@@ -211,19 +216,17 @@ impl Journal {
                     note("setup complete".to_owned());
                 }
             }
-            Ok(Message::StopFaults(duration)) => {
-                note(format!("requested {duration:?} without faults"));
-                let quiet_until = &mut self.reports().quiet_until;
-                *quiet_until = at.saturating_add(duration).max(*quiet_until);
+            Ok(Message::Request(request)) => {
+                let mut reports = self.reports();
+                reports.requests.push((host.to_owned(), request));
+                reports.request_added.notify_one();
             }
             Ok(Message::OomKill) => self.record_event(at, host, Event::OomKilled),
             Ok(Message::Crash { program, signal }) => {
                 self.record_command_failure(at_us, command_id, NO_CRASH);
                 self.record_event(at, host, Event::ProcessCrashed { program, signal });
             }
-            Ok(Message::Unsupported(what)) => {
-                push_distinct(&mut self.0.lock().unsupported, format!("{host}: {what}"));
-            }
+            Ok(Message::Unsupported(what)) => self.add_unsupported(host, &what),
             Ok(Message::RejectedCall { what, kind }) => {
                 let calls = &mut self.0.lock().rejected_calls;
                 let this_use = CallUse { at_us, command_id };
@@ -248,6 +251,11 @@ impl Journal {
                 self.log_output(at, host, command_id, json);
             }
         }
+    }
+
+    /// Makes the run inconclusive, whatever its checks find.
+    pub(crate) fn add_unsupported(&self, host: &str, what: &str) {
+        push_distinct(&mut self.0.lock().unsupported, format!("{host}: {what}"));
     }
 
     fn log_output(&self, at: Duration, host: &str, command_id: u32, text: &str) {

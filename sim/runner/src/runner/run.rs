@@ -8,6 +8,7 @@ mod ending;
 mod failpoints;
 mod final_reads;
 mod recovery;
+mod requested;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::future::Future;
@@ -18,30 +19,30 @@ use futures::future::{BoxFuture, join_all};
 use futures::stream::FuturesUnordered;
 use squall_container::hosts::HostId;
 use squall_record::{Expectation, Invariant};
-use tokio::sync::mpsc::UnboundedSender;
+use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender};
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep, sleep_until, timeout, timeout_at};
 
 use super::commands::CommandRunner;
 use super::faults::{FaultInjector, RunningStep};
+use super::requests::{ActionWaiter, QueuedAction};
 use super::{Runner, WORKLOAD_TIMEOUT, run_check};
 use crate::client;
 use crate::recorder::Recorder;
-use squall_scenario::file::{Fault, PhaseLength, PropertySchedule, ScenarioStep, StepAction};
-use squall_scenario::timeline::{PartEnd, Timeline, TimelineEvent, TimelinePart, step_events};
+use squall_scenario::file::{Fault, PhaseLength, PropertySchedule, StepAction};
+use squall_scenario::timeline::{PartEnd, Timeline, TimelineEvent, TimelinePart};
 use squall_scenario::units::text::duration;
 
-/// How long a step such as `stop` may continue after the scenario ends.
-const STEP_TIMEOUT: Duration = Duration::from_secs(120);
+/// How long a step such as `stop` may continue after the scenario ends, or after its request.
+pub(super) const STEP_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// If a step completes more than this long after the scenario ends, the run is considered not to
 /// have observed its effect.
 const UNSEEN_MAX: Duration = Duration::from_secs(1);
 const EVERY_STEP_IS_SEEN: &str = "every-step-is-seen";
 
-/// Interval for polling whether a program has requested a quiet period. Programs run on other
-/// hosts, so they cannot wake this task.
-const QUIET_POLL_INTERVAL: Duration = Duration::from_millis(20);
+/// Interval for polling the actions that programs have requested. The timers are part of the trace.
+const REQUEST_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// The bounds of a phase, relative to the start of the scenario. Its end may be in the future.
 pub(super) struct PhaseBounds {
@@ -56,6 +57,7 @@ struct StepInProgress {
     what: String,
     /// The step's start time, relative to the start of the scenario.
     from: Duration,
+    waiter: Option<ActionWaiter>,
 }
 
 pub(super) struct ScenarioRun<'a> {
@@ -66,7 +68,7 @@ pub(super) struct ScenarioRun<'a> {
     /// The commands that are running or waiting for their turn.
     command_futures: FuturesUnordered<BoxFuture<'a, ()>>,
     /// Starts the `undo` command of each active command fault, by event id.
-    undo_signals: BTreeMap<usize, oneshot::Sender<()>>,
+    undo_signals: BTreeMap<usize, oneshot::Sender<Option<ActionWaiter>>>,
     /// The hosts of the scenario's clients.
     clients: &'a [HostId],
     pub(super) sessions: client::ClientSessions,
@@ -80,8 +82,11 @@ pub(super) struct ScenarioRun<'a> {
     unscheduled_undos: Vec<TimelineEvent>,
     /// The highest id of any event.
     last_id: usize,
-    /// The latest end of the scenario.
-    end: Duration,
+    queue: UnboundedReceiver<QueuedAction>,
+    /// The waiter of the requested action that is being started.
+    waiter: Option<ActionWaiter>,
+    /// The event ids of the requested steps.
+    requested_ids: BTreeSet<usize>,
     failpoints: failpoints::Failpoints,
     branch: branch::BranchState,
     run_errors: Vec<Invariant>,
@@ -94,6 +99,7 @@ impl<'a> ScenarioRun<'a> {
         faults: FaultInjector<'a>,
         commands: &'a CommandRunner<'a>,
         clients: &'a [HostId],
+        queue: UnboundedReceiver<QueuedAction>,
     ) -> Self {
         Self {
             runner,
@@ -110,7 +116,9 @@ impl<'a> ScenarioRun<'a> {
             pending: VecDeque::new(),
             unscheduled_undos: Vec::new(),
             last_id: 0,
-            end: Duration::ZERO,
+            queue,
+            waiter: None,
+            requested_ids: BTreeSet::new(),
             failpoints: failpoints::Failpoints::default(),
             branch: branch::BranchState::new(runner),
             run_errors: Vec::new(),
@@ -127,7 +135,6 @@ impl<'a> ScenarioRun<'a> {
     ) -> (Vec<Invariant>, Instant) {
         let events = timeline.parts.iter().flat_map(|part| &part.events);
         self.last_id = events.map(|event| event.id).max().unwrap_or_default();
-        self.end = timeline.end;
         for property in &self.runner.scenario.properties {
             if let Some(PropertySchedule::Every(_)) = property.schedule() {
                 self.command_futures.push(Box::pin(self.commands.run_property(property)));
@@ -190,14 +197,19 @@ impl<'a> ScenarioRun<'a> {
         for (what, done) in all {
             self.begun += 1;
             let number = self.begun;
-            self.in_progress.insert(number, StepInProgress { what, from: self.now() });
+            let step = StepInProgress { what, from: self.now(), waiter: self.waiter.clone() };
+            self.in_progress.insert(number, step);
             self.step_futures.push(Box::pin(async move { (number, done.await) }));
         }
     }
 
     fn done(&mut self, (number, result): (u32, Result<(), String>)) {
-        let begun = self.in_progress.remove(&number);
-        let what = begun.map(|begun| begun.what).unwrap_or_default();
+        let Some(StepInProgress { what, waiter, .. }) = self.in_progress.remove(&number) else {
+            return;
+        };
+        if let (Some(waiter), Err(why)) = (waiter, &result) {
+            let _ = waiter.send(format!("{what}: {why}")); // the request may have timed out
+        }
         self.run_errors.extend(self.runner.step_error((what, result)));
     }
 
@@ -272,11 +284,9 @@ impl<'a> ScenarioRun<'a> {
     /// Executes due events and collects finished steps until `until` completes.
     async fn run_until<T>(&mut self, until: impl Future<Output = T>) -> T {
         tokio::pin!(until);
-        let polls_quiet = self.runner.scenario.provides_sdk();
+        let polls_requests = self.runner.scenario.provides_sdk();
         loop {
-            if polls_quiet && self.is_quiet() {
-                self.heal_all();
-            }
+            self.start_requested();
             let next = self.sleep_until_next();
             // `until` may depend on an event that is due now.
             let is_due = self.pending.front().is_some_and(|event| event.at <= self.now());
@@ -291,10 +301,9 @@ impl<'a> ScenarioRun<'a> {
                 }
                 () = self.runner.platform.hosts_changed() => self.faults.hosts_changed(),
                 Some(()) = self.command_futures.next() => {}
-                step = self.runner.progress.next_step() => self.add_step(&step),
                 () = next => self.execute_next(),
                 value = &mut until, if !is_due => return value,
-                () = sleep(QUIET_POLL_INTERVAL), if polls_quiet => {}
+                () = sleep(REQUEST_POLL_INTERVAL), if polls_requests => {}
             }
         }
     }
@@ -313,17 +322,6 @@ impl<'a> ScenarioRun<'a> {
         }
     }
 
-    /// Schedules a step that is not part of the scenario.
-    fn add_step(&mut self, step: &ScenarioStep) {
-        if let StepAction::Load(_) = step.action {
-            let why =
-                "the load cannot be changed by a step that is added during the run".to_owned();
-            return self.run_errors.extend(self.runner.step_error((format!("`{step}`"), Err(why))));
-        }
-        self.pending.extend(step_events(step, self.now()..self.end, self.end, &mut self.last_id));
-        self.sort_pending();
-    }
-
     /// Returns true during a quiet period that a program requested.
     fn is_quiet(&self) -> bool {
         self.runner.journal.reports().quiet_until > self.runner.platform.now()
@@ -335,7 +333,8 @@ impl<'a> ScenarioRun<'a> {
             return;
         };
         self.release_stalls();
-        if !event.undo && event.step.action.is_fault() && self.is_quiet() {
+        let is_requested = self.requested_ids.contains(&event.id);
+        if !event.undo && event.step.action.is_fault() && self.is_quiet() && !is_requested {
             self.pending.retain(|other| other.id != event.id);
             return self
                 .faults
@@ -362,7 +361,8 @@ impl<'a> ScenarioRun<'a> {
         };
         if event.undo {
             // Sending fails if the command did not start.
-            let _ = self.undo_signals.remove(&event.id).map(|signal| signal.send(()));
+            let _ =
+                self.undo_signals.remove(&event.id).map(|signal| signal.send(self.waiter.clone()));
         } else if exec.affects.is_some() {
             let (signal, undo) = oneshot::channel();
             self.undo_signals.insert(event.id, signal);
@@ -385,7 +385,7 @@ impl<'a> ScenarioRun<'a> {
 
     /// Undoes the started steps of a phase whose workload has ended, and skips its other steps.
     fn cancel_steps(&mut self, part: &TimelinePart) {
-        let ids = self.branch.event_ids(part);
+        let ids = &self.branch.event_ids(part) | &self.requested_ids;
         let is_own = |event: &TimelineEvent| ids.contains(&event.id);
         self.undo_started(is_own);
         for event in self.pending.iter().filter(|event| is_own(event) && !event.undo) {

@@ -10,7 +10,7 @@ use squall_runner::journal::Journal;
 use squall_runner::runner::RunMeasurements;
 use squall_runner::{ProgressListener, Runner};
 use squall_scenario::Scenario;
-use squall_scenario::file::{ProcessAction, ScenarioStep};
+use squall_scenario::file::ProcessAction;
 use squall_scenario::plan::{OutlineUnit, SystemOutline, WorkloadClient};
 
 use crate::fake::{Fake, Handle};
@@ -937,31 +937,26 @@ async fn record_lists_the_targets_of_each_step() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn step_that_arrives_during_the_run_is_executed_and_undone() {
-    struct StepAt(tokio::time::Instant, Mutex<Option<ScenarioStep>>);
-
-    impl ProgressListener for StepAt {
-        fn next_step(&self) -> futures::future::BoxFuture<'_, ScenarioStep> {
-            Box::pin(async {
-                tokio::time::sleep_until(self.0).await;
-                let step = self.1.lock().unwrap().take();
-                let Some(step) = step else { return std::future::pending().await };
-                step
-            })
-        }
-    }
-
-    let text = |step| format!("{HEAD}phases: [{{phase: one, for: 10s, steps: [{step}]}}]");
-    let added = Scenario::read("x.yaml".into(), &text("{at: 1s, pause: b, for: 2s}")).unwrap();
+async fn requested_step_is_acknowledged_when_it_is_in_effect_and_is_undone() {
     let fake = Arc::new(Fake::new());
-    // The system is up after 5 s.
-    let arrival = tokio::time::Instant::now() + Duration::from_secs(7);
-    let listener = StepAt(arrival, Mutex::new(added.phases[0].steps.first().cloned()));
-    let scenario = text("{at: 1s, isolate: a, for: 8s}");
-    let record = run_with_listener(&fake, &scenario, Arc::new(listener)).await;
+    let scenario = format!(
+        "{HEAD}antithesis: {{sdk: true}}
+phases: [{{phase: one, for: 10s, steps: [{{at: 1s, isolate: a, for: 8s}}]}}]"
+    );
+    let request = async {
+        // The system is up after 5 s.
+        tokio::time::sleep(Duration::from_millis(7_490)).await;
+        let json = r#"{"squall_request":{"id":"1","args":["step","{pause: b, for: 2s}"]}}"#;
+        let journal = fake.state.lock().unwrap().log.clone().unwrap();
+        journal.record_message(fake.began.elapsed(), "a", 0, json, None);
+    };
+    let ((record, _), ()) = tokio::join!(run_scenario(&fake, &scenario), request);
     let intervals = record.fault_intervals();
-    let times = Vec::from_iter(intervals.iter().map(|one| (one.from_us, one.to_us)));
-    assert_eq!(times, [(6_000_000, Some(14_000_000)), (8_000_000, Some(10_000_000))]);
+    let lengths = Vec::from_iter(intervals.iter().map(|one| one.to_us.unwrap() - one.from_us));
+    assert_eq!(lengths, [8_000_000, 2_000_000]);
+    assert!((7_490_000..=7_510_000).contains(&intervals[1].from_us));
+    let responses = fake.state.lock().unwrap().helper_responses.clone();
+    assert_eq!(responses, [(Duration::from_secs(8), "0".to_owned())]);
 }
 
 #[tokio::test(start_paused = true)]

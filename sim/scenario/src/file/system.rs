@@ -44,6 +44,8 @@ pub struct SystemSpec {
     pub scale: BTreeMap<String, Located<u32>>,
     /// Indexes of the guest thread preemptions to perform; `None` for all.
     pub preemptions: Option<Vec<u32>>,
+    /// Whether unsynced writes are tracked even if no step has a power loss.
+    pub tracks_writes: bool,
 }
 
 /// A computation that follows a log line.
@@ -119,6 +121,10 @@ pub(super) struct SystemOptions {
     /// for each service: `worker: [{after: TEXT, takes: 3s}]`. Simulation only. Default: none.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     computation: BTreeMap<String, Located<Vec<DeclaredComputation>>>,
+    /// Track unsynced writes, so that `$SQUALL step` accepts `power_off`. This makes runs slower.
+    /// Simulation only. Default: only if a step has `power_off`.
+    #[serde(skip_serializing_if = "usual")]
+    track_writes: bool,
     /// Maximum time for the whole system to start. Default: 120s.
     startup_timeout: Option<Time>,
 }
@@ -158,6 +164,7 @@ pub(super) fn read(
         computation: more.computation,
         exclude: all(more.exclude),
         preemptions: more.preemptions,
+        tracks_writes: more.track_writes,
         scale: scale.collect(),
     })
 }
@@ -180,6 +187,7 @@ pub(super) fn to_raw(system: &SystemSpec) -> RawSystem {
             scale: scale.collect(),
             exclude: NonEmptyList::new(system.exclude.clone()),
             preemptions: system.preemptions.clone(),
+            track_writes: system.tracks_writes,
             startup_timeout: non_default(DEFAULT_STARTUP_TIMEOUT, system.startup_timeout, Time),
         },
     }

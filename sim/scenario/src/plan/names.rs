@@ -8,7 +8,7 @@ use std::net::IpAddr;
 
 use crate::THE_SYSTEM_STARTS;
 use squall_container::limits::REPLICAS_MAX;
-use squall_host::pattern;
+use squall_host::{Diagnostics, pattern};
 use squall_record::property::TEST_PREFIX;
 use squall_record::{FailedCheck, Implementation, Signature};
 
@@ -17,7 +17,7 @@ use crate::file::property::{NO_CRASH, NO_OOM_KILL, NO_UNEXPECTED_EXIT, SERVICES_
 use crate::file::{ExecStep, Fault, KubectlCommand, KubectlVerb, PropertyCondition};
 use crate::file::{
     ExploreBudget, HttpUrl, Links, Located, PhaseLength, Scenario, ScenarioClient, ScenarioRole,
-    StepAction,
+    ScenarioStep, StepAction, requested_step,
 };
 use crate::plan::{OutlineUnit, SystemOutline, WorkloadClient};
 use crate::secrets::Secrets;
@@ -102,6 +102,28 @@ pub(super) fn check(
         if let Some(budget) = &phase.explore {
             lookup.budget(budget);
         }
+    }
+}
+
+impl SystemOutline {
+    /// Resolves the names in the result of [`Scenario::read_step`].
+    pub fn check_steps(
+        &self,
+        steps: &[ScenarioStep],
+        scenario: &Scenario,
+        clients: &[String],
+    ) -> Result<(), Diagnostics> {
+        let mut problems = FileProblems::new(requested_step::FILE);
+        let mut lookup = TargetLookup {
+            outline: self,
+            home: scenario.system.manifests.namespace(),
+            roles: &scenario.roles,
+            clients,
+            knows: &|_| Ok(()), // these steps have no commands
+            problems: &mut problems,
+        };
+        steps.iter().for_each(|step| lookup.step(step));
+        problems.finish(Some(()))
     }
 }
 

@@ -82,6 +82,20 @@ impl ClusterPlatform {
         }
     }
 
+    /// Responds to a request of the helper in the container `host`, if that is running.
+    pub(super) async fn write_response(
+        self,
+        host: String,
+        id: String,
+        response: String,
+    ) -> Result<(), String> {
+        let pods: Vec<HostId> = self.lock().pods.keys().copied().collect();
+        let target =
+            pods.iter().filter_map(|pod| self.command_target(*pod)).find(|it| it.host == host);
+        let Some(target) = target else { return Ok(()) };
+        target.shell.run(&wrapper::respond(&id, &response), "").await.map(drop)
+    }
+
     fn command_target(&self, host: HostId) -> Option<CommandTarget> {
         let state = self.lock();
         let pod = state.pods.get(&host)?;

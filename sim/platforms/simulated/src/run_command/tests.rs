@@ -239,10 +239,16 @@ fn sdk_messages_are_kept_if_their_file_is_truncated_in_a_read_only_container() {
             exec 3> $ANTITHESIS_SDK_LOCAL_OUTPUT 4> $ANTITHESIS_SDK_LOCAL_OUTPUT
             echo [3] >&3; echo [4] >&4; echo [5] >&3
             $ANTITHESIS_STOP_FAULTS 07; id -u > /dev/stderr";
-        let output = container.shell(1, script).await.unwrap();
-        assert_eq!((output.status, &*output.stderr), (0, "1000\n"));
-        let stop = r#"{"squall_stop_faults":{"seconds":7}}"#;
-        assert_eq!(container.lines(LineStream::Message(0)), ["[1]", "[1]", "[2]", stop]);
+        let command = container.shell(1, script);
+        sleep(10 * SECOND).await;
+        let messages = container.lines(LineStream::Message(0));
+        assert_eq!((messages.len(), messages[..3].concat().as_str()), (4, "[1][1][2]"));
+        let request: serde_json::Value = serde_json::from_str(&messages[3]).unwrap();
+        assert_eq!(request["squall_request"]["args"], serde_json::json!(["07"]));
+        let id = request["squall_request"]["id"].as_str().unwrap().to_owned();
+        container.platform.respond("tests".to_owned(), id, "0ok\n".to_owned()).await.unwrap();
+        let output = command.await.unwrap();
+        assert_eq!((output.status, &*output.stderr), (0, "ok\n1000\n"));
         assert_eq!(container.lines(LineStream::Message(1)), ["[3]", "[4]", "[5]"]);
     });
 }

@@ -12,14 +12,20 @@ use tokio::time::{Instant, sleep, sleep_until};
 
 use super::{CommandRunner, Incomplete, RETRY_INTERVAL, cannot_run};
 use crate::platform::CommandError;
+use crate::runner::requests::ActionWaiter;
 use crate::runner::roles;
 
 /// Time limit for the command, and for all attempts to undo it.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 impl CommandRunner<'_> {
-    /// Runs the command, and its `undo` command when `undo` is signalled.
-    pub(in crate::runner) async fn run_fault(&self, exec: ExecStep, undo: oneshot::Receiver<()>) {
+    /// Runs the command, and its `undo` command when `undo` is signalled. The signal's waiter is held
+    /// until that command has ended.
+    pub(in crate::runner) async fn run_fault(
+        &self,
+        exec: ExecStep,
+        undo: oneshot::Receiver<Option<ActionWaiter>>,
+    ) {
         // Resolve roles once, so that both commands get the same containers. The fault injector
         // reports a role that does not resolve.
         let resolve = |name: &str| roles::resolve_name(name, self.runner).ok();
@@ -46,7 +52,7 @@ impl CommandRunner<'_> {
         let has_run = !matches!(result, Err(Unsuccessful::NotStarted(_)));
         if has_run && !exec.undo.is_empty() {
             let command = in_shell(format!("undo {label}"), &exec.undo);
-            if undo.await.is_ok() {
+            if let Ok(_waiter) = undo.await {
                 self.undo_fault(&command, result.is_ok()).await;
             } else {
                 self.remaining_undos.lock().push((command, result.is_ok()));

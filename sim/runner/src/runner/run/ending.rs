@@ -71,12 +71,20 @@ impl ScenarioRun<'_> {
         let has = |kind| self.runner.scenario.properties.iter().any(|one| one.kind == kind);
         let (has_eventually, has_finally) =
             (has(PropertyKind::Eventually), has(PropertyKind::Finally));
-        if has_eventually || has_finally {
+        let needs_healing = has_eventually || has_finally;
+        // A workload that requests its own faults relies on them until it ends.
+        if needs_healing && self.requested_ids.is_empty() {
             self.heal_all();
         }
         let commands = self.commands;
         if commands.has_workloads() {
             self.run_until(commands.workloads_ended()).await;
+        }
+        self.queue.close();
+        self.start_requested();
+        self.cancel_failpoints();
+        if needs_healing && !self.requested_ids.is_empty() {
+            self.heal_all();
         }
         let kills_drivers = has_eventually && !has_finally;
         commands.enter(if kills_drivers { RunStage::Ending } else { RunStage::Draining });

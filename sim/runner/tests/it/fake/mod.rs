@@ -25,7 +25,7 @@ use squall_runner::platform::{
     CommandFuture, ContainerCommand, Platform, PodHosts, SystemFuture, SystemUnderTest,
 };
 use squall_scenario::file::KubectlCommand;
-use squall_scenario::file::ProcessAction;
+use squall_scenario::file::{ProcessAction, Scenario, ScenarioStep};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, DuplexStream, ReadBuf};
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -59,6 +59,8 @@ pub(crate) struct State {
     pub(crate) processes: BTreeMap<u32, (Trigger, watch::Receiver<bool>)>,
     /// A log of pod operations.
     pub(crate) pods: Vec<String>,
+    /// The time and text of each response to the helper program.
+    pub(crate) helper_responses: Vec<(Duration, String)>,
 }
 
 const SERVICES: [&str; 2] = ["a", "b"];
@@ -92,6 +94,21 @@ impl Handle {
 impl Platform for Handle {
     fn now(&self) -> Duration {
         self.0.began.elapsed()
+    }
+    fn respond(&self, _: String, _: String, response: String) -> SystemFuture {
+        self.0.state.lock().unwrap().helper_responses.push((self.now(), response));
+        Box::pin(async { Ok(()) })
+    }
+    fn check_step(&self, _: &Arc<Scenario>, _: &ScenarioStep) -> SystemFuture {
+        Box::pin(async { Ok(()) })
+    }
+    /// Faults take effect at the next whole second.
+    fn faults_applied(&self) -> SystemFuture {
+        let applied = self.0.began + Duration::from_secs(self.now().as_secs() + 1);
+        Box::pin(async move {
+            tokio::time::sleep_until(applied).await;
+            Ok(())
+        })
     }
     fn add_client(&self, _: &str) -> HostId {
         let mut state = self.0.state.lock().unwrap();

@@ -1,6 +1,6 @@
 //! Resolves the names in failpoints, and checks that steps which need a guest target one.
 
-use squall_host::pattern;
+use squall_host::{Diagnostic, Origin, pattern};
 
 use super::TargetLookup;
 use crate::file::{EVENT_CONTAINER, FailpointEvent, Located, ScenarioStep};
@@ -44,7 +44,8 @@ impl TargetLookup<'_> {
                 "`{name}` is not a real container in this run: set `use: {{{name}: real}}` under `system`",
                 name = name.value
             );
-            self.problems.add_with_help(name.line, message, help);
+            let origin = Origin::new(self.problems.file().clone(), name.line);
+            self.problems.extend(Diagnostic::at(origin, message).help(help).unsupported());
         }
     }
 

@@ -270,6 +270,7 @@ fn system() -> impl Strategy<Value = SystemSpec> {
                     exclude: without,
                     scale,
                     preemptions: is_warm.then(|| vec![12, 40]),
+                    tracks_writes: is_warm,
                 }
             },
         )

@@ -1,0 +1,39 @@
+//! A step that a program requests during a run, with `$SQUALL step`.
+
+use std::collections::BTreeMap;
+
+use squall_host::Diagnostics;
+use squall_yaml::{FileProblems, YamlKey, YamlNode, YamlValue, parse};
+
+use super::{Located, Scenario, ScenarioStep, StepAction, hints, step};
+
+/// The name of a requested step in diagnostics.
+pub(crate) const FILE: &str = "step";
+
+/// A step at `phases.steps`, its path in a scenario file, by which `hints` selects the help.
+type RawRequest = BTreeMap<String, BTreeMap<String, Located<step::RawStep>>>;
+
+impl Scenario {
+    /// Parses a requested step. `set_image` yields one step for each workload.
+    pub fn read_step(&self, text: &str) -> Result<Vec<ScenarioStep>, Diagnostics> {
+        let (node, mut problems) = (parse(FILE, text)?, FileProblems::new(FILE));
+        if let Some(at) = node.get("at") {
+            problems.add_with_help(at.line, "a requested step starts immediately", "remove `at`");
+        }
+        let root = ["steps", "phases"].into_iter().fold(node, |node, key| {
+            let key = YamlKey { line: 1, text: key.to_owned() };
+            YamlNode { line: 1, value: YamlValue::Map(vec![(key, node)]) }
+        });
+        let form = problems.read::<RawRequest>(&root).filter(|_| problems.is_empty());
+        let form = form.and_then(|mut root| root.remove("phases")?.remove("steps"));
+        let steps = form.and_then(|form| step::read(form, &self.clients, &mut problems));
+        let is_planned = |step: &ScenarioStep| {
+            matches!(step.action, StepAction::Exec(_) | StepAction::Chaos(_) | StepAction::Load(_))
+        };
+        if steps.iter().flatten().any(is_planned) {
+            let message = "`exec`, `chaos` and `load` steps cannot be requested during a run";
+            problems.add_with_help(1, message, "move the step to the scenario file");
+        }
+        problems.finish(steps).map_err(hints::add)
+    }
+}
