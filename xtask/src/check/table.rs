@@ -274,6 +274,16 @@ pub(super) const CHECKS: &[Check] = &[
             "$SQUALL" run scenarios/postgres-compose/kill-follower.yaml --on docker"#,
     },
     Check {
+        name: "step-fixtures",
+        summary: "Tests that kill their database have the same verdicts in the simulation and on Docker",
+        tier: Tier::Nightly,
+        needs: &[&[SQUALL, ROOT, PYTHON], DOCKER],
+        timeout: Duration::from_mins(20),
+        command: "
+            unset SQUALL_ENGINES SQUALL_PULL
+            tests/real/step-fixtures.py",
+    },
+    Check {
         name: "cpython",
         summary: "CPython's tests of sockets, threads, processes and files pass in a guest as on Docker",
         tier: Tier::Nightly,
