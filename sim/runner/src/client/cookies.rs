@@ -12,9 +12,10 @@ const COOKIES_MAX: usize = 180;
 const AGE_MAX: Duration = Duration::from_secs(400 * 24 * 3600);
 
 /// Cookies in order of creation.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct CookieJar(Vec<Cookie>);
 
+#[derive(Clone)]
 struct Cookie {
     name: String,
     value: String,

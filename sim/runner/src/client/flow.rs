@@ -45,6 +45,8 @@ pub(super) struct FlowRunner {
     recorder: Recorder,
     /// Whether requests differ from each other, so that the record stores their text.
     records_requests: bool,
+    /// The cookies and captures for `share_login`. Locked while the first user logs in.
+    shared_login: tokio::sync::Mutex<Option<(CookieJar, Variables)>>,
 }
 
 /// The result of sending a request once.
@@ -77,6 +79,7 @@ impl FlowRunner {
             sender: RequestSender::new(host, client.clone()),
             patterns: Patterns::new(&client),
             records_requests: client.has_placeholders() || client.requests().count() > 1,
+            shared_login: Default::default(),
             client,
             shutdown,
             recorder,
@@ -90,6 +93,12 @@ impl FlowRunner {
         let mut variables = self.variables(user);
         let mut is_first = true;
         session.operations.clear();
+        // A user whose session has expired logs in separately.
+        let shares = !std::mem::replace(&mut session.has_started, true) && self.client.share_login;
+        let shared = if shares { Some(self.shared_login.lock().await) } else { None };
+        if let Some((cookies, login)) = shared.as_deref().cloned().flatten() {
+            (session.cookies, session.login) = (cookies, Some(login));
+        }
         if session.login.is_none() && !self.client.login.is_empty() {
             session.cookies = CookieJar::default();
             let login = &self.client.login;
@@ -98,6 +107,9 @@ impl FlowRunner {
                 return;
             };
             session.login = Some(captured);
+        }
+        if let Some(mut shared) = shared {
+            *shared = session.login.clone().map(|login| (session.cookies.clone(), login));
         }
         variables.extend(session.login.clone().unwrap_or_default());
         if self.run(&self.client.flow, &mut variables, session, &mut is_first, end).await.is_some()

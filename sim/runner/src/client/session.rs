@@ -35,6 +35,7 @@ struct Shared {
 /// The state that one user retains between iterations.
 #[derive(Default)]
 pub(super) struct Session {
+    pub(super) has_started: bool,
     pub(super) cookies: CookieJar,
     /// The values that `login` captured, or `None` if the user has to log in.
     pub(super) login: Option<Variables>,

@@ -56,6 +56,8 @@ pub struct ScenarioClient {
     pub ignore_status: Vec<StatusRange>,
     /// Whether the client's load is off until a phase or a step turns it on.
     pub idle: bool,
+    /// Whether all users start with the session of the first login.
+    pub share_login: bool,
     /// Whether connections are reused across requests.
     pub keep_alive: bool,
     /// Whether response bodies are stored in the run record, up to a size limit.
@@ -114,6 +116,7 @@ impl ScenarioClient {
             no_effect: NO_EFFECT.to_vec(),
             ignore_status: Vec::new(),
             idle: false,
+            share_login: false,
             keep_alive: false,
             keep_body: false,
             backend: None,
@@ -230,6 +233,9 @@ pub(super) struct RawClient {
     /// Send nothing until a `load` turns the client on. Default: false.
     #[serde(default, skip_serializing_if = "usual")]
     idle: bool,
+    /// Run `login` once, and give all users its cookies and captures. Default: false.
+    #[serde(default, skip_serializing_if = "usual")]
+    share_login: bool,
     /// Reuse connections across requests. Default: false.
     #[serde(default, skip_serializing_if = "usual")]
     keep_alive: bool,
@@ -358,6 +364,7 @@ impl RawClient {
             no_effect: self.no_effect.map_or(NO_EFFECT.to_vec(), |list| list.value.0),
             ignore_status: self.ignore_status.map(|list| list.0).unwrap_or_default(),
             idle: self.idle,
+            share_login: self.share_login,
             keep_alive: self.keep_alive,
             keep_body: self.keep_body,
             backend: self.backend,
@@ -526,6 +533,7 @@ pub(super) fn to_raw(client: &ScenarioClient) -> RawClient {
             SingleOrMany(list.to_vec())
         }),
         idle: client.idle,
+        share_login: client.share_login,
         keep_alive: client.keep_alive,
         keep_body: client.keep_body,
         backend: client.backend.clone(),

@@ -129,6 +129,25 @@ fn logins(record: &RunRecord) -> usize {
 }
 
 #[test]
+fn users_with_a_shared_login_start_together_in_one_session() {
+    let scenario = "clients:
+  - name: users
+    base_url: http://localhost:8080
+    users: 3
+    think_time: 100ms
+    share_login: true
+    login:
+      - post: {url: /login, form: {name: 'u${user}', password: '${PASSWORD}'}, expect: {url: /home}}
+    flow:
+      - get: {url: /home, expect: {json: {$.session: 'name=u1'}}}
+phases: [{phase: one, requests: 3, expect: {success: 100%}}]";
+    let record = run("shared-login", "", scenario);
+    assert_eq!((record.summary.verdict, logins(&record)), (Verdict::Passed, 1));
+    let [_, first, _, last] = &record.requests[..] else { panic!("{:?}", record.requests) };
+    assert!(last.sent_us < first.ended_us());
+}
+
+#[test]
 fn recorded_exchanges_are_masked_and_do_not_change_the_run() {
     let phases = "  - {phase: down, for: 1s, steps: [kill: shop]}";
     let plan = plan("exchanges", "", &login_scenario("${PASSWORD}", phases)).unwrap();
