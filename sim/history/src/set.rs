@@ -187,7 +187,7 @@ impl Checker {
             "which ran during a fault; read again after all faults are healed"
         } else if !is_lost {
             "which is either loss or lag; read again later, or set a shorter `lag`"
-        } else if allow_truncated_reads && !replica.complete_read_lacks(element, &known) {
+        } else if allow_truncated_reads && !replica.complete_read_lacks(element, &known, lag_us) {
             "which may be truncated, because no earlier read without the element is shorter; \
              check how the read is paginated"
         } else {

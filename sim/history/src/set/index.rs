@@ -191,11 +191,18 @@ impl<'a> Replica<'a> {
         self.newest_adds.last().is_some_and(|newest| *newest > known.end_index())
     }
 
-    /// Returns true if the element is missing from a read that follows `known` and cannot have been
-    /// truncated, and from all later ones.
-    pub(super) fn complete_read_lacks(&self, element: &Element<'_>, known: &Entry<'_>) -> bool {
+    /// Returns true if the element is missing from a read that follows `known` by at least `lag_us`
+    /// and cannot have been truncated, and from all later ones.
+    pub(super) fn complete_read_lacks(
+        &self,
+        element: &Element<'_>,
+        known: &Entry<'_>,
+        lag_us: Option<u64>,
+    ) -> bool {
         self.complete_read.is_some_and(|index| {
+            let age_us = self.reads[index].invoked_us.saturating_sub(known.completed_us);
             known.precedes(&self.reads[index])
+                && Some(age_us) >= lag_us
                 && self.presence(element).is_none_or(|presence| presence.last < index)
         })
     }
