@@ -35,7 +35,7 @@ impl InvariantCheck for Reaches {
         Err(format!(
             "no request was traced to {}; check the logs for a failed start, or provide requests: \
              serve an OpenAPI document, pass `--test`, or edit the scenario from `squall init`; \
-             queue consumers are never traced, so remove them from `reaches` in that scenario",
+             a queue consumer is traced only if it reads a written value unencoded",
             missing.join(", ")
         ))
     }

@@ -26,6 +26,7 @@
 //! | `reach` | which hosts the workload reached |
 //! | `traffic` | which hosts communicate, for discovery |
 //! | `http_log` | the HTTP messages of commands, for discovery |
+//! | `written` | recognizes written values in data |
 //! | `trace_file` | the event trace as a file |
 //!
 //! DNS is served by a dedicated host outside the system. Every host has a route to it from the
@@ -57,6 +58,7 @@ mod system;
 mod trace_file;
 mod traffic;
 mod warm;
+mod written;
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
@@ -108,6 +110,7 @@ use startup::StartupTimes;
 use system::ComposeSystem;
 pub use traffic::TrafficLog;
 use warm::WarmFiles;
+use written::WrittenValues;
 
 /// Runs a command in a container, with the container's environment.
 pub type ContainerExec = for<'a> fn(
@@ -188,6 +191,7 @@ fn run_plan(
     let event_counts = options.event_counts.clone();
     let failpoints = FailpointTable::new(event_counts.is_some(), file_writes);
     let observed = failpoints.clone();
+    reach.follow(WrittenValues::from_scenario(&plan.scenario));
     let (socket_reach, output_reach, host_reach) = (reach.clone(), reach.clone(), reach.clone());
     let guest_requests = (options.records_guest_requests && plan.scenario.clients.is_empty())
         .then(|| Arc::new(Mutex::new(GuestRequests::new(reach.clone(), failpoints.clone()))));

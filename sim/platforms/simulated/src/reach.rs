@@ -4,6 +4,7 @@
 //! call of a client, or of a container that reports operations, belongs to the workload. Another
 //! host is busy while it runs a command, and from reading a call of the workload until it responds.
 //! The calls that a busy host makes may belong to the workload, and `calls` decides whether they do.
+//! A host that reads a value that the workload wrote is reached too, such as a queue's consumer.
 //!
 //! Hosts that share a network stack count as one, except those that never listened. This runs on
 //! the simulation thread, so it must not consume entropy, as a `HashMap` does.
@@ -21,6 +22,7 @@ use squall_host::Mutex;
 use squall_record::{ContactKind, Name, Pods, RunRecord, pod_name};
 use squall_scenario::ScenarioPlan;
 
+use crate::written::WrittenValues;
 use calls::{CallHistory, HostActivity};
 
 /// Contacts do not include listeners on ephemeral ports, which begin here.
@@ -49,6 +51,9 @@ struct ReachState {
     /// By caller and callee.
     calls: BTreeMap<(HostId, HostId), CallHistory>,
     connections: BTreeMap<ConnectionKey, Connection>,
+    written: WrittenValues,
+    /// The hosts that have read one of the `written` values.
+    receivers: BTreeSet<HostId>,
 }
 
 /// The client's address and port, and the server's address. An interceptor changes the server's port.
@@ -67,6 +72,11 @@ struct Connection {
 }
 
 impl ReachTracker {
+    /// Counts the hosts that read one of these values as reached.
+    pub(crate) fn follow(&self, written: WrittenValues) {
+        self.0.lock().written = written;
+    }
+
     /// Registers a host that uses the network stack of `network`, which may be itself.
     pub(crate) fn add_host(&self, host: HostId, name: &str, network: HostId) {
         self.0.lock().hosts.insert(host, (name.into(), network));
@@ -107,6 +117,16 @@ impl ReachTracker {
             NetworkEventKind::Call(call) => {
                 self.0.lock().record_call(event.host, call, event.at_ns);
             }
+            NetworkEventKind::Payload(call, data) => {
+                let ReachState { activities, written, receivers, .. } = &mut *self.0.lock();
+                if call.operation == SocketOperation::Write {
+                    if activities.get(&event.host).is_some_and(|it| it.is_workload) {
+                        written.add(data);
+                    }
+                } else if !receivers.contains(&event.host) && written.occur_in(data) {
+                    receivers.insert(event.host);
+                }
+            }
             _ => {}
         }
     }
@@ -121,6 +141,7 @@ impl ReachTracker {
         let state = self.0.lock();
         let mut reached =
             BTreeSet::from_iter(state.origins.iter().map(|host| state.network(*host)));
+        reached.extend(&state.receivers);
         let mut pending = Vec::from_iter(reached.iter().copied());
         while let Some(host) = pending.pop() {
             for ((caller, callee), calls) in &state.calls {

@@ -1,13 +1,14 @@
 //! Tests of the scope of a run: which services the workload reached, and whether it wrote.
 
 use std::io;
+use std::sync::Arc;
 use std::time::Duration;
 
 use axum::Router;
 use axum::routing::get;
 use squall_host::launch::LoadFn;
 use squall_host::net::Net;
-use squall_host::{Diagnostics, Host, ProcessSpec, Program, ProgramInfo, Shutdown};
+use squall_host::{Diagnostics, Host, Mutex, ProcessSpec, Program, ProgramInfo, Shutdown};
 use squall_record::{Access, Summary, Verdict};
 use squall_runner::client::send_once;
 use squall_scenario::ScenarioPlan;
@@ -90,6 +91,47 @@ fn queries_of_a_handler_reach_a_service_despite_heartbeats() {
     let summary = run("scope-queries", "get: 'http://localhost:8080/query', rate: 5/s", "");
     assert_eq!(summary.scope.verdict_suffix(), " [reads only]");
     assert_eq!(summary.verdict, Verdict::Passed);
+}
+
+/// A server that responds to GET with the body of the last POST. It also polls `app`.
+fn load_queue(_: &ProcessSpec) -> Result<Program, Diagnostics> {
+    Ok(Program::new(ProgramInfo::default(), |host: Host, _: Shutdown| serve_queue(host)))
+}
+
+async fn serve_queue(host: Host) -> io::Result<()> {
+    let listener = host.net.listen("0.0.0.0:80".parse().unwrap())?;
+    let (net, url) = (host.net.clone(), HttpUrl::parse("http://app/").unwrap());
+    tokio::spawn(async move {
+        loop {
+            tokio::time::sleep(Duration::from_millis(100)).await;
+            let _ = send_once(&net, &url, &Default::default(), Duration::from_secs(1)).await;
+        }
+    });
+    let last = Arc::new(Mutex::new(String::new()));
+    let stored = last.clone();
+    let read = move || async move { last.lock().clone() };
+    let write = move |body: String| async move { *stored.lock() = body };
+    axum::serve(listener, Router::new().route("/", get(read).post(write))).await
+}
+
+#[test]
+fn consumer_is_reached_only_if_it_reads_a_written_value() {
+    let compose = "services: {app: {image: test/q, ports: ['8080:80']}, worker: {image: test/q}}";
+    for (body, is_reached) in [("order${id}", true), ("other${id}", false)] {
+        let scenario = format!(
+            "scenario: test
+system: {{compose: docker-compose.yml, use: {{test/q: queue}}}}
+clients:
+  - {{name: load, post: 'http://localhost:8080/', body: '{body}', rate: 5/s,
+      operation: {{f: add, value: 'order${{id}}'}}}}
+phases: [{{phase: writes, for: 2s}}]"
+        );
+        let path = write_scenario("scope-consumer", &scenario, &[("docker-compose.yml", compose)]);
+        let loaders = [("queue", load_queue as LoadFn)];
+        let programs = squall_platform_simulated::programs(loaders, |_| Ok(()));
+        let scope = simulate(&ScenarioPlan::open(&path, &programs).unwrap(), 1).summary.scope;
+        assert_eq!(scope.reached.contains("worker"), is_reached, "{scope:?}");
+    }
 }
 
 #[test]
