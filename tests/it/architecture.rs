@@ -244,7 +244,6 @@ fn simulator_crates_import_only_their_allowed_dependencies() {
             &[
                 "squall-compose",
                 "squall-container",
-                "squall-fault",
                 "squall-host",
                 "squall-kubernetes",
                 "squall-learn",

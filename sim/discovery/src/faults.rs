@@ -1,13 +1,20 @@
-//! Chooses the faults of the default scenario: kills, partitions from dependencies, and a redeploy.
+//! Chooses the faults of the default scenario: kills, partitions from dependencies, the faults of
+//! datastores, and a redeploy.
 
 use squall_container::SKIPPED;
 use squall_container::images::{self, ImageKind};
-use squall_fault::LinkFault;
 use squall_kubernetes::plan::WorkloadKind;
-use squall_scenario::file::{Links, Located, ProcessAction, StepAction};
 use squall_scenario::{OutlineUnit, PlannedSystem, ScenarioPlan};
 
-use crate::Discovery;
+use crate::phases::FaultPhase;
+use crate::text::{quote, seconds};
+use crate::{Discovery, datastores};
+
+/// Time until a killed container is started again, in seconds.
+pub(crate) const KILL_S: u64 = 10;
+
+/// Duration of a partition, in seconds. It exceeds common timeouts of up to 5 s.
+const PARTITION_S: u64 = 6;
 
 /// Maximum number of kills, and of partitions. Each costs about half a minute of virtual time.
 const TARGETS_MAX: usize = 8;
@@ -15,8 +22,20 @@ const TARGETS_MAX: usize = 8;
 /// Maximum number of Deployments that are restarted.
 const ROLLOUTS_MAX: usize = 3;
 
-/// Returns the faults in the order of injection, and the services that the limit excludes.
-pub(crate) fn choose(plan: &ScenarioPlan, discovery: &Discovery) -> (Vec<StepAction>, Vec<String>) {
+/// The faults in the order of injection.
+#[derive(Default)]
+pub(crate) struct FaultPlan {
+    pub(crate) outages: Vec<FaultPhase>,
+    /// The faults that replace containers, and may therefore hide an earlier loss.
+    pub(crate) replacements: Vec<FaultPhase>,
+    pub(crate) redeployed: Vec<String>,
+    /// Sentences for the description.
+    pub(crate) notes: Vec<String>,
+    pub(crate) is_simulated: bool,
+}
+
+pub(crate) fn choose(plan: &ScenarioPlan, discovery: &Discovery, is_simulated: bool) -> FaultPlan {
+    let is_datastore = |unit: &OutlineUnit| discovery.datastores.contains_key(&unit.name);
     let all = Vec::from_iter(plan.outline.units.iter().filter(|unit| is_target(plan, unit)));
     let callers = |unit: &OutlineUnit| {
         let callers = all.iter().filter(|caller| {
@@ -28,15 +47,22 @@ pub(crate) fn choose(plan: &ScenarioPlan, discovery: &Discovery) -> (Vec<StepAct
     let mut ranked = all.clone();
     ranked.sort_by_key(|unit| {
         let is_reached = discovery.requests.iter().any(|one| one.services.contains(&unit.name));
+        let is_reached = is_reached || is_datastore(unit);
         (!is_reached, !discovery.calls.iter().any(|(_, called)| *called == unit.name))
     });
     let omitted = ranked.split_off(ranked.len().min(TARGETS_MAX));
     let targets = Vec::from_iter(all.iter().copied().filter(|unit| ranked.contains(unit)));
+    let (redeploy, redeployed) = redeploy(plan, &targets);
+    let mut faults = FaultPlan { is_simulated, redeployed, ..FaultPlan::default() };
     // Only one replica is affected, so that the others can take over.
-    let kills = targets
-        .iter()
-        .map(|unit| StepAction::on_hosts(ProcessAction::Kill, names(&unit.pods[..1])));
-    let mut faults = Vec::from_iter(kills);
+    for pod in targets.iter().map(|unit| &unit.pods[0]) {
+        let (step, duration_s) = match plan.cluster {
+            PlannedSystem::Compose(_) => (format!("kill: {}, for: {KILL_S}s", quote(pod)), KILL_S),
+            // The kubelet restarts the container.
+            PlannedSystem::Kubernetes(..) => (format!("kill: {}", quote(pod)), 0),
+        };
+        faults.outages.push(FaultPhase::new(format!("kill {pod}"), &step, duration_s));
+    }
     let mut pairs: Vec<(String, &String)> = Vec::new();
     for unit in &targets {
         let mut callers = callers(unit);
@@ -44,12 +70,22 @@ pub(crate) fn choose(plan: &ScenarioPlan, discovery: &Discovery) -> (Vec<StepAct
         callers.retain(|caller| !pairs.contains(&(unit.name.clone(), caller)));
         pairs.extend(callers.iter().map(|caller| (caller.clone(), &unit.name)));
         if !callers.is_empty() {
-            let links = Links::between(Some(names(&unit.pods[..1])), Some(names(&callers)));
-            faults.push(StepAction::on_links(LinkFault::Cut, links));
+            let ends = format!("between: {}, and: [{}]", quote(&unit.pods[0]), list(&callers));
+            let step = format!("partition: {{{ends}}}, for: {PARTITION_S}s");
+            let phase = FaultPhase::new(format!("partition {}", unit.pods[0]), &step, PARTITION_S);
+            faults.outages.push(FaultPhase { omits_burst: true, ..phase });
         }
     }
-    faults.extend(redeploy(plan, &targets));
-    (faults, omitted.iter().map(|unit| unit.name.clone()).collect())
+    for unit in targets.iter().filter(|unit| is_datastore(unit)) {
+        datastores::add(plan, discovery, unit, &mut faults);
+    }
+    // This is last, so that a service can migrate a database that is now empty.
+    faults.replacements.extend(redeploy);
+    if !omitted.is_empty() {
+        let omitted = Vec::from_iter(omitted.iter().map(|unit| unit.name.as_str())).join(", ");
+        faults.notes.push(format!("To limit the run time, no fault targets {omitted}."));
+    }
+    faults
 }
 
 /// Returns true for a service that keeps running and belongs to the user's system.
@@ -70,18 +106,22 @@ pub(crate) fn is_target(plan: &ScenarioPlan, unit: &OutlineUnit) -> bool {
         && !plan.is_test_suite(&unit.name)
 }
 
-/// Redeploys the user's own services or, if all images are well known, the first service.
-fn redeploy(plan: &ScenarioPlan, targets: &[&OutlineUnit]) -> Vec<StepAction> {
+/// Redeploys the user's own services or, if all images are well known, the first service. Returns
+/// the phases and the services.
+fn redeploy(plan: &ScenarioPlan, targets: &[&OutlineUnit]) -> (Vec<FaultPhase>, Vec<String>) {
     let is_target = |name: &String| targets.iter().any(|unit| unit.name == *name);
-    let recreate = |names| StepAction::on_hosts(ProcessAction::Recreate, names);
     let is_own = |kind| matches!(kind, None | Some(ImageKind::Base));
     match &plan.cluster {
         PlannedSystem::Compose(system) => {
             let services = system.services.iter();
             let services = services.filter(|one| is_target(&one.name) && plan.is_server(&one.name));
             let services = own_or_first(services.collect(), |one| is_own(one.image_kind()));
-            let services = names(services.iter().map(|service| &service.name));
-            Vec::from_iter((!services.is_empty()).then(|| recreate(services)))
+            let names = Vec::from_iter(services.iter().map(|service| service.name.clone()));
+            let step = format!("recreate: [{}]", list(&names));
+            let grace_s = services.iter().map(|service| seconds(service.stop_grace)).max();
+            let phase =
+                grace_s.map(|grace_s| FaultPhase::new("redeploy".to_owned(), &step, grace_s));
+            (Vec::from_iter(phase), names)
         }
         PlannedSystem::Kubernetes(system, _) => {
             let workloads = system.workloads.iter().filter(|workload| {
@@ -91,14 +131,18 @@ fn redeploy(plan: &ScenarioPlan, targets: &[&OutlineUnit]) -> Vec<StepAction> {
                 let mut containers = workload.template.containers.iter();
                 containers.any(|one| is_own(images::known(&one.image).map(|image| image.kind)))
             });
-            let workloads = workloads.iter().take(ROLLOUTS_MAX);
-            workloads.map(|one| recreate(names([&one.name]))).collect()
+            let rollouts = workloads.iter().take(ROLLOUTS_MAX).map(|workload| {
+                let (name, step) = (&workload.name, format!("recreate: {}", quote(&workload.name)));
+                let phase = FaultPhase::new(format!("redeploy {name}"), &step, 1);
+                (FaultPhase { rollout: Some(name.clone()), ..phase }, name.clone())
+            });
+            rollouts.unzip()
         }
     }
 }
 
-fn names<'a>(all: impl IntoIterator<Item = &'a String>) -> Vec<Located<String>> {
-    all.into_iter().cloned().map(Located::from).collect()
+fn list(names: &[String]) -> String {
+    Vec::from_iter(names.iter().map(|name| quote(name))).join(", ")
 }
 
 fn own_or_first<T>(mut all: Vec<T>, is_own: impl Fn(&T) -> bool) -> Vec<T> {

@@ -14,14 +14,17 @@
 //! | `crash_loop` | ends the run early if a container keeps crashing |
 //! | `startup_race` | delays services that start before their dependencies |
 //! | `select` | chooses the requests, and derives timing and dependencies |
+//! | `datastores` | chooses the faults of services that store writes |
 //! | `faults` | chooses the faults |
 //! | `required` | chooses the services that the workload must reach |
-//! | `text` | writes the scenario |
+//! | `text`, `phases` | write the scenario |
 
 mod crash_loop;
+mod datastores;
 mod entry;
 mod examples;
 mod faults;
+mod phases;
 mod probe;
 mod required;
 mod run;
@@ -30,7 +33,7 @@ mod startup_race;
 mod text;
 mod transport;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -51,6 +54,8 @@ pub struct Discovery {
     workload_host: Option<String>,
     /// The observed dependencies, as the calling and the called service.
     calls: BTreeSet<(String, String)>,
+    /// The services that store written values, each with the files in which one was seen.
+    datastores: BTreeMap<String, BTreeSet<String>>,
     /// See [`squall_record::RunRecord::completed_jobs`].
     completed_jobs: BTreeSet<String>,
     /// The time until all containers were ready.

@@ -77,7 +77,10 @@ pub fn discover(
         }
         examples.requests.extend(requests);
     }
-    let (entries, state) = (examples.entry_points(plan), Arc::new(DiscoveryState::default()));
+    let traffic = TrafficLog::new(&squall_learn::MARKER_PREFIXES);
+    traffic.start_trace(CLIENT);
+    let state = Arc::new(DiscoveryState { traffic, ..DiscoveryState::default() });
+    let entries = examples.entry_points(plan);
     let mut scenario = Scenario::clone(&plan.scenario);
     scenario.description = None;
     scenario.phases =

@@ -52,10 +52,21 @@ pub(crate) fn select(
     let calls = calls.filter_map(|(from, to)| service(&from).zip(service(&to)));
     let of_workload = results.paths.iter().filter(|one| Some(one.entry) == results.workload_entry);
     let warm_ups = selected.iter().map(|one| one.probed).chain(of_workload);
+    let calls = BTreeSet::from_iter(calls.filter(|(from, to)| from != to));
+    let mut holders = BTreeMap::<String, BTreeSet<String>>::new();
+    for (host, files) in traffic.holders() {
+        let Some(name) = service(&host) else { continue };
+        holders.entry(name).or_default().extend(files.iter().map(|it| plan.secrets.masked(it)));
+    }
+    // A service only forwards the values if it calls another holder, and has none in its files.
+    let mut datastores = holders.clone();
+    let forwards = |name: &str| calls.iter().any(|it| it.0 == name && holders.contains_key(&it.1));
+    datastores.retain(|name, files| !files.is_empty() || !forwards(name));
     let note = unresponsive_note(entries, &results.paths, record);
     Discovery {
         requests: requests.collect(),
-        calls: calls.filter(|(from, to)| from != to).collect(),
+        calls,
+        datastores,
         completed_jobs: record.completed_jobs(),
         system_startup: Duration::ZERO,
         warm_up: warm_ups.map(|probed| probed.works_after).max().unwrap_or_default(),

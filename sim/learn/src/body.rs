@@ -13,6 +13,9 @@ use crate::document::{is_in, words};
 use crate::pattern;
 use crate::probe::{FIRST_ID, fill_generated};
 
+/// The texts with which generated values start. Any letters and `${id}` follow.
+pub const MARKER_PREFIXES: [&str; 6] = ["squall", "SQUALL", "Squall ", "sq", "SQ", "70"];
+
 /// The password of the users that the workload creates.
 pub(crate) const PASSWORD: &str = "Gen3rated-by-Squall!";
 
@@ -203,7 +206,7 @@ fn text(name: &str, string: &StringType, example: Option<&str>) -> String {
     match formatted(name, format.as_str().unwrap_or("")) {
         Some(text) => candidates.push(text.to_owned()),
         None => {
-            for prefix in ["squall", "SQUALL", "Squall ", "sq", "SQ", "70"] {
+            for prefix in MARKER_PREFIXES {
                 let padding = prefix[1..2].repeat(min.saturating_sub(prefix.len() + 1));
                 candidates.push(format!("{prefix}{padding}${{id}}"));
             }

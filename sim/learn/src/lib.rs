@@ -39,6 +39,7 @@ mod tests;
 
 use std::collections::BTreeMap;
 
+pub use body::MARKER_PREFIXES;
 pub use document::ApiDocument;
 pub use example::{ExampleRequest, ExampleResponse};
 pub use find::find;
@@ -64,6 +65,10 @@ pub struct DerivedWorkload {
     pub invariants: String,
     /// The names of the clients whose writes `invariants` check.
     pub writers: Vec<String>,
+    /// The names of the idle clients whose users write at the same time.
+    pub concurrent_writers: Vec<String>,
+    /// The names of the idle clients that read the writes back.
+    pub readers: Vec<String>,
     /// What was derived, and what was left out.
     pub notes: Vec<String>,
     /// Writes that were lost or duplicated without any fault.

@@ -50,22 +50,26 @@ pub(crate) fn workload(
     for collection in collections {
         let slowdown = if collection.is_slow { 10 } else { collections.len() };
         let pause_s = pause_s(collection.lag.as_secs() + 1);
-        workload.write_clients += &writer.collection(collection, THINK_TIME_MS * slowdown, pause_s);
+        let (name, is_concurrent) = (&collection.name, !is_rate_limited && !collection.is_slow);
+        workload.write_clients +=
+            &writer.collection(collection, THINK_TIME_MS * slowdown, pause_s, is_concurrent);
+        workload.concurrent_writers.extend(is_concurrent.then(|| format!("concurrent-{name}")));
+        workload.readers.push(format!("read-{name}"));
         workload
             .writers
             .extend((!collection.is_slow).then(|| format!("write-{}", collection.name)));
-        workload.invariants += &invariant(collection);
+        workload.invariants += &invariant(collection, is_concurrent);
         workload.notes.push(note(collection));
     }
     if let Some(lag_s) = collections.iter().map(lag_s).max() {
-        let readers = collections.iter().map(|one| (format!("read-{}", one.name), json!("on")));
+        let readers = workload.readers.iter().map(|name| (name.clone(), json!("on")));
+        let readers = yaml(&readers.collect());
         workload.final_phase = format!(
             "  # Every acknowledged write must appear in reads by the end of this phase.
   - {{phase: writes stop, for: {}s, load: off}}
-  - {{phase: read back, requests: 3, load: {}}}
+  - {{phase: read back, requests: 3, load: {readers}}}
 ",
             pause_s(lag_s),
-            yaml(&readers.collect())
         );
     }
     workload.notes.extend(details);
@@ -94,6 +98,7 @@ impl ClientWriter<'_> {
         collection: &VerifiedCollection,
         think_time_ms: usize,
         pause_s: u64,
+        is_concurrent: bool,
     ) -> String {
         let VerifiedCollection { name, login, write, read_back, .. } = collection;
         let mut add = json!({"operation": {"f": "add", "value": read_back.marker}});
@@ -121,6 +126,13 @@ impl ClientWriter<'_> {
             login,
             &step(write, add.clone()),
         );
+        if is_concurrent {
+            text += "  # Adds them concurrently. One login gives all users the same account and parent item.\n";
+            let keys = "idle: true\n    users: 4\n    share_login: true\n    think_time: 1ms";
+            let (keys, flow) =
+                (format!("{keys}\n    retries: 1\n    {no_effect}"), step(write, add.clone()));
+            text += &self.client(&format!("concurrent-{name}"), &keys, ignored, login, &flow);
+        }
         text += "  # Reads them back. It adds an item first: a read that grows is not truncated.\n";
         let tolerant = RequestStep { statuses: Some((200, 599)), ..write.clone() };
         let flow = format!(
@@ -169,15 +181,16 @@ fn lag_s(collection: &VerifiedCollection) -> u64 {
     LAG_S + 2 * collection.lag.as_secs()
 }
 
-fn invariant(collection: &VerifiedCollection) -> String {
+fn invariant(collection: &VerifiedCollection, is_concurrent: bool) -> String {
     let name = &collection.name;
+    let concurrent = if is_concurrent { format!(", concurrent-{name}") } else { String::new() };
     // Status 202 does not promise when a write is applied.
     let lag =
         if collection.is_queued { "1h".to_owned() } else { format!("{}s", lag_s(collection)) };
     let mut text = format!(
         "  # No write with {} is lost or duplicated.
   - set:
-      of: [write-{name}, read-{name}]
+      of: [write-{name}, read-{name}{concurrent}]
       lag: {lag}
       allow_preexisting: true
       allow_truncated_reads: true

@@ -46,17 +46,17 @@ impl DefaultScenario {
     }
 
     /// Returns the scenario as YAML, with this `system`.
-    pub fn text(&self, system: &SystemSpec, allows_writes: bool) -> String {
-        self.discovery.scenario_text(&self.plan, system, allows_writes)
+    pub fn text(&self, system: &SystemSpec, is_simulated: bool) -> String {
+        self.discovery.scenario_text(&self.plan, system, is_simulated)
     }
 
     pub(crate) fn scenario(
         &self,
         programs: &ProgramRegistry,
-        allows_writes: bool,
+        is_simulated: bool,
     ) -> Result<Scenario, Diagnostics> {
         let (file, text) =
-            (self.plan.scenario.file.clone(), self.text(self.system(), allows_writes));
+            (self.plan.scenario.file.clone(), self.text(self.system(), is_simulated));
         Scenario::read_as(file, &text, None, &programs.invariants)
             .map_err(|errors| self.plan.secrets.masked_errors(errors))
     }

@@ -126,7 +126,7 @@ impl Testbed {
                 Err(_) => None,
             };
             let default = default.unwrap_or_else(|| DefaultScenario::unverified(project.base()));
-            scenario = default.scenario(programs, programs.permissions.allows_writes)?;
+            scenario = default.scenario(programs, false)?;
             discovery::check_reachable(&scenario)?;
             project = real(&scenario)?;
         }

@@ -4,8 +4,10 @@ use std::fs;
 use std::path::PathBuf;
 
 use crate::common::{
-    assert_contains, directory, err, expect_status, out, out_json, read, squall, unwrapped,
+    assert_contains, directory, err, expect_status, out, out_json, read, run_guests, squall,
+    unwrapped, write,
 };
+use crate::why::orders;
 
 const WEB: &str = "web: {image: nginx, ports: ['80:80'], depends_on: [api], \
                    volumes: ['./nginx.conf:/etc/nginx/nginx.conf']}";
@@ -49,6 +51,26 @@ fn init_selects_the_routed_health_check_path_that_reaches_the_most_services() {
     assert_eq!(read(&project, "scenario.yaml"), "scenario: edited");
     squall(&project, &["init", "--force"]);
     assert_eq!(read(&project, "scenario.yaml"), text);
+}
+
+#[test]
+fn only_the_service_that_stores_writes_loses_power_and_its_anonymous_volume() {
+    let Some(project) = orders("datastore", "none", &["api"]) else { return };
+    write(&project, "compose.yaml", &read(&project, "compose.yaml").replace("'data:/data'", ""));
+    if run_guests(&project, "init", 0).is_none() {
+        return;
+    }
+    let text = unwrapped(&read(&project, "scenario.yaml"));
+    let parts = [
+        "phase: concurrent writes",
+        "power_off: redis",
+        "phase: read before redeploy",
+        "wipe: redis",
+        "Add `volumes: [redis-data:/data]`",
+    ];
+    assert_contains(&text, &parts);
+    assert!(!text.contains("power_off: api") && !text.contains("replace api"), "{text}");
+    expect_status(&project, "validate scenario.yaml", 0);
 }
 
 #[test]

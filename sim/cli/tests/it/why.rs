@@ -50,7 +50,7 @@ fn failed_run_prints_a_command_that_explains_the_failed_request() {
 }
 
 /// Creates the order system with a bug of `app.py`, and these services in addition to Redis.
-fn orders(test: &str, bug: &str, services: &[&str]) -> Option<PathBuf> {
+pub(crate) fn orders(test: &str, bug: &str, services: &[&str]) -> Option<PathBuf> {
     let is_durable = !["encoded", "snapshots-only"].contains(&bug);
     let options = if is_durable { " --appendonly yes --appendfsync always" } else { "" };
     let mut compose = format!(

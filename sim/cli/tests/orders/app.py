@@ -49,11 +49,28 @@ def encode(name):
     return name[::-1] if BUG == "encoded" else name
 
 
+def load():
+    if BUG == "lost-update":
+        return json.loads(redis("GET", "all") or "[]")
+    if BUG == "file":
+        with open("/data/orders", "a+") as file:
+            file.seek(0)
+            return file.read().split()
+    if BUG == "queue-idempotent":
+        return redis("SMEMBERS", "done")
+    return [encode(name) for name in redis("LRANGE", "orders", "0", "-1")]
+
+
 def save(name):
     if BUG == "ack-first":  # responds, and writes 20 ms later
         threading.Timer(0.02, redis, ("RPUSH", "orders", name)).start()
-    elif BUG == "queue-pop":
+    elif BUG.startswith("queue"):
         redis("LPUSH", "jobs", name)
+    elif BUG == "lost-update":  # reads, modifies and writes without a lock
+        redis("SET", "all", json.dumps(load() + [name]))
+    elif BUG == "file":  # never syncs
+        with open("/data/orders", "a") as file:
+            print(name, file=file)
     elif BUG == "retry":  # repeats a call that is not idempotent
         for attempt in range(10):
             try:
@@ -85,12 +102,12 @@ class Handler(BaseHTTPRequestHandler):
 
     def do_GET(self):
         try:
-            if self.path == "/openapi.json":
+            if self.path == "/openapi.json" and "NO_OPENAPI" not in os.environ:
                 self.reply(200, DOCUMENT)
             elif self.path == "/":
                 self.reply(200, {"orders": "/orders", "count": redis("LLEN", "orders")})
             elif self.path.split("?")[0] == "/orders":
-                self.reply(200, [{"name": encode(name)} for name in redis("LRANGE", "orders", "0", "-1")])
+                self.reply(200, [{"name": name} for name in load()])
             else:
                 self.reply(404, {})
         except OSError:
@@ -110,12 +127,17 @@ class Handler(BaseHTTPRequestHandler):
 
 
 def work():
-    """Removes each job from the queue before it is done."""
     while True:
         try:
-            if job := redis("BRPOP", "jobs", "2"):
+            if BUG == "queue-pop":  # removes each job from the queue before it is done
+                if job := redis("BRPOP", "jobs", "2"):
+                    time.sleep(0.02)
+                    redis("RPUSH", "orders", job[1])
+            elif job := redis("LINDEX", "taken", "0") or redis("BRPOPLPUSH", "jobs", "taken", "2"):
+                # A job is repeated if the worker stops before it removes it.
+                redis(*(("SADD", "done") if BUG == "queue-idempotent" else ("RPUSH", "orders")), job)
                 time.sleep(0.02)
-                redis("RPUSH", "orders", job[1])
+                redis("LPOP", "taken")
         except OSError:
             time.sleep(1)
 

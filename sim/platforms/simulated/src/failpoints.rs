@@ -19,10 +19,11 @@ use squall_runner::platform::{ArmedFailpoint, FailpointHit, FailpointRequest};
 use squall_scenario::file::FailpointEvent;
 use tokio::sync::oneshot;
 
-use crate::request_trace::ValueSearch;
-
 /// Maximum number of counted classes per host.
 const CLASSES_MAX: usize = 2_000;
+
+/// A start time, and a function that then gets the time, host, path and data of each file write.
+pub(crate) type FileWrites = (Duration, Box<dyn Fn(Duration, HostId, &str, &[u8]) + Send + Sync>);
 
 /// The failpoints and event counts of a run. Clones share their state.
 #[derive(Clone, Default)]
@@ -37,7 +38,7 @@ struct TableState {
     owners: BTreeMap<IpAddr, HostId>,
     /// The counts of each guest's host, if the run counts events.
     counts: Option<BTreeMap<HostId, HostCounts>>,
-    file_writes: Option<Arc<ValueSearch>>,
+    file_writes: Option<FileWrites>,
 }
 
 struct ArmedEntry {
@@ -64,7 +65,7 @@ struct HostObserver {
 }
 
 impl FailpointTable {
-    pub(crate) fn new(counts_events: bool, file_writes: Option<Arc<ValueSearch>>) -> Self {
+    pub(crate) fn new(counts_events: bool, file_writes: Option<FileWrites>) -> Self {
         let counts = counts_events.then(BTreeMap::new);
         Self(Arc::new(Mutex::new(TableState { counts, file_writes, ..TableState::default() })))
     }
@@ -154,12 +155,12 @@ impl EventObserver for HostObserver {
     }
 
     fn needs_writes(&self) -> bool {
-        self.table.0.lock().file_writes.as_ref().is_some_and(|it| it.from <= self.control.now())
+        self.table.0.lock().file_writes.as_ref().is_some_and(|it| it.0 <= self.control.now())
     }
 
     fn observe_write(&self, path: &str, data: &dyn Fn() -> Vec<u8>) {
-        if let Some(search) = &self.table.0.lock().file_writes {
-            search.record_write(self.control.now(), self.network, path, &data());
+        if let Some((_, record)) = &self.table.0.lock().file_writes {
+            record(self.control.now(), self.network, path, &data());
         }
     }
 

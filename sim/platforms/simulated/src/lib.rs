@@ -89,7 +89,7 @@ use squall_scenario::file::StartMode;
 use squall_scenario::plan::{PlannedSystem, ScenarioPlan};
 
 use computation::Computations;
-use failpoints::FailpointTable;
+use failpoints::{FailpointTable, FileWrites};
 pub use http_log::{RawExchange, record_http};
 use inspect::guests::{GuestBreakpoint, GuestTable};
 pub use inspect::{
@@ -99,7 +99,7 @@ use kubernetes::KubernetesSystem;
 use platform::{NameResolution, SimulatedPlatform};
 pub use programs::{programs, user_program, with_versions};
 use reach::ReachTracker;
-use request_trace::{GuestRequests, ValueSearch};
+use request_trace::GuestRequests;
 pub use request_trace::{trace_requests, trace_values};
 pub use shell::ShellSession;
 pub use squall_guest::{
@@ -160,7 +160,7 @@ struct RunHooks {
     /// The run's tracker, which an observer may read.
     reach: ReachTracker,
     /// Receives the file writes of guests, at the same cost as [`RunOptions::event_counts`].
-    file_writes: Option<Arc<ValueSearch>>,
+    file_writes: Option<FileWrites>,
     breakpoint: Option<GuestBreakpoint>,
     shell: Option<ShellSession>,
 }

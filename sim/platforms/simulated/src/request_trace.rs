@@ -36,9 +36,9 @@ use squall_runner::{RunError, RunOptions};
 use squall_scenario::plan::ScenarioPlan;
 
 use crate::ContainerExec;
+use crate::failpoints::FileWrites;
 use capture::ObservedTraffic;
 pub(crate) use guest_requests::GuestRequests;
-pub(crate) use value::search::ValueSearch;
 pub use value::trace_values;
 
 /// Replays a recorded run and traces the requests at these indices in its record. Indices that are
@@ -78,7 +78,7 @@ fn replay(
     exec: ContainerExec,
     record: &RunRecord,
     observer: NetworkObserver,
-    file_writes: Option<Arc<ValueSearch>>,
+    file_writes: Option<FileWrites>,
 ) -> Result<(), RunError> {
     let options = RunOptions { seed: record.summary.seed, ..RunOptions::default() };
     let hooks = RunHooks { observer: Some(observer), file_writes, ..RunHooks::default() };

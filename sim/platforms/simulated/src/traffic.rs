@@ -1,18 +1,23 @@
-//! Observes which hosts send requests to which, and which hosts one request reaches.
+//! Observes which hosts send requests to which, and which hosts a request or a value reaches.
 //!
 //! This runs on the simulation thread, so it must not consume entropy, as a `HashMap` does.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
+use std::time::Duration;
 
-use squall_engine::observe::{NetworkEvent, NetworkEventKind, PacketKind};
+use squall_engine::HostId;
+use squall_engine::observe::{
+    NetworkEvent, NetworkEventKind, NetworkObserver, PacketKind, SocketOperation,
+};
 use squall_host::Mutex;
 use squall_record::{Name, RunRecord};
 use squall_runner::{ProgressListener, RunError, RunOptions};
 use squall_scenario::ScenarioPlan;
 
-use crate::ContainerExec;
+use crate::written::WrittenValues;
+use crate::{ContainerExec, FileWrites};
 
 /// The TCP traffic of a run. Clones share their state, so a client can read it during the run.
 #[derive(Clone, Default)]
@@ -28,9 +33,18 @@ struct TrafficState {
     servers: BTreeMap<Name, u64>,
     /// The origin of the current trace, followed by the hosts that it has reached.
     trace: Vec<Name>,
+    /// The values that the origin of the trace has sent.
+    written: WrittenValues,
+    holders: BTreeMap<Name, BTreeSet<String>>,
 }
 
 impl TrafficLog {
+    /// Creates a log that follows the values that consist of one of `prefixes` and a number.
+    pub fn new(prefixes: &[&str]) -> Self {
+        let written = WrittenValues::new(prefixes.iter().copied());
+        Self(Arc::new(Mutex::new(TrafficState { written, ..TrafficState::default() })))
+    }
+
     /// Runs a plan and observes its traffic. The caller must mask the record.
     pub fn run(
         &self,
@@ -39,9 +53,14 @@ impl TrafficLog {
         options: &RunOptions,
         progress: Arc<dyn ProgressListener>,
     ) -> Result<RunRecord, RunError> {
-        let state = self.0.clone();
-        let observer = Box::new(move |event: &NetworkEvent<'_>| state.lock().record(event));
-        let hooks = crate::RunHooks { observer: Some(observer), ..Default::default() };
+        let (state, files) = (self.0.clone(), self.0.clone());
+        let observer: NetworkObserver = Box::new(move |event| state.lock().record(event));
+        let writes: FileWrites = (
+            Duration::ZERO,
+            Box::new(move |_, host, path, data| files.lock().search(host, Some(path), data)),
+        );
+        let (observer, file_writes) = (Some(observer), Some(writes));
+        let hooks = crate::RunHooks { observer, file_writes, ..Default::default() };
         crate::run_plan(plan, exec, options, progress, hooks)
     }
 
@@ -61,6 +80,11 @@ impl TrafficLog {
         self.0.lock().calls.clone()
     }
 
+    /// Returns the hosts that sent or stored a written value, each with the files that have one.
+    pub fn holders(&self) -> BTreeMap<Name, BTreeSet<String>> {
+        self.0.lock().holders.clone()
+    }
+
     /// Returns the time at which each host first accepted a connection, in microseconds.
     pub fn servers(&self) -> BTreeMap<Name, u64> {
         self.0.lock().servers.clone()
@@ -68,12 +92,24 @@ impl TrafficLog {
 }
 
 impl TrafficState {
+    fn search(&mut self, host: HostId, file: Option<&str>, data: &[u8]) {
+        let Some(name) = self.names.get(&host.0) else { return };
+        if self.trace.first() == Some(name) {
+            self.written.add(data);
+        } else if self.written.occur_in(data) {
+            self.holders.entry(name.clone()).or_default().extend(file.map(str::to_owned));
+        }
+    }
+
     fn record(&mut self, event: &NetworkEvent<'_>) {
         let packet = match &event.what {
             NetworkEventKind::Address(name, address) => {
                 self.owners.insert(*address, (*name).into());
                 self.names.insert(event.host.0, (*name).into());
                 return;
+            }
+            NetworkEventKind::Payload(call, data) if call.operation == SocketOperation::Write => {
+                return self.search(event.host, None, data);
             }
             NetworkEventKind::Sent(packet) => packet,
             _ => return,

@@ -31,10 +31,6 @@ impl WrittenValues {
         }))
     }
 
-    pub(crate) fn is_empty(&self) -> bool {
-        self.sent.is_empty()
-    }
-
     /// Adds the values in data that the workload sends.
     pub(crate) fn add(&mut self, data: &[u8]) {
         let values = self.prefixes.iter().flat_map(|prefix| candidates(prefix, data));
@@ -43,7 +39,7 @@ impl WrittenValues {
 
     pub(crate) fn occur_in(&self, data: &[u8]) -> bool {
         let mut values = self.prefixes.iter().flat_map(|prefix| candidates(prefix, data));
-        !self.is_empty() && values.any(|value| self.sent.contains(value))
+        values.any(|value| self.sent.contains(value))
     }
 }
 

@@ -43,7 +43,14 @@ fn run(mode: &str) -> (Verdict, String) {
     };
     let text = discovery.scenario_text(&system, &system.scenario.system, true);
     assert!(!text.contains(PASSWORD) && text.contains("- set:"), "{text}");
-    assert!(!discovery.scenario_text(&system, &system.scenario.system, false).contains("/signup'"));
+    let real = |allows_writes| {
+        let mut system = system.clone();
+        system.permissions.allows_writes = allows_writes;
+        discovery.scenario_text(&system, &system.scenario.system, false)
+    };
+    assert!(!real(false).contains("/signup'") && !real(false).contains("concurrent"));
+    assert!(real(true).contains("api is not tested for a power loss"), "{}", real(true));
+    assert!(!text.contains("power_off"), "the data is only in memory: {text}");
     let record = simulate(&plan(&text), 1);
     let summary = record.summary;
     let (set, others): (Vec<_>, Vec<_>) =
@@ -78,6 +85,7 @@ fn lost_and_duplicated_writes_fail_the_run() {
         &[
             ("limit page write-behind", " lost: "),
             ("basic by-id write-behind", " lost: "),
+            ("key limit skip race", " lost: "),
             ("limit skip repeat", "the client sent it once, so the system repeated the write"),
         ],
     );

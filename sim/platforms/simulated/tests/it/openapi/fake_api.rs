@@ -38,6 +38,12 @@ pub(crate) fn load(spec: &ProcessSpec) -> Result<Program, Diagnostics> {
             api.lock().restart();
             let listener = host.net.listen("0.0.0.0:80".parse().unwrap())?;
             let handler = move |method: Method, uri: Uri, headers: HeaderMap, body: String| async move {
+                let count = api.lock().items.len();
+                if method == Method::POST && api.lock().has("race") {
+                    // A write replaces the list that it read one round trip earlier.
+                    tokio::time::sleep(Duration::from_millis(1)).await;
+                    api.lock().items.truncate(count);
+                }
                 api.lock().handle(&method, &uri, &headers, &body)
             };
             let server = axum::serve(listener, Router::new().fallback(handler));

@@ -1,0 +1,91 @@
+//! Chooses the faults that test the durability of a service that stores written values.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use squall_compose::plan::ServicePlan;
+use squall_compose::{ComposeMount, MountSource};
+use squall_kubernetes::plan::WorkloadKind;
+use squall_scenario::{OutlineUnit, PlannedSystem, ScenarioPlan};
+
+use crate::Discovery;
+use crate::faults::FaultPlan;
+use crate::phases::FaultPhase;
+use crate::text::{quote, seconds};
+
+/// Time from a power loss until the next one, in addition to the measured startup, in seconds.
+const POWER_CYCLE_S: u64 = 6;
+
+/// Adds a power loss and a replacement of `unit`, as far as the other faults do not cover them.
+pub(crate) fn add(plan: &ScenarioPlan, found: &Discovery, unit: &OutlineUnit, to: &mut FaultPlan) {
+    let (name, target, pod) = (&unit.name, quote(&unit.name), quote(&unit.pods[0]));
+    let (files, is_redeployed) = (&found.datastores[name], to.redeployed.contains(name));
+    to.notes.push(format!("{name} stores the writes, so its durability is tested."));
+    let power_off = format!("power_off: {pod}, for: 1s");
+    let mut power_loss = FaultPhase::new(format!("power loss of {name}"), &power_off, 2);
+    let replace = |step: &str, grace_s| FaultPhase::new(format!("replace {name}"), step, grace_s);
+    let mut replacement = None;
+    let shares_volume = match &plan.cluster {
+        PlannedSystem::Compose(system) => {
+            let Some(service) = system.services.iter().find(|it| it.name == *name) else { return };
+            // Unsynced data survives some power losses. Kubernetes would delay a further restart.
+            let cycle_s = POWER_CYCLE_S + seconds(found.container_startup);
+            power_loss = power_loss.then(cycle_s, power_off, 2);
+            let (grace_s, unmounted) = (seconds(service.stop_grace), unmounted(service, files));
+            to.notes.extend(unmounted.map(|(path, _)| format!(
+                "{name} has no named volume for {path}, so `docker compose down` discards its data. Add `volumes: \
+                 [{name}-data:{path}]` to the service, and `volumes: {{{name}-data: {{}}}}` to the file."
+            )));
+            // `recreate` keeps anonymous volumes, but `down` and `up` start with new ones.
+            let is_guest = service.implementation.is_real();
+            let mut sources = service.mounts.iter().map(|mount| &mount.value.source);
+            if is_guest && to.is_simulated && matches!(unmounted, Some((_, true))) {
+                let stop = replace(&format!("stop: {target}, for: {}s", grace_s + 2), 0);
+                replacement = Some(stop.then(grace_s + 1, format!("wipe: {target}"), 1));
+            } else if !is_guest && sources.any(|it| matches!(it, MountSource::Path(_))) {
+                to.notes.push(format!("{name} is not replaced: its emulator loses bind mounts."));
+            } else if !is_redeployed {
+                replacement = Some(replace(&format!("recreate: {target}"), grace_s));
+            }
+            !service.volumes.is_empty()
+        }
+        PlannedSystem::Kubernetes(system, _) => {
+            let Some(own) = system.workloads.iter().find(|it| it.name == *name) else { return };
+            // No controller replaces a standalone pod.
+            if !is_redeployed && !matches!(own.kind, WorkloadKind::Pod) {
+                let grace_s = seconds(own.template.grace);
+                replacement = Some(replace(&format!("delete_pod: {pod}"), grace_s));
+            }
+            own.template.containers.iter().flat_map(|it| &it.mounts).any(|it| it.shared.is_some())
+        }
+    };
+    to.replacements.extend(replacement);
+    if !to.is_simulated || shares_volume {
+        let reason = if shares_volume { "it shares a volume" } else { "this is a real platform" };
+        to.notes.push(format!("{name} is not tested for a power loss, because {reason}."));
+    } else if !(is_redeployed && files.is_empty()) {
+        // For an application that keeps its data in memory, this would repeat the kill.
+        to.outages.push(power_loss);
+    }
+}
+
+/// Returns the directory with the data unless a named volume or a bind mount may contain it, and
+/// whether it is an anonymous volume.
+fn unmounted<'a>(service: &'a ServicePlan, files: &'a BTreeSet<String>) -> Option<(&'a str, bool)> {
+    let mounts = service.mounts.iter().map(|mount| &mount.value);
+    let explicit = mounts.filter(|mount| mount.source != MountSource::Volume(String::new()));
+    let has_data = |path: &str| files.iter().any(|file| Path::new(file).starts_with(path));
+    // A substitute may keep its files elsewhere than the image does.
+    let is_exact = service.launch.image.is_some() && !files.is_empty();
+    let is_directory = |it: &ComposeMount| {
+        matches!(it.source, MountSource::Volume(_)) || Path::new(&it.target).extension().is_none()
+    };
+    if explicit.clone().any(|it| has_data(&it.target) || (!is_exact && is_directory(it))) {
+        return None;
+    }
+    let anonymous = service.kept_directories.iter().find(|path| {
+        explicit.clone().all(|mount| mount.target != **path) && (files.is_empty() || has_data(path))
+    });
+    let parent = || Some((Path::new(files.first()?).parent()?.to_str()?, false));
+    anonymous.map(|path| (path.as_str(), true)).or_else(parent)
+}
