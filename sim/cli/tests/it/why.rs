@@ -103,7 +103,18 @@ fn run_names_the_hop_and_the_fault_of_a_lost_write() {
         "and never sent it to redis; no write to a file was observed fault: worker: killed",
     ];
     assert_contains(&text, &parts);
-    assert!(!text.contains("read →"), "{text}");
+    assert!(!text.contains("read →") && !text.contains("appendfsync"), "{text}");
+}
+
+#[test]
+fn write_that_a_datastore_did_not_persist_is_reported_with_its_settings() {
+    let Some(text) = interrupt_writes("snapshots-only", &["api"], "kill: redis", "run") else {
+        return;
+    };
+    assert_contains(
+        &text,
+        &["was lost in redis", "only with `appendonly yes` and `appendfsync always`"],
+    );
 }
 
 #[test]

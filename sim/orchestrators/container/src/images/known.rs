@@ -40,6 +40,8 @@ pub struct KnownImage {
     pub is_monitoring: bool,
     /// Whether the server forwards requests to other services.
     pub is_proxy: bool,
+    /// The settings that decide whether a write is on disk when it is acknowledged.
+    pub durability: Option<&'static str>,
 }
 
 /// What a well-known image contains.
@@ -174,6 +176,7 @@ const BARE: KnownImage = KnownImage {
     stop_signal: None,
     is_monitoring: false,
     is_proxy: false,
+    durability: None,
 };
 
 /// Builds the entry for software without an emulator. The first of `executables` that is installed
@@ -262,6 +265,7 @@ const KNOWN: &[KnownImage] = &[
         executables: &["postgres"],
         takes_options: true,
         volumes: &["/var/lib/postgresql"],
+        durability: Some("`synchronous_commit = on` and `fsync = on`, in a table that is not UNLOGGED"),
         stop_signal: Some("SIGINT"),
         ..BARE
     },
@@ -287,20 +291,21 @@ const KNOWN: &[KnownImage] = &[
 
     // Databases and caches.
     // The Redis image is built with protected mode disabled.
-    KnownImage { workdir: Some("/data"), extra_args: &["--protected-mode", "no"], ..real(&[
+    KnownImage { workdir: Some("/data"), extra_args: &["--protected-mode", "no"], durability: Some("`appendonly yes` and `appendfsync always`"), ..real(&[
         "redis", "valkey/valkey", "valkey", "redis/redis-stack", "redis/redis-stack-server", "redislabs/redismod", "redislabs/rejson",
         "redislabs/redisearch", "redislabs/redistimeseries", "redislabs/rebloom", "redis-cluster", "redis-sentinel", "keydb",
         "eqalpha/keydb", "dragonflydb/dragonfly",
     ], &["redis-server", "valkey-server"], &[], 6379, &["/data"]) },
-    real(&[
+    KnownImage { durability: Some("`innodb_flush_log_at_trx_commit = 1`, in an InnoDB table"), ..real(&[
         "mariadb", "mysql", "percona", "percona/percona-server", "mysql/mysql-server", "mysql-server", "mariadb/server", "mariadb-galera",
-    ], &["mariadbd", "mysqld"], &[], 3306, &["/var/lib/mysql"]),
+    ], &["mariadbd", "mysqld"], &[], 3306, &["/var/lib/mysql"]) },
     KnownImage { extra_args: &["-u", "nobody"], ..real(&["memcached"], &["memcached"], &[], 11_211, &[]) },
-    real(&["mongo", "mongodb", "mongodb/mongodb-community-server", "mongodb/mongodb-enterprise-server", "percona/percona-server-mongodb"],
-        &["mongod"], &["--bind_ip_all"], 27_017, &["/data/db"]),
+    KnownImage { durability: Some("the write concern `j: true` or `w: majority`"), ..real(&[
+        "mongo", "mongodb", "mongodb/mongodb-community-server", "mongodb/mongodb-enterprise-server", "percona/percona-server-mongodb",
+    ], &["mongod"], &["--bind_ip_all"], 27_017, &["/data/db"]) },
     real(&["mssql/server", "azure-sql-edge"], &["sqlservr"], &[], 1433, &["/var/opt/mssql"]),
     real(&["gvenzl/oracle-free", "gvenzl/oracle-xe", "database/free", "database/express"], &["oracle"], &[], 1521, &["/opt/oracle/oradata"]),
-    real(&["cassandra"], &["cassandra"], &["-f"], 9042, &["/var/lib/cassandra"]),
+    KnownImage { durability: Some("`commitlog_sync: batch`"), ..real(&["cassandra"], &["cassandra"], &["-f"], 9042, &["/var/lib/cassandra"]) },
     real(&["scylladb/scylla"], &["scylla"], &[], 9042, &["/var/lib/scylla"]),
     real(&["couchdb", "apache/couchdb"], &["couchdb"], &[], 5984, &["/opt/couchdb/data"]),
     real(&["couchbase", "couchbase/server"], &["couchbase-server"], &[], 8091, &["/opt/couchbase/var"]),
@@ -330,14 +335,14 @@ const KNOWN: &[KnownImage] = &[
     real(&["milvusdb/milvus"], &["milvus"], &["run", "standalone"], 19_530, &["/var/lib/milvus"]),
 
     // Brokers.
-    real(&["rabbitmq"], &["rabbitmq-server"], &[], 5672, &["/var/lib/rabbitmq"]),
+    KnownImage { durability: Some("quorum queues and publisher confirms"), ..real(&["rabbitmq"], &["rabbitmq-server"], &[], 5672, &["/var/lib/rabbitmq"]) },
     real(&[
         "apache/kafka", "kafka", "apache/kafka-native", "confluentinc/cp-kafka", "confluentinc/cp-server", "confluentinc/confluent-local",
         "wurstmeister/kafka", "strimzi/kafka", "spotify/kafka", "lensesio/fast-data-dev",
     ], &["kafka-server-start.sh"], &["server.properties"], 9092, &["/var/lib/kafka/data"]),
     real(&["redpandadata/redpanda", "vectorized/redpanda"], &["redpanda"], &["start"], 9092, &["/var/lib/redpanda/data"]),
     real(&["zookeeper", "confluentinc/cp-zookeeper", "wurstmeister/zookeeper"], &["zkServer.sh"], &["start-foreground"], 2181, &["/data"]),
-    KnownImage { workdir: Some("/"), ..real(&["nats", "nats-streaming"], &["nats-server"], &[], 4222, &[]) },
+    KnownImage { workdir: Some("/"), durability: Some("JetStream with `sync_interval: always`"), ..real(&["nats", "nats-streaming"], &["nats-server"], &[], 4222, &[]) },
     real(&["eclipse-mosquitto", "mosquitto"], &["mosquitto"], &["-c", "/mosquitto/config/mosquitto.conf"], 1883, &["/mosquitto/data"]),
     real(&["emqx", "emqx/emqx", "emqx/nanomq"], &["emqx"], &["foreground"], 1883, &["/opt/emqx/data"]),
     real(&["apache/activemq-classic", "apache/activemq-artemis", "rmohr/activemq", "symptoma/activemq"], &["activemq"], &["console"], 61_616, &[]),

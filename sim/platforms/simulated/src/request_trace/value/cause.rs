@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use squall_container::images;
 use squall_record::request_trace::{FaultHit, Message, TraceNote};
 use squall_record::{
     Contact, ContactKind, Fault, FaultEffects, FaultInterval, HostFault, Name, Operation, Outcome,
@@ -149,6 +150,14 @@ impl<'a> TracedValue<'a> {
             details.push(format!("{name} exited with status {status} at {at}"));
         }
         if hidden.is_empty() {
+            // A power loss discards what was not synced, and a kill only what was not written.
+            let is_volatile = faults.iter().any(|fault| {
+                let is_unwritten = fault.event.event.is(ProcessAction::Kill) && file.is_none();
+                self.effects.targets(fault, host.as_str())
+                    && (is_unwritten || fault.event.event.is(Fault::PowerOff))
+            });
+            let settings = self.durability(service).filter(|_| is_volatile);
+            details.extend(settings.map(|it| format!("{name} is durable only with {it}")));
             return self.explain(format!("was lost in {name}"), details, faults);
         }
         details.push(format!(
@@ -258,6 +267,13 @@ impl<'a> TracedValue<'a> {
             );
         }
         (indices, RequestTrace { why: lines.join("\n"), ..trace })
+    }
+
+    /// Returns the durability settings of a service's well-known image.
+    fn durability(&self, service: &str) -> Option<&'static str> {
+        let all = self.effects.record.origin.containers.iter();
+        let mut own = all.filter(|it| it.name.split('/').next() == Some(service));
+        own.find_map(|it| images::known(it.image.as_deref()?)?.durability)
     }
 
     /// Returns the hosts to which `host` sent requests.
