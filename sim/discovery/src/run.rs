@@ -59,15 +59,17 @@ struct DiscoveryState {
 }
 
 /// Starts the system of `plan` in the simulation, and finds requests that work. `variables` may
-/// contain credentials for its API.
+/// contain credentials for its API. `report` gets the progress in percent, and the activity.
 pub fn discover(
     plan: &ScenarioPlan,
     variables: BTreeMap<String, String>,
     mut examples: Examples,
     exec: ContainerExec,
+    report: impl Fn(u8, &str) + Send + 'static,
 ) -> Result<DiscoveryOutcome, RunError> {
     // Each test has its own run, so that its data is absent when the examples are verified.
     for test in &examples.tests {
+        report(0, "recording the requests of the tests");
         let (requests, record) = record_test(test, exec)?;
         if requests.is_empty() {
             let failed = record.summary.invariants.iter().find(|one| one.passed != Some(true));
@@ -90,7 +92,15 @@ pub fn discover(
     let workloads = vec![WorkloadClient { name: CLIENT.to_owned().into(), program }];
     let run = ScenarioPlan { workloads, ..with_scenario(plan, scenario) };
     let options = RunOptions { seed: SEED, ..RunOptions::default() };
-    let record = state.traffic.run(&run, exec, &options, state.clone())?;
+    let observed = state.clone();
+    let record = state.traffic.run(&run, exec, &options, state.clone(), move |now_s| {
+        let (percent, activity) = match observed.up_after.get() {
+            None => (10, "starting the system"),
+            Some(_) if observed.traffic.holders().is_empty() => (40, "looking for requests"),
+            Some(_) => (70, "verifying writes"),
+        };
+        report(percent, &format!("{activity}, {now_s} s of virtual time"));
+    })?;
     let results = std::mem::take(&mut *state.results.lock());
     let (hidden, anomalies) = (results.hidden_failures(&entries), &results.workload.anomalies);
     let has_response = results.paths.iter().any(ProbedPath::has_response);

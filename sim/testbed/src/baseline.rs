@@ -24,7 +24,7 @@ pub(crate) fn run(project: &Project) -> Result<(RunRecord, EventCounts), Diagnos
     let replay = frontend.replay_command(Path::new(&**file), &selection, run.seed);
     let replay = replay.map(|command| format!("replay: {command}"));
     let status = "running the scenario without generated faults";
-    let (record, events) = child::run(&**frontend, status, || {
+    let (record, events) = child::run(&**frontend, status, |_| {
         let event_counts = generator.has_failpoints().then(EventCountsSink::default);
         let options = RunOptions { event_counts, ..run.options() };
         let record = run.simulate_with(&options, Arc::new(()), None)?;

@@ -77,12 +77,17 @@ pub(crate) fn check_reachable(scenario: &Scenario) -> Result<(), Diagnostics> {
 }
 
 fn run(plan: &ScenarioPlan, project: &Project) -> Result<DiscoveryOutcome, OpenError> {
-    let status = "starting the system without faults, to find requests that work";
-    child::run(&*project.frontend, status, || {
+    let status = "starting the system";
+    child::run(&*project.frontend, status, |report| {
         let variables = plan.client_variables(&plan.inputs.directory);
         let examples = &project.examples.examples;
-        let mut outcome =
-            squall_discovery::discover(plan, variables, examples.clone(), squall_service::exec)?;
+        let mut outcome = squall_discovery::discover(
+            plan,
+            variables,
+            examples.clone(),
+            squall_service::exec,
+            report,
+        )?;
         if let DiscoveryOutcome::NoWorkingRequest(record) = &mut outcome
             && let Some(secrets) = credentials(&examples.requests)
         {

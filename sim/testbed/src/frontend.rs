@@ -1,6 +1,7 @@
 //! The interface through which a testbed reports its progress.
 
 use std::path::Path;
+use std::time::Duration;
 
 use squall_record::Selection;
 
@@ -12,8 +13,9 @@ pub trait Frontend: Send + Sync {
     /// Shows the received and the total bytes of a download. `None` means that it has ended.
     fn show_download(&self, _progress: Option<(u64, u64)>) {}
 
-    /// Shows what a slow step is doing.
-    fn show_status(&self, _status: &str) {}
+    /// Shows the real time, the percentage and the activity of a slow step. `None` means that it
+    /// has ended.
+    fn show_status(&self, _status: Option<(Duration, u8, &str)>) {}
 
     /// Returns the command that repeats a run, if there is one.
     fn replay_command(&self, _file: &Path, _selection: &Selection, _seed: u64) -> Option<String> {

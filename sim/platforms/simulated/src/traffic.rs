@@ -45,16 +45,24 @@ impl TrafficLog {
         Self(Arc::new(Mutex::new(TrafficState { written, ..TrafficState::default() })))
     }
 
-    /// Runs a plan and observes its traffic. The caller must mask the record.
+    /// Runs a plan and observes its traffic. The caller must mask the record. `on_second` gets
+    /// each virtual second that has traffic.
     pub fn run(
         &self,
         plan: &ScenarioPlan,
         exec: ContainerExec,
         options: &RunOptions,
         progress: Arc<dyn ProgressListener>,
+        on_second: impl Fn(u64) + Send + 'static,
     ) -> Result<RunRecord, RunError> {
-        let (state, files) = (self.0.clone(), self.0.clone());
-        let observer: NetworkObserver = Box::new(move |event| state.lock().record(event));
+        let (state, files, mut last_s) = (self.0.clone(), self.0.clone(), None::<u64>);
+        let observer: NetworkObserver = Box::new(move |event| {
+            state.lock().record(event);
+            let now_s = event.at_ns / 1_000_000_000;
+            if last_s.replace(now_s) != Some(now_s) {
+                on_second(now_s);
+            }
+        });
         let writes: FileWrites = (
             Duration::ZERO,
             Box::new(move |_, host, path, data| files.lock().search(host, Some(path), data)),

@@ -33,8 +33,13 @@ fn run(mode: &str) -> (Verdict, String) {
         ScenarioPlan::new(scenario, directory.path(), &programs).unwrap()
     };
     let system = plan("scenario: x\nsystem: {compose: compose.yaml, use: {test/api: api}}");
+    let (sender, reports) = std::sync::mpsc::channel();
+    let report = move |_, activity: &str| drop(sender.send(activity.to_owned()));
     let variables = system.client_variables(directory.path());
-    let outcome = discover(&system, variables, Examples::default(), exec).unwrap();
+    let outcome = discover(&system, variables, Examples::default(), exec, report).unwrap();
+    let reports = Vec::from_iter(reports.try_iter());
+    assert!(reports[0].starts_with("starting the system, 0 s"), "{reports:?}");
+    assert!(reports.iter().any(|it| it.starts_with("verifying writes")), "{reports:?}");
     let discovery = match outcome {
         DiscoveryOutcome::Found(discovery) => discovery,
         DiscoveryOutcome::NoWorkingRequest(record) => {
