@@ -168,6 +168,14 @@ pub(super) const CHECKS: &[Check] = &[
         command: "SQUALL_PULL=never SQUALL_ENGINES= tests/findings/check.py",
     },
     Check {
+        name: "default-scenario",
+        summary: "The default scenario finds and attributes eleven injected bugs, and passes correct systems",
+        tier: Tier::Nightly,
+        needs: &[&[SQUALL, PYTHON, REDIS]],
+        timeout: Duration::from_mins(30),
+        command: "SQUALL_PULL=never SQUALL_ENGINES= tests/default-scenario.py",
+    },
+    Check {
         name: "lost-writes",
         summary: "Sweeps find lost writes in Redis, RabbitMQ and PostgreSQL",
         tier: Tier::Nightly,
