@@ -432,7 +432,7 @@ impl Control {
     }
 
     /// Queues a command whose failure ends the run with a simulator error.
-    fn enqueue_fallible(
+    pub(crate) fn enqueue_fallible(
         &self,
         host: HostId,
         text: impl Into<String>,

@@ -5,6 +5,7 @@
 //! time costs no real time.
 
 mod commands;
+mod hold;
 pub(crate) mod inspection;
 mod wakeups;
 
@@ -34,6 +35,7 @@ use crate::log::{self, LineObserver, LineStream, ProcessObserver, SharedLines};
 use crate::network::{NetworkLinks, PacketOutcome};
 use crate::observe::NetworkEventKind;
 use crate::run::Config;
+use crate::tap::StreamTap;
 use crate::time::{MS, ns};
 use crate::trace::{RunTrace, TraceKind};
 use inspection::Inspection;
@@ -99,6 +101,7 @@ pub(crate) struct Engine {
     reader: LineObserver,
     process_observer: ProcessObserver,
     pub(crate) trace: RunTrace,
+    tap: Option<StreamTap>,
     progress: Arc<RunProgress>,
     pub(crate) events: u64,
     events_at_this_instant: u64,
@@ -148,6 +151,7 @@ impl Engine {
             reader: config.reader,
             process_observer: config.process_observer,
             trace: RunTrace::new(config.prefix, config.trace, config.observer),
+            tap: config.tap,
             progress,
             events: 0,
             events_at_this_instant: 0,
@@ -265,6 +269,9 @@ impl Engine {
                 if host.is_online() {
                     self.trace.packet(TraceKind::Deliver, (id, &host.name), &packet);
                     host.kernel.lock().deliver(packet);
+                    if self.tap.is_some() {
+                        self.tap_received(id);
+                    }
                 } else {
                     self.trace.packet(TraceKind::Lost, (id, &host.name), &packet);
                 }

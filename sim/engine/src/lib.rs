@@ -20,6 +20,7 @@
 //! | `driver`, `disk` | the simulated implementation of `squall-host` |
 //! | `trace`, `log` | the event trace and process output |
 //! | `observe` | network events as typed values |
+//! | `tap` | withholds TCP data from a process, for failpoints |
 //! | `failure`, `run`, `stall` | simulator errors, the entry point and its watchdog |
 //!
 //! Out of scope: services, manifests, scenarios and reports.
@@ -64,6 +65,7 @@ mod network;
 pub mod observe;
 mod run;
 mod stall;
+pub mod tap;
 mod time;
 mod trace;
 

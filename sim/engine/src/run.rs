@@ -24,6 +24,7 @@ use squall_fault::Link;
 use squall_host::preemption::PreemptionLedger;
 
 use crate::observe::NetworkObserver;
+use crate::tap::StreamTap;
 use crate::time::ns;
 
 /// Stack size of the simulation thread. Unoptimized services have large frames, and the default of
@@ -61,6 +62,8 @@ pub struct Config {
     pub trace: Option<Box<dyn Write + Send>>,
     /// Receives network events.
     pub observer: Option<NetworkObserver>,
+    /// Receives TCP data before processes can read it, and may withhold it.
+    pub tap: Option<StreamTap>,
     /// Selects and counts the preemptions of guest threads. Shared by all hosts.
     pub preemptions: PreemptionLedger,
 }
@@ -81,6 +84,7 @@ impl Default for Config {
             process_observer: Box::new(|_, _, _, _| ()),
             trace: None,
             observer: None,
+            tap: None,
             preemptions: PreemptionLedger::default(),
         }
     }

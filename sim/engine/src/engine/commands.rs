@@ -52,6 +52,7 @@ impl Engine {
             host.disk.take_over(&self.hosts[other].disk);
             host.disk.retain_directories(&directories);
         }
+        host.kernel.lock().io.received = self.tap.is_some().then(Vec::new);
         if self.trace.is_observed() {
             host.kernel.lock().io.calls = Some(Vec::new());
             for address in &host.addresses {

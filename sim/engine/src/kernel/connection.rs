@@ -14,6 +14,7 @@
 //! | `congestion`, `rtt` | congestion control and round-trip time estimation |
 //! | `delayed` | delayed ACKs |
 //! | `liveness` | keepalive and `TCP_USER_TIMEOUT` |
+//! | `hold` | data that a failpoint withholds from the process |
 //!
 //! Out of scope: Nagle's algorithm (every service here sets `TCP_NODELAY`), simultaneous open,
 //! urgent data.
@@ -21,6 +22,7 @@
 mod congestion;
 mod delayed;
 mod flight;
+mod hold;
 mod incoming;
 mod liveness;
 mod outgoing;
@@ -43,6 +45,7 @@ use crate::observe::SocketOperation;
 use congestion::CongestionControl;
 use delayed::DelayedAck;
 use flight::InFlightSegments;
+use hold::Delivery;
 use rtt::RttEstimate;
 use timers::{TailProbe, TcpWait};
 
@@ -106,6 +109,9 @@ pub(crate) struct TcpConnection {
 
     received: VecDeque<Bytes>,
     received_length: usize,
+    delivery: Delivery,
+    /// The host whose process owns the other socket, once data has arrived.
+    peer_owner: u32,
     receive_next: u64,
     /// Out-of-order segments by sequence number, each with its FIN flag.
     out_of_order: BTreeMap<u64, (Bytes, bool)>,
@@ -214,6 +220,10 @@ impl TcpConnection {
         buf: &mut ReadBuf<'_>,
         io: &mut StackOutput,
     ) -> Poll<io::Result<()>> {
+        if self.delivery == Delivery::Held {
+            park(&mut self.read_waker, cx);
+            return Poll::Pending;
+        }
         if self.received.is_empty() {
             if let Some(error) = self.take_failure(io) {
                 return Poll::Ready(Err(error));

@@ -25,6 +25,7 @@ use slab::Slab;
 
 use crate::event_queue::EventQueue;
 use crate::observe::{SocketCall, SocketOperation};
+use crate::tap::ReceivedData;
 use crate::{errno, interpose};
 pub(crate) use connection::{ConnectionEvent, TcpConnection, TcpState};
 use neighbour::NeighbourEntry;
@@ -59,6 +60,8 @@ pub(crate) struct StackOutput {
     dirty: Vec<SocketId>,
     /// A log of socket calls and of their payloads, if a network observer is installed.
     pub(crate) calls: Option<Vec<(SocketCall, Option<Bytes>)>>,
+    /// The TCP data that has arrived, if a tap is installed.
+    pub(crate) received: Option<Vec<(SocketId, ReceivedData)>>,
     /// The hosts whose processes have begun to listen on a port.
     pub(crate) listeners: Vec<u32>,
     /// True if the last listening socket has been closed.
@@ -207,7 +210,8 @@ impl Kernel {
         self.neighbours.clear();
         self.segments_max.clear();
         self.redirects = redirect::PortRedirects::default();
-        self.io = StackOutput { calls: self.io.calls.take(), ..StackOutput::default() };
+        let (calls, received) = (self.io.calls.take(), self.io.received.take());
+        self.io = StackOutput { calls, received, ..StackOutput::default() };
     }
 
     fn update_time(&mut self) {

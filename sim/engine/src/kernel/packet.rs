@@ -53,6 +53,8 @@ pub(crate) struct TcpSegment {
     /// Send time of this segment, and of the segment that it acknowledges (RFC 7323 timestamps).
     pub(crate) sent_ns: u64,
     pub(crate) echo_ns: u64,
+    /// The host whose process owns the sending socket. It is not part of a real segment.
+    pub(crate) owner: u32,
     pub(crate) data: Bytes,
 }
 

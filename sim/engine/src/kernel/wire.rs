@@ -9,6 +9,7 @@ use super::{
     ConnectionEvent, Kernel, KernelSocket, KernelTimer, SOCKETS_MAX, SocketId, SocketPair,
     StackOutput, TcpConnection, TcpState, find_bound,
 };
+use crate::tap::HoldEnd;
 
 /// The smallest MSS that a path MTU can force: the payload of the minimum IPv4 MTU (68 bytes).
 const SEGMENT_MIN: u16 = 16;
@@ -169,6 +170,11 @@ impl Kernel {
             self.with_connection(id, TcpConnection::on_fault_reset);
             self.reap(id);
         }
+    }
+
+    pub(crate) fn end_hold(&mut self, id: SocketId, end: HoldEnd) {
+        self.with_connection(id, |connection, io| connection.end_hold(end, io));
+        self.reap(id);
     }
 
     /// Handles all timers that are due.

@@ -5,8 +5,10 @@ use bytes::Bytes;
 use super::super::StackOutput;
 use super::super::packet::TcpSegment;
 use super::congestion::CongestionPhase;
+use super::hold::Delivery;
 use super::timers::TcpWait;
 use super::{ConnectionEvent, SEND_MAX, TcpConnection, TcpState, wake};
+use crate::tap::HoldEnd;
 
 /// Maximum multiplier of RACK's reordering window. Linux stores it in one byte
 /// (`tcp_rack_update_reo_wnd`).
@@ -97,6 +99,7 @@ impl TcpConnection {
 
     /// Resets the connection as an injected fault, as a middlebox would.
     pub(crate) fn on_fault_reset(&mut self, io: &mut StackOutput) {
+        self.end_hold(HoldEnd::Discard, io);
         match self.state {
             TcpState::SynSent => self.fail(libc::ECONNREFUSED, io),
             _ => self.fail(libc::ECONNRESET, io),
@@ -237,6 +240,7 @@ impl TcpConnection {
             self.acknowledge(io); // our last ACK was lost
             return;
         }
+        self.peer_owner = segment.owner;
         let data_end = segment.sequence + segment.data.len() as u64;
         // No process will read this data, so reset the connection (`tcp_rcv_state_process`, data
         // after close).
@@ -292,13 +296,17 @@ impl TcpConnection {
         let known = (self.receive_next - sequence) as usize;
         if known < data.len() {
             let new = data.split_off(known);
+            self.report_received(&new, io);
             self.receive_next += new.len() as u64;
-            self.received_length += new.len();
-            self.received.push_back(new);
+            if self.delivery != Delivery::Discarded {
+                self.received_length += new.len();
+                self.received.push_back(new);
+            }
         } else if known > data.len() {
             return;
         }
         if fin && !self.peer_finished {
+            self.report_received(&Bytes::new(), io);
             self.peer_finished = true;
             self.receive_next += 1;
             match self.state {

@@ -112,6 +112,7 @@ impl TcpConnection {
             is_duplicate: std::mem::take(&mut self.is_duplicate_due),
             sent_ns: io.now_ns,
             echo_ns: self.recent_ns,
+            owner: self.id.owner,
             data,
         };
         io.packets.push(Packet {
