@@ -15,6 +15,7 @@
 //! | `junit` | parses the JUnit XML that commands write |
 //! | `properties` | the results of properties |
 //! | `calls` | HTTP response counts of workloads |
+//! | [`call_name`] | the names of the calls between containers |
 //! | [`event_counts`] | the events at which failpoints can fire, counted by class |
 //! | `examples` | example response bodies |
 //! | `proxy_log` | attributes requests to databases from a proxy's log |
@@ -22,6 +23,7 @@
 //!
 //! Out of scope: the platforms themselves, which are independent crates in `sim/platforms`.
 
+pub mod call_name;
 mod calls;
 pub mod client;
 pub mod diagnosis;

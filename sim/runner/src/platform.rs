@@ -181,6 +181,16 @@ pub struct FailpointHit {
     /// The event that occurred: `after sync of /data/wal/0.wal`.
     pub description: String,
     pub release: oneshot::Sender<()>,
+    /// Set for a failpoint on calls, which withholds a message instead. `host` is then the caller.
+    pub call: Option<HeldCall>,
+}
+
+/// The call at which a failpoint has fired.
+#[derive(Debug)]
+pub struct HeldCall {
+    pub callee: HostId,
+    /// If a value is sent, the release resets the connection instead of delivering the message.
+    pub reset: oneshot::Sender<()>,
 }
 
 /// A command to run in a container.

@@ -97,9 +97,9 @@ pub use settings::{CpuSettings, ToleranceSettings};
 pub use squall_fault::{Fault, KubectlVerb, ProcessAction};
 pub use squall_yaml::Located;
 pub use step::{
-    AppliedDocuments, DocumentSource, DriverMode, EVENT_CONTAINER, ExecStep, Failpoint,
-    FailpointEvent, FaultTargets, HealScope, KubectlCommand, LinkEnd, Links, ScenarioStep,
-    StepAction, SyscallPattern, WORKLOAD_TIMEOUT,
+    AppliedDocuments, CallMessage, CallPattern, DocumentSource, DriverMode, EVENT_CALL,
+    EVENT_CONTAINER, EVENT_PEER, ExecStep, Failpoint, FailpointEvent, FaultTargets, HealScope,
+    KubectlCommand, LinkEnd, Links, ScenarioStep, StepAction, SyscallPattern, WORKLOAD_TIMEOUT,
 };
 pub use system::{DEFAULT_STARTUP_TIMEOUT, DeclaredComputation, StartMode, SystemSpec};
 pub use test_template::{AntithesisSettings, TestCommand, TestCommandKind};

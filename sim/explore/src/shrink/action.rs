@@ -32,6 +32,7 @@ pub(super) fn depends_on_chance(act: &StepAction) -> bool {
 pub(super) fn simpler(act: &StepAction) -> Vec<StepAction> {
     let StepAction::Fault(fault, targets) = act else { return Vec::new() };
     let fewer: Vec<_> = match targets {
+        _ if act.resets_call() => Vec::new(),
         FaultTargets::Hosts(names) => one_less(names).map(FaultTargets::Hosts).collect(),
         FaultTargets::Links(links) => {
             simpler_links(links).into_iter().map(FaultTargets::Links).collect()

@@ -53,7 +53,7 @@ fn without_trigger(step: &ScenarioStep, when: &Failpoint) -> Option<ScenarioStep
     for name in action.names_mut().into_iter().filter(|name| *name == EVENT_CONTAINER) {
         *name = Some(when.target.value.clone()).filter(|target| !target.contains('*'))?;
     }
-    let needs_event = matches!(action.fault(), Some(Fault::Stall(_)));
+    let needs_event = when.is_on_calls() || matches!(action.fault(), Some(Fault::Stall(_)));
     (!needs_event).then(|| ScenarioStep { when: None, action, ..step.clone() })
 }
 
@@ -82,8 +82,11 @@ mod tests {
 
     #[test]
     fn trigger_is_kept_if_the_action_depends_on_it() {
-        for step in ["{when: {log: x, in: 'a*'}, kill: self}", "{when: {log: x, in: a}, stall: 1s}"]
-        {
+        for step in [
+            "{when: {log: x, in: 'a*'}, kill: self}",
+            "{when: {log: x, in: a}, stall: 1s}",
+            "{when: {before: request, in: a}, kill: peer}",
+        ] {
             assert!(candidates(step).1.iter().all(|it| it.when.is_some()));
         }
     }

@@ -112,6 +112,19 @@ impl FailpointTable {
         }
     }
 
+    /// Counts a call's message for each failpoint that matches it. Disarms those that have reached
+    /// `nth`, and returns the channels for their hits.
+    pub(crate) fn on_call(
+        &self,
+        is_match: impl Fn(&FailpointRequest) -> bool,
+    ) -> Vec<oneshot::Sender<FailpointHit>> {
+        let is_due = |ArmedEntry { request, count, .. }: &mut ArmedEntry| {
+            let count = count.upgrade().filter(|_| is_match(request));
+            count.is_some_and(|count| count.fetch_add(1, Ordering::Relaxed) + 1 == request.nth)
+        };
+        self.0.lock().armed.extract_if(.., is_due).map(|entry| entry.hit).collect()
+    }
+
     /// Returns the counts of a run that ended at `end`. `names` has each host's service or client.
     pub(crate) fn event_counts(
         &self,
@@ -145,7 +158,11 @@ impl EventObserver for HostObserver {
         let state = &mut *self.table.0.lock();
         state.guests.insert(self.host);
         state.armed.retain(|entry| entry.count.strong_count() > 0);
-        state.counts.is_some() || state.armed.iter().any(|it| it.request.hosts.contains(&self.host))
+        let mut requests = state.armed.iter().map(|it| &it.request);
+        state.counts.is_some()
+            || requests.any(|it| {
+                it.hosts.contains(&self.host) && !matches!(it.event, FailpointEvent::Call(_))
+            })
     }
 
     fn has_log_failpoint(&self) -> bool {
@@ -194,7 +211,8 @@ impl TableState {
         };
         let holds = self.armed.extract_if(.., is_due).map(|entry| {
             let (sender, release) = oneshot::channel();
-            let hit = FailpointHit { host, description: describe(event), release: sender };
+            let hit =
+                FailpointHit { host, description: describe(event), release: sender, call: None };
             let _ = entry.hit.send(hit); // an unreceived hit is dropped, which releases the guest
             EventHold { release, is_thread_only: entry.request.stalls }
         });

@@ -21,6 +21,7 @@
 //! | `warm` | warm starts from cached files |
 //! | `http` | interceptors for HTTP faults |
 //! | `failpoints` | failpoints and event counts |
+//! | `calls` | the calls between containers, and the failpoints on them |
 //! | `contacts` | which hosts communicated, for the run record |
 //! | `request_trace` | tracing of requests and values |
 //! | `reach` | which hosts the workload reached |
@@ -32,6 +33,7 @@
 //! DNS is served by a dedicated host outside the system. Every host has a route to it from the
 //! usual name server address: 127.0.0.11 on Docker, or 10.43.0.10 on Kubernetes.
 
+mod calls;
 mod command_words;
 mod commands;
 mod computation;
@@ -85,9 +87,10 @@ use squall_runner::event_counts::EventClass;
 use squall_runner::journal::Journal;
 use squall_runner::runner::{ProgressListener, RunMeasurements, Runner};
 use squall_runner::{RunError, RunOptions};
-use squall_scenario::file::StartMode;
+use squall_scenario::file::{Failpoint, StartMode};
 use squall_scenario::plan::{PlannedSystem, ScenarioPlan};
 
+use calls::CallTracker;
 use computation::Computations;
 use failpoints::{FailpointTable, FileWrites};
 pub use http_log::{RawExchange, record_http};
@@ -192,6 +195,8 @@ fn run_plan(
     let failpoints = FailpointTable::new(event_counts.is_some(), file_writes);
     let observed = failpoints.clone();
     reach.follow(WrittenValues::from_scenario(&plan.scenario));
+    let mut triggers = plan.scenario.steps().filter_map(|step| step.when.as_ref());
+    let calls = triggers.any(Failpoint::is_on_calls).then(|| CallTracker::new(failpoints.clone()));
     let (socket_reach, output_reach, host_reach) = (reach.clone(), reach.clone(), reach.clone());
     let guest_requests = (options.records_guest_requests && plan.scenario.clients.is_empty())
         .then(|| Arc::new(Mutex::new(GuestRequests::new(reach.clone(), failpoints.clone()))));
@@ -215,6 +220,7 @@ fn run_plan(
                 observer(event);
             }
         })),
+        tap: calls.as_ref().map(CallTracker::tap),
         preemptions: preemptions.clone(),
         reader: Box::new(move |host, line| {
             let (at, writer) = (Duration::from_nanos(line.at_ns), Some((line.host, line.writer)));

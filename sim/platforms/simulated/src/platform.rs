@@ -758,7 +758,10 @@ impl Platform for SimulatedPlatform {
     }
 
     fn arm_failpoint(&self, mut request: FailpointRequest) -> Result<ArmedFailpoint, String> {
-        request.peers.iter_mut().flatten().for_each(|peer| *peer = self.network_of(*peer));
+        // A send is identified by the peer's address, but a call by the owner of its socket.
+        if !matches!(request.event, file::FailpointEvent::Call(_)) {
+            request.peers.iter_mut().flatten().for_each(|peer| *peer = self.network_of(*peer));
+        }
         let (armed, record) = (self.failpoints.arm(request), self.activity_recorder());
         let hit = armed.hit.inspect(move |hit| {
             record(hit.host, ActivityTrigger::Failpoint(hit.description.clone()));

@@ -39,6 +39,7 @@ use crate::ContainerExec;
 use crate::failpoints::FileWrites;
 use capture::ObservedTraffic;
 pub(crate) use guest_requests::GuestRequests;
+pub(crate) use summary::StartLine;
 pub use value::trace_values;
 
 /// Replays a recorded run and traces the requests at these indices in its record. Indices that are

@@ -253,12 +253,18 @@ impl<'a> FaultInjector<'a> {
         vec![]
     }
 
-    fn reset(&self, links: &Links) {
+    fn record_reset(&self, links: &Links, is_tracked: bool) {
         let description = format!("{}: {}", Fault::Reset, describe(links));
         let (targets, peers) = self.ends(links);
-        self.track_instant_on(&description, [&targets[..], &peers].concat());
+        if is_tracked {
+            self.track_instant_on(&description, [&targets[..], &peers].concat());
+        }
         let reset = self.new_event(NETWORK, Event::Fault { fault: Fault::Reset, description });
         self.runner.journal.record(TimedEvent { targets, peers, ..reset });
+    }
+
+    fn reset(&self, links: &Links) {
+        self.record_reset(links, true);
         let platform = &self.runner.platform;
         let pairs = self.between(links).pairs(&self.all_hosts(), &**platform);
         // One reset affects both directions of a connection.

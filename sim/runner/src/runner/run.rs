@@ -227,6 +227,7 @@ impl<'a> ScenarioRun<'a> {
             ..event
         }));
         self.sort_pending();
+        self.arm_due_calls();
         let started = self.start_clients(part, from);
         let send_bounds = |phase, from, to, rollout| {
             // The receiver lives until the last phase has been sent.

@@ -35,7 +35,10 @@ pub use chaos::{AppliedDocuments, DocumentSource};
 pub use disk::ERRORS;
 pub use exec::{DriverMode, ExecStep, WORKLOAD_TIMEOUT};
 use failpoint::RawFailpoint;
-pub use failpoint::{EVENT_CONTAINER, Failpoint, FailpointEvent, SyscallPattern};
+pub use failpoint::{
+    CallMessage, CallPattern, EVENT_CALL, EVENT_CONTAINER, EVENT_PEER, Failpoint, FailpointEvent,
+    SyscallPattern,
+};
 pub(super) use host::BusyLoops;
 use host::{RawClockFault, RawDnsFault, RawStressFault};
 pub use kubectl::KubectlCommand;
@@ -124,6 +127,12 @@ impl StepAction {
             Self::Chaos(_) | Self::Heal(_) | Self::Load(_) => vec![],
         };
         names.into_iter().map(|name| &mut name.value).collect()
+    }
+
+    /// Returns true for `reset: call`, which resets only the connection of a failpoint's call.
+    pub fn resets_call(&self) -> bool {
+        let Self::Fault(Fault::Reset, targets) = self else { return false };
+        matches!(&targets.names()[..], [name] if name.value == EVENT_CALL)
     }
 
     /// Returns true if the action injects a fault.
@@ -259,7 +268,8 @@ pub(super) enum RawAction {
     Chaos(Either<Located<String>, YamlNode>),
     /// End active link and host faults: `all`, or one kind such as `loss`. Default: `all`.
     Heal(Option<HealScope>),
-    /// Reset open TCP connections on the selected links.
+    /// Reset open TCP connections on the selected links. With a failpoint on calls, `call` selects
+    /// only the connection of that call.
     Reset(RawLinks),
     /// Cut power to the target's host. In Kubernetes, this is a node or the node of the matching pod.
     PowerOff(RawNames),

@@ -52,7 +52,7 @@ fn http(data: &[u8]) -> Option<MessageSummary> {
 }
 
 /// The first line of an HTTP message.
-pub(super) enum StartLine<'a> {
+pub(crate) enum StartLine<'a> {
     /// The method and the target: `GET /data`.
     Request(&'a str),
     Status(u16),
@@ -60,7 +60,7 @@ pub(super) enum StartLine<'a> {
 }
 
 impl<'a> StartLine<'a> {
-    pub(super) fn parse(data: &'a [u8]) -> Option<Self> {
+    pub(crate) fn parse(data: &'a [u8]) -> Option<Self> {
         let line = data.split(|byte| *byte == b'\r').next()?;
         let line = from_utf8(line).ok()?;
         if let Some(response) = line.strip_prefix("HTTP/1.") {

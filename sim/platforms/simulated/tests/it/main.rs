@@ -1,6 +1,7 @@
 //! Integration tests that run scenario plans on the simulated platform.
 #![allow(clippy::unwrap_used)]
 
+mod calls;
 mod common;
 mod failpoints;
 mod flows;

@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use squall_container::hosts::HostId;
 use squall_record::{Event, Fault, TimedEvent};
-use squall_scenario::file::{Failpoint, FailpointEvent, SyscallPattern};
+use squall_scenario::file::{Failpoint, Links};
 use squall_scenario::units::text::duration;
 
 use super::{Condition, FaultInjector};
-use crate::platform::{ArmedFailpoint, FailpointRequest};
+use crate::platform::{ArmedFailpoint, FailpointHit, FailpointRequest};
 use crate::runner::roles::resolve_name;
 
 impl FaultInjector<'_> {
@@ -18,11 +18,9 @@ impl FaultInjector<'_> {
         failpoint: &Failpoint,
         stalls: bool,
     ) -> Result<ArmedFailpoint, String> {
-        let peers = match &failpoint.event {
-            FailpointEvent::Syscall(SyscallPattern { peer: Some(peer), .. }) => {
-                Some(self.hosts_named(&resolve_name(peer, self.runner)?))
-            }
-            _ => None,
+        let peers = match failpoint.peer() {
+            Some(peer) => Some(self.hosts_named(&resolve_name(peer, self.runner)?)),
+            None => None,
         };
         let target = resolve_name(&failpoint.target, self.runner)?;
         let hosts = if target.contains('*') {
@@ -47,22 +45,30 @@ impl FaultInjector<'_> {
         pod.map(|pod| pod.name)
     }
 
-    /// Records that the failpoint of the timeline event `id` fired. `event` describes where.
+    /// Records that the failpoint of the timeline event `id` fired.
     pub(in crate::runner) fn record_hit(
         &mut self,
         id: usize,
         container: &str,
-        event: &str,
+        hit: &FailpointHit,
         stall: Option<Duration>,
     ) {
+        let event = &hit.description;
         let Some(stall) = stall else {
             return self.record_event(container, Event::Note(format!("failpoint {event}")));
         };
         self.track_instant(container);
         let fault = Fault::Stall(stall);
-        let description = format!("{fault} for {} {event}", duration(stall));
+        let what = if hit.call.is_some() { "call stalled".to_owned() } else { fault.to_string() };
+        let description = format!("{what} for {} {event}", duration(stall));
         let event = Event::Fault { fault, description };
         self.record_condition(container, event, Condition::Fault(id), true);
+    }
+
+    /// Records that the connection of a call was reset. If the message was stalled, it has been
+    /// missing since the stall began, so only the stall must be observed by a check.
+    pub(in crate::runner) fn record_call_reset(&self, id: usize, links: &Links) {
+        self.record_reset(links, !self.conditions.contains_key(&Condition::Fault(id)));
     }
 
     pub(in crate::runner) fn record_stall_end(&mut self, id: usize, container: &str) {

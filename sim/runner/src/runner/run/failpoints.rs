@@ -8,11 +8,13 @@ use std::sync::Arc;
 use std::task::Poll;
 
 use futures::FutureExt;
-use squall_scenario::file::{EVENT_CONTAINER, Failpoint, Fault, ScenarioStep, StepAction};
+use squall_scenario::file::{
+    EVENT_CONTAINER, EVENT_PEER, Failpoint, Fault, Links, ScenarioStep, StepAction,
+};
 use squall_scenario::timeline::TimelineEvent;
 
 use super::ScenarioRun;
-use crate::platform::{ArmedFailpoint, FailpointHit};
+use crate::platform::{ArmedFailpoint, FailpointHit, HeldCall};
 use crate::runner::run_check;
 
 /// Name of the check that is inconclusive if a failpoint in a scenario file did not fire, or if its
@@ -25,6 +27,8 @@ pub(super) struct Failpoints {
     armed: BTreeMap<usize, (ScenarioStep, Failpoint, ArmedFailpoint)>,
     /// The stalled threads, each with the name of its container.
     stalled: BTreeMap<usize, (String, FailpointHit)>,
+    /// The ends of the connections that are reset when their messages are released.
+    resets: BTreeMap<usize, Links>,
     fired: BTreeMap<usize, Failpoint>,
 }
 
@@ -60,16 +64,31 @@ impl ScenarioRun<'_> {
         }
     }
 
+    /// Arms the failpoints on calls that are next and due. A timer would miss the first requests of
+    /// a phase, and delay its workload relative to a run without the failpoint.
+    pub(super) fn arm_due_calls(&mut self) {
+        let now = self.now();
+        let is_due = |event: &TimelineEvent| {
+            event.at <= now && event.step.when.as_ref().is_some_and(Failpoint::is_on_calls)
+        };
+        while self.pending.front().is_some_and(is_due) {
+            self.execute_next();
+        }
+    }
+
     /// Schedules the action of a failpoint that has fired, and the undo event of that action.
-    pub(super) fn fire(&mut self, id: usize, hit: FailpointHit) {
+    pub(super) fn fire(&mut self, id: usize, mut hit: FailpointHit) {
         let Some((mut step, when, _)) = self.failpoints.armed.remove(&id) else { return };
         self.pending.retain(|event| event.id != id);
         self.failpoints.fired.insert(id, when.clone());
         let container = self.faults.container_name(hit.host).unwrap_or(when.target.value);
         let stall = step.stall();
-        self.faults.record_hit(id, &container, &hit.description, stall);
+        self.faults.record_hit(id, &container, &hit, stall);
         for name in step.action.names_mut().into_iter().filter(|name| *name == EVENT_CONTAINER) {
             name.clone_from(&container);
+        }
+        if let Some(call) = hit.call.take() {
+            self.bind_call(id, &mut step, &container, call);
         }
         let (step, due) = (Arc::new(ScenarioStep { when: None, ..step }), self.now());
         let at = due + stall.unwrap_or_default();
@@ -87,11 +106,31 @@ impl ScenarioRun<'_> {
         self.sort_pending();
     }
 
+    /// Resolves the names `peer` and `call` in the action of a failpoint on calls.
+    fn bind_call(&mut self, id: usize, step: &mut ScenarioStep, caller: &str, call: HeldCall) {
+        let callee = self.faults.container_name(call.callee);
+        for name in step.action.names_mut().into_iter().filter(|name| *name == EVENT_PEER) {
+            callee.iter().for_each(|callee| name.clone_from(callee));
+        }
+        if step.action.resets_call() {
+            // The release performs the reset, even if the end of the phase cuts the stall short.
+            let _ = call.reset.send(()); // fails only if the simulation is ending
+            let stall = Fault::Stall(step.stall().unwrap_or_default());
+            step.action = StepAction::on_hosts(stall, Vec::new());
+            let ends = [Some(caller.to_owned()), callee];
+            let [caller, callee] = ends.map(|name| name.map(|name| vec![name.into()]));
+            self.failpoints.resets.insert(id, Links::between(caller, callee));
+        }
+    }
+
     /// Releases the stalled threads whose action is no longer pending.
     pub(super) fn release_stalls(&mut self) {
         let pending = &self.pending;
-        let is_over = |id: &usize, _: &mut _| !pending.iter().any(|it| it.id == *id && !it.undo);
-        for (id, (container, _)) in self.failpoints.stalled.extract_if(.., is_over) {
+        let is_over = |id: usize| !pending.iter().any(|it| it.id == id && !it.undo);
+        for (id, links) in self.failpoints.resets.extract_if(.., |id, _| is_over(*id)) {
+            self.faults.record_call_reset(id, &links);
+        }
+        for (id, (container, _)) in self.failpoints.stalled.extract_if(.., |id, _| is_over(*id)) {
             self.faults.record_stall_end(id, &container);
         }
     }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use squall_fault::failpoint::{SyscallClass, SyscallEdge};
-use squall_yaml::InvalidValue;
+use squall_yaml::{Either, InvalidValue};
 
 use super::{Fault, StepAction};
 use crate::file::Located;
@@ -15,6 +15,12 @@ use crate::units::Time;
 
 /// In a step with a failpoint, the name of the container in which the event occurred.
 pub const EVENT_CONTAINER: &str = "self";
+
+/// In a step with a failpoint on calls, the name of the container that received the call.
+pub const EVENT_PEER: &str = "peer";
+
+/// In a `reset` step with a failpoint on calls, the name of the call's connection.
+pub const EVENT_CALL: &str = "call";
 
 /// An event that triggers a step. Events are counted from the step's `at`.
 #[derive(Clone, Debug, PartialEq)]
@@ -35,6 +41,28 @@ pub enum FailpointEvent {
     Syscall(SyscallPattern),
     /// A log line that contains this text, in which `*` matches any characters.
     Log(String),
+    Call(CallPattern),
+}
+
+/// Selects the calls that a container makes. A call is what the initiator of a TCP connection
+/// writes until the peer responds.
+#[derive(Clone, Debug, PartialEq)]
+pub struct CallPattern {
+    /// The message that is withheld until the action has taken effect.
+    pub message: CallMessage,
+    /// A pattern for the call's name, such as `POST /refund`.
+    pub name: Option<String>,
+    pub peer: Option<Located<String>>,
+}
+
+/// One of the two messages of a call.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+pub enum CallMessage {
+    /// The request of a call.
+    Request,
+    /// The response to a call.
+    Response,
 }
 
 /// Selects syscalls. `path` applies to files; `peer` and `port` apply to [`SyscallClass::Send`].
@@ -53,8 +81,9 @@ pub struct SyscallPattern {
 #[derive(Deserialize, Serialize, JsonSchema)]
 #[schemars(rename = "Failpoint")]
 pub(super) struct RawFailpoint {
-    /// Fire before a syscall of this class. Alternative to `after` and `log`.
-    before: Option<SyscallClass>,
+    /// Fire before a syscall of this class, or before the `request` or `response` of a call is
+    /// delivered. Alternative to `after` and `log`.
+    before: Option<Either<SyscallClass, CallMessage>>,
     /// Fire after a successful syscall of this class. Alternative to `before` and `log`.
     after: Option<SyscallClass>,
     /// Fire after a log line that contains this text, in which `*` matches any characters.
@@ -62,7 +91,10 @@ pub(super) struct RawFailpoint {
     log: Option<String>,
     /// Pattern for the syscall's file. `*` also matches `/`. Default: all files.
     path: Option<String>,
-    /// For `send`, the service, container or client at the other end. Default: any host.
+    /// The name of the call, such as `POST /refund` or `COMMIT`. `*` matches within one word or path
+    /// segment. Default: any call.
+    call: Option<String>,
+    /// For `send` and calls, the service, container or client at the other end. Default: any host.
     peer: Option<Located<String>>,
     /// For `send`, the port at either end of the connection. Default: any port.
     port: Option<BoundedInteger<1, 65_535>>,
@@ -73,7 +105,7 @@ pub(super) struct RawFailpoint {
     r#in: Located<String>,
     /// How long to wait for the event. Default and maximum: until the end of the phase.
     within: Option<Time>,
-    /// Block the thread at the event for this duration while the other threads run, and then
+    /// Block the thread at the event, or withhold the message of a call, for this duration, and then
     /// perform the action. Default: no thread runs between the event and the action.
     stall: Option<Time>,
 }
@@ -81,8 +113,13 @@ pub(super) struct RawFailpoint {
 impl RawFailpoint {
     /// Converts the failpoint of a step with this action.
     pub(super) fn read(self, action: &StepAction) -> Result<Failpoint, InvalidValue> {
-        let has_connection = self.peer.is_some() || self.port.is_some();
-        let class = self.before.or(self.after);
+        let (before, message) = match self.before {
+            Some(Either::Left(class)) => (Some(class), None),
+            Some(Either::Right(message)) => (None, Some(message)),
+            None => (None, None),
+        };
+        let has_connection = (self.peer.is_some() && message.is_none()) || self.port.is_some();
+        let class = before.or(self.after);
         let error = match (action, class) {
             (StepAction::Load(_) | StepAction::Chaos(_), _) => {
                 Some(("`load` and `chaos` steps do not accept `when`", "remove `when`"))
@@ -94,7 +131,11 @@ impl RawFailpoint {
                 Some(("`path` applies only to syscalls on files", "remove `path`"))
             }
             (_, class) if has_connection && class != Some(SyscallClass::Send) => {
-                Some(("`peer` and `port` apply only to `send`", "write `before: send`"))
+                let message = "`peer` and `port` apply only to `send`, and `peer` also to calls";
+                Some((message, "write `before: send`"))
+            }
+            _ if self.call.is_some() && message.is_none() => {
+                Some(("`call` needs the message at which to fire", "write `before: response`"))
             }
             _ => None,
         };
@@ -102,12 +143,16 @@ impl RawFailpoint {
             return Err(InvalidValue::new(message, help));
         }
         let (path, peer, port) = (self.path, self.peer, self.port.map(|port| port.0 as u16));
-        let syscall =
-            |edge, class| FailpointEvent::Syscall(SyscallPattern { edge, class, path, peer, port });
-        let event = match (self.before, self.after, self.log) {
-            (Some(class), None, None) => syscall(SyscallEdge::Before, class),
-            (None, Some(class), None) => syscall(SyscallEdge::After, class),
-            (None, None, Some(text)) if !text.is_empty() => FailpointEvent::Log(text),
+        let syscall = |edge, class, peer| {
+            FailpointEvent::Syscall(SyscallPattern { edge, class, path, peer, port })
+        };
+        let event = match (before, message, self.after, self.log) {
+            (Some(class), None, None, None) => syscall(SyscallEdge::Before, class, peer),
+            (None, Some(message), None, None) => {
+                FailpointEvent::Call(CallPattern { message, name: self.call, peer })
+            }
+            (None, None, Some(class), None) => syscall(SyscallEdge::After, class, peer),
+            (None, None, None, Some(text)) if !text.is_empty() => FailpointEvent::Log(text),
             _ => {
                 let message = "`when` needs exactly one of `before`, `after` and `log`";
                 return Err(InvalidValue::new(message, "write `when: {after: sync, in: SERVICE}`"));
@@ -123,19 +168,37 @@ impl RawFailpoint {
     }
 }
 
+impl Failpoint {
+    pub fn is_on_calls(&self) -> bool {
+        matches!(self.event, FailpointEvent::Call(_))
+    }
+
+    /// Returns the required host at the other end of a send or a call.
+    pub fn peer(&self) -> Option<&Located<String>> {
+        match &self.event {
+            FailpointEvent::Syscall(syscall) => syscall.peer.as_ref(),
+            FailpointEvent::Call(call) => call.peer.as_ref(),
+            FailpointEvent::Log(_) => None,
+        }
+    }
+}
+
 impl From<&Failpoint> for RawFailpoint {
     fn from(failpoint: &Failpoint) -> Self {
-        let (syscall, log) = match &failpoint.event {
-            FailpointEvent::Syscall(syscall) => (Some(syscall), None),
-            FailpointEvent::Log(text) => (None, Some(text.clone())),
+        let (syscall, log, call) = match &failpoint.event {
+            FailpointEvent::Syscall(syscall) => (Some(syscall), None, None),
+            FailpointEvent::Log(text) => (None, Some(text.clone()), None),
+            FailpointEvent::Call(call) => (None, None, Some(call)),
         };
+        let message = call.map(|it| Either::Right(it.message));
         let class_at = |edge| syscall.filter(|it| it.edge == edge).map(|it| it.class);
         Self {
-            before: class_at(SyscallEdge::Before),
+            before: class_at(SyscallEdge::Before).map(Either::Left).or(message),
             after: class_at(SyscallEdge::After),
             log,
             path: syscall.and_then(|it| it.path.clone()),
-            peer: syscall.and_then(|it| it.peer.clone()),
+            call: call.and_then(|it| it.name.clone()),
+            peer: failpoint.peer().cloned(),
             port: syscall.and_then(|it| it.port).map(|port| BoundedInteger(port.into())),
             nth: non_default(1, failpoint.nth, BoundedInteger),
             r#in: failpoint.target.clone(),
@@ -156,8 +219,21 @@ impl fmt::Display for Failpoint {
                 peer.iter().try_for_each(|peer| write!(f, " to {}", peer.value))?;
                 port.iter().try_for_each(|port| write!(f, " on port {port}"))?;
             }
+            FailpointEvent::Call(CallPattern { message, name, peer }) => {
+                write!(f, "before the {message} of `{}`", name.as_deref().unwrap_or("any call"))?;
+                peer.iter().try_for_each(|peer| write!(f, " to {}", peer.value))?;
+            }
         }
         write!(f, " in {}", self.target.value)
+    }
+}
+
+impl fmt::Display for CallMessage {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Request => "request",
+            Self::Response => "response",
+        })
     }
 }
 
@@ -184,6 +260,10 @@ mod tests {
                 &["before: send", "peer: b", "port: 80", "within: 2s", "stall: 1s"],
             ),
             ("{when: {log: leader, in: 'a*'}, pause: self, for: 1s}", &["log: leader"]),
+            (
+                "{when: {before: response, call: 'GET /a/{id}', peer: b, in: a}, reset: call}",
+                &["before: response", "GET /a/{id}", "peer: b", "reset: call"],
+            ),
             ("{wipe: a}", &["wipe: a"]),
             ("{bit_flip: a}", &["bit_flip: a"]),
             ("{bit_flip: {target: a, count: 2}}", &["count: 2"]),
@@ -203,6 +283,8 @@ mod tests {
             ("{when: {before: send, path: x, in: a}, kill: a}", "`path` applies only"),
             ("{when: {before: sync, port: 1, in: a}, kill: a}", "apply only to `send`"),
             ("{when: {log: x, in: a, stall: 1s}, stall: 1s}", "twice"),
+            ("{when: {before: send, call: COMMIT, in: a}, kill: a}", "`call` needs"),
+            ("{when: {before: request, after: sync, in: a}, kill: a}", "exactly one of"),
             ("{stall: 1s}", "`stall` needs `when`"),
         ] {
             let errors = read(step).unwrap_err();

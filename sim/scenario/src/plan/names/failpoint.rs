@@ -3,7 +3,7 @@
 use squall_host::{Diagnostic, Origin, pattern};
 
 use super::TargetLookup;
-use crate::file::{EVENT_CONTAINER, FailpointEvent, Located, ScenarioStep};
+use crate::file::{EVENT_CONTAINER, EVENT_PEER, FailpointEvent, Located, ScenarioStep};
 
 impl TargetLookup<'_> {
     pub(super) fn step(&mut self, step: &ScenarioStep) {
@@ -18,16 +18,26 @@ impl TargetLookup<'_> {
             self.target(target);
             vec![target.clone()]
         };
-        if let FailpointEvent::Syscall(syscall) = &failpoint.event {
-            syscall.peer.iter().for_each(|peer| self.end(peer));
+        if let Some(peer) = failpoint.peer() {
+            self.end(peer);
+        }
+        let is_on_calls = failpoint.is_on_calls();
+        if let FailpointEvent::Syscall(_) = &failpoint.event {
             observed.iter().for_each(|name| self.guest(name, "a failpoint at a syscall"));
-        } else if step.stall().is_some() {
+        } else if step.stall().is_some() && !is_on_calls {
             observed.iter().for_each(|name| self.guest(name, "`stall`"));
         }
         let Some(first) = observed.iter().find(|name| self.is_known(name)) else { return };
+        if is_on_calls && step.action.resets_call() {
+            return;
+        }
         let mut action = step.action.clone();
-        for name in action.names_mut().into_iter().filter(|name| *name == EVENT_CONTAINER) {
-            name.clone_from(&first.value);
+        for name in action.names_mut() {
+            if *name == EVENT_CONTAINER {
+                name.clone_from(&first.value);
+            } else if is_on_calls && *name == EVENT_PEER {
+                name.clone_from(&failpoint.peer().unwrap_or(first).value);
+            }
         }
         self.act(&action);
     }

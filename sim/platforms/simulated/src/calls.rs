@@ -1,0 +1,209 @@
+//! Divides TCP streams into calls, and fires the failpoints on them.
+//!
+//! A call is what the initiator of a connection writes until the peer writes, and its response is
+//! what the peer then writes. Requests that are pipelined belong to the first one. A greeting or a
+//! `100 Continue` is not a response. This runs on the simulation thread, so it must not consume
+//! entropy, as a `HashMap` does.
+//!
+//! | module | contents |
+//! |---|---|
+//! | `name` | names the requests of one connection |
+//! | `shape` | removes the values from paths, keys and SQL |
+
+mod name;
+mod shape;
+
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use futures::future::{BoxFuture, FutureExt, join_all};
+use squall_engine::HostId;
+use squall_engine::tap::{HoldEnd, ReceivedData, StreamTap};
+use squall_host::Mutex;
+use squall_runner::call_name::CallName;
+use squall_runner::platform::{FailpointHit, HeldCall};
+use squall_scenario::file::{CallMessage, FailpointEvent};
+use tokio::sync::oneshot;
+
+use crate::failpoints::FailpointTable;
+use crate::request_trace::StartLine;
+use name::{CallNamer, ServedContext};
+
+/// Follows the calls on all connections. Clones share their state.
+#[derive(Clone)]
+pub(crate) struct CallTracker(Arc<Mutex<TrackerState>>);
+
+#[derive(Default)]
+struct TrackerState {
+    failpoints: FailpointTable,
+    /// By caller, its address, and callee.
+    connections: BTreeMap<(HostId, SocketAddr, HostId), Connection>,
+    /// The HTTP requests without a response, by callee and call number.
+    served: BTreeMap<(HostId, u64), Call>,
+    count: u64,
+}
+
+#[derive(Default)]
+struct Connection {
+    /// Whether the callee and the caller have sent data.
+    has_data: [bool; 2],
+    namer: CallNamer,
+    /// The start of a request that is too short to be named.
+    head: Vec<u8>,
+    /// The call that awaits its response.
+    call: Option<Call>,
+}
+
+#[derive(Clone)]
+struct Call {
+    number: u64,
+    caller: HostId,
+    callee: HostId,
+    name: CallName,
+}
+
+impl CallTracker {
+    pub(crate) fn new(failpoints: FailpointTable) -> Self {
+        Self(Arc::new(Mutex::new(TrackerState { failpoints, ..TrackerState::default() })))
+    }
+
+    pub(crate) fn tap(&self) -> StreamTap {
+        let state = self.0.clone();
+        Box::new(move |_, received: &ReceivedData| {
+            let mut state = state.lock();
+            let (message, call) = state.receive(received)?;
+            state.fire(message, &call)
+        })
+    }
+}
+
+impl TrackerState {
+    /// Returns the message that this data begins or, for a request, makes possible to name.
+    fn receive(&mut self, received: &ReceivedData) -> Option<(CallMessage, Call)> {
+        let &ReceivedData { sender, receiver, client, is_request, is_first, ref data } = received;
+        let (caller, callee) = if is_request { (sender, receiver) } else { (receiver, sender) };
+        let connection = self.connections.entry((caller, client, callee)).or_default();
+        let is_reused = is_first && connection.has_data[usize::from(is_request)];
+        let is_interim =
+            || matches!(StartLine::parse(data), Some(StartLine::Status(100 | 102..=199)));
+        let is_response = !is_request && !data.is_empty() && !is_interim();
+        if let Some(call) = &connection.call
+            && (is_response || is_reused || data.is_empty())
+        {
+            self.served.remove(&(callee, call.number));
+        }
+        if is_reused {
+            *connection = Connection::default();
+        }
+        connection.has_data[usize::from(is_request)] = true;
+        if is_response {
+            connection.head.clear();
+            return Some((CallMessage::Response, connection.call.take()?));
+        } else if !is_request || data.is_empty() || connection.call.is_some() {
+            return None;
+        }
+        connection.head.extend_from_slice(data);
+        let context = served_context(&self.served, caller);
+        let name = connection.namer.name(&connection.head, &context)?;
+        self.count += 1;
+        let call = Call { number: self.count, caller, callee, name };
+        if name::http(&std::mem::take(&mut connection.head)).is_some() {
+            self.served.insert((callee, call.number), call.clone());
+        }
+        connection.call = Some(call.clone());
+        Some((CallMessage::Request, call))
+    }
+
+    /// Fires the failpoints that are due. The future completes when all have released the message.
+    fn fire(&self, message: CallMessage, call: &Call) -> Option<BoxFuture<'static, HoldEnd>> {
+        let due = self.failpoints.on_call(|request| {
+            let FailpointEvent::Call(wanted) = &request.event else { return false };
+            wanted.message == message
+                && call.caller != call.callee
+                && request.hosts.contains(&call.caller)
+                && request.peers.as_ref().is_none_or(|peers| peers.contains(&call.callee))
+                && wanted.name.as_ref().is_none_or(|pattern| call.name.matches(pattern))
+        });
+        if due.is_empty() {
+            return None;
+        }
+        let holds = due.into_iter().map(|sender| {
+            let (release, released) = oneshot::channel();
+            let (reset, mut was_reset) = oneshot::channel();
+            // An unreceived hit is dropped, which releases the message.
+            let _ = sender.send(FailpointHit {
+                host: call.caller,
+                description: format!("before the {message} of `{}`", call.name.message),
+                release,
+                call: Some(HeldCall { callee: call.callee, reset }),
+            });
+            released.map(move |_| was_reset.try_recv().is_ok())
+        });
+        let end = |resets: Vec<bool>| {
+            if resets.contains(&true) { HoldEnd::Reset } else { HoldEnd::Deliver }
+        };
+        Some(join_all(Vec::from_iter(holds)).map(end).boxed())
+    }
+}
+
+/// Returns the HTTP request that a host is serving. Requests from the host itself, such as health
+/// checks, count only if there are no others.
+fn served_context(served: &BTreeMap<(HostId, u64), Call>, host: HostId) -> ServedContext {
+    let open = served.range((host, 0)..=(host, u64::MAX)).map(|(_, call)| call);
+    let is_local = open.clone().all(|call| call.caller == host);
+    let mut open = open.filter(|call| is_local || call.caller != host);
+    let Some(last) = open.next_back() else { return ServedContext::default() };
+    let is_unique = open.all(|call| call.name.message == last.name.message);
+    let request = if is_unique { last.name.message.as_str() } else { "several requests" };
+    ServedContext { number: last.number, request: request.to_owned() }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns the messages that are recognized in the data between pairs of hosts. The host with
+    /// the lower number is the initiator.
+    fn messages(all: &[(u32, u32, &str)]) -> Vec<String> {
+        let mut state = TrackerState::default();
+        let found = all.iter().filter_map(|&(sender, receiver, data)| {
+            let (message, call) = state.receive(&ReceivedData {
+                sender: HostId(sender),
+                receiver: HostId(receiver),
+                client: "10.0.0.1:40000".parse().unwrap(),
+                is_request: sender < receiver,
+                is_first: false,
+                data: data.to_owned().into(),
+            })?;
+            Some(format!("{message} {} ({})", call.name.message, call.name.during))
+        });
+        found.collect()
+    }
+
+    #[test]
+    fn greetings_interim_responses_and_further_parts_are_not_messages() {
+        let all = messages(&[
+            (2, 1, "220 ready\r\n"),
+            (1, 2, "PO"),
+            (1, 2, "ST /a HTTP/1.1\r\n"),
+            (1, 2, "Expect: 100-continue\r\n\r\n"),
+            (2, 1, "HTTP/1.1 100 Continue\r\n\r\n"),
+            (1, 2, "GET /body HTTP/1.1\r\n"),
+            (2, 1, "HTTP/1.1 200 OK\r\n\r\n"),
+            (2, 1, "body"),
+        ]);
+        assert_eq!(all, ["request POST /a ()", "response POST /a ()"]);
+    }
+
+    #[test]
+    fn context_is_the_request_that_the_caller_is_serving() {
+        let (ping, pong) = ((3, 4, "PING\r\n"), (4, 3, "PONG\r\n"));
+        let (first, second) = ((1, 3, "GET /a HTTP/1.1\r\n"), (2, 3, "GET /b HTTP/1.1\r\n"));
+        let (response, abort) = ((3, 1, "HTTP/1.1 200 OK\r\n"), (2, 3, ""));
+        let mut all = messages(&[first, ping, pong, second, ping, pong, response, abort, ping]);
+        all.retain(|it| it.starts_with("request PING"));
+        let expected = ["GET /a", "several requests", ""].map(|it| format!("request PING ({it})"));
+        assert_eq!(all, expected);
+    }
+}
