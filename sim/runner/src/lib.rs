@@ -16,6 +16,7 @@
 //! | `properties` | the results of properties |
 //! | `calls` | HTTP response counts of workloads |
 //! | [`call_name`] | the names of the calls between containers |
+//! | [`call_inventory`] | the distinct calls of a run, and the steps that make them fail |
 //! | [`event_counts`] | the events at which failpoints can fire, counted by class |
 //! | `examples` | example response bodies |
 //! | `proxy_log` | attributes requests to databases from a proxy's log |
@@ -23,6 +24,7 @@
 //!
 //! Out of scope: the platforms themselves, which are independent crates in `sim/platforms`.
 
+pub mod call_inventory;
 pub mod call_name;
 mod calls;
 pub mod client;

@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use crate::call_inventory::CallSink;
 use crate::event_counts::EventCountsSink;
 
 /// Options for a run that are not part of the scenario.
@@ -20,6 +21,8 @@ pub struct RunOptions {
     /// Receives the event counts of a simulated run. Counting stops guests at every syscall, which
     /// takes more CPU time but does not change their behaviour.
     pub event_counts: Option<EventCountsSink>,
+    /// Receives the calls between the containers of a simulated run. This does not affect the run.
+    pub calls: Option<CallSink>,
 }
 
 #[derive(Debug, thiserror::Error)]

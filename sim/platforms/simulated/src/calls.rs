@@ -1,4 +1,4 @@
-//! Divides TCP streams into calls, and fires the failpoints on them.
+//! Divides TCP streams into calls, logs them, and fires the failpoints on them.
 //!
 //! A call is what the initiator of a connection writes until the peer writes, and its response is
 //! what the peer then writes. Requests that are pipelined belong to the first one. A greeting or a
@@ -16,11 +16,13 @@ mod shape;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures::future::{BoxFuture, FutureExt, join_all};
 use squall_engine::HostId;
 use squall_engine::tap::{HoldEnd, ReceivedData, StreamTap};
 use squall_host::Mutex;
+use squall_runner::call_inventory::ObservedCall;
 use squall_runner::call_name::CallName;
 use squall_runner::platform::{FailpointHit, HeldCall};
 use squall_scenario::file::{CallMessage, FailpointEvent};
@@ -42,6 +44,8 @@ struct TrackerState {
     /// The HTTP requests without a response, by callee and call number.
     served: BTreeMap<(HostId, u64), Call>,
     count: u64,
+    /// The calls that got a response, if the run needs them.
+    log: Option<Vec<Call>>,
 }
 
 #[derive(Default)]
@@ -61,26 +65,48 @@ struct Call {
     caller: HostId,
     callee: HostId,
     name: CallName,
+    at: Duration,
+    serves_itself: bool,
 }
 
 impl CallTracker {
-    pub(crate) fn new(failpoints: FailpointTable) -> Self {
-        Self(Arc::new(Mutex::new(TrackerState { failpoints, ..TrackerState::default() })))
+    pub(crate) fn new(failpoints: FailpointTable, has_log: bool) -> Self {
+        let log = has_log.then(Vec::new);
+        Self(Arc::new(Mutex::new(TrackerState { failpoints, log, ..TrackerState::default() })))
     }
 
     pub(crate) fn tap(&self) -> StreamTap {
         let state = self.0.clone();
-        Box::new(move |_, received: &ReceivedData| {
+        Box::new(move |at, received: &ReceivedData| {
             let mut state = state.lock();
-            let (message, call) = state.receive(received)?;
-            state.fire(message, &call)
+            let (message, call) = state.receive(at, received)?;
+            let hold = state.fire(message, &call);
+            if let Some(log) = &mut state.log
+                && message == CallMessage::Response
+                && call.caller != call.callee
+            {
+                log.push(call);
+            }
+            hold
         })
+    }
+
+    /// Returns the logged calls between the hosts that `names` has.
+    pub(crate) fn take_log(&self, names: &BTreeMap<HostId, String>) -> Vec<ObservedCall> {
+        let log = self.0.lock().log.take().unwrap_or_default();
+        let named = log.into_iter().filter_map(
+            |Call { caller, callee, name, at, serves_itself, .. }| {
+                let (caller, callee) = (names.get(&caller)?.clone(), names.get(&callee)?.clone());
+                Some(ObservedCall { at, caller, callee, name, serves_itself })
+            },
+        );
+        named.collect()
     }
 }
 
 impl TrackerState {
     /// Returns the message that this data begins or, for a request, makes possible to name.
-    fn receive(&mut self, received: &ReceivedData) -> Option<(CallMessage, Call)> {
+    fn receive(&mut self, at: Duration, received: &ReceivedData) -> Option<(CallMessage, Call)> {
         let &ReceivedData { sender, receiver, client, is_request, is_first, ref data } = received;
         let (caller, callee) = if is_request { (sender, receiver) } else { (receiver, sender) };
         let connection = self.connections.entry((caller, client, callee)).or_default();
@@ -107,7 +133,8 @@ impl TrackerState {
         let context = served_context(&self.served, caller);
         let name = connection.namer.name(&connection.head, &context)?;
         self.count += 1;
-        let call = Call { number: self.count, caller, callee, name };
+        let serves_itself = context.is_local;
+        let call = Call { number: self.count, caller, callee, name, at, serves_itself };
         if name::http(&std::mem::take(&mut connection.head)).is_some() {
             self.served.insert((callee, call.number), call.clone());
         }
@@ -156,7 +183,7 @@ fn served_context(served: &BTreeMap<(HostId, u64), Call>, host: HostId) -> Serve
     let Some(last) = open.next_back() else { return ServedContext::default() };
     let is_unique = open.all(|call| call.name.message == last.name.message);
     let request = if is_unique { last.name.message.as_str() } else { "several requests" };
-    ServedContext { number: last.number, request: request.to_owned() }
+    ServedContext { number: last.number, request: request.to_owned(), is_local }
 }
 
 #[cfg(test)]
@@ -168,14 +195,17 @@ mod tests {
     fn messages(all: &[(u32, u32, &str)]) -> Vec<String> {
         let mut state = TrackerState::default();
         let found = all.iter().filter_map(|&(sender, receiver, data)| {
-            let (message, call) = state.receive(&ReceivedData {
-                sender: HostId(sender),
-                receiver: HostId(receiver),
-                client: "10.0.0.1:40000".parse().unwrap(),
-                is_request: sender < receiver,
-                is_first: false,
-                data: data.to_owned().into(),
-            })?;
+            let (message, call) = state.receive(
+                Duration::ZERO,
+                &ReceivedData {
+                    sender: HostId(sender),
+                    receiver: HostId(receiver),
+                    client: "10.0.0.1:40000".parse().unwrap(),
+                    is_request: sender < receiver,
+                    is_first: false,
+                    data: data.to_owned().into(),
+                },
+            )?;
             Some(format!("{message} {} ({})", call.name.message, call.name.during))
         });
         found.collect()

@@ -196,7 +196,9 @@ fn run_plan(
     let observed = failpoints.clone();
     reach.follow(WrittenValues::from_scenario(&plan.scenario));
     let mut triggers = plan.scenario.steps().filter_map(|step| step.when.as_ref());
-    let calls = triggers.any(Failpoint::is_on_calls).then(|| CallTracker::new(failpoints.clone()));
+    let call_sink = options.calls.clone();
+    let calls = (call_sink.is_some() || triggers.any(Failpoint::is_on_calls))
+        .then(|| CallTracker::new(failpoints.clone(), call_sink.is_some()));
     let (socket_reach, output_reach, host_reach) = (reach.clone(), reach.clone(), reach.clone());
     let guest_requests = (options.records_guest_requests && plan.scenario.clients.is_empty())
         .then(|| Arc::new(Mutex::new(GuestRequests::new(reach.clone(), failpoints.clone()))));
@@ -336,6 +338,9 @@ fn run_plan(
         if let Some(sink) = event_counts {
             let names = host_names(&scenario, &*system, &platform);
             *sink.lock() = failpoints.event_counts(platform.now(), &names);
+        }
+        if let Some((sink, calls)) = call_sink.zip(calls) {
+            *sink.lock() = calls.take_log(&host_names(&scenario, &*system, &platform));
         }
         (outcome, platform.contacts())
     })

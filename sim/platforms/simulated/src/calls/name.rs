@@ -42,6 +42,8 @@ pub(super) struct ServedContext {
     /// Differs between requests.
     pub(super) number: u64,
     pub(super) request: String,
+    /// Whether the request came from the caller's own container.
+    pub(super) is_local: bool,
 }
 
 impl CallNamer {
@@ -288,7 +290,7 @@ mod tests {
     fn position_restarts_with_each_served_request() {
         let mut namer = CallNamer::default();
         let all = [1, 1, 2].map(|number| {
-            let context = ServedContext { number, request: String::new() };
+            let context = ServedContext { number, ..ServedContext::default() };
             namer.name(b"\xff", &context).unwrap().message
         });
         assert_eq!(all, ["message 1", "message 2", "message 1"]);

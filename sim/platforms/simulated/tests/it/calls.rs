@@ -1,4 +1,4 @@
-//! Tests of failpoints on calls.
+//! Tests of failpoints on calls, and of the inventory of calls.
 
 use std::io;
 use std::time::Duration;
@@ -7,10 +7,12 @@ use squall_host::launch::{BoxError, LoadFn};
 use squall_host::net::TcpStream;
 use squall_host::{Diagnostics, Host, ProcessSpec, Program, ProgramInfo, Shutdown};
 use squall_record::RunRecord;
+use squall_runner::RunOptions;
+use squall_runner::call_inventory::{CallSink, distinct_calls};
 use squall_scenario::{ProgramRegistry, ScenarioPlan};
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 
-use crate::common::{simulate, write_scenario};
+use crate::common::{simulate, simulate_with, write_scenario};
 
 /// More than a receive buffer holds.
 const RESPONSE_BYTES: usize = 300_000;
@@ -159,6 +161,20 @@ fn kill_of_the_peer_loses_the_response_and_restarts_only_the_callee() {
 fn kill_of_the_caller_loses_its_message() {
     for (when, expected) in [("before: request", ""), ("before: response", "got /refund")] {
         assert_eq!(log(&run("calls-self", COMPOSE, when, "kill: self")), expected);
+    }
+}
+
+#[test]
+fn inventory_has_each_call_and_does_not_change_the_run() {
+    for system in [COMPOSE, SHARED_NETWORK, KUBERNETES] {
+        let (plan, sink) = (plan("calls-inventory", system, ""), CallSink::default());
+        let options = RunOptions { seed: 1, calls: Some(sink.clone()), ..RunOptions::default() };
+        let record = simulate_with(&plan, &options);
+        assert_eq!(record.summary.trace_hash, simulate(&plan, 1).summary.trace_hash);
+        let inventory = distinct_calls(&plan, &sink.lock(), |_| Some(0));
+        let faults = Vec::from_iter(inventory.faults().step_by(4).map(|it| it.to_string()));
+        let paths = ["/charge", "/refund", "/ship"];
+        assert_eq!(faults, paths.map(|path| format!("request-lost shop payments POST {path}")));
     }
 }
 
