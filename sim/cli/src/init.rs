@@ -50,7 +50,8 @@ pub(crate) struct InitArgs {
 /// Runs `squall init`.
 pub(crate) fn init(args: &InitArgs, context: &Context) -> CommandResult {
     crate::args::reject_branch(&args.selection)?;
-    let is_of_run = args.seed.is_some() || args.selection.explore;
+    let is_of_run =
+        args.seed.is_some() || args.selection.explore || args.selection.call_fault.is_some();
     let named = args.file.as_ref().or(args.selection.files.first()).map_or(".", String::as_str);
     // The directory may contain the scenario that an earlier `squall init` wrote.
     let compose = scenarios::compose_file(Path::new(named)).filter(|_| !is_of_run);

@@ -77,7 +77,7 @@ pub(crate) fn run(args: &RunArgs, context: &Context) -> CommandResult {
     let is_generated = plan.scenario.is_generated();
     if args.run.selection.explore {
         testbed.notes().iter().for_each(|note| output.print_note(format_args!("note: {note}")));
-    } else if testbed.has_budget() {
+    } else if testbed.has_budget() && args.run.selection.call_fault.is_none() {
         // Default phases have no line in the file.
         let mut phases = plan.scenario.phases.iter();
         let has_key = phases.any(|phase| phase.explore.is_some() && phase.name.line > 0);
@@ -149,7 +149,7 @@ fn print_hint(args: &RunArgs, hint: Option<RequestHint>) {
 
 /// Returns the command that saves the default scenario of the selected system.
 fn init_command(args: &RunArgs, context: &Context) -> String {
-    let selection = Selection { explore: false, branch: None, ..args.run.selection.clone() };
+    let selection = Selection { explore: false, branch: None, ..args.run.selection.for_sweep() };
     context.invocation.replay(&args.run.file.path, &selection, None).command("init")
 }
 

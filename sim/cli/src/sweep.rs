@@ -29,10 +29,11 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use squall_record::Implementation;
+use squall_record::calls::CallInventory;
 use squall_record::sweep::{
     SampledReplays, SweepEnding, SweepOutcome, SweepSummary, SweepTally, VerdictCounts,
 };
-use squall_report::sweep::{SweepReport, write_outcome};
+use squall_report::sweep::{SweepReport, write_calls, write_outcome};
 use squall_scenario::file::{StartMode, SystemManifests};
 use squall_scenario::{ScenarioPlan, file};
 use squall_sweep::cluster::{ClusterPool, ClusterSweep, ImageTable};
@@ -107,7 +108,13 @@ pub(crate) fn sweep(args: &SweepArgs, context: &Context) -> CommandResult {
     let cluster = cluster::options(args, &scenarios, context)
         .map(|options| ClusterSweep::prepare(options, &scenarios, &images));
     let cluster = cluster.transpose().map_err(on_cluster)?;
-    let findings = SweepFindings::try_saved(args, &scenarios, context)?;
+    let calls = args.each_call.then(|| find_calls(&scenarios)).transpose()?;
+    let faults = calls.iter().flat_map(CallInventory::faults);
+    let call_faults = Vec::from_iter(faults.map(|fault| scenarios[0].with_call_fault(fault)));
+    let findings = SweepFindings::try_saved(args, &scenarios, &call_faults, context)?;
+    if args.each_call {
+        scenarios = call_faults;
+    }
     // From here on, a signal must not prevent the removal of the children or the Job.
     let interrupt = InterruptSignal::new().map_err(simulator_error)?;
     let pool = cluster.map(|cluster| {
@@ -117,6 +124,7 @@ pub(crate) fn sweep(args: &SweepArgs, context: &Context) -> CommandResult {
     let pool = pool.transpose()?;
     let mut sweep = SweepRunner::new(args, &scenarios, output);
     sweep.max_time = findings.time_left;
+    sweep.calls = calls;
     let result = if args.until_failure && pool.is_none() && findings.failures().next().is_some() {
         (SweepEnding::Failure, SampledReplays::default())
     } else {
@@ -213,6 +221,20 @@ fn open(args: &SweepArgs, context: &Context) -> Result<Vec<SweepScenario>, Comma
     }
 }
 
+/// Finds the calls for `--each-call`. Prints any error.
+fn find_calls(scenarios: &[SweepScenario]) -> Result<CallInventory, CommandExit> {
+    let [scenario] = scenarios else {
+        return Err(bad_input(format_args!(
+            "`--each-call` needs one scenario, but {} were found\n    help: name its file",
+            scenarios.len()
+        )));
+    };
+    scenario.testbed.find_calls().map_err(|error| {
+        print_stderr(format_args!("{}: {}", error.verdict.as_str(), error.message));
+        CommandExit::from(error.verdict)
+    })
+}
+
 /// Returns true if every run starts its guests from scratch, which `start: warm` would avoid.
 fn has_cold_start(plan: &ScenarioPlan) -> bool {
     let system = &plan.scenario.system;
@@ -256,6 +278,8 @@ struct SweepRunner<'a> {
     range: Range<u128>,
     output: Option<File>,
     tally: SweepTally,
+    /// The calls of `--each-call`, with the verdicts so far.
+    calls: Option<CallInventory>,
     progress: SweepProgress,
     /// The outcomes that did not pass, for the HTML report.
     not_passed: Vec<SweepOutcome>,
@@ -283,6 +307,7 @@ impl<'a> SweepRunner<'a> {
             scenarios,
             output,
             tally: SweepTally::new(scenarios.iter().map(SweepScenario::label)),
+            calls: None,
             progress: SweepProgress::new(run_count(&range), args.max_time),
             not_passed: Vec::new(),
             sample: ReplaySample::new(args.replay_sample),
@@ -371,11 +396,15 @@ impl<'a> SweepRunner<'a> {
     fn report(&mut self, outcome: &SweepOutcome) -> ControlFlow<()> {
         self.tally.add(outcome);
         self.sample.add(outcome);
+        if let Some(calls) = &mut self.calls {
+            calls.add(outcome);
+        }
         if self.args.html.is_some() && !outcome.verdict.has_passed_checks() {
             self.not_passed.push(outcome.clone());
         }
         let counts = *self.tally.counts();
         let is_shown = self.args.format == Format::Text
+            && !self.args.each_call
             && !outcome.verdict.has_passed_checks()
             && counts.not_passed() <= PRINTED_MAX;
         let result = self.line(&format!("{}\n", serde_json::json!(outcome))).and_then(|()| {
@@ -434,6 +463,7 @@ impl<'a> SweepRunner<'a> {
         let mut summary = SweepSummary {
             fingerprints: scenarios.iter().map(|it| (it.label(), it.fingerprint.clone())).collect(),
             replays,
+            calls: self.calls.take(),
             ..self.tally.summary(shard, run_count(&self.range), ended, wall_ms)
         };
         summary.findings = findings.statuses(self.args, &summary);
@@ -451,7 +481,11 @@ impl<'a> SweepRunner<'a> {
         }
         let is_text = self.args.format == Format::Text;
         if is_text {
-            ignore_broken_pipe(report.write_results(&mut TextStdout::default()))?;
+            let out = &mut TextStdout::default();
+            if let Some(calls) = &summary.calls {
+                ignore_broken_pipe(write_calls(out, calls, self.args.verbose))?;
+            }
+            ignore_broken_pipe(report.write_results(out))?;
         }
         let mut written = self.write_reports(report, findings);
         let mut updated = summary.clone();

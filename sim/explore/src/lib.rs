@@ -6,6 +6,7 @@
 //! | [`mod@generate`] | generates fault schedules from seeds, within a budget |
 //! | [`failpoints`] | generates failpoints from the events that a run had |
 //! | [`commands`] | generates schedules of test commands from seeds |
+//! | `calls` | replaces the faults of a scenario with one at a call |
 //! | `shift` | shifts the written steps by amounts that the seed selects |
 //! | `runs` | the plan of one seed, with its commands and faults |
 //! | [`layout`] | the topology of the system under test |
@@ -15,6 +16,7 @@
 //!
 //! Out of scope: executing a single run (`squall_runner`), and the command line.
 
+mod calls;
 pub mod causality;
 pub mod commands;
 pub mod failpoints;

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use squall_fault::random::without_reseeding;
 use squall_host::Diagnostics;
+use squall_record::calls::CallFault;
 use squall_record::{Branch, RunRecord, Selection};
 use squall_runner::event_counts::EventCounts;
 use squall_scenario::file::explore::{ExploreBudget, ExploreFault};
@@ -13,6 +14,7 @@ use squall_scenario::file::{PhaseLength, ScenarioStep};
 use squall_scenario::plan::{BranchFaults, PlannedBranch};
 use squall_scenario::{Scenario, ScenarioPlan, TestHarness};
 
+use crate::calls;
 use crate::commands::{self, DRIVER_PHASE, generate_commands};
 use crate::generate::{generate, generate_branch, impossible_faults, steps};
 use crate::layout::SystemLayout;
@@ -152,6 +154,9 @@ impl RunGenerator {
         seed: u64,
         selection: &Selection,
     ) -> Result<Cow<'_, ScenarioPlan>, Diagnostics> {
+        if let Some(fault) = &selection.call_fault {
+            return self.plan_calls(seed, Some(fault)).map(Cow::Owned);
+        }
         if !selection.explore && !selection.shift_steps && self.harness == TestHarness::default() {
             return Ok(Cow::Borrowed(&self.plan));
         }
@@ -162,6 +167,20 @@ impl RunGenerator {
             scenario.allow_ineffective_faults = true;
         }
         self.plan.with_scenario(scenario).map(Cow::Owned)
+    }
+
+    /// Returns the plan of one seed with no fault other than `fault`, and without expectations.
+    pub fn plan_calls(
+        &self,
+        seed: u64,
+        fault: Option<&CallFault>,
+    ) -> Result<ScenarioPlan, Diagnostics> {
+        let mut scenario = self.with_commands(seed, &Selection::default());
+        calls::remove_faults(&mut scenario);
+        if let Some(fault) = fault {
+            calls::add_fault(&mut scenario, fault)?;
+        }
+        self.plan.with_scenario(scenario)
     }
 
     /// Returns a branch of the plan that [`Self::plan`] returns. It keeps the test commands.

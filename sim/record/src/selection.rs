@@ -5,6 +5,7 @@ use std::cmp::Ordering;
 use serde::{Deserialize, Serialize};
 
 use crate::Branch;
+use crate::calls::CallFault;
 
 /// Selects a variant, the system and the workload of a scenario file.
 ///
@@ -52,6 +53,18 @@ pub struct Selection {
     #[cfg_attr(feature = "clap", arg(long, hide = true))]
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub shift_steps: bool,
+    /// Replace the scenario's faults with one at a call, as `squall sweep --each-call` does
+    #[cfg_attr(
+        feature = "clap",
+        arg(
+            long,
+            value_name = "FAULT CALLER CALLEE CALL",
+            hide = true,
+            conflicts_with = "explore"
+        )
+    )]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub call_fault: Option<CallFault>,
 }
 
 /// A value of `--request`. Commands, records and comparisons use only `masked`.
@@ -71,8 +84,8 @@ impl Selection {
 
     /// Returns the selection of the sweep that a run or a trial of a finding belongs to.
     #[must_use]
-    pub fn without_shift(&self) -> Self {
-        Self { shift_steps: false, ..self.clone() }
+    pub fn for_sweep(&self) -> Self {
+        Self { shift_steps: false, call_fault: None, ..self.clone() }
     }
 
     /// Returns the equivalent command-line arguments, without quoting.
@@ -87,9 +100,11 @@ impl Selection {
             profiles,
             branch,
             shift_steps,
+            call_fault,
         } = self;
         let requests = Vec::from_iter(requests.iter().cloned().map(String::from));
         let branch = branch.map(|branch| branch.to_string());
+        let call_fault = call_fault.as_ref().map(CallFault::to_string);
         let options = [
             ("-f", files.as_slice()),
             ("--profile", profiles.as_slice()),
@@ -98,6 +113,7 @@ impl Selection {
             ("--test", test.as_slice()),
             ("--request", requests.as_slice()),
             ("--branch", branch.as_slice()),
+            ("--call-fault", call_fault.as_slice()),
         ];
         let mut args = Vec::new();
         for (name, values) in options {

@@ -3,11 +3,13 @@
 //! | module | contents |
 //! |---|---|
 //! | `text` | the table of verdicts, the distinct failures and the distributions |
+//! | `calls` | the table of calls and their faults |
 //! | `properties` | the table of properties |
 //! | `findings` | the status of new and saved findings |
 //! | `replay` | the runs that were not reproduced |
 //! | `junit` | JUnit XML |
 
+mod calls;
 pub(crate) mod findings;
 mod junit;
 mod properties;
@@ -24,6 +26,7 @@ use squall_record::sweep::{
 use squall_record::{Invocation, Replay};
 
 use crate::replay::checked;
+pub use calls::write_calls;
 pub use text::write_outcome;
 
 /// A sweep's summary, and the command line from which its replay commands are derived.

@@ -62,6 +62,15 @@ impl Finding {
         Ok(Some(Self { path, saved, seed, faults, source: source.clone(), shifted }))
     }
 
+    /// Returns the scenario with which the failure rate in `file` was measured, if it is unchanged.
+    pub fn measured_with<'a>(
+        file: &Scenario,
+        all: &'a [SweepScenario],
+    ) -> Option<&'a SweepScenario> {
+        let saved = file.finding.as_ref()?;
+        all.iter().find(|source| saved.digest == digest(source))
+    }
+
     /// Returns the `finding` key for a failure of `source`, without counts.
     pub fn unmeasured(source: &SweepScenario, signature: &Signature) -> SavedFinding {
         SavedFinding {
@@ -219,6 +228,7 @@ fn digest(source: &SweepScenario) -> String {
     system.images.clear();
     system.scale.clear();
     system.implementations.values_mut().for_each(|program| program.settings = None);
-    let text = format!("{} {}", source.selection.explore, write(&scenario, ""));
+    let mut text = format!("{} {}", source.selection.explore, write(&scenario, ""));
+    text.extend(source.selection.call_fault.as_ref().map(ToString::to_string));
     format!("{:016x}", xxh3_64(text.as_bytes()))
 }

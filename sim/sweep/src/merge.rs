@@ -41,7 +41,7 @@ impl ShardMerger {
             self.selections
                 .entry(outcome.label())
                 .or_default()
-                .insert(outcome.selection.without_shift());
+                .insert(outcome.selection.for_sweep());
         }
         Ok(())
     }

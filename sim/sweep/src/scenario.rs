@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use squall_explore::isolated::ChildOutcome;
+use squall_record::calls::CallFault;
 use squall_record::sweep::{FailureAllowance, SweepOutcome, label};
 use squall_record::untrusted::printable;
 use squall_record::{ReplacedContainers, Selection};
@@ -26,6 +27,17 @@ impl SweepScenario {
     /// See [`label`].
     pub fn label(&self) -> String {
         label(&self.file, self.selection.variant.as_deref())
+    }
+
+    /// Returns this scenario with one fault at a call in place of its own faults.
+    #[must_use]
+    pub fn with_call_fault(&self, fault: CallFault) -> Self {
+        Self {
+            file: self.file.clone(),
+            selection: Selection { call_fault: Some(fault.clone()), ..self.selection.clone() },
+            testbed: self.testbed.with_call_fault(fault),
+            fingerprint: self.fingerprint.clone(),
+        }
     }
 
     /// Returns true if `outcome` is that of one of this scenario's runs.

@@ -12,6 +12,7 @@
 //! | `discovery` | the run that generates a default scenario |
 //! | `examples` | reads the values of `--request` |
 //! | `baseline` | the run from which generated faults are derived |
+//! | `calls` | the run that finds the distinct calls between services |
 //! | `versions` | opens a project with two versions of one of its files |
 //! | `run` | the run of one seed |
 //! | `child` | executes discovery and the baseline in a child process |
@@ -22,6 +23,7 @@
 //! Out of scope: reports, running many seeds, and executing a plan on Docker or Kubernetes.
 
 mod baseline;
+mod calls;
 mod child;
 mod discovery;
 mod examples;
@@ -33,6 +35,7 @@ mod run;
 mod testbed;
 mod versions;
 
+pub use calls::NoCalls;
 pub use discovery::DefaultScenario;
 pub use examples::request_option;
 pub use frontend::Frontend;

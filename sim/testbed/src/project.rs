@@ -143,6 +143,7 @@ pub(crate) fn read_scenario(
         explore: _,
         branch: _,
         shift_steps: _,
+        call_fault: _,
     } = selection;
     let compose = ComposeSelection { files: files.clone(), profiles: profiles.clone() };
     let mut scenario = programs.open_scenario_with(file, variant.as_deref(), &compose)?;

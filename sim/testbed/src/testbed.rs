@@ -5,13 +5,17 @@ use std::sync::Arc;
 
 use squall_explore::RunGenerator;
 use squall_host::{Diagnostic, Diagnostics, Origin};
+use squall_record::calls::{CallFault, CallInventory};
 use squall_record::{Branch, RunRecord, Selection};
 use squall_scenario::file::ScenarioStep;
 use squall_scenario::{ImageLookup, ProgramRegistry, Scenario, ScenarioPlan};
 
 use crate::images::{self, PullMode};
 use crate::project::{harness, plan, read_scenario};
-use crate::{DefaultScenario, Frontend, PlannedRun, Project, RequestHint, baseline, discovery};
+use crate::{
+    DefaultScenario, Frontend, NoCalls, PlannedRun, Project, RequestHint, baseline, calls,
+    discovery,
+};
 
 /// The seed of a run if neither the user nor the scenario sets one.
 const DEFAULT_SEED: u64 = 1;
@@ -49,12 +53,27 @@ impl Testbed {
 
     /// Returns this testbed with [`Selection::shift_steps`], or `None` if its runs would be the same.
     pub fn with_shifted_steps(&self) -> Result<Option<Self>, OpenError> {
-        if self.0.selection.shift_steps || !self.0.generator.has_timed_steps() {
+        let Project { selection, generator, .. } = &self.0;
+        if selection.shift_steps || selection.call_fault.is_some() || !generator.has_timed_steps() {
             return Ok(None);
         }
         let mut project = self.0.clone();
         project.selection.shift_steps = true;
         Self::open(project).map(Some)
+    }
+
+    /// Runs seed [`BASELINE_SEED`](squall_explore::BASELINE_SEED) without faults, and returns its
+    /// distinct calls. Fails if it does not pass or has none.
+    pub fn find_calls(&self) -> Result<CallInventory, NoCalls> {
+        calls::find(&self.0)
+    }
+
+    /// Returns this testbed with [`Selection::call_fault`].
+    #[must_use]
+    pub fn with_call_fault(&self, fault: CallFault) -> Self {
+        let mut project = self.0.clone();
+        project.selection.call_fault = Some(fault);
+        Self(project)
     }
 
     /// Reads a scenario for a caller that plans it with other files. Unless the scenario requires

@@ -4,6 +4,7 @@ use std::num::NonZeroUsize;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use squall_explore::BASELINE_SEED;
 use squall_explore::isolated::ChildLimits;
 use squall_record::Selection;
 use squall_sweep::{SeedRange, SweepShard};
@@ -17,6 +18,7 @@ Examples:
   squall sweep scenarios/postgres-compose/kill-follower.yaml --seeds 0..200
   squall sweep scenarios --seeds 0..1000 --max-time 10m --output sweep.jsonl
   squall sweep scenarios --explore --shrink                  generate faults, save new findings
+  squall sweep . --test 'tests: pytest' --each-call          make each call fail in four ways
   squall sweep scenarios --until-failure                     stop at the first failing seed
   squall sweep FILE --seeds 0..500 --metric failover_ms      distribution of failover times
   squall sweep scenarios --seeds 0..9000 --shard 2/9         the third of nine shards
@@ -57,6 +59,13 @@ pub(crate) struct SweepArgs {
     pub(crate) seeds: Option<SeedRange>,
     #[command(flatten)]
     pub(crate) selection: Selection,
+    /// Find the distinct calls between services in a run without faults, and make each fail in four
+    /// runs: its request or response is lost, or its callee or caller is killed
+    #[arg(long, conflicts_with_all = ["explore", "call_fault", "seeds", "shard", "context"])]
+    pub(crate) each_call: bool,
+    /// With `--each-call`, list all calls even if there are many
+    #[arg(short, long, requires = "each_call")]
+    pub(crate) verbose: bool,
     /// Shrink each new failure and save it in `squall/findings`, which later sweeps try first
     #[arg(long)]
     pub(crate) shrink: bool,
@@ -77,8 +86,8 @@ pub(crate) struct SweepArgs {
     #[arg(long)]
     pub(crate) until_failure: bool,
     /// Repeat this share of the runs, and each scenario's first failure, to detect nondeterminism;
-    /// `0%` repeats none
-    #[arg(long, value_name = "PERCENT", default_value = "2%", value_parser = percent)]
+    /// `0%`, the default with `--each-call`, repeats none
+    #[arg(long, value_name = "PERCENT", default_value = "2%", default_value_if("each_call", "true", "0%"), value_parser = percent)]
     pub(crate) replay_sample: f64,
     /// Show a metric's distribution over the runs. Accepts `INVARIANT.METRIC`,
     /// `longest_outage_ms.PHASE`, or either half of such a name. JSON output includes all metrics
@@ -135,7 +144,8 @@ pub(crate) struct SweepArgs {
 impl SweepArgs {
     /// Returns the seeds of a sweep without `--table`.
     pub(super) fn seeds_or_default(&self) -> SeedRange {
-        self.seeds.unwrap_or_else(|| "0..100".parse().expect("the default range is valid"))
+        let default = if self.each_call { BASELINE_SEED.to_string() } else { "0..100".to_owned() };
+        self.seeds.unwrap_or_else(|| default.parse().expect("the default range is valid"))
     }
 
     pub(super) fn limits(&self) -> ChildLimits {

@@ -36,18 +36,22 @@ pub(super) struct SweepFindings {
 
 impl SweepFindings {
     /// Reads the findings and runs their trials: for each, at most as many as the sweep has seeds.
+    /// `call_faults` has the scenario of each fault with `--each-call`.
     pub(super) fn try_saved(
         args: &SweepArgs,
         scenarios: &[SweepScenario],
+        call_faults: &[SweepScenario],
         context: &Context,
     ) -> Result<Self, CommandExit> {
         let (start, seeds) = (Instant::now(), args.seeds_or_default());
         let is_first_shard = args.shard.run_range(&SweepGrid { scenarios: 1, seeds }).start == 0;
-        let limits = limits(args, 0, args.max_time.map(|time| time / 2));
+        let runs_min = if args.each_call { MEASURED_RUNS } else { 0 };
+        let limits = limits(args, runs_min, args.max_time.map(|time| time / 2));
         let mut saved = Vec::new();
         for source in scenarios {
             let file = Path::new(&source.file);
             for (path, scenario) in read_all(file, context)? {
+                let source = Finding::measured_with(&scenario, call_faults).unwrap_or(source);
                 let finding =
                     Finding::new(path, &scenario, source).map_err(context.reject(file))?;
                 let Some(finding) = finding else { continue };

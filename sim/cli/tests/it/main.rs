@@ -12,6 +12,7 @@ mod container;
 mod default_properties;
 mod discovery;
 mod docs;
+mod each_call;
 mod explore;
 mod files;
 mod findings;

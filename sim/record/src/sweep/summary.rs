@@ -8,6 +8,7 @@ use super::{
     AllowedRuns, FindingKind, MetricDistribution, PropertyTally, SweepOutcome, SweepVerdict,
     TrackedFinding, label,
 };
+use crate::calls::CallInventory;
 use crate::{ReplacedContainers, Scope, Selection, Signature};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -135,6 +136,9 @@ pub struct SweepSummary {
     /// The saved findings and the new ones. Empty if none exist on disk and none were to be saved.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub findings: Vec<TrackedFinding>,
+    /// The calls of a sweep with `--each-call`, with the verdict of each fault.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub calls: Option<CallInventory>,
     /// The properties of all scenarios, worst first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub properties: Vec<PropertyTally>,

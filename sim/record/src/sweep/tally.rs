@@ -88,7 +88,7 @@ impl SweepTally {
             let key = (
                 outcome.verdict,
                 label.clone(),
-                outcome.selection.without_shift(),
+                outcome.selection.for_sweep(),
                 finding.kind,
                 finding.name.clone(),
                 finding.signature.as_ref().map(|it| it.class.clone()),
@@ -178,6 +178,7 @@ impl SweepTally {
             scenarios: self.scenarios.clone(),
             failures,
             findings: Vec::new(),
+            calls: None,
             properties,
             allow_failure: self.allow_failure.clone(),
             distributions: self.distributions(),

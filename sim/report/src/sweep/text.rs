@@ -42,9 +42,12 @@ pub fn write_outcome(out: &mut impl Write, outcome: &SweepOutcome) -> io::Result
 
 pub(super) fn write(out: &mut impl Write, report: SweepReport<'_>) -> io::Result<()> {
     let summary = report.summary;
-    writeln!(out, "\n{STRONG}======= summary ========{STRONG:#}")?;
-    table(out, summary)?;
-    properties::write_tables(out, report)?;
+    // The table of calls replaces these.
+    if summary.calls.is_none() {
+        writeln!(out, "\n{STRONG}======= summary ========{STRONG:#}")?;
+        table(out, summary)?;
+        properties::write_tables(out, report)?;
+    }
     for failure in summary.failures.iter().take(FAILURES_MAX) {
         write_failure(out, report, failure)?;
     }
@@ -247,7 +250,7 @@ fn name(kind: FindingKind, name: &str) -> String {
     }
 }
 
-fn style(verdict: SweepVerdict) -> Style {
+pub(super) fn style(verdict: SweepVerdict) -> Style {
     match verdict {
         SweepVerdict::Passed => GOOD,
         SweepVerdict::NoEffect | SweepVerdict::Inconclusive => OPEN,

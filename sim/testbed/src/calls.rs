@@ -1,0 +1,85 @@
+//! The run without faults that finds the distinct calls between services.
+
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use squall_explore::BASELINE_SEED;
+use squall_record::calls::CallInventory;
+use squall_record::sweep::SweepVerdict;
+use squall_record::{FailedCheck, Summary, Verdict};
+use squall_runner::call_inventory::{CallSink, distinct_calls};
+use squall_runner::{RunError, RunOptions};
+use squall_scenario::file::ExecStep;
+
+use crate::{PlannedRun, Project, child};
+
+/// The reason why no call can be tested.
+#[derive(Debug)]
+pub struct NoCalls {
+    pub verdict: SweepVerdict,
+    pub message: String,
+}
+
+pub(crate) fn find(project: &Project) -> Result<CallInventory, NoCalls> {
+    let (base, frontend) = (project.base(), &*project.frontend);
+    let stop =
+        |verdict, message: String| NoCalls { verdict, message: base.secrets.masked(&message) };
+    let no_result = |why: String| {
+        stop(SweepVerdict::Error, format!("the run without faults has no result: {why}"))
+    };
+    let plan = project.generator.plan_calls(BASELINE_SEED, None);
+    let plan = plan.map_err(|errors| no_result(errors.to_string()))?;
+    let run = PlannedRun { plan, seed: BASELINE_SEED };
+    let status = "running the scenario without faults, to find its calls";
+    let (summary, inventory) =
+        child::run(frontend, status, |_| simulate(&run)).map_err(no_result)?;
+    // An invariant such as `recovers` can be decided only in a run with a fault.
+    let may_need_fault = !base.scenario.invariants.is_empty() && summary.unsupported.is_empty();
+    let (verdict, checks) = match summary.verdict {
+        Verdict::Failed => (SweepVerdict::Failed, FailedCheck::from_summary(&summary)),
+        Verdict::Inconclusive if !may_need_fault => {
+            (SweepVerdict::Inconclusive, FailedCheck::inconclusive_in(&summary))
+        }
+        _ if inventory.rows.is_empty() => {
+            let message = "no service called another in the run without faults; the calls of \
+                           clients and of the test container do not count";
+            return Err(stop(SweepVerdict::Inconclusive, message.to_owned()));
+        }
+        _ => return Ok(inventory),
+    };
+    let why = checks.first().map_or_else(
+        || "it has no invariant, property or command; `expect` does not apply".to_owned(),
+        ToString::to_string,
+    );
+    let mut error = stop(verdict, format!("the run without faults did not pass: {why}"));
+    // No command line removes the scenario's own faults.
+    if base.scenario.steps().eq(run.plan.scenario.steps()) {
+        let file = Path::new(&*base.scenario.file);
+        let replay = frontend.replay_command(file, &project.selection, run.seed);
+        error.message.extend(replay.map(|command| format!("\n  replay: {command}")));
+    }
+    Err(error)
+}
+
+fn simulate(run: &PlannedRun) -> Result<(Summary, CallInventory), RunError> {
+    let sink = CallSink::default();
+    let options = RunOptions { calls: Some(sink.clone()), ..run.options() };
+    let summary = run.simulate_with(&options, Arc::new(()), None)?.summary;
+    let end_ms = summary.phases.last().map_or(0, |phase| phase.to_ms);
+    let is_late = |at: Duration| at.as_millis() > u128::from(end_ms);
+    let phase_at = |at: Duration| {
+        let phase = summary.phases.iter().rposition(|it| u128::from(it.from_ms) <= at.as_millis());
+        phase.filter(|_| !is_late(at))
+    };
+    let calls = sink.lock();
+    let mut inventory = distinct_calls(&run.plan, &calls, phase_at);
+    if run.plan.scenario.exec_commands().any(ExecStep::is_top_level_workload)
+        && calls.iter().any(|call| is_late(call.at))
+    {
+        let note =
+            "the calls after the last phase are not tested; lengthen it to cover the workload";
+        inventory.notes.push(note.to_owned());
+    }
+    Ok((summary, inventory))
+}
