@@ -176,6 +176,14 @@ pub(super) const CHECKS: &[Check] = &[
         command: "SQUALL_PULL=never SQUALL_ENGINES= tests/default-scenario.py",
     },
     Check {
+        name: "each-call",
+        summary: "`--each-call` finds a retry bug in one of ten calls, over HTTP and PostgreSQL",
+        tier: Tier::Nightly,
+        needs: &[&[SQUALL, PYTHON, POSTGRES, PSYCOPG]],
+        timeout: Duration::from_mins(45),
+        command: "SQUALL_PULL=never SQUALL_ENGINES= tests/calls/check.py",
+    },
+    Check {
         name: "lost-writes",
         summary: "Sweeps find lost writes in Redis, RabbitMQ and PostgreSQL",
         tier: Tier::Nightly,
