@@ -8,9 +8,12 @@
 
 use serde_json::Value;
 use squall_scenario::file::HttpUrl;
-use squall_scenario::file::client::{FlowRequest, OperationValue, ResponseCheck, StatusRange};
+use squall_scenario::file::client::{
+    CaptureSource, FlowRequest, OperationValue, ResponseCheck, StatusRange,
+};
 
 use crate::client::call::Exchange;
+use crate::client::cookies::CookieJar;
 use crate::client::extract::{ResponseReader, describe, format_path, normalize};
 use crate::client::redirect;
 use crate::client::template::{RequestDraft, Scope, Variables};
@@ -37,6 +40,7 @@ pub(super) fn check(
     first: &RequestDraft,
     exchange: &Exchange,
     reader: &ResponseReader<'_>,
+    cookies: &CookieJar,
     scope: Scope<'_>,
     is_repeated: bool,
 ) -> Result<Accepted, Mismatch> {
@@ -74,7 +78,7 @@ pub(super) fn check(
     {
         return Err(format!("the body does not contain `{text}`").into());
     }
-    let captured = check_content(request, exchange, reader, scope).map_err(|reason| {
+    let captured = check_content(request, exchange, reader, cookies, scope).map_err(|reason| {
         if is_expected_url {
             Mismatch { reason, is_violation: status < 400 && reader.is_complete() }
         } else {
@@ -123,6 +127,7 @@ fn check_content(
     request: &FlowRequest,
     exchange: &Exchange,
     reader: &ResponseReader<'_>,
+    cookies: &CookieJar,
     scope: Scope<'_>,
 ) -> Result<Variables, String> {
     if let Some(text) = &request.expect.body
@@ -137,9 +142,20 @@ fn check_content(
     }
     let mut captured = Variables::new();
     for capture in &request.capture {
-        let value = reader.extract(&capture.from).filter(|value| !value.is_null());
-        let missing = || format!("no {} to capture as `{}`", describe(&capture.from), capture.name);
-        captured.insert(capture.name.clone(), value.ok_or_else(missing)?);
+        let value = match &capture.from {
+            CaptureSource::Response(from) => {
+                reader.extract(from).filter(|value| !value.is_null()).ok_or_else(|| describe(from))
+            }
+            CaptureSource::HeaderMatch(name, pattern) => reader
+                .header_match(name, pattern)
+                .ok_or_else(|| format!("match for `{pattern}` in the header `{name}`")),
+            CaptureSource::Cookie(name) => {
+                cookies.value(name).map(Value::from).ok_or_else(|| format!("cookie `{name}`"))
+            }
+            CaptureSource::Value(text) => Ok(Value::from(scope.text(text))),
+        };
+        let value = value.map_err(|part| format!("no {part} to capture as `{}`", capture.name))?;
+        captured.insert(capture.name.clone(), value);
     }
     Ok(captured)
 }

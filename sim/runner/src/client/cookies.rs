@@ -3,6 +3,7 @@
 use std::time::{Duration, SystemTime};
 
 use http::{HeaderMap, header};
+use percent_encoding::percent_decode_str;
 use squall_scenario::file::HttpUrl;
 
 /// Maximum number of cookies in a jar. The oldest is evicted first.
@@ -37,6 +38,12 @@ impl CookieJar {
             }
             self.0.push(cookie);
         }
+    }
+
+    /// Returns the percent-decoded value of the newest cookie with this name.
+    pub(super) fn value(&self, name: &str) -> Option<String> {
+        let cookie = self.0.iter().rfind(|one| one.name == name && !one.is_expired())?;
+        Some(percent_decode_str(&cookie.value).decode_utf8_lossy().into_owned())
     }
 
     /// Returns the value of the `cookie` header for a request to `url`.
@@ -129,6 +136,7 @@ mod tests {
             "a=1; Path=/",
             "a=2; Path=/; HttpOnly",
             "cart=x",
+            "token=t%3D; Path=/other",
             "all=y; Domain=.shop; Path=/",
             "foreign=z; Domain=other",
             "secure=s; Secure; Path=/",
@@ -144,5 +152,6 @@ mod tests {
         assert_eq!(sent("https://shop/carts"), "a=2; all=y; secure=s");
         assert_eq!(sent("http://www.shop/"), "all=y");
         assert_eq!(sent("http://other/"), "");
+        assert_eq!((jar.value("token"), jar.value("old")), (Some("t=".to_owned()), None));
     }
 }

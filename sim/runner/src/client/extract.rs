@@ -4,10 +4,10 @@ use std::cell::OnceCell;
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use http::{Response, StatusCode, header};
+use http::{HeaderName, Response, StatusCode, header};
 use regex::Regex;
 use serde_json::Value;
-use squall_scenario::file::client::OperationValue;
+use squall_scenario::file::client::{CaptureSource, OperationValue};
 use squall_scenario::file::{ResponseExtractor, ScenarioClient};
 
 use crate::client::metric;
@@ -19,19 +19,28 @@ impl Patterns {
     pub(super) fn new(client: &ScenarioClient) -> Self {
         let mut all: Vec<&ResponseExtractor> =
             [&client.backend, &client.database, &client.value].into_iter().flatten().collect();
+        let mut texts = Vec::new();
         for request in client.requests() {
-            all.extend(request.capture.iter().map(|capture| &capture.from));
+            for capture in &request.capture {
+                match &capture.from {
+                    CaptureSource::Response(from) => all.push(from),
+                    CaptureSource::HeaderMatch(_, text) => texts.push(text),
+                    CaptureSource::Cookie(_) | CaptureSource::Value(_) => {}
+                }
+            }
             if let Some(OperationValue::Output(from)) =
                 request.operation.as_ref().map(|one| &one.value)
             {
                 all.push(from);
             }
         }
-        let patterns = all.into_iter().filter_map(|extractor| match extractor {
-            // The scenario parser has validated the pattern.
-            ResponseExtractor::Text(text) => Some((text.clone(), Regex::new(text).ok()?)),
+        texts.extend(all.into_iter().filter_map(|extractor| match extractor {
+            ResponseExtractor::Text(text) => Some(text),
             _ => None,
-        });
+        }));
+        // The scenario parser has validated the patterns.
+        let patterns =
+            texts.into_iter().filter_map(|text| Some((text.clone(), Regex::new(text).ok()?)));
         Self(patterns.collect())
     }
 }
@@ -62,6 +71,12 @@ impl<'a> ResponseReader<'a> {
                 Some(self.patterns.0.get(pattern)?.captures(text()?)?.get(1)?.as_str().into())
             }
         }
+    }
+
+    /// Returns the first capture group of `pattern` in a header.
+    pub(super) fn header_match(&self, name: &HeaderName, pattern: &str) -> Option<Value> {
+        let text = self.response.headers().get(name)?.to_str().ok()?;
+        Some(self.patterns.0.get(pattern)?.captures(text)?.get(1)?.as_str().into())
     }
 
     /// Extracts a string, number or boolean as text.

@@ -349,7 +349,7 @@ impl FlowRunner {
         let (client, body) = (&self.client, exchange.response.body());
         let status = exchange.response.status().as_u16();
         let reader = ResponseReader::new(&exchange.response, &self.patterns);
-        let accepted = check(request, &draft, &exchange, &reader, scope, is_repeated);
+        let accepted = check(request, &draft, &exchange, &reader, cookies, scope, is_repeated);
         let is_violation = accepted.as_ref().is_err_and(|mismatch| mismatch.is_violation);
         let accepted = accepted.map_err(|mismatch| mismatch.reason);
         let mut values = ExtractedValues {

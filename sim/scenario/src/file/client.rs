@@ -28,7 +28,7 @@ pub use extract::ResponseExtractor;
 pub use flow::{BodyTemplate, FlowRequest, FlowStep};
 pub use operation::{OperationTemplate, OperationValue};
 pub use pagination::{PAGES_MAX, Pagination};
-pub use response::{ResponseCapture, ResponseCheck, StatusRange};
+pub use response::{CaptureSource, ResponseCapture, ResponseCheck, StatusRange};
 pub use url::HttpUrl;
 
 #[derive(Clone, Debug, PartialEq)]

@@ -226,6 +226,8 @@ impl RawRequest {
             bodies.extend(expect.url.iter().chain(&expect.body).cloned());
             nodes.extend(expect.json.0.iter().map(|(_, value)| value));
         }
+        let captures = self.capture.iter().flat_map(|list| &list.0);
+        bodies.extend(captures.filter_map(|capture| capture.value.clone()));
         bodies.extend(self.auth.iter().flat_map(|auth| [auth.user.clone(), auth.pass.clone()]));
         bodies.extend(self.operation.iter().filter_map(|operation| operation.confirmed_by.clone()));
         nodes.extend(self.operation.iter().flat_map(RawOperation::templates));

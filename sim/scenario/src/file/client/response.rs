@@ -1,5 +1,6 @@
 //! A request's `expect` and `capture` keys: checks on the response, and values for later requests.
 
+use http::HeaderName;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -28,9 +29,21 @@ pub struct ResponseCheck {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ResponseCapture {
     pub name: String,
-    pub from: ResponseExtractor,
+    pub from: CaptureSource,
     /// Whether all values are retained until the end of the run.
     pub collect: bool,
+}
+
+/// Where a capture finds its value.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum CaptureSource {
+    Response(ResponseExtractor),
+    /// The first capture group of a regular expression on a header.
+    HeaderMatch(HeaderName, String),
+    /// A cookie in the user's jar, by name.
+    Cookie(String),
+    /// Text that may contain `${NAME}`.
+    Value(String),
 }
 
 /// An inclusive range of HTTP statuses: `503`, `400-499`.
@@ -112,16 +125,20 @@ impl From<&ResponseCheck> for RawResponseCheck {
     }
 }
 
-/// Extracts a value from a response. Set exactly one of `json`, `header` and `regexp`.
-#[derive(Clone, Deserialize, Serialize, JsonSchema)]
+/// Extracts a value from a response. Set one of `json`, `header`, `regexp`, `cookie` and `value`.
+#[derive(Clone, Default, Deserialize, Serialize, JsonSchema)]
 #[schemars(rename = "Capture")]
 pub(super) struct RawCapture {
     /// JSON path into the body: `$.items[0].id`.
     json: Option<JsonPath>,
     /// Name of a response header.
     header: Option<String>,
-    /// Regular expression on the body. Its first capture group is the value.
+    /// Regular expression on the body, or on `header`. Its first capture group is the value.
     regexp: Option<String>,
+    /// Name of a cookie in the user's jar. Its value is percent-decoded.
+    cookie: Option<String>,
+    /// Text that may contain `${NAME}`, for a value that the request sent: `'key${id}'`.
+    pub(super) value: Option<Located<String>>,
     /// Name of the variable, which later steps use as `${NAME}`.
     #[serde(rename = "as")]
     pub(super) name: Located<String>,
@@ -132,16 +149,26 @@ pub(super) struct RawCapture {
 
 impl RawCapture {
     pub(super) fn read(self, problems: &mut FileProblems) -> Option<ResponseCapture> {
-        let from = match (self.json, self.header, self.regexp) {
+        let from = match (self.json, self.header, self.regexp, self.cookie, self.value) {
             _ if !is_name(&self.name) => Err(InvalidValue::new(
                 format!("`{}` is not a valid variable name", self.name.value),
                 "use letters, digits and `_`, and do not start with a digit",
             )),
-            (Some(JsonPath(steps)), None, None) => Ok(ResponseExtractor::Json(steps)),
-            (None, Some(name), None) => header_name(&name).map(ResponseExtractor::Header),
-            (None, None, Some(text)) => pattern(text).map(ResponseExtractor::Text),
+            (Some(JsonPath(steps)), None, None, None, None) => {
+                Ok(CaptureSource::Response(ResponseExtractor::Json(steps)))
+            }
+            (None, Some(name), None, None, None) => {
+                header_name(&name).map(ResponseExtractor::Header).map(CaptureSource::Response)
+            }
+            (None, None, Some(text), None, None) => {
+                pattern(text).map(ResponseExtractor::Text).map(CaptureSource::Response)
+            }
+            (None, Some(name), Some(text), None, None) => header_name(&name)
+                .and_then(|name| Ok(CaptureSource::HeaderMatch(name, pattern(text)?))),
+            (None, None, None, Some(name), None) => Ok(CaptureSource::Cookie(name)),
+            (None, None, None, None, Some(text)) => Ok(CaptureSource::Value(text.value)),
             _ => Err(InvalidValue::new(
-                "a capture needs exactly one of `json`, `header` and `regexp`",
+                "a capture needs one of `json`, `header`, `regexp`, `cookie` and `value`",
                 "write for example `capture: {json: $.id, as: order}`",
             )),
         };
@@ -152,15 +179,23 @@ impl RawCapture {
 
 impl From<&ResponseCapture> for RawCapture {
     fn from(capture: &ResponseCapture) -> Self {
-        let name = capture.name.clone().into();
-        let mut raw =
-            Self { json: None, header: None, regexp: None, name, collect: capture.collect };
-        match &capture.from {
-            ResponseExtractor::Json(steps) => raw.json = Some(JsonPath(steps.clone())),
-            ResponseExtractor::Header(name) => raw.header = Some(name.to_string()),
-            ResponseExtractor::Text(text) => raw.regexp = Some(text.clone()),
-            // The parser does not produce these for a capture.
-            ResponseExtractor::Metric(_) | ResponseExtractor::Log { .. } => {}
+        let (name, collect) = (capture.name.clone().into(), capture.collect);
+        let mut raw = Self { name, collect, ..Self::default() };
+        match capture.from.clone() {
+            CaptureSource::Response(ResponseExtractor::Json(steps)) => {
+                raw.json = Some(JsonPath(steps))
+            }
+            CaptureSource::Response(ResponseExtractor::Header(name)) => {
+                raw.header = Some(name.to_string())
+            }
+            CaptureSource::Response(ResponseExtractor::Text(text)) => raw.regexp = Some(text),
+            // The parser does not produce the others for a capture.
+            CaptureSource::Response(_) => {}
+            CaptureSource::HeaderMatch(name, text) => {
+                (raw.header, raw.regexp) = (Some(name.to_string()), Some(text));
+            }
+            CaptureSource::Cookie(name) => raw.cookie = Some(name),
+            CaptureSource::Value(text) => raw.value = Some(text.into()),
         }
         raw
     }
