@@ -35,7 +35,7 @@ impl Patterns {
             }
         }
         texts.extend(all.into_iter().filter_map(|extractor| match extractor {
-            ResponseExtractor::Text(text) => Some(text),
+            ResponseExtractor::Text(text) | ResponseExtractor::AllMatches(text) => Some(text),
             _ => None,
         }));
         // The scenario parser has validated the patterns.
@@ -69,6 +69,12 @@ impl<'a> ResponseReader<'a> {
             ResponseExtractor::Metric(name) => metric::sum(text()?, name).map(Value::from),
             ResponseExtractor::Text(pattern) => {
                 Some(self.patterns.0.get(pattern)?.captures(text()?)?.get(1)?.as_str().into())
+            }
+            ResponseExtractor::AllMatches(pattern) => {
+                let body = String::from_utf8_lossy(self.response.body());
+                let matches = self.patterns.0.get(pattern)?.captures_iter(&body);
+                let values = matches.filter_map(|one| Some(Value::from(one.get(1)?.as_str())));
+                Some(Value::Array(values.collect()))
             }
         }
     }
@@ -122,7 +128,9 @@ pub(super) fn describe(extractor: &ResponseExtractor) -> String {
         ResponseExtractor::Json(path) => format!("value at `{}`", format_path(path)),
         ResponseExtractor::Header(name) => format!("header `{name}`"),
         ResponseExtractor::Metric(name) => format!("metric `{name}`"),
-        ResponseExtractor::Text(pattern) | ResponseExtractor::Log { matches: pattern, .. } => {
+        ResponseExtractor::Text(pattern)
+        | ResponseExtractor::AllMatches(pattern)
+        | ResponseExtractor::Log { matches: pattern, .. } => {
             format!("match for `{pattern}`")
         }
     }

@@ -88,7 +88,10 @@ impl<'a> PageReader<'a> {
         match (self.pagination, result) {
             (Pagination::Each { .. }, _) => {
                 if !matches!(result, HttpResult::Status(404 | 410)) {
-                    self.elements.push(output?);
+                    match output? {
+                        Value::Array(elements) => self.elements.extend(elements),
+                        element => self.elements.push(element),
+                    }
                 }
                 self.is_complete = self.page_count == self.values.len();
             }
@@ -105,7 +108,8 @@ impl<'a> PageReader<'a> {
     }
 
     fn add_page(&mut self, output: Value, json: &Value) -> Result<(), String> {
-        let (Value::Array(elements), Some(items)) = (output, self.identities(json)) else {
+        let items = self.identities(&output, json);
+        let (Value::Array(elements), Some(items)) = (output, items) else {
             return Err("the page is not an array".to_owned());
         };
         if items == self.previous {
@@ -131,11 +135,11 @@ impl<'a> PageReader<'a> {
     }
 
     /// Returns the id of each item on a page, or the whole item if it has no id.
-    fn identities(&self, json: &Value) -> Option<Vec<String>> {
+    fn identities(&self, output: &Value, json: &Value) -> Option<Vec<String>> {
         let OperationValue::Output(ResponseExtractor::Json(path)) =
             &self.request.operation.as_ref()?.value
         else {
-            return None;
+            return Some(output.as_array()?.iter().map(Value::to_string).collect());
         };
         let items = select(json, &path[..=path.iter().position(|step| step == "*")?])?;
         let identity = |item: &Value| {

@@ -339,6 +339,9 @@ impl RawClient {
                 Some(ResponseExtractor::Metric(_)) if !metric => {
                     "`metric` is only valid in `value`"
                 }
+                Some(ResponseExtractor::AllMatches(_)) => {
+                    "`all_matches` is only valid in `operation`"
+                }
                 _ => continue,
             };
             let help = format!("write `{key}: $.KEY`, or `{key}: {{header: NAME}}`");

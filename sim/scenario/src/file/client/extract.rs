@@ -20,6 +20,8 @@ pub enum ResponseExtractor {
     Metric(String),
     /// The first capture group of this regular expression's first match in the body.
     Text(String),
+    /// An array with the first capture group of each match in the body.
+    AllMatches(String),
     /// The database name that a proxy logs for the request's connection.
     Log {
         /// The proxy's service or workload name.
@@ -95,6 +97,8 @@ pub(in crate::file) struct RawExtractor {
     /// Regular expression whose first capture group is the value. Matched against the body, or
     /// against the proxy's log if `log` is set.
     matches: Option<String>,
+    /// Like `matches`, but the value is an array of all matches in the body. For an `operation`.
+    all_matches: Option<String>,
 }
 
 impl TryFrom<Either<JsonPath, RawExtractor>> for ResponseExtractor {
@@ -105,6 +109,17 @@ impl TryFrom<Either<JsonPath, RawExtractor>> for ResponseExtractor {
         let output = |error: InvalidValue| format!("{}\n{}", error.message, error.help);
         let place = match form {
             Either::Left(JsonPath(steps)) => return Ok(Self::Json(steps)),
+            Either::Right(RawExtractor {
+                header: None,
+                metric: None,
+                log: None,
+                matches: None,
+                all_matches: Some(text),
+            }) => {
+                return pattern(text).map(Self::AllMatches).map_err(output);
+            }
+            // Any other combination with `all_matches` is an error.
+            Either::Right(RawExtractor { all_matches: Some(_), .. }) => RawExtractor::default(),
             Either::Right(place) => place,
         };
         match (place.header, place.metric, place.log, place.matches) {
@@ -131,6 +146,7 @@ impl From<ResponseExtractor> for Either<JsonPath, RawExtractor> {
             ResponseExtractor::Header(name) => elsewhere.header = Some(name.to_string()),
             ResponseExtractor::Metric(name) => elsewhere.metric = Some(name),
             ResponseExtractor::Text(matches) => elsewhere.matches = Some(matches),
+            ResponseExtractor::AllMatches(text) => elsewhere.all_matches = Some(text),
             ResponseExtractor::Log { of, matches } => {
                 (elsewhere.log, elsewhere.matches) = (Some(of), Some(matches));
             }

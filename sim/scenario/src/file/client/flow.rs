@@ -204,6 +204,7 @@ impl RawRequest {
         let paginate = self.paginate.and_then(|paginate| problems.check(line, paginate.read()));
         match (&paginate, operation.as_ref().map(|operation| &operation.value)) {
             (None, _) | (Some(Pagination::Each { .. }), Some(OperationValue::Output(_))) => {}
+            (_, Some(OperationValue::Output(ResponseExtractor::AllMatches(_)))) => {}
             (_, Some(OperationValue::Output(ResponseExtractor::Json(path))))
                 if path.iter().any(|step| step == "*") => {}
             _ => {
