@@ -350,7 +350,8 @@ impl FlowRunner {
         let status = exchange.response.status().as_u16();
         let reader = ResponseReader::new(&exchange.response, &self.patterns);
         let accepted = check(request, &draft, &exchange, &reader, cookies, scope, is_repeated);
-        let is_violation = accepted.as_ref().is_err_and(|mismatch| mismatch.is_violation);
+        let is_violation =
+            client.strict && accepted.as_ref().is_err_and(|mismatch| mismatch.is_violation);
         let accepted = accepted.map_err(|mismatch| mismatch.reason);
         let mut values = ExtractedValues {
             backend: reader.scalar(client.backend.as_ref()),
@@ -371,13 +372,16 @@ impl FlowRunner {
             _ if has_no_effect => (HttpResult::Status(status), Outcome::Failed),
             _ if status >= 400 => (HttpResult::Status(status), Outcome::Indeterminate),
             Ok(_) => (HttpResult::Status(status), Outcome::Ok),
+            Err(_) if !client.strict => (HttpResult::Status(status), Outcome::Indeterminate),
             Err(why) => {
                 values.start = example(format!("{}: {why}", step_name(request)).as_bytes());
                 (HttpResult::Failure(Failure::Unexpected), Outcome::Indeterminate)
             }
         };
+        // Frameworks reject the CSRF token of a lost session with 400, 403, 419 or 422.
+        let may_be_denied = !client.strict && status < 500 && status != 429;
         let needs_login = accepted.is_err()
-            && (exchange.redirects > 0 || matches!(status, 300..=399 | 401 | 403));
+            && (exchange.redirects > 0 || matches!(status, 300..=399 | 401 | 403) || may_be_denied);
         let is_unexpected = accepted.is_err() && (exchange.redirects > 0 || status < 400);
         let wrong_body = is_violation.then(|| String::from_utf8_lossy(&example(body)).into_owned());
         let body = body.clone();

@@ -50,6 +50,8 @@ pub struct ScenarioClient {
     /// Maximum number of retries of a failed request.
     pub retries: u32,
     pub follow_redirects: bool,
+    /// Whether a response that violates `expect` or `capture` is wrong, and not only rejected.
+    pub strict: bool,
     /// The statuses which guarantee that a request had no effect.
     pub no_effect: Vec<StatusRange>,
     /// The statuses that a phase's `expect` and the `recovers` invariant disregard.
@@ -113,6 +115,7 @@ impl ScenarioClient {
             timeout: TIMEOUT,
             retries: 0,
             follow_redirects: true,
+            strict: true,
             no_effect: NO_EFFECT.to_vec(),
             ignore_status: Vec::new(),
             idle: false,
@@ -224,6 +227,9 @@ pub(super) struct RawClient {
     retries: Option<BoundedInteger<0, 100>>,
     /// Follow up to 10 redirects per request. Default: true.
     follow_redirects: Option<bool>,
+    /// If false, a response that violates `expect` or `capture` only ends the iteration, and the user
+    /// logs in again. For servers that report errors with status 200 or a redirect. Default: true.
+    strict: Option<bool>,
     /// Statuses which guarantee that a request had no effect: `[400-499, 503]`. Any other error
     /// status makes its outcome indeterminate. Default: `[400-499]`.
     no_effect: Option<Located<SingleOrMany<StatusRange>>>,
@@ -364,6 +370,7 @@ impl RawClient {
             timeout: self.timeout.map_or(TIMEOUT, |timeout| timeout.value.0),
             retries: self.retries.map_or(0, |retries| retries.0),
             follow_redirects: self.follow_redirects.unwrap_or(true),
+            strict: self.strict.unwrap_or(true),
             no_effect: self.no_effect.map_or(NO_EFFECT.to_vec(), |list| list.value.0),
             ignore_status: self.ignore_status.map(|list| list.0).unwrap_or_default(),
             idle: self.idle,
@@ -529,6 +536,7 @@ pub(super) fn to_raw(client: &ScenarioClient) -> RawClient {
         timeout: non_default(TIMEOUT, client.timeout, |time| Time(time).into()),
         retries: non_default(0, client.retries, BoundedInteger),
         follow_redirects: (!client.follow_redirects).then_some(false),
+        strict: (!client.strict).then_some(false),
         no_effect: non_default(&NO_EFFECT[..], &client.no_effect, |list| {
             SingleOrMany(list.to_vec()).into()
         }),
