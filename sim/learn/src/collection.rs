@@ -1,50 +1,21 @@
-//! Finds collections in the document, and verifies without faults that their items can be written
-//! and read back.
+//! Verifies without faults that the items of a collection can be written and read back.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
-use http::Method;
-use serde_json::Value;
-
-use crate::auth::{ApiAccess, generated_post};
-use crate::body::{self, BodyStyle, is_expiry, is_password};
-use crate::document::{ApiOperation, ApiParameter, is_in, words};
-use crate::json::{scalars, to_text};
-use crate::probe::{ApiProbe, ProbeResponse, encode};
-use crate::read_back::{self, ReadBack, WrittenItems};
-use crate::references::{References, parameter_name};
+use crate::ApiTransport;
+use crate::names::{is_in, words};
+use crate::probe::{ApiProbe, ProbeResponse};
+use crate::read_back::{ReadBack, WrittenItems};
 use crate::step::RequestStep;
-use crate::{ApiDocument, ApiTransport};
-
-/// Last segments that name an action on a collection, as in `POST /items/create`.
-const CREATE_WORDS: &str = "create add new";
-const LIST_WORDS: &str = "list all";
-
-/// Names of collections whose items are credentials.
-const CREDENTIAL_WORDS: &str = "login logout token session auth";
 
 /// Keys in which an API that always responds with status 200 reports success.
 const STATUS_KEYS: &str = "success ok code errcode errno statuscode";
 
-/// Maximum number of collections that are tried, and that are used.
-const TRIED_MAX: usize = 10;
-const USED_MAX: usize = 4;
-
 /// The number of items to write, which exceeds common default page sizes.
-const ITEM_COUNT: usize = 26;
+pub(crate) const ITEM_COUNT: usize = 26;
 
 /// How long items must remain in a collection. A queue or a cache is not a set.
-const RETENTION: Duration = Duration::from_secs(70);
-
-/// A POST operation, and the GET operations that may return its items.
-pub(crate) struct CollectionCandidate<'a> {
-    pub(crate) create: &'a ApiOperation,
-    pub(crate) lists: Vec<&'a ApiOperation>,
-    /// The operation that returns one item.
-    pub(crate) item: Option<&'a ApiOperation>,
-    name: String,
-}
+pub(crate) const RETENTION: Duration = Duration::from_secs(70);
 
 /// A collection whose writes were all read back exactly once.
 pub(crate) struct VerifiedCollection {
@@ -63,116 +34,10 @@ pub(crate) struct VerifiedCollection {
     pub(crate) read_back: ReadBack,
     /// How long a write took to appear in a read.
     pub(crate) lag: Duration,
-    items: WrittenItems,
+    pub(crate) items: WrittenItems,
 }
 
-impl CollectionCandidate<'_> {
-    pub(crate) fn has_password(&self) -> bool {
-        let mut properties = self.create.body.iter().flat_map(body::properties);
-        properties.any(|(name, _)| is_password(name))
-    }
-}
-
-/// Returns the possible collections in document order. Those of users come last.
-pub(crate) fn candidates(document: &ApiDocument) -> Vec<CollectionCandidate<'_>> {
-    let reads: Vec<(&ApiOperation, Vec<String>)> =
-        document.with_method(Method::GET).map(|read| (read, resource(read, LIST_WORDS))).collect();
-    let creates = document.with_method(Method::POST).filter(|create| create.body.is_some());
-    let candidates = creates.filter_map(|create| {
-        let path = resource(create, CREATE_WORDS);
-        let last = path.last().filter(|last| *last != "{}" && !is_in(CREDENTIAL_WORDS, last))?;
-        let lists = reads.iter().filter(|(_, other)| *other == path).map(|(read, _)| *read);
-        let item =
-            reads.iter().find(|(_, other)| other.split_last() == Some((&"{}".to_owned(), &path)));
-        let name = create.segments().into_iter().rfind(|segment| singular(segment) == *last);
-        Some(CollectionCandidate {
-            create,
-            lists: lists.collect(),
-            item: item.map(|(read, _)| *read),
-            name: words(name.unwrap_or("items")).join("-"),
-        })
-    });
-    let mut candidates: Vec<_> =
-        candidates.filter(|one| !one.lists.is_empty() || one.item.is_some()).collect();
-    candidates.sort_by_cached_key(|one| {
-        (one.has_password(), one.create.path.matches('{').count(), one.lists.is_empty())
-    });
-    candidates
-}
-
-/// Returns a form of a name that is the same for its singular and its plural.
-pub(crate) fn singular(name: &str) -> String {
-    let name = words(name).concat();
-    match name.strip_suffix("ies") {
-        Some(stem) => format!("{stem}y"),
-        None if is_in("login logout token tokens session sessions auth", &name) => {
-            name.trim_end_matches('s').to_owned()
-        }
-        None => name.trim_end_matches(['e', 's']).to_owned(),
-    }
-}
-
-/// Returns the collections that can be checked, and adds a note about the others.
-pub(crate) async fn verify_all(
-    document: &ApiDocument,
-    candidates: &[CollectionCandidate<'_>],
-    access: &ApiAccess,
-    probe: &mut ApiProbe<'_, impl ApiTransport>,
-    notes: &mut Vec<String>,
-) -> Vec<VerifiedCollection> {
-    let mut verified: Vec<VerifiedCollection> = Vec::new();
-    let (mut skipped, mut untried) = (Vec::new(), Vec::new());
-    let used_max = if access.is_exclusive { 1 } else { USED_MAX };
-    for (index, candidate) in candidates.iter().enumerate() {
-        let name = format!("POST {}", document.path(candidate.create));
-        let is_too_slow = candidate.has_password() && !verified.is_empty();
-        if index >= TRIED_MAX || verified.len() == used_max || is_too_slow {
-            untried.push(name);
-            continue;
-        }
-        match verify(document, candidate, access, probe).await {
-            Ok(mut collection) => {
-                if verified.iter().any(|other| other.name == collection.name) {
-                    collection.name += &format!("-{index}");
-                }
-                verified.push(collection);
-            }
-            Err(reason) => skipped.push(format!("{name} is not checked: {reason}")),
-        }
-    }
-    if !verified.is_empty() {
-        tokio::time::sleep(RETENTION).await;
-    }
-    let mut retained = Vec::new();
-    for collection in verified {
-        match read_in_new_session(&collection, probe).await {
-            Ok(()) => retained.push(collection),
-            Err(reason) => skipped.push(format!(
-                "{} is not checked: after {} s and another login, {reason}",
-                collection.write.name(),
-                RETENTION.as_secs()
-            )),
-        }
-    }
-    notes.extend(skipped);
-    if !untried.is_empty() {
-        let more = if untried.len() > 5 { ", …" } else { "" };
-        untried.truncate(5);
-        notes.push(format!("not tried, to keep the run short: {}{more}", untried.join(", ")));
-    }
-    retained
-}
-
-/// Returns the segments of a path in a form that is the same for all operations on a collection.
-fn resource(operation: &ApiOperation, actions: &str) -> Vec<String> {
-    let mut segments = operation.segments();
-    segments.pop_if(|last| is_in(actions, last));
-    let normalize =
-        |segment| parameter_name(segment).map_or_else(|| singular(segment), |_| "{}".to_owned());
-    segments.into_iter().map(normalize).collect()
-}
-
-async fn read_in_new_session(
+pub(crate) async fn read_in_new_session(
     collection: &VerifiedCollection,
     probe: &mut ApiProbe<'_, impl ApiTransport>,
 ) -> Result<(), String> {
@@ -180,108 +45,8 @@ async fn read_in_new_session(
     collection.read_back.verify(&collection.items, &mut session, probe).await.map(drop)
 }
 
-async fn verify(
-    document: &ApiDocument,
-    candidate: &CollectionCandidate<'_>,
-    access: &ApiAccess,
-    probe: &mut ApiProbe<'_, impl ApiTransport>,
-) -> Result<VerifiedCollection, String> {
-    let session = probe.log_in(&access.login).await?;
-    let references =
-        References::resolve(document, candidate.create, (access, &session), probe).await?;
-    let mut session = references.session.clone();
-    let (write, first) =
-        first_write(document, candidate.create, access, &references, probe).await?;
-    if scalars(&first.json).iter().any(|(path, value)| is_expiry(path.key()) && !value.is_null()) {
-        return Err("its items expire".to_owned());
-    }
-    let mut items = WrittenItems::new(&write.body, first)?;
-    let count = if candidate.has_password() { 3 } else { ITEM_COUNT };
-    while items.responses.len() < count {
-        let response = probe.send(&write, &mut session).await;
-        match response.status {
-            200..300 => items.responses.push(response),
-            429 => break,
-            _ => {
-                return Err(format!(
-                    "write {}: {}",
-                    items.responses.len() + 1,
-                    response.describe(&write)
-                ));
-            }
-        }
-    }
-    if probe.is_rate_limited && probe.wait(Duration::from_secs(61)).await {
-        session = probe.log_in(&references.login).await?;
-    }
-    let read_back =
-        read_back::choose(document, candidate, access, &references, &items, &mut session, probe)
-            .await?;
-    let lag = measure_lag(&write, &references.login, &read_back, &mut items, probe).await?;
-    Ok(VerifiedCollection {
-        name: candidate.name.clone(),
-        confirmation: confirmation(&items, &read_back.marker),
-        is_queued: items.responses[0].status == 202,
-        is_idempotent: write.headers.iter().any(|(name, _)| is_idempotency_key(name)),
-        is_slow: candidate.has_password(),
-        login: references.login,
-        write,
-        read_back,
-        lag,
-        items,
-    })
-}
-
-/// Returns the first style of request that the server accepts, with the response.
-async fn first_write(
-    document: &ApiDocument,
-    create: &ApiOperation,
-    access: &ApiAccess,
-    references: &References,
-    probe: &mut ApiProbe<'_, impl ApiTransport>,
-) -> Result<(RequestStep, ProbeResponse), String> {
-    let mut error = String::new();
-    for style in BodyStyle::ALL {
-        let mut step = generated_post(document, create, style, &references.known);
-        step.url = references.path(document, create);
-        let step = access.apply(with_parameters(step, create, &references.known));
-        let response = probe.send(&step, &mut references.session.clone()).await;
-        if response.is_success() {
-            return Ok((step, response));
-        }
-        error = format!("with a generated body, {}", response.describe(&step));
-    }
-    Err(error)
-}
-
-/// Adds the required query parameters and headers, and an idempotency key if the operation has one.
-pub(crate) fn with_parameters(
-    mut step: RequestStep,
-    operation: &ApiOperation,
-    known: &BTreeMap<String, Value>,
-) -> RequestStep {
-    let value = |one: &ApiParameter| {
-        to_text(&body::generate(&one.name, &one.schema, BodyStyle::Required, known))
-    };
-    for parameter in operation.query.iter().filter(|one| one.is_required) {
-        let text = value(parameter);
-        step = step
-            .with_query(&parameter.name, &if text.contains("${") { text } else { encode(&text) });
-    }
-    for header in &operation.headers {
-        if header.is_required || (is_idempotency_key(&header.name) && step.method == Method::POST) {
-            step.headers.push((header.name.clone(), value(header)));
-        }
-    }
-    step
-}
-
-fn is_idempotency_key(name: &str) -> bool {
-    words(name).concat().ends_with("idempotencykey")
-}
-
 /// Writes an item just after a read has filled any cache, and returns how long it takes to appear.
-async fn measure_lag(
+pub(crate) async fn measure_lag(
     write: &RequestStep,
     login: &[RequestStep],
     read_back: &ReadBack,
@@ -311,7 +76,7 @@ async fn measure_lag(
 
 /// Returns text that is in every successful response and is unlikely to be in an error: a status
 /// field, the item's marker, or the key of its id.
-fn confirmation(items: &WrittenItems, marker: &str) -> Option<String> {
+pub(crate) fn confirmation(items: &WrittenItems, marker: &str) -> Option<String> {
     let first = &items.responses[0];
     let fields = first.json.as_object().into_iter().flatten();
     let statuses = fields.filter(|(key, value)| match words(key).concat().as_str() {

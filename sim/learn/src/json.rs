@@ -84,7 +84,7 @@ pub(crate) fn find_key(json: &Value, keys: &str) -> Option<ValuePath> {
     all.retain(|(path, value)| !path.is_in_array() && (value.is_string() || value.is_number()));
     keys.split_whitespace().find_map(|key| {
         let mut paths = all.iter().map(|(path, _)| path);
-        paths.find(|path| crate::document::words(path.key()).concat() == key).cloned()
+        paths.find(|path| crate::names::words(path.key()).concat() == key).cloned()
     })
 }
 

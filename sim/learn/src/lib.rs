@@ -7,42 +7,28 @@
 //! | module | purpose |
 //! |---|---|
 //! | [`source`] | reads examples from curl commands, HAR files and recorded traffic |
-//! | `find` | locates the document on a server |
-//! | `document`, `schema` | read OpenAPI 3.0, 3.1 and Swagger 2.0, one operation at a time |
-//! | `body`, `pattern` | generate values from schemas |
-//! | `step`, `probe`, `json` | request templates, sending them, and searching responses |
-//! | `auth`, `credentials` | find a way to log in |
-//! | `collection`, `references`, `read_back` | find writes, and reads that return all of them |
+//! | `openapi` | suggests requests from an OpenAPI document |
+//! | `step`, `probe` | request templates, and sending them |
+//! | `json`, `names`, `url` | search responses, classify names, and resolve links |
+//! | `access` | how clients authenticate |
+//! | `collection`, `read_back` | verify that a read returns every write |
 //! | `render` | writes the scenario text |
-//!
-//! Out of scope: updates and deletes, multipart bodies, collections below another item, and logins
-//! that need a browser, an email or a CSRF token.
 
-mod auth;
-mod body;
+mod access;
 mod collection;
-mod credentials;
-mod document;
 mod example;
-mod find;
 mod json;
-mod pattern;
+mod names;
+mod openapi;
 mod probe;
 mod read_back;
-mod references;
 mod render;
-mod schema;
 pub mod source;
 mod step;
-#[cfg(test)]
-mod tests;
+mod url;
 
-use std::collections::BTreeMap;
-
-pub use body::MARKER_PREFIXES;
-pub use document::ApiDocument;
 pub use example::{ExampleRequest, ExampleResponse};
-pub use find::find;
+pub use openapi::{ApiDocument, MARKER_PREFIXES, derive, find};
 
 /// Sends requests to the system under test.
 pub trait ApiTransport: Send {
@@ -73,23 +59,4 @@ pub struct DerivedWorkload {
     pub notes: Vec<String>,
     /// Writes that were lost or duplicated without any fault.
     pub anomalies: Vec<String>,
-}
-
-/// Returns the clients that worked against the system. `variables` are the project's environment
-/// variables, which may contain credentials.
-///
-/// Writes to the system, and sleeps for up to five minutes, so it is meant for a simulated run.
-pub async fn derive(
-    document: &ApiDocument,
-    variables: &BTreeMap<String, String>,
-    transport: &mut impl ApiTransport,
-) -> DerivedWorkload {
-    let mut probe = probe::ApiProbe::new(&document.origin, variables, transport);
-    let mut notes = Vec::new();
-    let candidates = collection::candidates(document);
-    let access = auth::authenticate(document, &candidates, &mut probe, &mut notes).await;
-    let collections =
-        collection::verify_all(document, &candidates, &access, &mut probe, &mut notes).await;
-    let workload = render::workload(document, &access, &collections, probe.is_rate_limited, notes);
-    DerivedWorkload { anomalies: probe.anomalies, ..workload }
 }

@@ -5,9 +5,9 @@ use std::fmt::Write as _;
 
 use serde_json::{Map, Value, json};
 
-use crate::auth::ApiAccess;
+use crate::access::ApiAccess;
 use crate::collection::VerifiedCollection;
-use crate::document::is_in;
+use crate::names::is_in;
 use crate::probe::digits_range;
 use crate::read_back::Paging;
 use crate::step::RequestStep;

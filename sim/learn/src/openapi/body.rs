@@ -9,8 +9,8 @@ use openapiv3::{ObjectType, ReferenceOr, Schema, SchemaKind, StringType, Type};
 use regex::Regex;
 use serde_json::{Map, Value, json};
 
-use crate::document::{is_in, words};
-use crate::pattern;
+use super::pattern;
+use crate::names::{is_in, is_password, words};
 use crate::probe::{FIRST_ID, fill_generated};
 
 /// The texts with which generated values start. Any letters and `${id}` follow.
@@ -65,10 +65,6 @@ pub(crate) fn properties(schema: &Schema) -> Vec<(&str, bool)> {
         nested.filter(|nested| !nested.is_empty()).unwrap_or_else(own)
     });
     all.collect()
-}
-
-pub(crate) fn is_password(name: &str) -> bool {
-    words(name).iter().any(|word| word.starts_with("password") || is_in("pass passwd pwd", word))
 }
 
 /// Returns true for `id`, `user_id` and `tagIds`.

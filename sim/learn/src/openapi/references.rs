@@ -6,11 +6,13 @@ use std::collections::BTreeMap;
 use http::Method;
 use serde_json::{Value, json};
 
-use crate::auth::{ApiAccess, generated_post, is_profile};
-use crate::body::{self, BodyStyle, is_id};
-use crate::collection::singular;
-use crate::document::{ApiOperation, is_in, words};
+use super::auth::{generated_post, is_profile};
+use super::body::{self, BodyStyle, is_id};
+use super::document::ApiOperation;
+use super::writes::singular;
+use crate::access::ApiAccess;
 use crate::json::{find_key, scalars};
+use crate::names::{is_in, words};
 use crate::probe::{ApiProbe, ProbeSession};
 use crate::step::{CaptureSource, RequestStep};
 use crate::{ApiDocument, ApiTransport};

@@ -2,8 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::body::is_password;
-use crate::document::{is_in, words};
+use crate::names::{is_in, is_password, words};
 
 /// Words in the names of credentials for other systems, which must not be sent to the API.
 const OTHER_SYSTEMS: &str = "db database postgres postgresql pg pgpassword pgadmin mysql mariadb \

@@ -4,14 +4,12 @@ use http::Method;
 use openapiv3::{Schema, SecurityScheme};
 use serde_json::{Value, json};
 
-use crate::schema::{self, dereference};
+use super::schema::{self, dereference};
+use crate::names::{is_unsafe, words};
+use crate::url::split_url;
 
 const DOCUMENT_BYTES_MAX: usize = 16 << 20;
 const OPERATIONS_MAX: usize = 2000;
-
-/// Words in the paths of GET operations that have side effects or do not end.
-const UNSAFE_WORDS: &str = "logout signout out delete remove reset clear flush shutdown restart \
-    kill crash stop seed send trigger run refresh stream sse ws callback authorize";
 
 /// The GET and POST operations of an API.
 #[derive(Clone, Debug)]
@@ -87,7 +85,7 @@ impl ApiDocument {
         self.with_method(Method::GET).filter(|one| {
             !one.path.contains('{')
                 && !one.query.iter().chain(&one.headers).any(|parameter| parameter.is_required)
-                && !words(&one.path).iter().any(|word| is_in(UNSAFE_WORDS, word))
+                && !is_unsafe(&one.path)
         })
     }
 
@@ -159,32 +157,6 @@ impl ApiOperation {
         }
         Some(read)
     }
-}
-
-/// Splits a URL into its origin, which is empty for a relative URL, and the rest.
-pub(crate) fn split_url(url: &str) -> (&str, &str) {
-    let Some((scheme, rest)) = url.split_once("://") else {
-        return ("", url);
-    };
-    url.split_at(scheme.len() + "://".len() + rest.find('/').unwrap_or(rest.len()))
-}
-
-/// Splits a name at separators and at capital letters, and converts it to lower case.
-pub(crate) fn words(name: &str) -> Vec<String> {
-    let (mut spaced, mut follows_lower) = (String::new(), false);
-    for c in name.chars() {
-        if c.is_ascii_uppercase() && follows_lower {
-            spaced.push(' ');
-        }
-        follows_lower = c.is_ascii_lowercase();
-        spaced.push(if c.is_ascii_alphanumeric() { c.to_ascii_lowercase() } else { ' ' });
-    }
-    spaced.split_whitespace().map(str::to_owned).collect()
-}
-
-/// Returns true if the space-separated `list` contains `word`.
-pub(crate) fn is_in(list: &str, word: &str) -> bool {
-    list.split_whitespace().any(|other| other == word)
 }
 
 /// Returns true if `text` is safe in a URL and in scenario text, where `${` starts a placeholder.

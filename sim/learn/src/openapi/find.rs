@@ -6,7 +6,7 @@ use http::{Request, Response, header};
 use regex::Regex;
 use serde_json::Value;
 
-use crate::document::split_url;
+use crate::url::{resolve, split_url};
 use crate::{ApiDocument, ApiTransport};
 
 /// The default paths of common frameworks: documents, then documentation pages.
@@ -66,20 +66,6 @@ pub async fn find(base_url: &str, transport: &mut impl ApiTransport) -> Option<A
 async fn get(url: &str, transport: &mut impl ApiTransport) -> Option<Response<Vec<u8>>> {
     let request = Request::get(url).header(header::ACCEPT, "application/json, */*;q=0.5");
     transport.send(request.body(Vec::new()).ok()?).await.ok()
-}
-
-/// Returns the path that `link` refers to on the page at `path`. The link's host is ignored.
-fn resolve(path: &str, link: &str) -> String {
-    let (origin, link) = split_url(link);
-    if link.starts_with('/') || !origin.is_empty() {
-        return format!("/{}", link.trim_start_matches('/'));
-    }
-    let mut directory = path.rsplit_once('/').map_or("", |(directory, _)| directory);
-    let mut link = link.trim_start_matches("./");
-    while let Some(rest) = link.strip_prefix("../") {
-        (directory, link) = (directory.rsplit_once('/').map_or("", |(parent, _)| parent), rest);
-    }
-    format!("{directory}/{link}")
 }
 
 /// Returns the document that swagger-ui-express and NestJS embed in `swagger-ui-init.js`.

@@ -5,8 +5,9 @@ use std::collections::BTreeMap;
 use http::{Request, Response};
 use serde_json::{Value, json};
 
-use crate::body::{BodyStyle, generate};
-use crate::{ApiDocument, ApiTransport, credentials, find, schema};
+use super::body::{BodyStyle, generate};
+use super::{credentials, schema};
+use crate::{ApiDocument, ApiTransport, find};
 
 fn required_body(root: &Value, schema: &Value) -> Value {
     generate("", &schema::convert(root, schema).unwrap(), BodyStyle::Required, &BTreeMap::new())

@@ -6,14 +6,18 @@ use http::Method;
 use openapiv3::{APIKeyLocation, SecurityScheme};
 use serde_json::{Value, json};
 
-use crate::body::{self, BodyStyle, PASSWORD, is_id, is_password};
-use crate::collection::{CollectionCandidate, singular};
-use crate::document::{ApiOperation, is_in, is_name, is_path, split_url, words};
+use super::body::{self, BodyStyle, PASSWORD, is_id};
+use super::credentials;
+use super::document::{ApiOperation, is_name, is_path};
+use super::references::parameter_name;
+use super::writes::{CollectionCandidate, singular};
+use crate::access::{ApiAccess, Placement};
 use crate::json::{find_key, scalars};
+use crate::names::{is_in, is_password, words};
 use crate::probe::{ApiProbe, ProbeSession, fill_generated};
-use crate::references::parameter_name;
 use crate::step::{CaptureSource, RequestStep};
-use crate::{ApiDocument, ApiTransport, credentials};
+use crate::url::split_url;
+use crate::{ApiDocument, ApiTransport};
 
 const LOGIN_WORDS: &str =
     "login signin token tokens accesstoken authenticate authentication auth session sessions jwt";
@@ -30,68 +34,6 @@ const USER_VARIABLE: &str = "own_user_id";
 
 /// The id in the name of the registered user. No item of a run has it.
 const USER_ID: u64 = 0;
-
-/// How a client authenticates. The default sends no credentials.
-#[derive(Clone, Default)]
-pub(crate) struct ApiAccess {
-    pub(crate) login: Vec<RequestStep>,
-    /// Whether the first step of `login` registers a user.
-    pub(crate) registers: bool,
-    /// The status of a repeated registration.
-    pub(crate) conflict_status: Option<u16>,
-    /// Whether a login ends the user's other sessions.
-    pub(crate) is_exclusive: bool,
-    /// The template of the user name.
-    pub(crate) user: Option<String>,
-    /// A read that succeeds only with the credentials.
-    pub(crate) protected_read: Option<RequestStep>,
-    placement: Placement,
-}
-
-/// Where a request has its credentials.
-#[derive(Clone, Default)]
-enum Placement {
-    /// In cookies, or nowhere.
-    #[default]
-    Cookies,
-    Header(String, String),
-    Query(String, String),
-    Basic(String, String),
-}
-
-impl ApiAccess {
-    /// Adds the credentials to a request.
-    pub(crate) fn apply(&self, mut step: RequestStep) -> RequestStep {
-        match self.placement.clone() {
-            Placement::Cookies => {}
-            Placement::Header(name, value) => {
-                step.headers.retain(|(other, _)| !other.eq_ignore_ascii_case(&name));
-                step.headers.push((name, value));
-            }
-            Placement::Query(name, value) => return step.with_query(&name, &value),
-            Placement::Basic(user, password) => step.basic_auth = Some((user, password)),
-        }
-        step
-    }
-
-    fn describe(&self) -> String {
-        let user = self.user.as_deref().unwrap_or_default();
-        match (&self.login[..], &self.placement) {
-            ([register, login], _) => {
-                format!(
-                    "registers a user with {} and logs in with {}",
-                    register.name(),
-                    login.name()
-                )
-            }
-            ([login], _) if !self.registers => format!("logs in as {user} with {}", login.name()),
-            (_, Placement::Header(name, value) | Placement::Query(name, value)) => {
-                format!("sends `{value}` in `{name}`")
-            }
-            _ => format!("uses HTTP basic authentication as {user}"),
-        }
-    }
-}
 
 /// Returns the first way to authenticate that gives access to a protected operation.
 pub(crate) async fn authenticate(
