@@ -3,19 +3,23 @@
 use std::time::Duration;
 
 use crate::ApiTransport;
-use crate::names::{is_in, words};
-use crate::probe::{ApiProbe, ProbeResponse};
+use crate::names::{is_idempotency_key, is_in, words};
+use crate::probe::{ApiProbe, ProbeResponse, ProbeSession};
 use crate::read_back::{ReadBack, WrittenItems};
 use crate::step::RequestStep;
 
 /// Keys in which an API that always responds with status 200 reports success.
 const STATUS_KEYS: &str = "success ok code errcode errno statuscode";
 
+/// Maximum number of collections that are tried, and that are used.
+pub(crate) const TRIED_MAX: usize = 10;
+pub(crate) const USED_MAX: usize = 4;
+
 /// The number of items to write, which exceeds common default page sizes.
-pub(crate) const ITEM_COUNT: usize = 26;
+const ITEM_COUNT: usize = 26;
 
 /// How long items must remain in a collection. A queue or a cache is not a set.
-pub(crate) const RETENTION: Duration = Duration::from_secs(70);
+const RETENTION: Duration = Duration::from_secs(70);
 
 /// A collection whose writes were all read back exactly once.
 pub(crate) struct VerifiedCollection {
@@ -37,16 +41,111 @@ pub(crate) struct VerifiedCollection {
     pub(crate) items: WrittenItems,
 }
 
-pub(crate) async fn read_in_new_session(
+/// Writes items until there are enough to verify a read.
+pub(crate) async fn fill(
+    login: &[RequestStep],
+    write: &RequestStep,
+    is_slow: bool,
+    items: &mut WrittenItems,
+    session: &mut ProbeSession,
+    probe: &mut ApiProbe<'_, impl ApiTransport>,
+) -> Result<(), String> {
+    let count = if is_slow { 3 } else { ITEM_COUNT };
+    while items.responses.len() < count {
+        match probe.write(write, session).await {
+            Ok(response) => items.responses.push(response),
+            Err(_) if probe.last_status == 429 => break,
+            Err(reason) => return Err(format!("write {}: {reason}", items.responses.len() + 1)),
+        }
+    }
+    if probe.is_rate_limited && probe.wait(Duration::from_secs(61)).await {
+        *session = open_session(login, write, probe).await?;
+    }
+    Ok(())
+}
+
+/// Checks that another session can add an item and read all of them.
+pub(crate) async fn verify(
+    name: String,
+    login: Vec<RequestStep>,
+    write: RequestStep,
+    is_slow: bool,
+    read_back: ReadBack,
+    mut items: WrittenItems,
+    probe: &mut ApiProbe<'_, impl ApiTransport>,
+) -> Result<VerifiedCollection, String> {
+    let lag = measure_lag(&write, &login, &read_back, &mut items, probe).await?;
+    Ok(VerifiedCollection {
+        name,
+        confirmation: confirmation(&items, &read_back.marker),
+        is_queued: items.responses[0].status == 202,
+        is_idempotent: write.headers.iter().any(|(name, _)| is_idempotency_key(name)),
+        is_slow,
+        login,
+        write,
+        read_back,
+        lag,
+        items,
+    })
+}
+
+/// Adds a collection under a unique name.
+pub(crate) fn push(verified: &mut Vec<VerifiedCollection>, mut collection: VerifiedCollection) {
+    if verified.iter().any(|other| other.name == collection.name) {
+        collection.name += &format!("-{}", verified.len());
+    }
+    verified.push(collection);
+}
+
+/// Returns the collections that retain their items. Adds notes about the others, and about the
+/// writes in `untried`.
+pub(crate) async fn retain(
+    verified: Vec<VerifiedCollection>,
+    mut untried: Vec<String>,
+    probe: &mut ApiProbe<'_, impl ApiTransport>,
+    notes: &mut Vec<String>,
+) -> Vec<VerifiedCollection> {
+    if !verified.is_empty() {
+        tokio::time::sleep(RETENTION).await;
+    }
+    let mut retained = Vec::new();
+    for collection in verified {
+        match read_in_new_session(&collection, probe).await {
+            Ok(()) => retained.push(collection),
+            Err(reason) => notes.push(format!(
+                "{} is not checked: after {} s and another login, {reason}",
+                collection.write.name(),
+                RETENTION.as_secs()
+            )),
+        }
+    }
+    if !untried.is_empty() {
+        let more = if untried.len() > 5 { ", …" } else { "" };
+        untried.truncate(5);
+        notes.push(format!("not tried, to keep the run short: {}{more}", untried.join(", ")));
+    }
+    retained
+}
+
+/// Returns a session with all variables that a client has when it reads.
+pub(crate) async fn open_session(
+    login: &[RequestStep],
+    write: &RequestStep,
+    probe: &mut ApiProbe<'_, impl ApiTransport>,
+) -> Result<ProbeSession, String> {
+    probe.log_in(&[login, write.preceding.as_slice()].concat()).await
+}
+
+async fn read_in_new_session(
     collection: &VerifiedCollection,
     probe: &mut ApiProbe<'_, impl ApiTransport>,
 ) -> Result<(), String> {
-    let mut session = probe.log_in(&collection.login).await?;
+    let mut session = open_session(&collection.login, &collection.write, probe).await?;
     collection.read_back.verify(&collection.items, &mut session, probe).await.map(drop)
 }
 
 /// Writes an item just after a read has filled any cache, and returns how long it takes to appear.
-pub(crate) async fn measure_lag(
+async fn measure_lag(
     write: &RequestStep,
     login: &[RequestStep],
     read_back: &ReadBack,
@@ -54,11 +153,8 @@ pub(crate) async fn measure_lag(
     probe: &mut ApiProbe<'_, impl ApiTransport>,
 ) -> Result<Duration, String> {
     let mut session = probe.log_in(login).await?;
-    let response = probe.send(write, &mut session).await;
-    if !response.is_success() {
-        return Err(format!("write {}: {}", items.responses.len() + 1, response.describe(write)));
-    }
-    items.responses.push(response);
+    let (response, number) = (probe.write(write, &mut session).await, items.responses.len() + 1);
+    items.responses.push(response.map_err(|reason| format!("write {number}: {reason}"))?);
     let mut lag = Duration::ZERO;
     let mut result = read_back.verify(items, &mut session, probe).await;
     for pause in [1, 4, 10, 16, 30, 60].map(Duration::from_secs) {
@@ -67,7 +163,7 @@ pub(crate) async fn measure_lag(
         }
         lag += pause;
         if pause.as_secs() > 10 {
-            session = probe.log_in(login).await?;
+            session = open_session(login, write, probe).await?;
         }
         result = read_back.verify(items, &mut session, probe).await;
     }
@@ -76,7 +172,7 @@ pub(crate) async fn measure_lag(
 
 /// Returns text that is in every successful response and is unlikely to be in an error: a status
 /// field, the item's marker, or the key of its id.
-pub(crate) fn confirmation(items: &WrittenItems, marker: &str) -> Option<String> {
+fn confirmation(items: &WrittenItems, marker: &str) -> Option<String> {
     let first = &items.responses[0];
     let fields = first.json.as_object().into_iter().flatten();
     let statuses = fields.filter(|(key, value)| match words(key).concat().as_str() {

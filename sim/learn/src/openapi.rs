@@ -31,7 +31,8 @@ pub use document::ApiDocument;
 pub use find::find;
 
 use crate::probe::ApiProbe;
-use crate::{ApiTransport, DerivedWorkload, render};
+use crate::render::{self, WorkloadSource};
+use crate::{ApiTransport, DerivedWorkload};
 
 /// Returns the clients that worked against the system. `variables` are the project's environment
 /// variables, which may contain credentials.
@@ -48,6 +49,8 @@ pub async fn derive(
     let access = auth::authenticate(document, &candidates, &mut probe, &mut notes).await;
     let collections =
         writes::verify_all(document, &candidates, &access, &mut probe, &mut notes).await;
-    let workload = render::workload(document, &access, &collections, probe.is_rate_limited, notes);
+    let source =
+        WorkloadSource { name: &document.source, origin: &document.origin, is_strict: true };
+    let workload = render::workload(&source, &access, &collections, probe.is_rate_limited, notes);
     DerivedWorkload { anomalies: probe.anomalies, ..workload }
 }

@@ -7,11 +7,13 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use http::{HeaderMap, Request, header};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use regex::Regex;
 use serde_json::Value;
 
 use crate::ApiTransport;
 use crate::json::to_text;
-use crate::step::{CaptureSource, RequestStep};
+use crate::step::{BodyEncoding, CaptureSource, FORM_TYPE, RequestStep};
+use crate::url::{decode, path_only, resolve, split_url};
 
 /// The first value of `${id}`. It has as many digits as the largest value in a run, and differs from
 /// the ids that a server assigns.
@@ -31,10 +33,11 @@ pub(crate) struct ApiProbe<'a, T> {
     pub(crate) anomalies: Vec<String>,
     /// Whether a list has contained duplicates that its pagination cannot explain.
     pub(crate) has_duplicates: bool,
-    origin: &'a str,
+    pub(crate) request_count: usize,
+    pub(crate) last_status: u16,
+    pub(crate) origin: &'a str,
     transport: &'a mut T,
     next_id: u64,
-    request_count: usize,
     waited: Duration,
 }
 
@@ -46,7 +49,7 @@ pub(crate) struct ProbeSession {
     pub(crate) cookies: BTreeMap<String, (String, String)>,
 }
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(crate) struct ProbeResponse {
     /// 0 if there was no response.
     pub(crate) status: u16,
@@ -56,11 +59,44 @@ pub(crate) struct ProbeResponse {
     pub(crate) json: Value,
     /// The value of `${id}` in the request.
     pub(crate) id: u64,
+    /// The path and query of the request.
+    pub(crate) url: String,
+    /// The variables of the request, and the cookies after the response.
+    pub(crate) session: ProbeSession,
 }
 
 impl ProbeResponse {
     pub(crate) fn is_success(&self) -> bool {
         (200..300).contains(&self.status)
+    }
+
+    pub(crate) fn header(&self, name: &str) -> Option<&str> {
+        self.headers.get(name)?.to_str().ok()
+    }
+
+    /// Returns the path and query in the `location` header.
+    pub(crate) fn location(&self) -> Option<String> {
+        Some(resolve(&self.url, self.header("location")?))
+    }
+
+    /// Returns the value that a client would capture.
+    pub(crate) fn extract(&self, source: &CaptureSource) -> Option<Value> {
+        let first_match = |pattern: &str, text: &str| {
+            Some(Value::from(Regex::new(pattern).ok()?.captures(text)?.get(1)?.as_str()))
+        };
+        let ProbeSession { variables, cookies } = &self.session;
+        match source {
+            CaptureSource::Json(path) => path.first(&self.json).cloned(),
+            CaptureSource::Header(name, None) => self.header(name).map(Value::from),
+            CaptureSource::Header(name, Some(pattern)) => first_match(pattern, self.header(name)?),
+            CaptureSource::Body(pattern) => first_match(pattern, &self.text),
+            CaptureSource::Cookie(name) => Some(decode(&cookies.get(name)?.1).into()),
+            CaptureSource::Value(template) => Some(
+                Scope { environment: &BTreeMap::new(), variables, id: self.id }
+                    .text(template)
+                    .into(),
+            ),
+        }
     }
 
     /// Describes a failure without the body, which may contain secrets.
@@ -88,6 +124,7 @@ impl<'a, T: ApiTransport> ApiProbe<'a, T> {
             transport,
             next_id,
             request_count: 0,
+            last_status: 0,
             waited,
         }
     }
@@ -99,22 +136,28 @@ impl<'a, T: ApiTransport> ApiProbe<'a, T> {
         session: &mut ProbeSession,
     ) -> ProbeResponse {
         let id = self.next_id;
-        self.next_id += u64::from(!step.body.is_null());
+        self.next_id += u64::from(!step.body.is_null() || step.url.contains("${id}"));
         self.request_count += 1;
         let request = self.build(step, session, id).filter(|_| self.request_count <= REQUESTS_MAX);
+        let url = request.as_ref().and_then(|request| request.uri().path_and_query());
+        let url = url.map(ToString::to_string).unwrap_or_default();
         let response = match request {
             Some(request) => self.transport.send(request).await.ok(),
             None => None,
         };
+        self.last_status = response.as_ref().map_or(0, |response| response.status().as_u16());
         let Some((head, body)) = response.map(http::Response::into_parts) else {
             return ProbeResponse::default();
         };
+        session.store_cookies(&url, &head.headers);
         let response = ProbeResponse {
             status: head.status.as_u16(),
             headers: head.headers,
             json: serde_json::from_slice(&body).unwrap_or_default(),
             text: String::from_utf8_lossy(&body).into_owned(),
             id,
+            url,
+            session: session.clone(),
         };
         self.is_rate_limited |= response.status == 429;
         session.update(step, &response);
@@ -124,17 +167,43 @@ impl<'a, T: ApiTransport> ApiProbe<'a, T> {
     /// Runs the steps of a login in a new session.
     pub(crate) async fn log_in(&mut self, steps: &[RequestStep]) -> Result<ProbeSession, String> {
         let mut session = ProbeSession::default();
+        self.run(steps, &mut session).await.map(|()| session)
+    }
+
+    /// Sends each of `steps` until one is not accepted.
+    pub(crate) async fn run(
+        &mut self,
+        steps: &[RequestStep],
+        session: &mut ProbeSession,
+    ) -> Result<(), String> {
         for step in steps {
-            let response = self.send(step, &mut session).await;
-            let (min, max) = step.statuses.unwrap_or((200, 299));
-            let mut captures = step.captures.iter();
-            if !(min..=max).contains(&response.status)
-                || !captures.all(|(name, _)| session.variables.contains_key(name))
-            {
+            let response = self.send(step, session).await;
+            if !step.accepts(&response) {
                 return Err(response.describe(step));
             }
         }
-        Ok(session)
+        Ok(())
+    }
+
+    /// Sends a write after its preceding steps, and returns the response if it is accepted. The text
+    /// of a redirect is that of its target, if a client could follow it.
+    pub(crate) async fn write(
+        &mut self,
+        step: &RequestStep,
+        session: &mut ProbeSession,
+    ) -> Result<ProbeResponse, String> {
+        self.run(&step.preceding, session).await?;
+        let mut response = self.send(step, session).await;
+        if !step.accepts(&response) {
+            return Err(response.describe(step));
+        }
+        if let Some(target) = response.location().filter(|_| !response.is_success()) {
+            let page = self.send(&step.read(&target), session).await;
+            let (origin, _) = split_url(response.header("location").unwrap_or_default());
+            let is_followed = page.is_success() && (origin.is_empty() || origin == self.origin);
+            response.text = if is_followed { page.text } else { String::new() };
+        }
+        Ok(response)
     }
 
     /// Sleeps, or returns false if the time for waiting is used up.
@@ -157,8 +226,12 @@ impl<'a, T: ApiTransport> ApiProbe<'a, T> {
         let url = scope.text(&step.url);
         let mut request =
             Request::builder().method(&step.method).uri(format!("{}{url}", self.origin));
-        request = request.header(header::ACCEPT, "*/*");
-        for (name, value) in &step.headers {
+        request = request.header(header::ACCEPT, step.header("accept").unwrap_or("*/*"));
+        // These are combined with defaults.
+        let is_separate = |name: &str| {
+            ["accept", "cookie", "content-type"].iter().any(|it| name.eq_ignore_ascii_case(it))
+        };
+        for (name, value) in step.headers.iter().filter(|(name, _)| !is_separate(name)) {
             request = request.header(name, scope.text(value));
         }
         if let Some((user, password)) = &step.basic_auth {
@@ -166,46 +239,46 @@ impl<'a, T: ApiTransport> ApiProbe<'a, T> {
             request = request.header(header::AUTHORIZATION, format!("Basic {credentials}"));
         }
         let cookies = session.cookies.iter().filter(|(_, (path, _))| url.starts_with(path));
-        let cookies = Vec::from_iter(cookies.map(|(name, (_, value))| format!("{name}={value}")));
+        let mut cookies =
+            Vec::from_iter(cookies.map(|(name, (_, value))| format!("{name}={value}")));
+        cookies.splice(0..0, step.header("cookie").map(|own| scope.text(own)));
         if !cookies.is_empty() {
             request = request.header(header::COOKIE, cookies.join("; "));
         }
-        let (content_type, body) = match scope.json(&step.body) {
-            Value::Null => return request.body(Vec::new()).ok(),
-            Value::Object(fields) if step.is_form => {
+        let (content_type, body) = match (step.encoding, scope.json(&step.encoded_body().1)) {
+            (_, Value::Null) => return request.body(Vec::new()).ok(),
+            (BodyEncoding::Form, Value::Object(fields)) => {
                 let fields = fields.iter();
                 let fields = fields
                     .map(|(name, value)| format!("{}={}", encode(name), encode(&to_text(value))));
-                ("application/x-www-form-urlencoded", Vec::from_iter(fields).join("&"))
+                (FORM_TYPE, Vec::from_iter(fields).join("&"))
             }
-            json => ("application/json", json.to_string()),
+            (BodyEncoding::Json, json) => ("application/json", json.to_string()),
+            (_, text) => ("text/plain", to_text(&text)),
         };
+        let content_type = step.header("content-type").unwrap_or(content_type);
         request.header(header::CONTENT_TYPE, content_type).body(body.into_bytes()).ok()
     }
 }
 
 impl ProbeSession {
-    /// Stores the cookies and captures of a response.
-    pub(crate) fn update(&mut self, step: &RequestStep, response: &ProbeResponse) {
-        for line in response.headers.get_all(header::SET_COOKIE) {
+    /// Stores the cookies that the response to a request for `url` sets.
+    pub(crate) fn store_cookies(&mut self, url: &str, headers: &HeaderMap) {
+        for line in headers.get_all(header::SET_COOKIE) {
             let parts = line.to_str().unwrap_or_default().split(';');
             let mut pairs = parts.filter_map(|part| part.trim().split_once('='));
             let Some((name, value)) = pairs.next() else { continue };
-            let directory = step.url.rsplit_once('/').map_or("", |(directory, _)| directory);
+            let directory = path_only(url).rsplit_once('/').map_or("", |(directory, _)| directory);
             let path = pairs.find(|(key, _)| key.eq_ignore_ascii_case("path"));
             let path = path.map_or(directory, |(_, path)| path);
             self.cookies.insert(name.to_owned(), (path.to_owned(), value.to_owned()));
         }
+    }
+
+    /// Stores the captures of a response.
+    pub(crate) fn update(&mut self, step: &RequestStep, response: &ProbeResponse) {
         for (name, source) in &step.captures {
-            let value = match source {
-                CaptureSource::Json(path) => path.first(&response.json).cloned(),
-                CaptureSource::Header(name) => response
-                    .headers
-                    .get(*name)
-                    .and_then(|value| value.to_str().ok())
-                    .map(Value::from),
-            };
-            self.variables.extend(value.map(|value| (name.clone(), value)));
+            self.variables.extend(response.extract(source).map(|value| (name.clone(), value)));
         }
     }
 }

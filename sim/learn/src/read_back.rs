@@ -2,19 +2,20 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use regex::Regex;
 use serde_json::{Value, json};
 
 use crate::ApiTransport;
 use crate::json::{ValuePath, scalars, to_text};
 use crate::probe::{ApiProbe, FIRST_ID, ProbeResponse, ProbeSession, encode, fill_generated};
-use crate::step::RequestStep;
+use crate::step::{CaptureSource, RequestStep};
 
 const PAGES_MAX: usize = 100;
 
 /// The items that were written to a collection.
 pub(crate) struct WrittenItems {
     /// The name and template of each property that contains `${id}`.
-    markers: Vec<(String, String)>,
+    pub(crate) markers: Vec<(String, String)>,
     /// Never empty.
     pub(crate) responses: Vec<ProbeResponse>,
 }
@@ -25,11 +26,18 @@ pub(crate) struct ReadBack {
     pub(crate) step: RequestStep,
     pub(crate) paging: Paging,
     /// Where a response has the markers.
-    pub(crate) path: ValuePath,
+    pub(crate) path: MarkerPath,
     /// The template of an item's marker.
     pub(crate) marker: String,
     /// Whether the collection already had items with markers that a run uses.
     pub(crate) has_marked_items: bool,
+}
+
+#[derive(Clone)]
+pub(crate) enum MarkerPath {
+    Json(ValuePath),
+    /// The name of the marked field, and a regular expression for its values in a text.
+    Pattern(String, String),
 }
 
 #[derive(Clone, PartialEq)]
@@ -41,7 +49,7 @@ pub(crate) enum Paging {
     /// A query parameter, and where a response has its next value.
     Cursor(String, ValuePath),
     /// The variable in the URL, and where the response to a write has its value.
-    ById(String, ValuePath),
+    ById(String, CaptureSource),
 }
 
 impl WrittenItems {
@@ -78,7 +86,46 @@ impl WrittenItems {
     }
 }
 
+impl MarkerPath {
+    /// Returns the name of the marked field.
+    pub(crate) fn key(&self) -> &str {
+        let key = match self {
+            Self::Json(path) => path.key(),
+            Self::Pattern(key, _) => key.as_str(),
+        };
+        if key.is_empty() { "value" } else { key }
+    }
+
+    /// Returns the `value` of the scenario's operation.
+    pub(crate) fn to_json(&self) -> Value {
+        match self {
+            Self::Json(path) => json!(path.to_string()),
+            Self::Pattern(_, pattern) => json!({"all_matches": pattern}),
+        }
+    }
+
+    /// Returns the values in a response, or `None` if an item lacks the field.
+    pub(crate) fn select(&self, response: &ProbeResponse) -> Option<Vec<String>> {
+        match self {
+            Self::Json(path) => {
+                Some(path.select(&response.json)?.into_iter().map(to_text).collect())
+            }
+            Self::Pattern(_, pattern) => {
+                let regex = Regex::new(pattern).ok()?;
+                let values = Vec::from_iter(
+                    regex.captures_iter(&response.text).map(|one| one[1].to_owned()),
+                );
+                Some(values)
+            }
+        }
+    }
+}
+
 impl Paging {
+    pub(crate) fn is_list(&self) -> bool {
+        !matches!(self, Self::ById(..))
+    }
+
     /// Returns the value of the scenario key `paginate`.
     pub(crate) fn to_json(&self) -> Option<Value> {
         Some(match self {
@@ -151,9 +198,9 @@ impl ReadBack {
                 (Paging::Cursor(name, _), Some(cursor)) => {
                     step = step.with_query(name, &encode(cursor))
                 }
-                (Paging::ById(variable, path), _) => {
+                (Paging::ById(variable, source), _) => {
                     let Some(written) = items.responses.get(index) else { return Ok(Some(values)) };
-                    let id = path.first(&written.json).cloned().unwrap_or_default();
+                    let id = written.extract(source).unwrap_or_default();
                     session.variables.insert(variable.clone(), id);
                 }
                 _ => {}
@@ -165,11 +212,9 @@ impl ReadBack {
                 (_, 400 | 404 | 416) if index > 0 => return Ok(Some(values)),
                 _ => return Err(response.describe(&step)),
             }
-            let page = self.path.select(&response.json);
-            let page = page.ok_or_else(|| {
+            let page = self.path.select(&response).ok_or_else(|| {
                 format!("an item from {} has no `{}`", step.name(), self.path.key())
             })?;
-            let page: Vec<String> = page.into_iter().map(to_text).collect();
             if !page.is_empty()
                 && page == previous
                 && index == 1

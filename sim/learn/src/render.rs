@@ -5,13 +5,13 @@ use std::fmt::Write as _;
 
 use serde_json::{Map, Value, json};
 
+use crate::DerivedWorkload;
 use crate::access::ApiAccess;
 use crate::collection::VerifiedCollection;
 use crate::names::is_in;
 use crate::probe::digits_range;
-use crate::read_back::Paging;
+use crate::read_back::{MarkerPath, Paging, ReadBack};
 use crate::step::RequestStep;
-use crate::{ApiDocument, DerivedWorkload};
 
 /// The pause between two writes, if there is one collection.
 const THINK_TIME_MS: usize = 500;
@@ -22,15 +22,23 @@ const LAG_S: u64 = 10;
 /// The time after which a rate limit is assumed to allow requests again.
 const RATE_LIMIT_S: u64 = 61;
 
+/// What a workload was derived from.
+pub(crate) struct WorkloadSource<'a> {
+    pub(crate) name: &'a str,
+    pub(crate) origin: &'a str,
+    /// Whether the source promises that an error has a status of 400 or above.
+    pub(crate) is_strict: bool,
+}
+
 pub(crate) fn workload(
-    document: &ApiDocument,
+    source: &WorkloadSource<'_>,
     access: &ApiAccess,
     collections: &[VerifiedCollection],
     is_rate_limited: bool,
     details: Vec<String>,
 ) -> DerivedWorkload {
     let mut workload = DerivedWorkload::default();
-    let writer = ClientWriter { document, access };
+    let writer = ClientWriter { source, access };
     if let Some(read) =
         access.protected_read.as_ref().filter(|_| !access.is_exclusive || collections.is_empty())
     {
@@ -73,7 +81,7 @@ pub(crate) fn workload(
         );
     }
     workload.notes.extend(details);
-    let source = &document.source;
+    let source = source.name;
     let summary = match collections.len() {
         0 => format!(
             "no write in {source} could be verified, so lost and duplicated writes are not checked"
@@ -87,7 +95,7 @@ pub(crate) fn workload(
 }
 
 struct ClientWriter<'a> {
-    document: &'a ApiDocument,
+    source: &'a WorkloadSource<'a>,
     access: &'a ApiAccess,
 }
 
@@ -105,10 +113,11 @@ impl ClientWriter<'_> {
         if let Some(text) = &collection.confirmation {
             add["operation"]["confirmed_by"] = json!(text);
         }
-        if let Paging::ById(variable, path) = &read_back.paging {
-            add["capture"] = json!({"json": path.to_string(), "as": variable, "collect": true});
+        if let Paging::ById(variable, source) = &read_back.paging {
+            add["capture"] = source.to_json(variable);
+            add["capture"]["collect"] = json!(true);
         }
-        let mut read = json!({"operation": {"f": "read", "value": read_back.path.to_string()}});
+        let mut read = json!({"operation": {"f": "read", "value": read_back.path.to_json()}});
         if let Some(paginate) = read_back.paging.to_json() {
             read["paginate"] = paginate;
         }
@@ -134,7 +143,8 @@ impl ClientWriter<'_> {
             text += &self.client(&format!("concurrent-{name}"), &keys, ignored, login, &flow);
         }
         text += "  # Reads them back. It adds an item first: a read that grows is not truncated.\n";
-        let tolerant = RequestStep { statuses: Some((200, 599)), ..write.clone() };
+        let statuses = if self.source.is_strict { Some((200, 599)) } else { write.statuses };
+        let tolerant = RequestStep { statuses, ..write.clone() };
         let flow = format!(
             "{}      - think: {pause_s}s\n{}",
             step(&tolerant, add),
@@ -163,8 +173,11 @@ impl ClientWriter<'_> {
         steps += &format!("    flow:\n{flow}");
         let mut text = format!(
             "  - name: {name}\n    base_url: {}\n    {keys}\n    ignore_status: [{ignored}{conflict}]\n",
-            yaml(&json!(self.document.origin))
+            yaml(&json!(self.source.origin))
         );
+        if !self.source.is_strict {
+            text += "    strict: false\n";
+        }
         let names = steps.split("${").skip(1).filter_map(|rest| Some(rest.split_once('}')?.0));
         let ranges = BTreeSet::from_iter(names).into_iter().filter_map(|name| {
             digits_range(name).map(|(min, max)| (name.to_owned(), json!(format!("{min}..{max}"))))
@@ -197,7 +210,9 @@ fn invariant(collection: &VerifiedCollection, is_concurrent: bool) -> String {
 ",
         collection.write.name()
     );
-    if collection.read_back.has_marked_items {
+    // The page of one item may repeat its marker, in a message for example.
+    let ReadBack { has_marked_items, paging, path, .. } = &collection.read_back;
+    if *has_marked_items || matches!((paging, path), (Paging::ById(..), MarkerPath::Pattern(..))) {
         text += "      allow_duplicates: true\n";
     } else if !collection.is_idempotent {
         text += "      allow_retry_duplicates: true\n";
@@ -230,9 +245,11 @@ fn note(collection: &VerifiedCollection) -> String {
     note
 }
 
-/// Returns a list item of `login` or `flow`, with the additional keys in `extra`.
+/// Returns a list item of `login` or `flow`, with the additional keys in `extra`, after those of its
+/// preceding steps.
 fn step(step: &RequestStep, extra: Value) -> String {
-    let mut text = format!("      - {}:\n", step.method.as_str().to_ascii_lowercase());
+    let mut text = String::from_iter(step.preceding.iter().map(|one| self::step(one, json!({}))));
+    let _ = writeln!(text, "      - {}:", step.method.as_str().to_ascii_lowercase());
     for (key, value) in step.keys().iter().chain(extra.as_object().into_iter().flatten()) {
         let _ = writeln!(text, "          {key}: {}", yaml(value));
     }
@@ -252,7 +269,8 @@ fn yaml(value: &Value) -> String {
                 format!("'{}'", text.replace('\'', "''"))
             } else {
                 let escape = |c: char| match c {
-                    ' '..='~' if !"\"\\".contains(c) => c.to_string(),
+                    '\r' | '\n' | '"' | '\\' => c.escape_default().to_string(),
+                    ' '..='~' => c.to_string(),
                     _ => format!("\\U{:08x}", u32::from(c)),
                 };
                 format!("\"{}\"", String::from_iter(text.chars().map(escape)))

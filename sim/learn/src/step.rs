@@ -4,9 +4,15 @@ use http::Method;
 use serde_json::{Map, Value, json};
 
 use crate::json::ValuePath;
+use crate::names::is_idempotency_key;
+use crate::probe::ProbeResponse;
+use crate::url::path_only;
+
+pub(crate) const FORM_TYPE: &str = "application/x-www-form-urlencoded";
+pub(crate) const BOUNDARY: &str = "squall-boundary";
 
 /// A step of a client's `login` or `flow`. Its strings may contain `${NAME}`.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct RequestStep {
     pub(crate) method: Method,
     /// The absolute path and the query.
@@ -16,17 +22,51 @@ pub(crate) struct RequestStep {
     pub(crate) basic_auth: Option<(String, String)>,
     /// Null if there is no body.
     pub(crate) body: Value,
-    pub(crate) is_form: bool,
+    pub(crate) encoding: BodyEncoding,
     /// The variables that the response sets.
     pub(crate) captures: Vec<(String, CaptureSource)>,
     /// The accepted statuses, if they are not 200 to 299.
     pub(crate) statuses: Option<(u16, u16)>,
+    /// The path to which a success redirects. A trailing `*` matches any suffix.
+    pub(crate) final_url: Option<String>,
+    /// The steps that a write needs each time, such as the request for its form.
+    pub(crate) preceding: Vec<RequestStep>,
 }
 
-#[derive(Clone, Debug)]
+/// Forms are objects of strings, and text is a string.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub(crate) enum BodyEncoding {
+    #[default]
+    Json,
+    Form,
+    Multipart,
+    Text,
+}
+
+/// The forms of the scenario key `capture`.
+#[derive(Clone, Debug, PartialEq)]
 pub(crate) enum CaptureSource {
     Json(ValuePath),
-    Header(&'static str),
+    /// A name, and a pattern for a part of the value.
+    Header(String, Option<String>),
+    Body(String),
+    Cookie(String),
+    Value(String),
+}
+
+impl CaptureSource {
+    pub(crate) fn to_json(&self, variable: &str) -> Value {
+        match self {
+            Self::Json(path) => json!({"json": path.to_string(), "as": variable}),
+            Self::Header(name, None) => json!({"header": name, "as": variable}),
+            Self::Header(name, Some(part)) => {
+                json!({"header": name, "regexp": part, "as": variable})
+            }
+            Self::Body(pattern) => json!({"regexp": pattern, "as": variable}),
+            Self::Cookie(name) => json!({"cookie": name, "as": variable}),
+            Self::Value(template) => json!({"value": template, "as": variable}),
+        }
+    }
 }
 
 impl RequestStep {
@@ -39,7 +79,52 @@ impl RequestStep {
         {
             *field = crate::json::to_text(field.get(0).unwrap_or(field)).into();
         }
-        Self { method: Method::POST, url, body, is_form, ..Self::default() }
+        let encoding = if is_form { BodyEncoding::Form } else { BodyEncoding::Json };
+        Self { method: Method::POST, url, body, encoding, ..Self::default() }
+    }
+
+    /// Returns a GET request with the credentials of this one.
+    pub(crate) fn read(&self, url: &str) -> Self {
+        let mut headers = self.headers.clone();
+        headers.retain(|(name, _)| name != "content-type" && !is_idempotency_key(name));
+        Self { headers, basic_auth: self.basic_auth.clone(), ..Self::get(url.to_owned()) }
+    }
+
+    pub(crate) fn header(&self, name: &str) -> Option<&str> {
+        let (_, value) = self.headers.iter().find(|(other, _)| other.eq_ignore_ascii_case(name))?;
+        Some(value)
+    }
+
+    /// Returns true if a client would continue after `response`.
+    pub(crate) fn accepts(&self, response: &ProbeResponse) -> bool {
+        let (min, max) = self.statuses.unwrap_or((200, 299));
+        let location = response.location().unwrap_or_default();
+        let path = path_only(&location);
+        let is_final =
+            |url: &str| url.strip_suffix('*').map_or(path == url, |start| path.starts_with(start));
+        (min..=max).contains(&response.status)
+            && self.final_url.as_deref().is_none_or(is_final)
+            && self.captures.iter().all(|(_, source)| response.extract(source).is_some())
+    }
+
+    /// Returns the scenario key for the body, and its value.
+    pub(crate) fn encoded_body(&self) -> (&'static str, Value) {
+        let part = |(name, value): (&String, &Value)| {
+            let value = value.as_str().unwrap_or_default();
+            format!(
+                "--{BOUNDARY}\r\nContent-Disposition: form-data; name=\"{name}\"\r\n\r\n{value}\r\n"
+            )
+        };
+        match self.encoding {
+            BodyEncoding::Json => ("json", self.body.clone()),
+            BodyEncoding::Form => ("form", self.body.clone()),
+            BodyEncoding::Text => ("body", self.body.clone()),
+            BodyEncoding::Multipart => {
+                let parts =
+                    String::from_iter(self.body.as_object().into_iter().flatten().map(part));
+                ("body", format!("{parts}--{BOUNDARY}--\r\n").into())
+            }
+        }
     }
 
     pub(crate) fn with_query(mut self, name: &str, value: &str) -> Self {
@@ -50,16 +135,21 @@ impl RequestStep {
 
     /// Returns the method and the path, for messages.
     pub(crate) fn name(&self) -> String {
-        format!("{} {}", self.method, self.url.split('?').next().unwrap_or_default())
+        format!("{} {}", self.method, path_only(&self.url))
     }
 
     /// Returns the keys of the step in a scenario.
     pub(crate) fn keys(&self) -> Map<String, Value> {
         let headers = self.headers.iter().map(|(name, value)| (name.clone(), json!(value)));
-        let captures = self.captures.iter().map(|(name, source)| match source {
-            CaptureSource::Json(path) => json!({"json": path.to_string(), "as": name}),
-            CaptureSource::Header(header) => json!({"header": header, "as": name}),
-        });
+        let captures = self.captures.iter().map(|(name, source)| source.to_json(name));
+        let (body_key, body) = self.encoded_body();
+        let mut expect = Value::Null;
+        if let Some((min, max)) = self.statuses {
+            expect["status"] = if min == max { json!(min) } else { json!(format!("{min}-{max}")) };
+        }
+        if let Some(url) = &self.final_url {
+            expect["url"] = json!(url);
+        }
         let keys = [
             ("url", Some(json!(self.url))),
             ("headers", (!self.headers.is_empty()).then(|| headers.collect())),
@@ -67,12 +157,9 @@ impl RequestStep {
                 "auth",
                 self.basic_auth.as_ref().map(|(user, pass)| json!({"user": user, "pass": pass})),
             ),
-            (
-                if self.is_form { "form" } else { "json" },
-                (!self.body.is_null()).then(|| self.body.clone()),
-            ),
+            (body_key, (!body.is_null()).then_some(body)),
             ("capture", (!self.captures.is_empty()).then(|| captures.collect())),
-            ("expect", self.statuses.map(|(min, max)| json!({"status": format!("{min}-{max}")}))),
+            ("expect", (!expect.is_null()).then_some(expect)),
         ];
         keys.into_iter().filter_map(|(key, value)| Some((key.to_owned(), value?))).collect()
     }

@@ -189,7 +189,8 @@ impl<T: ApiTransport> Search<'_, '_, T> {
             login.statuses = (!response.is_success()).then_some((300, 399));
             let header = response.headers.contains_key("authorization");
             let token = find_key(&response.json, TOKEN_KEYS).map(CaptureSource::Json);
-            let token = token.or(header.then_some(CaptureSource::Header("authorization")));
+            let token =
+                token.or(header.then(|| CaptureSource::Header("authorization".to_owned(), None)));
             let mut placements = token.as_ref().map_or(Vec::new(), |_| self.placements("${token}"));
             placements.extend((!session.cookies.is_empty()).then_some(Placement::Cookies));
             login.captures.extend(token.map(|source| ("token".to_owned(), source)));
@@ -335,7 +336,7 @@ fn login_steps(document: &ApiDocument, user: &str, password: &str) -> Vec<Reques
                 known.contains_key(name) || value.is_object() || properties.contains(&(name, true))
             });
         }
-        if !steps.iter().any(|other| other.url == step.url && other.is_form == step.is_form) {
+        if !steps.iter().any(|other| other.url == step.url && other.encoding == step.encoding) {
             steps.push(step);
         }
     }

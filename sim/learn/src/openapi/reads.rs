@@ -12,8 +12,8 @@ use crate::access::ApiAccess;
 use crate::json::find_key;
 use crate::names::{is_in, words};
 use crate::probe::{ApiProbe, ProbeSession};
-use crate::read_back::{Paging, ReadBack, WrittenItems, is_marker_of_a_run};
-use crate::step::RequestStep;
+use crate::read_back::{MarkerPath, Paging, ReadBack, WrittenItems, is_marker_of_a_run};
+use crate::step::{CaptureSource, RequestStep};
 use crate::{ApiDocument, ApiTransport};
 
 const SIZE_NAMES: &str =
@@ -90,7 +90,8 @@ pub(crate) async fn choose(
     }
     let found = items.locate(&response.json).into_iter().find(|(path, _)| !path.is_in_array());
     let (path, marker) = found.ok_or(error)?;
-    let paging = Paging::ById(variable, id_path);
+    let (paging, path) =
+        (Paging::ById(variable, CaptureSource::Json(id_path)), MarkerPath::Json(path));
     let read_back = ReadBack { step, paging, path, marker, has_marked_items: false };
     read_back.verify(items, session, probe).await.map(|_| read_back)
 }
@@ -124,7 +125,7 @@ async fn choose_list(
     let mut error = format!("{} does not return the written values", step.name());
     for (path, marker) in places.into_iter().take(3) {
         for paging in pagings(list, &response.json) {
-            let (path, marker) = (path.clone(), marker.clone());
+            let (path, marker) = (MarkerPath::Json(path.clone()), marker.clone());
             let mut read_back = ReadBack {
                 step: with_size(SMALL_SIZE),
                 paging,

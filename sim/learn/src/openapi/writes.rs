@@ -1,7 +1,6 @@
 //! Finds collections in the document, and a request that adds an item to each.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use http::Method;
 use serde_json::Value;
@@ -12,9 +11,7 @@ use super::document::{ApiOperation, ApiParameter};
 use super::reads;
 use super::references::{References, parameter_name};
 use crate::access::ApiAccess;
-use crate::collection::{
-    ITEM_COUNT, RETENTION, VerifiedCollection, confirmation, measure_lag, read_in_new_session,
-};
+use crate::collection::{self, TRIED_MAX, USED_MAX, VerifiedCollection};
 use crate::json::{scalars, to_text};
 use crate::names::{is_idempotency_key, is_in, is_password, words};
 use crate::probe::{ApiProbe, ProbeResponse, encode};
@@ -28,10 +25,6 @@ const LIST_WORDS: &str = "list all";
 
 /// Names of collections whose items are credentials.
 const CREDENTIAL_WORDS: &str = "login logout token session auth";
-
-/// Maximum number of collections that are tried, and that are used.
-const TRIED_MAX: usize = 10;
-const USED_MAX: usize = 4;
 
 /// A POST operation, and the GET operations that may return its items.
 pub(crate) struct CollectionCandidate<'a> {
@@ -97,7 +90,7 @@ pub(crate) async fn verify_all(
     notes: &mut Vec<String>,
 ) -> Vec<VerifiedCollection> {
     let mut verified: Vec<VerifiedCollection> = Vec::new();
-    let (mut skipped, mut untried) = (Vec::new(), Vec::new());
+    let mut untried = Vec::new();
     let used_max = if access.is_exclusive { 1 } else { USED_MAX };
     for (index, candidate) in candidates.iter().enumerate() {
         let name = format!("POST {}", document.path(candidate.create));
@@ -107,36 +100,11 @@ pub(crate) async fn verify_all(
             continue;
         }
         match verify(document, candidate, access, probe).await {
-            Ok(mut collection) => {
-                if verified.iter().any(|other| other.name == collection.name) {
-                    collection.name += &format!("-{index}");
-                }
-                verified.push(collection);
-            }
-            Err(reason) => skipped.push(format!("{name} is not checked: {reason}")),
+            Ok(collection) => collection::push(&mut verified, collection),
+            Err(reason) => notes.push(format!("{name} is not checked: {reason}")),
         }
     }
-    if !verified.is_empty() {
-        tokio::time::sleep(RETENTION).await;
-    }
-    let mut retained = Vec::new();
-    for collection in verified {
-        match read_in_new_session(&collection, probe).await {
-            Ok(()) => retained.push(collection),
-            Err(reason) => skipped.push(format!(
-                "{} is not checked: after {} s and another login, {reason}",
-                collection.write.name(),
-                RETENTION.as_secs()
-            )),
-        }
-    }
-    notes.extend(skipped);
-    if !untried.is_empty() {
-        let more = if untried.len() > 5 { ", …" } else { "" };
-        untried.truncate(5);
-        notes.push(format!("not tried, to keep the run short: {}{more}", untried.join(", ")));
-    }
-    retained
+    collection::retain(verified, untried, probe, notes).await
 }
 
 /// Returns the segments of a path in a form that is the same for all operations on a collection.
@@ -164,40 +132,13 @@ async fn verify(
         return Err("its items expire".to_owned());
     }
     let mut items = WrittenItems::new(&write.body, first)?;
-    let count = if candidate.has_password() { 3 } else { ITEM_COUNT };
-    while items.responses.len() < count {
-        let response = probe.send(&write, &mut session).await;
-        match response.status {
-            200..300 => items.responses.push(response),
-            429 => break,
-            _ => {
-                return Err(format!(
-                    "write {}: {}",
-                    items.responses.len() + 1,
-                    response.describe(&write)
-                ));
-            }
-        }
-    }
-    if probe.is_rate_limited && probe.wait(Duration::from_secs(61)).await {
-        session = probe.log_in(&references.login).await?;
-    }
+    let is_slow = candidate.has_password();
+    collection::fill(&references.login, &write, is_slow, &mut items, &mut session, probe).await?;
     let read_back =
         reads::choose(document, candidate, access, &references, &items, &mut session, probe)
             .await?;
-    let lag = measure_lag(&write, &references.login, &read_back, &mut items, probe).await?;
-    Ok(VerifiedCollection {
-        name: candidate.name.clone(),
-        confirmation: confirmation(&items, &read_back.marker),
-        is_queued: items.responses[0].status == 202,
-        is_idempotent: write.headers.iter().any(|(name, _)| is_idempotency_key(name)),
-        is_slow: candidate.has_password(),
-        login: references.login,
-        write,
-        read_back,
-        lag,
-        items,
-    })
+    let name = candidate.name.clone();
+    collection::verify(name, references.login, write, is_slow, read_back, items, probe).await
 }
 
 /// Returns the first style of request that the server accepts, with the response.
