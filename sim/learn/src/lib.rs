@@ -1,13 +1,14 @@
-//! Derives a workload from an OpenAPI document: clients that log in, write uniquely marked items and
-//! read them back for the `set` checker.
+//! Derives a workload from an OpenAPI document or from example requests: clients that log in, write
+//! uniquely marked items and read them back for the `set` checker.
 //!
-//! The document only suggests requests. Each one is sent to the system without faults, and only
-//! those that worked become scenario text.
+//! Both only suggest requests. Each one is sent to the system without faults, and only those that
+//! worked become scenario text.
 //!
 //! | module | purpose |
 //! |---|---|
 //! | [`source`] | reads examples from curl commands, HAR files and recorded traffic |
 //! | `openapi` | suggests requests from an OpenAPI document |
+//! | `example`, `replay` | suggest requests from examples |
 //! | `step`, `probe` | request templates, and sending them |
 //! | `json`, `names`, `url` | search responses, classify names, and resolve links |
 //! | `access` | how clients authenticate |
@@ -23,12 +24,14 @@ mod openapi;
 mod probe;
 mod read_back;
 mod render;
+mod replay;
 pub mod source;
 mod step;
 mod url;
 
 pub use example::{ExampleRequest, ExampleResponse};
 pub use openapi::{ApiDocument, MARKER_PREFIXES, derive, find};
+pub use replay::derive_from_examples;
 
 /// Sends requests to the system under test.
 pub trait ApiTransport: Send {

@@ -1,0 +1,334 @@
+//! Finds the read that returns the markers of a write.
+
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+use std::fmt;
+use std::time::Duration;
+
+use http::Method;
+
+use super::Search;
+use super::chain::Chain;
+use super::exchange::Exchange;
+use super::fields::{Place, RequestField, Templates, fields, rewrite, uses};
+use super::flows::{attribute, is_id, to_pattern, values};
+use crate::ApiTransport;
+use crate::json::{scalars, to_text};
+use crate::names::is_unsafe;
+use crate::probe::{ProbeResponse, ProbeSession};
+use crate::read_back::{MarkerPath, Paging, ReadBack, WrittenItems, is_marker_of_a_run};
+use crate::step::{CaptureSource, RequestStep};
+use crate::url::{parent, path_only, resolve};
+
+/// Maximum number of examples, of known reads and of links that are tried.
+const READS_MAX: usize = 8;
+
+/// A request, with either no paging or the id that it reads.
+pub(super) type ReadCandidate = (RequestStep, Paging);
+
+#[derive(PartialEq)]
+pub(super) enum ReadFailure {
+    Missing,
+    Overwritten,
+    Incomplete(String),
+}
+
+impl fmt::Display for ReadFailure {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Missing => {
+                "no read returns its values; add the request that lists the items, and any login"
+            }
+            Self::Overwritten => "it overwrites one item; add a request that creates items",
+            Self::Incomplete(reason) => reason.as_str(),
+        })
+    }
+}
+
+impl<T: ApiTransport> Search<'_, T> {
+    /// Returns the reads that may have the items of `write`. Lists come first, because a read by id
+    /// cannot find duplicates. A POST request may not be a read, so those come last.
+    pub(super) fn read_candidates(
+        &self,
+        chain: &Chain,
+        index: usize,
+        write: &RequestStep,
+        marks: &Templates,
+        items: &WrittenItems,
+    ) -> Vec<ReadCandidate> {
+        let (own, first, path) =
+            (&self.examples[index], &items.responses[0], path_only(&write.url));
+        let is_query = |one: &Exchange| {
+            one.step.method == Method::POST
+                && !one.step.body.is_null()
+                && !one.has_password()
+                && !one.has_id()
+        };
+        let (mut examples, mut routes) =
+            (Vec::from_iter(self.examples), BTreeSet::from([own.route.clone()]));
+        examples.retain(|one| (one.is_get() || is_query(one)) && !is_unsafe(&one.step.url));
+        examples.sort_by_key(|one| {
+            (!one.is_get(), !marks.iter().any(|it| one.response.text.contains(&it.0.value)))
+        });
+        examples.retain(|one| routes.insert(one.route.clone()));
+        let renew = |field: RequestField| match marks.iter().find(|it| it.0.value == field.value) {
+            // A search for the prefix finds all items.
+            Some((_, marker)) if field.place == Place::Body => {
+                Some(marker_prefix(marker).to_owned())
+            }
+            Some((_, marker)) if field.place != Place::Header => Some(marker.clone()),
+            _ => chain.lookup(&field).filter(|template| uses(write, template)),
+        };
+        let mut steps: Vec<RequestStep> = Vec::new();
+        for example in examples.into_iter().take(READS_MAX) {
+            let mut step = RequestStep {
+                basic_auth: write.basic_auth.clone(),
+                ..rewrite(&example.step, renew)
+            };
+            step.headers.retain(|(name, _)| name == "content-type");
+            step.headers.extend(write.read("").headers);
+            // The query may select one page.
+            steps.extend([
+                RequestStep { url: path_only(&step.url).to_owned(), ..step.clone() },
+                step,
+            ]);
+        }
+        let location = first.location().filter(|url| !has_id(url));
+        let urls = [path.to_owned(), write.url.clone(), parent(path)]
+            .into_iter()
+            .chain(location)
+            .chain(own.referer());
+        let urls =
+            urls.chain(self.known_reads.iter().take(READS_MAX).cloned()).chain(["/".to_owned()]);
+        steps.extend(urls.map(|url| {
+            rewrite(&write.read(&url), |field| chain.lookup(&field).filter(|it| uses(write, it)))
+        }));
+
+        let (variable, key) = (format!("item_{index}"), format!("${{item_{index}}}"));
+        let mut all = Vec::from_iter(steps.iter().map(|step| {
+            let by_marker =
+                Paging::ById(variable.clone(), CaptureSource::Value("${id}".to_owned()));
+            let paging = if step.url.contains("${id}") { by_marker } else { Paging::None };
+            (RequestStep { url: step.url.replace("${id}", &key), ..step.clone() }, paging)
+        }));
+        let mut ids = values(first);
+        ids.retain(|it| {
+            matches!(it.source, CaptureSource::Json(_) | CaptureSource::Header(..))
+                && is_id(&it.value)
+        });
+        ids.retain(|it| {
+            items.responses[1].extract(&it.source).is_some_and(|other| to_text(&other) != it.value)
+        });
+        ids.sort_by_key(|it| it.value.contains(&first.id.to_string()));
+        let slash = if path.ends_with('/') { "/" } else { "" };
+        let item = write.read(&format!("{}/1{slash}", path.trim_end_matches('/')));
+        steps.splice(0..0, first.location().map(|url| write.read(&url)).into_iter().chain([item]));
+        for step in steps.iter().filter(|step| has_id(&step.url)).take(3) {
+            let step = rewrite(step, |field| is_literal_id(&field).then(|| key.clone()));
+            all.extend(
+                ids.iter()
+                    .take(2)
+                    .map(|id| (step.clone(), Paging::ById(variable.clone(), id.source.clone()))),
+            );
+        }
+        all.sort_by_key(|(step, paging)| (step.method != Method::GET, !paging.is_list()));
+        let mut seen = BTreeSet::new();
+        all.retain(|(step, paging)| {
+            !paging.is_list() || seen.insert((step.url.clone(), step.body.to_string()))
+        });
+        all
+    }
+
+    /// Returns the first read that has each item once. Searches after each of the pauses.
+    pub(super) async fn find_read(
+        &mut self,
+        candidates: &[ReadCandidate],
+        items: &WrittenItems,
+        session: &mut ProbeSession,
+        pauses_s: &[u64],
+    ) -> Result<ReadBack, ReadFailure> {
+        let (first, mut seen) = (&items.responses[0], BTreeSet::<u64>::new());
+        let mut error =
+            "no read returns each item once; add the request that lists the items".to_owned();
+        for pause_s in pauses_s {
+            self.probe.wait(Duration::from_secs(*pause_s)).await;
+            let (mut queue, mut next) = (candidates.to_vec(), 0);
+            while let Some((step, paging)) = queue.get(next).cloned() {
+                next += 1;
+                if let Paging::ById(variable, source) = &paging {
+                    session
+                        .variables
+                        .insert(variable.clone(), first.extract(source).unwrap_or_default());
+                }
+                let response = self.probe.send(&step, session).await;
+                for url in
+                    links(&response, self.probe.origin).into_iter().filter(|_| paging.is_list())
+                {
+                    if queue.len() < candidates.len() + READS_MAX
+                        && queue.iter().all(|it| it.0.url != url)
+                    {
+                        let lists = queue
+                            .iter()
+                            .take_while(|it| it.1.is_list() && it.0.body.is_null())
+                            .count();
+                        queue.insert(lists.max(next), (step.read(&url), Paging::None));
+                    }
+                }
+                let ids =
+                    Vec::from_iter(items.responses.iter().map(|one| one.id).filter(|id| {
+                        response.is_success() && response.text.contains(&id.to_string())
+                    }));
+                self.probe.has_duplicates = false;
+                for (path, marker) in marker_paths(items, &response, paging.is_list()) {
+                    let (step, paging) = (step.clone(), paging.clone());
+                    let read_back =
+                        ReadBack { step, paging, path, marker, has_marked_items: false };
+                    match self.paginate(read_back, &response, items, session).await {
+                        Ok(read_back) => return Ok(read_back),
+                        Err(reason) if !ids.is_empty() => error = reason,
+                        Err(_) => {}
+                    }
+                }
+                if self.probe.has_duplicates
+                    && response.url == first.url
+                    && !response.json.is_null()
+                {
+                    self.probe.anomalies = vec![format!(
+                        "an item that was added once is listed more than once by {}",
+                        step.name()
+                    )];
+                    return Err(ReadFailure::Incomplete(error));
+                }
+                seen.extend(ids);
+            }
+        }
+        Err(match seen.len() {
+            0 => ReadFailure::Missing,
+            1 if !seen.contains(&first.id) => ReadFailure::Overwritten,
+            _ => ReadFailure::Incomplete(error),
+        })
+    }
+
+    /// Verifies a read. It uses a parameter for pages if that changes `response`, because a run
+    /// writes more items.
+    async fn paginate(
+        &mut self,
+        mut read_back: ReadBack,
+        response: &ProbeResponse,
+        items: &WrittenItems,
+        session: &mut ProbeSession,
+    ) -> Result<ReadBack, String> {
+        let (step, mut pagings) = (read_back.step.clone(), Vec::new());
+        let mut error = format!("{} returns values that were not written", step.name());
+        if let Paging::ById(variable, CaptureSource::Value(_)) = &read_back.paging {
+            // A search repeats its query, and finds the items that start with it.
+            let prefix = (items.responses[0].id / 10).to_string();
+            session.variables.insert(variable.clone(), prefix.as_str().into());
+            let other = self.probe.send(&step, session).await;
+            if other.is_success()
+                && read_back.path.select(&other).unwrap_or_default().concat().contains(&prefix)
+            {
+                return Err(error);
+            }
+        }
+        let names: &[&str] =
+            if read_back.paging.is_list() { &["page", "offset", "skip"] } else { &[] };
+        for name in names {
+            let other = self.probe.send(&step.clone().with_query(name, "2"), session).await;
+            // The order of a list may be random.
+            let [before, after] =
+                [response, &other].map(|one| read_back.path.select(one).map(BTreeSet::from_iter));
+            match (*name, &read_back.path) {
+                _ if before == after => {}
+                ("page", _) => {
+                    pagings.extend([0, 1].map(|first| Paging::Page("page".to_owned(), first)))
+                }
+                (name, MarkerPath::Json(_)) => pagings.push(Paging::Offset(name.to_owned())),
+                _ => {}
+            }
+        }
+        pagings.push(read_back.paging.clone());
+        for paging in pagings {
+            read_back.paging = paging;
+            match read_back.verify(items, session, &mut self.probe).await {
+                Ok(counts) => {
+                    let has_marked_items =
+                        counts.keys().any(|it| is_marker_of_a_run(&read_back.marker, it));
+                    return Ok(ReadBack { has_marked_items, ..read_back });
+                }
+                Err(reason) => error = reason,
+            }
+        }
+        Err(error)
+    }
+}
+
+/// Returns the letters and digits before `${id}`.
+pub(super) fn marker_prefix(template: &str) -> &str {
+    let (before, _) = template.split_once("${id}").unwrap_or_default();
+    before.rsplit(|c: char| !c.is_ascii_alphanumeric()).next().unwrap_or_default()
+}
+
+/// Returns the places in a response that may have the markers, each with the marker's template.
+fn marker_paths(
+    items: &WrittenItems,
+    response: &ProbeResponse,
+    is_list: bool,
+) -> Vec<(MarkerPath, String)> {
+    let paths =
+        items.locate(&response.json).into_iter().filter(|(path, _)| path.is_in_array() || !is_list);
+    let mut all =
+        Vec::from_iter(paths.take(2).map(|(path, marker)| (MarkerPath::Json(path), marker)));
+    for (key, template) in &items.markers {
+        // A page may show an item several times. The tag or the key before it selects one place.
+        let prefix = marker_prefix(template);
+        let (marker, mut contexts) = (format!("{prefix}${{id}}"), BTreeSet::new());
+        for (start, _) in response.text.match_indices(prefix).filter(|_| !prefix.is_empty()) {
+            let before = &response.text[..start];
+            if let Some((tag, _)) =
+                before.rsplit_once('<').and_then(|(_, rest)| rest.split_once('>'))
+            {
+                let name = regex::escape(tag.split_whitespace().next().unwrap_or_default());
+                contexts.extend([
+                    (0, format!(r"<{name}\b[^>]*>[^<]*?")),
+                    (1, format!("<{}>[^<]*?", to_pattern(tag))),
+                ]);
+            }
+            let rest = before
+                .trim_end_matches(|c: char| !c.is_alphanumeric())
+                .trim_end_matches(char::is_alphabetic);
+            contexts.extend([(2, String::new()), (3, regex::escape(&before[rest.len()..]))]);
+        }
+        let mut paths = Vec::from_iter(contexts.into_iter().take(12).filter_map(|(_, context)| {
+            let path = MarkerPath::Pattern(key.clone(), format!(r"{context}\b({prefix}[0-9]+)"));
+            let values = path.select(response)?;
+            let count = BTreeSet::from_iter(&values).len();
+            (count > 0 && count == values.len()).then_some((count, path))
+        }));
+        paths.sort_by_key(|(count, _)| Reverse(*count));
+        all.extend(paths.into_iter().take(2).map(|(_, path)| (path, marker.clone())));
+    }
+    all.truncate(if response.is_success() { 4 } else { 0 });
+    all
+}
+
+/// Returns the links to lists on the same server.
+fn links(response: &ProbeResponse, origin: &str) -> Vec<String> {
+    let anchors = response.text.split("<a").skip(1).filter_map(|tag| attribute(tag, "href"));
+    let texts = scalars(&response.json).into_iter().filter_map(|(_, value)| value.as_str());
+    let texts = texts.filter(|text| text.starts_with('/') || text.starts_with(origin));
+    let links = anchors.chain(texts).map(|link| link.strip_prefix(origin).unwrap_or(link));
+    let links = links.filter(|link| !link.contains([':', '$']));
+    let links = links.map(|link| resolve(&response.url, link)).chain(response.location());
+    links.filter(|url| !is_unsafe(url) && !has_id(url)).collect()
+}
+
+fn has_id(url: &str) -> bool {
+    fields(&RequestStep::get(url.to_owned())).iter().any(is_literal_id)
+}
+
+fn is_literal_id(field: &RequestField) -> bool {
+    matches!(field.place, Place::Path | Place::Query)
+        && is_id(&field.value)
+        && !field.value.contains("${")
+}

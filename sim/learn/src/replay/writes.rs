@@ -1,0 +1,218 @@
+//! Turns an example into a write with markers, and a login that every client can repeat.
+
+use std::collections::BTreeSet;
+
+use super::Search;
+use super::chain::Chain;
+use super::exchange::Exchange;
+use super::fields::{Place, Templates, apply, fields, markings};
+use super::flows::{is_id, prerequisites};
+use super::reads::{ReadCandidate, ReadFailure};
+use crate::ApiTransport;
+use crate::collection::{self, VerifiedCollection};
+use crate::names::words;
+use crate::probe::{ProbeResponse, ProbeSession};
+use crate::read_back::{Paging, ReadBack, WrittenItems};
+use crate::step::{CaptureSource, RequestStep};
+use crate::url::path_only;
+
+/// Maximum number of logins that are tried for one write, and of searches for a read with each.
+const ROUNDS_MAX: usize = 4;
+const SEARCHES_MAX: usize = 3;
+
+impl<T: ApiTransport> Search<'_, T> {
+    pub(super) async fn learn(&mut self, index: usize) -> Result<VerifiedCollection, String> {
+        let mut indexes = Vec::from_iter(prerequisites(self.examples, index));
+        indexes.push(index);
+        let (mut rejected, mut unique, mut error) =
+            (BTreeSet::<usize>::new(), BTreeSet::<usize>::new(), None);
+        for round in 0..ROUNDS_MAX {
+            let mut chain = Chain::default();
+            for other in &indexes {
+                self.replay(&mut chain, *other, unique.contains(other)).await;
+            }
+            match self.verify(&mut chain, index).await {
+                Err(reason) if !chain.is_sufficient => error = error.or(Some(reason)),
+                result => return result,
+            }
+            // A sign-up that also logs in hides the login's flows the first time. If they are not
+            // found in the next round either, each login needs other names.
+            rejected.extend(chain.rejected);
+            let Some(last) = rejected.difference(&unique).last().copied() else { break };
+            unique.extend((round > 0).then_some(last));
+        }
+        Err(error.unwrap_or_default())
+    }
+
+    /// Verifies the last step of the chain as a write.
+    async fn verify(
+        &mut self,
+        chain: &mut Chain,
+        index: usize,
+    ) -> Result<VerifiedCollection, String> {
+        let (mut write, mut reads, read_back, mut items) = self.mark(chain, index).await?;
+        let again =
+            |reason: String| format!("after another login, {reason}; add the request that logs in");
+        let mut session = self.repeat_login(chain).await.map_err(again)?;
+        let is_new = |name: &String| {
+            read_back.step.url.contains(&format!("${{{name}}}"))
+                && session.variables.get(name) != chain.session.variables.get(name)
+        };
+        let parent = chain.steps.iter().enumerate().find_map(|(position, (live, _))| {
+            let (name, _) = live.step.captures.iter().find(|(name, _)| is_new(name))?;
+            Some((position, format!("${{{name}}}")))
+        });
+        if let Some((position, parent)) = parent.filter(|_| read_back.paging.is_list()) {
+            // Each login has another parent item, so the reader requests all of them. With one for
+            // each write, no page size can truncate them.
+            let moved = chain.steps.split_off(chain.forms_start(position));
+            write
+                .preceding
+                .splice(0..0, Vec::from_iter(moved.into_iter().map(|(live, _)| live.step)));
+            let url = read_back.step.url.replace(&parent, &format!("${{item_{index}}}"));
+            let paging = Paging::ById(format!("item_{index}"), CaptureSource::Value(parent));
+            reads = vec![(RequestStep { url, ..read_back.step.clone() }, paging)];
+            items.responses.clear();
+        }
+        items.responses.push(self.probe.write(&write, &mut session).await.map_err(again)?);
+        self.find_read(&reads, &items, &mut session, &[1, 15, 45])
+            .await
+            .map_err(|_| again("no read returns the items".to_owned()))?;
+        chain.is_sufficient = true;
+        self.access.is_exclusive |= self.probe.write(&write, &mut chain.session).await.is_err();
+        let (login, is_slow) = (chain.requests(), self.examples[index].has_password());
+        collection::fill(&login, &write, is_slow, &mut items, &mut session, &mut self.probe)
+            .await?;
+        let read_back = self
+            .find_read(&reads, &items, &mut session, &[1, 15, 45])
+            .await
+            .map_err(|it| it.to_string())?;
+        let name = words(&self.examples[index].route).into_iter().skip(1).take(4);
+        let name = Some(Vec::from_iter(name).join("-"))
+            .filter(|name| !name.is_empty())
+            .unwrap_or("items".into());
+        let mut verified =
+            collection::verify(name, login, write, is_slow, read_back, items, &mut self.probe)
+                .await?;
+        self.shorten_login(chain, &mut verified).await;
+        self.confirm(&mut verified).await.map(|()| verified)
+    }
+
+    /// Removes the last step from the chain, and finds markers for it that a read returns.
+    async fn mark(
+        &mut self,
+        chain: &mut Chain,
+        index: usize,
+    ) -> Result<(RequestStep, Vec<ReadCandidate>, ReadBack, WrittenItems), String> {
+        let failed =
+            chain.steps.iter().filter(|(live, _)| !(200..400).contains(&live.response.status));
+        let failed =
+            String::from_iter(failed.map(|(live, _)| live.response.describe(&live.step) + "; "));
+        let (Exchange { step: mut base, response, .. }, _) =
+            chain.steps.pop().ok_or("it was not sent")?;
+        let mut error = match response.status {
+            200..400 => format!("{failed}it accepts a unique value in none of its fields"),
+            _ => format!("{failed}add the requests that log in or that create what it refers to"),
+        };
+        // A form that redirects after a success is rejected with status 200.
+        base.statuses = Some((if response.status / 100 == 3 { 300 } else { 200 }, 399));
+        chain.rejected.remove(&index);
+        chain.steps.retain(|(live, _)| live.response.status != 0);
+        chain.prune(&base);
+        let forms = chain.steps.split_off(chain.forms_start(chain.steps.len()));
+        base.preceding = forms.into_iter().map(|(live, _)| live.step).collect();
+        let sent = chain.steps.iter().flat_map(|(live, _)| live.fields.clone());
+        let shared =
+            BTreeSet::from_iter(sent.filter(|it| it.place == Place::Body).map(|it| it.value));
+        let (mut overwritten, mut searches) = (Templates::new(), 0);
+        for marks in markings(&base, "squall", &shared) {
+            if searches == SEARCHES_MAX || marks.iter().all(|mark| overwritten.contains(mark)) {
+                continue;
+            }
+            let mut write = apply(&base, &marks);
+            let Ok(first) = self.probe.write(&write, &mut chain.session).await else { continue };
+            let Ok(second) = self.probe.write(&write, &mut chain.session).await else { continue };
+            write.statuses =
+                Some((first.status.min(second.status), first.status.max(second.status)));
+            write.final_url = final_url(&first, &second);
+            let markers = fields(&write).into_iter().filter(|field| field.value.contains("${id}"));
+            let markers = markers.map(|field| (field.name, field.value)).collect();
+            let items = WrittenItems { markers, responses: vec![first, second] };
+            let reads = self.read_candidates(chain, index, &write, &marks, &items);
+            let pauses_s: &[u64] = if searches == 0 && failed.is_empty() { &[1, 15] } else { &[1] };
+            searches += 1;
+            match self.find_read(&reads, &items, &mut chain.session, pauses_s).await {
+                Ok(read_back) => {
+                    chain.is_sufficient = false;
+                    return Ok((write, reads, read_back, items));
+                }
+                Err(ReadFailure::Missing) if chain.is_sufficient => {}
+                Err(failure) => {
+                    error = format!(
+                        "{failed}it got status {}, but {failure}",
+                        items.responses[0].status
+                    );
+                    chain.is_sufficient |= failure != ReadFailure::Missing;
+                    overwritten
+                        .extend(marks.into_iter().filter(|_| failure == ReadFailure::Overwritten));
+                }
+            }
+        }
+        Err(error)
+    }
+
+    /// Logs in again, and lets each step accept the statuses that it got. A sign-up may fail now.
+    async fn repeat_login(&mut self, chain: &mut Chain) -> Result<ProbeSession, String> {
+        let mut session = ProbeSession::default();
+        for (live, index) in &mut chain.steps {
+            let response = self.probe.send(&live.step, &mut session).await;
+            chain.rejected.extend(index.filter(|_| response.status != live.response.status));
+            live.response.status = live.response.status.max(response.status);
+            live.step.statuses = Some((200, if live.response.status < 400 { 399 } else { 599 }));
+            if !live.step.accepts(&response) {
+                return Err(response.describe(&live.step));
+            }
+        }
+        Ok(session)
+    }
+
+    /// Removes the steps without which an item is still stored. That experiment cannot show that a
+    /// step is needed once, on empty volumes, so sign-ups and parent items remain.
+    async fn shorten_login(&mut self, chain: &mut Chain, verified: &mut VerifiedCollection) {
+        let write = Exchange::new(verified.write.clone(), ProbeResponse::default());
+        for position in (0..chain.steps.len()).rev() {
+            let (live, index) = &chain.steps[position];
+
+            let is_once = index.is_some_and(|index| chain.rejected.contains(&index));
+            let is_sign_up =
+                chain.steps[position..].iter().any(|(later, _)| live.shares_account(later));
+            let is_setup =
+                is_once || is_sign_up || live.is_parent_of(&write) || live.shares_account(&write);
+            if !live.step.captures.is_empty() || (is_setup && !live.is_get() && !live.has_id()) {
+                continue;
+            }
+            let mut shorter = chain.clone();
+            shorter.steps.remove(position);
+            shorter.prune(&write.step);
+            if let Ok(mut session) = self.probe.log_in(&shorter.requests()).await
+                && let Ok(response) = self.probe.write(&write.step, &mut session).await
+                && self.is_stored(verified, response, &mut session).await
+            {
+                *chain = shorter;
+            }
+        }
+        verified.login = chain.requests();
+        let errors =
+            chain.steps.iter().map(|(live, _)| live.response.status).filter(|it| *it >= 500);
+        self.access.conflict_status = self.access.conflict_status.max(errors.max());
+    }
+}
+
+/// Returns the pattern for the targets of two redirects.
+fn final_url(first: &ProbeResponse, second: &ProbeResponse) -> Option<String> {
+    let (one, other) = first.location().zip(second.location()).filter(|_| !first.is_success())?;
+    let pairs = path_only(&one).split('/').zip(path_only(&other).split('/'));
+    let constant = pairs.take_while(|(one, other)| one == other && !is_id(one));
+    let start = Vec::from_iter(constant.map(|(segment, _)| segment)).join("/");
+    Some(if start == path_only(&one) { start } else { format!("{start}/*") })
+}
