@@ -6,6 +6,7 @@ mod common;
 mod failpoints;
 mod flows;
 mod kubernetes;
+mod learned;
 mod networks;
 mod openapi;
 mod scope;
