@@ -137,7 +137,7 @@ impl<T: ApiTransport> Search<'_, T> {
             let _ = self.probe.run(&forms, &mut chain.session).await;
             let response = self.probe.send(&step, &mut chain.session).await;
             let rank = match (response.status, example.response.status) {
-                (200..400, 0) | (200..300, 200..300 | 304) | (300..400, 300..400) => 0,
+                (200..=399, 0) | (200..=299, 200..=299 | 304) | (300..=399, 300..=399) => 0,
                 (0 | 401 | 403 | 415, _) => 2,
                 _ => 1,
             };

@@ -22,8 +22,13 @@ use tokio::sync::oneshot;
 /// Maximum number of counted classes per host.
 const CLASSES_MAX: usize = 2_000;
 
-/// A start time, and a function that then gets the time, host, path and data of each file write.
-pub(crate) type FileWrites = (Duration, Box<dyn Fn(Duration, HostId, &str, &[u8]) + Send + Sync>);
+/// Receives the file writes of guests. While it is active, they stop at every syscall.
+pub(crate) trait FileObserver: Send + Sync {
+    fn is_active(&self, now: Duration) -> bool;
+
+    /// `host` is the owner of the writer's network stack.
+    fn record_write(&self, now: Duration, host: HostId, path: &str, data: &[u8]);
+}
 
 /// The failpoints and event counts of a run. Clones share their state.
 #[derive(Clone, Default)]
@@ -38,7 +43,7 @@ struct TableState {
     owners: BTreeMap<IpAddr, HostId>,
     /// The counts of each guest's host, if the run counts events.
     counts: Option<BTreeMap<HostId, HostCounts>>,
-    file_writes: Option<FileWrites>,
+    file_writes: Option<Arc<dyn FileObserver>>,
 }
 
 struct ArmedEntry {
@@ -65,7 +70,7 @@ struct HostObserver {
 }
 
 impl FailpointTable {
-    pub(crate) fn new(counts_events: bool, file_writes: Option<FileWrites>) -> Self {
+    pub(crate) fn new(counts_events: bool, file_writes: Option<Arc<dyn FileObserver>>) -> Self {
         let counts = counts_events.then(BTreeMap::new);
         Self(Arc::new(Mutex::new(TableState { counts, file_writes, ..TableState::default() })))
     }
@@ -172,12 +177,12 @@ impl EventObserver for HostObserver {
     }
 
     fn needs_writes(&self) -> bool {
-        self.table.0.lock().file_writes.as_ref().is_some_and(|it| it.0 <= self.control.now())
+        self.table.0.lock().file_writes.as_ref().is_some_and(|it| it.is_active(self.control.now()))
     }
 
     fn observe_write(&self, path: &str, data: &dyn Fn() -> Vec<u8>) {
-        if let Some((_, record)) = &self.table.0.lock().file_writes {
-            record(self.control.now(), self.network, path, &data());
+        if let Some(observer) = &self.table.0.lock().file_writes {
+            observer.record_write(self.control.now(), self.network, path, &data());
         }
     }
 

@@ -92,7 +92,7 @@ use squall_scenario::plan::{PlannedSystem, ScenarioPlan};
 
 use calls::CallTracker;
 use computation::Computations;
-use failpoints::{FailpointTable, FileWrites};
+use failpoints::{FailpointTable, FileObserver};
 pub use http_log::{RawExchange, record_http};
 use inspect::guests::{GuestBreakpoint, GuestTable};
 pub use inspect::{
@@ -163,7 +163,7 @@ struct RunHooks {
     /// The run's tracker, which an observer may read.
     reach: ReachTracker,
     /// Receives the file writes of guests, at the same cost as [`RunOptions::event_counts`].
-    file_writes: Option<FileWrites>,
+    file_writes: Option<Arc<dyn FileObserver>>,
     breakpoint: Option<GuestBreakpoint>,
     shell: Option<ShellSession>,
 }

@@ -36,7 +36,7 @@ use squall_runner::{RunError, RunOptions};
 use squall_scenario::plan::ScenarioPlan;
 
 use crate::ContainerExec;
-use crate::failpoints::FileWrites;
+use crate::failpoints::FileObserver;
 use capture::ObservedTraffic;
 pub(crate) use guest_requests::GuestRequests;
 pub(crate) use summary::StartLine;
@@ -79,7 +79,7 @@ fn replay(
     exec: ContainerExec,
     record: &RunRecord,
     observer: NetworkObserver,
-    file_writes: Option<FileWrites>,
+    file_writes: Option<Arc<dyn FileObserver>>,
 ) -> Result<(), RunError> {
     let options = RunOptions { seed: record.summary.seed, ..RunOptions::default() };
     let hooks = RunHooks { observer: Some(observer), file_writes, ..RunHooks::default() };

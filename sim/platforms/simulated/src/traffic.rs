@@ -17,7 +17,7 @@ use squall_runner::{ProgressListener, RunError, RunOptions};
 use squall_scenario::ScenarioPlan;
 
 use crate::written::WrittenValues;
-use crate::{ContainerExec, FileWrites};
+use crate::{ContainerExec, FileObserver};
 
 /// The TCP traffic of a run. Clones share their state, so a client can read it during the run.
 #[derive(Clone, Default)]
@@ -55,7 +55,7 @@ impl TrafficLog {
         progress: Arc<dyn ProgressListener>,
         on_second: impl Fn(u64) + Send + 'static,
     ) -> Result<RunRecord, RunError> {
-        let (state, files, mut last_s) = (self.0.clone(), self.0.clone(), None::<u64>);
+        let (state, mut last_s) = (self.0.clone(), None::<u64>);
         let observer: NetworkObserver = Box::new(move |event| {
             state.lock().record(event);
             let now_s = event.at_ns / 1_000_000_000;
@@ -63,12 +63,12 @@ impl TrafficLog {
                 on_second(now_s);
             }
         });
-        let writes: FileWrites = (
-            Duration::ZERO,
-            Box::new(move |_, host, path, data| files.lock().search(host, Some(path), data)),
-        );
-        let (observer, file_writes) = (Some(observer), Some(writes));
-        let hooks = crate::RunHooks { observer, file_writes, ..Default::default() };
+        let files: Arc<dyn FileObserver> = Arc::new(self.clone());
+        let hooks = crate::RunHooks {
+            observer: Some(observer),
+            file_writes: Some(files),
+            ..Default::default()
+        };
         crate::run_plan(plan, exec, options, progress, hooks)
     }
 
@@ -96,6 +96,16 @@ impl TrafficLog {
     /// Returns the time at which each host first accepted a connection, in microseconds.
     pub fn servers(&self) -> BTreeMap<Name, u64> {
         self.0.lock().servers.clone()
+    }
+}
+
+impl FileObserver for TrafficLog {
+    fn is_active(&self, _: Duration) -> bool {
+        !self.0.lock().written.is_empty()
+    }
+
+    fn record_write(&self, _: Duration, host: HostId, path: &str, data: &[u8]) {
+        self.0.lock().search(host, Some(path), data);
     }
 }
 

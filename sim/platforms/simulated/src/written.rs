@@ -37,6 +37,10 @@ impl WrittenValues {
         self.sent.extend(values.map(<[u8]>::to_vec));
     }
 
+    pub(crate) fn is_empty(&self) -> bool {
+        self.sent.is_empty()
+    }
+
     pub(crate) fn occur_in(&self, data: &[u8]) -> bool {
         let mut values = self.prefixes.iter().flat_map(|prefix| candidates(prefix, data));
         values.any(|value| self.sent.contains(value))

@@ -14,7 +14,6 @@ mod trail;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::time::Duration;
 
 use squall_engine::observe::NetworkEvent;
 use squall_record::untrusted::one_line;
@@ -25,7 +24,6 @@ use squall_runner::RunError;
 use squall_scenario::ScenarioPlan;
 
 use crate::ContainerExec;
-use crate::failpoints::FileWrites;
 use cause::TracedValue;
 use needle::{Needle, plain};
 use search::ValueSearch;
@@ -50,13 +48,11 @@ pub fn trace_values(
     let needles = indices.flatten().filter_map(|index| Some((index, Needle::new(record, index)?)));
     let needles = BTreeMap::from_iter(needles);
     let from_us = needles.keys().filter_map(|index| Some(operation(*index)?.invoked_us)).min();
-    let search = Arc::new(ValueSearch::new(needles));
-    if let Some(from) = from_us.map(Duration::from_micros) {
-        let (observed, files) = (search.clone(), search.clone());
+    let search = Arc::new(ValueSearch::new(needles, from_us.unwrap_or_default()));
+    if from_us.is_some() {
+        let observed = search.clone();
         let observer = Box::new(move |event: &NetworkEvent<'_>| observed.record(event));
-        let writes: FileWrites =
-            (from, Box::new(move |at, host, path, data| files.record_write(at, host, path, data)));
-        super::replay(plan, exec, record, observer, Some(writes))?;
+        super::replay(plan, exec, record, observer, Some(search.clone()))?;
     }
     let (effects, found) = (FaultEffects::new(record), search.finish());
     let trail = |index: usize| {

@@ -12,10 +12,13 @@ use squall_host::Mutex;
 use squall_record::Name;
 
 use super::needle::Needle;
+use crate::failpoints::FileObserver;
 use crate::request_trace::capture::{ObservedConnection, ObservedTraffic};
 
 /// The search for several values, each keyed by the index of its write.
 pub(super) struct ValueSearch {
+    /// The time from which file writes are searched.
+    from: Duration,
     state: Mutex<SearchState>,
 }
 
@@ -73,7 +76,7 @@ struct MessageScan {
 }
 
 impl ValueSearch {
-    pub(super) fn new(needles: BTreeMap<usize, Needle>) -> Self {
+    pub(super) fn new(needles: BTreeMap<usize, Needle>, from_us: u64) -> Self {
         let values = needles.into_iter().map(|(index, needle)| {
             let (messages, files, sockets) = Default::default();
             (index, Occurrences { needle, messages, files, sockets })
@@ -83,7 +86,7 @@ impl ValueSearch {
             values: values.collect(),
             payloads: 0,
         };
-        Self { state: Mutex::new(state) }
+        Self { from: Duration::from_micros(from_us), state: Mutex::new(state) }
     }
 
     pub(super) fn record(&self, event: &NetworkEvent<'_>) {
@@ -111,9 +114,14 @@ impl ValueSearch {
         }
         values
     }
+}
 
-    /// Searches a write to a file. `host` is the owner of the writer's network stack.
-    pub(super) fn record_write(&self, now: Duration, host: HostId, path: &str, data: &[u8]) {
+impl FileObserver for ValueSearch {
+    fn is_active(&self, now: Duration) -> bool {
+        self.from <= now
+    }
+
+    fn record_write(&self, now: Duration, host: HostId, path: &str, data: &[u8]) {
         let SearchState { hosts, values, .. } = &mut *self.state.lock();
         for value in values.values_mut().filter(|value| value.needle.find(data, 0).is_some()) {
             let (at_us, host) = (now.as_micros() as u64, hosts.name(host));
@@ -192,7 +200,7 @@ mod tests {
 
     /// Returns the number of messages that contain `value`, if a host writes these payloads.
     fn count(value: &str, payloads: &[&str]) -> usize {
-        let search = ValueSearch::new([(0, Needle::from_text(value.to_owned()))].into());
+        let search = ValueSearch::new([(0, Needle::from_text(value.to_owned()))].into(), 0);
         let (local, remote) = ("10.0.0.1:4000".parse().unwrap(), "10.0.0.2:80".parse().unwrap());
         let call = SocketCall { task: None, local, remote, operation: SocketOperation::Write };
         for payload in payloads {
