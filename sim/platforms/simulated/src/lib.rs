@@ -197,7 +197,9 @@ fn run_plan(
     reach.follow(WrittenValues::from_scenario(&plan.scenario));
     let mut triggers = plan.scenario.steps().filter_map(|step| step.when.as_ref());
     let call_sink = options.calls.clone();
-    let calls = (call_sink.is_some() || triggers.any(Failpoint::is_on_calls))
+    // With the SDK, a command can request such a failpoint.
+    let has_trigger = plan.scenario.provides_sdk() || triggers.any(Failpoint::is_on_calls);
+    let calls = (call_sink.is_some() || has_trigger)
         .then(|| CallTracker::new(failpoints.clone(), call_sink.is_some()));
     let (socket_reach, output_reach, host_reach) = (reach.clone(), reach.clone(), reach.clone());
     let guest_requests = (options.records_guest_requests && plan.scenario.clients.is_empty())
