@@ -29,7 +29,7 @@ pub struct ReceivedData {
     pub is_request: bool,
     /// Whether these are the first bytes in this direction.
     pub is_first: bool,
-    /// Empty at the end of the stream.
+    /// Empty at the end of the stream, and when the connection fails.
     pub data: Bytes,
 }
 

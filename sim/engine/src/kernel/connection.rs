@@ -110,7 +110,7 @@ pub(crate) struct TcpConnection {
     received: VecDeque<Bytes>,
     received_length: usize,
     delivery: Delivery,
-    /// The host whose process owns the other socket, once data has arrived.
+    /// The host whose process owns the other socket.
     peer_owner: u32,
     receive_next: u64,
     /// Out-of-order segments by sequence number, each with its FIN flag.
@@ -374,6 +374,7 @@ impl TcpConnection {
     }
 
     fn fail(&mut self, failure: i32, io: &mut StackOutput) {
+        self.report_received(&Bytes::new(), io);
         self.state = TcpState::Closed;
         self.failure = Some(failure);
         self.deadline = None;

@@ -50,8 +50,6 @@ struct TrackerState {
 
 #[derive(Default)]
 struct Connection {
-    /// Whether the callee and the caller have sent data.
-    has_data: [bool; 2],
     namer: CallNamer,
     /// The start of a request that is too short to be named.
     head: Vec<u8>,
@@ -109,24 +107,33 @@ impl TrackerState {
     fn receive(&mut self, at: Duration, received: &ReceivedData) -> Option<(CallMessage, Call)> {
         let &ReceivedData { sender, receiver, client, is_request, is_first, ref data } = received;
         let (caller, callee) = if is_request { (sender, receiver) } else { (receiver, sender) };
-        let connection = self.connections.entry((caller, client, callee)).or_default();
-        let is_reused = is_first && connection.has_data[usize::from(is_request)];
-        let is_interim =
-            || matches!(StartLine::parse(data), Some(StartLine::Status(100 | 102..=199)));
-        let is_response = !is_request && !data.is_empty() && !is_interim();
-        if let Some(call) = &connection.call
-            && (is_response || is_reused || data.is_empty())
+        let key = (caller, client, callee);
+        // An initiator's first bytes end any earlier connection from the same port.
+        if (data.is_empty() || (is_request && is_first))
+            && let Some(ended) = self.connections.remove(&key)
+            && let Some(call) = &ended.call
         {
             self.served.remove(&(callee, call.number));
+            // The response can follow the end of the caller's stream.
+            if is_request && data.is_empty() {
+                self.connections.insert(key, ended);
+            }
         }
-        if is_reused {
-            *connection = Connection::default();
+        if data.is_empty() {
+            return None;
         }
-        connection.has_data[usize::from(is_request)] = true;
-        if is_response {
+        if !is_request {
+            let connection = self.connections.get_mut(&key)?;
+            if matches!(StartLine::parse(data), Some(StartLine::Status(100 | 102..=199))) {
+                return None;
+            }
             connection.head.clear();
-            return Some((CallMessage::Response, connection.call.take()?));
-        } else if !is_request || data.is_empty() || connection.call.is_some() {
+            let call = connection.call.take()?;
+            self.served.remove(&(callee, call.number));
+            return Some((CallMessage::Response, call));
+        }
+        let connection = self.connections.entry(key).or_default();
+        if connection.call.is_some() {
             return None;
         }
         connection.head.extend_from_slice(data);
@@ -194,21 +201,41 @@ mod tests {
     /// the lower number is the initiator.
     fn messages(all: &[(u32, u32, &str)]) -> Vec<String> {
         let mut state = TrackerState::default();
-        let found = all.iter().filter_map(|&(sender, receiver, data)| {
-            let (message, call) = state.receive(
-                Duration::ZERO,
-                &ReceivedData {
-                    sender: HostId(sender),
-                    receiver: HostId(receiver),
-                    client: "10.0.0.1:40000".parse().unwrap(),
-                    is_request: sender < receiver,
-                    is_first: false,
-                    data: data.to_owned().into(),
-                },
-            )?;
-            Some(format!("{message} {} ({})", call.name.message, call.name.during))
-        });
-        found.collect()
+        let found = all.iter().filter_map(|data| receive(&mut state, data));
+        let text = |(message, Call { name, .. }): (CallMessage, Call)| {
+            format!("{message} {} ({})", name.message, name.during)
+        };
+        found.map(text).collect()
+    }
+
+    fn receive(
+        state: &mut TrackerState,
+        &(sender, receiver, data): &(u32, u32, &str),
+    ) -> Option<(CallMessage, Call)> {
+        let received = ReceivedData {
+            sender: HostId(sender),
+            receiver: HostId(receiver),
+            client: "10.0.0.1:40000".parse().unwrap(),
+            is_request: sender < receiver,
+            is_first: false,
+            data: data.to_owned().into(),
+        };
+        state.receive(Duration::ZERO, &received)
+    }
+
+    #[test]
+    fn state_of_a_connection_is_removed_when_it_ends() {
+        let (request, response) = ((1, 2, "GET /a HTTP/1.1\r\n"), (2, 1, "HTTP/1.1 200 OK\r\n"));
+        let (caller_end, callee_end) = ((1, 2, ""), (2, 1, ""));
+        for all in [
+            [request, response, caller_end, (2, 1, "body")],
+            [request, caller_end, response, callee_end],
+            [request, response, request, callee_end],
+        ] {
+            let mut state = TrackerState::default();
+            assert!(all.iter().filter_map(|data| receive(&mut state, data)).count() >= 2);
+            assert!(state.connections.is_empty() && state.served.is_empty(), "{all:?}");
+        }
     }
 
     #[test]

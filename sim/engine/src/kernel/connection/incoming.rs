@@ -24,6 +24,7 @@ impl TcpConnection {
             self.on_reset(segment, io);
             return ConnectionEvent::Progress;
         }
+        self.peer_owner = segment.owner;
         self.record_peer_activity(io);
         // RFC 7323, 4.3: do not echo the timestamp of an out-of-order segment.
         if segment.sequence <= self.receive_next {
@@ -240,7 +241,6 @@ impl TcpConnection {
             self.acknowledge(io); // our last ACK was lost
             return;
         }
-        self.peer_owner = segment.owner;
         let data_end = segment.sequence + segment.data.len() as u64;
         // No process will read this data, so reset the connection (`tcp_rcv_state_process`, data
         // after close).

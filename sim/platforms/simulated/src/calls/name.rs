@@ -121,6 +121,8 @@ impl CallNamer {
                     statements.pop_if(|last| *last == PREPARE);
                     statements.extend(self.prepared.get(&second).into_iter().flatten().cloned());
                 }
+                // Closes a prepared statement.
+                b'C' if first.starts_with('S') => drop(self.prepared.remove(&first[1..])),
                 b'p' => statements.push(HANDSHAKE.to_owned()),
                 _ => {}
             }
