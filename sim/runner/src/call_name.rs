@@ -11,7 +11,8 @@ pub(crate) const SEPARATORS: [char; 3] = [' ', '/', ':'];
 pub struct CallName {
     /// What the caller requested: `POST /refund`, `INSERT INTO orders`, `TLS message 2`.
     pub message: String,
-    /// For a commit, the statements of its transaction. Otherwise empty.
+    /// For a commit, the statements of its transaction. If the call is repeated during one request,
+    /// this starts with its own message. Otherwise empty.
     pub after: String,
     /// The HTTP request that the caller was serving. Empty if there was none.
     pub during: String,

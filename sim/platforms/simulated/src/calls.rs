@@ -13,7 +13,7 @@
 mod name;
 mod shape;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -32,6 +32,9 @@ use crate::failpoints::FailpointTable;
 use crate::request_trace::StartLine;
 use name::{CallNamer, ServedContext};
 
+/// Maximum number of distinct calls per served request whose repetition is detected.
+const CAUSED_MAX: usize = 100;
+
 /// Follows the calls on all connections. Clones share their state.
 #[derive(Clone)]
 pub(crate) struct CallTracker(Arc<Mutex<TrackerState>>);
@@ -42,7 +45,7 @@ struct TrackerState {
     /// By caller, its address, and callee.
     connections: BTreeMap<(HostId, SocketAddr, HostId), Connection>,
     /// The HTTP requests without a response, by callee and call number.
-    served: BTreeMap<(HostId, u64), Call>,
+    served: BTreeMap<(HostId, u64), ServedRequest>,
     count: u64,
     /// The calls that got a response, if the run needs them.
     log: Option<Vec<Call>>,
@@ -55,6 +58,13 @@ struct Connection {
     head: Vec<u8>,
     /// The call that awaits its response.
     call: Option<Call>,
+}
+
+struct ServedRequest {
+    caller: HostId,
+    name: String,
+    /// The names of the calls that the host made while it served only this request.
+    caused: BTreeSet<CallName>,
 }
 
 #[derive(Clone)]
@@ -138,12 +148,23 @@ impl TrackerState {
         }
         connection.head.extend_from_slice(data);
         let context = served_context(&self.served, caller);
-        let name = connection.namer.name(&connection.head, &context)?;
+        let mut name = connection.namer.name(&connection.head, &context)?;
+        if context.is_alone
+            && name::has_effect(&name.message)
+            && let Some(ServedRequest { caused, .. }) =
+                self.served.get_mut(&(caller, context.number))
+            && caused.len() < CAUSED_MAX
+            && !caused.insert(name.clone())
+        {
+            let separator = if name.after.is_empty() { "" } else { ", " };
+            name.after = format!("{}{separator}{}", name.message, name.after);
+        }
         self.count += 1;
         let serves_itself = context.is_local;
         let call = Call { number: self.count, caller, callee, name, at, serves_itself };
-        if name::http(&std::mem::take(&mut connection.head)).is_some() {
-            self.served.insert((callee, call.number), call.clone());
+        if let Some(name) = name::http(&std::mem::take(&mut connection.head)) {
+            let request = ServedRequest { caller, name, caused: BTreeSet::new() };
+            self.served.insert((callee, call.number), request);
         }
         connection.call = Some(call.clone());
         Some((CallMessage::Request, call))
@@ -183,14 +204,19 @@ impl TrackerState {
 
 /// Returns the HTTP request that a host is serving. Requests from the host itself, such as health
 /// checks, count only if there are no others.
-fn served_context(served: &BTreeMap<(HostId, u64), Call>, host: HostId) -> ServedContext {
-    let open = served.range((host, 0)..=(host, u64::MAX)).map(|(_, call)| call);
-    let is_local = open.clone().all(|call| call.caller == host);
-    let mut open = open.filter(|call| is_local || call.caller != host);
-    let Some(last) = open.next_back() else { return ServedContext::default() };
-    let is_unique = open.all(|call| call.name.message == last.name.message);
-    let request = if is_unique { last.name.message.as_str() } else { "several requests" };
-    ServedContext { number: last.number, request: request.to_owned(), is_local }
+fn served_context(served: &BTreeMap<(HostId, u64), ServedRequest>, host: HostId) -> ServedContext {
+    let open = served.range((host, 0)..=(host, u64::MAX));
+    let is_local = open.clone().all(|(_, it)| it.caller == host);
+    let open = Vec::from_iter(open.filter(|(_, it)| is_local || it.caller != host));
+    let Some(&(&(_, number), _)) = open.last() else { return ServedContext::default() };
+    let names = BTreeSet::from_iter(open.iter().map(|(_, it)| it.name.as_str()));
+    // Naming a pair keeps two requests distinct if each overlaps another container's health check.
+    let request = if names.len() <= 2 {
+        Vec::from_iter(names).join(" and ")
+    } else {
+        "several requests".to_owned()
+    };
+    ServedContext { number, request, is_local, is_alone: open.len() == 1 }
 }
 
 #[cfg(test)]
@@ -254,13 +280,24 @@ mod tests {
     }
 
     #[test]
+    fn call_that_is_repeated_for_one_request_is_distinct() {
+        let (request, response) = ((1, 2, "GET /a HTTP/1.1\r\n"), (2, 1, "HTTP/1.1 200 OK\r\n"));
+        let (ping, pong) = ((2, 3, "PING\r\n"), (3, 2, "PONG\r\n"));
+        let mut state = TrackerState::default();
+        let all = [request, ping, pong, ping, pong, response, request, ping];
+        let calls = all.iter().filter_map(|data| receive(&mut state, data));
+        let pings = calls.filter(|it| it.0 == CallMessage::Request && it.1.name.message == "PING");
+        assert_eq!(Vec::from_iter(pings.map(|it| it.1.name.after)), ["", "PING", ""]);
+    }
+
+    #[test]
     fn context_is_the_request_that_the_caller_is_serving() {
         let (ping, pong) = ((3, 4, "PING\r\n"), (4, 3, "PONG\r\n"));
         let (first, second) = ((1, 3, "GET /a HTTP/1.1\r\n"), (2, 3, "GET /b HTTP/1.1\r\n"));
         let (response, abort) = ((3, 1, "HTTP/1.1 200 OK\r\n"), (2, 3, ""));
         let mut all = messages(&[first, ping, pong, second, ping, pong, response, abort, ping]);
         all.retain(|it| it.starts_with("request PING"));
-        let expected = ["GET /a", "several requests", ""].map(|it| format!("request PING ({it})"));
+        let expected = ["GET /a", "GET /a and GET /b", ""].map(|it| format!("request PING ({it})"));
         assert_eq!(all, expected);
     }
 }

@@ -44,6 +44,8 @@ pub(super) struct ServedContext {
     pub(super) request: String,
     /// Whether the request came from the caller's own container.
     pub(super) is_local: bool,
+    /// Whether exactly one request is being served.
+    pub(super) is_alone: bool,
 }
 
 impl CallNamer {
@@ -66,8 +68,14 @@ impl CallNamer {
                 self.transaction.push(statement);
             }
         }
-        let during = if has_effect(&message) { context.request.clone() } else { String::new() };
-        Some(CallName { message, after, during })
+        let during = if has_effect(&message) || context.request.is_empty() {
+            context.request.as_str()
+        } else if context.is_local {
+            "a local request"
+        } else {
+            "a request"
+        };
+        Some(CallName { message, after, during: during.to_owned() })
     }
 
     /// Returns the statements or commands of a request, or none if its protocol is unknown.
@@ -154,9 +162,9 @@ pub(super) fn http(head: &[u8]) -> Option<String> {
     Some(format!("{method} {}", shape::path(path)))
 }
 
-/// Returns false for the calls that change nothing at the callee. They have no context, so that
-/// each is only one distinct call.
-fn has_effect(name: &str) -> bool {
+/// Returns false for the calls that change nothing at the callee. Their context omits the route,
+/// so that they are not distinct for each one.
+pub(super) fn has_effect(name: &str) -> bool {
     name != HANDSHAKE && name != PREPARE && !BEGINS.contains(&name)
 }
 
@@ -286,6 +294,16 @@ mod tests {
         for (head, expected) in cases {
             assert_eq!(names(&[head]), [expected]);
         }
+    }
+
+    #[test]
+    fn handshake_for_a_health_check_is_distinct_from_one_for_a_client() {
+        let all = [true, false].map(|is_local| {
+            let request = "GET /".to_owned();
+            let context = ServedContext { request, is_local, ..ServedContext::default() };
+            CallNamer::default().name(STARTUP, &context).unwrap().during
+        });
+        assert_eq!(all, ["a local request", "a request"]);
     }
 
     #[test]
