@@ -55,7 +55,7 @@ fn is_constant(part: &str) -> bool {
 fn without_literals(mut text: &str) -> String {
     let mut code = String::new();
     while let Some(first) = text.chars().next() {
-        let delimiters = [("'", "'"), ("--", "\n"), ("/*", "*/")];
+        let delimiters = [("'", "'"), ("$$", "$$"), ("--", "\n"), ("/*", "*/")];
         let after = delimiters.into_iter().find_map(|(open, close)| {
             Some(text.strip_prefix(open)?.split_once(close).map_or("", |(_, rest)| rest))
         });
@@ -114,6 +114,7 @@ mod tests {
             ),
             ("BEGIN READ WRITE; SELECT transfer(1, 2); COMMIT;", "BEGIN|SELECT transfer|COMMIT"),
             ("ALTER ROLE a PASSWORD 'it\\'s; secret'", "ALTER"),
+            ("SELECT $$secret; from x$$", "SELECT"),
             ("SELECT 1", "SELECT"),
         ] {
             assert_eq!(sql(text).join("|"), expected);
