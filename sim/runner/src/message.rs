@@ -39,6 +39,12 @@ pub(crate) struct HelperRequest {
     pub(crate) args: Vec<String>,
 }
 
+impl HelperRequest {
+    pub(crate) fn is_step(&self) -> bool {
+        self.args.first().is_some_and(|command| command == "step")
+    }
+}
+
 /// How a syscall that a guest could not make behaves in a real container.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum CallKind {

@@ -181,6 +181,11 @@ impl Runner {
         let trials = Mutex::new(FaultCoverage::default());
         let mut faults = FaultInjector::new(self, &clients, &trials);
         if let Err(why) = self.bring_up(&mut faults).await {
+            if !queue.is_empty() {
+                let what =
+                    "a step was requested during startup, but steps wait for the first phase";
+                self.journal.add_unsupported("scenario", what);
+            }
             reported.run_checks = vec![run_check(THE_SYSTEM_STARTS, Some(false), why)];
             return reported;
         }

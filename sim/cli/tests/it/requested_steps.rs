@@ -48,7 +48,7 @@ up; printf '%s\n' 'a "b" \ $c'; down"#;
 }
 
 #[test]
-fn invalid_step_exits_with_2_and_prints_the_error_of_the_parser() {
+fn invalid_step_exits_with_2_and_makes_the_run_inconclusive() {
     let script = "fails 2 'kill: wep' 'did you mean `web`?'
 fails 2 'resume: web' 'unpause: SERVICE'
 fails 2 '{at: 1s, kill: web}' 'remove `at`'
@@ -56,13 +56,14 @@ fails 2 '{kill: web' 'step:'
 fails 2 'exec: {target: web, command: ls}' 'cannot be requested'
 up";
     let Some(run) = run("invalid", "WORKLOAD", script) else { return };
-    run.expect("passed", "suite exits with 0");
+    assert_eq!(run.expect("inconclusive", "suite exits with 0")["passed"], true);
 }
 
 #[test]
 fn step_that_is_not_performed_makes_a_failed_test_inconclusive() {
     for (script, reason) in [
         ("step 'power_off: web'", "track_writes: true"),
+        ("step 'kill: removed'", "`removed`"),
         ("step 'wipe: web'", "emulated container"),
         ("step 'kill: web'; step 'kill: web'", "kill web"),
     ] {

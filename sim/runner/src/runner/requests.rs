@@ -33,7 +33,7 @@ type ActionQueue = UnboundedSender<QueuedAction>;
 enum RequestError {
     /// The request is wrong on any platform.
     Invalid(String),
-    /// The step is valid but was not performed, so the caller's result decides nothing.
+    /// The step is valid but was not performed.
     NotPerformed(String),
 }
 
@@ -62,14 +62,17 @@ async fn handle(runner: &Runner, queue: &ActionQueue, host: String, request: Hel
         [seconds] => stop_faults(runner, queue, &host, seconds).await,
         _ => Err(RequestError::Invalid(USAGE.to_owned())),
     };
+    // The caller's result decides nothing without its step. An invalid step may also be one whose
+    // target the shrinker has removed.
+    if let Err(RequestError::Invalid(why) | RequestError::NotPerformed(why)) = &result
+        && request.is_step()
+    {
+        journal.add_unsupported(&host, &format!("cannot perform a requested step: {why}"));
+    }
     let response = match result {
         Ok(()) => "0".to_owned(),
-        Err(RequestError::Invalid(error)) => format!("2{error}\n"),
-        Err(RequestError::NotPerformed(why)) => {
-            let error = format!("cannot perform a requested step: {why}");
-            journal.add_unsupported(&host, &error);
-            format!("1{error}\n")
-        }
+        Err(RequestError::NotPerformed(why)) => format!("1{why}\n"),
+        Err(RequestError::Invalid(why)) => format!("2{why}\n"),
     };
     if let Err(why) = platform.respond(host.clone(), request.id, response).await {
         journal.add_unsupported(&host, &format!("cannot respond to a request: {why}"));
