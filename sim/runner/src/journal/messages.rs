@@ -25,6 +25,10 @@ const EARLY_EVENTS_MAX: usize = 1_000_000;
 /// Maximum number of stored rejected syscalls.
 const REJECTED_CALLS_MAX: usize = 1_000;
 
+/// Maximum number of the helper's requests that wait for a response.
+const OPEN_REQUESTS_MAX: usize = 256;
+const REQUEST_MAX_BYTES: usize = 128 << 10;
+
 /// What programs have reported so far.
 #[derive(Debug, Default)]
 pub(crate) struct Reports {
@@ -36,8 +40,10 @@ pub(crate) struct Reports {
     /// No fault may be active until this time since the start of the run.
     pub(crate) quiet_until: Duration,
     /// The requests that the runner has not taken yet, each with its host.
-    pub(crate) requests: Vec<(String, HelperRequest)>,
-    pub(crate) request_added: Arc<Notify>,
+    requests: Vec<(String, HelperRequest)>,
+    request_added: Arc<Notify>,
+    /// The number of requests without a response, including those that the runner has taken.
+    pub(crate) open_requests: usize,
     pub(crate) has_evaluations: bool,
     pub(crate) has_declarations: bool,
     /// A description of the first message that could not be used.
@@ -216,11 +222,10 @@ impl Journal {
                     note("setup complete".to_owned());
                 }
             }
-            Ok(Message::Request(request)) => {
-                let mut reports = self.reports();
-                reports.requests.push((host.to_owned(), request));
-                reports.request_added.notify_one();
+            Ok(Message::Request(_)) if json.len() > REQUEST_MAX_BYTES => {
+                self.add_unsupported(host, "a request of `$SQUALL` is too long");
             }
+            Ok(Message::Request(request)) => self.add_request(host, request),
             Ok(Message::OomKill) => self.record_event(at, host, Event::OomKilled),
             Ok(Message::Crash { program, signal }) => {
                 self.record_command_failure(at_us, command_id, NO_CRASH);
@@ -256,6 +261,25 @@ impl Journal {
     /// Makes the run inconclusive, whatever its checks find.
     pub(crate) fn add_unsupported(&self, host: &str, what: &str) {
         push_distinct(&mut self.0.lock().unsupported, format!("{host}: {what}"));
+    }
+
+    /// Waits for requests of the helper, and returns each with its host. Cancel-safe.
+    pub(crate) async fn take_requests(&self) -> Vec<(String, HelperRequest)> {
+        let added = self.reports().request_added.clone();
+        added.notified().await;
+        std::mem::take(&mut self.reports().requests)
+    }
+
+    fn add_request(&self, host: &str, request: HelperRequest) {
+        let mut reports = self.reports();
+        if reports.open_requests == OPEN_REQUESTS_MAX {
+            drop(reports);
+            let what = format!("more than {OPEN_REQUESTS_MAX} concurrent calls of `$SQUALL`");
+            return self.add_unsupported(host, &what);
+        }
+        reports.open_requests += 1;
+        reports.requests.push((host.to_owned(), request));
+        reports.request_added.notify_one();
     }
 
     fn log_output(&self, at: Duration, host: &str, command_id: u32, text: &str) {

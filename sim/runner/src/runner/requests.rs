@@ -40,13 +40,11 @@ enum RequestError {
 /// Handles all requests of a run, and sends their actions to `queue`.
 pub(super) async fn serve(runner: &Runner, queue: ActionQueue) -> Infallible {
     let mut handlers = FuturesUnordered::new();
-    let added = runner.journal.reports().request_added.clone();
     loop {
         tokio::select! {
             biased;
             Some(()) = handlers.next() => {}
-            () = added.notified() => {
-                let requests = std::mem::take(&mut runner.journal.reports().requests);
+            requests = runner.journal.take_requests() => {
                 for (host, request) in requests {
                     handlers.push(handle(runner, &queue, host, request));
                 }
@@ -77,6 +75,7 @@ async fn handle(runner: &Runner, queue: &ActionQueue, host: String, request: Hel
     if let Err(why) = platform.respond(host.clone(), request.id, response).await {
         journal.add_unsupported(&host, &format!("cannot respond to a request: {why}"));
     }
+    journal.reports().open_requests -= 1;
 }
 
 async fn perform_step(

@@ -960,6 +960,23 @@ phases: [{{phase: one, for: 10s, steps: [{{at: 1s, isolate: a, for: 8s}}]}}]"
 }
 
 #[tokio::test(start_paused = true)]
+async fn flood_of_requests_is_dropped_and_reported() {
+    let fake = Arc::new(Fake::new());
+    let scenario = format!("{HEAD}antithesis: {{sdk: true}}\nphases: [{{phase: one, for: 10s}}]");
+    let flood = async {
+        tokio::time::sleep(Duration::from_secs(7)).await;
+        let json = r#"{"squall_request":{"id":"1","args":[]}}"#;
+        let journal = fake.state.lock().unwrap().log.clone().unwrap();
+        for _ in 0..1_000 {
+            journal.record_message(fake.began.elapsed(), "a", 0, json, None);
+        }
+    };
+    let ((record, _), ()) = tokio::join!(run_scenario(&fake, &scenario), flood);
+    assert_eq!(fake.state.lock().unwrap().helper_responses.len(), 256);
+    assert_eq!(record.summary.unsupported, ["a: more than 256 concurrent calls of `$SQUALL`"]);
+}
+
+#[tokio::test(start_paused = true)]
 async fn final_reads_follow_healing_and_change_no_other_check() {
     let run = async |counter: &str| {
         let text = format!(
