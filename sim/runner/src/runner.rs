@@ -63,6 +63,8 @@ use squall_scenario::file::length::TIMEOUT_SLACK;
 use squall_scenario::plan::{PlannedBranch, SystemOutline, WorkloadClient};
 use squall_scenario::timeline::Timeline;
 
+pub use requests::serve_without_faults;
+
 /// Receives progress notifications during a run.
 pub trait ProgressListener: Send + Sync + 'static {
     /// Called first, with the journal that the run writes its events and log lines to.

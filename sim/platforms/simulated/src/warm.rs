@@ -15,12 +15,13 @@ use futures::future::BoxFuture;
 use squall_compose::daemon::{Compose, DaemonTiming};
 use squall_compose::plan::{ComposePlan, ContainerPlan};
 use squall_container::hosts::HostId;
-use squall_engine::{Config, Control, ProcessExit};
+use squall_engine::{Config, Control, LineStream, ProcessExit};
 use squall_host::Host;
 use squall_host::disk::Disk;
 use squall_host::launch::BoxError;
 use squall_image::{ImageStore, UnpackedImage};
 use squall_runner::journal::Journal;
+use squall_runner::runner::serve_without_faults;
 use squall_scenario::Scenario;
 use tokio::time::sleep;
 use xxhash_rust::xxh3::xxh3_128;
@@ -83,14 +84,31 @@ fn boot(
     let usual = Config::default();
     let epoch = usual.epoch - A_DAY;
     let (link, prefix) = (scenario.network, plan.prefix());
-    let config = Config { epoch, link, prefix, may_lose_power: false, ..usual };
+    let journal = Arc::new(Journal::new());
+    let messages = journal.clone();
+    let config = Config {
+        epoch,
+        link,
+        prefix,
+        may_lose_power: false,
+        reader: Box::new(move |host, line| {
+            if let LineStream::Message(id) = line.stream {
+                let at = Duration::from_nanos(line.at_ns);
+                messages.record_message(at, host, id, &line.text, None);
+            }
+        }),
+        ..usual
+    };
     let (cpu, startup_timeout) = (scenario.cpu, scenario.system.startup_timeout);
     let (plan, root) = (plan.clone(), root.to_owned());
     let outcome = squall_engine::run(config, async move |control| {
-        let (journal, names) = (Arc::new(Journal::new()), NameResolution::default());
+        let (requests, names) = (journal.clone(), NameResolution::default());
         let platform = SimulatedPlatform::new(control.clone(), exec, journal, cpu, names, SEED);
         let words = crate::command_words::from_compose(&plan);
         let platform = Arc::new(platform.with_sdk(has_sdk).with_command_words(words));
+        if has_sdk {
+            tokio::spawn(serve_without_faults(requests, platform.clone()));
+        }
         let compose =
             Compose::new(plan, platform.clone(), DaemonTiming::new(startup_timeout, SEED));
         crate::docker_api::start(&platform, &compose);

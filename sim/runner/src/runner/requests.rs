@@ -4,6 +4,7 @@
 //! Out of scope: executing them, which `run` does.
 
 use std::convert::Infallible;
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures::StreamExt;
@@ -15,7 +16,9 @@ use tokio::time::timeout;
 
 use super::Runner;
 use super::run::STEP_TIMEOUT;
+use crate::journal::Journal;
 use crate::message::HelperRequest;
+use crate::platform::Platform;
 
 const USAGE: &str = "usage: $SQUALL step STEP, or $ANTITHESIS_STOP_FAULTS SECONDS";
 
@@ -35,6 +38,21 @@ enum RequestError {
     Invalid(String),
     /// The step is valid but was not performed.
     NotPerformed(String),
+}
+
+/// Responds to the helper's requests in a startup that has no runner, and therefore no faults.
+pub async fn serve_without_faults(
+    journal: Arc<Journal>,
+    platform: Arc<dyn Platform>,
+) -> Infallible {
+    loop {
+        for (host, request) in journal.take_requests().await {
+            let response = if request.is_step() { "1the scenario has not started\n" } else { "0" };
+            // The helper times out if this fails.
+            let _ = platform.respond(host, request.id, response.to_owned()).await;
+            journal.reports().open_requests -= 1;
+        }
+    }
 }
 
 /// Handles all requests of a run, and sends their actions to `queue`.
