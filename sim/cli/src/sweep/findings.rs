@@ -6,10 +6,10 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use squall_container::ProjectBoundary;
-use squall_record::Signature;
 use squall_record::sweep::{
     DistinctFailure, FailureCounts, FindingStatus, SweepOutcome, SweepSummary, TrackedFinding,
 };
+use squall_record::{Selection, Signature};
 use squall_scenario::Scenario;
 use squall_sweep::finding::{Finding, TrialTally};
 use squall_sweep::{SweepGrid, SweepScenario};
@@ -177,7 +177,11 @@ fn save(
     let shrinking = ShrinkArgs {
         run: SelectedRun {
             file: ResolvedFile { path: file.to_owned(), note: None },
-            selection: failure.selection.clone(),
+            // The result of a cluster's worker has only the masked examples.
+            selection: Selection {
+                requests: args.selection.requests.clone(),
+                ..failure.selection.clone()
+            },
             seed: Some(failure.first_seed),
             expected: None,
         },
