@@ -79,6 +79,7 @@ pub fn generate_failpoint(
         target: slot.target.to_owned().into(),
         event: to_event(class, is_any_path, random),
         nth: log_uniform(expected, random),
+        is_optional: false,
         within: Some(within),
         stall,
     };

@@ -124,7 +124,8 @@ pub fn fault_step(fault: &CallFault) -> ScenarioStep {
     let message = if is_request { CallMessage::Request } else { CallMessage::Response };
     let pattern = CallPattern { message, name: Some(pattern), peer: Some(callee.into()) };
     let event = FailpointEvent::Call(pattern);
-    let when = Failpoint { target: caller.into(), event, nth: 1, within: None, stall };
+    let when =
+        Failpoint { target: caller.into(), event, nth: 1, within: None, stall, is_optional: false };
     ScenarioStep { line: 0, at: Duration::ZERO, when: Some(when), action, duration }
 }
 

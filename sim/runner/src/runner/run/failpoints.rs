@@ -190,7 +190,7 @@ impl ScenarioRun<'_> {
             self.commands.give_up(exec, format!("{what}: {reason}"));
         }
         // A generated failpoint is one of many attempts, but a written one is the subject of the test.
-        if !self.runner.scenario.allow_ineffective_faults {
+        if !self.runner.scenario.allow_ineffective_faults && !when.is_optional {
             self.run_errors.push(run_check(FAILPOINTS_FIRE, None, format!("{what}: {reason}")));
         }
     }

@@ -34,6 +34,8 @@ pub struct Failpoint {
     pub within: Option<Duration>,
     /// How long the thread is blocked at the event before the action, while other threads run.
     pub stall: Option<Duration>,
+    /// Whether the run can pass if the failpoint never fires.
+    pub is_optional: bool,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -108,6 +110,9 @@ pub(super) struct RawFailpoint {
     /// Block the thread at the event, or withhold the message of a call, for this duration, and then
     /// perform the action. Default: no thread runs between the event and the action.
     stall: Option<Time>,
+    /// Allow the run to pass if the event does not occur. The step is then reported as ineffective.
+    /// Default: `false`.
+    optional: Option<bool>,
 }
 
 impl RawFailpoint {
@@ -164,6 +169,7 @@ impl RawFailpoint {
             nth: self.nth.map_or(1, |nth| nth.0),
             within: self.within.map(|time| time.0),
             stall: self.stall.map(|time| time.0),
+            is_optional: self.optional.unwrap_or_default(),
         })
     }
 }
@@ -204,6 +210,7 @@ impl From<&Failpoint> for RawFailpoint {
             r#in: failpoint.target.clone(),
             within: failpoint.within.map(Time),
             stall: failpoint.stall.map(Time),
+            optional: failpoint.is_optional.then_some(true),
         }
     }
 }
@@ -264,6 +271,7 @@ mod tests {
                 "{when: {before: response, call: 'GET /a/{id}', peer: b, in: a}, reset: call}",
                 &["before: response", "GET /a/{id}", "peer: b", "reset: call"],
             ),
+            ("{when: {log: a, in: a, optional: true}, kill: self}", &["optional: true"]),
             ("{wipe: a}", &["wipe: a"]),
             ("{bit_flip: a}", &["bit_flip: a"]),
             ("{bit_flip: {target: a, count: 2}}", &["count: 2"]),
