@@ -44,6 +44,8 @@ PROJECTS = {
     "queue-pop": Project("queue-pop", ("was lost in worker", "fault: worker: killed"), "worker"),
     "queue-redeliver": Project("queue-redeliver", ("duplicated", "was repeated"), "worker"),
     "retry": Project("retry", ("was repeated from api to ledger",), "ledger"),
+    "reset-retry": Project("reset-retry", ("duplicated", "the system repeated the write"), seeds=(1, 2, 3)),
+    "dual-write": Project("dual-write", (" lost: ",), seeds=(1, 2, 3)),
     "snapshots-only": Project(report=("fault: redis: killed", "`appendonly yes`"), redis=""),
     "everysec": Project(
         report=("fault: redis: power lost", "`appendfsync always`"), redis="--appendonly yes", seeds=(1, 2, 3), is_random=True

@@ -15,6 +15,7 @@
 //! | `startup_race` | delays services that start before their dependencies |
 //! | `select` | chooses the requests, and derives timing and dependencies |
 //! | `datastores` | chooses the faults of services that store writes |
+//! | `write_calls` | finds the calls that a write causes, and chooses their faults |
 //! | `faults` | chooses the faults |
 //! | `required` | chooses the services that the workload must reach |
 //! | `text`, `phases` | write the scenario |
@@ -32,6 +33,7 @@ mod select;
 mod startup_race;
 mod text;
 mod transport;
+mod write_calls;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -56,6 +58,8 @@ pub struct Discovery {
     calls: BTreeSet<(String, String)>,
     /// The services that store written values, each with the files in which one was seen.
     datastores: BTreeMap<String, BTreeSet<String>>,
+    /// The calls that every write to a collection causes, in the order in which they are tested.
+    write_calls: Vec<write_calls::WriteCall>,
     /// See [`squall_record::RunRecord::completed_jobs`].
     completed_jobs: BTreeSet<String>,
     /// The time until all containers were ready.

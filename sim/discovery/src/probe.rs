@@ -5,8 +5,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures::future::join_all;
+use squall_host::Mutex;
 use squall_host::net::Net;
-use squall_learn::{ApiDocument, DerivedWorkload};
+use squall_learn::{ApiDocument, DerivedWorkload, ProbeActivity};
 use squall_platform_simulated::TrafficLog;
 use squall_record::{Failure, HttpResult, Name};
 use squall_runner::client::redirect_location;
@@ -86,6 +87,7 @@ pub(crate) struct Prober<'a> {
     pub(crate) entries: &'a [EntryPoint],
     pub(crate) examples: &'a Examples,
     pub(crate) traffic: &'a TrafficLog,
+    pub(crate) activities: &'a Mutex<Vec<(Duration, ProbeActivity)>>,
     pub(crate) variables: &'a BTreeMap<String, String>,
     pub(crate) start: Instant,
 }
@@ -293,7 +295,8 @@ impl Prober<'_> {
 
     pub(crate) fn transport(&self, entry: usize) -> EntryTransport<'_> {
         let deadline = self.start + TOTAL_TIME_MAX;
-        EntryTransport { net: self.net, entry: &self.entries[entry], deadline }
+        let Self { net, traffic, activities, .. } = *self;
+        EntryTransport { net, entry: &self.entries[entry], deadline, traffic, activities }
     }
 }
 

@@ -8,9 +8,11 @@ use std::time::Duration;
 use futures::future::BoxFuture;
 use serde::{Deserialize, Serialize};
 use squall_host::{Mutex, Program, ProgramInfo};
+use squall_learn::ProbeActivity;
 use squall_learn::source::{LOCALHOST, SourceRequest, main_requests, parse_exchange};
 use squall_platform_simulated::{ContainerExec, TrafficLog, record_http};
 use squall_record::{HttpResult, Name, RunRecord, Verdict};
+use squall_runner::call_inventory::CallSink;
 use squall_runner::journal::Journal;
 use squall_runner::{ProgressListener, RunError, RunOptions, diagnosis};
 use squall_scenario::file::{DEFAULT_STARTUP_TIMEOUT, PhaseLength, ScenarioPhase};
@@ -20,7 +22,7 @@ use tokio::time::Instant;
 
 use crate::entry::{self, EntryPoint};
 use crate::probe::{CLIENT, ProbeResults, ProbedPath, Prober};
-use crate::{Discovery, Examples, crash_loop, select};
+use crate::{Discovery, Examples, crash_loop, select, write_calls};
 
 /// The seed of every discovery run, so that a project has only one default scenario.
 const SEED: u64 = 1;
@@ -52,6 +54,7 @@ pub enum DiscoveryOutcome {
 #[derive(Default)]
 struct DiscoveryState {
     traffic: TrafficLog,
+    activities: Mutex<Vec<(Duration, ProbeActivity)>>,
     journal: OnceLock<Arc<Journal>>,
     up_after: OnceLock<Duration>,
     crash_loop: OnceLock<String>,
@@ -91,7 +94,8 @@ pub fn discover(
         client(Arc::new((plan.clone(), entries.clone(), variables, examples)), state.clone());
     let workloads = vec![WorkloadClient { name: CLIENT.to_owned().into(), program }];
     let run = ScenarioPlan { workloads, ..with_scenario(plan, scenario) };
-    let options = RunOptions { seed: SEED, ..RunOptions::default() };
+    let calls = CallSink::default();
+    let options = RunOptions { seed: SEED, calls: Some(calls.clone()), ..RunOptions::default() };
     let observed = state.clone();
     let record = state.traffic.run(&run, exec, &options, state.clone(), move |now_s| {
         let (percent, activity) = match observed.up_after.get() {
@@ -110,6 +114,7 @@ pub fn discover(
         let up_after = state.up_after.get().copied().unwrap_or_default();
         let mut discovery = select::select(plan, &entries, results, &state.traffic, &record);
         discovery.system_startup = up_after;
+        discovery.write_calls = write_calls::find(plan, &calls.lock(), &state.activities.lock());
         return Ok(DiscoveryOutcome::Found(Box::new(discovery)));
     }
     let mut checks = record.summary.invariants.iter();
@@ -213,7 +218,9 @@ fn client(input: Arc<ClientInput>, state: Arc<DiscoveryState>) -> Program {
         async move {
             let (plan, entries, variables, examples) = &*input;
             let (net, traffic, start) = (&host.net, &state.traffic, Instant::now());
-            let prober = Prober { net, plan, entries, examples, traffic, variables, start };
+            let activities = &state.activities;
+            let prober =
+                Prober { net, plan, entries, examples, traffic, activities, variables, start };
             let mut results = ProbeResults::default();
             tokio::select! {
                 biased;

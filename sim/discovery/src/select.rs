@@ -67,6 +67,7 @@ pub(crate) fn select(
         requests: requests.collect(),
         calls,
         datastores,
+        write_calls: Vec::new(),
         completed_jobs: record.completed_jobs(),
         system_startup: Duration::ZERO,
         warm_up: warm_ups.map(|probed| probed.works_after).max().unwrap_or_default(),

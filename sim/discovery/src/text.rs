@@ -12,7 +12,7 @@ use squall_scenario::{PlannedSystem, Scenario, ScenarioPlan};
 
 use crate::faults::{self, FaultPlan, KILL_S};
 use crate::phases::{FaultPhase, PhaseWriter};
-use crate::{Discovery, SelectedRequest, required};
+use crate::{Discovery, SelectedRequest, required, write_calls};
 
 /// Time allowed for recovery in addition to the measured startup, in seconds. Proxies and
 /// connection pools commonly wait for 10 s before they retry a server.
@@ -44,11 +44,14 @@ impl Discovery {
         let writes = if allows_writes { workload } else { &no_writes };
         let mut tested = self.clone();
         tested.datastores.retain(|_, _| !writes.readers.is_empty());
-        let faults = faults::choose(plan, &tested, is_simulated);
+        let mut faults = faults::choose(plan, &tested, is_simulated);
         let is_kubernetes = matches!(plan.cluster, PlannedSystem::Kubernetes(..));
         let recovery_s = RECOVERY_S
             + if is_kubernetes { BACKOFF_S } else { 0 }
             + seconds(self.container_startup + self.warm_up);
+        if is_simulated && !writes.writers.is_empty() {
+            write_calls::add(plan, &self.write_calls, recovery_s, &mut faults);
+        }
         let count = faults.outages.len() + faults.replacements.len();
         let total_s = count as u64 * (KILL_S + recovery_s + CHECK_S);
         let has_datastores = !tested.datastores.is_empty();

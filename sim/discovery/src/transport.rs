@@ -4,8 +4,10 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use http::{HeaderValue, Request, Response, header};
+use squall_host::Mutex;
 use squall_host::net::Net;
-use squall_learn::ApiTransport;
+use squall_learn::{ApiTransport, ProbeActivity};
+use squall_platform_simulated::TrafficLog;
 use squall_record::Failure;
 use squall_runner::client::send_once;
 use squall_scenario::file::HttpUrl;
@@ -21,6 +23,8 @@ pub(crate) struct EntryTransport<'a> {
     pub(crate) entry: &'a EntryPoint,
     /// After this time, every request fails immediately.
     pub(crate) deadline: Instant,
+    pub(crate) traffic: &'a TrafficLog,
+    pub(crate) activities: &'a Mutex<Vec<(Duration, ProbeActivity)>>,
 }
 
 impl EntryTransport<'_> {
@@ -54,5 +58,9 @@ impl ApiTransport for EntryTransport<'_> {
         let url = request.uri().to_string();
         let response = self.request(&url, request.map(Bytes::from)).await;
         response.map(|response| response.map(Vec::from)).map_err(|failure| failure.to_string())
+    }
+
+    fn start_activity(&mut self, activity: ProbeActivity) {
+        self.activities.lock().push((self.traffic.last_event(), activity));
     }
 }

@@ -21,6 +21,22 @@ const ITEM_COUNT: usize = 26;
 /// How long items must remain in a collection. A queue or a cache is not a set.
 const RETENTION: Duration = Duration::from_secs(70);
 
+/// The number of consecutive writes in one [`ProbeActivity::Sample`].
+pub const WRITES_PER_SAMPLE: usize = 2;
+const SAMPLE_COUNT: usize = 3;
+
+/// The time in which the asynchronous work of a sample's writes can complete.
+const SAMPLE_PAUSE: Duration = Duration::from_secs(2);
+
+/// What the client is doing, so that an observer can attribute the traffic between services.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum ProbeActivity {
+    Idle,
+    /// Writes to the collection with this index, followed by a pause.
+    Sample(usize),
+    Other,
+}
+
 /// A collection whose writes were all read back exactly once.
 pub(crate) struct VerifiedCollection {
     /// A unique name of letters, digits and `-`.
@@ -106,7 +122,10 @@ pub(crate) async fn retain(
     notes: &mut Vec<String>,
 ) -> Vec<VerifiedCollection> {
     if !verified.is_empty() {
-        tokio::time::sleep(RETENTION).await;
+        for activity in [ProbeActivity::Idle, ProbeActivity::Other] {
+            tokio::time::sleep(RETENTION / 2).await;
+            probe.transport.start_activity(activity);
+        }
     }
     let mut retained = Vec::new();
     for collection in verified {
@@ -118,6 +137,19 @@ pub(crate) async fn retain(
                 RETENTION.as_secs()
             )),
         }
+    }
+    let is_limited = probe.is_rate_limited;
+    for (index, it) in retained.iter().enumerate().filter(|(_, it)| !it.is_slow && !is_limited) {
+        let Ok(mut session) = probe.log_in(&it.login).await else { continue };
+        for _ in 0..SAMPLE_COUNT {
+            probe.transport.start_activity(ProbeActivity::Sample(index));
+            for _ in 0..WRITES_PER_SAMPLE {
+                // A failed write only reduces the calls that all samples have.
+                let _ = probe.write(&it.write, &mut session).await;
+            }
+            tokio::time::sleep(SAMPLE_PAUSE).await;
+        }
+        probe.transport.start_activity(ProbeActivity::Other);
     }
     if !untried.is_empty() {
         let more = if untried.len() > 5 { ", …" } else { "" };

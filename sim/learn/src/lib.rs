@@ -29,6 +29,7 @@ pub mod source;
 mod step;
 mod url;
 
+pub use collection::{ProbeActivity, WRITES_PER_SAMPLE};
 pub use example::{ExampleRequest, ExampleResponse};
 pub use openapi::{ApiDocument, MARKER_PREFIXES, derive, find};
 pub use replay::derive_from_examples;
@@ -40,6 +41,9 @@ pub trait ApiTransport: Send {
         &mut self,
         request: http::Request<Vec<u8>>,
     ) -> impl Future<Output = Result<http::Response<Vec<u8>>, String>> + Send;
+
+    /// Announces what the client does until the next announcement.
+    fn start_activity(&mut self, _: ProbeActivity) {}
 }
 
 /// Scenario text: YAML list items, indented by two spaces. Contains no secret values.

@@ -36,7 +36,7 @@ pub(crate) struct ApiProbe<'a, T> {
     pub(crate) request_count: usize,
     pub(crate) last_status: u16,
     pub(crate) origin: &'a str,
-    transport: &'a mut T,
+    pub(crate) transport: &'a mut T,
     next_id: u64,
     waited: Duration,
 }

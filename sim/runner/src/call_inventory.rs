@@ -22,10 +22,10 @@ const VARIANTS_MAX: usize = 24;
 
 /// How long a lost message is withheld before its connection is reset. A caller with a shorter
 /// timeout retries in the meantime.
-const LOSS_TIME: Duration = Duration::from_secs(4);
+pub const LOSS_TIME: Duration = Duration::from_secs(4);
 
 /// The time after which a killed container is started again.
-const DOWNTIME: Duration = Duration::from_secs(1);
+pub const DOWNTIME: Duration = Duration::from_secs(1);
 
 /// Receives the calls when a run ends. Clones share their state.
 pub type CallSink = Arc<Mutex<Vec<ObservedCall>>>;

@@ -2,6 +2,10 @@
 
 use squall_host::pattern;
 
+pub const HANDSHAKE: &str = "handshake";
+pub const PREPARE: &str = "PREPARE";
+pub const BEGINS: [&str; 3] = ["BEGIN", "START", "MULTI"];
+
 /// The characters between the words of a name.
 pub(crate) const SEPARATORS: [char; 3] = [' ', '/', ':'];
 
@@ -44,6 +48,11 @@ impl CallName {
         })
     }
 
+    /// Returns a pattern that matches this name only in the same context.
+    pub fn exact_pattern(&self) -> String {
+        self.text(if self.after.is_empty() { CallContext::During } else { CallContext::Both })
+    }
+
     /// Returns `COMMIT`, or up to `COMMIT after INSERT INTO orders during POST /orders`.
     pub(crate) fn text(&self, context: CallContext) -> String {
         let message = &self.message;
@@ -56,6 +65,12 @@ impl CallName {
             CallContext::Both => format!("{message} after {after} during {during}"),
         }
     }
+}
+
+/// Returns false for the calls that change nothing at the callee. Their context omits the route,
+/// so that they are not distinct for each one.
+pub fn has_effect(name: &str) -> bool {
+    name != HANDSHAKE && name != PREPARE && !BEGINS.contains(&name)
 }
 
 #[cfg(test)]

@@ -63,12 +63,17 @@ fn only_the_service_that_stores_writes_loses_power_and_its_anonymous_volume() {
     let text = unwrapped(&read(&project, "scenario.yaml"));
     let parts = [
         "phase: concurrent writes",
+        "before: response, call: \"RPUSH orders during POST /orders\", in: api, peer: redis",
+        "reset: call",
+        "kill: peer",
+        "`squall sweep --each-call` tests all",
         "power_off: redis",
         "phase: read before redeploy",
         "wipe: redis",
         "Add `volumes: [redis-data:/data]`",
     ];
     assert_contains(&text, &parts);
+    assert!(!text.contains("LRANGE") && !text.contains("LLEN"), "{text}");
     assert!(!text.contains("power_off: api") && !text.contains("replace api"), "{text}");
     expect_status(&project, "validate scenario.yaml", 0);
 }

@@ -37,8 +37,8 @@ def parse(stream):
     return [parse(stream) for _ in range(length)]
 
 
-def redis(*words):
-    with socket.create_connection(("redis", 6379), 3) as connection:
+def redis(*words, timeout=3):
+    with socket.create_connection(("redis", 6379), timeout) as connection:
         command = f"*{len(words)}\r\n" + "".join(f"${len(word)}\r\n{word}\r\n" for word in words)
         connection.sendall(command.encode())
         return parse(connection.makefile("rb"))
@@ -71,6 +71,17 @@ def save(name):
     elif BUG == "file":  # never syncs
         with open("/data/orders", "a") as file:
             print(name, file=file)
+    elif BUG == "reset-retry":  # repeats a command at once, which fails if Redis is down
+        try:
+            redis("RPUSH", "orders", name, timeout=None)
+        except ConnectionResetError:
+            redis("RPUSH", "orders", name, timeout=None)
+    elif BUG == "dual-write":  # ignores a failure of the second write, unless Redis is down
+        redis("RPUSH", "audit", name)
+        try:
+            redis("RPUSH", "orders", name, timeout=None)
+        except ConnectionResetError:
+            redis("PING")
     elif BUG == "retry":  # repeats a call that is not idempotent
         for attempt in range(10):
             try:

@@ -23,7 +23,7 @@ use squall_engine::HostId;
 use squall_engine::tap::{HoldEnd, ReceivedData, StreamTap};
 use squall_host::Mutex;
 use squall_runner::call_inventory::ObservedCall;
-use squall_runner::call_name::CallName;
+use squall_runner::call_name::{CallName, has_effect};
 use squall_runner::platform::{FailpointHit, HeldCall};
 use squall_scenario::file::{CallMessage, FailpointEvent};
 use tokio::sync::oneshot;
@@ -150,7 +150,7 @@ impl TrackerState {
         let context = served_context(&self.served, caller);
         let mut name = connection.namer.name(&connection.head, &context)?;
         if context.is_alone
-            && name::has_effect(&name.message)
+            && has_effect(&name.message)
             && let Some(ServedRequest { caused, .. }) =
                 self.served.get_mut(&(caller, context.number))
             && caused.len() < CAUSED_MAX

@@ -36,6 +36,7 @@ struct TrafficState {
     /// The values that the origin of the trace has sent.
     written: WrittenValues,
     holders: BTreeMap<Name, BTreeSet<String>>,
+    last_event_ns: u64,
 }
 
 impl TrafficLog {
@@ -93,6 +94,11 @@ impl TrafficLog {
         self.0.lock().holders.clone()
     }
 
+    /// Returns the time of the latest traffic, since the start of the run.
+    pub fn last_event(&self) -> Duration {
+        Duration::from_nanos(self.0.lock().last_event_ns)
+    }
+
     /// Returns the time at which each host first accepted a connection, in microseconds.
     pub fn servers(&self) -> BTreeMap<Name, u64> {
         self.0.lock().servers.clone()
@@ -120,6 +126,7 @@ impl TrafficState {
     }
 
     fn record(&mut self, event: &NetworkEvent<'_>) {
+        self.last_event_ns = event.at_ns;
         let packet = match &event.what {
             NetworkEventKind::Address(name, address) => {
                 self.owners.insert(*address, (*name).into());

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use squall_runner::call_name::CallName;
+use squall_runner::call_name::{BEGINS, CallName, HANDSHAKE, PREPARE, has_effect};
 
 use super::shape;
 use crate::request_trace::StartLine;
@@ -19,9 +19,6 @@ const STATEMENTS_MAX: usize = 5;
 /// All later messages of an unknown protocol have the name of this position.
 const POSITION_MAX: u32 = 16;
 
-const HANDSHAKE: &str = "handshake";
-const PREPARE: &str = "PREPARE";
-const BEGINS: [&str; 3] = ["BEGIN", "START", "MULTI"];
 const COMMITS: [&str; 3] = ["COMMIT", "END", "EXEC"];
 
 /// Names the requests of one connection, in order.
@@ -160,12 +157,6 @@ pub(super) fn http(head: &[u8]) -> Option<String> {
         None => target,
     };
     Some(format!("{method} {}", shape::path(path)))
-}
-
-/// Returns false for the calls that change nothing at the callee. Their context omits the route,
-/// so that they are not distinct for each one.
-pub(super) fn has_effect(name: &str) -> bool {
-    name != HANDSHAKE && name != PREPARE && !BEGINS.contains(&name)
 }
 
 fn is_partial_request_line(head: &[u8]) -> bool {
