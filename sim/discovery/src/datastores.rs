@@ -9,7 +9,7 @@ use squall_kubernetes::plan::WorkloadKind;
 use squall_scenario::{OutlineUnit, PlannedSystem, ScenarioPlan};
 
 use crate::Discovery;
-use crate::faults::FaultPlan;
+use crate::faults::{FaultPlan, is_target};
 use crate::phases::FaultPhase;
 use crate::text::{quote, seconds};
 
@@ -34,14 +34,28 @@ pub(crate) fn add(plan: &ScenarioPlan, found: &Discovery, unit: &OutlineUnit, to
             let (grace_s, unmounted) = (seconds(service.stop_grace), unmounted(service, files));
             to.notes.extend(unmounted.map(|(path, _)| format!(
                 "{name} has no named volume for {path}, so `docker compose down` discards its data. Add `volumes: \
-                 [{name}-data:{path}]` to the service, and `volumes: {{{name}-data: {{}}}}` to the file."
+                 [{name}-data:{path}]` to the service, and `volumes: {{{name}-data: {{}}}}` to the file, unless the data is a cache or a log."
             )));
             // `recreate` keeps anonymous volumes, but `down` and `up` start with new ones.
             let is_guest = service.implementation.is_real();
             let mut sources = service.mounts.iter().map(|mount| &mount.value.source);
-            if is_guest && to.is_simulated && matches!(unmounted, Some((_, true))) {
+            let calls_it = |caller: &str| found.calls.contains(&(caller.to_owned(), name.clone()));
+            let callers = Vec::from_iter(system.services.iter().filter(|it| calls_it(&it.name)));
+            // `up` would repeat a job that creates the schema, but no step does.
+            let has_job = callers.iter().any(|it| found.completed_jobs.contains(&it.name));
+            if is_guest && to.is_simulated && !has_job && matches!(unmounted, Some((_, true))) {
                 let stop = replace(&format!("stop: {target}, for: {}s", grace_s + 2), 0);
-                replacement = Some(stop.then(grace_s + 1, format!("wipe: {target}"), 1));
+                let mut wipe = stop.then(grace_s + 1, format!("wipe: {target}"), 1);
+                // `up` also starts the callers again, which may create the schema.
+                let at_s = wipe.duration_s + 1 + seconds(found.container_startup);
+                let is_running =
+                    |name: &str| plan.outline.unit(name).is_some_and(|it| is_target(plan, it));
+                let callers = Vec::from_iter(callers.into_iter().filter(|it| is_running(&it.name)));
+                if let Some(grace_s) = callers.iter().map(|it| seconds(it.stop_grace)).max() {
+                    let names = Vec::from_iter(callers.iter().map(|it| quote(&it.name))).join(", ");
+                    wipe = wipe.then(at_s, format!("restart: [{names}]"), grace_s);
+                }
+                replacement = Some(wipe);
             } else if !is_guest && sources.any(|it| matches!(it, MountSource::Path(_))) {
                 to.notes.push(format!("{name} is not replaced: its emulator loses bind mounts."));
             } else if !is_redeployed {

@@ -70,6 +70,7 @@ fn only_the_service_that_stores_writes_loses_power_and_its_anonymous_volume() {
         "power_off: redis",
         "phase: read before redeploy",
         "wipe: redis",
+        "restart: [api]",
         "Add `volumes: [redis-data:/data]`",
     ];
     assert_contains(&text, &parts);
