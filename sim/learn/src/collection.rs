@@ -57,6 +57,32 @@ pub(crate) struct VerifiedCollection {
     pub(crate) items: WrittenItems,
 }
 
+impl VerifiedCollection {
+    /// `lag` is the result of [`measure_lag`].
+    pub(crate) fn new(
+        name: String,
+        login: Vec<RequestStep>,
+        write: RequestStep,
+        is_slow: bool,
+        read_back: ReadBack,
+        items: WrittenItems,
+        lag: Duration,
+    ) -> Self {
+        Self {
+            name,
+            confirmation: confirmation(&items, &read_back.marker),
+            is_queued: items.responses[0].status == 202,
+            is_idempotent: write.headers.iter().any(|(name, _)| is_idempotency_key(name)),
+            is_slow,
+            login,
+            write,
+            read_back,
+            lag,
+            items,
+        }
+    }
+}
+
 /// Writes items until there are enough to verify a read.
 pub(crate) async fn fill(
     login: &[RequestStep],
@@ -78,31 +104,6 @@ pub(crate) async fn fill(
         *session = open_session(login, write, probe).await?;
     }
     Ok(())
-}
-
-/// Checks that another session can add an item and read all of them.
-pub(crate) async fn verify(
-    name: String,
-    login: Vec<RequestStep>,
-    write: RequestStep,
-    is_slow: bool,
-    read_back: ReadBack,
-    mut items: WrittenItems,
-    probe: &mut ApiProbe<'_, impl ApiTransport>,
-) -> Result<VerifiedCollection, String> {
-    let lag = measure_lag(&write, &login, &read_back, &mut items, probe).await?;
-    Ok(VerifiedCollection {
-        name,
-        confirmation: confirmation(&items, &read_back.marker),
-        is_queued: items.responses[0].status == 202,
-        is_idempotent: write.headers.iter().any(|(name, _)| is_idempotency_key(name)),
-        is_slow,
-        login,
-        write,
-        read_back,
-        lag,
-        items,
-    })
 }
 
 /// Adds a collection under a unique name.
@@ -177,27 +178,27 @@ async fn read_in_new_session(
 }
 
 /// Writes an item just after a read has filled any cache, and returns how long it takes to appear.
-async fn measure_lag(
+pub(crate) async fn measure_lag(
     write: &RequestStep,
     login: &[RequestStep],
     read_back: &ReadBack,
     items: &mut WrittenItems,
+    session: &mut ProbeSession,
     probe: &mut ApiProbe<'_, impl ApiTransport>,
 ) -> Result<Duration, String> {
-    let mut session = probe.log_in(login).await?;
-    let (response, number) = (probe.write(write, &mut session).await, items.responses.len() + 1);
+    let (response, number) = (probe.write(write, session).await, items.responses.len() + 1);
     items.responses.push(response.map_err(|reason| format!("write {number}: {reason}"))?);
     let mut lag = Duration::ZERO;
-    let mut result = read_back.verify(items, &mut session, probe).await;
+    let mut result = read_back.verify(items, session, probe).await;
     for pause in [1, 4, 10, 16, 30, 60].map(Duration::from_secs) {
         if result.is_ok() || !probe.wait(pause).await {
             break;
         }
         lag += pause;
         if pause.as_secs() > 10 {
-            session = open_session(login, write, probe).await?;
+            *session = open_session(login, write, probe).await?;
         }
-        result = read_back.verify(items, &mut session, probe).await;
+        result = read_back.verify(items, session, probe).await;
     }
     result.map(|_| lag).map_err(|reason| format!("{} s after a write, {reason}", lag.as_secs()))
 }

@@ -62,6 +62,9 @@ pub struct DerivedWorkload {
     pub concurrent_writers: Vec<String>,
     /// The names of the idle clients that read the writes back.
     pub readers: Vec<String>,
+    /// The paths of the GET examples that add items, and so are not suitable as other load.
+    #[serde(skip)]
+    pub write_paths: Vec<String>,
     /// What was derived, and what was left out.
     pub notes: Vec<String>,
     /// Writes that were lost or duplicated without any fault.

@@ -40,7 +40,7 @@ pub(crate) enum MarkerPath {
     Pattern(String, String),
 }
 
-#[derive(Clone, PartialEq)]
+#[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Paging {
     None,
     /// A query parameter, and the number of the first page.

@@ -7,6 +7,8 @@ mod exchange;
 mod fields;
 mod flows;
 mod reads;
+#[cfg(test)]
+mod tests;
 mod writes;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -15,10 +17,12 @@ use http::Method;
 
 use crate::access::ApiAccess;
 use crate::collection::{self, TRIED_MAX, USED_MAX, VerifiedCollection};
-use crate::probe::ApiProbe;
+use crate::names::is_in;
+use crate::probe::{ApiProbe, ProbeResponse};
 use crate::render::{self, WorkloadSource};
 use crate::{ApiTransport, DerivedWorkload, ExampleRequest};
 use exchange::Exchange;
+use flows::is_token;
 
 /// No further write is tried after this number of requests.
 const REQUESTS_MAX: usize = 1500;
@@ -31,17 +35,22 @@ pub async fn derive_from_examples(
     variables: &BTreeMap<String, String>,
     transport: &mut impl ApiTransport,
 ) -> DerivedWorkload {
-    let examples =
+    let mut examples =
         Vec::from_iter(examples.iter().filter_map(|one| Exchange::parse(one, variables)));
+    let mut writes = candidates(&examples);
+    if let Some(first) = writes.first_mut() {
+        *first = add_read_credentials(&mut examples, *first);
+    }
     let probe = ApiProbe::new(origin, variables, transport);
     let mut search =
         Search { examples: &examples, known_reads, probe, access: ApiAccess::default() };
     let mut verified: Vec<VerifiedCollection> = Vec::new();
     let (mut untried, mut notes) = (Vec::new(), Vec::new());
-    for (position, index) in candidates(&examples).into_iter().enumerate() {
+    for (position, index) in writes.into_iter().enumerate() {
         let step = &examples[index].step;
         // An update could change the items or the user of a verified collection.
         let is_last = step.method != Method::POST || search.access.is_exclusive;
+        let is_last = is_last || !is_likely(&examples[index]);
         let is_over = position >= TRIED_MAX || search.probe.request_count > REQUESTS_MAX;
         if is_over || verified.len() >= if is_last { 1 } else { USED_MAX } {
             untried.push(step.name());
@@ -52,12 +61,21 @@ pub async fn derive_from_examples(
             Err(reason) => notes.push(format!("{} is not checked: {reason}", step.name())),
         }
     }
+    // Only a read can show that a GET request adds an item, so a failure needs no note.
+    let gets = (0..examples.len()).filter(|at| examples[*at].is_get() && examples[*at].is_given());
+    let (gets, mut write_paths) = (Vec::from_iter(gets.take(TRIED_MAX)), Vec::new());
+    for &index in &gets {
+        if gets.len() > 1 && verified.is_empty() {
+            verified.extend(search.learn(index).await);
+            write_paths.extend(verified.first().map(|_| examples[index].step.url.clone()));
+        }
+    }
     let Search { mut probe, access, .. } = search;
     let collections = collection::retain(verified, untried, &mut probe, &mut notes).await;
     notes.splice(0..0, collections.iter().filter_map(login_note));
     let source = WorkloadSource { name: "the examples", origin, is_strict: false };
     let workload = render::workload(&source, &access, &collections, probe.is_rate_limited, notes);
-    DerivedWorkload { anomalies: probe.anomalies, ..workload }
+    DerivedWorkload { anomalies: probe.anomalies, write_paths, ..workload }
 }
 
 struct Search<'a, T> {
@@ -73,15 +91,39 @@ fn candidates(examples: &[Exchange]) -> Vec<usize> {
     let mut routes = BTreeSet::new();
     let mut all = Vec::from_iter(0..examples.len());
     all.retain(|index| !examples[*index].is_get() && routes.insert(&examples[*index].route));
-    let has_data = |one: &Exchange| !one.step.body.is_null() || one.step.url.contains('?');
-    let is_likely = |index: &usize| has_data(&examples[*index]) && !examples[*index].has_password();
-    if all.iter().any(is_likely) {
-        all.retain(is_likely);
+    if all.iter().any(|index| is_likely(&examples[*index])) {
+        all.retain(|index| is_likely(&examples[*index]));
     }
     all.sort_by_key(|index| {
         (examples[*index].step.method != Method::POST, examples[*index].has_id())
     });
     all
+}
+
+fn is_likely(write: &Exchange) -> bool {
+    (!write.step.body.is_null() || write.step.url.contains('?')) && !write.has_password()
+}
+
+/// If a later read has credentials that the write at `index` lacks, as after a sign-up, inserts a copy
+/// of the write with them after any login. Returns the index of the write to verify.
+fn add_read_credentials(examples: &mut Vec<Exchange>, index: usize) -> usize {
+    let write = &examples[index];
+    let read = examples[index..].iter().rfind(|one| one.is_get() && one.is_given());
+    let Some(read) = read.map(|one| &one.step) else { return index };
+    let mut step = write.step.clone();
+    let missing = read.headers.iter().filter(|(name, value)| {
+        let is_credential = is_in("authorization cookie", name) || value.starts_with(['<', '$']);
+        (is_credential || (name.starts_with("x-") && is_token(value)))
+            && write.step.header(name).is_none()
+    });
+    step.headers.extend(missing.cloned());
+    step.basic_auth = step.basic_auth.or(read.basic_auth.clone());
+    if step == write.step {
+        return index;
+    }
+    let position = examples.iter().rposition(|one| !one.is_get()).unwrap_or(index) + 1;
+    examples.insert(position, Exchange::new(step, ProbeResponse::default()));
+    position
 }
 
 fn login_note(collection: &VerifiedCollection) -> Option<String> {

@@ -55,6 +55,8 @@ pub struct ExampleOrigin {
     pub port: u16,
     /// The `Host` header, if it differs from the URL's.
     pub virtual_host: Option<String>,
+    /// The name in the URL, if [`LOCALHOST`] replaces it. A server may accept only that one.
+    pub loopback_name: Option<String>,
 }
 
 impl SourceRequest {
@@ -83,16 +85,18 @@ impl SourceRequest {
             None => (address, if scheme == "https" { 443 } else { 80 }),
         };
         let is_local = ["127.0.0.1", "0.0.0.0", "[::1]", "host.docker.internal"].contains(&host);
+        let loopback_name = is_local.then(|| host.to_owned());
         let host = if is_local { LOCALHOST.to_owned() } else { host.to_ascii_lowercase() };
         let virtual_host = header(&headers, "host").filter(|it| *it != address).map(str::to_owned);
         let slash = if path.starts_with('/') { "" } else { "/" };
         let path = format!("{slash}{}", utf8_percent_encode(path, NOT_IN_PATH));
         let request =
             ExampleRequest { method, path, headers: portable(headers), body, response: None };
-        Ok(Self { origin: ExampleOrigin { host, port, virtual_host }, request })
+        Ok(Self { origin: ExampleOrigin { host, port, virtual_host, loopback_name }, request })
     }
 
-    /// Returns true if the method may change the server's state.
+    /// Returns true if the method may change the server's state. A GET request is known to do so
+    /// only after a replay: see [`crate::DerivedWorkload::write_paths`].
     pub fn is_write(&self) -> bool {
         !self.request.method.is_safe()
     }

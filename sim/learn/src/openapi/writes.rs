@@ -137,8 +137,12 @@ async fn verify(
     let read_back =
         reads::choose(document, candidate, access, &references, &items, &mut session, probe)
             .await?;
-    let name = candidate.name.clone();
-    collection::verify(name, references.login, write, is_slow, read_back, items, probe).await
+    // Another session must be able to add an item and read all of them.
+    let (name, login) = (candidate.name.clone(), references.login);
+    let session = &mut probe.log_in(&login).await?;
+    let lag =
+        collection::measure_lag(&write, &login, &read_back, &mut items, session, probe).await?;
+    Ok(VerifiedCollection::new(name, login, write, is_slow, read_back, items, lag))
 }
 
 /// Returns the first style of request that the server accepts, with the response.

@@ -8,7 +8,7 @@ use super::exchange::Exchange;
 use super::fields::{Place, RequestField, Templates, apply, markings, rewrite, uses};
 use super::flows::{self, is_about, is_id, is_token};
 use crate::ApiTransport;
-use crate::names::{is_in, is_unsafe, words};
+use crate::names::{is_in, is_password, is_unsafe, words};
 use crate::probe::ProbeSession;
 use crate::step::{BodyEncoding, CaptureSource, FORM_TYPE, RequestStep};
 use crate::url::{decode, parent, path_only};
@@ -100,7 +100,7 @@ impl Chain {
                 let rank = match field.place {
                     Place::Header if one.value.chars().all(|c| c.is_ascii_graphic()) => (
                         is_named,
-                        live.has_password() && !is_header,
+                        (live.has_password() || live.step.basic_auth.is_some()) && !is_header,
                         is_token(&one.value),
                         position,
                         one.value.len(),
@@ -221,9 +221,13 @@ impl<T: ApiTransport> Search<'_, T> {
     ) -> Templates {
         let examples = self.examples;
         let (example, path) = (&examples[index], path_only(&examples[index].step.url));
-        let is_form = example.response.status == 0 && example.step.encoding != BodyEncoding::Json;
+        let is_form = example.is_given()
+            && matches!(example.step.encoding, BodyEncoding::Form | BodyEncoding::Multipart);
+        // A path segment has no name of its own that could match a token's.
+        let open = Vec::from_iter(open.iter().filter(|one| one.place != Place::Path));
         let has_token = open.iter().any(|one| {
-            one.name != "authorization" && (is_token(&one.value) || one.value.starts_with('<'))
+            let is_credential = one.name == "authorization" || is_password(&one.name);
+            !is_credential && (is_token(&one.value) || one.value.starts_with('<'))
         });
         let mut pages = Vec::from_iter(example.referer().into_iter().chain([path.to_owned()]));
         let reads = Vec::from_iter(
@@ -235,7 +239,8 @@ impl<T: ApiTransport> Search<'_, T> {
                 .map(|one| one.step.url.clone()),
         );
         pages.extend(reads.into_iter().chain([parent(path), "/".to_owned()]));
-        pages.retain(|url| !example.is_get() && (is_form || has_token) && !is_unsafe(url));
+        let (is_needed, mut seen) = (!example.is_get() && (is_form || has_token), BTreeSet::new());
+        pages.retain(|url| is_needed && !is_unsafe(url) && seen.insert(url.clone()));
         let cookies = decode(example.step.header("cookie").unwrap_or_default());
         for url in pages {
             let step = rewrite(&RequestStep::get(url), |field| chain.lookup(&field));
@@ -249,7 +254,7 @@ impl<T: ApiTransport> Search<'_, T> {
                 _ => true,
             });
             chain.steps.push((page, None));
-            for field in open {
+            for &field in &open {
                 let matches = values.iter().filter(|one| {
                     let is_cookie =
                         cookies.split("; ").any(|it| it == format!("{}={}", one.name, field.value));

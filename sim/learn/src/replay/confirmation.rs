@@ -16,9 +16,12 @@ impl<T: ApiTransport> Search<'_, T> {
     pub(super) async fn confirm(
         &mut self,
         verified: &mut VerifiedCollection,
+        session: &mut ProbeSession,
     ) -> Result<(), String> {
         let (write, first) = (&verified.write, &verified.items.responses[0]);
-        let mut session = open_session(&verified.login, write, &mut self.probe).await?;
+        if self.access.is_exclusive {
+            *session = open_session(&verified.login, write, &mut self.probe).await?;
+        }
         // A fault may end the session.
         let mut lost =
             ProbeSession { variables: session.variables.clone(), ..ProbeSession::default() };
@@ -27,7 +30,7 @@ impl<T: ApiTransport> Search<'_, T> {
         let mut others = Vec::new();
         if !verified.login.is_empty()
             && let Ok(response) = self.probe.write(write, &mut lost).await
-            && !self.is_stored(verified, response.clone(), &mut session).await
+            && !self.is_stored(verified, response.clone(), session).await
         {
             others.push(response);
         }
@@ -35,7 +38,7 @@ impl<T: ApiTransport> Search<'_, T> {
         let mut texts = Vec::from_iter(verified.confirmation.clone());
         if first.json.is_null() {
             let page = first.location().filter(|_| is_redirect).unwrap_or(first.url.clone());
-            others.push(self.probe.send(&write.read(&page), &mut session).await);
+            others.push(self.probe.send(&write.read(&page), session).await);
             texts = marker_texts(verified);
         }
         if is_ambiguous || is_redirect || first.status == 200 {

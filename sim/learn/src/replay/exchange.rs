@@ -63,6 +63,11 @@ impl Exchange {
         self.step.method == Method::GET
     }
 
+    /// Returns true for an example that the user wrote, as opposed to a recorded one.
+    pub(super) fn is_given(&self) -> bool {
+        self.response.status == 0
+    }
+
     pub(super) fn has_id(&self) -> bool {
         self.route.contains("/*")
     }

@@ -118,7 +118,7 @@ pub(super) fn prerequisites(examples: &[Exchange], index: usize) -> BTreeSet<usi
     let (write, earlier) = (&examples[index], Vec::from_iter(&examples[..index]));
     let mut others =
         Vec::from_iter((0..index).rev().filter(|at| !is_unsafe(&earlier[*at].step.url)));
-    if write.response.status != 0 {
+    if !write.is_given() {
         // A HAR file may lack cookies and `authorization`, so the last login counts in any case.
         let mut tokens = write.fields.iter().filter(|field| field.name == "authorization");
         let has_token = tokens.any(|field| source(field, &earlier).is_some());
@@ -176,7 +176,7 @@ pub(super) fn to_pattern(text: &str) -> String {
     }))
 }
 
-fn is_word(c: char) -> bool {
+pub(super) fn is_word(c: char) -> bool {
     c.is_ascii_alphanumeric() || "_-".contains(c)
 }
 

@@ -10,8 +10,8 @@ use http::Method;
 use super::Search;
 use super::chain::Chain;
 use super::exchange::Exchange;
-use super::fields::{Place, RequestField, Templates, fields, rewrite, uses};
-use super::flows::{attribute, is_id, to_pattern, values};
+use super::fields::{Place, RequestField, Templates, apply, fields, rewrite, uses};
+use super::flows::{attribute, is_id, is_word, to_pattern, values};
 use crate::ApiTransport;
 use crate::json::{scalars, to_text};
 use crate::names::is_unsafe;
@@ -63,6 +63,7 @@ impl<T: ApiTransport> Search<'_, T> {
                 && !one.step.body.is_null()
                 && !one.has_password()
                 && !one.has_id()
+                && (one.is_given() || (one.response.status == 200 && !one.response.json.is_null()))
         };
         let (mut examples, mut routes) =
             (Vec::from_iter(self.examples), BTreeSet::from([own.route.clone()]));
@@ -70,7 +71,11 @@ impl<T: ApiTransport> Search<'_, T> {
         examples.sort_by_key(|one| {
             (!one.is_get(), !marks.iter().any(|it| one.response.text.contains(&it.0.value)))
         });
-        examples.retain(|one| routes.insert(one.route.clone()));
+        // GET requests with the same path may select their operation in the query.
+        examples.retain(|one| {
+            routes.insert(one.route.clone())
+                || (one.is_get() && one.is_given() && one.step != own.step)
+        });
         let renew = |field: RequestField| match marks.iter().find(|it| it.0.value == field.value) {
             // A search for the prefix finds all items.
             Some((_, marker)) if field.place == Place::Body => {
@@ -79,7 +84,7 @@ impl<T: ApiTransport> Search<'_, T> {
             Some((_, marker)) if field.place != Place::Header => Some(marker.clone()),
             _ => chain.lookup(&field).filter(|template| uses(write, template)),
         };
-        let mut steps: Vec<RequestStep> = Vec::new();
+        let (mut steps, mut given) = (Vec::<RequestStep>::new(), Vec::new());
         for example in examples.into_iter().take(READS_MAX) {
             let mut step = RequestStep {
                 basic_auth: write.basic_auth.clone(),
@@ -87,6 +92,7 @@ impl<T: ApiTransport> Search<'_, T> {
             };
             step.headers.retain(|(name, _)| name == "content-type");
             step.headers.extend(write.read("").headers);
+            given.extend(example.is_given().then(|| step.clone()));
             // The query may select one page.
             steps.extend([
                 RequestStep { url: path_only(&step.url).to_owned(), ..step.clone() },
@@ -103,6 +109,8 @@ impl<T: ApiTransport> Search<'_, T> {
         steps.extend(urls.map(|url| {
             rewrite(&write.read(&url), |field| chain.lookup(&field).filter(|it| uses(write, it)))
         }));
+        // Any other URL near a GET request that writes could add items too.
+        let steps = if own.is_get() { given.clone() } else { steps };
 
         let (variable, key) = (format!("item_{index}"), format!("${{item_{index}}}"));
         let mut all = Vec::from_iter(steps.iter().map(|step| {
@@ -114,17 +122,31 @@ impl<T: ApiTransport> Search<'_, T> {
         let mut ids = values(first);
         ids.retain(|it| {
             matches!(it.source, CaptureSource::Json(_) | CaptureSource::Header(..))
-                && is_id(&it.value)
+                && it.value.chars().all(is_word)
         });
         ids.retain(|it| {
             items.responses[1].extract(&it.source).is_some_and(|other| to_text(&other) != it.value)
         });
-        ids.sort_by_key(|it| it.value.contains(&first.id.to_string()));
+        ids.sort_by_key(|it| (it.value.contains(&first.id.to_string()), !is_id(&it.value)));
         let slash = if path.ends_with('/') { "/" } else { "" };
-        let item = write.read(&format!("{}/1{slash}", path.trim_end_matches('/')));
-        steps.splice(0..0, first.location().map(|url| write.read(&url)).into_iter().chain([item]));
-        for step in steps.iter().filter(|step| has_id(&step.url)).take(3) {
-            let step = rewrite(step, |field| is_literal_id(&field).then(|| key.clone()));
+        let item = format!("{}/{key}{slash}", path.trim_end_matches('/'));
+        let location = first.location().map(|url| write.read(&url));
+        // A value that the write also sends, such as a password, is not the key of an item.
+        let is_free = |field: &RequestField| {
+            matches!(field.place, Place::Path | Place::Query)
+                && !field.value.is_empty()
+                && !field.value.contains("${")
+                && !own.fields.iter().any(|it| it.name == field.name && it.value == field.value)
+        };
+        let with_key = |step: &RequestStep| {
+            let free = Vec::from_iter(fields(step).into_iter().filter(is_free));
+            // A key may consist of letters only.
+            let last = free.last().filter(|_| given.contains(step));
+            let slot = free.iter().rfind(|field| is_id(&field.value)).or(last)?;
+            Some(apply(step, &vec![(slot.clone(), key.clone())]))
+        };
+        let by_key = given.iter().chain(&location).chain(&steps).filter_map(with_key).take(3);
+        for step in by_key.chain((!own.is_get()).then(|| write.read(&item))) {
             all.extend(
                 ids.iter()
                     .take(2)
@@ -133,9 +155,7 @@ impl<T: ApiTransport> Search<'_, T> {
         }
         all.sort_by_key(|(step, paging)| (step.method != Method::GET, !paging.is_list()));
         let mut seen = BTreeSet::new();
-        all.retain(|(step, paging)| {
-            !paging.is_list() || seen.insert((step.url.clone(), step.body.to_string()))
-        });
+        all.retain(|(step, paging)| seen.insert(format!("{} {} {paging:?}", step.url, step.body)));
         all
     }
 
@@ -324,11 +344,6 @@ fn links(response: &ProbeResponse, origin: &str) -> Vec<String> {
 }
 
 fn has_id(url: &str) -> bool {
-    fields(&RequestStep::get(url.to_owned())).iter().any(is_literal_id)
-}
-
-fn is_literal_id(field: &RequestField) -> bool {
-    matches!(field.place, Place::Path | Place::Query)
-        && is_id(&field.value)
-        && !field.value.contains("${")
+    let all = fields(&RequestStep::get(url.to_owned()));
+    all.iter().any(|field| is_id(&field.value) && !field.value.contains("${"))
 }

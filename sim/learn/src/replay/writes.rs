@@ -54,6 +54,9 @@ impl<T: ApiTransport> Search<'_, T> {
         let again =
             |reason: String| format!("after another login, {reason}; add the request that logs in");
         let mut session = self.repeat_login(chain).await.map_err(again)?;
+        // Later searches start with the read that has worked.
+        let paging = Some(read_back.paging.clone()).filter(|it| !it.is_list());
+        reads.insert(0, (read_back.step.clone(), paging.unwrap_or(Paging::None)));
         let is_new = |name: &String| {
             read_back.step.url.contains(&format!("${{{name}}}"))
                 && session.variables.get(name) != chain.session.variables.get(name)
@@ -91,11 +94,13 @@ impl<T: ApiTransport> Search<'_, T> {
         let name = Some(Vec::from_iter(name).join("-"))
             .filter(|name| !name.is_empty())
             .unwrap_or("items".into());
+        let (session, probe) = (&mut session, &mut self.probe);
+        let lag =
+            collection::measure_lag(&write, &login, &read_back, &mut items, session, probe).await?;
         let mut verified =
-            collection::verify(name, login, write, is_slow, read_back, items, &mut self.probe)
-                .await?;
+            VerifiedCollection::new(name, login, write, is_slow, read_back, items, lag);
         self.shorten_login(chain, &mut verified).await;
-        self.confirm(&mut verified).await.map(|()| verified)
+        self.confirm(&mut verified, session).await.map(|()| verified)
     }
 
     /// Removes the last step from the chain, and finds markers for it that a read returns.
@@ -121,7 +126,8 @@ impl<T: ApiTransport> Search<'_, T> {
         chain.prune(&base);
         let forms = chain.steps.split_off(chain.forms_start(chain.steps.len()));
         base.preceding = forms.into_iter().map(|(live, _)| live.step).collect();
-        let sent = chain.steps.iter().flat_map(|(live, _)| live.fields.clone());
+        let others = chain.steps.iter().filter(|(live, _)| live.step.url != base.url);
+        let sent = others.flat_map(|(live, _)| live.fields.clone());
         let shared =
             BTreeSet::from_iter(sent.filter(|it| it.place == Place::Body).map(|it| it.value));
         let (mut overwritten, mut searches) = (Templates::new(), 0);

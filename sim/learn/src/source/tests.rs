@@ -114,7 +114,8 @@ fn origins_are_normalized() {
         assert_eq!((&*origin.host, origin.port), (host, port), "{url}");
     }
     let origin = one("curl -H 'Host: a.test' localhost").origin;
-    assert_eq!(origin.virtual_host.as_deref(), Some("a.test"));
+    assert_eq!((origin.virtual_host.as_deref(), origin.loopback_name), (Some("a.test"), None));
+    assert_eq!(one("curl 127.0.0.1:8000").origin.loopback_name.as_deref(), Some("127.0.0.1"));
 }
 
 #[test]
