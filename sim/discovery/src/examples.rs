@@ -59,6 +59,10 @@ impl Examples {
             for index in indices {
                 let entry = &mut entries[index];
                 entry.is_internal &= !is_named;
+                let port = entry.origin.split_once(&format!("//{LOCALHOST}:")).map(|it| it.1);
+                if let Some((name, port)) = origin.loopback_name.as_ref().zip(port) {
+                    entry.host.get_or_insert_with(|| format!("{name}:{port}"));
+                }
                 entry.paths.extend(path.filter(|path| !entry.paths.contains(*path)).cloned());
             }
         }
@@ -125,6 +129,9 @@ impl Prober<'_> {
         workload.notes.insert(0, format!("the examples for {host}:{port} are sent to {origin}"));
         let is_verified = !main.is_write() || !workload.invariants.is_empty();
         let failure = format!("no write example could be verified: {}", workload.notes.join("; "));
+        // Other load would add items that are not checked.
+        let written = Vec::from_iter(workload.write_paths.iter().map(|it| it.split('?').next()));
+        results.paths.retain(|path| !written.contains(&path.path.split('?').next()));
         (results.workload, results.workload_entry) = (workload, Some(index));
         if is_verified { Ok(()) } else { Err(failure) }
     }

@@ -230,7 +230,8 @@ impl Prober<'_> {
         let mut headers = response.headers().keys();
         probed.is_rate_limited |= headers.any(|name| name.as_str().contains("ratelimit"));
         let mut url = HttpUrl::parse(&format!("{}{}", entry.origin, probed.path)).ok()?;
-        url.host = entry.host.clone().unwrap_or(url.host);
+        let host = entry.host.as_ref().map(|it| it.trim_end_matches(&format!(":{}", url.port)));
+        url.host = host.map_or(url.host, str::to_owned);
         let target = redirect_location(&url, &response)?;
         let is_same_server = target.host == url.host && target.is_https == url.is_https;
         (is_same_server && is_valid_path(self.plan, &target.path)).then_some(target.path)
