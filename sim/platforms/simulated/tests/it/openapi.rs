@@ -100,7 +100,7 @@ fn lost_and_duplicated_writes_fail_the_run() {
 fn reads_that_may_be_incomplete_are_inconclusive() {
     assert_results(
         Verdict::Inconclusive,
-        &[("latest", "may be truncated"), ("limit skip unstable", "an item is on two pages")],
+        &[("latest", "may be truncated"), ("key limit skip unstable", "an item is on two pages")],
     );
 }
 
