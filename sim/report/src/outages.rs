@@ -110,6 +110,8 @@ fn impact(
         failed: if ineffective.is_some() { 0 } else { failures.len() },
         affects_processes: fault.is_outage() || fault.event.event.signal().is_some(),
         label: match fault.restored_us {
+            // A kill of the same host may have another row.
+            _ if fault.event.event.is(Fault::PowerOff) => name(fault),
             Some(_) if fault.is_outage() => format!("without {}", fault.host_list()),
             _ => name(fault),
         },

@@ -108,7 +108,7 @@ workload: {{service: tests, command: [sh, -c, {script:?}]}}"
     );
     let project = directory_with("step-test", &[("compose.yaml", &compose), ("x.yaml", &scenario)]);
     let Some(text) = run_guests(&project, "run x.yaml", 0) else { return };
-    assert_contains(&text, &["without web"]);
+    assert_contains(&text, &["web power lost"]);
     let test = r#"tests: $SQUALL step "pause: web" && ! curl -sm 1 http://web/"#;
     run_guests(&project, &format!("run compose.yaml --test '{test}'"), 0);
 }
