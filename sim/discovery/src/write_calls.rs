@@ -5,7 +5,9 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use squall_learn::{ProbeActivity, WRITES_PER_SAMPLE};
-use squall_record::calls::CallFaultKind::{CalleeKilled, CallerKilled, RequestLost, ResponseLost};
+use squall_record::calls::CallFaultKind::{
+    self, CalleeKilled, CallerKilled, RequestLost, ResponseLost,
+};
 use squall_runner::call_inventory::{DOWNTIME, LOSS_TIME, ObservedCall};
 use squall_runner::call_name::has_effect;
 use squall_scenario::{PlannedSystem, ScenarioPlan};
@@ -74,15 +76,13 @@ pub(crate) fn add(plan: &ScenarioPlan, calls: &[WriteCall], recovery_s: u64, to:
     let (mut losses, mut kills) = (phase("lost messages".to_owned()), Vec::new());
     // The kubelet doubles its delay with each restart, which would exceed the time for recovery.
     let allows_kills = matches!(plan.cluster, PlannedSystem::Compose(_));
-    let (mut spent_s, mut omitted) = (0, 0);
+    let (mut spent_s, mut count) = (0, 0);
     for kind in [ResponseLost, RequestLost, CalleeKilled, CallerKilled] {
         let is_loss = matches!(kind, ResponseLost | RequestLost);
         let duration_s = WAIT_S + if is_loss { loss_s } else { down_s };
-        let mut tested = Vec::new();
         for WriteCall { caller, callee, pattern } in calls {
             spent_s += duration_s + if is_loss { 0 } else { recovery_s + CHECK_S };
             if spent_s > BUDGET_S || !(is_loss || allows_kills) {
-                omitted += 1;
                 continue;
             }
             let message = if kind == RequestLost { "request" } else { "response" };
@@ -99,16 +99,15 @@ pub(crate) fn add(plan: &ScenarioPlan, calls: &[WriteCall], recovery_s: u64, to:
                 let name = format!("kill during call {}", kills.len() + 1);
                 kills.push(phase(name).then(0, step, duration_s));
             }
-            tested.push(format!("`{pattern}` from {caller} to {callee}"));
-        }
-        if !tested.is_empty() {
-            let kind = kind.as_str().replace('-', " ");
-            to.notes.push(format!("Calls of a write, {kind}: {}.", tested.join(", ")));
+            count += 1;
         }
     }
-    if omitted > 0 {
-        let all = "`squall sweep --each-call` tests all";
-        to.notes.push(format!("Faults of calls that are left out: {omitted}; {all}."));
+    if let Some(WriteCall { caller, callee, pattern }) = calls.first() {
+        to.notes.push(format!(
+            "The calls of a write, such as `{pattern}` from {caller} to {callee}, get {count} of {} \
+             faults; `squall sweep --each-call` tests all.",
+            CallFaultKind::ALL.len() * calls.len()
+        ));
     }
     let phases = Some(losses).filter(|it| !it.steps.is_empty()).into_iter().chain(kills);
     to.outages = phases.chain(std::mem::take(&mut to.outages)).collect();
