@@ -42,7 +42,11 @@ pub(crate) fn find(
         let calls = observed.iter().filter(|it| *from < it.at && it.at <= *to && !it.serves_itself);
         let calls = calls.filter(|it| has_effect(&it.name.message)).map(|it| {
             let (caller, callee) = (it.caller.clone(), it.callee.clone());
-            (WriteCall { caller, callee, pattern: it.name.exact_pattern() }, it)
+            // The first markers of a run have too few digits to be named `{id}`.
+            (
+                WriteCall { caller, callee, pattern: it.name.exact_pattern().replace("{id}", "*") },
+                it,
+            )
         });
         windows.entry(*activity).or_default().push(calls.collect());
     }
