@@ -25,7 +25,7 @@ pub(crate) fn add(plan: &ScenarioPlan, found: &Discovery, unit: &OutlineUnit, to
     let mut power_loss = FaultPhase::new(format!("power loss of {name}"), &power_off, 2);
     let replace = |step: &str, grace_s| FaultPhase::new(format!("replace {name}"), step, grace_s);
     let mut replacement = None;
-    let shares_volume = match &plan.cluster {
+    let (has_mounts, shares_volume) = match &plan.cluster {
         PlannedSystem::Compose(system) => {
             let Some(service) = system.services.iter().find(|it| it.name == *name) else { return };
             // Unsynced data survives some power losses. Kubernetes would delay a further restart.
@@ -61,7 +61,7 @@ pub(crate) fn add(plan: &ScenarioPlan, found: &Discovery, unit: &OutlineUnit, to
             } else if !is_redeployed {
                 replacement = Some(replace(&format!("recreate: {target}"), grace_s));
             }
-            !service.volumes.is_empty()
+            (!service.mounts.is_empty(), !service.volumes.is_empty())
         }
         PlannedSystem::Kubernetes(system, _) => {
             let Some(own) = system.workloads.iter().find(|it| it.name == *name) else { return };
@@ -70,15 +70,17 @@ pub(crate) fn add(plan: &ScenarioPlan, found: &Discovery, unit: &OutlineUnit, to
                 let grace_s = seconds(own.template.grace);
                 replacement = Some(replace(&format!("delete_pod: {pod}"), grace_s));
             }
-            own.template.containers.iter().flat_map(|it| &it.mounts).any(|it| it.shared.is_some())
+            let mut mounts = own.template.containers.iter().flat_map(|it| &it.mounts);
+            (mounts.clone().next().is_some(), mounts.any(|it| it.shared.is_some()))
         }
     };
     to.replacements.extend(replacement);
     if !to.is_simulated || shares_volume {
         let reason = if shares_volume { "it shares a volume" } else { "this is a real platform" };
         to.notes.push(format!("{name} is not tested for a power loss, because {reason}."));
-    } else if !(is_redeployed && files.is_empty()) {
-        // For an application that keeps its data in memory, this would repeat the kill.
+    } else if !is_redeployed || !files.is_empty() || has_mounts {
+        // For an application that keeps its data in memory, this would repeat the kill. One with a
+        // mount may store the values compressed or encrypted.
         to.outages.push(power_loss);
     }
 }
