@@ -166,11 +166,13 @@ fn print_discovery_run(args: &RunArgs, context: &Context, mut record: RunRecord)
         let filter = planned.and_then(|planned| LogFilter::new(names, planned.base()));
         filter.map_err(reject_input)?.print(&record.log);
     }
-    args.output.print_note(format_args!(
-        "help: no fault was injected; `--logs` prints all logs, and `{}` writes a \
-         scenario in which you can set the requests",
-        init_command(args, context)
-    ));
+    let mut help = "help: no fault was injected; `--logs` prints all logs".to_owned();
+    // The saved scenario would have none of the examples.
+    if args.run.selection.requests.is_empty() {
+        let init = init_command(args, context);
+        help += &format!(", and `{init}` writes a scenario in which you can set the requests");
+    }
+    args.output.print_note(help);
     if let Some(file) = &args.record {
         files::write(file, |out| json::record(out, &record))?;
     }

@@ -126,9 +126,17 @@ impl Prober<'_> {
             squall_learn::derive_from_examples(origin, &examples, &reads, variables, transport)
                 .await;
         let ExampleOrigin { host, port, .. } = &main.origin;
-        workload.notes.insert(0, format!("the examples for {host}:{port} are sent to {origin}"));
+        if !origin.ends_with(&format!("//{host}:{port}")) {
+            let note = format!("the examples for {host}:{port} are sent to {origin}");
+            workload.notes.insert(0, note);
+        }
         let is_verified = !main.is_write() || !workload.invariants.is_empty();
-        let failure = format!("no write example could be verified: {}", workload.notes.join("; "));
+        // The last note summarizes the others.
+        let reasons = match &workload.notes[..] {
+            [reasons @ .., _] if !reasons.is_empty() => reasons.join("; "),
+            notes => notes.concat(),
+        };
+        let failure = format!("no write example could be verified: {reasons}");
         // Other load would add items that are not checked.
         let written = Vec::from_iter(workload.write_paths.iter().map(|it| it.split('?').next()));
         results.paths.retain(|path| !written.contains(&path.path.split('?').next()));

@@ -84,8 +84,8 @@ fn static_site(name: &str) -> PathBuf {
 #[test]
 fn curl_command_is_sent_to_the_entry_point_of_its_port() {
     let curl = r#"curl --json '{"name":"x"}' 127.0.0.1:9000/orders | jq"#;
-    let note = "the examples for localhost:9000 are sent to http://localhost:9000";
-    assert_derives(&project("curl", "'9000:8000'"), curl, &[note]);
+    let client = "base_url: 'http://localhost:9000'";
+    assert_derives(&project("curl", "'9000:8000'"), curl, &[client]);
 }
 
 #[test]
@@ -121,7 +121,7 @@ paths:
 
 #[test]
 fn requests_of_tests_are_recorded_and_the_tests_do_not_run_in_the_scenario() {
-    let parts = ["api:8000 are sent to http://api:8000", "exclude: tests"];
+    let parts = ["base_url: 'http://api:8000'", "exclude: tests"];
     assert_derives(&project("tests", ""), "tests: sh /app/test.sh api", &parts);
     let parts = ["api:8000 are sent to http://localhost:9000"];
     assert_derives(&project("loopback", "'9000:8000'"), "api: sh /app/test.sh localhost", &parts);
@@ -150,6 +150,7 @@ fn unverified_write_is_inconclusive_and_its_credentials_are_not_recorded() {
     let option = "--request 'curl -u ann:hunter2x -d name=x localhost:8080/orders'";
     let text = unwrapped(&run(&project, &format!("run . {option} --record run.json"), 2));
     assert_contains(&text, &["no write example could be verified", "'*** POST /orders'"]);
+    assert!(!text.contains("squall init") && !text.contains("are sent to"), "{text}");
     assert!(!(text + &read(&project, "run.json")).contains("hunter2x"));
     assert_contains(&run(&project, "replay run.json", 254), &["pass that request again"]);
     run(&project, &format!("replay run.json {option}"), 2);

@@ -20,6 +20,8 @@ use crate::url::path_only;
 const ROUNDS_MAX: usize = 4;
 const SEARCHES_MAX: usize = 3;
 
+const ADD_SETUP: &str = "add the requests that log in or that create what it refers to";
+
 impl<T: ApiTransport> Search<'_, T> {
     pub(super) async fn learn(&mut self, index: usize) -> Result<VerifiedCollection, String> {
         let mut indexes = Vec::from_iter(prerequisites(self.examples, index));
@@ -117,7 +119,9 @@ impl<T: ApiTransport> Search<'_, T> {
             chain.steps.pop().ok_or("it was not sent")?;
         let mut error = match response.status {
             200..400 => format!("{failed}it accepts a unique value in none of its fields"),
-            _ => format!("{failed}add the requests that log in or that create what it refers to"),
+            400 | 415 | 422 => format!("{failed}check its body and `Content-Type`, or {ADD_SETUP}"),
+            404 | 405 => format!("{failed}check its method and path, or {ADD_SETUP}"),
+            _ => format!("{failed}{ADD_SETUP}"),
         };
         // A form that redirects after a success is rejected with status 200.
         base.statuses = Some((if response.status / 100 == 3 { 300 } else { 200 }, 399));
