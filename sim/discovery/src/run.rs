@@ -33,8 +33,7 @@ const STARTUP_TIMEOUT_MAX: Duration = Duration::from_secs(600);
 /// The time before a test starts, in which servers without a health check can begin to listen.
 const TEST_DELAY: Duration = Duration::from_secs(20);
 
-const NO_HTTP: &str = "the tests got no plaintext HTTP/1 response, as with an in-process test \
-                       client; pass a curl command to `--request` instead";
+const NO_HTTP: &str = "the tests got no plaintext HTTP/1 response";
 
 /// Maximum number of failed requests that an explanation lists.
 const LISTED_MAX: usize = 3;
@@ -75,9 +74,14 @@ pub fn discover(
         report(0, "recording the requests of the tests");
         let (requests, record) = record_test(test, exec)?;
         if requests.is_empty() {
-            let failed = record.summary.invariants.iter().find(|one| one.passed != Some(true));
-            let detail = failed.map(|one| format!(" ({}: {})", one.name, one.detail));
-            let cause = format!("{NO_HTTP}{}", detail.unwrap_or_default());
+            let failed = record.summary.invariants.iter().find(|one| one.passed == Some(false));
+            let cause = match failed {
+                Some(one) => format!("{NO_HTTP}, and `{}` failed: {}", one.name, one.detail),
+                None => format!(
+                    "{NO_HTTP}, as with an in-process test client; pass a curl command to \
+                     `--request` instead"
+                ),
+            };
             return Ok(inconclusive(test, record, cause));
         }
         examples.requests.extend(requests);
