@@ -38,7 +38,7 @@ pub(crate) fn parse(args: impl Iterator<Item = OsString>) -> Result<CliArgs, Com
         }
     });
     parsed.map_err(|mut error| {
-        tips::add(&mut error, words.get(1).and_then(|word| word.to_str()).unwrap_or_default());
+        tips::add(&mut error, &words);
         // clap returns `--help` and `--version` as errors. A failure to print them is ignored.
         match sanitize(&error.to_string()).filter(|_| error.use_stderr()) {
             Some(escaped) => print_stderr(escaped.trim_end()),

@@ -18,6 +18,9 @@ use crate::project::{directory, plan, test_workload};
 /// The start of a masked value.
 const MASKED: &str = "***";
 
+const USAGE: &str =
+    "write --request 'curl -d name=x localhost:8000/orders' or --request 'tests: pytest'";
+
 /// A HAR file contains the page's scripts and images.
 const FILE_BYTES_MAX: u64 = 256 << 20;
 
@@ -70,7 +73,8 @@ impl ProjectExamples {
                 continue;
             }
             let expected = "expected a curl command, an existing file, a URL or 'SERVICE: COMMAND'";
-            let workload = test_workload(value).map_err(|_| invalid(expected.to_owned()))?;
+            let workload =
+                test_workload(value).map_err(|_| invalid(expected.to_owned()).help(USAGE))?;
             let suites = scenario.test_services(&workload.command, directory, source).into_iter();
             let active = suites.filter(|(_, is_active)| *is_active);
             scenario.system.exclude.extend(active.map(|(name, _)| Located::<String>::from(name)));

@@ -1,5 +1,6 @@
 //! Tips for the options and commands of Compose, kubectl and k6, and for removed commands.
 
+use std::ffi::OsString;
 use std::path::Path;
 
 use clap::CommandFactory;
@@ -72,14 +73,14 @@ const OPTIONS: [(&str, &str); 14] = [
 ];
 
 /// Replaces clap's suggestions, which are based on spelling, if there is a better one.
-pub(super) fn add(error: &mut clap::Error, subcommand: &str) {
+pub(super) fn add(error: &mut clap::Error, words: &[OsString]) {
+    let subcommand = words.get(1).and_then(|word| word.to_str()).unwrap_or_default();
     let context = |kind| error.get(kind).map(ToString::to_string).unwrap_or_default();
     let (argument, value) = (context(ContextKind::InvalidArg), context(ContextKind::InvalidValue));
     let tip = match error.kind() {
         ErrorKind::InvalidSubcommand => command_tip(&context(ContextKind::InvalidSubcommand)),
-        ErrorKind::UnknownArgument => {
-            argument_tip(&argument, subcommand, &context(ContextKind::SuggestedArg))
-        }
+        ErrorKind::UnknownArgument => quoting_tip(words)
+            .or_else(|| argument_tip(&argument, subcommand, &context(ContextKind::SuggestedArg))),
         ErrorKind::ValueValidation
             if argument == "--seed <N>" && value.contains(['.', '-', ',']) =>
         {
@@ -100,6 +101,16 @@ pub(super) fn add(error: &mut clap::Error, subcommand: &str) {
 fn command_tip(name: &str) -> Option<String> {
     lookup(&COMMANDS, name)
         .or_else(|| Path::new(name).exists().then(|| format!("use `squall run {name}`")))
+}
+
+/// Returns a tip if an option that takes a command has only the command's first word.
+fn quoting_tip(words: &[OsString]) -> Option<String> {
+    words.windows(2).find_map(|pair| {
+        let (option, value) = (pair[0].to_str()?, pair[1].to_str()?);
+        let is_first_word = value == "curl" || (value.ends_with(':') && !value.contains(' '));
+        (["--request", "--test"].contains(&option) && is_first_word)
+            .then(|| format!("quote the whole command: {option} '{value} …'"))
+    })
 }
 
 /// `similar` is clap's suggestion, or empty.
