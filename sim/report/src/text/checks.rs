@@ -19,8 +19,8 @@ const DETAIL_LINES: [usize; 4] = [10, 4, 4, 2];
 /// Maximum length of a line of evidence in a report that is not verbose.
 const EVIDENCE_CHARS_MAX: usize = 200;
 
-/// Maximum length of a property's name that is aligned with the names of other checks.
-const ALIGNED_NAME_MAX: usize = 48;
+/// Maximum length of the name of a property or a fault that is aligned with those in other rows.
+pub(super) const ALIGNED_NAME_MAX: usize = 48;
 
 /// Maximum length of the list of names in a row that summarizes several properties.
 const NAMES_MAX: usize = 50;

@@ -141,7 +141,9 @@ pub(super) fn write_faults(
 
 fn write_findings(out: &mut impl Write, all: &[findings::RankedFinding]) -> io::Result<()> {
     let mut table = TextTable::new();
-    for one in all.iter().take(FINDINGS_MAX) {
+    let shown = all.iter().take(FINDINGS_MAX);
+    let width = shown.clone().map(|one| one.severity.label().len()).max().unwrap_or(0);
+    for one in shown {
         let style = match one.severity {
             FindingSeverity::Errors | FindingSeverity::Latency => OPEN,
             FindingSeverity::NoImpact | FindingSeverity::NoErrors | FindingSeverity::Untested => {
@@ -149,8 +151,12 @@ fn write_findings(out: &mut impl Write, all: &[findings::RankedFinding]) -> io::
             }
             _ => BAD,
         };
-        let severity = format!("{style}{}{style:#}", one.severity.label());
-        table.row(PLAIN, [&severity, &one.subject, &one.description]);
+        let severity = format!("{style}{:width$}{style:#}", one.severity.label());
+        if one.subject.chars().count() > checks::ALIGNED_NAME_MAX {
+            table.line(format!("{severity}   {}: {}", one.subject, one.description));
+        } else {
+            table.row(PLAIN, [&severity, &one.subject, &one.description]);
+        }
     }
     write_section(out, "FINDINGS, worst first", &table)?;
     write_omitted(out, all.len().saturating_sub(FINDINGS_MAX))
