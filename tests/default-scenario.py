@@ -19,6 +19,12 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parent.parent
 SQUALL = os.path.abspath(os.environ.get("SQUALL", ROOT / "target/release/squall"))
 REQUEST = """curl -d '{"name":"x"}' localhost:8000/orders"""
+NGINX = """events {}
+http {
+  upstream apis { server api:8000; server api2:8000; }
+  server { listen 8000; location / { proxy_pass http://apis; proxy_next_upstream RETRY; } }
+}
+"""
 
 
 @dataclass
@@ -30,6 +36,8 @@ class Project:
     redis: str = "--appendonly yes --appendfsync always"
     has_volume: bool = True
     has_openapi: bool = True
+    # The value of `proxy_next_upstream` for an nginx in front of two API services.
+    proxy: str = ""
     seeds: tuple = (1,)
     # Unsynced data survives some power losses, so one failed seed is enough.
     is_random: bool = False
@@ -38,6 +46,7 @@ class Project:
 PROJECTS = {
     "correct": Project(),
     "correct-worker": Project("queue-idempotent", backend="worker"),
+    "correct-proxy": Project(proxy="error timeout"),
     "ack-first": Project("ack-first", ("was lost in api", "fault: api: killed")),
     "swallow": Project("swallow", ("was lost in api", "fault: redis: killed")),
     "lost-update": Project("lost-update", ("path: concurrent-orders", "no fault is known"), seeds=(1, 2, 3)),
@@ -76,6 +85,16 @@ def write(directory, project):
         "volumes": ["redis:/data"] * project.has_volume,
     }
     directory.mkdir()
+    if project.proxy:
+        services["api2"] = own("api2")
+        services["proxy"] = {
+            "image": "nginx:1",
+            "ports": services["api"].pop("ports"),
+            "volumes": ["./nginx.conf:/etc/nginx/nginx.conf:ro"],
+            "restart": "always",
+            "depends_on": ["api", "api2"],
+        }
+        (directory / "nginx.conf").write_text(NGINX.replace("RETRY", project.proxy))
     shutil.copy(ROOT / "sim/cli/tests/orders/app.py", directory)
     compose = {"services": services, "volumes": {name: {} for name in services}}
     (directory / "compose.yaml").write_text(json.dumps(compose, indent=2))

@@ -69,6 +69,10 @@ impl Discovery {
         let read = has_datastores.then(|| writer.read_back("read before redeploy"));
         let phases =
             each(&faults.outages) + &read.unwrap_or_default() + &each(&faults.replacements);
+        // `recovers` counts from the start of the last step, which may first wait for a process to stop.
+        let last = faults.replacements.last().filter(|phase| phase.rollout.is_none());
+        let stop_s = last.and_then(|phase| Some(phase.duration_s - phase.steps.last()?.0));
+        let within_s = recovery_s + stop_s.unwrap_or(0);
         format!(
             "{FIRST_KEY}: {name}
 description: |
@@ -87,7 +91,7 @@ phases:
   # To require that users do not notice a fault, add `expect: {{success: 100%, max_latency: < 1s}}` to its phase.
 {phases}{final_phase}
 invariants:
-{invariants}  - recovers: {{within: {recovery_s}s}}
+{invariants}  - recovers: {{within: {within_s}s}}
 {reaches}",
             name = quote(&plan.scenario.name),
             description = self.description(recovery_s, &faults, allows_writes),

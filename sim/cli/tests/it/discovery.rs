@@ -74,6 +74,11 @@ fn only_the_service_that_stores_writes_loses_power_and_its_anonymous_volume() {
         "Add `volumes: [redis-data:/data]`",
     ];
     assert_contains(&text, &parts);
+    let seconds_after = |prefix: &str| -> u64 {
+        text.split_once(prefix).unwrap().1.split([' ', 's']).next().unwrap().parse().unwrap()
+    };
+    // The redeploy may wait for the default grace period before the recovery starts.
+    assert_eq!(seconds_after("recovers: {within: "), seconds_after("is followed by ") + 10);
     assert!(!text.contains("LRANGE") && !text.contains("LLEN"), "{text}");
     assert!(!text.contains("power_off: api") && !text.contains("replace api"), "{text}");
     expect_status(&project, "validate scenario.yaml", 0);
