@@ -54,6 +54,7 @@ PROJECTS = {
     "queue-redeliver": Project("queue-redeliver", ("duplicated", "was repeated"), "worker"),
     "retry": Project("retry", ("was repeated from api to ledger",), "ledger"),
     "reset-retry": Project("reset-retry", ("duplicated", "the system repeated the write"), seeds=(1, 2, 3)),
+    "proxy-retry": Project(report=("duplicated", "the system repeated the write"), proxy="error timeout non_idempotent"),
     "dual-write": Project("dual-write", (" lost: ",), seeds=(1, 2, 3)),
     "snapshots-only": Project(report=("fault: redis: killed", "`appendonly yes`"), redis=""),
     "everysec": Project(

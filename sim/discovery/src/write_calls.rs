@@ -55,12 +55,19 @@ pub(crate) fn find(
     let idle = BTreeSet::from_iter(idle.into_iter().flatten().map(|(call, _)| call));
     let mut ranked = Vec::new();
     for samples in windows.values() {
-        let mut seen = idle.clone();
+        let (mut seen, mut distributed) = (idle.clone(), BTreeSet::new());
         let recurring = samples[0].iter().filter(|(call, first)| {
             // One flush may cover several writes. A pool checks a connection only after a pause.
             let needed = if first.name.during.is_empty() { 1 } else { WRITES_PER_SAMPLE };
+            let recurs = |is_same: &dyn Fn(&WriteCall) -> bool| {
+                samples.iter().all(|all| all.iter().filter(|it| is_same(&it.0)).count() >= needed)
+            };
+            // A proxy distributes the writes among services, of which the first represents all.
+            let is_distributed =
+                || recurs(&|other| other.pattern == call.pattern && !idle.contains(other));
             seen.insert(call.clone())
-                && samples.iter().all(|all| all.iter().filter(|it| it.0 == *call).count() >= needed)
+                && (recurs(&|other| other == call)
+                    || (is_distributed() && distributed.insert(call.pattern.clone())))
                 && is_service(&call.caller)
                 && is_service(&call.callee)
                 && plan.secrets.masked(&call.pattern) == call.pattern
