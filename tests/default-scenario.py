@@ -38,6 +38,7 @@ class Project:
     has_openapi: bool = True
     # The value of `proxy_next_upstream` for an nginx in front of two API services.
     proxy: str = ""
+    status: int = 201
     seeds: tuple = (1,)
     # Unsynced data survives some power losses, so one failed seed is enough.
     is_random: bool = False
@@ -51,6 +52,7 @@ PROJECTS = {
     "swallow": Project("swallow", ("was lost in api", "fault: redis: killed")),
     "lost-update": Project("lost-update", ("path: concurrent-orders", "no fault is known"), seeds=(1, 2, 3)),
     "queue-pop": Project("queue-pop", ("was lost in worker", "fault: worker: killed"), "worker"),
+    "accepted": Project("queue-pop", ("was lost in worker",), "worker", has_openapi=False, status=202),
     "queue-redeliver": Project("queue-redeliver", ("duplicated", "was repeated"), "worker"),
     "retry": Project("retry", ("was repeated from api to ledger",), "ledger"),
     "reset-retry": Project("reset-retry", ("duplicated", "the system repeated the write"), seeds=(1, 2, 3)),
@@ -73,7 +75,7 @@ def write(directory, project):
             "command": f"python3 /app/app.py {name}",
             "volumes": ["./app.py:/app/app.py:ro", f"{name}:/data"],
             "restart": "always",
-            "environment": {"BUG": project.bug} | ({} if project.has_openapi else {"NO_OPENAPI": "1"}),
+            "environment": {"BUG": project.bug, "STATUS": str(project.status)} | ({} if project.has_openapi else {"NO_OPENAPI": "1"}),
             "depends_on": ["redis"],
         }
 

@@ -197,9 +197,10 @@ fn lag_s(collection: &VerifiedCollection) -> u64 {
 fn invariant(collection: &VerifiedCollection, is_concurrent: bool) -> String {
     let name = &collection.name;
     let concurrent = if is_concurrent { format!(", concurrent-{name}") } else { String::new() };
-    // Status 202 does not promise when a write is applied.
+    // Status 202 does not promise when a write is applied. Queues commonly deliver a job again after
+    // up to an hour. A run waits that long only if an item is missing.
     let lag =
-        if collection.is_queued { "1h".to_owned() } else { format!("{}s", lag_s(collection)) };
+        if collection.is_queued { "70m".to_owned() } else { format!("{}s", lag_s(collection)) };
     let mut text = format!(
         "  # No write with {} is lost or duplicated.
   - set:
@@ -236,7 +237,7 @@ fn note(collection: &VerifiedCollection) -> String {
         ),
         (
             collection.is_queued,
-            "a missing item is inconclusive and not lost, because the status of a write is 202",
+            "an item is lost only if it is still missing after 70 min, because the status of a write is 202",
         ),
     ];
     note.extend(

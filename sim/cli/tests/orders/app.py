@@ -132,7 +132,7 @@ class Handler(BaseHTTPRequestHandler):
                 self.reply(200, {})
             else:
                 save(json.loads(body)["name"])
-                self.reply(201, json.loads(body))
+                self.reply(int(os.environ.get("STATUS", 201)), json.loads(body))
         except OSError:
             self.reply(503, {})
 

@@ -20,8 +20,13 @@ use crate::journal::micros;
 /// The pause after the first attempt. It doubles after each further one.
 const FIRST_PAUSE: Duration = Duration::from_secs(1);
 
-/// The longest `lag` for which attempts are repeated.
+/// The longest `lag` for which attempts are repeated on a real platform, and in the simulation.
 const LAG_MAX: Duration = Duration::from_secs(300);
+const SIMULATED_LAG_MAX: Duration = Duration::from_secs(2 * 3_600);
+
+/// How often the complete flows run after a longer `lag` than [`LAG_MAX`]. The first run may find
+/// that its session has expired.
+const FLOW_RUNS_MAX: usize = 3;
 
 impl ScenarioRun<'_> {
     /// If a checker needs final reads, waits for the clients and `workloads` to exit, ends the
@@ -78,27 +83,45 @@ impl ScenarioRun<'_> {
     /// does not exit.
     async fn read_until_decided(&mut self, readers: &[(ScenarioClient, HostId)]) -> bool {
         let runner = self.runner;
-        let hosts: Vec<HostId> = readers.iter().map(|(_, host)| *host).collect();
         wait_for_recovery(runner).await;
         let lags = runner.scenario.invariants.iter().filter_map(|one| one.final_reads()?.lag);
         let limit = lags.fold(Duration::from_micros(DEFAULT_LAG_US), |max, lag| max.max(lag.0));
-        let (deadline, mut pause) = (Instant::now() + limit.min(LAG_MAX), FIRST_PAUSE);
+        let is_simulated = runner.platform.simulated_clock().is_some();
+        let limit = limit.min(if is_simulated { SIMULATED_LAG_MAX } else { LAG_MAX });
+        let (deadline, mut pause) = (Instant::now() + limit, FIRST_PAUSE);
         loop {
             let is_last = Instant::now() >= deadline;
-            for (reader, host) in readers {
-                let turn = ClientSchedule::Requests { count: reader.users, pause: Duration::ZERO };
-                let (shift, now) = (client::ClientShift::default(), Instant::now());
-                let program =
-                    client::program(reader, &turn, shift, now, self.recorder, &self.sessions);
-                runner.platform.start_client(*host, &program);
-            }
-            let are_idle = self.finish_clients(&hosts).await;
-            if !are_idle || is_last || self.is_decided(Duration::ZERO) {
+            let are_idle = self.run_once(readers).await;
+            if !are_idle || (is_last && limit <= LAG_MAX) || self.is_decided(Duration::ZERO) {
                 return are_idle;
+            } else if is_last {
+                break;
             }
             sleep(pause.min(deadline.saturating_duration_since(Instant::now()))).await;
             pause *= 2;
         }
+        // Only a write makes a later read longer, which shows that the last one was not truncated.
+        let clients = runner.scenario.clients.iter().cloned().zip(self.clients.iter().copied());
+        let clients = Vec::from_iter(clients.filter(|(client, _)| client.requests().any(has_read)));
+        for _ in 0..FLOW_RUNS_MAX {
+            let are_idle = self.run_once(&clients).await;
+            if !are_idle || self.is_decided(Duration::ZERO) {
+                return are_idle;
+            }
+        }
+        true
+    }
+
+    /// Runs one iteration of each user of `clients`. Returns false if one does not exit.
+    async fn run_once(&mut self, clients: &[(ScenarioClient, HostId)]) -> bool {
+        for (one, host) in clients {
+            let turn = ClientSchedule::Requests { count: one.users, pause: Duration::ZERO };
+            let (shift, now) = (client::ClientShift::default(), Instant::now());
+            let program = client::program(one, &turn, shift, now, self.recorder, &self.sessions);
+            self.runner.platform.start_client(*host, &program);
+        }
+        let hosts: Vec<HostId> = clients.iter().map(|(_, host)| *host).collect();
+        self.finish_clients(&hosts).await
     }
 
     /// Returns true if no invariant needs another read, and the last read of each client and main
