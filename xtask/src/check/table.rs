@@ -169,7 +169,7 @@ pub(super) const CHECKS: &[Check] = &[
     },
     Check {
         name: "default-scenario",
-        summary: "The default scenario finds and attributes eleven injected bugs, and passes correct systems",
+        summary: "The default scenario finds and attributes injected bugs, and passes correct systems",
         tier: Tier::Nightly,
         needs: &[&[SQUALL, PYTHON, REDIS]],
         timeout: Duration::from_mins(30),
