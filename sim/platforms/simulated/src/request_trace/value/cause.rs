@@ -149,6 +149,17 @@ impl<'a> TracedValue<'a> {
             let (status, at) = (exit.status, format_time(exit.at_us));
             details.push(format!("{name} exited with status {status} at {at}"));
         }
+        // A replica discards the values that its primary has lost.
+        let copy = self.trail.transfers().rfind(|hop| hop.to == *host);
+        if let Some(copy) = copy.filter(|hop| !hop.is_request && sender.is_none()) {
+            let mut earlier = self.faults(&copy.from, &BTreeSet::new(), copy.sent_us, since_us);
+            earlier.retain(|fault| fault.event.event.ends_processes());
+            if !earlier.is_empty() {
+                let source = self.label(&copy.from);
+                details.push(format!("{name} got it from {source}, which may have lost it first"));
+                faults.splice(0..0, earlier);
+            }
+        }
         if hidden.is_empty() {
             // A power loss discards what was not synced, and a kill only what was not written.
             let is_volatile = faults.iter().any(|fault| {

@@ -44,7 +44,20 @@ impl Trail {
         }
         let clients = effects.record.requests.iter().map(|request| &request.client);
         let clients = clients.map(|name| effects.pods.get(name.as_str()).map_or(name, Pod::host));
-        let hops = pair(&found.messages, &clients.collect());
+        let clients = BTreeSet::from_iter(clients);
+        let mut hops = pair(&found.messages, &clients);
+        // A read by key has the value in its requests, but does not move it.
+        for request in &effects.record.requests {
+            let Some(read) = request.operation.as_deref() else { continue };
+            if read.f == write.f || read.invoked_us <= hops.first().map_or(0, |hop| hop.sent_us) {
+                continue;
+            }
+            let period = read.invoked_us..=request.ended_us();
+            let is_during = |hop: &Hop| hop.is_request && period.contains(&hop.sent_us);
+            if hops.iter().any(|hop| is_during(hop) && clients.contains(&hop.from)) {
+                hops.retain(|hop| !is_during(hop));
+            }
+        }
         if hops.is_empty() {
             return Err("it is not visible in TCP traffic between hosts, which may use TLS, \
                         compression or a binary encoding");
