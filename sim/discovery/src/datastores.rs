@@ -13,8 +13,9 @@ use crate::faults::{FaultPlan, is_target};
 use crate::phases::FaultPhase;
 use crate::text::{quote, seconds};
 
-/// Time from a power loss until the next one, in addition to the measured startup, in seconds.
-const POWER_CYCLE_S: u64 = 6;
+/// Time from a power loss until the next one, in addition to the measured startup, in seconds. It
+/// exceeds the timeout of a write that the power loss interrupts.
+const POWER_CYCLE_S: u64 = 12;
 
 /// Adds a power loss and a replacement of `unit`, as far as the other faults do not cover them.
 pub(crate) fn add(plan: &ScenarioPlan, found: &Discovery, unit: &OutlineUnit, to: &mut FaultPlan) {

@@ -19,6 +19,9 @@ const THINK_TIME_MS: usize = 500;
 /// The time that a write may take to appear in reads, in addition to twice the measured lag.
 const LAG_S: u64 = 10;
 
+/// A request to a host that loses power gets no response. It must end before the recovery does.
+const TIMEOUT_S: u64 = 10;
+
 /// The time after which a rate limit is assumed to allow requests again.
 const RATE_LIMIT_S: u64 = 61;
 
@@ -172,7 +175,7 @@ impl ClientWriter<'_> {
         }
         steps += &format!("    flow:\n{flow}");
         let mut text = format!(
-            "  - name: {name}\n    base_url: {}\n    {keys}\n    ignore_status: [{ignored}{conflict}]\n",
+            "  - name: {name}\n    base_url: {}\n    {keys}\n    timeout: {TIMEOUT_S}s\n    ignore_status: [{ignored}{conflict}]\n",
             yaml(&json!(self.source.origin))
         );
         if !self.source.is_strict {
