@@ -1,7 +1,7 @@
 //! Selects the requests that each fault can have affected. The headline and the impact rows count
 //! the same requests, so they cannot contradict each other.
 
-use squall_record::{FaultInterval, ProcessAction, RequestRecord, RunRecord};
+use squall_record::{FaultInterval, Outcome, ProcessAction, RequestRecord, RunRecord};
 
 use crate::operation;
 use crate::prior_failures::PriorFailures;
@@ -22,7 +22,14 @@ pub(crate) struct FaultExposure<'a> {
 impl FaultExposure<'_> {
     /// Returns true if the fault can have affected the request.
     pub(crate) fn includes(&self, request: &RequestRecord) -> bool {
-        self.overlaps(request) && !self.prior.includes(request)
+        self.overlaps(request) && !self.disregards(request)
+    }
+
+    /// Returns true for a failure that the fault did not cause: its client was already failing, or
+    /// it completes a successful read, as a 404 after the last page does.
+    pub(crate) fn disregards(&self, request: &RequestRecord) -> bool {
+        let is_complete = request.operation.as_ref().is_some_and(|it| it.outcome == Outcome::Ok);
+        self.prior.includes(request) || (is_complete && !request.is_ok())
     }
 
     /// Returns true if the request was in flight during the period.

@@ -142,7 +142,7 @@ fn has_recovered(record: &RunRecord, exposure: &FaultExposure<'_>) -> bool {
         one.sent_us >= end_us.saturating_add(RECOVERY_US)
             && one.ended_us() < exposure.next_us
             && !operation::is_reported(one)
-            && !exposure.prior.includes(one)
+            && !exposure.disregards(one)
     });
     BTreeMap::from_iter(after.map(|one| (&one.client, one.is_ok()))).values().all(|is_ok| *is_ok)
 }

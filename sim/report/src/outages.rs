@@ -202,7 +202,7 @@ fn describe_recovery(
     let first = record.requests.partition_point(|one| one.sent_us < restored_us);
     // Exclude requests still in flight at the next fault, which may have caused their failure.
     let after = record.requests[first..].iter().filter(|one| one.ended_us() < exposure.next_us);
-    let after = Vec::from_iter(after.filter(|one| !exposure.prior.includes(one)));
+    let after = Vec::from_iter(after.filter(|one| !exposure.disregards(one)));
     let Some(last) = after.iter().rposition(|one| !one.is_ok()) else {
         return (!after.is_empty()).then(|| "none".to_owned());
     };
