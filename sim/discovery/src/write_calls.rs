@@ -22,6 +22,9 @@ const BUDGET_S: u64 = 60;
 /// How long a failpoint waits for its call, in seconds. It exceeds the pause between two writes.
 const WAIT_S: u64 = 3;
 
+/// The caller or callee of a call that differs between writes.
+const ANY: &str = "*";
+
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct WriteCall {
     caller: String,
@@ -55,24 +58,35 @@ pub(crate) fn find(
     let idle = BTreeSet::from_iter(idle.into_iter().flatten().map(|(call, _)| call));
     let mut ranked = Vec::new();
     for samples in windows.values() {
-        let (mut seen, mut distributed) = (idle.clone(), BTreeSet::new());
-        let recurring = samples[0].iter().filter(|(call, first)| {
+        let mut seen = BTreeSet::new();
+        let calls = samples[0].iter().filter(|(call, _)| !idle.contains(call));
+        let recurring = calls.filter_map(|(call, first)| {
             // One flush may cover several writes. A pool checks a connection only after a pause.
             let needed = if first.name.during.is_empty() { 1 } else { WRITES_PER_SAMPLE };
-            let recurs = |is_same: &dyn Fn(&WriteCall) -> bool| {
-                samples.iter().all(|all| all.iter().filter(|it| is_same(&it.0)).count() >= needed)
+            let recurs = |group: &[&WriteCall]| {
+                let count =
+                    |all: &Vec<(_, _)>| all.iter().filter(|it| group.contains(&&it.0)).count();
+                samples.iter().all(|all| count(all) >= needed)
             };
-            // A proxy distributes the writes among services, of which the first represents all.
-            let is_distributed =
-                || recurs(&|other| other.pattern == call.pattern && !idle.contains(other));
-            seen.insert(call.clone())
-                && (recurs(&|other| other == call)
-                    || (is_distributed() && distributed.insert(call.pattern.clone())))
-                && is_service(&call.caller)
-                && is_service(&call.callee)
-                && plan.secrets.masked(&call.pattern) == call.pattern
+            // If a proxy distributes the writes among services, their calls recur only as a group.
+            // The failpoint of a group would also match a background call of another service.
+            let is_background = idle.iter().any(|it| it.pattern == call.pattern);
+            let alternatives = samples.iter().flatten().map(|(other, _)| other).filter(|it| {
+                let is_same_hop = it.caller == call.caller || it.callee == call.callee;
+                it.pattern == call.pattern && is_same_hop && !is_background && !recurs(&[it])
+            });
+            let group = if recurs(&[call]) { vec![call] } else { alternatives.collect() };
+            let common = |end: fn(&WriteCall) -> &str| {
+                if group.iter().all(|it| end(it) == end(call)) { end(call) } else { ANY }.to_owned()
+            };
+            let (caller, callee) = (common(|it| &it.caller), common(|it| &it.callee));
+            let merged = WriteCall { caller, callee, pattern: call.pattern.clone() };
+            let is_usable = recurs(&group)
+                && group.iter().all(|it| is_service(&it.caller) && is_service(&it.callee))
+                && plan.secrets.masked(&call.pattern) == call.pattern;
+            (is_usable && seen.insert(merged.clone())).then_some(merged)
         });
-        let recurring = Vec::from_iter(recurring.map(|(call, _)| call.clone()));
+        let recurring = Vec::from_iter(recurring);
         ranked.extend(recurring.into_iter().rev().enumerate());
     }
     ranked.sort_by_key(|(rank, _)| *rank);
@@ -97,9 +111,11 @@ pub(crate) fn add(plan: &ScenarioPlan, calls: &[WriteCall], recovery_s: u64, to:
                 continue;
             }
             let message = if kind == RequestLost { "request" } else { "response" };
-            let [call, from, peer] = [pattern, caller, callee].map(|it| quote(it));
+            let (call, from) = (quote(pattern), quote(caller));
+            let peer =
+                if callee == ANY { String::new() } else { format!("peer: {}, ", quote(callee)) };
             let when = format!(
-                "when: {{before: {message}, call: {call}, in: {from}, peer: {peer}, within: {WAIT_S}s, optional: true"
+                "when: {{before: {message}, call: {call}, in: {from}, {peer}within: {WAIT_S}s, optional: true"
             );
             if is_loss {
                 let (at_s, step) = (losses.duration_s, format!("{when}, stall: {loss_s}s}}"));
@@ -114,6 +130,8 @@ pub(crate) fn add(plan: &ScenarioPlan, calls: &[WriteCall], recovery_s: u64, to:
         }
     }
     if let Some(WriteCall { caller, callee, pattern }) = calls.first() {
+        let [caller, callee] =
+            [caller, callee].map(|it| if it == ANY { "any service" } else { it });
         to.notes.push(format!(
             "The calls of a write, such as `{pattern}` from {caller} to {callee}, get {count} of {} \
              faults; `squall sweep --each-call` tests all.",
