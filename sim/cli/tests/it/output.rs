@@ -22,7 +22,8 @@ fn max_width(text: &str) -> usize {
 fn output_of_the_tutorial_fits_in_40_lines_of_120_columns() {
     let output = squall(Path::new(ROOT), &["run", "examples/tutorial"]);
     let text = combined(&output);
-    assert!(text.lines().count() <= 40, "{text}");
+    // Lines of progress, such as `[10 s] phase 3 of 9`, depend on the speed of the machine.
+    assert!(text.lines().filter(|line| !line.starts_with('[')).count() <= 40, "{text}");
     assert!(max_width(&text) <= 120, "{text}");
     for part in ["api-1, api-2   stub", "without db", "\npassed: shop", "replay: squall run"] {
         assert!(text.contains(part), "no `{part}` in\n{text}");
