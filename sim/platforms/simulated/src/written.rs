@@ -6,7 +6,7 @@ use memchr::memmem;
 use squall_scenario::Scenario;
 use squall_scenario::file::client::OperationValue;
 
-/// A shorter value could occur by chance in encrypted or compressed data.
+/// A shorter value could occur randomly in encrypted or compressed data.
 const VALUE_BYTES_MIN: usize = 6;
 
 /// The values that were sent so far. Each consists of a known prefix, any letters, and a number.
