@@ -84,6 +84,7 @@ fn run_batch(sandbox: &mut Sandbox, cx: &mut Context<'_>) -> BatchResult {
     for process in sandbox.output.cancelled_commands(&sandbox.processes, cx) {
         sandbox.kill(process);
     }
+    sandbox.output.forward_command_input(cx);
     relay_sockets(sandbox, cx);
     let begun_ns = sandbox.clock.now_ns;
     finish_jobs(sandbox, cx);
@@ -140,6 +141,7 @@ fn run_batch(sandbox: &mut Sandbox, cx: &mut Context<'_>) -> BatchResult {
     sandbox.output.forward_command_output(&sandbox.processes, sandbox.exit.is_some(), read_files);
     sandbox.report_computation();
     sandbox.output.remove_finished_commands();
+    sandbox.output.forward_command_input(cx); // a full pipe may have been drained
     let runs = sandbox.scheduler.runs();
     sleep::retry_syscalls(sandbox); // a full pipe may have been drained
     if may_have_drained || sandbox.scheduler.runs() != runs {

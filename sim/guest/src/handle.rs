@@ -82,6 +82,8 @@ pub struct GuestCommand {
     /// Identifies the command within the run. Health checks, probes and hooks use 0.
     pub id: u32,
     pub args: Vec<String>,
+    /// The lines of stdin, without newlines. Default: `/dev/null`.
+    pub input: Option<mpsc::Receiver<String>>,
     /// The destinations of the lines of stdout and stderr.
     pub outputs: [StandardOutput; 2],
 }

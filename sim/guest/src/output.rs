@@ -1,8 +1,9 @@
-//! The output of a sandbox: its log, the output of its commands, and its SDK messages.
+//! The output of a sandbox: its log, the input and output of its commands, and its SDK messages.
 //!
 //! Only one thread runs at a time, so new data is attributed to the process that ran last.
 
 mod command;
+pub(crate) mod input;
 mod messages;
 pub(crate) mod pipe;
 

@@ -625,13 +625,17 @@ pub(crate) fn exec_plan(
 /// Returns the plan that spawns a command in the container's working directory.
 pub(crate) fn command_plan(
     config: &Config,
+    stdin: Option<OwnedFd>,
     [stdout, stderr]: [OwnedFd; 2],
     filter: Vec<u8>,
 ) -> SpawnPlan {
     let mut plan = SpawnPlan::default();
     plan.require("create a session", libc::SYS_setsid, []);
     enter_workdir(&mut plan, config);
-    redirect_stdin_to_null(&mut plan);
+    match stdin {
+        Some(stdin) => plan = plan.redirect(stdin, &[0]),
+        None => redirect_stdin_to_null(&mut plan),
+    }
     reset_and_exec(&mut plan, config, filter);
     plan.redirect(stdout, &[1]).redirect(stderr, &[2])
 }

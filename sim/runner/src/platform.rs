@@ -20,7 +20,7 @@ use squall_host::command::CommandOutput;
 use squall_record::Contact;
 use squall_record::dump::ProcessStacks;
 use squall_yaml::Located;
-use tokio::sync::oneshot;
+use tokio::sync::{mpsc, oneshot};
 
 use squall_scenario::file::{
     FailpointEvent, KubectlCommand, ProcessAction, Scenario, ScenarioStep,
@@ -194,7 +194,7 @@ pub struct HeldCall {
 }
 
 /// A command to run in a container.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Default)]
 pub struct ContainerCommand {
     /// Identifies this execution within the run. Starts at 1.
     pub id: u32,
@@ -202,7 +202,14 @@ pub struct ContainerCommand {
     pub args: Vec<String>,
     /// Whether the command injects or undoes a fault, and so is not part of the workload.
     pub is_fault: bool,
+    /// The lines of stdin, without newlines. Default: `/dev/null`.
+    pub input: Option<mpsc::Receiver<String>>,
+    /// Receives each line of stdout first. Default: all lines are recorded.
+    pub stdout_filter: Option<LineFilter>,
 }
+
+/// Returns true if it has consumed a line, which is then neither recorded nor part of the result.
+pub type LineFilter = Arc<dyn Fn(&str) -> bool + Send + Sync>;
 
 /// A running command.
 pub type CommandFuture = BoxFuture<'static, Result<CommandOutput, CommandError>>;

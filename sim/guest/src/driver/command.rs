@@ -6,10 +6,11 @@ use super::exec::spawn_process;
 use super::start::seccomp_filter;
 use crate::config::Config;
 use crate::handle::{CommandRequest, GuestRequest, has_programs};
+use crate::output::input::GuestInput;
 use crate::output::pipe::GuestOutput;
 use crate::rootfs;
 use crate::sandbox::Sandbox;
-use crate::spawn::{SpawnError, SpawnPlan};
+use crate::spawn::SpawnError;
 
 /// Handles a request. `container` is the configuration of the main process.
 pub(crate) fn handle_request(sandbox: &mut Sandbox, container: &Config, request: GuestRequest) {
@@ -31,21 +32,22 @@ fn start_command(sandbox: &mut Sandbox, container: &Config, (command, sender): C
     let program = command.args.first().cloned().unwrap_or_default();
     let sdk_command_id = container.sdk_command_id.and(Some(command.id));
     let config = Config { program, args: command.args, sdk_command_id, ..container.clone() };
-    let prepare = || -> io::Result<([GuestOutput; 2], SpawnPlan)> {
+    let prepare = || -> io::Result<_> {
+        let (input, stdin) = command.input.map(GuestInput::new).transpose()?.unzip();
         let [stdout, stderr] = command.outputs.map(GuestOutput::for_command);
         let (stdout, stderr) = (stdout?, stderr?);
-        let filter = seccomp_filter();
-        Ok(([stdout.0, stderr.0], rootfs::command_plan(&config, [stdout.1, stderr.1], filter)))
+        let plan = rootfs::command_plan(&config, stdin, [stdout.1, stderr.1], seccomp_filter());
+        Ok((input, [stdout.0, stderr.0], plan))
     };
-    let started = prepare().map_err(SpawnError::Process).and_then(|(outputs, plan)| {
-        Ok((outputs, spawn_process(sandbox, plan, config.user, command.id)?))
+    let started = prepare().map_err(SpawnError::Process).and_then(|(input, outputs, plan)| {
+        Ok((input, outputs, spawn_process(sandbox, plan, config.user, command.id)?))
     });
     match started {
-        Ok((outputs, process)) => {
+        Ok((input, outputs, process)) => {
             if config.container.pids_limit.is_some() {
                 sandbox.charge_runtime_setup(process);
             }
-            sandbox.output.add_command(command.id, process, outputs, sender);
+            sandbox.output.add_command(command.id, process, input, outputs, sender);
         }
         Err(error) => drop(sender.send(Err(error))), // the caller may be gone
     }

@@ -8,6 +8,7 @@ use std::task::Context;
 use squall_host::command::WrittenFile;
 
 use super::Outputs;
+use super::input::GuestInput;
 use super::pipe::GuestOutput;
 use crate::handle::{ExitSender, GuestCommandExit};
 use crate::processes::{ProcessId, Processes};
@@ -16,6 +17,7 @@ use crate::processes::{ProcessId, Processes};
 pub(super) struct RunningCommand {
     pub(super) id: u32,
     process: ProcessId,
+    input: Option<GuestInput>,
     pub(super) outputs: [GuestOutput; 2],
     is_open: bool,
     /// `None` once the exit status has been sent.
@@ -48,6 +50,10 @@ impl Outputs {
         }
     }
 
+    pub(crate) fn forward_command_input(&mut self, cx: &mut Context<'_>) {
+        self.commands.iter_mut().flat_map(|it| &mut it.input).for_each(|input| input.forward(cx));
+    }
+
     /// Forwards the output of commands, and reports the results of those that have exited.
     pub(crate) fn forward_command_output(
         &mut self,
@@ -78,12 +84,14 @@ impl Outputs {
         &mut self,
         id: u32,
         process: ProcessId,
+        input: Option<GuestInput>,
         outputs: [GuestOutput; 2],
         sender: ExitSender,
     ) {
         self.commands.push(RunningCommand {
             id,
             process,
+            input,
             outputs,
             is_open: true,
             exit_sender: Some(sender),

@@ -37,9 +37,9 @@ const CWD: u64 = libc::AT_FDCWD as u64;
 
 pub(crate) struct Spawner {
     null: OwnedFd,
-    /// Low fds through which files are passed to the helper: the start pipe, a pidfd and two
+    /// Low fds through which files are passed to the helper: the start pipe, a pidfd and three
     /// streams. Between spawns they refer to /dev/null.
-    slots: [OwnedFd; 4],
+    slots: [OwnedFd; 5],
     /// A copy of our mount namespace without the disks, and our root directory in it. `None` if
     /// disks are not mounts, or if the kernel lacks open_tree(2).
     base_namespace: Option<[OwnedFd; 2]>,
@@ -51,8 +51,9 @@ impl Spawner {
     /// Reserves the fds. Call this after the first disk has been created, while few fds are open.
     pub(crate) fn new() -> io::Result<Self> {
         let null = OwnedFd::from(File::open("/dev/null")?);
-        let slots = [null.try_clone()?, null.try_clone()?, null.try_clone()?, null.try_clone()?];
-        let namespace = [null.try_clone()?, null.try_clone()?];
+        let reserve = || null.try_clone();
+        let slots = [reserve()?, reserve()?, reserve()?, reserve()?, reserve()?];
+        let namespace = [reserve()?, reserve()?];
         let last_fd = slots.iter().chain(&namespace).map(raw).max().unwrap_or(0);
         let is_created = has_private_mounts() && create_base_namespace(&namespace);
         Ok(Self { null, slots, base_namespace: is_created.then_some(namespace), last_fd })

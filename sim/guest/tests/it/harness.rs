@@ -226,7 +226,7 @@ pub(crate) fn simulate_with(
                         let Some((id, args)) = command else { return };
                         tokio::time::sleep(Duration::from_secs(1)).await;
                         let outputs = [out.clone(), out.clone()];
-                        handle.run(GuestCommand { id, args, outputs }).await;
+                        handle.run(GuestCommand { id, args, input: None, outputs }).await;
                     };
                     let (result, ()) = futures::future::join(program, command).await;
                     if let Err(error) = &result {

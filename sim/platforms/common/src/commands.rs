@@ -12,7 +12,9 @@ use futures::future::join_all;
 use squall_host::Mutex;
 use squall_host::command::CommandOutput;
 use squall_runner::journal::Journal;
-use squall_runner::platform::{CommandError, CommandFuture};
+use squall_runner::platform::{CommandError, CommandFuture, LineFilter};
+use tokio::io::{AsyncWrite, AsyncWriteExt};
+use tokio::sync::mpsc;
 use tokio::time::{Instant, timeout};
 use tokio_util::sync::CancellationToken;
 
@@ -112,6 +114,20 @@ echo 'its processes are still running' >&2; exit 1"#,
     )
 }
 
+/// Writes each of `lines` to a command's stdin. Never completes, because the command may continue.
+pub async fn forward_input(
+    lines: Option<mpsc::Receiver<String>>,
+    stdin: Option<impl AsyncWrite + Unpin>,
+) -> std::convert::Infallible {
+    if let Some((mut lines, mut stdin)) = lines.zip(stdin) {
+        while let Some(line) = lines.recv().await
+            && stdin.write_all((line + "\n").as_bytes()).await.is_ok()
+            && stdin.flush().await.is_ok()
+        {}
+    }
+    std::future::pending().await
+}
+
 /// One of a command's output streams.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CommandStream {
@@ -149,18 +165,28 @@ pub struct CommandRecorder {
     run_start: Instant,
     host: String,
     command_id: u32,
+    stdout_filter: Option<LineFilter>,
     output: CommandOutput,
 }
 
 impl CommandRecorder {
     pub fn new(journal: Arc<Journal>, run_start: Instant, host: &str, command_id: u32) -> Self {
         let output = CommandOutput::default();
-        Self { journal, run_start, host: host.to_owned(), command_id, output }
+        Self { journal, run_start, host: host.to_owned(), command_id, stdout_filter: None, output }
+    }
+
+    #[must_use]
+    pub fn with_stdout_filter(self, stdout_filter: Option<LineFilter>) -> Self {
+        Self { stdout_filter, ..self }
     }
 
     /// Records one line, which may end with a newline.
     pub fn record(&mut self, stream: CommandStream, line: &str) {
         let text = line.trim_end_matches(['\n', '\r']);
+        let filter = self.stdout_filter.as_ref().filter(|_| stream == CommandStream::Stdout);
+        if filter.is_some_and(|consume| consume(text)) {
+            return;
+        }
         self.journal.record_output(
             self.run_start.elapsed(),
             &self.host,

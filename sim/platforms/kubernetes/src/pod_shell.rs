@@ -48,9 +48,12 @@ impl PodShell {
         Ok(output)
     }
 
-    /// Starts a command without stdin or a time limit. Dropping the child kills only `kubectl`.
-    pub(crate) fn spawn(&self, args: &[String]) -> io::Result<Child> {
+    /// Starts a command without a time limit. Dropping the child kills only `kubectl`.
+    pub(crate) fn spawn(&self, args: &[String], has_stdin: bool) -> io::Result<Child> {
         let mut command = self.kubectl.streaming_command(["exec"]);
+        if has_stdin {
+            command.arg("--stdin").stdin(Stdio::piped());
+        }
         command.args(&self.into).arg("--").args(args).stderr(Stdio::piped()).spawn()
     }
 

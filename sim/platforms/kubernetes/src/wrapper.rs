@@ -115,7 +115,7 @@ mod tests {
         let command = ContainerCommand {
             id: 3,
             args: args.iter().map(|&it| it.into()).collect(),
-            is_fault: false,
+            ..Default::default()
         };
         let args = wrap(&command, true);
         let mut command = Command::new(&args[0]);

@@ -665,6 +665,9 @@ impl Platform for SimulatedPlatform {
         let has_started = Arc::new(AtomicBool::new(false));
         let (started, policies) = (has_started.clone(), self.policies_of(host));
         let reach = (!command.is_fault).then(|| self.reach.clone());
+        if command.input.is_some() {
+            self.reach.add_workload(host); // like a container that reports its own operations
+        }
         let running = reach.as_ref().map(|reach| reach.begin_command(host, &self.control));
         let result = self.control.exec(host, move |handle| {
             let handle = policies(handle);

@@ -12,7 +12,7 @@ use squall_host::command::{CommandOutput, WrittenFile};
 use squall_host::launch::chain;
 use squall_host::output::{MAIN_PROCESS, OutputDriver, StandardOutput};
 use squall_host::{Host, Mutex, ProcessSpec};
-use squall_runner::platform::{CommandError, ContainerCommand};
+use squall_runner::platform::{CommandError, ContainerCommand, LineFilter};
 
 use crate::ContainerExec;
 use crate::commands::STATUS_NOT_FOUND;
@@ -25,11 +25,11 @@ pub(super) async fn in_guest(
     host: &Host,
     guest: &GuestHandle,
     has_image: bool,
-    ContainerCommand { id, args, .. }: ContainerCommand,
+    ContainerCommand { id, args, input, stdout_filter, .. }: ContainerCommand,
 ) -> Result<(CommandOutput, Vec<WrittenFile>), CommandError> {
-    let streams = [(); 2].map(|()| CommandStream::new(host, id));
+    let streams = [stdout_filter, None].map(|filter| CommandStream::new(host, id, filter));
     let outputs = streams.clone().map(StandardOutput::new);
-    let result = guest.run(GuestCommand { id, args, outputs }).await;
+    let result = guest.run(GuestCommand { id, args, input, outputs }).await;
     let exit = result.ok_or(CommandError::ContainerStopped)?;
     let GuestCommandExit { status, xml_files } =
         exit.map_err(|error| cannot_spawn(&error, has_image))?;
@@ -37,18 +37,20 @@ pub(super) async fn in_guest(
     Ok((CommandOutput { status, stdout, stderr }, xml_files))
 }
 
-/// Runs a command in the emulated shell, which returns its output only when it exits.
+/// Runs a command in the emulated shell, which has no stdin and returns its output only when it exits.
 pub(super) async fn in_emulated_shell(
     host: &Host,
     exec: ContainerExec,
     spec: &ProcessSpec,
     command: ContainerCommand,
 ) -> Result<CommandOutput, CommandError> {
-    let output = emulate(host, exec, spec, &command.args).await;
-    let lines = output.stdout.lines().chain(output.stderr.lines());
-    lines.for_each(|line| host.out.command_line(command.id, line));
-    if output.status != STATUS_NOT_FOUND {
-        return Ok(output);
+    if command.input.is_none() {
+        let output = emulate(host, exec, spec, &command.args).await;
+        let lines = output.stdout.lines().chain(output.stderr.lines());
+        lines.for_each(|line| host.out.command_line(command.id, line));
+        if output.status != STATUS_NOT_FOUND {
+            return Ok(output);
+        }
     }
     // Arguments may contain secrets.
     let program = command.args.first().map_or("", String::as_str);
@@ -86,9 +88,8 @@ pub(super) async fn check(
         }
         return Some(output);
     }
-    match in_guest(host, guest, true, ContainerCommand { id: MAIN_PROCESS, args, is_fault: false })
-        .await
-    {
+    let command = ContainerCommand { id: MAIN_PROCESS, args, ..Default::default() };
+    match in_guest(host, guest, true, command).await {
         Ok((output, _)) => Some(output),
         Err(CommandError::CannotStart(stderr)) => {
             Some(CommandOutput { stderr, ..CommandOutput::status(STATUS_NOT_FOUND) })
@@ -134,12 +135,13 @@ fn cannot_spawn(error: &SpawnError, has_image: bool) -> CommandError {
 struct CommandStream {
     out: StandardOutput,
     command_id: u32,
+    filter: Option<LineFilter>,
     tail: Arc<Mutex<VecDeque<u8>>>,
 }
 
 impl CommandStream {
-    fn new(host: &Host, command_id: u32) -> Self {
-        Self { out: host.out.clone(), command_id, tail: Arc::default() }
+    fn new(host: &Host, command_id: u32, filter: Option<LineFilter>) -> Self {
+        Self { out: host.out.clone(), command_id, filter, tail: Arc::default() }
     }
 
     fn take_tail(&self) -> String {
@@ -150,6 +152,9 @@ impl CommandStream {
 
 impl OutputDriver for CommandStream {
     fn line(&self, line: &str) {
+        if self.filter.as_ref().is_some_and(|consume| consume(line)) {
+            return;
+        }
         // The output of a health check, probe or hook is not logged.
         if self.command_id != MAIN_PROCESS {
             self.out.command_line(self.command_id, line);

@@ -297,7 +297,8 @@ impl<'a> CommandRunner<'a> {
                 let id = journal.reports().add_command(exec.label());
                 *running.lock() = Some((container.clone(), host, id));
                 let is_fault = exec.affects.is_some();
-                let command = ContainerCommand { id, args: exec.command.clone(), is_fault };
+                let args = exec.command.clone();
+                let command = ContainerCommand { id, args, is_fault, ..Default::default() };
                 let started_us = micros(platform.now());
                 match platform.run_command(host, command).await {
                     Err(CommandError::NotRunning) => {}

@@ -11,7 +11,7 @@ use squall_container::hosts::{ContainerExit, HostId};
 use squall_host::command::CommandOutput;
 use squall_host::launch::BoxError;
 use squall_platform_common::commands::{
-    CommandRecorder, CommandStream, LineSplitter, kill_processes, marker_variable,
+    CommandRecorder, CommandStream, LineSplitter, forward_input, kill_processes, marker_variable,
 };
 use squall_runner::platform::{CommandError, ContainerCommand};
 use tokio::time::{Instant, sleep, timeout};
@@ -112,13 +112,14 @@ impl DockerPlatform {
         &self,
         container: &DockerContainer,
         start_time: &str,
-        ContainerCommand { id, args, .. }: ContainerCommand,
+        ContainerCommand { id, args, input, stdout_filter, .. }: ContainerCommand,
         dropped: CancellationToken,
     ) -> Result<CommandOutput, CommandError> {
         let docker = &self.0.docker;
         let variables = self.0.sdk.iter().flat_map(|_| squall_antithesis::environment(id));
         let variables = variables.map(|(name, value)| format!("{name}={value}"));
         let options = CreateExecOptions {
+            attach_stdin: Some(input.is_some()),
             attach_stdout: Some(true),
             attach_stderr: Some(true),
             cmd: Some(args),
@@ -128,9 +129,11 @@ impl DockerPlatform {
         let exec_id = docker.create_exec(&container.id, options).await.map_err(start_error)?.id;
         let started = docker.start_exec(&exec_id, None).await.map_err(start_error)?;
         let mut recorder =
-            CommandRecorder::new(self.0.journal.clone(), self.0.began.0, &container.name, id);
+            CommandRecorder::new(self.0.journal.clone(), self.0.began.0, &container.name, id)
+                .with_stdout_filter(stdout_filter);
         let copy_output = async {
-            let StartExecResults::Attached { mut output, .. } = started else { return };
+            let StartExecResults::Attached { output, input: stdin } = started else { return };
+            let mut output = std::pin::pin!(output.take_until(forward_input(input, Some(stdin))));
             let (mut stdout, mut stderr) = (LineSplitter::default(), LineSplitter::default());
             while let Some(Ok(chunk)) = output.next().await {
                 let (stream, lines) = match chunk {

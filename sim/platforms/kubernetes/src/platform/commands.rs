@@ -2,13 +2,15 @@
 
 use std::time::Duration;
 
+use futures::future::join;
 use squall_container::hosts::{ContainerExit, HostId};
 use squall_host::command::CommandOutput;
 use squall_platform_common::commands::{
-    CommandRecorder, CommandStream, LineSplitter, kill_processes,
+    CommandRecorder, CommandStream, LineSplitter, forward_input, kill_processes,
 };
 use squall_runner::platform::{CommandError, ContainerCommand, Platform};
 use tokio::io::{AsyncRead, AsyncReadExt};
+use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
@@ -53,9 +55,10 @@ impl ClusterPlatform {
         }
         let args = if has_shell { wrapper::wrap(&command, provides_sdk) } else { command.args };
         let mut recorder =
-            CommandRecorder::new(self.0.journal.clone(), self.0.began.0, &target.host, command.id);
+            CommandRecorder::new(self.0.journal.clone(), self.0.began.0, &target.host, command.id)
+                .with_stdout_filter(command.stdout_filter);
         let report = {
-            let run = self.stream_command(&target, command.id, &args, &mut recorder);
+            let run = self.stream_command(&target, command.id, &args, command.input, &mut recorder);
             let mut run = std::pin::pin!(run);
             match dropped.run_until_cancelled(&mut run).await {
                 Some(report) => report?,
@@ -130,10 +133,11 @@ impl ClusterPlatform {
         target: &CommandTarget,
         command_id: u32,
         args: &[String],
+        input: Option<mpsc::Receiver<String>>,
         recorder: &mut CommandRecorder,
     ) -> Result<ExecReport, CommandError> {
         let error = |error| CommandError::CannotStart(format!("kubectl: {error}"));
-        let mut child = target.shell.spawn(args).map_err(error)?;
+        let mut child = target.shell.spawn(args, input.is_some()).map_err(error)?;
         let (stdout, stderr) = (child.stdout.take(), child.stderr.take());
         let (recorder, mut report) = (squall_host::Mutex::new(recorder), ExecReport::default());
         let on_stdout = |line: &str| recorder.lock().record(CommandStream::Stdout, line);
@@ -153,7 +157,10 @@ impl ClusterPlatform {
                 None => {}
             }
         };
-        tokio::join!(for_each_line(stdout, on_stdout), for_each_line(stderr, on_stderr));
+        tokio::select! {
+            never = forward_input(input, child.stdin.take()) => match never {},
+            _ = join(for_each_line(stdout, on_stdout), for_each_line(stderr, on_stderr)) => {}
+        }
         // The command may have printed a line that resembles the status line of `kubectl`.
         let own_status = child.wait().await.map_err(error)?.code();
         report.status = own_status.filter(|own| *own == 0 || report.status == Some(*own));

@@ -33,7 +33,7 @@ struct Container {
 impl Container {
     fn run(&self, id: u32, args: &[&str]) -> CommandFuture {
         let args = args.iter().map(ToString::to_string).collect();
-        self.platform.run_command(self.host, ContainerCommand { id, args, is_fault: false })
+        self.platform.run_command(self.host, ContainerCommand { id, args, ..Default::default() })
     }
 
     fn shell(&self, id: u32, script: &str) -> CommandFuture {
