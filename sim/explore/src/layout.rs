@@ -9,7 +9,7 @@ use std::time::Duration;
 use squall_host::pattern;
 use squall_record::{ContainerInfo, Implementation};
 use squall_runner::event_counts::EventCounts;
-use squall_scenario::file::{LinkEnd, Located};
+use squall_scenario::file::{GeneratedWorkload, LinkEnd, Located};
 use squall_scenario::{OutlineUnit, PlannedSystem, ScenarioPlan};
 
 pub use replicas::ReplicaSet;
@@ -62,6 +62,12 @@ impl SystemLayout {
     /// Returns the names of all containers.
     pub fn containers(&self) -> impl Iterator<Item = &String> {
         self.services.iter().flat_map(|service| &service.pods)
+    }
+
+    /// Returns the number of clients of a generated workload.
+    pub fn concurrency(&self, workload: &GeneratedWorkload) -> usize {
+        let nodes = self.services.iter().filter(|service| workload.is_node(&service.name));
+        workload.concurrency(nodes.map(|service| service.pods.len()).sum())
     }
 
     /// Returns a link end with these containers, plus the clients that send requests only to them.
@@ -138,6 +144,11 @@ impl SystemLayout {
         let targets = targets.chain(scenario.commands.iter().map(|command| &command.service));
         let mut hosts: BTreeSet<String> = targets.filter_map(service).collect();
         hosts.extend(self.workload_hosts.iter().cloned());
+        // Without nodes, the client is the system under test.
+        let generated = scenario.generated_workload.iter().filter(|it| !it.nodes.is_empty());
+        hosts.extend(
+            generated.filter(|it| !it.is_node(&it.service)).flat_map(|it| service(&it.service)),
+        );
         let has_no_load =
             scenario.is_generated() && hosts.is_empty() && scenario.clients.is_empty();
         for unit in &mut self.services {

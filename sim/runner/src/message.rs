@@ -170,7 +170,7 @@ pub(crate) fn looks_like_operation(line: &str) -> bool {
     has("\"f\"") && has("\"type\"") && (has("\"process\"") || has("\"invoke\""))
 }
 
-fn text(value: Value) -> Option<String> {
+pub(crate) fn text(value: Value) -> Option<String> {
     match value {
         Value::Null => None,
         Value::String(text) => Some(text),

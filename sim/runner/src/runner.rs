@@ -8,6 +8,7 @@
 //! | `attribution` | decides in which phase each request counts |
 //! | `faults`, `active_faults`, `choose` | executes steps |
 //! | `commands` | runs workloads and other commands in containers |
+//! | `workload` | runs a generated workload |
 //! | `requests` | handles `$SQUALL step` and `$ANTITHESIS_STOP_FAULTS` |
 //! | `invariants` | checks the invariants of the scenario |
 //! | `declared` | evaluates the properties of the scenario |
@@ -33,6 +34,7 @@ mod roles;
 mod run;
 mod scope;
 mod unsupported;
+mod workload;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -57,6 +59,7 @@ use crate::runner::commands::CommandRunner;
 use crate::runner::fault_coverage::FaultCoverage;
 use crate::runner::faults::FaultInjector;
 use crate::runner::run::ScenarioRun;
+use crate::runner::workload::Workload;
 use squall_scenario::THE_SYSTEM_STARTS;
 use squall_scenario::file::Scenario;
 use squall_scenario::file::length::TIMEOUT_SLACK;
@@ -191,11 +194,14 @@ impl Runner {
             reported.run_checks = vec![run_check(THE_SYSTEM_STARTS, Some(false), why)];
             return reported;
         }
-        if let Err(reason) = self.wait_for_setup().await {
-            reported.run_checks = vec![run_check("setup-completes", None, reason)];
-            reported.end = Some(self.platform.now());
-            return reported;
-        }
+        let generated = match self.set_up().await {
+            Ok(generated) => generated,
+            Err(reason) => {
+                reported.run_checks = vec![run_check("setup-completes", None, reason)];
+                reported.end = Some(self.platform.now());
+                return reported;
+            }
+        };
         let began = self.platform.now();
         self.progress.system_is_up(began);
         self.progress.pods_scheduled(&self.journal.nodes());
@@ -216,7 +222,7 @@ impl Runner {
         reported.sessions = scenario_run.sessions.clone();
         let (phases, (run_errors, workload_deadline)) = futures::join!(
             self.check_phases(bounds, &recorder),
-            scenario_run.run(&timeline, workloads, known),
+            scenario_run.run(&timeline, workloads, generated.as_ref(), known),
         );
         (reported.phases, reported.run_checks) = (phases, run_errors);
         let ends = self.await_workloads(workloads, &calls, workload_deadline).await;
@@ -270,8 +276,9 @@ impl Runner {
         }
     }
 
-    /// Waits for the SDK's `setup_complete` message, if the scenario requires it.
-    async fn wait_for_setup(&self) -> Result<(), String> {
+    /// Waits for the SDK's `setup_complete` message, if the scenario requires it. Then sets up the
+    /// generated workload, if there is one.
+    async fn set_up(&self) -> Result<Option<Workload<'_>>, String> {
         let (start, limit) = (Instant::now(), self.scenario.system.startup_timeout);
         let must_wait = self.scenario.antithesis.wait_for_setup == Some(true)
             && self.platform.collects_all_messages();
@@ -283,7 +290,10 @@ impl Runner {
             }
             sleep(SETUP_POLL_INTERVAL).await;
         }
-        Ok(())
+        match &self.scenario.generated_workload {
+            Some(config) => Workload::set_up(self, config).await.map(Some),
+            None => Ok(None),
+        }
     }
 
     /// Waits until `end` for every workload to exit, and returns a check result for each.

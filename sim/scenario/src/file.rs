@@ -19,6 +19,7 @@
 //! | `commands`, `antithesis` | [`test_template`] |
 //! | `clients` | [`client`] |
 //! | a client's `generate` and `distinct` | [`generate`], [`template`] |
+//! | `workload` with `generate` | [`workload`] |
 //! | `roles` | [`role`] |
 //! | `phases` | [`phase`] |
 //! | a phase's `for`, `requests`, `wait` and `workload` | [`length`] |
@@ -64,6 +65,7 @@ pub mod template;
 pub mod test_template;
 mod values;
 mod variant;
+pub mod workload;
 pub mod write;
 
 use std::path::Path;
@@ -104,6 +106,7 @@ pub use step::{
 pub use system::{DEFAULT_STARTUP_TIMEOUT, DeclaredComputation, StartMode, SystemSpec};
 pub use test_template::{AntithesisSettings, TestCommand, TestCommandKind};
 pub use values::{parse_command, texts};
+pub use workload::GeneratedWorkload;
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct Scenario {
@@ -134,6 +137,8 @@ pub struct Scenario {
     /// Allowed difference between simulated and real metrics in `squall compare`.
     pub tolerance: ToleranceSettings,
     pub clients: Vec<ScenarioClient>,
+    /// Operations that the runner generates during all phases.
+    pub generated_workload: Option<GeneratedWorkload>,
     /// Named roles, each resolved to a container when a step runs.
     pub roles: Vec<ScenarioRole>,
     pub phases: Vec<ScenarioPhase>,
@@ -231,6 +236,7 @@ impl Scenario {
         self.antithesis.sdk.unwrap_or_else(|| {
             self.phases.iter().any(|phase| phase.length.workload().is_some())
                 || self.exec_commands().any(is_workload)
+                || self.generated_workload.is_some()
                 || !self.properties.is_empty()
                 || !self.commands.is_empty()
                 || self.clients.is_empty() && self.invariants.iter().any(Invariant::checks_history)

@@ -90,6 +90,7 @@ impl Test {
             properties: Vec::new(),
             default_properties: Default::default(),
             commands: Vec::new(),
+            generated_workload: None,
             antithesis: Default::default(),
             network: network(),
             links: Vec::new(),

@@ -4,7 +4,9 @@ use std::time::Duration;
 
 use squall_scenario::file::client::{BodyTemplate, FlowRequest, ResponseCheck};
 use squall_scenario::file::link::network;
-use squall_scenario::file::{LoadChange, PhaseLength, RequestPace, Scenario, ScenarioClient};
+use squall_scenario::file::{
+    GeneratedWorkload, LoadChange, PhaseLength, RequestPace, Scenario, ScenarioClient,
+};
 
 use super::{ShrinkSearch, action, structure};
 
@@ -32,6 +34,7 @@ pub(super) fn reduce(search: &mut ShrinkSearch<'_>) {
         search.try_change("load as declared", |scenario| scenario.phases[phase].load.clear());
     }
     clients(search);
+    generated_workload(search);
     for (phase, step) in structure::step_indices(&search.best) {
         search.simplify(
             "faults shortened",
@@ -140,6 +143,26 @@ fn clients(search: &mut ShrinkSearch<'_>) {
     }
 }
 
+/// Reduces the maintenance functions, the clients and the rate of a generated workload.
+fn generated_workload(search: &mut ShrinkSearch<'_>) {
+    let layout = search.goal.layout;
+    let simpler = |scenario: &Scenario| {
+        let Some(own) = &scenario.generated_workload else { return Vec::new() };
+        let without = (0..own.maintenance.len()).map(|index| {
+            let mut workload = own.clone();
+            workload.maintenance.remove(index);
+            workload
+        });
+        let count = layout.concurrency(own) as u32;
+        let fewer = [1, count.div_ceil(2), count - 1].into_iter().filter(|it| *it > 0);
+        let fewer = fewer.map(|count| own.with_concurrency(count));
+        let slower = longer_periods(own.interval()).into_iter();
+        let slower = slower.map(|it| GeneratedWorkload { rate: Some(it.into()), ..own.clone() });
+        without.chain(fewer).chain(slower).collect()
+    };
+    search.simplify("load lowered", simpler, |scenario, it| scenario.generated_workload = Some(it));
+}
+
 /// Returns shorter candidates for `time`, shortest first: rounded values from 0 to 90% of it, and
 /// `time` with fewer significant digits.
 pub(super) fn shorter(time: Duration) -> Vec<Duration> {
@@ -164,22 +187,7 @@ fn rounded(number: u128, digits: u32) -> u128 {
 fn slower(pace: RequestPace) -> Vec<RequestPace> {
     match pace {
         RequestPace::Open { period } => {
-            let per_hour = 3_600_000_000_000 / period.as_nanos().max(1);
-            let second = 3600;
-            let fewer = [10, 25, 50, 75, 90].map(|percent| {
-                let per_hour = per_hour * percent / 100;
-                // Above one request per second, use whole rates.
-                match per_hour / second {
-                    0 => rounded(per_hour, 1),
-                    per_second => rounded(per_second, 1) * second,
-                }
-            });
-            let periods = fewer.into_iter().filter(|per_hour| *per_hour > 0);
-            let periods = periods.map(|per_hour| (3_600_000_000_000.0 / per_hour as f64).round());
-            let mut periods: Vec<u64> = periods.map(|ns| ns as u64).collect();
-            periods.dedup();
-            let open = |ns| RequestPace::Open { period: Duration::from_nanos(ns) };
-            periods.into_iter().map(open).collect()
+            longer_periods(period).into_iter().map(|period| RequestPace::Open { period }).collect()
         }
         RequestPace::Closed { pause } => [10, 4, 2]
             .map(|factor| rounded(pause.as_nanos() * factor, 1))
@@ -190,4 +198,23 @@ fn slower(pace: RequestPace) -> Vec<RequestPace> {
             })
             .collect(),
     }
+}
+
+/// Returns the periods of lower rates, longest first.
+fn longer_periods(period: Duration) -> Vec<Duration> {
+    let per_hour = 3_600_000_000_000 / period.as_nanos().max(1);
+    let second = 3600;
+    let fewer = [10, 25, 50, 75, 90].map(|percent| {
+        let per_hour = per_hour * percent / 100;
+        // Above one request per second, use whole rates.
+        match per_hour / second {
+            0 => rounded(per_hour, 1),
+            per_second => rounded(per_second, 1) * second,
+        }
+    });
+    let periods = fewer.into_iter().filter(|per_hour| *per_hour > 0);
+    let periods = periods.map(|per_hour| (3_600_000_000_000.0 / per_hour as f64).round());
+    let mut periods = Vec::from_iter(periods.map(|ns| Duration::from_nanos(ns as u64)));
+    periods.dedup();
+    periods
 }

@@ -16,6 +16,7 @@ pub struct ScenarioSize {
     pub steps: usize,
     pub phases: usize,
     pub containers: u64,
+    /// Number of HTTP clients, and of the clients and maintenance functions of a generated workload.
     pub clients: usize,
     /// Number of expectations, invariants and properties.
     pub checks: usize,
@@ -53,16 +54,20 @@ impl ScenarioSize {
             scale.map_or(service.pods.len() as u64, |count| u64::from(count.value))
         });
         let expectations: usize = phases.iter().map(|phase| phase.expect.len()).sum();
+        let generated = scenario.generated_workload.as_ref();
         Self {
             steps: steps().count(),
             phases: phases.len(),
             containers: containers.sum(),
-            clients: scenario.clients.len(),
+            clients: scenario.clients.len()
+                + generated.map_or(0, |it| facts.concurrency(it) + it.maintenance.len()),
             checks: expectations + scenario.invariants.len() + scenario.properties.len(),
             preemptions: scenario.system.preemptions.as_ref().map_or(usize::MAX, Vec::len),
             random_faults: steps().filter(|step| action::depends_on_chance(&step.action)).count(),
             parts: steps().map(|step| action::parts(&step.action) + failpoint::parts(step)).sum(),
-            requests: timeline.requests_max(scenario),
+            requests: timeline.requests_max(scenario)
+                + generated
+                    .map_or(0, |it| timeline.end.as_nanos() / it.interval().as_nanos().max(1)),
             duration_ns: timeline.end.as_nanos(),
             faults_ns: steps().filter_map(|step| step.duration).map(|time| time.as_nanos()).sum(),
             starts_ns: steps().map(|step| step.at.as_nanos()).sum(),

@@ -34,8 +34,10 @@ pub(super) fn remove_other_checks(scenario: &mut Scenario, check: &FailedCheck) 
     let is_wanted =
         |name: &str, phase: Option<&String>| check.what == name && check.phase.as_ref() == phase;
     let sdk = scenario.provides_sdk();
+    // Without its entry, the checker of a generated workload would have its default parameters.
+    let implied = scenario.generated_workload.as_ref().map(|it| it.generate.checker().name());
     let invariants = &mut scenario.invariants;
-    invariants.retain(|invariant| is_wanted(invariant.name(), None));
+    invariants.retain(|it| is_wanted(it.name(), None) || Some(it.name()) == implied);
     invariants.dedup(); // it may be listed twice
     for phase in &mut scenario.phases {
         let name = Some(&phase.name.value);
@@ -176,6 +178,10 @@ fn services(search: &mut ShrinkSearch<'_>) {
             continue;
         }
         let is_host = hosts.iter().any(|host| *host == service.name || service.pods.contains(host));
+        let mut generated = search.best.generated_workload.iter();
+        if generated.any(|it| it.service.value == service.name || it.is_node(&service.name)) {
+            continue;
+        }
         let is_needed = is_host || ((is_asked || has_commands) && !search.is_caused_by_faults());
         let without = |scenario: &mut Scenario| {
             scenario.system.exclude.push(service.name.clone().into());

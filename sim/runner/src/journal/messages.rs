@@ -99,7 +99,7 @@ impl Reports {
         }
     }
 
-    fn add_operation(&mut self, event: ReportedOperation) {
+    pub(crate) fn add_operation(&mut self, event: ReportedOperation) {
         let (host, at_us) = (event.host.clone(), event.at_us);
         if event.source == host {
             self.reporters.insert(host.clone());

@@ -293,7 +293,7 @@ impl<'a> CommandRunner<'a> {
         let Runner { journal, platform, .. } = self.runner;
         let running = Mutex::new(None);
         let run = async {
-            for (container, host) in self.containers(&exec.target)? {
+            for (container, host) in containers(self.runner, &exec.target)? {
                 let id = journal.reports().add_command(exec.label());
                 *running.lock() = Some((container.clone(), host, id));
                 let is_fault = exec.affects.is_some();
@@ -335,15 +335,6 @@ impl<'a> CommandRunner<'a> {
         let text = format!("`{}` exited with status {}", exec.label(), completed.output.status);
         journal.record_event(platform.now(), completed.container.as_str(), Event::Note(text));
         Ok(completed)
-    }
-
-    /// Returns the names and hosts of a target's containers.
-    fn containers(&self, target: &str) -> Result<Vec<(Name, HostId)>, CommandError> {
-        let target = roles::resolve_name(target, self.runner).map_err(CommandError::CannotStart)?;
-        let hosts = self.runner.system.hosts(&target);
-        let pods = self.runner.system.members().into_iter();
-        let pods = pods.filter(|pod| hosts.contains(&pod.host));
-        Ok(pods.map(|pod| (pod.member.name.into(), pod.host)).collect())
     }
 
     /// Compares a command's result with the result that `property` expects, and records a mismatch.
@@ -421,6 +412,17 @@ impl<'a> CommandRunner<'a> {
         // The sender outlives this future.
         let _ = self.stage.subscribe().wait_for(|current| *current >= stage).await;
     }
+}
+
+/// Returns the names and hosts of a target's containers.
+pub(super) fn containers(
+    runner: &Runner,
+    target: &str,
+) -> Result<Vec<(Name, HostId)>, CommandError> {
+    let target = roles::resolve_name(target, runner).map_err(CommandError::CannotStart)?;
+    let hosts = runner.system.hosts(&target);
+    let pods = runner.system.members().into_iter().filter(|pod| hosts.contains(&pod.host));
+    Ok(pods.map(|pod| (pod.member.name.into(), pod.host)).collect())
 }
 
 fn still_running() -> String {

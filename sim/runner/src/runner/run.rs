@@ -26,6 +26,7 @@ use tokio::time::{Instant, sleep, sleep_until, timeout, timeout_at};
 use super::commands::CommandRunner;
 use super::faults::{FaultInjector, RunningStep};
 use super::requests::{ActionWaiter, QueuedAction};
+use super::workload::Workload;
 use super::{Runner, WORKLOAD_TIMEOUT, run_check};
 use crate::client;
 use crate::recorder::Recorder;
@@ -131,6 +132,7 @@ impl<'a> ScenarioRun<'a> {
         mut self,
         timeline: &Timeline,
         workloads: &[HostId],
+        generated: Option<&'a Workload<'a>>,
         known: UnboundedSender<PhaseBounds>,
     ) -> (Vec<Invariant>, Instant) {
         let events = timeline.parts.iter().flat_map(|part| &part.events);
@@ -140,11 +142,15 @@ impl<'a> ScenarioRun<'a> {
                 self.command_futures.push(Box::pin(self.commands.run_property(property)));
             }
         }
+        if let Some(generated) = generated {
+            self.command_futures.push(Box::pin(generated.run()));
+        }
         let last = timeline.parts.len().saturating_sub(1);
         for (number, part) in timeline.parts.iter().enumerate() {
             self.part(part, number == last, &known).await;
         }
         drop(known);
+        generated.inspect(|generated| generated.stop());
         self.branch = branch::BranchState::default();
         self.finish_failpoints();
         let scenario_end = self.now();
@@ -156,6 +162,9 @@ impl<'a> ScenarioRun<'a> {
         });
         let deadline = Instant::now() + WORKLOAD_TIMEOUT;
         let can_read = self.prepare_final_reads(timeline, workloads, deadline).await;
+        if let Some(generated) = generated {
+            self.finish_generated(generated).await;
+        }
         self.run_ending().await;
         if can_read {
             self.run_final_reads().await;

@@ -70,7 +70,10 @@ pub(super) struct RawPhase {
 
 /// Returns the phases of a scenario that defines none: one for its workload or, without a workload,
 /// baseline, random faults and recovery.
-pub(super) fn default_phases(workload: Option<RawWorkload>) -> Located<Vec<RawPhase>> {
+pub(super) fn default_phases(
+    workload: Option<RawWorkload>,
+    is_generated: bool,
+) -> Located<Vec<RawPhase>> {
     let phase = |name: &str, lasts_s, explore| RawPhase {
         phase: name.to_owned().into(),
         r#for: Some(Time(Duration::from_secs(lasts_s))),
@@ -85,6 +88,7 @@ pub(super) fn default_phases(workload: Option<RawWorkload>) -> Located<Vec<RawPh
     let anything = Some(ExploreBudget { max_concurrent: 2, ..ExploreBudget::default() }.into());
     let phases = match workload {
         Some(_) => vec![RawPhase { r#for: None, workload, ..phase("workload", 0, anything) }],
+        None if is_generated => vec![phase("workload", 20, anything)],
         None => vec![
             phase("baseline", 10, None),
             phase("random faults", 60, anything),

@@ -19,6 +19,8 @@ pub const NO_CRASH: &str = "no-crash";
 pub const NO_OOM_KILL: &str = "no-oom-kill";
 /// Name of the default property that services are up again after all faults are healed.
 pub const SERVICES_RECOVER: &str = "services-recover";
+/// Name of the default property that every node serves a generated workload after healing.
+pub const NODES_SERVE: &str = "nodes-serve";
 
 /// The time limit of a command that is evaluated once.
 pub const PROPERTY_TIMEOUT: Duration = Duration::from_secs(600);
@@ -78,6 +80,9 @@ pub struct DefaultProperties {
     /// After all faults are healed, every service that was up before them is up again within
     /// `system.startup_timeout`, and stays up. Default: true.
     pub services_recover: bool,
+    /// With a generated workload, every node serves a read and some node accepts a write within
+    /// `system.startup_timeout` after all faults are healed. Default: true.
+    pub nodes_serve: bool,
     /// Every workload, driver and `exec` step exits with its required status. Default: true.
     pub commands_succeed: bool,
 }
@@ -105,6 +110,7 @@ impl Default for DefaultProperties {
             no_crash: true,
             no_oom_kill: true,
             services_recover: true,
+            nodes_serve: true,
             commands_succeed: true,
         }
     }

@@ -7,7 +7,9 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use squall_check::{Invariant, InvariantRegistry, ScenarioInfo, requirements};
 use squall_record::Verdict;
-use squall_yaml::{FileProblems, Located, MergedFields, OrderedMap, SingleOrMany, YamlNode};
+use squall_yaml::{
+    Either, FileProblems, Located, MergedFields, OrderedMap, SingleOrMany, YamlNode,
+};
 
 use super::allow_failure::{self, KnownFailure};
 use super::client::{self, ScenarioClient};
@@ -18,7 +20,10 @@ use super::step::exec::RawWorkload;
 use super::step::links::RawLinkEnds;
 use super::test_template::{AntithesisSettings, RawTestCommand};
 use super::values::{changes, non_default, usual};
-use super::{CpuSettings, SavedFinding, Scenario, ToleranceSettings, program, role, system};
+use super::{
+    CpuSettings, GeneratedWorkload, SavedFinding, Scenario, ToleranceSettings, program, role,
+    system,
+};
 
 /// A scenario: a system under test, its clients, and the faults to inject in each phase.
 #[derive(Deserialize, Serialize, JsonSchema)]
@@ -68,8 +73,9 @@ pub(super) struct RawScenario {
     clients: Vec<client::RawClient>,
     /// A command whose exit status is a property. Without `phases`, the scenario has one phase that
     /// ends with it and in which `--explore` injects the default kinds of faults, two at a time at
-    /// most. With `phases`, it starts with the first one. Default: none.
-    workload: Option<RawWorkload>,
+    /// most. With `phases`, it starts with the first one. With `generate`, operations that a client
+    /// performs during all phases, by default one of 20s. Default: none.
+    workload: Option<Either<RawWorkload, GeneratedWorkload>>,
     /// A test template: commands that the seed schedules by their type. Default: none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     commands: Vec<RawTestCommand>,
@@ -163,15 +169,22 @@ pub(super) fn read(
     if !problems.is_empty() {
         return None;
     }
+    let (workload, generated_workload) = match form.workload {
+        Some(Either::Left(command)) => (Some(command), None),
+        Some(Either::Right(generated)) => (None, Some(generated)),
+        None => (None, None),
+    };
     let (phases, workload) = match form.phases {
-        Some(phases) => (phases, form.workload),
-        None => (phase::default_phases(form.workload), None),
+        Some(phases) => (phases, workload),
+        None => (phase::default_phases(workload, generated_workload.is_some()), None),
     };
     let mut phases = phase::read_all(phases, &clients, problems);
     if let (Some(first), Some(workload)) = (phases.first_mut(), workload) {
         first.steps.insert(0, phase::workload_step(workload));
     }
-    let invariants = invariants(parsed_invariants, &clients, &phases, problems);
+    let mut invariants = invariants(parsed_invariants, &clients, &phases, problems);
+    let checker = generated_workload.as_ref().map(|workload| workload.generate.checker());
+    invariants.extend(checker.filter(|it| invariants.iter().all(|one| one.name() != it.name())));
     let mut scenario = Scenario {
         name: form.scenario.trim().to_owned(),
         description: form
@@ -194,6 +207,7 @@ pub(super) fn read(
         cpu: form.cpu,
         tolerance: form.tolerance,
         clients,
+        generated_workload,
         roles: roles.unwrap_or_default(),
         phases,
         invariants,
@@ -277,7 +291,7 @@ pub(super) fn to_raw(scenario: &Scenario) -> RawScenario {
         roles: (!scenario.roles.is_empty()).then(|| role::to_raw(&scenario.roles)),
         phases: Some(phases.into()),
         invariants: invariants.map(Invariant::to_yaml).collect(),
-        workload: None,
+        workload: scenario.generated_workload.clone().map(Either::Right),
         commands: scenario.commands.iter().cloned().map(Into::into).collect(),
         antithesis: scenario.antithesis.clone(),
         properties: scenario.properties.iter().map(property::to_raw).collect(),

@@ -33,6 +33,7 @@ impl Scenario {
     pub fn has_workload(&self) -> bool {
         self.phases.iter().any(|phase| phase.length.workload().is_some())
             || self.exec_commands().any(ExecStep::is_top_level_workload)
+            || self.generated_workload.is_some()
     }
 
     /// Has the effect of a top-level `workload`, and replaces the scenario's first workload, if any.

@@ -16,8 +16,8 @@ use crate::file::explore::ExploreFault;
 use crate::file::property::{NO_CRASH, NO_OOM_KILL, NO_UNEXPECTED_EXIT, SERVICES_RECOVER};
 use crate::file::{ExecStep, Fault, KubectlCommand, KubectlVerb, PropertyCondition};
 use crate::file::{
-    ExploreBudget, HttpUrl, Links, Located, PhaseLength, Scenario, ScenarioClient, ScenarioRole,
-    ScenarioStep, StepAction, requested_step,
+    ExploreBudget, GeneratedWorkload, HttpUrl, Links, Located, PhaseLength, Scenario,
+    ScenarioClient, ScenarioRole, ScenarioStep, StepAction, requested_step,
 };
 use crate::plan::{OutlineUnit, SystemOutline, WorkloadClient};
 use crate::secrets::Secrets;
@@ -74,6 +74,9 @@ pub(super) fn check(
     }
     for pattern in scenario.roles.iter().flat_map(|role| &role.among) {
         lookup.pattern(pattern);
+    }
+    if let Some(workload) = &scenario.generated_workload {
+        lookup.workload(workload);
     }
     for command in &scenario.commands {
         lookup.command(&command.service, &command.command);
@@ -202,6 +205,11 @@ impl TargetLookup<'_> {
             );
             self.problems.add_with_help(target.line, message, help);
         }
+    }
+
+    fn workload(&mut self, GeneratedWorkload { service, nodes, .. }: &GeneratedWorkload) {
+        nodes.iter().for_each(|pattern| self.pattern(pattern));
+        self.unit(service);
     }
 
     fn budget(&mut self, budget: &ExploreBudget) {

@@ -87,6 +87,15 @@ impl Scenario {
         let phases = self.phases.iter().filter_map(|phase| phase.length.workload());
         let top_level = self.exec_commands().filter(|exec| exec.is_top_level_workload());
         let workloads: Vec<ExecStep> = phases.chain(top_level).cloned().collect();
+        if let Some(name) = self.generated_workload.as_ref().map(|it| it.service.value.clone()) {
+            // A service without a command would run that of its image, such as `python3`, and exit.
+            let is_client = |service: &ComposeService, _| command_line(service).is_empty();
+            let is_node = self.generated_workload.as_ref().is_some_and(|it| it.is_node(&name));
+            if !is_node {
+                // Planning reports errors in the Compose files.
+                let _ = self.prepare_service(name, directory, source, is_client);
+            }
+        }
         let mut warnings = Vec::new();
         for ExecStep { target, command, .. } in workloads {
             // A generated `first` command relies on the service's own command, as does the signal

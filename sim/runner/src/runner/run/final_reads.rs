@@ -14,8 +14,10 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::ending::{RECOVERY_TIME, last_change_us, wait_for_recovery};
 use super::{STEP_TIMEOUT, ScenarioRun};
-use crate::client;
 use crate::journal::micros;
+use crate::recorder::Recorder;
+use crate::runner::workload::Workload;
+use crate::{Runner, client};
 
 /// The pause after the first attempt. It doubles after each further one.
 const FIRST_PAUSE: Duration = Duration::from_secs(1);
@@ -56,6 +58,19 @@ impl ScenarioRun<'_> {
         are_idle
     }
 
+    /// Heals all faults, and runs the final operations of a generated workload.
+    pub(super) async fn finish_generated(&mut self, workload: &Workload<'_>) {
+        self.end_scenario().await;
+        self.heal_and_wait().await;
+        let lags = self.runner.scenario.invariants.iter().filter_map(|one| one.final_reads());
+        let lag = lags.map(|it| it.lag.map_or(Duration::from_micros(DEFAULT_LAG_US), |lag| lag.0));
+        // A node can serve reads before it has recovered, even if its reads do not lag otherwise.
+        let lag = lag.fold(RECOVERY_TIME, Duration::max).min(self.lag_max());
+        let (runner, recorder) = (self.runner, self.recorder);
+        let has_passed = || check(runner, recorder).iter().all(|(passed, _)| *passed == Some(true));
+        workload.finish(lag, has_passed).await;
+    }
+
     /// Reads until the checkers are decided. If that finds no failure and leaves one inconclusive,
     /// restores the containers that are down, and reads again.
     pub(super) async fn run_final_reads(&mut self) {
@@ -69,7 +84,8 @@ impl ScenarioRun<'_> {
         if !self.read_until_decided(&readers).await {
             return;
         }
-        let results: Vec<_> = self.check().into_iter().map(|(passed, _)| passed).collect();
+        let results: Vec<_> =
+            check(self.runner, self.recorder).into_iter().map(|(passed, _)| passed).collect();
         if results.contains(&None) && !results.contains(&Some(false)) {
             self.heal_all();
             if !self.step_futures.is_empty() {
@@ -86,8 +102,7 @@ impl ScenarioRun<'_> {
         wait_for_recovery(runner).await;
         let lags = runner.scenario.invariants.iter().filter_map(|one| one.final_reads()?.lag);
         let limit = lags.fold(Duration::from_micros(DEFAULT_LAG_US), |max, lag| max.max(lag.0));
-        let is_simulated = runner.platform.simulated_clock().is_some();
-        let limit = limit.min(if is_simulated { SIMULATED_LAG_MAX } else { LAG_MAX });
+        let limit = limit.min(self.lag_max());
         let (deadline, mut pause) = (Instant::now() + limit, FIRST_PAUSE);
         loop {
             let is_last = Instant::now() >= deadline;
@@ -110,6 +125,10 @@ impl ScenarioRun<'_> {
             }
         }
         true
+    }
+
+    fn lag_max(&self) -> Duration {
+        if self.runner.platform.simulated_clock().is_some() { SIMULATED_LAG_MAX } else { LAG_MAX }
     }
 
     /// Runs one iteration of each user of `clients`. Returns false if one does not exit.
@@ -138,25 +157,9 @@ impl ScenarioRun<'_> {
             last_us.into_values().all(|at_us| at_us >= from_us)
         });
         are_recent
-            && self
-                .check()
+            && check(self.runner, self.recorder)
                 .into_iter()
                 .all(|(passed, reads)| passed.is_some_and(|passed| passed || reads.lag.is_some()))
-    }
-
-    /// Returns the current result of each invariant that needs final reads.
-    fn check(&self) -> Vec<(Option<bool>, FinalReads)> {
-        let journal = &self.runner.journal;
-        let record = RunRecord {
-            requests: self.with_requests(<[RequestRecord]>::to_vec),
-            ..journal.timeline()
-        };
-        let results = self.runner.scenario.invariants.iter().filter_map(|invariant| {
-            let reads = invariant.final_reads()?;
-            let results = check_run(std::slice::from_ref(invariant), CheckedRun::new(&record));
-            Some((results[0].passed, reads))
-        });
-        results.collect()
     }
 
     fn with_requests<T>(&self, read: impl FnOnce(&[RequestRecord]) -> T) -> T {
@@ -180,6 +183,18 @@ impl ScenarioRun<'_> {
             hosts.iter().map(|host| self.runner.platform.client_exit(*host)).collect();
         timeout(limit, join_all(exits)).await.is_ok()
     }
+}
+
+/// Returns the current result of each invariant that needs final reads.
+fn check(runner: &Runner, recorder: &Recorder) -> Vec<(Option<bool>, FinalReads)> {
+    let requests = recorder.with_range(Duration::ZERO, Duration::ZERO, |all, _| all.to_vec());
+    let record = RunRecord { requests, ..runner.journal.timeline() };
+    let results = runner.scenario.invariants.iter().filter_map(|invariant| {
+        let reads = invariant.final_reads()?;
+        let results = check_run(std::slice::from_ref(invariant), CheckedRun::new(&record));
+        Some((results[0].passed, reads))
+    });
+    results.collect()
 }
 
 /// Returns the client that performs the final reads of `client`, if it has any. It omits the writes

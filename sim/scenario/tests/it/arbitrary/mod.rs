@@ -95,6 +95,7 @@ pub(crate) fn scenario() -> impl Strategy<Value = Scenario> {
                     cpu,
                     tolerance,
                     clients,
+                    generated_workload: None,
                     roles,
                     phases,
                     invariants,

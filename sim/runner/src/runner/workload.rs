@@ -1,0 +1,268 @@
+//! Runs a generated workload: sends the seed's operations to processes of the user's client.
+//!
+//! | module | contents |
+//! |---|---|
+//! | `generator` | the operations of each checker |
+//! | `client` | the client of one node: restarts, `open`, the history and locks |
+//! | `process` | one process, and the protocol |
+//! | `ending` | the final write and reads, and the property `nodes-serve` |
+
+mod client;
+mod ending;
+mod generator;
+mod process;
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use futures::future::{join_all, try_join_all};
+use serde_json::Value;
+use squall_fault::SeededRandom;
+use squall_host::Mutex;
+use squall_record::Name;
+use squall_scenario::file::GeneratedWorkload;
+use squall_scenario::units::text::duration;
+use tokio::sync::{Mutex as AsyncMutex, watch};
+use tokio::time::{Instant, sleep};
+
+use super::Runner;
+use super::commands::containers;
+use crate::journal::micros;
+use crate::message::OperationEvent;
+use crate::platform::CommandError;
+use crate::recorder::ReportedOperation;
+use client::{Client, RequestError};
+use generator::{OperationGenerator, Request};
+
+/// The minimum time limit of requests that connect, or that read or rewrite all data.
+const SLOW_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// The bounds of the pause after an indeterminate operation. It doubles each time, because a client
+/// that exits on every error is expensive to restart.
+const BACKOFF: (Duration, Duration) = (Duration::from_millis(50), Duration::from_secs(1));
+
+/// The number of operations that all clients perform at the same time and without pauses. A seed uses
+/// one of these. With 1, the clients are independent.
+const BURSTS: [u32; 3] = [1, 2, 8];
+
+/// The probability that a maintenance function precedes an operation. A seed has one for each function.
+const MAINTENANCE_RATES: [f64; 3] = [0.01, 0.05, 0.3];
+
+pub(super) struct Workload<'a> {
+    runner: &'a Runner,
+    config: &'a GeneratedWorkload,
+    /// The host names of the nodes.
+    nodes: Vec<String>,
+    /// At least one client per node, in the order of `nodes`.
+    clients: Vec<AsyncMutex<Client>>,
+    state: Mutex<WorkloadState>,
+    /// Held during a maintenance function.
+    maintenance: AsyncMutex<()>,
+    is_stopped: watch::Sender<bool>,
+}
+
+struct WorkloadState {
+    generator: OperationGenerator,
+    /// False during the setup, which is not part of the history.
+    is_recording: bool,
+    sessions: u64,
+    has_written: bool,
+    /// `Ok` if a maintenance function has ever succeeded, and otherwise its last error.
+    maintenance: BTreeMap<String, Result<(), RequestError>>,
+}
+
+impl<'a> Workload<'a> {
+    /// Prepares the system, and waits until every node has served a read.
+    pub(super) async fn set_up(
+        runner: &'a Runner,
+        config: &'a GeneratedWorkload,
+    ) -> Result<Self, String> {
+        let workload = Self::new(runner, config);
+        let (start, setup) = (Instant::now(), workload.state.lock().generator.setup());
+        // Only some nodes may accept writes.
+        for client in workload.node_clients().iter().cycle() {
+            let client = &mut *client.lock().await;
+            let Err(error) = client.perform_unrecorded(&workload, &setup).await else { break };
+            workload.pause_setup(start, "complete `setup`", client.on_node(), error).await?;
+        }
+        let reads = workload.clients.iter().map(async |client| {
+            let client = &mut *client.lock().await;
+            while let Err(error) = workload.read_all(client).await {
+                workload.pause_setup(start, "read", client.on_node(), error).await?;
+            }
+            Ok::<_, String>(())
+        });
+        try_join_all(reads).await?;
+        workload.state.lock().is_recording = true;
+        Ok(workload)
+    }
+
+    /// Performs operations until [`Self::stop`], and waits for those in progress.
+    pub(super) async fn run(&self) {
+        let count = self.config.concurrency(self.nodes.len());
+        let burst = SeededRandom::new(self.runner.seed, "bursts").choose(&BURSTS);
+        let period = self.config.interval().saturating_mul(count as u32 * burst);
+        let clients = self.clients.iter().take(count).enumerate().map(async |(index, client)| {
+            let random = SeededRandom::new(self.runner.seed, &format!("client {index}"));
+            self.run_client(&mut *client.lock().await, burst, period, random).await;
+        });
+        join_all(clients).await;
+        for (name, result) in &self.state.lock().maintenance {
+            if let Err(error) = result {
+                self.runner.journal.add_note(format!("`{name}` never succeeded: {error}"));
+            }
+        }
+    }
+
+    pub(super) fn stop(&self) {
+        self.is_stopped.send_replace(true);
+    }
+
+    fn new(runner: &'a Runner, config: &'a GeneratedWorkload) -> Self {
+        let services = runner.outline.units.iter().filter(|unit| config.is_node(&unit.name));
+        let nodes = Vec::from_iter(services.flat_map(|unit| match unit.pods.as_slice() {
+            [_] => vec![unit.name.clone()],
+            _ => {
+                let all = containers(runner, &unit.name).unwrap_or_default();
+                all.into_iter().map(|(name, _)| name.to_string()).collect()
+            }
+        }));
+        let count = config.concurrency(nodes.len()).max(nodes.len());
+        let node = |index: usize| nodes.get(index % nodes.len().max(1)).cloned();
+        let clients = (0..count).map(|index| AsyncMutex::new(Client::new(node(index)))).collect();
+        let state = Mutex::new(WorkloadState {
+            generator: OperationGenerator::new(config.generate, runner.seed),
+            is_recording: false,
+            sessions: 0,
+            has_written: false,
+            maintenance: BTreeMap::new(),
+        });
+        let (maintenance, is_stopped) = Default::default();
+        Self { runner, config, nodes, clients, state, maintenance, is_stopped }
+    }
+
+    /// Pauses before another attempt of the setup, or returns the reason for giving up.
+    async fn pause_setup(
+        &self,
+        start: Instant,
+        what: &str,
+        on: String,
+        error: RequestError,
+    ) -> Result<(), String> {
+        let limit = self.runner.scenario.system.startup_timeout;
+        if let Some(error @ CommandError::CannotStart(_)) = error.platform() {
+            return Err(format!("cannot run the client in {}: {error}", self.config.service.value));
+        } else if start.elapsed() >= limit {
+            let limit = duration(limit);
+            return Err(format!("the client could not {what}{on} within {limit}: {error}"));
+        }
+        pause_since(start).await;
+        Ok(())
+    }
+
+    /// Performs `burst` operations per `period`.
+    async fn run_client(
+        &self,
+        client: &mut Client,
+        burst: u32,
+        period: Duration,
+        mut random: SeededRandom,
+    ) {
+        // Faults start at round times, so the bursts do not.
+        let offset = period.mul_f64(SeededRandom::new(self.runner.seed, "offset").unit());
+        let (start, mut backoff) = (self.runner.platform.now(), Duration::ZERO);
+        for count in 0_u32.. {
+            let pause = match (burst, count % burst) {
+                (1, _) => period.mul_f64(2.0 * random.unit()),
+                (_, 0) => {
+                    let elapsed = self.runner.platform.now() - start + offset;
+                    period - Duration::from_nanos_u128(elapsed.as_nanos() % period.as_nanos())
+                }
+                _ => Duration::ZERO,
+            };
+            let open = async {
+                self.runner.platform.sleep_precisely(pause.max(backoff)).await;
+                client.open(self).await
+            };
+            let mut result = tokio::select! {
+                biased;
+                () = self.stopped() => return,
+                result = open => result,
+            };
+            if result.is_ok() {
+                self.maintain(client, &mut random).await;
+                let request = self.state.lock().generator.next();
+                result = client.perform(self, &request, self.config.timeout()).await;
+            }
+            backoff = match result {
+                Ok(()) | Err(RequestError::Failed(_)) => Duration::ZERO,
+                // No process has started, and recovery should begin as soon as the container runs.
+                Err(error) if error.platform().is_some() => BACKOFF.0,
+                Err(_) => (backoff * 2).clamp(BACKOFF.0, BACKOFF.1),
+            };
+        }
+    }
+
+    /// Performs the maintenance functions that are due, unless another client performs one.
+    async fn maintain(&self, client: &mut Client, random: &mut SeededRandom) {
+        // Each function has its own stream, so removing one does not change when others are due.
+        let turn = random.next();
+        for name in &self.config.maintenance {
+            let rate = SeededRandom::new(self.runner.seed, name).choose(&MAINTENANCE_RATES);
+            if SeededRandom::new(turn, name).chance(rate)
+                && let Ok(_guard) = self.maintenance.try_lock()
+            {
+                let request = Request::new(name, None, Value::Null);
+                let result = client.perform_unrecorded(self, &request).await;
+                let results = &mut self.state.lock().maintenance;
+                if !matches!(results.get(name), Some(Ok(()))) {
+                    results.insert(name.clone(), result);
+                }
+            }
+        }
+    }
+
+    async fn read_all(&self, client: &mut Client) -> Result<(), RequestError> {
+        let requests = self.state.lock().generator.read_all();
+        for request in &requests {
+            client.perform(self, request, self.slow_timeout()).await?;
+        }
+        Ok(())
+    }
+
+    /// Returns one client per node.
+    fn node_clients(&self) -> &[AsyncMutex<Client>] {
+        &self.clients[..self.nodes.len().max(1)]
+    }
+
+    fn slow_timeout(&self) -> Duration {
+        self.config.timeout().max(SLOW_TIMEOUT)
+    }
+
+    async fn stopped(&self) {
+        // The sender outlives this future.
+        let _ = self.is_stopped.subscribe().wait_for(|is_stopped| *is_stopped).await;
+    }
+
+    /// Returns a new `process` for the history.
+    fn new_session(&self) -> u64 {
+        let state = &mut *self.state.lock();
+        state.sessions += 1;
+        state.sessions - 1
+    }
+
+    /// Adds an invocation or completion to the history. All have one source, because their order is
+    /// exact on every platform.
+    fn record(&self, host: Name, event: OperationEvent) {
+        if self.state.lock().is_recording {
+            let (at_us, source) = (micros(self.runner.platform.now()), "workload#1".into());
+            let operation = ReportedOperation { at_us, host, source, writer: None, event };
+            self.runner.journal.reports().add_operation(operation);
+        }
+    }
+}
+
+/// Pauses between attempts that began at `start`. The number of attempts is logarithmic in the time.
+async fn pause_since(start: Instant) {
+    sleep((start.elapsed() / 3).max(2 * BACKOFF.0)).await;
+}

@@ -1,0 +1,201 @@
+//! Generates the operations of each history checker from a seed.
+
+use std::time::Duration;
+
+use serde_json::{Value, json};
+use squall_fault::SeededRandom;
+use squall_scenario::file::workload::{BALANCES, Generator};
+
+/// The number of keys that operations use at the same time.
+const ACTIVE_KEYS: u64 = 3;
+
+/// The number of updates after which a key is replaced. A seed uses one of these. New keys test
+/// inserts, and few updates keep the checkers fast.
+const UPDATES_PER_KEY: [u32; 3] = [2, 4, 16];
+
+/// The longest time for which a client holds a lock. A seed uses one of these.
+const HOLDS_MAX: [Duration; 3] =
+    [Duration::from_millis(50), Duration::from_secs(1), Duration::from_secs(20)];
+
+/// The number of keys that one transaction of the final reads has.
+const KEYS_PER_READ: usize = 50;
+
+/// A request to a client.
+#[derive(Clone, Debug, PartialEq)]
+pub(super) struct Request {
+    pub(super) f: String,
+    pub(super) key: Option<u64>,
+    pub(super) value: Value,
+    /// Whether the request shows that the system accepts writes, if it succeeds.
+    pub(super) is_write: bool,
+    /// For `acquire`, the time after which the lock is released.
+    pub(super) hold: Option<Duration>,
+}
+
+impl Request {
+    pub(super) fn new(f: &str, key: Option<u64>, value: Value) -> Self {
+        Self { f: f.to_owned(), key, value, is_write: false, hold: None }
+    }
+
+    fn read(f: &str, key: Option<u64>) -> Self {
+        Self::new(f, key, Value::Null)
+    }
+
+    fn write(f: &str, key: Option<u64>, value: impl Into<Value>) -> Self {
+        Self { is_write: true, ..Self::new(f, key, value.into()) }
+    }
+}
+
+/// The sequence of operations of one run. It does not depend on their results.
+pub(super) struct OperationGenerator {
+    kind: Generator,
+    random: SeededRandom,
+    /// The last value that was written. Values are unique.
+    last_value: u64,
+    keys: Vec<ActiveKey>,
+    /// All smaller keys have been active.
+    next_key: u64,
+    updates_per_key: u32,
+    hold_max: Duration,
+}
+
+#[derive(Default)]
+struct ActiveKey {
+    key: u64,
+    updates: u32,
+    last_value: Option<u64>,
+}
+
+impl OperationGenerator {
+    pub(super) fn new(kind: Generator, seed: u64) -> Self {
+        let mut random = SeededRandom::new(seed, "operations");
+        Self {
+            kind,
+            updates_per_key: random.choose(&UPDATES_PER_KEY),
+            hold_max: random.choose(&HOLDS_MAX),
+            random,
+            last_value: 0,
+            keys: (0..ACTIVE_KEYS).map(|key| ActiveKey { key, ..ActiveKey::default() }).collect(),
+            next_key: ACTIVE_KEYS,
+        }
+    }
+
+    /// Returns the request that prepares the system.
+    pub(super) fn setup(&self) -> Request {
+        let balances = BALANCES.iter().enumerate().map(|(at, it)| (at.to_string(), json!(it)));
+        let value = (self.kind == Generator::Bank).then(|| Value::Object(balances.collect()));
+        Request::new("setup", None, value.into())
+    }
+
+    /// Returns the next operation of the phases.
+    pub(super) fn next(&mut self) -> Request {
+        match self.kind {
+            Generator::Counter | Generator::Bank if self.random.chance(0.25) => {
+                Request::read("read", None)
+            }
+            // The queue grows, so that a fault has elements to lose.
+            Generator::Queue if self.random.chance(0.4) => Request::read("dequeue", None),
+            Generator::Linearizable if self.random.coin() => {
+                Request::read("read", Some(self.active_key()))
+            }
+            Generator::Linearizable => match self.update() {
+                (key, Some(old), new) if self.random.coin() => {
+                    Request::write("cas", Some(key), [old, new])
+                }
+                (key, _, new) => Request::write("write", Some(key), new),
+            },
+            Generator::ListAppend => {
+                let reads =
+                    Vec::from_iter((0..self.random.between(1, 4)).map(|_| self.random.coin()));
+                let transaction = Value::from_iter(reads.iter().map(|is_read| {
+                    if *is_read { json!(["r", self.active_key(), null]) } else { self.append() }
+                }));
+                Request {
+                    is_write: reads.contains(&false),
+                    ..Request::new("txn", None, transaction)
+                }
+            }
+            Generator::Lock => {
+                let hold = self.hold_max.mul_f64(self.random.unit());
+                acquire(self.active_key(), hold)
+            }
+            Generator::Set | Generator::Counter | Generator::Queue | Generator::Bank => {
+                self.write()
+            }
+        }
+    }
+
+    /// Returns a write that does not depend on the current data.
+    pub(super) fn write(&mut self) -> Request {
+        match self.kind {
+            Generator::Set => Request::write("add", None, self.new_value()),
+            Generator::Counter => Request::write("add", None, self.random.between(1, 5)),
+            Generator::Queue => Request::write("enqueue", None, self.new_value()),
+            Generator::Bank => {
+                let count = BALANCES.len() as u64;
+                let (from, amount) = (self.random.below(count), self.random.between(1, 5));
+                let to = (from + self.random.between(1, count - 1)) % count;
+                Request::write("transfer", None, json!({"from": from, "to": to, "amount": amount}))
+            }
+            // An existing key would no longer show whether its last write was lost.
+            Generator::Linearizable => {
+                Request::write("write", Some(self.new_key()), self.new_value())
+            }
+            Generator::ListAppend => Request::write("txn", None, [self.append()]),
+            Generator::Lock => acquire(self.new_key(), Duration::ZERO),
+        }
+    }
+
+    /// Returns the requests that read all data. A lock has none, so one is acquired instead.
+    pub(super) fn read_all(&mut self) -> Vec<Request> {
+        match self.kind {
+            Generator::Set | Generator::Counter | Generator::Bank => {
+                vec![Request::read("read", None)]
+            }
+            Generator::Queue => vec![Request::read("drain", None)],
+            Generator::Linearizable => {
+                (0..self.next_key).map(|key| Request::read("read", Some(key))).collect()
+            }
+            Generator::ListAppend => {
+                let reads = Vec::from_iter((0..self.next_key).map(|key| json!(["r", key, null])));
+                reads.chunks(KEYS_PER_READ).map(|it| Request::new("txn", None, it.into())).collect()
+            }
+            Generator::Lock => vec![self.write()],
+        }
+    }
+
+    fn new_value(&mut self) -> u64 {
+        self.last_value += 1;
+        self.last_value
+    }
+
+    fn new_key(&mut self) -> u64 {
+        self.next_key += 1;
+        self.next_key - 1
+    }
+
+    fn active_key(&mut self) -> u64 {
+        self.keys[self.random.below(ACTIVE_KEYS) as usize].key
+    }
+
+    /// Selects an active key. Returns it with its previous value, if any, and a new one.
+    fn update(&mut self) -> (u64, Option<u64>, u64) {
+        let (index, new) = (self.random.below(ACTIVE_KEYS) as usize, self.new_value());
+        // A key is replaced only now, so that its last update can be read.
+        if self.keys[index].updates == self.updates_per_key {
+            self.keys[index] = ActiveKey { key: self.new_key(), ..ActiveKey::default() };
+        }
+        let active = &mut self.keys[index];
+        active.updates += 1;
+        (active.key, active.last_value.replace(new), new)
+    }
+
+    fn append(&mut self) -> Value {
+        let (key, _, element) = self.update();
+        json!(["append", key, element])
+    }
+}
+
+fn acquire(key: u64, hold: Duration) -> Request {
+    Request { hold: Some(hold), ..Request::write("acquire", Some(key), Value::Null) }
+}

@@ -1,0 +1,102 @@
+//! A `workload` with `generate`: the runner generates operations, and the user's client performs them.
+
+use std::time::Duration;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use squall_check::{
+    BankInvariant, CounterInvariant, Invariant, LinearizableInvariant, ListAppendInvariant,
+    LockInvariant, QueueInvariant, SetInvariant,
+};
+use squall_host::pattern;
+
+use super::Located;
+use super::values::{As, BoundedInteger, CommandLine, NonEmptyList, RawNames};
+use crate::units::{Every, Time};
+
+/// The initial balances of [`Generator::Bank`], by account.
+pub const BALANCES: [i64; 5] = [100; 5];
+
+/// Operations that are generated from the seed, and the client program that performs them.
+#[derive(Clone, Debug, PartialEq, Deserialize, Serialize, JsonSchema)]
+pub struct GeneratedWorkload {
+    /// The checker whose operations are generated. It is added to `invariants` unless it is listed
+    /// there.
+    pub generate: Generator,
+    /// The command of a client, which reads one JSON request per line and prints one response per
+    /// line: a list or a string.
+    #[serde(with = "As::<CommandLine>")]
+    pub client: Vec<String>,
+    /// The service in whose first container the clients run.
+    pub service: Located<String>,
+    /// The services whose containers the clients connect to. Names may contain `*`. Default: none,
+    /// because the client is the system under test.
+    #[serde(default, skip_serializing_if = "Vec::is_empty", with = "As::<RawNames>")]
+    pub nodes: Vec<Located<String>>,
+    /// Number of client processes. Default: one per node and at least 3, or 1 without `nodes`.
+    pub concurrency: Option<BoundedInteger<1, 100>>,
+    /// Operations of all clients together, if the system is fast enough. Default: 20/s.
+    pub rate: Option<Every>,
+    /// Time after which an operation is indeterminate and its client is killed. Default: 5s.
+    pub timeout: Option<Time>,
+    /// Further functions of the client that do not change the data, such as `compact`. Default: none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty", with = "As::<NonEmptyList<String>>")]
+    pub maintenance: Vec<String>,
+}
+
+/// A history checker for which operations can be generated.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum Generator {
+    Set,
+    Counter,
+    Queue,
+    Bank,
+    Linearizable,
+    ListAppend,
+    Lock,
+}
+
+impl GeneratedWorkload {
+    /// Returns true if the clients connect to the containers of this service.
+    pub fn is_node(&self, service: &str) -> bool {
+        self.nodes.iter().any(|node| pattern::text(node, service))
+    }
+
+    /// Returns the number of clients that perform operations during the phases.
+    pub fn concurrency(&self, node_count: usize) -> usize {
+        let default = if self.nodes.is_empty() { 1 } else { node_count.max(3) };
+        self.concurrency.map_or(default, |count| count.0 as usize)
+    }
+
+    #[must_use]
+    pub fn with_concurrency(&self, count: u32) -> Self {
+        Self { concurrency: Some(BoundedInteger(count)), ..self.clone() }
+    }
+
+    /// Returns the mean time between two operations of any clients.
+    pub fn interval(&self) -> Duration {
+        self.rate.map_or(Duration::from_millis(50), |rate| rate.0)
+    }
+
+    pub fn timeout(&self) -> Duration {
+        self.timeout.map_or(Duration::from_secs(5), |time| time.0)
+    }
+}
+
+impl Generator {
+    /// Returns the checker of the generated operations.
+    pub fn checker(self) -> Invariant {
+        match self {
+            Self::Set => SetInvariant::default().into(),
+            Self::Counter => CounterInvariant::default().into(),
+            Self::Queue => QueueInvariant::default().into(),
+            Self::Bank => {
+                BankInvariant { total: Some(BALANCES.iter().sum()), ..Default::default() }.into()
+            }
+            Self::Linearizable => LinearizableInvariant::default().into(),
+            Self::ListAppend => ListAppendInvariant::default().into(),
+            Self::Lock => LockInvariant::default().into(),
+        }
+    }
+}
