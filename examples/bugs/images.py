@@ -37,7 +37,7 @@ def images():
     python = (debian_python,)
     entrypoint = {"Entrypoint": ["docker-entrypoint.sh"]}
     found = {
-        "squall-bugs-client:latest": ([python, (pypi, *(HERE / "workloads/requirements.txt").read_text().split())], {}),
+        "squall-bugs-client:latest": ([python, (pypi, *(HERE / "client-image/requirements.txt").read_text().split())], {}),
         "mongo:4.2.6": ([(conda, "mongodb=4.2.6")], {"Cmd": ["mongod"], "Volumes": {"/data/db": {}}}),
         "mariadb:10.11": (
             [(debian, "mariadb-server", "galera-4", "procps"), script("mariadb")],

@@ -6,8 +6,8 @@
     examples/bugs/run.py search --sweep-only --cpu-limit 120
     examples/bugs/run.py replay                  check that each shrunk.yaml fails, and passes with the fix
 
-A bug is found if the scenario's checker fails. Other failures, such as a crash, are counted separately. Sweep results and
-logs are saved in `--output`. `$SQUALL` is the binary. Default: `squall`.
+A bug is found if the invariant that `generate` names fails. Other failures, such as a crash, are counted separately.
+Sweep results and logs are saved in `--output`. `$SQUALL` is the binary. Default: `squall`.
 
 Exits with 1 if a fixed variant does not pass or a replay does not fail. Needs Linux and PyYAML.
 """
@@ -41,8 +41,7 @@ class Bug:
         self.name, self.options = directory.name, options
         self.scenario, self.shrunk = directory / "scenario.yaml", directory / "shrunk.yaml"
         scenario = yaml.safe_load(self.scenario.read_text())
-        [invariant] = scenario["invariants"]
-        self.checker = invariant if isinstance(invariant, str) else next(iter(invariant))
+        self.checker = scenario["workload"]["generate"]
         self.fixed = scenario.get("variants", {}).get("fixed")
 
     def search(self):

@@ -6,8 +6,5 @@ services:
     restart: always
   client:
     image: squall-bugs-client
-    build: ../workloads
-    command: [sleep, infinity]
-    environment: {NODES: postgres}
-    volumes: ["../workloads:/workloads:ro"]
-    depends_on: [postgres]
+    build: ../client-image
+    volumes: ["../../clients:/clients:ro"]

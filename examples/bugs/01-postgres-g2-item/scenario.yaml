@@ -1,22 +1,20 @@
 scenario: postgres-g2-item
 description: Transactions at the isolation level `serializable` have no dependency cycle.
 
-system:
-  compose: docker-compose.yml
-  use: {postgres: real}
-  start: warm
+system: {compose: docker-compose.yml, use: {'*': real}, start: warm}
 
-workload: {service: client, command: python3 /workloads/postgres.py 3}
+workload:
+  generate: list-append
+  client: python3 /clients/postgres.py
+  service: client
+  nodes: postgres
+  concurrency: 6
+  rate: 1000/s
 
 phases:
-  - {phase: setup, for: 1s}
   - phase: faults
-    for: 2s
-    explore:
-      faults: [pause, stress, disk]
-      services: [postgres]
-      max_concurrent: 1
-      duration: 100ms..1s
+    for: 3s
+    explore: {model: [crash, network, power_loss]}
 
 invariants:
   - list-append: {consistency: serializable}

@@ -9,8 +9,6 @@ services:
   mongo3: *member
   client:
     image: squall-bugs-client
-    build: ../workloads
-    command: [sleep, infinity]
-    environment: {NODES: mongo1 mongo2 mongo3, WRITE_CONCERN: "${WRITE_CONCERN:-1}"}
-    volumes: ["../workloads:/workloads:ro"]
-    depends_on: [mongo1, mongo2, mongo3]
+    build: ../client-image
+    environment: {WRITE_CONCERN: "${WRITE_CONCERN:-1}"}
+    volumes: ["./client.py:/client.py:ro"]

@@ -1,24 +1,15 @@
 scenario: mongodb-rollback
 description: A replica set retains every acknowledged insert.
 
-system:
-  compose: docker-compose.yml
-  use: {mongo1: real, mongo2: real, mongo3: real}
+system: {compose: docker-compose.yml, use: {'*': real}}
 
-workload: {service: client, command: python3 /workloads/mongodb.py 20}
+workload:
+  generate: set
+  client: python3 /client.py
+  service: client
+  nodes: 'mongo*'
 
-phases:
-  - {phase: setup, for: 5s}
-  - phase: faults
-    for: 15s
-    explore:
-      faults: [partition]
-      services: ['mongo*']
-      max_concurrent: 2
-      duration: 1s..10s
-
-invariants:
-  - set: {lag: 0s}
+explore: {model: [crash, network, power_loss]}
 
 variants:
   fixed:

@@ -24,8 +24,5 @@ services:
   galera3: {<<: *node, hostname: galera3, depends_on: {galera2: {condition: service_healthy}}}
   client:
     image: squall-bugs-client
-    build: ../workloads
-    command: [sleep, infinity]
-    environment: {NODES: galera1 galera2 galera3}
-    volumes: ["../workloads:/workloads:ro"]
-    depends_on: [galera1, galera2, galera3]
+    build: ../client-image
+    volumes: ["../../clients:/clients:ro"]

@@ -1,22 +1,20 @@
 scenario: galera-stale-read
 description: A transaction observes every transaction that committed before it began, on any node.
 
-system:
-  compose: docker-compose.yml
-  use: {galera1: real, galera2: real, galera3: real}
-  start: warm
+system: {compose: docker-compose.yml, use: {'*': real}, start: warm}
 
-workload: {service: client, command: python3 /workloads/galera.py 4}
+workload:
+  generate: list-append
+  client: python3 /clients/mysql.py
+  service: client
+  nodes: 'galera*'
+  concurrency: 6
+  rate: 200/s
 
 phases:
-  - {phase: setup, for: 1s}
   - phase: faults
-    for: 3s
-    explore:
-      faults: [partition, pause, latency]
-      services: ['galera*']
-      max_concurrent: 1
-      duration: 100ms..2s
+    for: 4s
+    explore: {model: [crash, network], target_sets: [one, minority]}
 
 invariants:
   - list-append: {consistency: strong-snapshot-isolation}

@@ -1,24 +1,17 @@
 scenario: etcd-lease
 description: A lock has one holder for as long as etcd renews its lease.
 
-system:
-  compose: docker-compose.yml
-  use: {etcd1: real, etcd2: real, etcd3: real}
+system: {compose: docker-compose.yml, use: {'*': real}}
 
-workload: {service: client, command: python3 /workloads/etcd.py lock 28}
+workload:
+  generate: lock
+  client: python3 /clients/etcd.py
+  service: client
+  nodes: 'etcd*'
+  concurrency: 9
+  maintenance: [compact, defragment, move_leader]
 
-phases:
-  - {phase: setup, for: 3s}
-  - phase: faults
-    for: 25s
-    explore:
-      faults: [disk_stall]
-      services: ['etcd*']
-      max_concurrent: 2
-      duration: 1s..10s
-
-invariants:
-  - lock
+explore: {model: [crash, network, power_loss]}
 
 variants:
   fixed:

@@ -20,10 +20,7 @@ services:
     volumes: ["etcd1:/data"]
   client:
     image: squall-bugs-client
-    build: ../workloads
-    command: [sleep, infinity]
-    environment: {NODES: etcd1}
-    volumes: ["../workloads:/workloads:ro"]
-    depends_on: [etcd1]
+    build: ../client-image
+    volumes: ["../../clients:/clients:ro"]
 
 volumes: {etcd1: {}}

@@ -1,24 +1,16 @@
 scenario: etcd-single-member
 description: A cluster of one member retains every acknowledged put.
 
-system:
-  compose: docker-compose.yml
-  use: {etcd1: real}
+system: {compose: docker-compose.yml, use: {'*': real}}
 
-workload: {service: client, command: python3 /workloads/etcd.py set 12}
+workload:
+  generate: set
+  client: python3 /clients/etcd.py
+  service: client
+  nodes: 'etcd*'
+  maintenance: [compact, defragment, move_leader]
 
-phases:
-  - {phase: setup, for: 2s}
-  - phase: faults
-    for: 10s
-    explore:
-      faults: [kill, power_off, disk_stall, failpoint]
-      services: [etcd1]
-      max_concurrent: 2
-      duration: 100ms..2s
-
-invariants:
-  - set: {lag: 0s}
+explore: {model: [crash, network, power_loss]}
 
 variants:
   fixed:

@@ -1,24 +1,16 @@
 scenario: etcd-watch
 description: A watch on each member delivers every acknowledged put once.
 
-system:
-  compose: docker-compose.yml
-  use: {etcd1: real, etcd2: real, etcd3: real}
+system: {compose: docker-compose.yml, use: {'*': real}}
 
-workload: {service: client, command: python3 /workloads/etcd.py watch 28}
+workload:
+  generate: set
+  client: python3 /clients/etcd.py
+  service: client
+  nodes: 'etcd*'
+  maintenance: [compact, defragment, move_leader]
 
-phases:
-  - {phase: setup, for: 3s}
-  - phase: faults
-    for: 25s
-    explore:
-      faults: [partition, kill]
-      services: ['etcd*']
-      max_concurrent: 3
-      duration: 1s..10s
-
-invariants:
-  - set: {lag: 0s}
+explore: {model: [crash, network, power_loss]}
 
 variants:
   fixed:

@@ -11,22 +11,19 @@ services:
   nats1:
     <<: *server
     environment: {<<: *environment, NAME: nats1}
-    volumes: ["../workloads/nats.conf:/etc/nats.conf:ro", "nats1:/data"]
+    volumes: ["../nats.conf:/etc/nats.conf:ro", "nats1:/data"]
   nats2:
     <<: *server
     environment: {<<: *environment, NAME: nats2}
-    volumes: ["../workloads/nats.conf:/etc/nats.conf:ro", "nats2:/data"]
+    volumes: ["../nats.conf:/etc/nats.conf:ro", "nats2:/data"]
   nats3:
     <<: *server
     # Only this server can lose data. NATS parses a variable as a configuration value, so it needs quotes.
     environment: {<<: *environment, NAME: nats3, SYNC_INTERVAL: '"${SYNC_INTERVAL:-2m}"'}
-    volumes: ["../workloads/nats.conf:/etc/nats.conf:ro", "nats3:/data"]
+    volumes: ["../nats.conf:/etc/nats.conf:ro", "nats3:/data"]
   client:
     image: squall-bugs-client
-    build: ../workloads
-    command: [sleep, infinity]
-    environment: {NODES: nats1 nats2 nats3}
-    volumes: ["../workloads:/workloads:ro"]
-    depends_on: [nats1, nats2, nats3]
+    build: ../client-image
+    volumes: ["../../clients:/clients:ro"]
 
 volumes: {nats1: {}, nats2: {}, nats3: {}}

@@ -11,29 +11,26 @@ services:
   nats1:
     <<: *server
     environment: {<<: *environment, NAME: nats1}
-    volumes: ["../workloads/nats.conf:/etc/nats.conf:ro", "nats1:/data"]
+    volumes: ["../nats.conf:/etc/nats.conf:ro", "nats1:/data"]
   nats2:
     <<: *server
     environment: {<<: *environment, NAME: nats2}
-    volumes: ["../workloads/nats.conf:/etc/nats.conf:ro", "nats2:/data"]
+    volumes: ["../nats.conf:/etc/nats.conf:ro", "nats2:/data"]
   nats3:
     <<: *server
     environment: {<<: *environment, NAME: nats3}
-    volumes: ["../workloads/nats.conf:/etc/nats.conf:ro", "nats3:/data"]
+    volumes: ["../nats.conf:/etc/nats.conf:ro", "nats3:/data"]
   nats4:
     <<: *server
     environment: {<<: *environment, NAME: nats4}
-    volumes: ["../workloads/nats.conf:/etc/nats.conf:ro", "nats4:/data"]
+    volumes: ["../nats.conf:/etc/nats.conf:ro", "nats4:/data"]
   nats5:
     <<: *server
     environment: {<<: *environment, NAME: nats5}
-    volumes: ["../workloads/nats.conf:/etc/nats.conf:ro", "nats5:/data"]
+    volumes: ["../nats.conf:/etc/nats.conf:ro", "nats5:/data"]
   client:
     image: squall-bugs-client
-    build: ../workloads
-    command: [sleep, infinity]
-    environment: {NODES: nats1 nats2 nats3 nats4 nats5}
-    volumes: ["../workloads:/workloads:ro"]
-    depends_on: [nats1, nats2, nats3, nats4, nats5]
+    build: ../client-image
+    volumes: ["../../clients:/clients:ro"]
 
 volumes: {nats1: {}, nats2: {}, nats3: {}, nats4: {}, nats5: {}}

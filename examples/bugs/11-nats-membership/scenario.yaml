@@ -1,24 +1,16 @@
 scenario: nats-membership
-description: A stream retains every acknowledged message when servers are removed from the cluster.
+description: A stream retains every acknowledged message when its replicas are removed and added again.
 
-system:
-  compose: docker-compose.yml
-  use: {nats1: real, nats2: real, nats3: real, nats4: real, nats5: real}
+system: {compose: docker-compose.yml, use: {'*': real}}
 
-workload: {service: client, command: python3 /workloads/nats.py set 27}
+workload:
+  generate: set
+  client: python3 /clients/nats.py
+  service: client
+  nodes: 'nats*'
+  maintenance: [step_down, replace_replica]
 
-phases:
-  - {phase: setup, for: 7s}
-  - phase: faults
-    for: 20s
-    explore:
-      faults:
-        - kill
-        - partition
-        - command: {name: remove-server, run: python3 /workloads/nats.py remove-server, in: client}
-      services: ['nats*']
-      max_concurrent: 3
-      duration: 1s..10s
+explore: {model: [crash, network, power_loss, corruption]}
 
 invariants:
-  - set: {lag: 0s}
+  - set: {lag: 60s} # a new replica is empty until it has caught up

@@ -36,10 +36,7 @@ services:
     volumes: ["etcd3:/data"]
   client:
     image: squall-bugs-client
-    build: ../workloads
-    command: [sleep, infinity]
-    environment: {NODES: etcd1 etcd2 etcd3}
-    volumes: ["../workloads:/workloads:ro"]
-    depends_on: [etcd1, etcd2, etcd3]
+    build: ../client-image
+    volumes: ["../../clients:/clients:ro"]
 
 volumes: {etcd1: {}, etcd2: {}, etcd3: {}}

@@ -1,24 +1,16 @@
 scenario: etcd-consistent-index
 description: Every member retains every acknowledged put.
 
-system:
-  compose: docker-compose.yml
-  use: {etcd1: real, etcd2: real, etcd3: real}
+system: {compose: docker-compose.yml, use: {'*': real}}
 
-workload: {service: client, command: python3 /workloads/etcd.py set 18}
+workload:
+  generate: set
+  client: python3 /clients/etcd.py
+  service: client
+  nodes: 'etcd*'
+  maintenance: [compact, defragment, move_leader]
 
-phases:
-  - {phase: setup, for: 3s}
-  - phase: faults
-    for: 15s
-    explore:
-      faults: [kill, crash_loop, failpoint, stress]
-      services: ['etcd*']
-      max_concurrent: 3
-      duration: 100ms..3s
-
-invariants:
-  - set: {lag: 0s}
+explore: {model: [crash, network, power_loss]}
 
 variants:
   fixed:

@@ -15,8 +15,5 @@ services:
   zk3: {<<: *server, environment: {<<: *environment, ZOO_MY_ID: 3}}
   client:
     image: squall-bugs-client
-    build: ../workloads
-    command: [sleep, infinity]
-    environment: {NODES: zk1 zk2 zk3}
-    volumes: ["../workloads:/workloads:ro"]
-    depends_on: [zk1, zk2, zk3]
+    build: ../client-image
+    volumes: ["./client.py:/client.py:ro"]

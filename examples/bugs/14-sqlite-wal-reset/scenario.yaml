@@ -1,24 +1,20 @@
 scenario: sqlite-wal-reset
 description: A database in WAL mode retains every committed row while connections write and checkpoint concurrently.
 
-system:
-  compose: docker-compose.yml
-  use: {client: real}
+system: {compose: docker-compose.yml, use: {'*': real}}
 
-workload: {service: client, command: python3 /workloads/sqlite.py 6}
+workload:
+  generate: set
+  client: python3 /clients/sqlite.py
+  service: client
+  concurrency: 4
+  rate: 200/s
+  maintenance: [checkpoint, vacuum]
 
 phases:
-  - {phase: setup, for: 1s}
   - phase: faults
     for: 5s
-    explore:
-      faults: [stress, disk]
-      services: [client]
-      max_concurrent: 2
-      duration: 100ms..5s
-
-invariants:
-  - set: {lag: 0s}
+    explore: {model: [crash, power_loss, disk_errors]}
 
 variants:
   fixed:
