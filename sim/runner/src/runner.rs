@@ -398,6 +398,9 @@ impl RunnerOutcome {
         let allows_ineffective = self.scenario.allow_ineffective_faults;
         let untested_fault = self.coverage.apply(&observed_us, allows_ineffective, &mut record);
         let mut results = invariants::check(&self.scenario, &mut record);
+        if record.summary.phases.is_empty() && self.scenario.generated_workload.is_some() {
+            results.clear(); // each would only repeat that the setup did not complete
+        }
         if let Some(end) = self.end {
             results.extend(declared::finish(&self.scenario, reports, micros(end), &mut record));
         }

@@ -4,3 +4,4 @@
 mod client;
 mod fake;
 mod runner;
+mod workload;

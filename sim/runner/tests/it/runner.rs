@@ -45,7 +45,7 @@ clients:
     database: $.postgres_ip
 ";
 
-async fn run_scenario(fake: &Arc<Fake>, text: &str) -> (RunRecord, Vec<String>) {
+pub(crate) async fn run_scenario(fake: &Arc<Fake>, text: &str) -> (RunRecord, Vec<String>) {
     let progress = Arc::new(ProgressLog::default());
     let record = run_with_listener(fake, text, progress.clone()).await;
     let lines = progress.0.lock().unwrap().clone();

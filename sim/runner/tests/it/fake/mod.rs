@@ -1,5 +1,7 @@
 //! A fake platform without the engine: hosts are tasks, connections are pipes, and time is tokio's.
 
+pub(crate) mod database;
+
 use std::collections::BTreeMap;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
@@ -61,6 +63,7 @@ pub(crate) struct State {
     pub(crate) pods: Vec<String>,
     /// The time and text of each response to the helper program.
     pub(crate) helper_responses: Vec<(Duration, String)>,
+    pub(crate) database: database::Database,
 }
 
 const SERVICES: [&str; 2] = ["a", "b"];
@@ -143,6 +146,9 @@ impl Platform for Handle {
         })
     }
     fn run_command(&self, host: HostId, command: ContainerCommand) -> CommandFuture {
+        if command.input.is_some() {
+            return database::run_client(self.0.clone(), command);
+        }
         let text = command.args.join(" ");
         Box::pin(async move {
             tokio::time::sleep(Duration::from_secs(1)).await;
@@ -201,6 +207,7 @@ impl SystemUnderTest for Handle {
                 ProcessAction::Kill => drop(state.dead.insert(target, true)),
                 ProcessAction::Start => {
                     state.dead.remove(&target);
+                    state.database.restart();
                     if let Some(log) = &state.log {
                         log.record_line(fake.began.elapsed(), &target, "I lead now");
                     }

@@ -1,0 +1,110 @@
+//! Tests generated workloads against a database in memory.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use squall_record::{Invariant, Outcome, RunRecord, Verdict};
+
+use crate::fake::Fake;
+use crate::fake::database::Defect;
+use crate::runner::run_scenario;
+
+const GENERATORS: [&str; 7] =
+    ["set", "counter", "queue", "bank", "linearizable", "list-append", "lock"];
+
+/// Runs a workload during which the node `a` is down for `downtime`.
+async fn run(
+    keys: &str,
+    downtime: &str,
+    defect: Option<Defect>,
+    seed: u64,
+) -> (RunRecord, Arc<Fake>) {
+    let fake = Arc::new(Fake { seed, ..Fake::new() });
+    fake.state.lock().unwrap().database.defect = defect;
+    let text = format!(
+        "scenario: x\nsystem: {{compose: c.yml}}
+workload: {{client: db, service: b, nodes: [a, b], generate: {keys}}}
+phases: [{{phase: all, for: 10s, steps: [{{at: 4s, kill: a, for: {downtime}}}]}}]"
+    );
+    (run_scenario(&fake, &text).await.0, fake)
+}
+
+fn result<'r>(record: &'r RunRecord, name: &str) -> &'r Invariant {
+    let found = record.summary.invariants.iter().find(|it| it.name == name);
+    found.unwrap_or_else(|| panic!("no `{name}` in {:#?}", record.summary.invariants))
+}
+
+#[tokio::test(start_paused = true)]
+async fn every_generator_passes_a_correct_database_and_fails_one_that_loses_its_data() {
+    for generate in GENERATORS {
+        let mut failures = 0;
+        let keys = format!("{generate}, concurrency: 6");
+        for seed in 0..6 {
+            let (record, _) = run(&keys, "100ms", None, seed).await;
+            let summary = &record.summary;
+            assert_eq!(summary.verdict, Verdict::Passed, "{generate}, seed {seed}: {summary:#?}");
+            let (record, _) = run(&keys, "100ms", Some(Defect::Volatile), seed).await;
+            failures += usize::from(result(&record, generate).passed == Some(false));
+        }
+        // A short hold of a lock is unlikely to span the restart.
+        assert!(failures >= if generate == "lock" { 1 } else { 6 }, "{generate}: {failures}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn node_that_does_not_serve_after_healing_fails_the_run() {
+    for (defect, detail) in [
+        (
+            Defect::Unrecoverable,
+            "no read succeeded on a within 2m after healing: `open` did not succeed: the client exited with status 1: ConnectionError: refused",
+        ),
+        (Defect::ReadOnly, "no write succeeded on any node within 2m after healing: rejected"),
+    ] {
+        let (record, _) = run("set", "1s", Some(defect), 0).await;
+        let serves = result(&record, "nodes-serve");
+        assert_eq!((serves.passed, serves.detail.as_str()), (Some(false), detail));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn stuck_client_is_replaced_and_its_operation_is_indeterminate() {
+    let (record, fake) = run("set, timeout: 1s", "1s", Some(Defect::Hangs), 0).await;
+    assert_eq!(record.summary.verdict, Verdict::Passed, "{:#?}", record.summary);
+    let operations = Vec::from_iter(record.requests.iter().flat_map(|it| &it.operation));
+    let stuck = operations.iter().position(|it| it.outcome == Outcome::Indeterminate).unwrap();
+    assert_eq!(operations[stuck].error.as_deref(), Some("the client did not respond within 1s"));
+    assert!(operations[stuck + 1..].iter().all(|it| it.process != operations[stuck].process));
+    assert!(fake.state.lock().unwrap().database.client_starts > 3);
+}
+
+#[tokio::test(start_paused = true)]
+async fn replication_lag_and_late_leases_are_not_failures() {
+    for (generate, defect) in [("set", Defect::Lags), ("lock", Defect::LateLease)] {
+        for seed in 0..4 {
+            let (record, _) = run(generate, "1s", Some(defect), seed).await;
+            assert_eq!(record.summary.verdict, Verdict::Passed, "{:#?}", record.summary);
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn second_response_to_a_request_makes_the_run_inconclusive() {
+    let (record, _) = run("set", "1s", Some(Defect::RespondsTwice), 0).await;
+    assert_eq!(record.summary.verdict, Verdict::Inconclusive);
+    assert_eq!(
+        record.summary.unsupported,
+        ["b: the client printed more than one response to a request"]
+    );
+}
+
+#[tokio::test(start_paused = true)]
+async fn maintenance_is_sent_to_clients_but_is_not_part_of_the_history() {
+    let (record, fake) =
+        run("set, rate: 100/s, maintenance: [compact, unsupported]", "1s", None, 0).await;
+    let state = fake.state.lock().unwrap();
+    let sent = BTreeSet::from_iter(state.database.requests.iter().flat_map(|it| it["f"].as_str()));
+    assert_eq!(sent, ["add", "compact", "open", "read", "setup", "unsupported"].into());
+    let operations = record.requests.iter().flat_map(|it| &it.operation);
+    assert_eq!(BTreeSet::from_iter(operations.map(|it| it.f.as_str())), ["add", "read"].into());
+    assert_eq!(record.summary.notes, ["`unsupported` never succeeded: rejected"]);
+}
