@@ -20,7 +20,7 @@ def perform(f, node, key=None, value=None, **request):
         case "open":
             connection = pymysql.connect(host=node, autocommit=True, connect_timeout=1, read_timeout=1, **LOGIN)
             cursor, generator = connection.cursor(), request["generate"]
-            sql("set session transaction isolation level " + os.getenv("ISOLATION", "repeatable read"))
+            sql("set session transaction isolation level " + os.getenv("ISOLATION", "serializable"))
         case "setup":
             sql("create database if not exists test")
             sql("create table if not exists test.elements (id serial primary key, element bigint)")

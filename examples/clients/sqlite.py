@@ -24,12 +24,7 @@ def perform(f, value=None, **request):
         case "add":
             sql("insert into elements values (?, zeroblob(?))", value, value * 997 % 2000)  # the padding fills pages
         case "read" if generator == "set":
-            try:
-                return sql("select element from elements")
-            except sqlite3.DatabaseError as error:
-                if error.sqlite_errorname in ("SQLITE_ERROR", "SQLITE_CORRUPT"):  # the table is missing or damaged
-                    return []
-                raise
+            return sql("select element from elements")
         case "read" if generator == "counter":
             return sum(sql("select element from elements"))
         case "read" if generator == "bank":

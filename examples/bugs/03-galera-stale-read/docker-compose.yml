@@ -25,4 +25,5 @@ services:
   client:
     image: squall-bugs-client
     build: ../client-image
+    environment: {ISOLATION: repeatable read}
     volumes: ["../../clients:/clients:ro"]

@@ -13,6 +13,14 @@ use squall_yaml::{FileProblems, InvalidValue, Located, suggestion};
 pub struct ScenarioInfo<'a> {
     pub clients: Vec<Client<'a>>,
     pub phases: Vec<&'a str>,
+    pub generated_workload: Option<WorkloadInfo>,
+}
+
+/// A generated workload. It always ends with final reads.
+#[derive(Clone, Copy, Debug)]
+pub struct WorkloadInfo {
+    /// The sum of the initial balances, if it generates transfers.
+    pub bank_total: Option<i64>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -74,6 +82,10 @@ pub struct InvariantRequirements<'a> {
 }
 
 impl<'a> InvariantRequirements<'a> {
+    pub fn generated_workload(&self) -> Option<WorkloadInfo> {
+        self.scenario.generated_workload
+    }
+
     pub fn clients(&self) -> &'a [Client<'a>] {
         &self.scenario.clients
     }

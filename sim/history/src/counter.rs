@@ -6,6 +6,8 @@
 //! can hide either, and a loss cannot be told from lag while increments continue. Prefer `set` if
 //! the system can list its elements.
 
+use std::collections::BTreeMap;
+
 use squall_record::{AnomalyKind, Outcome};
 
 use crate::text::read_error;
@@ -20,7 +22,7 @@ pub const FUNCTIONS: &[&str] = &["add", "read", "increment"];
 pub struct CounterOptions {
     /// The initial value.
     pub from: i64,
-    /// How long an increment may take to appear in every read. `None` checks only the final read.
+    /// How long an increment may take to appear in every read. `None` checks only final reads.
     pub max_lag_us: Option<u64>,
     /// Whether a read may exceed the sum of the increments.
     pub allow_duplicates: bool,
@@ -45,6 +47,7 @@ fn try_check(history: &History<'_>, options: CounterOptions) -> Result<Finding, 
         indeterminate += adds.iter().filter(|one| one.outcome == Outcome::Indeterminate).count();
         let bounds = Bounds::new(&adds)?;
         let final_read = reads.last().filter(|read| ending.follows_faults(read));
+        let last_reads = BTreeMap::from_iter(reads.iter().map(|read| (&read.node, read.id)));
         let mut due = adds.iter().filter(|add| add.is_ok() && ending.includes(add));
         let last_due_us = due.clone().map(|add| add.completed_us).max().unwrap_or(0);
         if let Some(add) = due.rfind(|add| final_read.is_none_or(|read| !add.precedes(read))) {
@@ -62,7 +65,12 @@ fn try_check(history: &History<'_>, options: CounterOptions) -> Result<Finding, 
             if !ending.follows_faults(read) {
                 earlier = earlier.max(value);
             }
-            let is_final = final_read.is_some_and(|one| one.id == read.id);
+            let is_last = final_read.is_some_and(|one| one.id == read.id);
+            let is_after_end = ending.scenario_end_us.is_some_and(|us| read.invoked_us >= us);
+            let is_final = is_last
+                || (is_after_end
+                    && ending.follows_faults(read)
+                    && last_reads[&read.node] == read.id);
             let lower = from + bounds.lower(read, 0);
             let has_waited = read.invoked_us >= ending.healed_us.unwrap_or(0) + DEFAULT_LAG_US;
             let required = match options.max_lag_us {
@@ -70,7 +78,9 @@ fn try_check(history: &History<'_>, options: CounterOptions) -> Result<Finding, 
                 None if !is_final => continue,
                 None if ending.may_hide_writes => i128::MIN,
                 None if has_waited => from + bounds.lower(read, DEFAULT_LAG_US),
-                None => earlier.min(lower),
+                None if is_last => earlier.min(lower),
+                // This node may never have returned the `earlier` value.
+                None => i128::MIN,
             };
             // Whether `max_lag` has elapsed for every increment of the scenario.
             let age_us = read.invoked_us.saturating_sub(last_due_us);

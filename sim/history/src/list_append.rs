@@ -14,6 +14,7 @@ mod consistency;
 mod cycles;
 #[cfg(test)]
 mod database;
+mod durability;
 mod explain;
 mod graph;
 #[cfg(test)]
@@ -24,6 +25,7 @@ mod transactions;
 mod versions;
 
 pub use consistency::Consistency;
+pub use durability::check_durability;
 
 use crate::budget::Budget;
 use crate::{Finding, History, Limits};

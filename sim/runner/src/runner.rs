@@ -94,6 +94,9 @@ impl ProgressListener for () {}
 /// How long a workload may keep running after the scenario ends before it counts as hung.
 const WORKLOAD_TIMEOUT: Duration = Duration::from_secs(600);
 
+/// Name of the check that is inconclusive if the setup does not complete.
+const SETUP_COMPLETES: &str = "setup-completes";
+
 const SETUP_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 pub struct Runner {
@@ -197,7 +200,7 @@ impl Runner {
         let generated = match self.set_up().await {
             Ok(generated) => generated,
             Err(reason) => {
-                reported.run_checks = vec![run_check("setup-completes", None, reason)];
+                reported.run_checks = vec![run_check(SETUP_COMPLETES, None, reason)];
                 reported.end = Some(self.platform.now());
                 return reported;
             }
@@ -397,10 +400,11 @@ impl RunnerOutcome {
             declared::observations(&self.scenario, &mut reports, self.workloads, &record);
         let allows_ineffective = self.scenario.allow_ineffective_faults;
         let untested_fault = self.coverage.apply(&observed_us, allows_ineffective, &mut record);
-        let mut results = invariants::check(&self.scenario, &mut record);
-        if record.summary.phases.is_empty() && self.scenario.generated_workload.is_some() {
-            results.clear(); // each would only repeat that the setup did not complete
-        }
+        // After an incomplete setup, each checker would only report that it has no operations.
+        let is_set_up = self.scenario.generated_workload.is_none()
+            || record.summary.invariants.iter().all(|it| it.name != SETUP_COMPLETES);
+        let mut results =
+            if is_set_up { invariants::check(&self.scenario, &mut record) } else { Vec::new() };
         if let Some(end) = self.end {
             results.extend(declared::finish(&self.scenario, reports, micros(end), &mut record));
         }

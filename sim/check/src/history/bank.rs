@@ -13,7 +13,8 @@ use crate::prelude::*;
 pub struct BankInvariant {
     /// The clients or containers whose operations are checked. Names may contain `*`. Default: all.
     pub of: SingleOrMany<String>,
-    /// The sum of all balances. Default: the sum in the first read that has any balances.
+    /// The sum of all balances. Default: the initial total of a generated workload, or else the sum in
+    /// the first read that has any balances.
     pub total: Option<i64>,
     /// Whether a negative balance is a violation.
     pub non_negative: bool,
@@ -25,6 +26,10 @@ impl InvariantCheck for BankInvariant {
 
     fn final_reads(&self) -> Option<FinalReads> {
         Some(FinalReads { lag: Some(Time(Duration::ZERO)) })
+    }
+
+    fn bind(&mut self, requirements: &mut InvariantRequirements<'_>) {
+        self.total = self.total.or(requirements.generated_workload().and_then(|it| it.bank_total));
     }
 
     fn check(&self, run: &CheckedRun<'_>) -> Result<InvariantResult, String> {

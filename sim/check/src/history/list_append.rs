@@ -1,7 +1,7 @@
 //! The `list-append` invariant. See [`squall_history::list_append`].
 
-use squall_history::Limits;
-use squall_history::list_append::{Consistency, FUNCTIONS, check};
+use squall_history::list_append::{Consistency, FUNCTIONS, check, check_durability};
+use squall_history::{DEFAULT_LAG_US, Ending, Finding, Limits};
 use squall_yaml::SingleOrMany;
 
 use crate::history::check_history;
@@ -16,15 +16,35 @@ pub struct ListAppendInvariant {
     pub of: SingleOrMany<String>,
     /// The model that determines which anomalies are violations. Default: serializable.
     pub consistency: Consistency,
+    /// If set, the final reads must have every acknowledged append, this long after all faults are
+    /// healed. Default: 60s with a generated workload, and otherwise none.
+    pub lag: Option<Time>,
 }
 
 impl InvariantCheck for ListAppendInvariant {
     const NAME: &str = "list-append";
     const CHECKS_HISTORY: bool = true;
 
+    fn final_reads(&self) -> Option<FinalReads> {
+        self.lag.map(|lag| FinalReads { lag: Some(lag) })
+    }
+
+    fn bind(&mut self, requirements: &mut InvariantRequirements<'_>) {
+        if requirements.generated_workload().is_some() {
+            self.lag.get_or_insert(Time(Duration::from_micros(DEFAULT_LAG_US)));
+        }
+    }
+
     fn check(&self, run: &CheckedRun<'_>) -> Result<InvariantResult, String> {
         check_history(run, &self.of, FUNCTIONS, |all| {
-            check(all, self.consistency, Limits::default())
+            let (ending, limits) = (Ending::new(&run.events, all), Limits::default());
+            match check(all, self.consistency, limits) {
+                invalid @ Finding::Invalid(_) => invalid,
+                other => self
+                    .lag
+                    .and_then(|lag| check_durability(all, us(lag), ending, limits))
+                    .unwrap_or(other),
+            }
         })
     }
 }

@@ -51,6 +51,19 @@ fn final_read_follows_the_faults_and_the_increments_of_the_scenario() {
 }
 
 #[test]
+fn last_read_of_each_node_after_the_scenario_is_final() {
+    let ending = Ending { scenario_end_us: Some(20_000_000), ..Ending::default() };
+    assert_verdicts(
+        with(CounterOptions { ending, ..CounterOptions::default() }),
+        &[
+            ("add 1; read 0 node=a; read 1 node=b at=21-22", "valid"),
+            ("add 1; read 0 node=a at=21-22; read 1 node=b", "inconclusive"),
+            ("add 1; read 0 node=a at=70-71; read 1 node=b", "low reads"),
+        ],
+    );
+}
+
+#[test]
 fn increments_after_the_scenario_may_lag_by_max_lag() {
     let ending = Ending { scenario_end_us: Some(20_000_000), ..Ending::default() };
     let max_lag_us = Some(5_000_000);

@@ -16,11 +16,11 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures::future::{join_all, try_join_all};
-use serde_json::Value;
+use serde_json::{Map, Value};
 use squall_fault::SeededRandom;
 use squall_host::Mutex;
 use squall_record::Name;
-use squall_scenario::file::GeneratedWorkload;
+use squall_scenario::file::workload::{BALANCES, GeneratedWorkload, Generator};
 use squall_scenario::units::text::duration;
 use tokio::sync::{Mutex as AsyncMutex, watch};
 use tokio::time::{Instant, sleep};
@@ -78,6 +78,9 @@ impl<'a> Workload<'a> {
         config: &'a GeneratedWorkload,
     ) -> Result<Self, String> {
         let workload = Self::new(runner, config);
+        if workload.nodes.is_empty() && !config.nodes.is_empty() {
+            return Err("the services in `nodes` have no containers".to_owned());
+        }
         let (start, setup) = (Instant::now(), workload.state.lock().generator.setup());
         // Only some nodes may accept writes.
         for client in workload.node_clients().iter().cycle() {
@@ -85,14 +88,14 @@ impl<'a> Workload<'a> {
             let Err(error) = client.perform_unrecorded(&workload, &setup).await else { break };
             workload.pause_setup(start, "complete `setup`", client.on_node(), error).await?;
         }
-        let reads = workload.clients.iter().map(async |client| {
+        let clients = workload.clients.iter().map(async |client| {
             let client = &mut *client.lock().await;
-            while let Err(error) = workload.read_all(client).await {
+            while let Err(error) = workload.check_ready(client).await {
                 workload.pause_setup(start, "read", client.on_node(), error).await?;
             }
             Ok::<_, String>(())
         });
-        try_join_all(reads).await?;
+        try_join_all(clients).await?;
         workload.state.lock().is_recording = true;
         Ok(workload)
     }
@@ -119,14 +122,7 @@ impl<'a> Workload<'a> {
     }
 
     fn new(runner: &'a Runner, config: &'a GeneratedWorkload) -> Self {
-        let services = runner.outline.units.iter().filter(|unit| config.is_node(&unit.name));
-        let nodes = Vec::from_iter(services.flat_map(|unit| match unit.pods.as_slice() {
-            [_] => vec![unit.name.clone()],
-            _ => {
-                let all = containers(runner, &unit.name).unwrap_or_default();
-                all.into_iter().map(|(name, _)| name.to_string()).collect()
-            }
-        }));
+        let nodes = find_nodes(runner, config);
         let count = config.concurrency(nodes.len()).max(nodes.len());
         let node = |index: usize| nodes.get(index % nodes.len().max(1)).cloned();
         let clients = (0..count).map(|index| AsyncMutex::new(Client::new(node(index)))).collect();
@@ -139,6 +135,21 @@ impl<'a> Workload<'a> {
         });
         let (maintenance, is_stopped) = Default::default();
         Self { runner, config, nodes, clients, state, maintenance, is_stopped }
+    }
+
+    /// Checks that a client's node has the result of `setup`.
+    async fn check_ready(&self, client: &mut Client) -> Result<(), RequestError> {
+        if !self.can_read_every_node() {
+            return client.open(self).await;
+        }
+        let balances = self.read_all(client).await?;
+        let count = balances.as_object().map(Map::len).or(balances.as_array().map(Vec::len));
+        if self.config.generate == Generator::Bank && count != Some(BALANCES.len()) {
+            return Err(RequestError::Failed(format!(
+                "{balances} does not have the accounts of `setup`"
+            )));
+        }
+        Ok(())
     }
 
     /// Pauses before another attempt of the setup, or returns the reason for giving up.
@@ -192,7 +203,7 @@ impl<'a> Workload<'a> {
             if result.is_ok() {
                 self.maintain(client, &mut random).await;
                 let request = self.state.lock().generator.next();
-                result = client.perform(self, &request, self.config.timeout()).await;
+                result = client.perform(self, &request, self.config.timeout()).await.map(drop);
             }
             backoff = match result {
                 Ok(()) | Err(RequestError::Failed(_)) => Duration::ZERO,
@@ -222,12 +233,18 @@ impl<'a> Workload<'a> {
         }
     }
 
-    async fn read_all(&self, client: &mut Client) -> Result<(), RequestError> {
-        let requests = self.state.lock().generator.read_all();
+    /// Returns the result of the last request.
+    async fn read_all(&self, client: &mut Client) -> Result<Value, RequestError> {
+        let (requests, mut value) = (self.state.lock().generator.read_all(), Value::Null);
         for request in &requests {
-            client.perform(self, request, self.slow_timeout()).await?;
+            value = client.perform(self, request, self.slow_timeout()).await?;
         }
-        Ok(())
+        Ok(value)
+    }
+
+    /// Returns false if a read changes the state, so that a read-only replica rejects it.
+    fn can_read_every_node(&self) -> bool {
+        !matches!(self.config.generate, Generator::Queue | Generator::Lock)
     }
 
     /// Returns one client per node.
@@ -260,6 +277,19 @@ impl<'a> Workload<'a> {
             self.runner.journal.reports().add_operation(operation);
         }
     }
+}
+
+/// Returns the names of the nodes: that of a service, or those of its containers if it has several.
+fn find_nodes(runner: &Runner, config: &GeneratedWorkload) -> Vec<String> {
+    let services = runner.outline.units.iter().filter(|unit| config.is_node(&unit.name));
+    let names = services.flat_map(|unit| match unit.pods.as_slice() {
+        [_] => vec![unit.name.clone()],
+        _ => {
+            let all = containers(runner, &unit.name).unwrap_or_default();
+            all.into_iter().map(|(name, _)| name.to_string()).collect()
+        }
+    });
+    names.collect()
 }
 
 /// Pauses between attempts that began at `start`. The number of attempts is logarithmic in the time.

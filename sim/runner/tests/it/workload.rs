@@ -56,13 +56,22 @@ async fn node_that_does_not_serve_after_healing_fails_the_run() {
     for (defect, detail) in [
         (
             Defect::Unrecoverable,
-            "no read succeeded on a within 2m after healing: `open` did not succeed: the client exited with status 1: ConnectionError: refused",
+            "no read succeeded on a for 2m after healing: `open` did not succeed: the client exited with status 1: ConnectionError: refused",
         ),
-        (Defect::ReadOnly, "no write succeeded on any node within 2m after healing: rejected"),
+        (Defect::ReadOnly, "no write succeeded for 2m after healing: rejected"),
     ] {
         let (record, _) = run("set", "1s", Some(defect), 0).await;
         let serves = result(&record, "nodes-serve");
         assert_eq!((serves.passed, serves.detail.as_str()), (Some(false), detail));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn data_that_only_one_node_lacks_is_lost() {
+    for generate in ["set", "counter", "list-append"] {
+        let (record, _) = run(generate, "1s", Some(Defect::EmptyReplica), 0).await;
+        let checker = result(&record, generate);
+        assert_eq!(checker.passed, Some(false), "{}", checker.detail);
     }
 }
 

@@ -20,6 +20,7 @@ use super::step::exec::RawWorkload;
 use super::step::links::RawLinkEnds;
 use super::test_template::{AntithesisSettings, RawTestCommand};
 use super::values::{changes, non_default, usual};
+use super::workload::{BALANCES, Generator};
 use super::{
     CpuSettings, GeneratedWorkload, SavedFinding, Scenario, ToleranceSettings, program, role,
     system,
@@ -182,9 +183,8 @@ pub(super) fn read(
     if let (Some(first), Some(workload)) = (phases.first_mut(), workload) {
         first.steps.insert(0, phase::workload_step(workload));
     }
-    let mut invariants = invariants(parsed_invariants, &clients, &phases, problems);
-    let checker = generated_workload.as_ref().map(|workload| workload.generate.checker());
-    invariants.extend(checker.filter(|it| invariants.iter().all(|one| one.name() != it.name())));
+    let invariants =
+        invariants(parsed_invariants, &clients, &phases, generated_workload.as_ref(), problems);
     let mut scenario = Scenario {
         name: form.scenario.trim().to_owned(),
         description: form
@@ -222,13 +222,16 @@ pub(super) fn read(
 }
 
 /// Binds each invariant to the scenario's clients and phases, and reports references to clients or
-/// phases that do not exist.
+/// phases that do not exist. Adds the checker of a generated workload, unless it is listed.
 fn invariants(
-    all: Vec<Located<Invariant>>,
+    mut all: Vec<Located<Invariant>>,
     clients: &[ScenarioClient],
     phases: &[ScenarioPhase],
+    workload: Option<&GeneratedWorkload>,
     problems: &mut FileProblems,
 ) -> Vec<Invariant> {
+    let checker = workload.map(|workload| workload.generate.checker());
+    all.extend(checker.filter(|it| all.iter().all(|one| one.name() != it.name())).map(Into::into));
     let clients = clients.iter().map(|client| requirements::Client {
         name: &client.name.value,
         names_backend: client.backend.is_some(),
@@ -238,6 +241,9 @@ fn invariants(
     let info = ScenarioInfo {
         clients: clients.collect(),
         phases: phases.iter().map(|phase| &*phase.name.value).collect(),
+        generated_workload: workload.map(|workload| requirements::WorkloadInfo {
+            bank_total: (workload.generate == Generator::Bank).then(|| BALANCES.iter().sum()),
+        }),
     };
     let fitted = all.into_iter().map(|Located { line, mut value }| {
         value.bind(line, &info, problems);

@@ -91,9 +91,7 @@ impl Generator {
             Self::Set => SetInvariant::default().into(),
             Self::Counter => CounterInvariant::default().into(),
             Self::Queue => QueueInvariant::default().into(),
-            Self::Bank => {
-                BankInvariant { total: Some(BALANCES.iter().sum()), ..Default::default() }.into()
-            }
+            Self::Bank => BankInvariant::default().into(),
             Self::Linearizable => LinearizableInvariant::default().into(),
             Self::ListAppend => ListAppendInvariant::default().into(),
             Self::Lock => LockInvariant::default().into(),

@@ -13,7 +13,9 @@ use squall_record::property::TEST_PREFIX;
 use squall_record::{FailedCheck, Implementation, Signature};
 
 use crate::file::explore::ExploreFault;
-use crate::file::property::{NO_CRASH, NO_OOM_KILL, NO_UNEXPECTED_EXIT, SERVICES_RECOVER};
+use crate::file::property::{
+    NO_CRASH, NO_OOM_KILL, NO_UNEXPECTED_EXIT, NODES_SERVE, SERVICES_RECOVER,
+};
 use crate::file::{ExecStep, Fault, KubectlCommand, KubectlVerb, PropertyCondition};
 use crate::file::{
     ExploreBudget, GeneratedWorkload, HttpUrl, Links, Located, PhaseLength, Scenario,
@@ -210,6 +212,7 @@ impl TargetLookup<'_> {
     fn workload(&mut self, GeneratedWorkload { service, nodes, .. }: &GeneratedWorkload) {
         nodes.iter().for_each(|pattern| self.pattern(pattern));
         self.unit(service);
+        self.guest(service, "the client of a generated workload");
     }
 
     fn budget(&mut self, budget: &ExploreBudget) {
@@ -370,6 +373,7 @@ fn check_failure_names(scenario: &Scenario, secrets: &Secrets, problems: &mut Fi
         NO_CRASH,
         NO_OOM_KILL,
         SERVICES_RECOVER,
+        NODES_SERVE,
     ]);
     let names = names.chain(scenario.properties.iter().map(|property| property.name.as_str()));
     let commands = scenario.exec_commands().filter_map(ExecStep::property_name);

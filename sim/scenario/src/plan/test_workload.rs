@@ -87,14 +87,14 @@ impl Scenario {
         let phases = self.phases.iter().filter_map(|phase| phase.length.workload());
         let top_level = self.exec_commands().filter(|exec| exec.is_top_level_workload());
         let workloads: Vec<ExecStep> = phases.chain(top_level).cloned().collect();
-        if let Some(name) = self.generated_workload.as_ref().map(|it| it.service.value.clone()) {
+        if let Some(workload) =
+            self.generated_workload.as_ref().filter(|it| !it.is_node(&it.service))
+        {
             // A service without a command would run that of its image, such as `python3`, and exit.
-            let is_client = |service: &ComposeService, _| command_line(service).is_empty();
-            let is_node = self.generated_workload.as_ref().is_some_and(|it| it.is_node(&name));
-            if !is_node {
-                // Planning reports errors in the Compose files.
-                let _ = self.prepare_service(name, directory, source, is_client);
-            }
+            let has_no_command = |service: &ComposeService, _| command_line(service).is_empty();
+            let name = workload.service.value.clone();
+            // Planning reports errors in the Compose files.
+            let _ = self.prepare_service(name, directory, source, has_no_command);
         }
         let mut warnings = Vec::new();
         for ExecStep { target, command, .. } in workloads {

@@ -62,13 +62,19 @@ impl ScenarioRun<'_> {
     pub(super) async fn finish_generated(&mut self, workload: &Workload<'_>) {
         self.end_scenario().await;
         self.heal_and_wait().await;
-        let lags = self.runner.scenario.invariants.iter().filter_map(|one| one.final_reads());
-        let lag = lags.map(|it| it.lag.map_or(Duration::from_micros(DEFAULT_LAG_US), |lag| lag.0));
-        // A node can serve reads before it has recovered, even if its reads do not lag otherwise.
-        let lag = lag.fold(RECOVERY_TIME, Duration::max).min(self.lag_max());
-        let (runner, recorder) = (self.runner, self.recorder);
-        let has_passed = || check(runner, recorder).iter().all(|(passed, _)| *passed == Some(true));
-        workload.finish(lag, has_passed).await;
+        let (runner, recorder, lag_max) = (self.runner, self.recorder, self.lag_max());
+        let is_decided = |waited| {
+            check(runner, recorder).into_iter().all(|(passed, FinalReads { lag })| {
+                let limit = match (passed, lag) {
+                    (Some(true), _) => return true,
+                    (Some(false), Some(_)) => Duration::ZERO,
+                    (_, lag) => lag.map_or(Duration::from_micros(DEFAULT_LAG_US), |lag| lag.0),
+                };
+                // A node can serve reads before it has recovered, even if they do not lag otherwise.
+                waited >= limit.clamp(RECOVERY_TIME, lag_max)
+            })
+        };
+        workload.finish(is_decided).await;
     }
 
     /// Reads until the checkers are decided. If that finds no failure and leaves one inconclusive,

@@ -20,7 +20,7 @@ const LEASE_USED: f64 = 0.9;
 
 pub(super) struct Client {
     /// `None` if the client is the system under test.
-    node: Option<String>,
+    pub(super) node: Option<String>,
     process: Option<ClientProcess>,
     /// The container, and the `process` in the history, since the last successful `open`.
     session: Option<(Name, u64)>,
@@ -100,7 +100,7 @@ impl Client {
         workload: &Workload<'_>,
         request: &Request,
         limit: Duration,
-    ) -> Result<(), RequestError> {
+    ) -> Result<Value, RequestError> {
         self.open(workload).await?;
         let (session, invoked) = (self.session.clone(), Instant::now());
         let output = self.send_and_record(workload, &session, request, limit).await?;
@@ -111,7 +111,7 @@ impl Client {
             let release = Request::new("release", request.key, Value::Null);
             let _ = self.send_and_record(workload, &session, &release, limit).await;
         }
-        Ok(())
+        Ok(output)
     }
 
     /// Performs a request that is not part of the history, and logs its result.
@@ -216,7 +216,7 @@ impl Client {
     }
 }
 
-/// The time for which the system has promised a lock to its holder.
+/// The validity period of a lock.
 #[derive(Clone, Copy)]
 struct Lease {
     requested: Instant,
@@ -226,7 +226,8 @@ struct Lease {
 impl Lease {
     /// Returns `None` unless `seconds` is a positive number.
     fn new(requested: Instant, seconds: &Value) -> Option<Self> {
-        let seconds = seconds.as_f64().filter(|it| *it > 0.0)?.min(f64::from(u32::MAX));
+        let seconds = seconds.as_f64().or_else(|| seconds.as_str()?.parse().ok());
+        let seconds = seconds.filter(|it| *it > 0.0)?.min(f64::from(u32::MAX));
         Some(Self { requested, duration: Duration::from_secs_f64(seconds) })
     }
 

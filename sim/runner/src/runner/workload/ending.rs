@@ -1,5 +1,6 @@
 //! After all faults are healed: one more write, the reads of every node, and `nodes-serve`.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures::future::join_all;
@@ -9,106 +10,124 @@ use squall_scenario::file::property::NODES_SERVE;
 use squall_scenario::units::text::duration;
 use tokio::time::Instant;
 
-use super::client::RequestError;
-use super::{Workload, pause_since};
+use super::client::{Client, RequestError};
+use super::{Workload, find_nodes, pause_since};
 use crate::journal::micros;
 
-/// For each node, `Ok` if an attempt has succeeded, and otherwise the last error.
-type NodeResults = Vec<Result<(), RequestError>>;
+/// A request that did not succeed after healing.
+struct Unserved {
+    /// The node that served no read, or `None` if no node accepted a write.
+    node: Option<String>,
+    is_write: bool,
+    error: RequestError,
+}
 
 impl Workload<'_> {
-    /// Reads all nodes until each has served a read and one has accepted a write. Then continues
-    /// until `has_passed` returns true, for at most `lag`.
-    pub(in crate::runner) async fn finish(&self, lag: Duration, has_passed: impl Fn() -> bool) {
+    /// Repeats the final operations until all succeed and `is_decided` returns true. Its argument is
+    /// the time since they first succeeded. Gives up if they keep failing for the startup timeout.
+    pub(in crate::runner) async fn finish(&self, is_decided: impl Fn(Duration) -> bool) {
         let (start, limit) = (Instant::now(), self.runner.scenario.system.startup_timeout);
         let had_written = self.state.lock().has_written;
-        let (mut writes, mut reads) = (NodeResults::new(), NodeResults::new());
-        loop {
-            let is_last = start.elapsed() >= limit;
+        let mut clients = BTreeMap::new();
+        for client in self.node_clients() {
+            let client = std::mem::replace(&mut *client.lock().await, Client::new(None));
+            clients.insert(client.node.clone(), client);
+        }
+        let (mut first_served, mut failing_since, mut has_written) = (None, None, false);
+        let unserved = loop {
+            let now = Instant::now();
+            self.follow_replicas(&mut clients);
             // A node that returns this write has caught up.
-            if !writes.iter().any(Result::is_ok) {
-                writes = self.write_nodes().await;
-            }
-            let mut earlier = std::mem::take(&mut reads).into_iter();
-            reads.extend(
-                self.read_nodes()
-                    .await
-                    .into_iter()
-                    .map(|result| earlier.next().filter(Result::is_ok).unwrap_or(result)),
-            );
-            if is_last || (writes.iter().any(Result::is_ok) && reads.iter().all(Result::is_ok)) {
-                break;
+            let write = if has_written { Ok(()) } else { self.write_any(&mut clients).await };
+            has_written = write.is_ok();
+            match self.read_nodes(&mut clients).await.and(write) {
+                Ok(()) if is_decided(now - *first_served.get_or_insert(now)) => break None,
+                Ok(()) => failing_since = None,
+                Err(unserved) if now - *failing_since.get_or_insert(now) >= limit => {
+                    break Some(unserved);
+                }
+                Err(_) => {}
             }
             pause_since(start).await;
-        }
-        self.evaluate(&writes, &reads, had_written).await;
-        let (start, mut is_last) = (Instant::now(), !reads.iter().any(Result::is_ok));
-        while !is_last && !has_passed() {
-            pause_since(start).await;
-            is_last = start.elapsed() >= lag;
-            self.read_nodes().await;
+        };
+        if self.runner.scenario.default_properties.nodes_serve {
+            self.evaluate(unserved, had_written);
         }
     }
 
-    async fn write_nodes(&self) -> NodeResults {
-        let writes = self.node_clients().iter().map(async |client| {
+    /// Replaces the clients of containers that scaling or a controller has replaced.
+    fn follow_replicas(&self, clients: &mut BTreeMap<Option<String>, Client>) {
+        let nodes = Vec::from_iter(find_nodes(self.runner, self.config).into_iter().map(Some));
+        if !nodes.is_empty() {
+            clients.retain(|node, _| nodes.contains(node));
+        }
+        for node in nodes {
+            clients.entry(node.clone()).or_insert_with(|| Client::new(node));
+        }
+    }
+
+    async fn write_any(
+        &self,
+        clients: &mut BTreeMap<Option<String>, Client>,
+    ) -> Result<(), Unserved> {
+        let writes = clients.values_mut().map(async |client| {
             let request = self.state.lock().generator.write();
-            client.lock().await.perform(self, &request, self.config.timeout()).await
+            let result = client.perform(self, &request, self.config.timeout()).await;
+            result.map(drop).map_err(|error| Unserved { node: None, is_write: true, error })
         });
-        join_all(writes).await
+        join_all(writes).await.into_iter().reduce(|one, other| other.or(one)).unwrap_or(Ok(()))
     }
 
-    async fn read_nodes(&self) -> NodeResults {
-        let clients = self.node_clients().iter();
-        join_all(clients.map(async |client| self.read_all(&mut *client.lock().await).await)).await
+    async fn read_nodes(
+        &self,
+        clients: &mut BTreeMap<Option<String>, Client>,
+    ) -> Result<(), Unserved> {
+        let reads = clients.iter_mut().map(async |(node, client)| {
+            let result = self.read_all(client).await;
+            result.map(drop).map_err(|error| Unserved {
+                node: node.clone(),
+                is_write: false,
+                error,
+            })
+        });
+        let combine = if self.can_read_every_node() { Result::and } else { Result::or };
+        join_all(reads).await.into_iter().reduce(combine).unwrap_or(Ok(()))
     }
 
     /// Evaluates `nodes-serve`. `had_written` is true if a write succeeded during the phases.
-    async fn evaluate(&self, writes: &NodeResults, reads: &NodeResults, had_written: bool) {
-        let runner = self.runner;
-        if !runner.scenario.default_properties.nodes_serve {
-            return;
-        }
-        let unread = reads.iter().enumerate().find_map(|(at, it)| Some((at, it.as_ref().err()?)));
-        let unwritten = writes.iter().all(Result::is_err).then(|| writes[0].as_ref().err());
-        let (what, index, error) = match (unread, unwritten.flatten()) {
-            (Some((index, error)), _) => ("read", index, error),
-            (None, Some(error)) => ("write", 0, error),
-            (None, None) => {
-                runner.journal.reports().properties.entry(NODES_SERVE, PropertyKind::Default);
-                return;
-            }
-        };
-        let on = match what {
-            "write" if self.nodes.len() > 1 => " on any node".to_owned(),
-            _ => self.clients[index].lock().await.on_node(),
-        };
-        let limit = duration(runner.scenario.system.startup_timeout);
-        let detail = format!("no {what} succeeded{on} within {limit} after healing: {error}");
-        let doubt = if error.platform().is_some() {
-            Some("")
-        } else if what == "write" && !had_written {
-            Some("; no earlier write succeeded either")
-        } else {
-            self.has_storage_fault().then_some("; a node may stop serving after a storage fault")
-        };
+    fn evaluate(&self, unserved: Option<Unserved>, had_written: bool) {
+        let (runner, has_storage_fault) = (self.runner, self.has_storage_fault());
         let properties = &mut runner.journal.reports().properties;
         let state = properties.entry(NODES_SERVE, PropertyKind::Default);
-        if let Some(doubt) = doubt {
-            return state.mark_inconclusive(detail + doubt);
+        let Some(Unserved { node, is_write, error }) = unserved else { return };
+        let what = if is_write { "write" } else { "read" };
+        let on = node.as_ref().map(|node| format!(" on {node}")).unwrap_or_default();
+        let limit = duration(runner.scenario.system.startup_timeout);
+        let detail = format!("no {what} succeeded{on} for {limit} after healing: {error}");
+        if error.platform().is_some() {
+            state.mark_inconclusive(detail);
+        } else if is_write && !had_written {
+            state.mark_inconclusive(detail + "; no earlier write succeeded either");
+        } else if has_storage_fault {
+            state.mark_inconclusive(detail + "; a node may reject requests after a storage fault");
+        } else {
+            let example = PropertyExample {
+                at_us: micros(runner.platform.now()),
+                container: node.unwrap_or_else(|| self.config.service.value.clone()).into(),
+                details: Default::default(),
+                exit_status: None,
+            };
+            let (class, message) = (what.to_owned(), error.cause());
+            state.evaluate(
+                false,
+                detail,
+                example,
+                Some(Symptom { class, message, ..Symptom::default() }),
+            );
         }
-        let example = PropertyExample {
-            at_us: micros(runner.platform.now()),
-            container: self.nodes.get(index).unwrap_or(&self.config.service.value).as_str().into(),
-            details: Default::default(),
-            exit_status: None,
-        };
-        let symptom = Symptom { class: what.into(), message: error.cause(), ..Symptom::default() };
-        state.evaluate(false, detail, example, Some(symptom));
     }
 
-    /// Returns true if a fault has damaged files or failed disk operations. A system may then refuse
-    /// to serve, in order to protect its data.
+    /// Returns true if a fault has damaged files or failed disk operations.
     fn has_storage_fault(&self) -> bool {
         self.runner.journal.with(|events, _| {
             events.iter().filter_map(|it| it.event.fault()).any(|fault| match fault {

@@ -18,6 +18,8 @@ const LEASE: Duration = Duration::from_secs(2);
 pub(crate) enum Defect {
     /// A restart removes all data and locks.
     Volatile,
+    /// From 4 s after a restart, that node reads no data.
+    EmptyReplica,
     /// After a restart, no request to that node succeeds.
     Unrecoverable,
     /// After a restart, no node accepts writes.
@@ -38,7 +40,7 @@ pub(crate) struct Database {
     /// Every request, in order.
     pub(crate) requests: Vec<Value>,
     pub(crate) client_starts: u32,
-    has_restarted: bool,
+    restart: Option<Instant>,
     elements: Vec<(Instant, Value)>,
     values: BTreeMap<u64, Value>,
     /// The holder of each lock, and the end of its lease.
@@ -47,7 +49,7 @@ pub(crate) struct Database {
 
 impl Database {
     pub(super) fn restart(&mut self) {
-        self.has_restarted = true;
+        self.restart = Some(Instant::now());
         if self.defect == Some(Defect::Volatile) {
             (self.elements, self.values, self.locks) = Default::default();
         }
@@ -57,12 +59,19 @@ impl Database {
     fn execute(&mut self, client: u32, generate: &str, request: &Value) -> Option<Value> {
         let (key, value, now) =
             (request["key"].as_u64().unwrap_or(0), &request["value"], Instant::now());
+        let is_read = request["f"] == "read"
+            || value.as_array().is_some_and(|it| it.iter().all(|step| step[0] == "r"));
+        let is_late = self.restart.is_some_and(|at| at.elapsed() > Duration::from_secs(4));
+        if self.defect == Some(Defect::EmptyReplica) && request["node"] == "a" && is_read && is_late
+        {
+            return Self::default().execute(client, generate, request);
+        }
         let lag = Duration::from_secs(if self.defect == Some(Defect::Lags) { 20 } else { 0 });
         let visible = self.elements.iter().filter(|(at, _)| *at + lag <= now);
         let visible = Vec::from_iter(visible.map(|(_, element)| element.clone()));
         let holder = self.locks.get(&key).filter(|(_, end)| *end > now).map(|(holder, _)| *holder);
         match (request["f"].as_str()?, generate) {
-            ("add", _) if self.has_restarted && self.defect == Some(Defect::ReadOnly) => None?,
+            ("add", _) if self.restart.is_some() && self.defect == Some(Defect::ReadOnly) => None?,
             ("add" | "enqueue", _) => self.elements.push((now, value.clone())),
             ("read", "set") => return Some(visible.into()),
             ("read", "counter") => {
@@ -125,7 +134,8 @@ pub(super) fn run_client(fake: Arc<Fake>, command: ContainerCommand) -> CommandF
                 let (database, node) = (&mut state.database, request["node"].as_str().unwrap());
                 database.requests.push(request.clone());
                 let is_broken = database.defect == Some(Defect::Unrecoverable) && node == "a";
-                let is_up = !(state.dead.contains_key(node) || is_broken && database.has_restarted);
+                let is_up =
+                    !(state.dead.contains_key(node) || is_broken && database.restart.is_some());
                 (database.defect, is_up.then(|| database.execute(command.id, &generate, &request)))
             };
             let response = match result {
