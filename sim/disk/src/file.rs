@@ -163,16 +163,10 @@ impl DirtyFile {
         committed: u64,
         random: &mut SeededRandom,
     ) -> Vec<FileEdit> {
-        let mut edits = Vec::new();
         let is_all_lost = model == CrashModel::Portable
             && self.generations.iter().any(|it| it.is_journaled)
             && random.chance(0.5);
-        let is_lost = |it: &mut Generation| is_all_lost || it.before.position > committed;
-        while let Some(generation) = self.generations.pop_if(is_lost) {
-            len = generation.before.len;
-            edits.push(FileEdit::SetLen(len));
-            edits.extend(generation.undo.into_iter().map(|(at, data)| FileEdit::Write(at, data)));
-        }
+        let mut edits = self.revert(&mut len, |it| is_all_lost || it.before.position > committed);
         // The writes before a surviving journaled change survive too.
         if let Some(last) = self.generations.iter().rposition(|it| it.is_journaled) {
             self.generations.drain(..=last);
@@ -182,6 +176,30 @@ impl DirtyFile {
         }
         let unwritten = self.unwritten.into_iter().map(|it| it.start..it.end.min(len));
         edits.extend(unwritten.filter(|it| !it.is_empty()).map(FileEdit::Zero));
+        edits
+    }
+
+    /// Like [`DirtyFile::lose_power`] on ext4, but discards every write that may be lost.
+    pub(crate) fn lose_all_writes(
+        mut self,
+        mut len: u64,
+        committed: u64,
+        random: &mut SeededRandom,
+    ) -> Vec<FileEdit> {
+        let mut edits =
+            self.revert(&mut len, |it| !it.is_journaled || it.before.position > committed);
+        edits.extend(self.lose_power(CrashModel::Ext4, len, committed, random));
+        edits
+    }
+
+    /// Reverts the newest generations while `is_lost` is true, and updates the file's length.
+    fn revert(&mut self, len: &mut u64, is_lost: impl Fn(&Generation) -> bool) -> Vec<FileEdit> {
+        let mut edits = Vec::new();
+        while let Some(generation) = self.generations.pop_if(|it| is_lost(it)) {
+            *len = generation.before.len;
+            edits.push(FileEdit::SetLen(*len));
+            edits.extend(generation.undo.into_iter().map(|(at, data)| FileEdit::Write(at, data)));
+        }
         edits
     }
 

@@ -12,6 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use squall_fault::SeededRandom;
+use squall_fault::disk::UnsyncedDiscard;
 
 use crate::file::RECORD_BYTES;
 use crate::{CrashModel, DirtyFile, FileEdit, FileState, MetadataJournal, WRITEBACK_NS};
@@ -210,13 +211,25 @@ impl<F: CachedFile, D> PendingChanges<F, D> {
     }
 
     /// Simulates a power loss at the time of the last [`PendingChanges::advance`].
-    pub fn lose_power(mut self, random: &mut SeededRandom) -> CrashOutcome<F, D> {
-        self.commit(self.journal.surviving_count(self.now_ns, random));
+    pub fn lose_power(
+        mut self,
+        discard: UnsyncedDiscard,
+        random: &mut SeededRandom,
+    ) -> CrashOutcome<F, D> {
+        self.commit(match discard {
+            UnsyncedDiscard::All => self.journal.expired_count(self.now_ns),
+            UnsyncedDiscard::Data => self.journal.count(),
+            UnsyncedDiscard::Random => self.journal.surviving_count(self.now_ns, random),
+        });
         let mut files: Vec<TrackedFile<F>> = self.files.into_values().collect();
         files.sort_by_key(|it| it.ordinal);
         files.retain(|it| it.file.size() >= it.dirty.min_len());
         let files = files.into_iter().map(|TrackedFile { file, dirty, .. }| {
-            let edits = dirty.lose_power(CrashModel::Ext4, file.size(), self.committed, random);
+            let edits = if discard == UnsyncedDiscard::Random {
+                dirty.lose_power(CrashModel::Ext4, file.size(), self.committed, random)
+            } else {
+                dirty.lose_all_writes(file.size(), self.committed, random)
+            };
             (file, edits)
         });
         let files = files.collect();

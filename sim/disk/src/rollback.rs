@@ -22,7 +22,7 @@ use std::ops::Range;
 use std::path::{Path, PathBuf};
 
 use squall_fault::SeededRandom;
-use squall_fault::disk::DiscardedChange;
+use squall_fault::disk::{DiscardedChange, UnsyncedDiscard};
 
 use crate::{CachedFile, PendingChanges};
 use inode::Inode;
@@ -98,6 +98,7 @@ pub struct TreeTracker {
     unconfirmed: Option<UnconfirmedOperation>,
     /// Mapped files in the order of their first mapping, with the mapped ranges.
     mappings: Vec<(Inode, Range<u64>)>,
+    discard: UnsyncedDiscard,
     random: SeededRandom,
 }
 
@@ -122,9 +123,9 @@ impl TreeTracker {
     ///
     /// # Errors
     /// Fails if `root` cannot be opened.
-    pub fn new(root: &Path, random: SeededRandom) -> io::Result<Self> {
+    pub fn new(root: &Path, discard: UnsyncedDiscard, random: SeededRandom) -> io::Result<Self> {
         let (root, pending) = (Inode::open_root(root)?, PendingChanges::default());
-        Ok(Self { root, pending, unconfirmed: None, mappings: Vec::new(), random })
+        Ok(Self { root, pending, unconfirmed: None, mappings: Vec::new(), discard, random })
     }
 
     /// Records a change. The previous change must have completed.
@@ -154,7 +155,7 @@ impl TreeTracker {
     pub fn lose_power(mut self, now_ns: u64, scratch: &Path) -> io::Result<RollbackOutcome> {
         self.confirm_operation();
         self.pending.advance(now_ns);
-        let outcome = self.pending.lose_power(&mut self.random);
+        let outcome = self.pending.lose_power(self.discard, &mut self.random);
         let mut discarded = Vec::new();
         for (file, edits) in outcome.files {
             let kinds = undo::apply_edits(&file, edits)?;

@@ -128,6 +128,21 @@ impl FileDamage {
     }
 }
 
+/// The unsynced changes of a guest that a power loss discards.
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Deserialize, Serialize, JsonSchema,
+)]
+#[serde(rename_all = "lowercase")]
+pub enum UnsyncedDiscard {
+    /// All of them.
+    All,
+    /// All writes that the journal does not order, but no directory operation or truncation.
+    Data,
+    /// A subset that the seed selects.
+    #[default]
+    Random,
+}
+
 /// A change that a power loss discarded.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DiscardedChange {

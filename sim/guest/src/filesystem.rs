@@ -15,7 +15,7 @@ use rustix::mount::{
 };
 use squall_disk::rollback::{RollbackOutcome, TreeChange, TreeTracker};
 use squall_fault::SeededRandom;
-use squall_fault::disk::DiscardedChange;
+use squall_fault::disk::{DiscardedChange, UnsyncedDiscard};
 use squall_host::disk::ExternalStore;
 use squall_host::{Host, Mutex};
 use tokio::sync::mpsc;
@@ -158,12 +158,16 @@ impl GuestFiles {
         self.durable.lock().is_full
     }
 
-    /// Starts to track changes, unless those of an earlier process are still tracked. `random`
-    /// determines which changes survive a power loss.
-    pub(crate) fn start_tracking(&self, random: SeededRandom) -> io::Result<()> {
+    /// Starts to track changes, unless those of an earlier process are still tracked. `discard` and
+    /// `random` determine which changes survive a power loss.
+    pub(crate) fn start_tracking(
+        &self,
+        discard: UnsyncedDiscard,
+        random: SeededRandom,
+    ) -> io::Result<()> {
         let mut state = self.durable.lock();
         if state.tracker.is_none() {
-            state.tracker = Some(TreeTracker::new(&self.layer(), random)?);
+            state.tracker = Some(TreeTracker::new(&self.layer(), discard, random)?);
         }
         Ok(())
     }

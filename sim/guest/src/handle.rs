@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
-use squall_fault::disk::{DiscardedChange, FileDamage};
+use squall_fault::disk::{DiscardedChange, FileDamage, UnsyncedDiscard};
 use squall_host::command::WrittenFile;
 use squall_host::output::StandardOutput;
 use squall_host::{Mutex, ProcessSpec};
@@ -42,6 +42,7 @@ pub struct GuestHandle {
     pub(crate) cache: Arc<SandboxCache>,
     pub(crate) observer: Option<Arc<dyn EventObserver>>,
     disk: Arc<Mutex<Option<GuestDisk>>>,
+    pub(crate) discard: UnsyncedDiscard,
     pub(crate) search_effort: SearchEffort,
     inspector: GuestInspector,
     pub(crate) on_crash: Option<CrashCallback>,
@@ -130,6 +131,12 @@ impl GuestHandle {
     #[must_use]
     pub fn with_timer(self, timer: SleepFn) -> Self {
         Self { timer: Some(timer), ..self }
+    }
+
+    /// Sets the changes that a power loss discards. Default: [`UnsyncedDiscard::Random`].
+    #[must_use]
+    pub fn with_discard(self, discard: UnsyncedDiscard) -> Self {
+        Self { discard, ..self }
     }
 
     /// Sets the effort spent on finding preemption points. Default: [`SearchEffort::Low`].

@@ -12,7 +12,7 @@ use std::sync::Arc;
 use squall_disk::WRITEBACK_NS;
 use squall_disk::rollback::TreeChange;
 use squall_fault::SeededRandom;
-use squall_fault::disk::DiscardedChange;
+use squall_fault::disk::{DiscardedChange, UnsyncedDiscard};
 use squall_host::Host;
 
 use crate::filesystem::GuestFiles;
@@ -47,13 +47,14 @@ impl VolumeMount {
         host: &Host,
         guest: &GuestFiles,
         pid: i32,
+        discard: UnsyncedDiscard,
         random: &mut SeededRandom,
     ) -> io::Result<Vec<Self>> {
         let volumes = host.disk.volumes(&|| Arc::new(GuestFiles::new())).into_iter();
         let mounts = volumes.map(|volume| {
             let files = GuestFiles::from_annex(volume.store);
             files.apply_pending_faults()?;
-            files.start_tracking(random.branch())?;
+            files.start_tracking(discard, random.branch())?;
             let root = GuestRoot::new(format!("/proc/{pid}/root").as_ref())?;
             let mount_point = root.real_path(volume.directory.as_ref())?;
             files.users.lock().running.insert(guest.directory.clone());

@@ -80,6 +80,7 @@ impl Test {
                 scale: BTreeMap::new(),
                 preemptions: None,
                 tracks_writes: false,
+                discard_unsynced: squall_fault::disk::UnsyncedDiscard::default(),
             },
             seed: None,
             verdict: Verdict::Passed,

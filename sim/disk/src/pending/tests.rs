@@ -2,6 +2,7 @@ use std::cell::RefCell;
 use std::rc::Rc;
 
 use proptest::prelude::*;
+use squall_fault::disk::UnsyncedDiscard::{All, Data, Random};
 
 use super::*;
 use crate::{PAGE_BYTES, SECOND_NS};
@@ -46,7 +47,11 @@ fn step() -> impl Strategy<Value = Step> {
 
 /// Runs the steps on one file, and loses power. Returns the contents after each step, the
 /// surviving contents, and the indices of the lost operations.
-fn crash_after(steps: &[Step], seed: u64) -> (Vec<Vec<u8>>, Vec<u8>, Vec<usize>) {
+fn crash_after(
+    steps: &[Step],
+    discard: UnsyncedDiscard,
+    seed: u64,
+) -> (Vec<Vec<u8>>, Vec<u8>, Vec<usize>) {
     let (mut pending, file, mut now_ns) = (PendingChanges::default(), MemoryFile::default(), 0);
     let mut versions = Vec::new();
     for (index, step) in steps.iter().enumerate() {
@@ -75,7 +80,7 @@ fn crash_after(steps: &[Step], seed: u64) -> (Vec<Vec<u8>>, Vec<u8>, Vec<usize>)
         }
         versions.push(file.1.borrow().clone());
     }
-    let outcome = pending.lose_power(&mut SeededRandom::new(seed, "crash"));
+    let outcome = pending.lose_power(discard, &mut SeededRandom::new(seed, "crash"));
     let mut contents = file.1.take();
     outcome.files.iter().flat_map(|it| &it.1).for_each(|edit| edit.apply(&mut contents));
     (versions, contents, outcome.operations)
@@ -85,10 +90,11 @@ proptest! {
     #[test]
     fn surviving_state_lies_between_last_durable_step_and_first_lost_operation(
         steps in prop::collection::vec(step(), 1..12),
+        discard in prop::sample::select(&[All, Data, Random, Random][..]),
         seed: u64,
     ) {
         let steps = [vec![Step::Sync], steps].concat();
-        let (versions, contents, lost) = crash_after(&steps, seed);
+        let (versions, contents, lost) = crash_after(&steps, discard, seed);
         let is_operation = |index: &usize| matches!(steps[*index], Step::Operation { .. });
         let suffix: Vec<usize> = (0..steps.len()).rev().filter(is_operation).collect();
         prop_assert!(suffix.starts_with(&lost));
@@ -111,7 +117,19 @@ proptest! {
 }
 
 fn outcomes(steps: &[Step]) -> BTreeSet<Vec<u8>> {
-    (0..100).map(|seed| crash_after(steps, seed).1).collect()
+    (0..100).map(|seed| crash_after(steps, Random, seed).1).collect()
+}
+
+#[test]
+fn discarding_all_changes_or_only_data_does_not_depend_on_the_seed() {
+    for (replaces, seed) in (0..20).map(|seed| (seed % 2 == 0, seed)) {
+        let write = Step::Write { offset: 0, len: 2 };
+        let steps =
+            [Step::Append(1), Step::Sync, write, Step::Operation { replaces }, Step::Append(1)];
+        let [all, data] = [All, Data].map(|discard| crash_after(&steps, discard, seed));
+        assert_eq!((all.1, all.2), (vec![1], vec![3]));
+        assert_eq!((data.1, data.2), (if replaces { vec![3, 3] } else { vec![1] }, vec![]));
+    }
 }
 
 #[test]

@@ -37,7 +37,8 @@ fn random_directory_operations_revert_to_an_earlier_state() {
     for seed in 0..60 {
         let (base, root) = directories();
         let mut random = SeededRandom::new(seed, "operations");
-        let mut tracker = TreeTracker::new(&root, random.branch()).unwrap();
+        let mut tracker =
+            TreeTracker::new(&root, UnsyncedDiscard::Random, random.branch()).unwrap();
         let mut states = vec![list(&root, &root)];
         for step in 0..40 {
             let names = [random.choose(&NAMES), random.choose(&NAMES)];
@@ -79,7 +80,8 @@ fn sparse_file_stays_sparse_when_its_truncation_and_removal_are_reverted() {
         let (base, root) = directories();
         let file = File::create(root.join("file")).unwrap();
         file.write_all_at(b"end", LEN - 3).unwrap();
-        let mut tracker = TreeTracker::new(&root, SeededRandom::new(seed, "")).unwrap();
+        let mut tracker =
+            TreeTracker::new(&root, UnsyncedDiscard::Random, SeededRandom::new(seed, "")).unwrap();
         tracker.record(0, TreeChange::Resize { path: "/file".into(), len: 0 });
         file.set_len(0).unwrap();
         tracker.record(0, TreeChange::Entries { paths: vec!["/file".into()], replaces: false });
@@ -104,7 +106,8 @@ fn discarded_changes_describe_the_difference_that_the_power_loss_makes() {
     for seed in 0..40 {
         let (base, root) = directories();
         ["log", "state"].iter().for_each(|name| fs::write(root.join(name), "old").unwrap());
-        let mut tracker = TreeTracker::new(&root, SeededRandom::new(seed, "")).unwrap();
+        let mut tracker =
+            TreeTracker::new(&root, UnsyncedDiscard::Random, SeededRandom::new(seed, "")).unwrap();
         for (name, offset) in [("log", 3), ("state", 0)] {
             tracker
                 .record(0, TreeChange::Write { path: name.into(), offset: Some(offset), len: 3 });

@@ -50,10 +50,10 @@ pub(crate) fn start(
     let mut random = SeededRandom::from_state(sys::entropy());
     let prepared = prepare(config, host, address, &store, &mut random);
     let (clock, urandom, output, mut plan) = prepared?;
-    let tracks_changes = host.disk.may_lose_power();
+    let (tracks_changes, discard) = (host.disk.may_lose_power(), GuestHandle::current().discard);
     let mut tracking_random = random.clone(); // tracking must not advance `random`
     if tracks_changes {
-        store.start_tracking(tracking_random.branch())?;
+        store.start_tracking(discard, tracking_random.branch())?;
         plan.add_filter(tracking_filter());
     }
     if GuestHandle::current().computation.declared.is_some() {
@@ -106,8 +106,13 @@ pub(crate) fn start(
     sandbox.processes[first].user = config.user;
     sandbox.scheduler.add_thread(pid, first);
     if tracks_changes {
-        let mounts =
-            VolumeMount::track_all(host, sandbox.files.store(), pid, &mut tracking_random)?;
+        let mounts = VolumeMount::track_all(
+            host,
+            sandbox.files.store(),
+            pid,
+            discard,
+            &mut tracking_random,
+        )?;
         *sandbox.files.store().volume_mounts.lock() = mounts;
     }
     sandbox.begin_startup(GuestHandle::current().startup);

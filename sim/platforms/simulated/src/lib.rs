@@ -294,7 +294,7 @@ fn run_plan(
         let platform =
             platform.with_startup_times(times.clone()).with_failpoints(failpoints.clone());
         let platform = platform.with_reach(host_reach).with_computations(guest_computations);
-        let platform = platform.with_guests(guests);
+        let platform = platform.with_guests(guests).with_discard(scenario.system.discard_unsynced);
         let words = command_words::from_scenario(&scenario, &cluster);
         let platform = Arc::new(platform.with_sdk(has_sdk).with_command_words(words));
         let startup_timeout = scenario.system.startup_timeout;

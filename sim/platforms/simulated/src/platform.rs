@@ -83,6 +83,7 @@ pub(super) struct SimulatedPlatform {
     added: Arc<Notify>,
     seed: u64,
     has_sdk: bool,
+    discard: disk::UnsyncedDiscard,
     /// See [`crate::command_words`].
     command_words: Arc<[String]>,
     startup_times: Arc<StartupTimes>,
@@ -200,6 +201,7 @@ impl SimulatedPlatform {
             added: Arc::default(),
             seed,
             has_sdk: false,
+            discard: disk::UnsyncedDiscard::default(),
             command_words: Arc::default(),
             startup_times: Arc::default(),
             computations: Computations::default(),
@@ -242,6 +244,10 @@ impl SimulatedPlatform {
 
     pub(super) fn with_guests(self, guests: GuestTable) -> Self {
         Self { guests, ..self }
+    }
+
+    pub(super) fn with_discard(self, discard: disk::UnsyncedDiscard) -> Self {
+        Self { discard, ..self }
     }
 
     /// Sets whether guests get the Antithesis SDK protocol.
@@ -816,7 +822,7 @@ impl SimulatedPlatform {
     fn start_process(&self, host: HostId, program: &Program, launch: &ProcessSpec, is_main: bool) {
         let launch = ProcessSpec { has_sdk: self.has_sdk, ..launch.clone() };
         let guest = GuestHandle::new(&launch, self.command_words.clone());
-        let guest = guest.with_cache(self.sandbox_cache.clone());
+        let guest = guest.with_cache(self.sandbox_cache.clone()).with_discard(self.discard);
         let guest = guest.with_timer(|time| Box::pin(squall_engine::sleep_precisely(time)));
         let observer = self.failpoints.observer(host, self.network_of(host), &self.control);
         let guest = guest.with_observer(observer);

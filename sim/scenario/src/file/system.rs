@@ -6,6 +6,7 @@ use std::time::Duration;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use squall_container::limits::REPLICAS_MAX;
+use squall_fault::disk::UnsyncedDiscard;
 use squall_yaml::{FileProblems, MergedFields, YamlNode};
 
 use super::Located;
@@ -46,6 +47,7 @@ pub struct SystemSpec {
     pub preemptions: Option<Vec<u32>>,
     /// Whether unsynced writes are tracked even if no step has a power loss.
     pub tracks_writes: bool,
+    pub discard_unsynced: UnsyncedDiscard,
 }
 
 /// A computation that follows a log line.
@@ -125,6 +127,10 @@ pub(super) struct SystemOptions {
     /// Simulation only. Default: only if a step has `power_off`.
     #[serde(skip_serializing_if = "usual")]
     track_writes: bool,
+    /// The unsynced changes of an unmodified program that a power loss discards: `all`, only file
+    /// `data`, or a `random` subset. Simulation only. Default: `random`.
+    #[serde(skip_serializing_if = "usual")]
+    discard_unsynced: UnsyncedDiscard,
     /// Maximum time for the whole system to start. Default: 120s.
     startup_timeout: Option<Time>,
 }
@@ -165,6 +171,7 @@ pub(super) fn read(
         exclude: all(more.exclude),
         preemptions: more.preemptions,
         tracks_writes: more.track_writes,
+        discard_unsynced: more.discard_unsynced,
         scale: scale.collect(),
     })
 }
@@ -188,6 +195,7 @@ pub(super) fn to_raw(system: &SystemSpec) -> RawSystem {
             exclude: NonEmptyList::new(system.exclude.clone()),
             preemptions: system.preemptions.clone(),
             track_writes: system.tracks_writes,
+            discard_unsynced: system.discard_unsynced,
             startup_timeout: non_default(DEFAULT_STARTUP_TIMEOUT, system.startup_timeout, Time),
         },
     }

@@ -272,6 +272,7 @@ fn system() -> impl Strategy<Value = SystemSpec> {
                     scale,
                     preemptions: is_warm.then(|| vec![12, 40]),
                     tracks_writes: is_warm,
+                    discard_unsynced: Default::default(),
                 }
             },
         )
