@@ -36,6 +36,18 @@ pub enum SyscallEdge {
     After,
 }
 
+impl SyscallClass {
+    pub const ALL: [Self; 7] = [
+        Self::Sync,
+        Self::Write,
+        Self::Rename,
+        Self::Remove,
+        Self::Truncate,
+        Self::Lock,
+        Self::Send,
+    ];
+}
+
 impl fmt::Display for SyscallClass {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {

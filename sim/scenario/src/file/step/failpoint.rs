@@ -4,9 +4,10 @@ use std::fmt;
 use std::time::Duration;
 
 use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
+use serde::de::Error;
+use serde::{Deserialize, Deserializer, Serialize};
 use squall_fault::failpoint::{SyscallClass, SyscallEdge};
-use squall_yaml::{Either, InvalidValue};
+use squall_yaml::{Either, InvalidValue, suggestion};
 
 use super::{Fault, StepAction};
 use crate::file::Located;
@@ -85,7 +86,7 @@ pub struct SyscallPattern {
 pub(super) struct RawFailpoint {
     /// Fire before a syscall of this class, or before the `request` or `response` of a call is
     /// delivered. Alternative to `after` and `log`.
-    before: Option<Either<SyscallClass, CallMessage>>,
+    before: Option<Before>,
     /// Fire after a successful syscall of this class. Alternative to `before` and `log`.
     after: Option<SyscallClass>,
     /// Fire after a log line that contains this text, in which `*` matches any characters.
@@ -115,10 +116,33 @@ pub(super) struct RawFailpoint {
     optional: Option<bool>,
 }
 
+// The value of `before`. The error of a plain `Either` would list the names of only one side.
+#[derive(Serialize, JsonSchema)]
+#[serde(transparent)]
+#[schemars(inline)]
+struct Before(Either<SyscallClass, CallMessage>);
+
+impl<'de> Deserialize<'de> for Before {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let text = String::deserialize(deserializer)?;
+        let classes = SyscallClass::ALL.map(|it| (it.to_string(), Either::Left(it)));
+        let messages = [CallMessage::Request, CallMessage::Response];
+        let messages = messages.map(|it| (it.to_string(), Either::Right(it)));
+        let (names, values): (Vec<_>, Vec<_>) = classes.into_iter().chain(messages).unzip();
+        let index = names.iter().position(|name| *name == text).ok_or_else(|| {
+            D::Error::custom(format!(
+                "`{text}` is not a valid value\n{}",
+                suggestion(&text, &names)
+            ))
+        })?;
+        Ok(Self(values[index]))
+    }
+}
+
 impl RawFailpoint {
     /// Converts the failpoint of a step with this action.
     pub(super) fn read(self, action: &StepAction) -> Result<Failpoint, InvalidValue> {
-        let (before, message) = match self.before {
+        let (before, message) = match self.before.map(|it| it.0) {
             Some(Either::Left(class)) => (Some(class), None),
             Some(Either::Right(message)) => (None, Some(message)),
             None => (None, None),
@@ -199,7 +223,7 @@ impl From<&Failpoint> for RawFailpoint {
         let message = call.map(|it| Either::Right(it.message));
         let class_at = |edge| syscall.filter(|it| it.edge == edge).map(|it| it.class);
         Self {
-            before: class_at(SyscallEdge::Before).map(Either::Left).or(message),
+            before: class_at(SyscallEdge::Before).map(Either::Left).or(message).map(Before),
             after: class_at(SyscallEdge::After),
             log,
             path: syscall.and_then(|it| it.path.clone()),
@@ -293,6 +317,8 @@ mod tests {
             ("{when: {log: x, in: a, stall: 1s}, stall: 1s}", "twice"),
             ("{when: {before: send, call: COMMIT, in: a}, kill: a}", "`call` needs"),
             ("{when: {before: request, after: sync, in: a}, kill: a}", "exactly one of"),
+            ("{when: {before: respnse, in: a}, kill: a}", "did you mean `response`?"),
+            ("{when: {before: commit, in: a}, kill: a}", "send, request, response"),
             ("{stall: 1s}", "`stall` needs `when`"),
         ] {
             let errors = read(step).unwrap_err();
