@@ -20,7 +20,7 @@ CASES = {"http": "POST /refund", "postgres": "COMMIT during POST /refund"}
 
 def sweep(directory, case, *args):
     """Returns the exit status, the summary, and the calls and faults that did not pass."""
-    command = [SQUALL, "sweep", f"{case}.yaml", "--each-call", "--format", "json", *args]
+    command = [SQUALL, "sweep", f"{case}.yaml", "--each-call=network", "--format", "json", *args]
     result = subprocess.run(command, cwd=directory, stdout=subprocess.PIPE, text=True)
     summary = json.loads(result.stdout.splitlines()[-1])["summary"]
     rows = summary["calls"]["rows"]

@@ -29,7 +29,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use squall_record::Implementation;
-use squall_record::calls::CallInventory;
+use squall_record::calls::{CallInventory, CallScope};
 use squall_record::sweep::{
     SampledReplays, SweepEnding, SweepOutcome, SweepSummary, SweepTally, VerdictCounts,
 };
@@ -108,11 +108,11 @@ pub(crate) fn sweep(args: &SweepArgs, context: &Context) -> CommandResult {
     let cluster = cluster::options(args, &scenarios, context)
         .map(|options| ClusterSweep::prepare(options, &scenarios, &images));
     let cluster = cluster.transpose().map_err(on_cluster)?;
-    let calls = args.each_call.then(|| find_calls(&scenarios)).transpose()?;
+    let calls = args.each_call.map(|scope| find_calls(&scenarios, scope)).transpose()?;
     let faults = calls.iter().flat_map(CallInventory::faults);
     let call_faults = Vec::from_iter(faults.map(|fault| scenarios[0].with_call_fault(fault)));
     let findings = SweepFindings::try_saved(args, &scenarios, &call_faults, context)?;
-    if args.each_call {
+    if calls.is_some() {
         scenarios = call_faults;
     }
     // From here on, a signal must not prevent the removal of the children or the Job.
@@ -222,14 +222,14 @@ fn open(args: &SweepArgs, context: &Context) -> Result<Vec<SweepScenario>, Comma
 }
 
 /// Finds the calls for `--each-call`. Prints any error.
-fn find_calls(scenarios: &[SweepScenario]) -> Result<CallInventory, CommandExit> {
+fn find_calls(scenarios: &[SweepScenario], scope: CallScope) -> Result<CallInventory, CommandExit> {
     let [scenario] = scenarios else {
         return Err(bad_input(format_args!(
             "`--each-call` needs one scenario, but {} were found\n    help: name its file",
             scenarios.len()
         )));
     };
-    scenario.testbed.find_calls().map_err(|error| {
+    scenario.testbed.find_calls(scope).map_err(|error| {
         print_stderr(format_args!("{}: {}", error.verdict.as_str(), error.message));
         CommandExit::from(error.verdict)
     })
@@ -404,7 +404,7 @@ impl<'a> SweepRunner<'a> {
         }
         let counts = *self.tally.counts();
         let is_shown = self.args.format == Format::Text
-            && !self.args.each_call
+            && self.calls.is_none()
             && !outcome.verdict.has_passed_checks()
             && counts.not_passed() <= PRINTED_MAX;
         let result = self.line(&format!("{}\n", serde_json::json!(outcome))).and_then(|()| {

@@ -135,7 +135,7 @@ pub(crate) fn add(plan: &ScenarioPlan, calls: &[WriteCall], recovery_s: u64, to:
         to.notes.push(format!(
             "The calls of a write, such as `{pattern}` from {caller} to {callee}, get {count} of {} \
              faults; `squall sweep --each-call` tests all.",
-            CallFaultKind::ALL.len() * calls.len()
+            CallFaultKind::NETWORK.len() * calls.len()
         ));
     }
     let phases = Some(losses).filter(|it| !it.steps.is_empty()).into_iter().chain(kills);

@@ -2,12 +2,15 @@
 
 use std::time::Duration;
 
-use squall_host::{Diagnostic, Origin};
+use squall_host::{Diagnostic, Origin, pattern};
 use squall_record::Verdict;
-use squall_record::calls::CallFault;
+use squall_record::calls::{CallFault, CallFaultKind};
 use squall_runner::call_inventory::fault_step;
 use squall_scenario::Scenario;
-use squall_scenario::file::{PhaseLength, ScenarioPhase, StepAction};
+use squall_scenario::file::explore::ExploreFault;
+use squall_scenario::file::{ExecStep, Located, PhaseLength, ScenarioPhase, StepAction};
+
+use crate::layout::SystemLayout;
 
 /// The time in which a call's fault ends and the system recovers, before the next phase starts.
 const RECOVERY: Duration = Duration::from_secs(30);
@@ -37,10 +40,50 @@ pub(crate) fn add_fault(scenario: &mut Scenario, fault: &CallFault) -> Result<()
         return Err(Diagnostic::at(Origin::new(scenario.file.clone(), 0), message));
     };
     phase.steps.insert(0, fault_step(fault));
+    if let CallFaultKind::PowerLoss(_, discard) = fault.kind {
+        scenario.system.discard_unsynced = discard;
+    }
     // The end of a workload ends its faults, and the checks that follow wait for the recovery.
     if phase.length.workload().is_none() || index + 1 < count {
         let recovery = ScenarioPhase::new("after the failed call", PhaseLength::For(RECOVERY));
         scenario.phases.insert(index + 1, recovery);
     }
     Ok(())
+}
+
+/// Returns the faults with which the syscalls of a service may be tested in a phase. If the scenario
+/// has an `explore` budget, these are the kills and power losses that the phase's budget permits.
+pub(crate) fn permitted_crashes(
+    scenario: &Scenario,
+    layout: &SystemLayout,
+    phase: usize,
+    service: &str,
+) -> Vec<CallFaultKind> {
+    let Some(unit) = layout.services.iter().find(|it| it.name == service) else {
+        return Vec::new();
+    };
+    let phase = &scenario.phases[phase];
+    let top_level = scenario.exec_commands().filter(|it| it.is_top_level_workload());
+    // A crash would end the workload, whatever the system does.
+    let runs_workload = top_level
+        .chain(phase.length.workload())
+        .any(|ExecStep { target, .. }| target.value == service || unit.pods.contains(target));
+    let is_selected = |name: &Located<String>| {
+        let role = layout.roles.iter().find(|role| role.name == name.value);
+        pattern::text(name, service)
+            || role.is_some_and(|role| role.among.iter().any(|it| unit.pods.contains(it)))
+    };
+    let permits = |fault: ExploreFault| match &phase.explore {
+        Some(budget) => {
+            budget.faults.contains(&fault)
+                && (budget.services.is_empty() || budget.services.iter().any(is_selected))
+        }
+        None => scenario.phases.iter().all(|other| other.explore.is_none()),
+    };
+    let kinds = CallFaultKind::STORAGE.into_iter().filter(|kind| match kind {
+        _ if runs_workload || unit.is_job => false,
+        CallFaultKind::PowerLoss(..) => !layout.shares_nodes && permits(ExploreFault::PowerOff),
+        _ => permits(ExploreFault::Kill),
+    });
+    kinds.collect()
 }

@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use squall_fault::SeededRandom;
 use squall_fault::failpoint::{SyscallClass, SyscallEdge};
+use squall_runner::call_inventory::DOWNTIME;
 use squall_runner::event_counts::{EventClass, EventCount, STARTUP_WINDOW, ServiceEvents};
 use squall_scenario::file::{
     Failpoint, FailpointEvent, Fault, ScenarioStep, StepAction, SyscallPattern,
@@ -17,8 +18,6 @@ use squall_scenario::file::{
 
 /// Probability of a restart, if the slot has time for one.
 const RESTART_PROBABILITY: f64 = 0.35;
-/// Time between the kill and the start of a restart.
-const DOWNTIME: Duration = Duration::from_secs(1);
 /// Minimum time for which a failpoint is armed.
 const WINDOW_MIN: Duration = Duration::from_millis(100);
 /// The durations of a stall before a crash, in milliseconds.

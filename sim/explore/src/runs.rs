@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use squall_fault::random::without_reseeding;
 use squall_host::Diagnostics;
-use squall_record::calls::CallFault;
+use squall_record::calls::{CallFault, CallFaultKind};
 use squall_record::{Branch, RunRecord, Selection};
 use squall_runner::event_counts::EventCounts;
 use squall_scenario::file::explore::{ExploreBudget, ExploreFault};
@@ -181,6 +181,13 @@ impl RunGenerator {
             calls::add_fault(&mut scenario, fault)?;
         }
         self.plan.with_scenario(scenario)
+    }
+
+    /// Returns a function from the index of a phase of [`Self::plan_calls`] and a service to the
+    /// faults with which its syscalls may be tested.
+    pub fn permitted_crashes(&self, seed: u64) -> impl Fn(usize, &str) -> Vec<CallFaultKind> {
+        let scenario = self.with_commands(seed, &Selection::default());
+        move |phase, service| calls::permitted_crashes(&scenario, &self.layout, phase, service)
     }
 
     /// Returns a branch of the plan that [`Self::plan`] returns. It keeps the test commands.

@@ -28,7 +28,7 @@ pub enum SyscallClass {
 }
 
 /// The entry or the exit of a syscall.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum SyscallEdge {
     /// The syscall has had no effect yet.
     Before,

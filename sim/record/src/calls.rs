@@ -1,17 +1,38 @@
-//! The distinct calls between services, the faults with which each is tested, and the results.
+//! The distinct calls of a run, the faults with which each is tested, and the results.
+//!
+//! A call is a request to another service, or a syscall that syncs, renames or removes a file.
 
 use std::collections::BTreeMap;
 use std::fmt;
 use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
+use squall_fault::disk::UnsyncedDiscard::{self, All, Data, Random};
+use squall_fault::failpoint::SyscallClass;
+use squall_fault::failpoint::SyscallEdge::{self, After, Before};
 
 use crate::sweep::{SweepOutcome, SweepVerdict};
+
+/// The syscalls that count as calls.
+pub const STORAGE_SYSCALLS: [SyscallClass; 3] =
+    [SyscallClass::Sync, SyscallClass::Rename, SyscallClass::Remove];
+
+/// The calls that a sweep tests.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "clap", derive(clap::ValueEnum))]
+pub enum CallScope {
+    /// Both kinds
+    All,
+    /// Calls between services
+    Network,
+    /// Syncs, renames and removals of files
+    Storage,
+}
 
 /// The distinct calls of a run without faults.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CallInventory {
-    /// Ordered by caller, callee and first occurrence.
+    /// The calls between services, and then the syscalls. Both are ordered by service and time.
     pub rows: Vec<CallRow>,
     /// Describes the calls that `rows` omits or merges.
     pub notes: Vec<String>,
@@ -21,24 +42,46 @@ pub struct CallInventory {
 pub struct CallRow {
     #[serde(flatten)]
     pub call: DistinctCall,
+    /// The preceding syscall, if it distinguishes this row from others of the same syscall.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub after: Option<String>,
     /// The applicable faults, each with the verdict of its run once that has ended.
     pub verdicts: BTreeMap<CallFaultKind, Option<SweepVerdict>>,
 }
 
-/// Selects the first call from one service to another that matches a pattern.
+/// Selects one call of a service.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct DistinctCall {
     pub caller: String,
-    pub callee: String,
-    /// The value of a failpoint's `call` key.
-    #[serde(rename = "call")]
-    pub pattern: String,
+    #[serde(flatten)]
+    pub target: CallTarget,
     /// The index of the phase in which the call occurs.
     pub phase: usize,
 }
 
-/// One fault at one call. Written as `response-lost shop payments POST /refund`, with a prefix such
-/// as `2:` for a phase other than the first.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(untagged)]
+pub enum CallTarget {
+    /// The first matching call to another service. Written as `payments POST /refund`.
+    Network {
+        callee: String,
+        /// The value of a failpoint's `call` key.
+        #[serde(rename = "call")]
+        pattern: String,
+    },
+    /// One matching syscall. Written as `rename /data/*.log #3`, or with `#5/3` if the counts differ.
+    Storage {
+        syscall: SyscallClass,
+        /// The value of a failpoint's `path` key.
+        path: String,
+        /// The `nth` of a failpoint before the syscall, which also counts those that fail.
+        nth_before: u32,
+        nth_after: u32,
+    },
+}
+
+/// One fault at one call. Written as `response-lost shop payments POST /refund` or
+/// `kill-after db sync /data/log #7`, with a prefix such as `2:` for a phase other than the first.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct CallFault {
     pub kind: CallFaultKind,
@@ -47,12 +90,14 @@ pub struct CallFault {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
+#[serde(try_from = "String", into = "String")]
 pub enum CallFaultKind {
     RequestLost,
     ResponseLost,
     CalleeKilled,
     CallerKilled,
+    Kill(SyscallEdge),
+    PowerLoss(SyscallEdge, UnsyncedDiscard),
 }
 
 impl CallInventory {
@@ -74,26 +119,88 @@ impl CallInventory {
 }
 
 impl CallFaultKind {
-    pub const ALL: [Self; 4] =
+    /// The faults of a [`CallTarget::Network`].
+    pub const NETWORK: [Self; 4] =
         [Self::RequestLost, Self::ResponseLost, Self::CalleeKilled, Self::CallerKilled];
 
-    pub fn as_str(self) -> &'static str {
+    /// The faults of a [`CallTarget::Storage`].
+    pub const STORAGE: [Self; 8] = [
+        Self::Kill(Before),
+        Self::Kill(After),
+        Self::PowerLoss(Before, All),
+        Self::PowerLoss(Before, Data),
+        Self::PowerLoss(Before, Random),
+        Self::PowerLoss(After, All),
+        Self::PowerLoss(After, Data),
+        Self::PowerLoss(After, Random),
+    ];
+
+    /// Returns the name without the [variant](Self::variant).
+    pub fn name(self) -> &'static str {
         match self {
             Self::RequestLost => "request-lost",
             Self::ResponseLost => "response-lost",
             Self::CalleeKilled => "callee-killed",
             Self::CallerKilled => "caller-killed",
+            Self::Kill(Before) => "kill-before",
+            Self::Kill(After) => "kill-after",
+            Self::PowerLoss(Before, _) => "power-loss-before",
+            Self::PowerLoss(After, _) => "power-loss-after",
+        }
+    }
+
+    /// Returns the name of the changes that a power loss discards.
+    pub fn variant(self) -> Option<&'static str> {
+        let Self::PowerLoss(_, discard) = self else { return None };
+        Some(match discard {
+            All => "all",
+            Data => "data",
+            Random => "random",
+        })
+    }
+}
+
+impl fmt::Display for CallFaultKind {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.name())?;
+        self.variant().map_or(Ok(()), |variant| write!(f, "/{variant}"))
+    }
+}
+
+impl From<CallFaultKind> for String {
+    fn from(kind: CallFaultKind) -> Self {
+        kind.to_string()
+    }
+}
+
+impl TryFrom<String> for CallFaultKind {
+    type Error = &'static str;
+
+    fn try_from(text: String) -> Result<Self, Self::Error> {
+        let mut all = Self::NETWORK.into_iter().chain(Self::STORAGE);
+        all.find(|kind| kind.to_string() == text).ok_or("unknown fault of a call")
+    }
+}
+
+impl fmt::Display for CallTarget {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Network { callee, pattern } => write!(f, "{callee} {pattern}"),
+            Self::Storage { syscall, path, nth_before, nth_after } => {
+                write!(f, "{syscall} {path} #{nth_before}")?;
+                if nth_after == nth_before { Ok(()) } else { write!(f, "/{nth_after}") }
+            }
         }
     }
 }
 
 impl fmt::Display for CallFault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let DistinctCall { caller, callee, pattern, phase } = &self.call;
+        let DistinctCall { caller, target, phase } = &self.call;
         if *phase > 0 {
             write!(f, "{}:", phase.saturating_add(1))?;
         }
-        write!(f, "{} {caller} {callee} {pattern}", self.kind.as_str())
+        write!(f, "{} {caller} {target}", self.kind)
     }
 }
 
@@ -102,21 +209,30 @@ impl FromStr for CallFault {
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         let parse = || {
-            let mut words = text.splitn(4, ' ');
-            let first = words.next()?;
-            let (number, kind) = first.split_once(':').unwrap_or(("1", first));
-            let call = DistinctCall {
-                caller: words.next()?.to_owned(),
-                callee: words.next()?.to_owned(),
-                pattern: words.next()?.to_owned(),
-                phase: number.parse::<usize>().ok()?.checked_sub(1)?,
+            let [first, caller, name, rest] =
+                Vec::from_iter(text.splitn(4, ' ')).try_into().ok()?;
+            let (number, kind) = str::split_once(first, ':').unwrap_or(("1", first));
+            let kind = CallFaultKind::try_from(kind.to_owned()).ok()?;
+            let target = if CallFaultKind::NETWORK.contains(&kind) {
+                CallTarget::Network { callee: name.to_owned(), pattern: rest.to_owned() }
+            } else {
+                let (path, nth) = rest.rsplit_once(" #")?;
+                let (before, after) = nth.split_once('/').unwrap_or((nth, nth));
+                let count = |text: &str| text.parse().ok().filter(|nth| *nth > 0);
+                CallTarget::Storage {
+                    syscall: STORAGE_SYSCALLS.into_iter().find(|it| it.to_string() == name)?,
+                    path: path.to_owned(),
+                    nth_before: count(before)?,
+                    nth_after: count(after)?,
+                }
             };
-            let kind = CallFaultKind::ALL.into_iter().find(|it| it.as_str() == kind)?;
-            Some(Self { kind, call })
+            let phase = number.parse::<usize>().ok()?.checked_sub(1)?;
+            Some(Self { kind, call: DistinctCall { caller: caller.to_owned(), target, phase } })
         };
         parse().ok_or(
-            "expected request-lost, response-lost, callee-killed or caller-killed, and then a caller, \
-             a callee and a call, such as 'response-lost shop payments POST /refund'",
+            "expected a column and a row of `squall sweep --each-call`, such as \
+             'response-lost shop payments POST /refund', 'kill-before db sync /data/log #7' or \
+             'power-loss-after/all db rename /data/state #2'",
         )
     }
 }
@@ -127,10 +243,24 @@ mod tests {
 
     #[test]
     fn call_fault_is_unchanged_after_printing_and_parsing() {
-        for text in ["request-lost a b GET /c:{id}", "3:caller-killed a b COMMIT during GET /"] {
-            assert_eq!(text.parse::<CallFault>().unwrap().to_string(), text);
+        for text in [
+            "request-lost a b GET /c:{id}",
+            "3:caller-killed a b COMMIT during GET /",
+            "kill-before a sync /b #1/c #7",
+            "2:power-loss-after/data a remove /b/* #5/3",
+        ] {
+            let fault = text.parse::<CallFault>().unwrap();
+            assert_eq!(fault.to_string(), text);
+            assert_eq!(fault, serde_json::from_value(serde_json::json!(fault)).unwrap());
         }
-        for text in ["request-lost a b", "lost a b c", "0:request-lost a b c"] {
+        for text in [
+            "request-lost a b",
+            "lost a b c",
+            "0:request-lost a b c",
+            "kill-after a sync /b",
+            "kill-after a sync /b #0",
+            "kill-after a b GET / #1",
+        ] {
             assert!(text.parse::<CallFault>().is_err(), "{text}");
         }
     }

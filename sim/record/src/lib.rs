@@ -31,7 +31,7 @@
 //! | `branch` | the name of a run that is reseeded at a virtual time |
 //! | `replay` | the command lines that repeat a run |
 //! | [`sweep`] | the outcomes and the summary of a sweep |
-//! | [`calls`] | the distinct calls between services, and the faults that test them |
+//! | [`calls`] | the distinct calls and storage syscalls of a run, and the faults that test them |
 //! | [`causality`] | when a failure became inevitable |
 //! | [`view`] | the requests, events and log lines of one phase |
 //! | [`name`] | shared strings |

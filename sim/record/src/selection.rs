@@ -56,12 +56,7 @@ pub struct Selection {
     /// Replace the scenario's faults with one at a call, as `squall sweep --each-call` does
     #[cfg_attr(
         feature = "clap",
-        arg(
-            long,
-            value_name = "FAULT CALLER CALLEE CALL",
-            hide = true,
-            conflicts_with = "explore"
-        )
+        arg(long, value_name = "FAULT CALLER CALL", hide = true, conflicts_with = "explore")
     )]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub call_fault: Option<CallFault>,

@@ -1,18 +1,22 @@
-//! Finds the distinct calls between the services of a run, and the step that makes one of them fail.
+//! Finds the distinct calls between the services of a run, and the step that makes a call fail.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use squall_fault::failpoint::SyscallEdge;
 use squall_host::Mutex;
-use squall_record::calls::{CallFault, CallFaultKind, CallInventory, CallRow, DistinctCall};
+use squall_record::calls::{
+    CallFault, CallFaultKind, CallInventory, CallRow, CallTarget, DistinctCall,
+};
 use squall_scenario::file::{
     CallMessage, CallPattern, EVENT_CALL, EVENT_CONTAINER, EVENT_PEER, Failpoint, FailpointEvent,
-    Fault, Links, ProcessAction, ScenarioStep, StepAction,
+    Fault, Links, ProcessAction, ScenarioStep, StepAction, SyscallPattern,
 };
 use squall_scenario::{ScenarioPlan, Secrets};
 
 use crate::call_name::{CallContext, CallName, SEPARATORS};
+use crate::syscall_inventory::ARM_TIME;
 
 /// Maximum number of distinct calls.
 const CALLS_MAX: usize = 100;
@@ -24,7 +28,7 @@ const VARIANTS_MAX: usize = 24;
 /// timeout retries in the meantime.
 pub const LOSS_TIME: Duration = Duration::from_secs(4);
 
-/// The time after which a killed container is started again.
+/// The time after which a crashed container is started again.
 pub const DOWNTIME: Duration = Duration::from_secs(1);
 
 /// Receives the calls when a run ends. Clones share their state.
@@ -64,12 +68,12 @@ pub fn distinct_calls(
         if !are_services || (is_test && !plan.is_server(caller)) {
             continue;
         }
-        let mut verdicts = BTreeMap::from(CallFaultKind::ALL.map(|kind| (kind, None)));
+        let mut verdicts = BTreeMap::from(CallFaultKind::NETWORK.map(|kind| (kind, None)));
         // A kill would end the workload, whatever the system does.
         verdicts.retain(|kind, _| match kind {
             CallFaultKind::CallerKilled => !is_test,
             CallFaultKind::CalleeKilled => !runs_workload(plan, callee),
-            CallFaultKind::RequestLost | CallFaultKind::ResponseLost => true,
+            _ => true,
         });
         calls.sort_by_key(|(_, call)| call.at);
         let names = Vec::from_iter(calls.iter().map(|(_, call)| &call.name));
@@ -79,54 +83,66 @@ pub fn distinct_calls(
             if (is_test || !call.serves_itself) && seen.insert(pattern.clone()) {
                 let rank = contexts.entry(message).or_default();
                 *rank += 1;
-                let (caller, callee) = (caller.to_owned(), callee.to_owned());
-                let distinct = DistinctCall { caller, callee, pattern, phase: *phase };
-                ranked.push((
-                    *rank,
-                    call.at,
-                    CallRow { call: distinct, verdicts: verdicts.clone() },
-                ));
+                ranked.push((*rank, call.at, (caller, callee), pattern, *phase, verdicts.clone()));
             }
         }
     }
     // Further contexts of a call are omitted before any other call.
-    ranked.sort_by_key(|(rank, at, _)| (*rank, *at));
+    ranked.sort_by_key(|(rank, at, ..)| (*rank, *at));
     let mut notes = Vec::new();
-    if let Some((.., CallRow { call, .. })) = ranked.get(CALLS_MAX) {
-        let (count, DistinctCall { caller, pattern, .. }) = (ranked.len() - CALLS_MAX, call);
+    if let Some((_, _, (caller, _), pattern, ..)) = ranked.get(CALLS_MAX) {
+        let count = ranked.len() - CALLS_MAX;
         notes.push(format!(
             "{count} calls exceed the limit of {CALLS_MAX} and are not tested, such as `{pattern}` in {caller}"
         ));
     }
     ranked.truncate(CALLS_MAX);
-    if ranked.iter().any(|(.., row)| row.call.pattern.contains('*')) {
+    if ranked.iter().any(|(_, _, _, pattern, ..)| pattern.contains('*')) {
         notes.push("of the calls that differ only at a `*`, the first is tested".to_owned());
     }
-    ranked.sort_by_key(|(_, at, row)| (row.call.caller.clone(), row.call.callee.clone(), *at));
-    CallInventory { rows: ranked.into_iter().map(|(.., row)| row).collect(), notes }
+    ranked.sort_by_key(|(_, at, pair, ..)| (*pair, *at));
+    let rows = ranked.into_iter().map(|(_, _, (caller, callee), pattern, phase, verdicts)| {
+        let target = CallTarget::Network { callee: callee.to_owned(), pattern };
+        let call = DistinctCall { caller: caller.to_owned(), target, phase };
+        CallRow { call, after: None, verdicts }
+    });
+    CallInventory { rows: rows.collect(), notes }
 }
 
-/// Returns the step that injects a fault. It belongs at the start of the call's phase.
-pub fn fault_step(fault: &CallFault) -> ScenarioStep {
+/// Returns the step that injects a fault. It belongs in the call's phase.
+pub fn fault_step(CallFault { kind, call }: &CallFault) -> ScenarioStep {
     let names = |name: &str| vec![name.to_owned().into()];
-    let kill =
-        |name| (StepAction::on_hosts(ProcessAction::Kill, names(name)), None, Some(DOWNTIME));
-    let (action, stall, duration) = match fault.kind {
+    let crash = |fault, name| (StepAction::on_hosts(fault, names(name)), None, Some(DOWNTIME));
+    let kill = Fault::from(ProcessAction::Kill);
+    let (action, stall, duration) = match kind {
         CallFaultKind::RequestLost | CallFaultKind::ResponseLost => {
             let links = Links::between(None, Some(names(EVENT_CALL)));
             (StepAction::on_links(Fault::Reset, links), Some(LOSS_TIME), None)
         }
-        CallFaultKind::CalleeKilled => kill(EVENT_PEER),
-        CallFaultKind::CallerKilled => kill(EVENT_CONTAINER),
+        CallFaultKind::CalleeKilled => crash(kill, EVENT_PEER),
+        CallFaultKind::CallerKilled | CallFaultKind::Kill(_) => crash(kill, EVENT_CONTAINER),
+        CallFaultKind::PowerLoss(..) => crash(Fault::PowerOff, EVENT_CONTAINER),
     };
-    let DistinctCall { caller, callee, pattern, .. } = fault.call.clone();
-    let is_request = fault.kind == CallFaultKind::RequestLost;
-    let message = if is_request { CallMessage::Request } else { CallMessage::Response };
-    let pattern = CallPattern { message, name: Some(pattern), peer: Some(callee.into()) };
-    let event = FailpointEvent::Call(pattern);
-    let when =
-        Failpoint { target: caller.into(), event, nth: 1, within: None, stall, is_optional: false };
-    ScenarioStep { line: 0, at: Duration::ZERO, when: Some(when), action, duration }
+    let (at, event, nth) = match call.target.clone() {
+        CallTarget::Network { callee, pattern } => {
+            let is_request = *kind == CallFaultKind::RequestLost;
+            let message = if is_request { CallMessage::Request } else { CallMessage::Response };
+            let pattern = CallPattern { message, name: Some(pattern), peer: Some(callee.into()) };
+            (Duration::ZERO, FailpointEvent::Call(pattern), 1)
+        }
+        CallTarget::Storage { syscall: class, path, nth_before, nth_after } => {
+            let edge = match kind {
+                CallFaultKind::Kill(edge) | CallFaultKind::PowerLoss(edge, _) => *edge,
+                _ => SyscallEdge::Before,
+            };
+            let pattern = SyscallPattern { edge, class, path: Some(path), peer: None, port: None };
+            let nth = if edge == SyscallEdge::Before { nth_before } else { nth_after };
+            (ARM_TIME, FailpointEvent::Syscall(pattern), nth)
+        }
+    };
+    let target = call.caller.clone().into();
+    let when = Failpoint { target, event, nth, within: None, stall, is_optional: false };
+    ScenarioStep { line: 0, at, when: Some(when), action, duration }
 }
 
 /// Returns true if a workload or a driver of a test template runs in a service.
@@ -164,7 +180,10 @@ fn patterns(names: &[&CallName], secrets: &Secrets) -> Vec<(String, String)> {
 
 /// Maps each text to a pattern with `*` in place of secrets, and of the words in which many texts
 /// with the same start and length differ.
-fn generalize<'a>(texts: BTreeSet<&'a str>, secrets: &Secrets) -> BTreeMap<&'a str, String> {
+pub(crate) fn generalize<'a>(
+    texts: BTreeSet<&'a str>,
+    secrets: &Secrets,
+) -> BTreeMap<&'a str, String> {
     let split =
         |text: &'a str| (text, Vec::from_iter(text.split_inclusive(SEPARATORS)), String::new());
     let mut all = Vec::from_iter(texts.into_iter().map(split));

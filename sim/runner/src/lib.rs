@@ -17,6 +17,7 @@
 //! | `calls` | HTTP response counts of workloads |
 //! | [`call_name`] | the names of the calls between containers |
 //! | [`call_inventory`] | the distinct calls of a run, and the steps that make them fail |
+//! | [`syscall_inventory`] | the distinct syncs, renames and removals of a run |
 //! | [`event_counts`] | the events at which failpoints can fire, counted by class |
 //! | `examples` | example response bodies |
 //! | `proxy_log` | attributes requests to databases from a proxy's log |
@@ -42,6 +43,7 @@ mod proxy_log;
 pub mod recorder;
 mod run;
 pub mod runner;
+pub mod syscall_inventory;
 
 pub use run::{RunError, RunOptions};
 pub use runner::{ProgressListener, Runner};

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use crate::call_inventory::CallSink;
 use crate::event_counts::EventCountsSink;
+use crate::syscall_inventory::SyscallSink;
 
 /// Options for a run that are not part of the scenario.
 #[derive(Clone, Debug, Default)]
@@ -23,6 +24,8 @@ pub struct RunOptions {
     pub event_counts: Option<EventCountsSink>,
     /// Receives the calls between the containers of a simulated run. This does not affect the run.
     pub calls: Option<CallSink>,
+    /// Receives the syncs, renames and removals of guests, at the same cost as `event_counts`.
+    pub syscalls: Option<SyscallSink>,
 }
 
 #[derive(Debug, thiserror::Error)]

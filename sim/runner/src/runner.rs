@@ -84,6 +84,9 @@ pub trait ProgressListener: Send + Sync + 'static {
     /// Called after startup with the pods on each node. Only Kubernetes has nodes.
     fn pods_scheduled(&self, _nodes: &BTreeMap<Name, Vec<Name>>) {}
 
+    /// Called for each phase, in order, once its exact start and end in virtual time are known.
+    fn phase_bounds_known(&self, _from: Duration, _to: Duration) {}
+
     /// Called when a phase has ended and been checked. Phases are reported in order.
     fn phase_ended(&self, _view: PhaseView<'_>) {}
 }

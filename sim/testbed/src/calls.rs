@@ -1,15 +1,18 @@
-//! The run without faults that finds the distinct calls between services.
+//! The run without faults that finds the distinct calls between services and storage syscalls.
 
+use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
 use squall_explore::BASELINE_SEED;
-use squall_record::calls::CallInventory;
+use squall_host::Mutex;
+use squall_record::calls::{CallInventory, CallScope};
 use squall_record::sweep::SweepVerdict;
 use squall_record::{FailedCheck, Summary, Verdict};
 use squall_runner::call_inventory::{CallSink, distinct_calls};
-use squall_runner::{RunError, RunOptions};
+use squall_runner::syscall_inventory::{SyscallSink, distinct_syscalls};
+use squall_runner::{ProgressListener, RunError, RunOptions};
 use squall_scenario::file::ExecStep;
 
 use crate::{PlannedRun, Project, child};
@@ -21,7 +24,7 @@ pub struct NoCalls {
     pub message: String,
 }
 
-pub(crate) fn find(project: &Project) -> Result<CallInventory, NoCalls> {
+pub(crate) fn find(project: &Project, scope: CallScope) -> Result<CallInventory, NoCalls> {
     let (base, frontend) = (project.base(), &*project.frontend);
     let stop =
         |verdict, message: String| NoCalls { verdict, message: base.secrets.masked(&message) };
@@ -33,7 +36,7 @@ pub(crate) fn find(project: &Project) -> Result<CallInventory, NoCalls> {
     let run = PlannedRun { plan, seed: BASELINE_SEED };
     let status = "running the scenario without faults, to find its calls";
     let (summary, inventory) =
-        child::run(frontend, status, |_| simulate(&run)).map_err(no_result)?;
+        child::run(frontend, status, |_| simulate(project, &run, scope)).map_err(no_result)?;
     // An invariant such as `recovers` can be decided only in a run with a fault.
     let may_need_fault = !base.scenario.invariants.is_empty() && summary.unsupported.is_empty();
     let (verdict, checks) = match summary.verdict {
@@ -42,9 +45,10 @@ pub(crate) fn find(project: &Project) -> Result<CallInventory, NoCalls> {
             (SweepVerdict::Inconclusive, FailedCheck::inconclusive_in(&summary))
         }
         _ if inventory.rows.is_empty() => {
-            let message = "no service called another in the run without faults; the calls of \
-                           clients and of the test container do not count";
-            return Err(stop(SweepVerdict::Inconclusive, message.to_owned()));
+            return Err(stop(
+                SweepVerdict::Inconclusive,
+                no_calls_message(scope, &inventory.notes),
+            ));
         }
         _ => return Ok(inventory),
     };
@@ -62,24 +66,60 @@ pub(crate) fn find(project: &Project) -> Result<CallInventory, NoCalls> {
     Err(error)
 }
 
-fn simulate(run: &PlannedRun) -> Result<(Summary, CallInventory), RunError> {
-    let sink = CallSink::default();
-    let options = RunOptions { calls: Some(sink.clone()), ..run.options() };
-    let summary = run.simulate_with(&options, Arc::new(()), None)?.summary;
+fn simulate(
+    project: &Project,
+    run: &PlannedRun,
+    scope: CallScope,
+) -> Result<(Summary, CallInventory), RunError> {
+    let (calls, syscalls) = (CallSink::default(), SyscallSink::default());
+    let options = RunOptions {
+        calls: (scope != CallScope::Storage).then(|| calls.clone()),
+        syscalls: (scope != CallScope::Network).then(|| syscalls.clone()),
+        ..run.options()
+    };
+    let phases = Arc::new(PhaseTimes::default());
+    let summary = run.simulate_with(&options, phases.clone(), None)?.summary;
     let end_ms = summary.phases.last().map_or(0, |phase| phase.to_ms);
     let is_late = |at: Duration| at.as_millis() > u128::from(end_ms);
     let phase_at = |at: Duration| {
         let phase = summary.phases.iter().rposition(|it| u128::from(it.from_ms) <= at.as_millis());
         phase.filter(|_| !is_late(at))
     };
-    let calls = sink.lock();
+    let (calls, syscalls) = (calls.lock(), syscalls.lock());
     let mut inventory = distinct_calls(&run.plan, &calls, phase_at);
-    if run.plan.scenario.exec_commands().any(ExecStep::is_top_level_workload)
-        && calls.iter().any(|call| is_late(call.at))
+    let crashes = project.generator.permitted_crashes(run.seed);
+    let storage = distinct_syscalls(&syscalls, &phases.0.lock(), crashes, &run.plan.secrets);
+    inventory.rows.extend(storage.rows);
+    inventory.notes.extend(storage.notes);
+    let mut times = calls.iter().map(|it| it.at).chain(syscalls.values().flatten().map(|it| it.at));
+    if run.plan.scenario.exec_commands().any(ExecStep::is_top_level_workload) && times.any(is_late)
     {
         let note =
             "the calls after the last phase are not tested; lengthen it to cover the workload";
         inventory.notes.push(note.to_owned());
     }
     Ok((summary, inventory))
+}
+
+fn no_calls_message(scope: CallScope, notes: &[String]) -> String {
+    let network =
+        "no service called another (the calls of clients and of the test container do not count)";
+    let storage = "no unmodified program synced, renamed or removed a file where it can be tested";
+    let reason = match scope {
+        CallScope::All => &format!("{network}, and {storage}"),
+        CallScope::Network => network,
+        CallScope::Storage => storage,
+    };
+    let notes = String::from_iter(notes.iter().map(|note| format!("\n  note: {note}")));
+    format!("in the run without faults, {reason}{notes}")
+}
+
+/// Collects the times of the phases, which a summary rounds to milliseconds.
+#[derive(Default)]
+struct PhaseTimes(Mutex<Vec<Range<Duration>>>);
+
+impl ProgressListener for PhaseTimes {
+    fn phase_bounds_known(&self, from: Duration, to: Duration) {
+        self.0.lock().push(from..to);
+    }
 }

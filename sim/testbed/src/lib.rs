@@ -12,7 +12,7 @@
 //! | `discovery` | the run that generates a default scenario |
 //! | `examples` | reads the values of `--request` |
 //! | `baseline` | the run from which generated faults are derived |
-//! | `calls` | the run that finds the distinct calls between services |
+//! | `calls` | the run that finds the distinct calls between services and storage syscalls |
 //! | `versions` | opens a project with two versions of one of its files |
 //! | `run` | the run of one seed |
 //! | `child` | executes discovery and the baseline in a child process |

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use squall_explore::RunGenerator;
 use squall_host::{Diagnostic, Diagnostics, Origin};
-use squall_record::calls::{CallFault, CallInventory};
+use squall_record::calls::{CallFault, CallInventory, CallScope};
 use squall_record::{Branch, RunRecord, Selection};
 use squall_scenario::file::ScenarioStep;
 use squall_scenario::{ImageLookup, ProgramRegistry, Scenario, ScenarioPlan};
@@ -64,8 +64,8 @@ impl Testbed {
 
     /// Runs seed [`BASELINE_SEED`](squall_explore::BASELINE_SEED) without faults, and returns its
     /// distinct calls. Fails if it does not pass or has none.
-    pub fn find_calls(&self) -> Result<CallInventory, NoCalls> {
-        calls::find(&self.0)
+    pub fn find_calls(&self, scope: CallScope) -> Result<CallInventory, NoCalls> {
+        calls::find(&self.0, scope)
     }
 
     /// Returns this testbed with [`Selection::call_fault`].

@@ -4,9 +4,11 @@ use std::num::NonZeroUsize;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use clap::builder::ArgPredicate;
 use squall_explore::BASELINE_SEED;
 use squall_explore::isolated::ChildLimits;
 use squall_record::Selection;
+use squall_record::calls::CallScope;
 use squall_sweep::{SeedRange, SweepShard};
 
 use super::cluster::ClusterArgs;
@@ -19,6 +21,7 @@ Examples:
   squall sweep scenarios --seeds 0..1000 --max-time 10m --output sweep.jsonl
   squall sweep scenarios --explore --shrink                  generate faults, save new findings
   squall sweep . --test 'tests: pytest' --each-call          make each call fail in four ways
+  squall sweep FILE --each-call=storage                      crash at each sync, rename and removal
   squall sweep scenarios --until-failure                     stop at the first failing seed
   squall sweep FILE --seeds 0..500 --metric failover_ms      distribution of failover times
   squall sweep scenarios --seeds 0..9000 --shard 2/9         the third of nine shards
@@ -59,10 +62,10 @@ pub(crate) struct SweepArgs {
     pub(crate) seeds: Option<SeedRange>,
     #[command(flatten)]
     pub(crate) selection: Selection,
-    /// Find the distinct calls between services in a run without faults, and make each fail in four
-    /// runs: its request or response is lost, or its callee or caller is killed
-    #[arg(long, conflicts_with_all = ["explore", "call_fault", "seeds", "shard", "context"])]
-    pub(crate) each_call: bool,
+    /// Find the distinct calls in a run without faults, and make each fail: lose its request or
+    /// response, or kill its callee or caller; kill or power off before and after a storage syscall
+    #[arg(long, value_name = "CALLS", value_enum, num_args = 0..=1, require_equals = true, default_missing_value = "all", conflicts_with_all = ["explore", "call_fault", "seeds", "shard", "context"])]
+    pub(crate) each_call: Option<CallScope>,
     /// With `--each-call`, list all calls even if there are many
     #[arg(short, long, requires = "each_call")]
     pub(crate) verbose: bool,
@@ -87,7 +90,7 @@ pub(crate) struct SweepArgs {
     pub(crate) until_failure: bool,
     /// Repeat this share of the runs, and each scenario's first failure, to detect nondeterminism;
     /// `0%`, the default with `--each-call`, repeats none
-    #[arg(long, value_name = "PERCENT", default_value = "2%", default_value_if("each_call", "true", "0%"), value_parser = percent)]
+    #[arg(long, value_name = "PERCENT", default_value = "2%", default_value_if("each_call", ArgPredicate::IsPresent, "0%"), value_parser = percent)]
     pub(crate) replay_sample: f64,
     /// Show a metric's distribution over the runs. Accepts `INVARIANT.METRIC`,
     /// `longest_outage_ms.PHASE`, or either half of such a name. JSON output includes all metrics
@@ -144,7 +147,8 @@ pub(crate) struct SweepArgs {
 impl SweepArgs {
     /// Returns the seeds of a sweep without `--table`.
     pub(super) fn seeds_or_default(&self) -> SeedRange {
-        let default = if self.each_call { BASELINE_SEED.to_string() } else { "0..100".to_owned() };
+        let default =
+            if self.each_call.is_some() { BASELINE_SEED.to_string() } else { "0..100".to_owned() };
         self.seeds.unwrap_or_else(|| default.parse().expect("the default range is valid"))
     }
 

@@ -45,7 +45,7 @@ impl SweepFindings {
     ) -> Result<Self, CommandExit> {
         let (start, seeds) = (Instant::now(), args.seeds_or_default());
         let is_first_shard = args.shard.run_range(&SweepGrid { scenarios: 1, seeds }).start == 0;
-        let runs_min = if args.each_call { MEASURED_RUNS } else { 0 };
+        let runs_min = if args.each_call.is_some() { MEASURED_RUNS } else { 0 };
         let limits = limits(args, runs_min, args.max_time.map(|time| time / 2));
         let mut saved = Vec::new();
         for source in scenarios {

@@ -13,6 +13,7 @@ mod default_properties;
 mod discovery;
 mod docs;
 mod each_call;
+mod each_syscall;
 mod explore;
 mod files;
 mod findings;

@@ -1,4 +1,5 @@
-//! Matches the events of containers against the armed failpoints, and counts them by class.
+//! Matches the events of containers against the armed failpoints, counts them by class, and logs
+//! the storage syscalls.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -12,10 +13,13 @@ use squall_engine::Control;
 use squall_fault::failpoint::{SyscallClass, SyscallEdge};
 use squall_guest::{EventHold, EventObserver, GuestEvent, SyscallEvent};
 use squall_host::{Mutex, pattern};
+use squall_record::calls::STORAGE_SYSCALLS;
+use squall_runner::RunOptions;
 use squall_runner::event_counts::{
     EventClass, EventCount, EventCounts, STARTUP_WINDOW, ServiceEvents, line_matches, shape,
 };
 use squall_runner::platform::{ArmedFailpoint, FailpointHit, FailpointRequest};
+use squall_runner::syscall_inventory::{ObservedSyscall, SyscallLog};
 use squall_scenario::file::FailpointEvent;
 use tokio::sync::oneshot;
 
@@ -43,6 +47,10 @@ struct TableState {
     owners: BTreeMap<IpAddr, HostId>,
     /// The counts of each guest's host, if the run counts events.
     counts: Option<BTreeMap<HostId, HostCounts>>,
+    /// The storage syscalls, if the run logs them.
+    syscalls: Option<Vec<ObservedSyscall>>,
+    /// The number of logged syscalls that have succeeded.
+    completions: u64,
     file_writes: Option<Arc<dyn FileObserver>>,
 }
 
@@ -70,9 +78,15 @@ struct HostObserver {
 }
 
 impl FailpointTable {
-    pub(crate) fn new(counts_events: bool, file_writes: Option<Arc<dyn FileObserver>>) -> Self {
-        let counts = counts_events.then(BTreeMap::new);
-        Self(Arc::new(Mutex::new(TableState { counts, file_writes, ..TableState::default() })))
+    pub(crate) fn new(options: &RunOptions, file_writes: Option<Arc<dyn FileObserver>>) -> Self {
+        let counts = options.event_counts.is_some().then(BTreeMap::new);
+        let syscalls = options.syscalls.is_some().then(Vec::new);
+        Self(Arc::new(Mutex::new(TableState {
+            counts,
+            syscalls,
+            file_writes,
+            ..TableState::default()
+        })))
     }
 
     pub(crate) fn set_owner(&self, address: IpAddr, host: HostId) {
@@ -130,6 +144,17 @@ impl FailpointTable {
         self.0.lock().armed.extract_if(.., is_due).map(|entry| entry.hit).collect()
     }
 
+    /// Returns the logged syscalls of the hosts that `names` has.
+    pub(crate) fn take_syscalls(&self, names: &BTreeMap<HostId, String>) -> SyscallLog {
+        let mut log = SyscallLog::new();
+        for syscall in self.0.lock().syscalls.take().unwrap_or_default() {
+            if let Some(service) = names.get(&syscall.host) {
+                log.entry(service.clone()).or_default().push(syscall);
+            }
+        }
+        log
+    }
+
     /// Returns the counts of a run that ended at `end`. `names` has each host's service or client.
     pub(crate) fn event_counts(
         &self,
@@ -165,6 +190,7 @@ impl EventObserver for HostObserver {
         state.armed.retain(|entry| entry.count.strong_count() > 0);
         let mut requests = state.armed.iter().map(|it| &it.request);
         state.counts.is_some()
+            || state.syscalls.is_some()
             || requests.any(|it| {
                 it.hosts.contains(&self.host) && !matches!(it.event, FailpointEvent::Call(_))
             })
@@ -201,11 +227,29 @@ impl EventObserver for HostObserver {
                 *(if is_startup { &mut count.startup } else { &mut count.steady }) += 1;
             }
         }
+        state.log_syscall(self.control.now(), self.host, event);
         state.fire(self.host, event)
     }
 }
 
 impl TableState {
+    /// Logs the entry or the success of a storage syscall.
+    fn log_syscall(&mut self, at: Duration, host: HostId, event: GuestEvent<'_>) {
+        let GuestEvent::Syscall(edge, &SyscallEvent::File(class, ref path)) = event else { return };
+        let Some(log) = self.syscalls.as_mut().filter(|_| STORAGE_SYSCALLS.contains(&class)) else {
+            return;
+        };
+        let is_own = |it: &&mut ObservedSyscall| {
+            (it.host, it.class, it.completion) == (host, class, None) && it.path == *path
+        };
+        if edge == SyscallEdge::Before {
+            log.push(ObservedSyscall { at, host, class, path: path.clone(), completion: None });
+        } else if let Some(entered) = log.iter_mut().rfind(is_own) {
+            entered.completion = Some(self.completions);
+            self.completions += 1;
+        }
+    }
+
     /// Counts an event for each failpoint that it matches, and fires those that have reached `nth`.
     fn fire(&mut self, host: HostId, event: GuestEvent<'_>) -> Vec<EventHold> {
         let peer = self.peer(event);

@@ -191,8 +191,8 @@ fn run_plan(
     };
     let preemptions = PreemptionLedger::new(plan.scenario.system.preemptions.as_deref());
     let trace = options.trace.as_deref().map(|path| trace_file::create(path, &plan.secrets));
-    let event_counts = options.event_counts.clone();
-    let failpoints = FailpointTable::new(event_counts.is_some(), file_writes);
+    let (event_counts, syscall_sink) = (options.event_counts.clone(), options.syscalls.clone());
+    let failpoints = FailpointTable::new(options, file_writes);
     let observed = failpoints.clone();
     reach.follow(WrittenValues::from_scenario(&plan.scenario));
     let mut triggers = plan.scenario.steps().filter_map(|step| step.when.as_ref());
@@ -340,6 +340,9 @@ fn run_plan(
         if let Some(sink) = event_counts {
             let names = host_names(&scenario, &*system, &platform);
             *sink.lock() = failpoints.event_counts(platform.now(), &names);
+        }
+        if let Some(sink) = syscall_sink {
+            *sink.lock() = failpoints.take_syscalls(&host_names(&scenario, &*system, &platform));
         }
         if let Some((sink, calls)) = call_sink.zip(calls) {
             *sink.lock() = calls.take_log(&host_names(&scenario, &*system, &platform));

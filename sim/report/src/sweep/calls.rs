@@ -3,7 +3,7 @@
 use std::io::{self, Write};
 
 use anstyle::Style;
-use squall_record::calls::{CallFaultKind, CallInventory, CallRow, DistinctCall};
+use squall_record::calls::{CallFaultKind, CallInventory, CallRow, CallTarget, DistinctCall};
 use squall_record::sweep::SweepVerdict;
 
 use super::text::style;
@@ -14,7 +14,7 @@ use crate::untrusted::one_line;
 const ROWS_MAX: usize = 15;
 const CALL_CHARS_MAX: usize = 70;
 
-/// Prints the table of a sweep with `--each-call`. A long one omits the rows that passed.
+/// Prints the tables of a sweep with `--each-call`. If they are long, omits the rows that passed.
 pub fn write_calls(
     out: &mut impl Write,
     calls: &CallInventory,
@@ -31,33 +31,69 @@ pub fn write_calls(
         omitted.push(format!("{passed} of {} calls passed with every fault", calls.rows.len()));
         rows.truncate(ROWS_MAX);
     }
-    let mut table = TextTable::new();
-    if !rows.is_empty() {
-        let kinds = CallFaultKind::ALL.map(|kind| kind.as_str().replace('-', " "));
-        table.add(QUIET, ["call".to_owned(), String::new()].into_iter().chain(kinds).collect());
+    let chars_max = if is_verbose { usize::MAX } else { CALL_CHARS_MAX };
+    let (network, storage): (Vec<_>, Vec<_>) =
+        rows.into_iter().partition(|row| matches!(row.call.target, CallTarget::Network { .. }));
+    writeln!(out)?;
+    table("call", &CallFaultKind::NETWORK, &network, chars_max).write(out)?;
+    if !network.is_empty() && !storage.is_empty() {
+        writeln!(out)?;
     }
-    for row in rows {
-        let DistinctCall { caller, callee, pattern, .. } = &row.call;
-        let chars_max = if is_verbose { usize::MAX } else { CALL_CHARS_MAX };
-        let names =
-            [one_line(&format!("{caller} → {callee}"), chars_max), one_line(pattern, chars_max)];
-        let cells = CallFaultKind::ALL.map(|kind| {
-            let (color, word) = match row.verdicts.get(&kind).copied() {
-                None => (QUIET, "n/a"),
-                Some(None) => (QUIET, "not run"),
-                Some(Some(verdict @ SweepVerdict::Failed)) => (style(verdict), "FAILED"),
-                Some(Some(verdict)) => (style(verdict), verdict.as_str()),
-            };
-            format!("{color}{word}{color:#}")
-        });
-        table.add(Style::new(), names.into_iter().chain(cells).collect());
-    }
+    let mut table = table("syscall", &CallFaultKind::STORAGE, &storage, chars_max);
     if !omitted.is_empty() {
         table.line(format!("{}; `--verbose` lists all calls", omitted.join("; ")));
     }
-    calls.notes.iter().for_each(|note| table.line(format!("note: {note}")));
-    writeln!(out)?;
+    calls.notes.iter().for_each(|note| table.line(format!("note: {}", one_line(note, usize::MAX))));
     table.write(out)
+}
+
+/// Returns a table with one column for the variants of each kind. It is empty without rows.
+fn table(title: &str, kinds: &[CallFaultKind], rows: &[&CallRow], chars_max: usize) -> TextTable {
+    let columns = || kinds.chunk_by(|one, other| one.name() == other.name());
+    let mut table = TextTable::new();
+    if !rows.is_empty() {
+        let names = columns().map(|column| column[0].name().replace('-', " "));
+        table.add(QUIET, [title.to_owned(), String::new()].into_iter().chain(names).collect());
+    }
+    for row in rows {
+        let DistinctCall { caller, target, .. } = &row.call;
+        let names = match target {
+            CallTarget::Network { callee, pattern } => {
+                [format!("{caller} → {callee}"), pattern.clone()]
+            }
+            CallTarget::Storage { .. } => {
+                let after = row.after.as_ref().map(|it| format!(" after {it}")).unwrap_or_default();
+                [caller.clone(), format!("{target}{after}")]
+            }
+        };
+        let names = names.map(|name| one_line(&name, chars_max));
+        table.add(
+            Style::new(),
+            names.into_iter().chain(columns().map(|it| cell(row, it))).collect(),
+        );
+    }
+    table
+}
+
+/// Returns the worst verdict of the variants of a fault, with the first variant that has it.
+fn cell(row: &CallRow, kinds: &[CallFaultKind]) -> String {
+    let verdicts = kinds.iter().filter_map(|kind| Some((kind, *row.verdicts.get(kind)?)));
+    let worst = verdicts.min_by_key(|(_, verdict)| match verdict {
+        Some(SweepVerdict::Failed) => 0,
+        Some(SweepVerdict::Passed) => 3,
+        Some(_) => 1,
+        None => 2,
+    });
+    let (color, text) = match worst {
+        None => (QUIET, "n/a".to_owned()),
+        Some((_, None)) => (QUIET, "not run".to_owned()),
+        Some((kind, Some(verdict))) => {
+            let word = if verdict == SweepVerdict::Failed { "FAILED" } else { verdict.as_str() };
+            let variant = kind.variant().filter(|_| verdict != SweepVerdict::Passed);
+            (style(verdict), variant.map_or(word.to_owned(), |it| format!("{word} ({it})")))
+        }
+    };
+    format!("{color}{text}{color:#}")
 }
 
 #[cfg(test)]

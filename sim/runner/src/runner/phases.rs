@@ -37,6 +37,7 @@ impl Runner {
         let mut attribution = Attribution::default();
         while let Some(bounds) = known.recv().await {
             let PhaseBounds { from, to, .. } = bounds;
+            self.progress.phase_bounds_known(offset + from, offset + to);
             let end = began + to;
             sleep_until(end).await;
             while !recorder.is_settled(to) && end.elapsed() < timeout {
