@@ -69,7 +69,7 @@ def images():
     return found
 
 
-def main():
+def main(images=images):
     if not os.environ.get("SQUALL_IMAGES"):
         sys.exit("error: set SQUALL_IMAGES to a separate image store, such as /tmp/bug-images/store")
     words = sys.argv[1:] or [""]

@@ -1,0 +1,28 @@
+import random
+
+import greenstalk
+from protocol import Queue, serve
+
+
+class Client(Queue):
+    def open(self, request):
+        self.queue = greenstalk.Client((request["node"], 11300), encoding="latin-1")
+
+    def put(self, text):
+        # Jobs with a low priority remain in the queue, and are migrated when the binlog is compacted.
+        self.queue.put(text, priority=random.randrange(10), ttr=1)
+
+    def take(self, timeout_s=0):
+        try:
+            job = self.queue.reserve(timeout_s)
+        except greenstalk.TimedOutError:
+            return None
+        self.queue.delete(job)
+        return job.body
+
+    def drain(self, _):
+        # The timeout exceeds the time to run, after which a job of an earlier connection is released.
+        return [self.decode(text) for text in iter(lambda: self.take(timeout_s=2), None)]
+
+
+serve(Client(), transient=OSError)

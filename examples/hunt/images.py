@@ -1,0 +1,30 @@
+#!/usr/bin/env python3
+"""Builds the images of `packages.txt` without Docker. See ../bugs/images.py for the usage and the requirements."""
+
+import sys
+from pathlib import Path
+
+HERE = Path(__file__).resolve().parent
+sys.path.insert(0, str(HERE.parent / "bugs"))
+import images as bugs
+
+CONFIG = {"Cmd": ["python3"], "Env": [bugs.PATH, "PYTHONDONTWRITEBYTECODE=1", "OPENBLAS_NUM_THREADS=1"]}
+
+
+def images():
+    found = {"nats:2.15.1": bugs.images()["nats:2.15.1"]}
+    for line in (HERE / "packages.txt").read_text().splitlines()[1:]:
+        name, *packages = line.split()
+        layers = [(bugs.debian_python,), (bugs.debian, "libstdc++6"), *map(layer, packages)]
+        found[f"squall-hunt-{name}:latest"] = layers, CONFIG
+    return found
+
+
+def layer(package):
+    if package.startswith("apt:"):
+        return bugs.extract_packages, "trixie", [package.removeprefix("apt:")]
+    return bugs.pypi, package
+
+
+if __name__ == "__main__":
+    bugs.main(images)
