@@ -50,7 +50,7 @@ def list_sweeps():
         # A scenario with `expected` reproduces a failure at one seed.
         if not re.search(r"^scenario:", text, re.M) or re.search(r"^expected:", text, re.M):
             continue
-        if not re.search(r"^ +explore:", text, re.M):
+        if not re.search(r"^ *explore:", text, re.M):
             yield [path]
             continue
         yield [path, "--explore"]

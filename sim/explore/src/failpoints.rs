@@ -1,10 +1,10 @@
 //! Generates a step with a failpoint from the events that a service produced in another run.
 //!
 //! The kind of event is selected first, so that the many shapes of log lines do not displace the
-//! few files. Within a kind, rare classes are more likely. Some events occur only during startup,
+//! few files. Within a kind, rare classes are usually more likely. Some events occur only during startup,
 //! recovery or an election, so a failpoint may be armed together with a restart.
 //!
-//! A failpoint is only a trigger. Its action is a stall, or a fault that the budget lists.
+//! A failpoint is only a trigger. Its action is a stall, or a fault that the budget allows.
 
 use std::time::Duration;
 
@@ -17,11 +17,19 @@ use squall_scenario::file::{
 };
 
 /// Probability of a restart, if the slot has time for one.
-const RESTART_PROBABILITY: f64 = 0.35;
+const RESTART_PROBABILITY: f64 = 0.25;
+/// Minimum duration of a slot with a restart.
+const RESTART_SLOT_MIN: Duration = Duration::from_secs(3);
 /// Minimum time for which a failpoint is armed.
 const WINDOW_MIN: Duration = Duration::from_millis(100);
-/// The durations of a stall before a crash, in milliseconds.
-const STALLS_MS: [u64; 5] = [5, 20, 100, 500, 2_000];
+/// After startup, a failpoint is armed for this many of its events, but at least for
+/// [`STEADY_WINDOW_MIN`]. Its target can have no other crash meanwhile, so a longer time would
+/// reduce the number of faults.
+const WINDOW_EVENTS: f64 = 3.0;
+const STEADY_WINDOW_MIN: Duration = Duration::from_millis(500);
+/// The durations of a stall before a crash, in milliseconds. Most are short, because a periodic flush
+/// or a client's timeout during the stall can hide a loss.
+const STALLS_MS: [u64; 8] = [5, 5, 20, 20, 20, 100, 500, 2_000];
 
 /// The target and the time span of a generated failpoint. The target may be down at any time in it.
 #[derive(Clone, Copy, Debug)]
@@ -30,8 +38,10 @@ pub struct FailpointSlot<'a> {
     pub target: &'a str,
     /// The start of the slot, from the start of the phase.
     pub at: Duration,
-    /// The length of the slot. All generated steps are undone within it. A restart needs 6 s.
+    /// The length of the slot. All generated steps are undone within it.
     pub duration: Duration,
+    /// The maximum duration of each fault in the slot.
+    pub action_duration_max: Duration,
     /// The crashes that the budget allows: a kill, a power loss, both in this order, or none.
     pub crashes: &'a [Fault],
     /// Another action that the budget allows.
@@ -49,48 +59,54 @@ pub fn generate_failpoint(
 ) -> Vec<ScenarioStep> {
     let has_steady = events.classes.iter().any(|(_, count)| count.steady > 0);
     let restarts = !slot.crashes.is_empty()
-        && slot.duration >= DOWNTIME + STARTUP_WINDOW
+        && slot.duration >= RESTART_SLOT_MIN
         && (!has_steady || random.chance(RESTART_PROBABILITY));
     let count = |count: &EventCount| if restarts { count.startup } else { count.steady };
     let classes = events.classes.iter().map(|(class, own)| (class, count(own)));
     let classes: Vec<_> = classes.filter(|(_, count)| *count > 0).collect();
     let Some((class, count)) = choose_class(&classes, random) else { return Vec::new() };
     let (action, stall, duration) = choose_action(class, slot, random);
-    let busy = match action {
-        StepAction::Fault(Fault::Stall(time), _) => time,
-        _ => stall.unwrap_or_default() + duration.unwrap_or_default(),
-    };
-    // The failpoint is armed once the restarted process is dead.
-    let delay = if restarts { DOWNTIME / 10 } else { Duration::ZERO };
-    let within = slot.duration.saturating_sub(delay + busy);
-    if within < WINDOW_MIN {
-        return Vec::new();
+    let mut step = ScenarioStep { line: 0, at: slot.at, when: None, action, duration };
+    if restarts {
+        // The failpoint is armed once the restarted process is dead.
+        step.at += DOWNTIME / 10;
     }
-    let expected = if restarts {
-        count
+    let busy = latest_end(&step) + stall.unwrap_or_default() - slot.at;
+    let room = slot.duration.checked_sub(busy).filter(|room| *room >= WINDOW_MIN);
+    let Some(room) = room else { return Vec::new() };
+    let (within, expected) = if restarts {
+        (room.min(DOWNTIME + STARTUP_WINDOW), count)
     } else {
-        let share = within.as_secs_f64() / events.steady_time.as_secs_f64().max(1.0);
-        (count as f64 * share / 2.0) as u64
+        let rate = count as f64 / events.steady_time.as_secs_f64().max(1.0);
+        let needed = Duration::from_millis((1_000.0 * WINDOW_EVENTS / rate) as u64);
+        let within = needed.max(STEADY_WINDOW_MIN).min(room);
+        (within, (rate * within.as_secs_f64() / 2.0) as u64)
     };
     // Recovery uses files that the first startup does not.
     let is_any_path = restarts && random.coin();
-    let when = Failpoint {
+    step.when = Some(Failpoint {
         target: slot.target.to_owned().into(),
         event: to_event(class, is_any_path, random),
         nth: log_uniform(expected, random),
         is_optional: false,
         within: Some(within),
         stall,
-    };
-    let step = ScenarioStep { line: 0, at: slot.at + delay, when: Some(when), action, duration };
+    });
     let restart = restarts.then(|| {
         let victim = slot.peer.filter(|_| random.coin()).unwrap_or(slot.target);
         // A peer stays down for long enough to be replaced as the leader.
         let downtime = if victim == slot.target { DOWNTIME } else { slot.duration / 2 };
+        let downtime = downtime.min(slot.action_duration_max);
         let action = StepAction::on_hosts(slot.crashes[0].clone(), vec![victim.to_owned().into()]);
         ScenarioStep { line: 0, at: slot.at, when: None, action, duration: Some(downtime) }
     });
     restart.into_iter().chain([step]).collect()
+}
+
+/// Returns the time by which a generated step has been undone.
+pub(crate) fn latest_end(step: &ScenarioStep) -> Duration {
+    let armed = step.when.as_ref().and_then(|when| when.within);
+    step.at + [armed, step.stall(), step.duration].into_iter().flatten().sum::<Duration>()
 }
 
 /// Returns the syscall class of an event class, or `None` for a log line.
@@ -102,7 +118,8 @@ fn kind(class: &EventClass) -> Option<SyscallClass> {
     }
 }
 
-/// Selects a kind of event, and one of its classes with a weight of 1/√count.
+/// Selects a kind of event, and one of its classes with a weight of 1/√count. For half of the writes
+/// and syncs the weight is √count, because the most frequent ones are those of a commit.
 fn choose_class<'a>(
     classes: &[(&'a EventClass, u64)],
     random: &mut SeededRandom,
@@ -110,11 +127,21 @@ fn choose_class<'a>(
     let mut kinds: Vec<_> = classes.iter().map(|(class, _)| kind(class)).collect();
     kinds.sort_unstable();
     kinds.dedup();
-    // Durability depends on syncs, so they have three times the weight.
-    let kind_weight = |kind: &_| if *kind == Some(SyscallClass::Sync) { 3.0 } else { 1.0 };
+    // Durability depends on the order of writes, syncs and responses.
+    let kind_weight = |kind: &_| match kind {
+        Some(SyscallClass::Sync) => 3.0,
+        Some(SyscallClass::Write) => 2.0,
+        _ => 1.0,
+    };
     let chosen = choose_weighted(&kinds, kind_weight, random)?;
     let own: Vec<_> = classes.iter().copied().filter(|(class, _)| kind(class) == chosen).collect();
-    choose_weighted(&own, |(_, count)| (*count as f64).sqrt().recip(), random)
+    let is_commit =
+        matches!(chosen, Some(SyscallClass::Sync | SyscallClass::Write)) && random.coin();
+    let weight = |&(_, count): &(_, u64)| {
+        let root = (count as f64).sqrt();
+        if is_commit { root } else { root.recip() }
+    };
+    choose_weighted(&own, weight, random)
 }
 
 fn choose_weighted<T: Copy>(
@@ -138,6 +165,7 @@ fn choose_action(
 ) -> (StepAction, Option<Duration>, Option<Duration>) {
     let targets = vec![slot.target.to_owned().into()];
     let quarter = Duration::from_millis(slot.duration.as_millis() as u64 / 4);
+    let [quarter, half] = [quarter, quarter * 2].map(|time| time.min(slot.action_duration_max));
     let stall = Duration::from_millis(random.choose(&STALLS_MS)).min(quarter);
     let is_lock = kind(class) == Some(SyscallClass::Lock);
     let only_stall = (StepAction::on_hosts(Fault::Stall(stall), Vec::new()), None, None);
@@ -148,15 +176,17 @@ fn choose_action(
     let crash = match (slot.crashes, slot.other) {
         ([], None) => return only_stall,
         (crashes, Some(other)) if crashes.is_empty() || !prefers_crash => {
-            return (other.clone(), None, other.can_be_undone().then_some(quarter * 2));
+            return (other.clone(), None, other.can_be_undone().then_some(half));
         }
         (crashes, _) => &crashes[if random.chance(0.7) { crashes.len() - 1 } else { 0 }],
     };
-    (StepAction::on_hosts(crash.clone(), targets), random.coin().then_some(stall), Some(quarter))
+    // During a stall, other threads can acknowledge data that is not yet durable.
+    let stall = random.chance(0.7).then_some(stall);
+    (StepAction::on_hosts(crash.clone(), targets), stall, Some(quarter))
 }
 
 fn to_event(class: &EventClass, is_any_path: bool, random: &mut SeededRandom) -> FailpointEvent {
-    let edge = if random.coin() { SyscallEdge::Before } else { SyscallEdge::After };
+    let edge = if random.chance(0.65) { SyscallEdge::Before } else { SyscallEdge::After };
     let (class, path, peer, port) = match class.clone() {
         EventClass::Log(text) => return FailpointEvent::Log(text),
         EventClass::File(class, path) => (class, (!is_any_path).then_some(path), None, None),
@@ -177,7 +207,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn generated_steps_fit_their_slot_and_favour_rare_classes() {
+    fn generated_steps_fit_their_slot_and_cover_rare_and_frequent_classes() {
         let sync = |path: &str, startup, steady| {
             (EventClass::File(SyscallClass::Sync, path.to_owned()), EventCount { startup, steady })
         };
@@ -185,7 +215,15 @@ mod tests {
         let events = ServiceEvents { steady_time: Duration::from_secs(30), classes };
         let (at, duration) = (Duration::from_secs(3), Duration::from_secs(8));
         let crashes = &[squall_fault::ProcessAction::Kill.into()];
-        let slot = FailpointSlot { target: "a", at, duration, crashes, other: None, peer: None };
+        let slot = FailpointSlot {
+            target: "a",
+            at,
+            duration,
+            action_duration_max: duration,
+            crashes,
+            other: None,
+            peer: None,
+        };
         let mut paths = Vec::new();
         for seed in 0..500 {
             let steps = generate_failpoint(&events, &slot, &mut SeededRandom::new(seed, "test"));
@@ -200,6 +238,6 @@ mod tests {
             paths.push(path.to_owned());
         }
         let count = |path: &str| paths.iter().filter(|it| *it == path).count();
-        assert!(count("/snap") > 10 * count("/wal") && count("/wal") > 0 && count("/epoch") > 0);
+        assert!(["/snap", "/wal", "/epoch"].iter().all(|path| count(path) > 80));
     }
 }

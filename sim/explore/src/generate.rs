@@ -9,7 +9,9 @@
 //! | module | contents |
 //! |---|---|
 //! | `space` | the kinds and targets that a budget allows in a system |
-//! | `schedule` | the kinds and targets of one seed, and the start times of its faults |
+//! | `density` | the durations and the concurrency of one seed |
+//! | `swarm` | the kinds and targets of one seed |
+//! | `schedule` | the start times of one seed's faults |
 //! | `fault` | the steps of one fault |
 //! | `targets` | the replicas that one fault targets |
 //! | `partition` | partition shapes |
@@ -17,6 +19,7 @@
 //! | `limits` | `max_concurrent`, `min_healthy` and conflicts between faults |
 //! | `sample` | random durations and selections |
 
+mod density;
 mod fault;
 mod limits;
 mod partition;
@@ -24,16 +27,18 @@ mod restarts;
 mod sample;
 mod schedule;
 mod space;
+mod swarm;
 mod targets;
 
 use std::time::Duration;
 
 use squall_fault::SeededRandom;
-use squall_scenario::file::explore::ExploreBudget;
+use squall_scenario::file::explore::ExploreFault;
 use squall_scenario::file::{PhaseLength, Scenario, ScenarioPhase, ScenarioStep};
 use squall_scenario::units::Time;
 
 use crate::layout::SystemLayout;
+use density::Density;
 use sample::round_duration;
 use schedule::Scheduler;
 use space::{FaultSpace, Window};
@@ -124,22 +129,31 @@ fn phase_steps(
     steps.collect()
 }
 
-/// Describes each fault kind that a budget lists and that cannot be generated for this system.
-/// Default kinds are described only if none of them is possible.
+/// Describes each kind in `faults` and each class in `model` that cannot be generated for this
+/// system. Without those keys, describes a phase in which no fault is possible.
 pub fn impossible_faults(scenario: &Scenario, layout: &SystemLayout) -> Vec<String> {
     let mut notes = Vec::new();
     for phase in &scenario.phases {
         let Some(space) = fault_space(phase, layout, 0) else {
             continue;
         };
-        let (name, kinds) = (&phase.name.value, &space.budget.faults);
-        let impossible = kinds.iter().filter(|kind| space.groups_for(kind).is_empty());
-        if *kinds != ExploreBudget::default().faults {
-            notes.extend(impossible.map(|kind| {
-                let reason = space.explain(kind);
-                format!("`{}` is never generated in phase \"{name}\": {reason}", kind.name())
-            }));
-        } else if impossible.count() == kinds.len() {
+        let (name, budget) = (&phase.name.value, space.budget);
+        let is_impossible = |kind: &ExploreFault| space.groups_for(kind).is_empty();
+        let note = |what: &str, kind: &ExploreFault| {
+            format!("`{what}` is never generated in phase \"{name}\": {}", space.explain(kind))
+        };
+        for class in &budget.model {
+            let mut kinds = space.kinds.iter().filter(|kind| kind.class() == *class);
+            if kinds.clone().all(is_impossible) {
+                notes.extend(class.name().zip(kinds.next()).map(|(it, kind)| note(&it, kind)));
+            }
+        }
+        let listed = budget.faults.iter().filter(|kind| is_impossible(kind));
+        notes.extend(listed.map(|kind| note(kind.name(), kind)));
+        if budget.model.is_empty()
+            && budget.faults.is_empty()
+            && space.kinds.iter().all(is_impossible)
+        {
             notes.push(format!("no fault is generated in phase \"{name}\": {}", space::NO_TARGET));
         }
     }
@@ -161,7 +175,8 @@ fn fault_space<'a>(
         }
         length => length.fixed().map(|end| Window { start_before: end, end_by: end })?,
     };
-    Some(FaultSpace::new(phase.explore.as_ref()?, layout, window, seed))
+    let budget = phase.explore.as_ref()?;
+    Some(FaultSpace::new(budget, Density::select(phase, budget, seed), layout, window, seed))
 }
 
 fn workload_timeout(baseline: Duration) -> Duration {

@@ -98,7 +98,7 @@ impl RunGenerator {
         };
         let needs_connections = |budget: &ExploreBudget| {
             self.layout.has_ambiguous_replicas()
-                || (self.layout.containers().count() > 1 && budget.faults.iter().any(uses_peers))
+                || (self.layout.containers().count() > 1 && budget.kinds().iter().any(uses_peers))
         };
         self.measures_workload() || self.has_failpoints() || budgets.any(needs_connections)
     }
@@ -106,7 +106,8 @@ impl RunGenerator {
     /// Returns true if the run without faults must count the events of guests.
     pub fn has_failpoints(&self) -> bool {
         let mut budgets = self.plan.scenario.phases.iter().filter_map(|it| it.explore.as_ref());
-        budgets.any(|budget| budget.faults.contains(&ExploreFault::Failpoint))
+        self.layout.has_threads
+            && budgets.any(|budget| budget.kinds().contains(&ExploreFault::Failpoint))
     }
 
     /// Returns true if a phase has no faults at all without [`RunGenerator::set_baseline`].

@@ -7,6 +7,7 @@ use squall_explore::RunGenerator;
 use squall_host::{Diagnostic, Diagnostics, Origin};
 use squall_record::calls::{CallFault, CallInventory, CallScope};
 use squall_record::{Branch, RunRecord, Selection};
+use squall_runner::event_counts::EventCounts;
 use squall_scenario::file::ScenarioStep;
 use squall_scenario::{ImageLookup, ProgramRegistry, Scenario, ScenarioPlan};
 
@@ -154,7 +155,14 @@ impl Testbed {
                 .and_then(|plan| Project::from_plan(plan, selection, programs, frontend.clone()))
                 .and_then(|simulated| baseline::run(&simulated));
             match result {
-                Ok((record, events)) => project.generator.set_baseline(&record, events),
+                Ok((record, events)) => {
+                    if !events.is_empty() {
+                        frontend.print(
+                            "note: failpoints are generated only in the simulation, so a seed may have other faults there",
+                        );
+                    }
+                    project.generator.set_baseline(&record, EventCounts::new());
+                }
                 Err(errors) if project.generator.measures_workload() => return Err(errors.into()),
                 Err(_) => frontend.print(
                     "note: the system cannot be simulated, so peers are derived only from its manifests",

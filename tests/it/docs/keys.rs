@@ -30,8 +30,10 @@ impl Rows {
             let at = at.trim_start_matches('#').replace("%3C", "<").replace("%3E", ">");
             self.schema.pointer(&at).unwrap_or_else(|| panic!("no {at}")).clone()
         });
-        // Flow steps and requests have the same keys everywhere, so list them only once.
-        let shared = node["$ref"].as_str().filter(|at| at.starts_with("#/definitions/Flow"));
+        // These have the same keys everywhere, so list them only once.
+        let shared = node["$ref"]
+            .as_str()
+            .filter(|at| at.starts_with("#/definitions/Flow") || *at == "#/definitions/Explore");
         if shared.is_some_and(|at| !self.seen.insert(at.to_owned())) {
             return;
         }

@@ -14,7 +14,7 @@ use super::limits::{Aspect, Impact};
 use super::partition::LinkSides;
 use super::sample::{self, round_duration};
 use super::space::{FaultSpace, TargetGroup};
-use super::targets::{ANY_SIZE, CRASH_SIZES, Targets};
+use super::targets::{ANY_SIZE, CRASH_SIZES, STALL_SIZES, Targets};
 
 /// One fault, as `max_concurrent` counts them.
 pub(super) struct GeneratedFault {
@@ -74,12 +74,12 @@ impl<'a> FaultBuilder<'a> {
         fits.then_some(fault)
     }
 
-    /// Generates a listed fault on `target` that consists of one step and is not a crash. It does not
+    /// Generates a fault of the budget on `target` that consists of one step and is not a crash. It does not
     /// advance this builder's random stream.
     pub(super) fn single_step_fault(&self, target: &Targets) -> Option<GeneratedFault> {
         use ExploreFault::{Failpoint, Kill, PowerOff};
         let (space, random) = (self.space, &mut self.random.clone().branch());
-        let mut kinds = sample::shuffled(&space.budget.faults, random);
+        let mut kinds = sample::shuffled(&space.kinds, random);
         kinds.retain(|kind| space.allows(kind) && !matches!(kind, Failpoint | Kill | PowerOff));
         kinds.iter().find_map(|kind| {
             let mut builder =
@@ -144,6 +144,7 @@ impl<'a> FaultBuilder<'a> {
             ExploreFault::Wipe | ExploreFault::BitFlip | ExploreFault::Truncate => {
                 self.damage(kind)?;
             }
+            ExploreFault::DiskStall => self.disk_stall()?,
             ExploreFault::Failpoint => self.failpoint()?,
             ExploreFault::Partition => self.partition()?,
             ExploreFault::Split => self.split(),
@@ -191,7 +192,6 @@ impl<'a> FaultBuilder<'a> {
                 let delay = DiskEffect::Delay(sample::uniform((low, high), self.random));
                 self.add_disk_rule(disk_rule(delay, &[]), targets);
             }
-            ExploreFault::DiskStall => self.disk_stall(targets)?,
             ExploreFault::Clock(low, high) => {
                 let offset_ns = sample::uniform((low, high), self.random).as_nanos() as i64;
                 let offset_ns = if self.random.coin() { offset_ns } else { -offset_ns };
@@ -209,19 +209,21 @@ impl<'a> FaultBuilder<'a> {
         self.add(StepAction::on_links(fault, links), Aspect::Fault(fault.kind()), targets);
     }
 
-    /// Delays each operation by the fault's duration. The duration is from the upper half of the
-    /// range, because a stall matters only if it exceeds a timeout.
-    fn disk_stall(&mut self, targets: Targets) -> Option<()> {
-        let range @ (shortest, longest) = self.space.budget.duration;
+    /// Delays each operation by the fault's duration. That is long, because a stall matters only if
+    /// it exceeds a timeout.
+    fn disk_stall(&mut self) -> Option<()> {
+        let targets = self.select(&self.group.eligible, STALL_SIZES)?;
+        let (shortest, _) = self.space.density.duration;
         // An operation that starts at the end of the fault blocks for the same duration again.
         let available = round_duration(self.space.window.end_by.saturating_sub(self.at) / 2);
-        let length = sample::log_uniform((sample::median(range), longest), self.random);
+        let length = sample::log_uniform(self.space.density.long_duration, self.random);
         self.length = Some(length.min(available)).filter(|length| *length >= shortest)?;
         // A disk that blocks only writes leaves the process responsive for longer.
         let writes = [DiskOperation::Append, DiskOperation::Sync];
         let operations = self.random.choose(&[&[][..], &writes, &writes[1..]]);
         self.add_disk_rule(disk_rule(DiskEffect::Delay(self.length), operations), targets);
         self.fault.impacts.last_mut()?.to += self.length;
+        self.add_impact(self.at, self.at + self.length, Aspect::DiskStall, Targets::default());
         Some(())
     }
 

@@ -28,22 +28,29 @@ pub(super) enum Aspect {
     Process,
     Connections,
     Command,
+    /// Conflicts regardless of the targets, because two stalls usually leave no quorum.
+    DiskStall,
     Fault(squall_fault::Kind),
 }
 
 pub(super) struct Limits<'a> {
     budget: &'a ExploreBudget,
+    max_concurrent: u32,
     /// The containers of each `min_healthy` entry, and its minimum.
     min_healthy: Vec<(Vec<&'a String>, usize)>,
 }
 
 impl<'a> Limits<'a> {
-    pub(super) fn new(budget: &'a ExploreBudget, layout: &'a SystemLayout) -> Self {
+    pub(super) fn new(
+        budget: &'a ExploreBudget,
+        max_concurrent: u32,
+        layout: &'a SystemLayout,
+    ) -> Self {
         let entries = budget.min_healthy.0.iter().map(|(pattern, minimum)| {
             let units = layout.services.iter().filter(|it| pattern::text(&pattern.value, &it.name));
             (units.flat_map(|unit| &unit.pods).collect(), *minimum as usize)
         });
-        Self { budget, min_healthy: entries.collect() }
+        Self { budget, max_concurrent, min_healthy: entries.collect() }
     }
 
     /// Returns true if `new` can be added to faults that start no later than it does.
@@ -53,7 +60,7 @@ impl<'a> Limits<'a> {
         let recent = earlier.iter().flat_map(|fault| &fault.impacts);
         let mut impacts = Vec::from_iter(recent.filter(|impact| impact.to + margin >= new.from));
         let conflicts = |one: &Impact| impacts.iter().any(|other| one.conflicts_with(other));
-        if active >= self.budget.max_concurrent as usize || new.impacts.iter().any(conflicts) {
+        if active >= self.max_concurrent as usize || new.impacts.iter().any(conflicts) {
             return false;
         }
         impacts.extend(&new.impacts);
@@ -81,6 +88,10 @@ impl Impact {
         self.aspect == other.aspect
             && self.from <= other.to + gap
             && other.from <= self.to + gap
-            && self.targets.possible().any(|name| other.targets.possible().any(|it| it == name))
+            && (self.aspect == Aspect::DiskStall
+                || self
+                    .targets
+                    .possible()
+                    .any(|name| other.targets.possible().any(|it| it == name)))
     }
 }

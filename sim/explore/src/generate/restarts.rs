@@ -10,7 +10,7 @@ use super::fault::{FaultBuilder, disk_rule};
 use super::limits::{Aspect, Impact, PROCESS_GAP};
 use super::sample::{self, DurationRange};
 use super::targets::{ANY_SIZE, CRASH_SIZES, Targets};
-use crate::failpoints::{FailpointSlot, generate_failpoint};
+use crate::failpoints::{FailpointSlot, generate_failpoint, latest_end};
 
 /// The probability that a power loss affects several replica sets.
 const RACK: f64 = 0.25;
@@ -32,8 +32,9 @@ const DAMAGE_DELAY: Duration = Duration::from_millis(200);
 /// exceeds Docker's default grace period.
 const SHUTDOWN_TIME: DurationRange = (Duration::from_secs(2), Duration::from_secs(11));
 
-/// A failpoint slot of this duration has room for a restart, to reach the events of a recovery.
-const FAILPOINT_RESTART_SLOT: Duration = Duration::from_secs(8);
+/// The maximum duration of a failpoint's steps, which does not depend on the durations of faults. It
+/// has room for a rare event, or for a restart and the events of its recovery.
+const FAILPOINT_SLOT: Duration = Duration::from_secs(8);
 
 impl FaultBuilder<'_> {
     /// Cuts power to all targets at once, or to one after another.
@@ -61,7 +62,7 @@ impl FaultBuilder<'_> {
     pub(super) fn rolling_restart(&mut self) -> Option<()> {
         let budget = self.space.budget;
         let order = Some(&self.group.killable).filter(|replicas| replicas.len() > 1)?;
-        self.length = self.length.min(budget.duration.0 * 3);
+        self.length = self.length.min(self.space.density.duration.0 * 3);
         let gap = sample::log_uniform(ROLLING_GAP, self.random);
         let gap = if self.random.coin() { gap } else { budget.cooldown + ROLLING_GAP.0 };
         for name in sample::shuffled(order, self.random) {
@@ -74,7 +75,7 @@ impl FaultBuilder<'_> {
     /// Only the first downtime is long: it creates the backlog whose recovery is interrupted.
     pub(super) fn crash_loop(&mut self) -> Option<()> {
         let targets = self.select_containers(&self.group.killable)?;
-        let (shortest, from) = (self.space.budget.duration.0, self.at);
+        let (shortest, from) = (self.space.density.duration.0, self.at);
         for _ in 0..self.random.between(1, 4) {
             self.add_process(ProcessAction::Kill, targets.clone());
             self.at += self.length + sample::log_uniform(CRASH_LOOP_UPTIME, self.random);
@@ -112,7 +113,7 @@ impl FaultBuilder<'_> {
     /// many systems verify and repair their files only after a crash.
     pub(super) fn damage(&mut self, kind: &ExploreFault) -> Option<()> {
         let targets = self.select_containers(&self.group.damageable)?;
-        let longest = self.space.budget.duration.1;
+        let longest = self.space.density.long_duration.1;
         if longest >= SHUTDOWN_TIME.0 && self.random.coin() {
             self.length = longest.min(SHUTDOWN_TIME.1);
             self.add_process(ProcessAction::Stop, targets.clone());
@@ -140,9 +141,12 @@ impl FaultBuilder<'_> {
         let target = self.select_one(killable)?;
         let container = target.possible().next()?;
         let service = layout.services.iter().find(|unit| unit.pods.contains(container))?;
+        // An emulated container has events if a command runs in it as a guest.
+        let is_guest = service.runs_images || !layout.emulated.contains(container);
+        let events = layout.events.get(&service.name).filter(|_| is_guest)?;
         let others = Vec::from_iter(killable.iter().filter(|name| *name != container));
-        let peer = sample::element(&others, self.random).filter(|_| self.random.coin());
-        let at_least = self.random.choose(&[Duration::ZERO, FAILPOINT_RESTART_SLOT]);
+        let peer = sample::element(&others, self.random);
+        let peer = peer.filter(|_| self.allows_count(2) && self.random.coin());
         let available = self.space.window.end_by.saturating_sub(self.at);
         let crashes = [
             (ExploreFault::Kill, ProcessAction::Kill.into()),
@@ -154,13 +158,14 @@ impl FaultBuilder<'_> {
         let slot = FailpointSlot {
             target: target.names.first()?,
             at: self.at,
-            duration: self.length.max(at_least).min(available),
+            duration: FAILPOINT_SLOT.min(available),
+            action_duration_max: self.length,
             crashes: &crashes,
             other: other.as_ref().map(|fault| &fault.steps[0].action),
             peer: peer.map(|name| name.as_str()),
         };
-        let steps = generate_failpoint(layout.events.get(&service.name)?, &slot, self.random);
-        let end = slot.at + slot.duration;
+        let steps = generate_failpoint(events, &slot, self.random);
+        let end = steps.iter().map(latest_end).max()?;
         let mut down = target.clone();
         // A second step is the restart of the target or the peer.
         down.containers.extend(slot.peer.filter(|_| steps.len() > 1).map(str::to_owned));

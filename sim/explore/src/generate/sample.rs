@@ -55,6 +55,15 @@ pub(super) fn weighted<T>(
     })
 }
 
+/// Removes and returns the element that [`weighted`] selects.
+pub(super) fn take_weighted<T>(
+    all: &mut Vec<T>,
+    weight: impl Fn(&T) -> u64,
+    random: &mut SeededRandom,
+) -> Option<T> {
+    weighted(all, weight, random).map(|index| all.remove(index))
+}
+
 /// Returns the elements in random order.
 pub(super) fn shuffled<T: Clone>(all: &[T], random: &mut SeededRandom) -> Vec<T> {
     let mut all = all.to_vec();

@@ -1,24 +1,19 @@
-//! Selects the fault kinds and targets of one seed, and the start times of its faults.
-//!
-//! This uses swarm testing (Groce et al., ISSTA 2012): each seed has its own few fault kinds, its
-//! own targets, durations and fault density. Runs are more diverse than with a uniform mix, a bug
-//! that needs a certain sequence gets many attempts in one run, and a fault that masks another is
-//! absent from most runs.
+//! Selects the start times and the durations of one seed's faults.
 
 use std::time::Duration;
 
 use squall_fault::{Fault, SeededRandom};
-use squall_scenario::file::explore::ExploreFault;
 
 use super::fault::{FaultBuilder, GeneratedFault};
 use super::sample::{self, DurationRange, round_duration};
 use super::space::FaultSpace;
+use super::swarm::{SelectedKind, select_kinds};
 
 /// Maximum attempts to generate a fault that satisfies the limits at a given start time.
 const TRIES: u32 = 12;
 
 /// Mean gaps between independent faults, as multiples of the median fault duration.
-const DENSITIES: [f64; 3] = [2.0, 1.0, 0.3];
+const GAPS: [f64; 3] = [2.0, 1.0, 0.3];
 
 /// Probabilities that a fault is followed by another on the same replica set, during the first or
 /// during the recovery from it.
@@ -37,9 +32,8 @@ const WORKLOAD_FAULTS: [u32; 4] = [1, 1, 2, 4];
 pub(super) struct Scheduler<'a> {
     space: &'a FaultSpace<'a>,
     random: SeededRandom,
-    /// This seed's kinds, each with the indices of its target groups.
-    kinds: Vec<(&'a ExploreFault, Vec<usize>)>,
-    /// This seed's part of the budget's `duration`.
+    kinds: Vec<SelectedKind<'a>>,
+    /// This seed's part of the permitted durations.
     durations: DurationRange,
     /// The mean time between the starts of independent faults.
     mean_gap: Duration,
@@ -52,10 +46,10 @@ pub(super) struct Scheduler<'a> {
 impl<'a> Scheduler<'a> {
     pub(super) fn new(space: &'a FaultSpace<'a>, mut random: SeededRandom) -> Self {
         let kinds = select_kinds(space, &mut random);
-        let range @ (shortest, longest) = space.budget.duration;
+        let range @ (shortest, longest) = space.density.duration;
         let median = sample::median(range);
         let durations = random.choose(&[range, (shortest, median), (median, longest)]);
-        let mean_gap = sample::median(durations).mul_f64(random.choose(&DENSITIES));
+        let mean_gap = sample::median(durations).mul_f64(random.choose(&GAPS));
         let (faults, earliest) = (Vec::new(), Duration::ZERO);
         Self { space, random, kinds, durations, mean_gap, faults, earliest, may_lose_power: true }
     }
@@ -73,7 +67,7 @@ impl<'a> Scheduler<'a> {
 
     /// Generates the faults of a phase with a fixed duration.
     pub(super) fn during_phase(mut self) -> Vec<GeneratedFault> {
-        let (end, shortest) = (self.space.window.end_by, self.space.budget.duration.0);
+        let (end, shortest) = (self.space.window.end_by, self.space.density.duration.0);
         let gap_max = (self.mean_gap * 2).max(end * 4 / FAULTS_MAX);
         let follow_up_rate = self.random.choose(&FOLLOW_UP_RATES);
         // Start early, so that runs without faults are rare.
@@ -119,7 +113,7 @@ impl<'a> Scheduler<'a> {
 
     fn follow_up_start(&mut self, from: Duration, to: Duration) -> Duration {
         let delay = sample::log_uniform(FOLLOW_UP_DELAY, &mut self.random);
-        let choices = if self.space.budget.max_concurrent > 1 { 4 } else { 2 };
+        let choices = if self.space.density.max_concurrent > 1 { 4 } else { 2 };
         match self.random.below(choices) {
             0 | 1 => to + delay,
             2 => from + delay,
@@ -145,7 +139,8 @@ impl<'a> Scheduler<'a> {
             None => groups[sample::weighted(groups, |it| space.groups[*it].weight(), random)?],
         };
         let available = space.window.end_by.saturating_sub(at);
-        let length = sample::log_uniform(self.durations, random).min(available);
+        let durations = space.density.duration_of(kind).unwrap_or(self.durations);
+        let length = sample::log_uniform(durations, random).min(available);
         let mut builder = FaultBuilder::new(space, group, at, length, random);
         let impacts = previous.iter().flat_map(|fault| &fault.impacts);
         builder.previous_targets = impacts.flat_map(|it| it.targets.containers.clone()).collect();
@@ -153,44 +148,5 @@ impl<'a> Scheduler<'a> {
         let loses_power = fault.steps.iter().any(|it| it.action.fault() == Some(&Fault::PowerOff));
         let is_possible = self.may_lose_power || !loses_power;
         (is_possible && space.limits.allow(&fault, &self.faults)).then_some(fault)
-    }
-}
-
-/// Selects a few of the possible kinds, and about half of the target groups.
-fn select_kinds<'a>(
-    space: &'a FaultSpace<'a>,
-    random: &mut SeededRandom,
-) -> Vec<(&'a ExploreFault, Vec<usize>)> {
-    let all_groups = Vec::from_iter(0..space.groups.len());
-    // A replica set is as likely to be omitted as all of its members would be individually.
-    let mut is_kept = |group: &usize| (0..space.groups[*group].weight()).any(|_| random.coin());
-    let kept = Vec::from_iter(all_groups.into_iter().filter(|group| is_kept(group)));
-    let mut remaining = Vec::from_iter(&space.budget.faults);
-    let count = random.choose(&[1, 2, 3, 4, (remaining.len() / 2).max(4)]);
-    let mut selected = Vec::new();
-    while selected.len() < count
-        && let Some(index) = sample::weighted(&remaining, |kind| weight(kind), random)
-    {
-        let kind = remaining.remove(index);
-        let mut groups = space.groups_for(kind);
-        if groups.iter().any(|group| kept.contains(group)) {
-            groups.retain(|group| kept.contains(group));
-        }
-        if !groups.is_empty() {
-            selected.push((kind, groups));
-        }
-    }
-    selected
-}
-
-/// Returns the relative probability that a seed uses this kind. Kinds that force a failover or a
-/// recovery are preferred to those that only slow a system down.
-fn weight(kind: &ExploreFault) -> u64 {
-    match kind {
-        ExploreFault::Partition => 4,
-        ExploreFault::Kill | ExploreFault::PowerOff | ExploreFault::Pause => 3,
-        ExploreFault::CrashLoop | ExploreFault::DiskStall => 2,
-        _ if kind.is_opt_in() => 3,
-        _ => 1,
     }
 }

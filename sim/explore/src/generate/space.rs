@@ -7,6 +7,7 @@ use squall_host::pattern;
 use squall_scenario::OutlineUnit;
 use squall_scenario::file::explore::{ExploreBudget, ExploreFault, TargetSet};
 
+use super::density::Density;
 use super::fault::FaultBuilder;
 use super::limits::Limits;
 use super::sample;
@@ -20,6 +21,9 @@ pub(super) const NO_TARGET: &str =
 
 pub(super) struct FaultSpace<'a> {
     pub(super) budget: &'a ExploreBudget,
+    /// See [`ExploreBudget::kinds`].
+    pub(super) kinds: Vec<ExploreFault>,
+    pub(super) density: Density,
     pub(super) layout: &'a SystemLayout,
     pub(super) window: Window,
     pub(super) limits: Limits<'a>,
@@ -51,6 +55,7 @@ pub(super) struct TargetGroup<'a> {
 impl<'a> FaultSpace<'a> {
     pub(super) fn new(
         budget: &'a ExploreBudget,
+        density: Density,
         layout: &'a SystemLayout,
         window: Window,
         seed: u64,
@@ -60,14 +65,15 @@ impl<'a> FaultSpace<'a> {
         let roles = roles.map(|role| TargetGroup::for_role(role, &sets));
         let groups = sets.iter().map(|set| TargetGroup::for_set(set, budget, layout, seed));
         let groups = groups.filter(|group| !group.eligible.is_empty()).chain(roles).collect();
-        Self { budget, layout, window, limits: Limits::new(budget, layout), groups }
+        let limits = Limits::new(budget, density.max_concurrent, layout);
+        Self { budget, kinds: budget.kinds(), density, layout, window, limits, groups }
     }
 
     /// Returns the indices of the groups on which a fault of this kind is possible.
     pub(super) fn groups_for(&self, kind: &ExploreFault) -> Vec<usize> {
         let is_possible = |&group: &usize| {
             let mut random = SeededRandom::new(0, "probes");
-            let length = self.budget.duration.0;
+            let length = self.density.duration.0;
             (0..PROBES).any(|_| {
                 let builder = FaultBuilder::new(self, group, Duration::ZERO, length, &mut random);
                 builder.build(kind).is_some_and(|fault| self.limits.allow(&fault, &[]))
@@ -105,9 +111,9 @@ impl<'a> FaultSpace<'a> {
         })
     }
 
-    /// Returns true if the budget lists the kind, and the system supports it.
+    /// Returns true if the budget has the kind, and the system supports it.
     pub(super) fn allows(&self, kind: &ExploreFault) -> bool {
-        self.budget.faults.contains(kind) && self.unsupported(kind).is_none()
+        self.kinds.contains(kind) && self.unsupported(kind).is_none()
     }
 
     /// Returns the reason if the kind is impossible on any target.

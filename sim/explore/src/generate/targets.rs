@@ -12,6 +12,8 @@ pub(super) type SizeWeights = [(TargetSet, u64); 4];
 pub(super) const ANY_SIZE: SizeWeights = weights(5, 2, 2, 1);
 /// Data that was not synced is lost only if every replica that has it crashes.
 pub(super) const CRASH_SIZES: SizeWeights = weights(4, 1, 2, 3);
+/// The other replicas must remain available to replace one whose disk has stalled.
+pub(super) const STALL_SIZES: SizeWeights = weights(12, 2, 1, 1);
 
 const fn weights(one: u64, minority: u64, majority: u64, all: u64) -> SizeWeights {
     use TargetSet::{All, Majority, Minority, One};
@@ -89,6 +91,12 @@ impl FaultBuilder<'_> {
             if is_everything { set.clone() } else { vec![set[rack % set.len()].clone()] }
         });
         Some(Targets::new(&Vec::from_iter(containers)))
+    }
+
+    /// Returns true if `target_sets` permits a fault on this many replicas of the group.
+    pub(super) fn allows_count(&self, count: usize) -> bool {
+        let replicas = self.group.set.members.len();
+        ANY_SIZE.iter().any(|&(set, _)| self.allows(set) && set.size(replicas) >= count)
     }
 
     fn allows(&self, set: TargetSet) -> bool {

@@ -35,15 +35,32 @@ fn cluster(replicas: usize) -> SystemLayout {
     }
 }
 
+/// Returns three replicas that have syncs and log lines, during and after their startup.
+fn cluster_with_events() -> SystemLayout {
+    let count = EventCount { startup: 5, steady: 100 };
+    let classes =
+        [EventClass::File(SyscallClass::Sync, "/wal".into()), EventClass::Log("x".into())];
+    let classes = Vec::from_iter(classes.map(|class| (class, count)));
+    let events = ServiceEvents { steady_time: Duration::from_secs(30), classes };
+    let events = ["db1", "db2", "db3"].map(|name| (name.to_owned(), events.clone()));
+    SystemLayout { events: events.into(), ..cluster(3) }
+}
+
 fn scenario(budget: &str) -> Scenario {
-    let phase = format!("{{phase: faults, for: 60s, explore: {{{budget}}}}}");
-    let text = format!("scenario: x\nsystem: {{compose: c.yml}}\nphases: [{phase}]\n");
+    with_phase(&format!("for: 20s, explore: {{{budget}}}"))
+}
+
+fn with_phase(keys: &str) -> Scenario {
+    let text = format!("scenario: x\nsystem: {{compose: c.yml}}\nphases: [{{phase: a, {keys}}}]");
     Scenario::read("x.yaml".into(), &text).unwrap()
 }
 
 fn schedules(layout: &SystemLayout, budget: &str) -> Vec<Vec<ScenarioStep>> {
-    let scenario = scenario(budget);
-    (0..SEEDS).map(|seed| steps(&scenario, layout, seed).remove(0)).collect()
+    schedules_of(layout, &scenario(budget))
+}
+
+fn schedules_of(layout: &SystemLayout, scenario: &Scenario) -> Vec<Vec<ScenarioStep>> {
+    (0..SEEDS).map(|seed| steps(scenario, layout, seed).remove(0)).collect()
 }
 
 /// Asserts that at least this percentage of the schedules passes the test.
@@ -96,9 +113,9 @@ fn disk_effect(step: &ScenarioStep) -> Option<DiskEffect> {
 }
 
 #[test]
-fn default_budget_generates_cluster_faults_but_no_opt_in_kinds() {
-    let all = schedules(&cluster(3), "max_concurrent: 2");
-    assert_share(&all, 100, |steps| !steps.is_empty());
+fn default_model_has_cluster_faults_but_no_disk_errors_or_corruption() {
+    let all = schedules(&cluster(3), "");
+    assert_share(&all, 98, |steps| !steps.is_empty());
     assert_share(&all, 15, |steps| has_partition(steps, [1, 2], true));
     assert_share(&all, 8, all_lose_power);
     let is_stall = |effect| matches!(effect, DiskEffect::Delay(time) if time.as_secs() >= 5);
@@ -114,7 +131,7 @@ fn default_budget_generates_cluster_faults_but_no_opt_in_kinds() {
 
 #[test]
 fn power_off_often_hits_all_replicas_unless_the_budget_forbids_it() {
-    assert_share(&schedules(&cluster(3), "faults: power_off"), 60, all_lose_power);
+    assert_share(&schedules(&cluster(3), "faults: power_off"), 50, all_lose_power);
     for limit in ["target_sets: [one, majority]", "min_healthy: {db*: 1}"] {
         let all = schedules(&cluster(3), &format!("faults: power_off, {limit}"));
         assert_share(&all, 100, |steps| !steps.is_empty() && !all_lose_power(steps));
@@ -206,7 +223,7 @@ fn rolling_restart_and_crash_loop_count_as_one_fault() {
             assert_eq!(BTreeSet::from_iter(targets.flatten()).len(), 3);
         }
     }
-    assert_share(&schedules(&cluster(3), "faults: crash_loop"), 80, |steps| {
+    assert_share(&schedules(&cluster(3), "faults: crash_loop, max_concurrent: 1"), 80, |steps| {
         steps.windows(2).any(|pair| {
             let uptime = pair[1].at - pair[0].at - pair[0].duration.unwrap();
             pair[0].action == pair[1].action && uptime < Duration::from_secs(2)
@@ -216,7 +233,8 @@ fn rolling_restart_and_crash_loop_count_as_one_fault() {
 
 #[test]
 fn failing_disk_is_followed_by_a_start() {
-    assert_share(&schedules(&cluster(3), "faults: [disk_error, disk_full]"), 95, |steps| {
+    let budget = "faults: [disk_error, disk_full], max_concurrent: 1";
+    assert_share(&schedules(&cluster(3), budget), 95, |steps| {
         let starts =
             |step: &ScenarioStep| step.action.fault() == Some(&ProcessAction::Start.into());
         !steps.is_empty()
@@ -262,6 +280,7 @@ fn impossible_kinds_are_reported_and_not_replaced() {
         (&stateless, "faults: partition", "no target exchanges traffic"),
         (&alone, "faults: rolling_restart", "at least two replicas"),
         (&alone, "faults: bit_flip", "only a minority"),
+        (&alone, "model: corruption, except: [pause, stress, disk, disk_stall]", "`corruption` is"),
         (&alone, "faults: failpoint", "no syscalls or log lines"),
         (&kubernetes, "faults: power_off", "pods share nodes"),
         (&cluster(3), "faults: split, services: db1", "`services` is set"),
@@ -272,18 +291,14 @@ fn impossible_kinds_are_reported_and_not_replaced() {
         assert!(matches!(&notes[..], [note] if note.contains(reason)), "{budget}: {notes:?}");
         assert!((0..5).all(|seed| steps(&scenario(budget), layout, seed)[0].is_empty()));
     }
-    assert!(impossible_faults(&scenario(""), &alone).is_empty());
+    for budget in ["", "model: [crash, network]"] {
+        assert!(impossible_faults(&scenario(budget), &alone).is_empty());
+    }
 }
 
 #[test]
 fn failpoint_triggers_only_stalls_and_listed_faults() {
-    let count = EventCount { startup: 5, steady: 100 };
-    let classes =
-        [EventClass::File(SyscallClass::Sync, "/wal".into()), EventClass::Log("x".into())];
-    let classes = Vec::from_iter(classes.map(|class| (class, count)));
-    let events = ServiceEvents { steady_time: Duration::from_secs(30), classes };
-    let mut layout = cluster(3);
-    layout.events.extend(["db1", "db2", "db3"].map(|name| (name.to_owned(), events.clone())));
+    let layout = cluster_with_events();
     for (kinds, expected) in [
         ("kill", &["killed"][..]),
         ("power_off", &["power lost"]),
@@ -299,4 +314,69 @@ fn failpoint_triggers_only_stalls_and_listed_faults() {
         let triggered = expected.iter().chain(&["thread stalled"]);
         assert!(faults(true).iter().eq(triggered), "{kinds}: {:?}", faults(true));
     }
+}
+
+fn is_kill(step: &ScenarioStep) -> bool {
+    step.action.fault() == Some(&ProcessAction::Kill.into())
+}
+
+fn lasts(step: &ScenarioStep) -> Duration {
+    step.duration.unwrap_or_default()
+}
+
+fn has_overlap(steps: &[ScenarioStep]) -> bool {
+    steps.windows(2).any(|pair| pair[1].at < pair[0].at + lasts(&pair[0]))
+}
+
+#[test]
+fn whole_model_often_has_each_kind_and_pair_that_a_published_bug_needs() {
+    let all = schedules(&cluster_with_events(), "model: [crash, network, power_loss]");
+    let is_stall = |effect| matches!(effect, DiskEffect::Delay(time) if time.as_secs() >= 3);
+    assert_share(&all, 15, |steps| steps.iter().filter_map(disk_effect).any(is_stall));
+    let is_long_partition =
+        |it: &ScenarioStep| replica_sides(it).is_some() && lasts(it).as_secs() >= 3;
+    assert_share(&all, 12, |steps| steps.iter().any(is_long_partition));
+    assert_share(&all, 10, |steps| has_partition(steps, [1, 2], true) && steps.iter().any(is_kill));
+    let has = |steps: &[ScenarioStep], fault: Fault| {
+        steps.iter().any(|step| step.action.fault() == Some(&fault))
+    };
+    assert_share(&all, 3, |it| has(it, Fault::PowerOff) && has(it, ProcessAction::Pause.into()));
+    assert_share(&all, 15, |steps| steps.iter().any(|it| it.when.is_some() && is_kill(it)));
+}
+
+#[test]
+fn seed_selects_the_density_unless_the_phase_tests_availability() {
+    let all = schedules(&cluster(3), "faults: kill");
+    assert_share(&all, 45, |steps| steps.iter().all(|step| lasts(step).as_secs() <= 3));
+    assert_share(&all, 5, |steps| steps.iter().all(|step| lasts(step).as_millis() <= 1_000));
+    assert_share(&all, 3, |steps| steps.iter().any(|step| lasts(step).as_secs() >= 10));
+    assert_share(&all, 60, has_overlap);
+    for keys in [
+        "explore: {faults: pause}, expect: {success: 100%}",
+        "explore: {faults: pause, min_healthy: {db*: 1}}",
+    ] {
+        let all = schedules_of(&cluster(3), &with_phase(&format!("for: 20s, {keys}")));
+        assert!(!all.iter().any(|steps| has_overlap(steps)));
+        assert!(all.iter().flatten().all(|step| lasts(step).as_secs() >= 1));
+    }
+    let all = schedules_of(&cluster(3), &with_phase("for: 1s, explore: {faults: pause}"));
+    assert_share(&all, 100, |steps| !steps.is_empty());
+}
+
+#[test]
+fn failpoints_follow_restarts_and_respect_the_budget_in_a_short_phase() {
+    let budget = "model: crash, except: [disk_stall], duration: 100ms..300ms, target_sets: one";
+    let scenario = with_phase(&format!("for: 5s, explore: {{{budget}}}"));
+    let all = schedules_of(&cluster_with_events(), &scenario);
+    let is_recovery = |pair: &[ScenarioStep]| {
+        let is_armed_next = pair[1].at == pair[0].at + Duration::from_millis(100);
+        is_kill(&pair[0]) && is_armed_next && pair[1].when.is_some()
+    };
+    assert_share(&all, 8, |steps| steps.windows(2).any(is_recovery));
+    for step in all.iter().flatten() {
+        assert!(lasts(step).as_millis() <= 300, "{step}");
+        assert_ne!(step.action.fault(), Some(&Fault::PowerOff));
+    }
+    let all = schedules(&cluster_with_events(), "except: failpoint");
+    assert!(all.iter().flatten().all(|step| step.when.is_none()));
 }

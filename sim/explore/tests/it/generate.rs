@@ -163,12 +163,16 @@ proptest! {
             service.pods.into_iter().map(move |container| (service.name.clone(), container))
         });
         let containers: Vec<(String, String)> = containers.collect();
+        let default = (Duration::from_millis(100), Duration::from_secs(30));
+        let (shortest, longest) = budget.duration.map_or(default, Into::into);
+        let default = if budget.min_healthy.0.is_empty() { 3 } else { 1 };
+        let max_concurrent = budget.max_concurrent.map_or(default, |count| count.0);
         for fault in &faults {
             prop_assert!(fault.to <= lasts, "the fault outlasts its phase");
             let length = fault.to - fault.from;
             let is_cut_short = fault.to == lasts;
-            prop_assert!(length.is_zero() || is_cut_short || length >= budget.duration.0);
-            prop_assert!(length <= budget.duration.1);
+            prop_assert!(length.is_zero() || is_cut_short || length >= shortest);
+            prop_assert!(length <= longest);
             let wanted = |name: &str| {
                 budget.services.is_empty() || budget.services.iter().any(|p| pattern::text(&p.value, name))
             };
@@ -183,8 +187,8 @@ proptest! {
         for now in faults.iter().map(|fault| fault.from) {
             let there = faults.iter().filter(|f| f.from <= now && now <= f.to).count();
             // A power loss may have one step for each container.
-            let there = there.div_ceil(if budget.faults.contains(&ExploreFault::PowerOff) { 6 } else { 1 });
-            prop_assert!(there <= budget.max_concurrent as usize, "{} at once", there);
+            let there = there.div_ceil(if budget.kinds().contains(&ExploreFault::PowerOff) { 6 } else { 1 });
+            prop_assert!(there <= max_concurrent as usize, "{} at once", there);
             let felt = |f: &&ObservedFault| f.from <= now && now <= f.to + budget.cooldown;
             // The leader could be any of the backends.
             let leader = faults.iter().filter(felt).any(|f| f.leader);
@@ -234,7 +238,7 @@ fn seeds_vary_the_fault_kinds() {
         sets.insert(words);
     }
     assert!(sets.len() > 40, "{} sets of kinds", sets.len());
-    assert!((300..3000).contains(&count), "{count} faults in 100 schedules");
+    assert!((1000..6000).contains(&count), "{count} faults in 100 schedules");
 }
 
 #[test]

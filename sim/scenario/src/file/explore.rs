@@ -1,12 +1,14 @@
-//! A phase's `explore` key: the budget within which faults are generated from the seed.
+//! The `explore` key: the budget within which faults are generated from the seed.
 //!
 //! ```yaml
 //! explore:
-//!   faults: [kill, pause, {loss: 10%..50%}]         # default: all but the opt-in kinds
+//!   model: [crash, network]                         # default: also power_loss and clock_skew
+//!   faults: [disk_full, {loss: 10%..50%}]           # added to `model`; alone, the only kinds
+//!   except: [split]
 //!   services: [backend*, postgres-slave*]           # targets or roles; default: every service
 //!   target_sets: [one, minority]                    # default: every size
-//!   max_concurrent: 2                               # default: 1
-//!   duration: 1s..30s                               # of each fault; this is the default
+//!   max_concurrent: 2                               # default: selected by the seed
+//!   duration: 1s..30s                               # default: selected by the seed
 //!   min_healthy: {backend*: 1, postgres-slave*: 1}  # containers kept free of faults
 //!   cooldown: 5s                                    # until healthy again; this is the default
 //! ```
@@ -34,11 +36,18 @@ use crate::units::{Share, Time};
 #[serde(default)]
 #[schemars(rename = "Explore")]
 pub struct ExploreBudget {
-    /// Fault kinds to generate, optionally with a parameter range: `[kill, {loss: 10%..50%}]`.
-    /// Default: all kinds except `disk_error`, `disk_full`, `wipe`, `bit_flip`, `truncate`,
-    /// `failpoint` and commands.
+    /// The classes of faults that the system promises to survive: `crash`, `network`, `power_loss`,
+    /// `clock_skew`, `disk_errors` or `corruption`. Every model also has the faults that only delay,
+    /// and failpoints. Default: the first four, unless `faults` is set.
+    #[serde(with = "As::<NonEmptyList<ModelClass>>")]
+    pub model: Vec<ModelClass>,
+    /// Fault kinds to add to `model`, optionally with a parameter range: `[kill, {loss: 10%..50%}]`.
+    /// Without `model`, only these kinds are generated. Default: none.
     #[serde(with = "As::<NonEmptyList<ExploreFault>>")]
     pub faults: Vec<ExploreFault>,
+    /// Fault kinds that are not generated, such as `[split, failpoint]`. Default: none.
+    #[serde(with = "As::<NonEmptyList<FaultKind>>")]
+    pub except: Vec<FaultKind>,
     /// Services or roles that faults may target. Service names may contain `*`. Default: all but
     /// jobs and test clients.
     #[serde(with = "As::<RawNames>")]
@@ -48,12 +57,11 @@ pub struct ExploreBudget {
     #[serde(with = "As::<NonEmptyList<TargetSet>>")]
     pub target_sets: Vec<TargetSet>,
     /// Maximum number of faults active at the same time. A fault on several replicas counts as one.
-    /// Default: 1.
-    #[serde(with = "As::<BoundedInteger<1, 100>>")]
-    pub max_concurrent: u32,
-    /// Range for the duration of each fault. Default: `1s..30s`.
-    #[serde(with = "As::<Range<Time>>")]
-    pub duration: (Duration, Duration),
+    /// Default: each seed selects 1, 2 or 3; with `expect`, `min_healthy` or `target_sets`, 1.
+    pub max_concurrent: Option<BoundedInteger<1, 100>>,
+    /// Range for the duration of each fault. Default: each seed selects a part of `100ms..30s`; with
+    /// `expect` or `min_healthy`, of `1s..30s`.
+    pub duration: Option<Range<Time>>,
     /// Minimum number of containers per service pattern that are healthy (free of faults) at all
     /// times: `{backend*: 1}`. Default: no minimum.
     pub min_healthy: OrderedMap<Located<String>, u32>,
@@ -66,18 +74,76 @@ pub struct ExploreBudget {
 impl Default for ExploreBudget {
     fn default() -> Self {
         Self {
-            faults: KINDS
-                .into_iter()
-                .map(|(_, kind)| kind)
-                .filter(|kind| !kind.is_opt_in())
-                .collect(),
+            model: Vec::new(),
+            faults: Vec::new(),
+            except: Vec::new(),
             services: Vec::new(),
             target_sets: Vec::new(),
-            max_concurrent: 1,
-            duration: (Duration::from_secs(1), Duration::from_secs(30)),
+            max_concurrent: None,
+            duration: None,
             min_healthy: OrderedMap::default(),
             cooldown: Duration::from_secs(5),
         }
+    }
+}
+
+impl ExploreBudget {
+    /// Returns the kinds that may be generated: those of the model and `faults`, without `except`.
+    pub fn kinds(&self) -> Vec<ExploreFault> {
+        let model = match (&self.model[..], &self.faults[..]) {
+            ([], []) => &DEFAULT_MODEL[..],
+            (model, _) => model,
+        };
+        let is_in_model = |class: &ModelClass| {
+            model.contains(class)
+                || (!model.is_empty() && matches!(class, ModelClass::Delay | ModelClass::Trigger))
+        };
+        // A listed kind replaces that of the model, because it may have another parameter range.
+        let is_listed = |kind: &ExploreFault| self.faults.iter().any(|it| it.is_same_kind(kind));
+        let of_model =
+            KINDS.into_iter().filter(|(_, class, kind)| is_in_model(class) && !is_listed(kind));
+        let all = of_model.map(|(.., kind)| kind).chain(self.faults.iter().cloned());
+        all.filter(|kind| !self.except.iter().any(|it| it.0.is_same_kind(kind))).collect()
+    }
+}
+
+/// A class of faults that a system can promise to survive.
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize, Serialize, JsonSchema,
+)]
+#[serde(rename_all = "snake_case")]
+pub enum ModelClass {
+    /// Processes are killed or stopped, and restart with their files.
+    Crash,
+    /// Packets are lost or delayed, and connections are reset.
+    Network,
+    /// Hosts lose power, and with it the data that was not synced.
+    PowerLoss,
+    /// Wall clocks are set forward or back.
+    ClockSkew,
+    /// Disk operations return errors.
+    DiskErrors,
+    /// Data that was synced is changed or lost.
+    Corruption,
+    /// Part of every model, because a safety property must not depend on speed.
+    #[serde(skip)]
+    Delay,
+    /// Part of every model, because it only selects the time of a fault of another class.
+    #[serde(skip)]
+    Trigger,
+    /// Part of no model.
+    #[serde(skip)]
+    UserDefined,
+}
+
+/// Most systems do not promise to survive a failing disk.
+const DEFAULT_MODEL: [ModelClass; 4] =
+    [ModelClass::Crash, ModelClass::Network, ModelClass::PowerLoss, ModelClass::ClockSkew];
+
+impl ModelClass {
+    /// Returns the name in `model`, or `None` if the class cannot be listed there.
+    pub fn name(self) -> Option<String> {
+        serde_json::to_value(self).ok()?.as_str().map(str::to_owned)
     }
 }
 
@@ -124,7 +190,7 @@ pub struct CommandFault {
 
 /// A fault kind, optionally with the range of its parameter.
 #[derive(Clone, Debug, PartialEq, Deserialize, Serialize, JsonSchema)]
-#[serde(from = "Either<Plain, Ranged>", into = "Either<Plain, Ranged>")]
+#[serde(from = "Either<FaultKind, Ranged>", into = "Either<FaultKind, Ranged>")]
 pub enum ExploreFault {
     /// Sends SIGKILL, then restarts the container.
     Kill,
@@ -170,72 +236,86 @@ pub enum ExploreFault {
     BitFlip,
     /// Kills the target and truncates one of its files before it restarts.
     Truncate,
-    /// Crashes the target at a syscall or log line that the run without faults had.
+    /// Triggers a stall or another kind at a syscall or log line that the run without faults had.
     Failpoint,
     Command(CommandFault),
 }
 
-/// Every built-in fault kind, with its name and its default parameter range.
-pub const KINDS: [(&str, ExploreFault); 23] = [
-    ("kill", ExploreFault::Kill),
-    ("stop", ExploreFault::Stop),
-    ("pause", ExploreFault::Pause),
-    ("power_off", ExploreFault::PowerOff),
-    ("isolate", ExploreFault::Isolate),
-    ("partition", ExploreFault::Partition),
-    ("one_way", ExploreFault::OneWay),
-    ("split", ExploreFault::Split),
-    ("loss", ExploreFault::Loss(0.05, 0.5)),
-    ("latency", ExploreFault::Latency(Duration::from_millis(10), Duration::from_millis(500))),
-    ("reset", ExploreFault::Reset),
-    ("stress", ExploreFault::Stress(2, 20)),
-    ("disk", ExploreFault::Disk(Duration::from_millis(5), Duration::from_millis(100))),
-    ("clock", ExploreFault::Clock(Duration::from_secs(1), Duration::from_secs(3600))),
-    ("rolling_restart", ExploreFault::RollingRestart),
-    ("crash_loop", ExploreFault::CrashLoop),
-    ("disk_stall", ExploreFault::DiskStall),
-    ("disk_error", ExploreFault::DiskError),
-    ("disk_full", ExploreFault::DiskFull),
-    ("wipe", ExploreFault::Wipe),
-    ("bit_flip", ExploreFault::BitFlip),
-    ("truncate", ExploreFault::Truncate),
-    ("failpoint", ExploreFault::Failpoint),
-];
+/// Every built-in fault kind, with its name, its class and its default parameter range.
+pub const KINDS: [(&str, ModelClass, ExploreFault); 23] = {
+    use ExploreFault as Kind;
+    use ModelClass::{
+        ClockSkew, Corruption, Crash, Delay, DiskErrors, Network, PowerLoss, Trigger,
+    };
+    const fn ms(count: u64) -> Duration {
+        Duration::from_millis(count)
+    }
+    [
+        ("kill", Crash, Kind::Kill),
+        ("stop", Crash, Kind::Stop),
+        ("rolling_restart", Crash, Kind::RollingRestart),
+        ("crash_loop", Crash, Kind::CrashLoop),
+        ("partition", Network, Kind::Partition),
+        ("isolate", Network, Kind::Isolate),
+        ("one_way", Network, Kind::OneWay),
+        ("split", Network, Kind::Split),
+        ("loss", Network, Kind::Loss(0.05, 0.5)),
+        ("latency", Network, Kind::Latency(ms(10), ms(500))),
+        ("reset", Network, Kind::Reset),
+        ("power_off", PowerLoss, Kind::PowerOff),
+        ("clock", ClockSkew, Kind::Clock(ms(1_000), ms(3_600_000))),
+        ("disk_error", DiskErrors, Kind::DiskError),
+        ("disk_full", DiskErrors, Kind::DiskFull),
+        ("wipe", Corruption, Kind::Wipe),
+        ("bit_flip", Corruption, Kind::BitFlip),
+        ("truncate", Corruption, Kind::Truncate),
+        ("pause", Delay, Kind::Pause),
+        ("stress", Delay, Kind::Stress(2, 20)),
+        ("disk", Delay, Kind::Disk(ms(5), ms(100))),
+        ("disk_stall", Delay, Kind::DiskStall),
+        ("failpoint", Trigger, Kind::Failpoint),
+    ]
+};
 
 impl ExploreFault {
-    /// Returns true if the kind is generated only if `faults` lists it. Most systems do not promise
-    /// to survive a failing disk.
-    pub fn is_opt_in(&self) -> bool {
-        self.damages_files()
-            || matches!(self, Self::DiskError | Self::DiskFull | Self::Failpoint | Self::Command(_))
+    pub fn class(&self) -> ModelClass {
+        self.row().map_or(ModelClass::UserDefined, |(_, class, _)| class)
     }
 
     /// Returns true if the fault destroys data that had been synced.
     pub fn damages_files(&self) -> bool {
-        matches!(self, Self::Wipe | Self::BitFlip | Self::Truncate)
+        self.class() == ModelClass::Corruption
     }
 
     pub fn name(&self) -> &str {
         if let Self::Command(command) = self {
             return &command.name;
         }
-        let own = KINDS.into_iter().find(|(_, kind)| discriminant(kind) == discriminant(self));
-        own.map_or("", |(name, _)| name)
+        self.row().map_or("", |(name, ..)| name)
+    }
+
+    fn row(&self) -> Option<(&'static str, ModelClass, Self)> {
+        KINDS.into_iter().find(|(.., kind)| kind.is_same_kind(self))
+    }
+
+    fn is_same_kind(&self, other: &Self) -> bool {
+        discriminant(self) == discriminant(other)
     }
 }
 
-/// A fault kind with its default parameter range.
-struct Plain(ExploreFault);
+/// A built-in fault kind with its default parameter range.
+#[derive(Clone, Debug, PartialEq)]
+pub struct FaultKind(pub ExploreFault);
 
 scalar!(
-    Plain,
+    FaultKind,
     "a kind of fault",
     ["kill", "pause", "loss"],
     |text| {
-        let kind = KINDS.into_iter().find(|(name, _)| *name == text);
-        kind.map(|(_, kind)| Self(kind)).ok_or_else(|| {
+        let kind = KINDS.into_iter().find(|(name, ..)| *name == text);
+        kind.map(|(.., kind)| Self(kind)).ok_or_else(|| {
             let message = format!("`{text}` is not a fault kind that `explore` can generate");
-            InvalidValue::new(message, suggestion(text, &KINDS.map(|(name, _)| name)))
+            InvalidValue::new(message, suggestion(text, &KINDS.map(|(name, ..)| name)))
         })
     },
     |kind| kind.0.name()
@@ -260,8 +340,8 @@ enum Ranged {
 }
 
 /// An inclusive range `LOW..HIGH`, or a single value.
-#[derive(Clone, Copy)]
-struct Range<T>(T, T);
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct Range<T>(pub T, pub T);
 
 scalar!(Range<Share>, "a range of percentages", ["5%..50%"]);
 scalar!(Range<Time>, "a range of durations", ["1s..10s"]);
@@ -287,10 +367,10 @@ impl<T: fmt::Display + PartialEq> fmt::Display for Range<T> {
     }
 }
 
-impl From<Either<Plain, Ranged>> for ExploreFault {
-    fn from(form: Either<Plain, Ranged>) -> Self {
+impl From<Either<FaultKind, Ranged>> for ExploreFault {
+    fn from(form: Either<FaultKind, Ranged>) -> Self {
         match form {
-            Either::Left(Plain(kind)) => kind,
+            Either::Left(FaultKind(kind)) => kind,
             Either::Right(Ranged::Loss(Range(low, high))) => Self::Loss(low.0, high.0),
             Either::Right(Ranged::Latency(Range(low, high))) => Self::Latency(low.0, high.0),
             Either::Right(Ranged::Stress(Range(low, high))) => Self::Stress(low.0, high.0),
@@ -301,11 +381,11 @@ impl From<Either<Plain, Ranged>> for ExploreFault {
     }
 }
 
-impl From<ExploreFault> for Either<Plain, Ranged> {
+impl From<ExploreFault> for Either<FaultKind, Ranged> {
     fn from(kind: ExploreFault) -> Self {
         Self::Right(match kind {
-            kind if KINDS.iter().any(|(_, default)| *default == kind) => {
-                return Self::Left(Plain(kind));
+            kind if KINDS.iter().any(|(.., default)| *default == kind) => {
+                return Self::Left(FaultKind(kind));
             }
             ExploreFault::Loss(low, high) => Ranged::Loss(Range(Share(low), Share(high))),
             ExploreFault::Latency(low, high) => Ranged::Latency((low, high).into()),
@@ -315,7 +395,7 @@ impl From<ExploreFault> for Either<Plain, Ranged> {
             ExploreFault::Disk(low, high) => Ranged::Disk((low, high).into()),
             ExploreFault::Clock(low, high) => Ranged::Clock((low, high).into()),
             ExploreFault::Command(command) => Ranged::Command(command),
-            kind => return Self::Left(Plain(kind)),
+            kind => return Self::Left(FaultKind(kind)),
         })
     }
 }

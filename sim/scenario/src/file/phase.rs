@@ -57,7 +57,7 @@ pub(super) struct RawPhase {
     /// Load from the start of this phase until the next change: `off`, `on`, a rate (`100/s`), a
     /// think time (`500ms`), or a mapping from client name to one of these. Default: unchanged.
     load: Option<RawLoad>,
-    /// Faults that `--explore` may generate in this phase. `{}` allows the default kinds. Default: none.
+    /// Faults that `--explore` may generate in this phase. `{}` is the default model. Default: none.
     #[serde(serialize_with = "changes")]
     explore: Option<Located<ExploreBudget>>,
     /// Faults and other actions, each at a time relative to the start of the phase. Default: none.
@@ -69,10 +69,11 @@ pub(super) struct RawPhase {
 }
 
 /// Returns the phases of a scenario that defines none: one for its workload or, without a workload,
-/// baseline, random faults and recovery.
+/// baseline, random faults and recovery. `explore` is the top-level budget.
 pub(super) fn default_phases(
     workload: Option<RawWorkload>,
-    is_generated: bool,
+    has_generated_workload: bool,
+    explore: Option<Located<ExploreBudget>>,
 ) -> Located<Vec<RawPhase>> {
     let phase = |name: &str, lasts_s, explore| RawPhase {
         phase: name.to_owned().into(),
@@ -85,10 +86,10 @@ pub(super) fn default_phases(
         steps: Vec::new(),
         expect: RawExpect::default(),
     };
-    let anything = Some(ExploreBudget { max_concurrent: 2, ..ExploreBudget::default() }.into());
+    let anything = Some(explore.unwrap_or_default());
     let phases = match workload {
         Some(_) => vec![RawPhase { r#for: None, workload, ..phase("workload", 0, anything) }],
-        None if is_generated => vec![phase("workload", 20, anything)],
+        None if has_generated_workload => vec![phase("workload", 20, anything)],
         None => vec![
             phase("baseline", 10, None),
             phase("random faults", 60, anything),
@@ -173,9 +174,13 @@ fn read(
             let message = "`explore` requires a phase with a fixed duration or a workload";
             problems.add_with_help(explore.line, message, "write `for: 20s`");
         }
-        if explore.duration.0.is_zero() {
+        if explore.duration.is_some_and(|range| range.0.0.is_zero()) {
             let message = "the minimum fault `duration` must be greater than 0";
             problems.add_with_help(explore.line, message, "write for example `duration: 1s..10s`");
+        }
+        if explore.kinds().is_empty() {
+            let help = "remove a kind from `except`, or add one to `faults`";
+            problems.add_with_help(explore.line, "`except` removes every fault kind", help);
         }
     }
     let load = form.load.map(|load| load::from_raw(load, clients, problems));

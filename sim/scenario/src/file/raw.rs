@@ -13,6 +13,7 @@ use squall_yaml::{
 
 use super::allow_failure::{self, KnownFailure};
 use super::client::{self, ScenarioClient};
+use super::explore::ExploreBudget;
 use super::link::{self, LinkBaseline, RawLink};
 use super::phase::{self, ScenarioPhase};
 use super::property::{self, DefaultProperties, RawProperty};
@@ -73,9 +74,9 @@ pub(super) struct RawScenario {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     clients: Vec<client::RawClient>,
     /// A command whose exit status is a property. Without `phases`, the scenario has one phase that
-    /// ends with it and in which `--explore` injects the default kinds of faults, two at a time at
-    /// most. With `phases`, it starts with the first one. With `generate`, operations that a client
-    /// performs during all phases, by default one of 20s. Default: none.
+    /// ends with it and in which `--explore` injects faults. With `phases`, it starts with the first
+    /// one. With `generate`, operations that a client performs during all phases, by default one of
+    /// 20s. Default: none.
     workload: Option<Either<RawWorkload, GeneratedWorkload>>,
     /// A test template: commands that the seed schedules by their type. Default: none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -87,8 +88,12 @@ pub(super) struct RawScenario {
     /// container or pod when the step runs. Default: none.
     roles: Option<role::RawRoles>,
     /// The phases of the scenario, in order. Default: 10s without faults, 60s in which `--explore`
-    /// injects the default kinds of faults, two at a time at most, and 30s of recovery.
+    /// injects faults, and 30s of recovery.
     phases: Option<Located<Vec<phase::RawPhase>>>,
+    /// The faults that `--explore` may generate in a scenario without `phases`, with the keys of
+    /// `phases[].explore`. Default: `{}`.
+    #[serde(serialize_with = "changes")]
+    explore: Option<Located<ExploreBudget>>,
     /// Invariants that are checked over the whole run. Default: none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     invariants: Vec<YamlNode>, // parsed by an `InvariantRegistry`
@@ -170,6 +175,10 @@ pub(super) fn read(
     if !problems.is_empty() {
         return None;
     }
+    if let Some(explore) = form.explore.as_ref().filter(|_| form.phases.is_some()) {
+        let message = "a top-level `explore` applies only to a scenario without `phases`";
+        problems.add_with_help(explore.line, message, "move it to the phase that has the faults");
+    }
     let (workload, generated_workload) = match form.workload {
         Some(Either::Left(command)) => (Some(command), None),
         Some(Either::Right(generated)) => (None, Some(generated)),
@@ -177,7 +186,7 @@ pub(super) fn read(
     };
     let (phases, workload) = match form.phases {
         Some(phases) => (phases, workload),
-        None => (phase::default_phases(workload, generated_workload.is_some()), None),
+        None => (phase::default_phases(workload, generated_workload.is_some(), form.explore), None),
     };
     let mut phases = phase::read_all(phases, &clients, problems);
     if let (Some(first), Some(workload)) = (phases.first_mut(), workload) {
@@ -296,6 +305,7 @@ pub(super) fn to_raw(scenario: &Scenario) -> RawScenario {
         clients: clients.map(client::to_raw).collect(),
         roles: (!scenario.roles.is_empty()).then(|| role::to_raw(&scenario.roles)),
         phases: Some(phases.into()),
+        explore: None,
         invariants: invariants.map(Invariant::to_yaml).collect(),
         workload: scenario.generated_workload.clone().map(Either::Right),
         commands: scenario.commands.iter().cloned().map(Into::into).collect(),

@@ -22,7 +22,7 @@ impl Scenario {
     /// Replaces the clients, phases and invariants of a default scenario with one phase in which
     /// `--explore` may inject any fault.
     pub fn use_single_phase(&mut self, description: &str, name: &str, length: PhaseLength) {
-        let explore = Some(ExploreBudget { max_concurrent: 2, ..ExploreBudget::default() });
+        let explore = Some(ExploreBudget::default());
         self.phases = vec![ScenarioPhase { explore, ..ScenarioPhase::new(name, length) }];
         self.description = Some(description.to_owned());
         self.clients.clear();
@@ -119,7 +119,7 @@ fn scenario(name: &str, system: &str) -> String {
 description: The system runs without a client, because no service publishes a port for HTTP.
 system:
 {system}phases:
-  - {{phase: run, for: 60s, explore: {{max_concurrent: 2}}}}
+  - {{phase: run, for: 60s, explore: {{}}}}
 "
     )
 }

@@ -831,12 +831,34 @@ fn reference_example_in_the_docs_parses() {
 }
 
 #[test]
+fn top_level_explore_is_the_budget_of_the_default_phases() {
+    let head = "scenario: x\nsystem: {compose: c.yml}\nexplore: ";
+    let kinds = |budget: &str| {
+        let scenario = Scenario::read("x.yaml".into(), &format!("{head}{budget}")).unwrap();
+        let kinds = scenario.phases[1].explore.as_ref().unwrap().kinds();
+        Vec::from_iter(kinds.iter().map(|kind| kind.name())).join(" ")
+    };
+    assert_eq!(kinds("{model: power_loss}"), "power_off pause stress disk disk_stall failpoint");
+    assert_eq!(
+        kinds("{model: [disk_errors], faults: [kill, {disk: 1s}], except: [stress, failpoint]}"),
+        "disk_error disk_full pause disk_stall kill disk"
+    );
+    assert_eq!(kinds("{faults: [kill, pause]}"), "kill pause");
+    assert_eq!(kinds("{}"), kinds("{model: [crash, network, power_loss, clock_skew]}"));
+    let found = parse_errors(&format!("{head}{{}}\nphases: [{{phase: a, for: 1s}}]"));
+    assert!(found[0].contains("3: a top-level `explore` applies only to"), "{found:?}");
+}
+
+#[test]
 fn invalid_explore_settings_are_rejected() {
     for (budget, wanted) in [
         (
             "faults: [kil]",
             "9: phases[0].explore.faults[0]: `kil` is not a fault kind that `explore` can generate / did you mean `kill`?",
         ),
+        ("model: [crashes]", "did you mean `crash`?"),
+        ("model: [delay]", "9: phases[0].explore.model[0]: "),
+        ("faults: kill, except: kill", "9: `except` removes every fault kind"),
         ("faults: []", "9: phases[0].explore.faults: the list is empty"),
         ("faults: [{kill: 5s}]", "9: phases[0].explore.faults[0].kill: unknown key"),
         (

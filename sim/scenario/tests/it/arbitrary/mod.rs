@@ -19,7 +19,7 @@ use squall_kubernetes::ClusterParameters;
 use squall_record::Verdict;
 use squall_scenario::Scenario;
 use squall_scenario::file::client::{BodyTemplate, FlowRequest};
-use squall_scenario::file::explore::{ExploreBudget, ExploreFault, KINDS};
+use squall_scenario::file::explore::{ExploreBudget, ExploreFault, FaultKind, KINDS, ModelClass};
 use squall_scenario::file::{
     CpuSettings, ExpectedQuantity, GeneratedVariable, HttpUrl, KnownFailure, KubernetesManifests,
     LoadChange, Located, PhaseExpectation, PhaseLength, PortForward, RequestPace, RequestRun,
@@ -544,7 +544,7 @@ pub(crate) fn budget() -> impl Strategy<Value = ExploreBudget> {
         let kind = |(which, a, b, c, d): (usize, f64, f64, u64, u64)| {
             let (low, high) = (c.min(d), c.max(d));
             let times = (Duration::from_millis(low), Duration::from_millis(high));
-            match KINDS[which].1.clone() {
+            match KINDS[which].2.clone() {
                 ExploreFault::Loss(..) => ExploreFault::Loss(a.min(b), a.max(b)),
                 ExploreFault::Latency(..) => ExploreFault::Latency(times.0, times.1),
                 ExploreFault::Stress(..) => ExploreFault::Stress(low as u32 + 1, high as u32 + 1),
@@ -555,7 +555,10 @@ pub(crate) fn budget() -> impl Strategy<Value = ExploreBudget> {
         };
         drawn.into_iter().map(kind).collect()
     });
-    let kinds = prop_oneof![Just(ExploreBudget::default().faults), kinds];
+    let classes = [ModelClass::Crash, ModelClass::Network, ModelClass::PowerLoss];
+    let model = proptest::sample::subsequence(classes.to_vec(), 0..=2);
+    let except = vec((0..KINDS.len()).prop_map(|which| FaultKind(KINDS[which].2.clone())), 0..2);
+    let kinds = (model, prop_oneof![Just(Vec::new()), kinds], except);
     let last = (1..9_000_u64, 0..9_000_u64)
         .prop_map(|(low, more)| (Duration::from_millis(low), Duration::from_millis(low + more)));
     let alive = btree_map(text(), 0..3_u32, 0..3).prop_map(|alive| {
@@ -563,17 +566,21 @@ pub(crate) fn budget() -> impl Strategy<Value = ExploreBudget> {
         squall_yaml::OrderedMap(alive.into_iter().map(entry).collect())
     });
     let rest = prop_oneof![Just(Duration::from_secs(5)), millis(0..9_000)];
-    (kinds, vec(name(), 0..3), 1..5_u32, last, alive, rest).prop_map(
-        |(faults, services, at_once, last, alive, rest)| ExploreBudget {
+    let (at_once, last) = (proptest::option::of(1..5_u32), proptest::option::of(last));
+    let budget = (kinds, vec(name(), 0..3), at_once, last, alive, rest).prop_map(
+        |((model, faults, except), services, at_once, last, alive, rest)| ExploreBudget {
+            model,
             faults,
+            except,
             services,
             target_sets: Vec::new(),
-            max_concurrent: at_once,
-            duration: last,
+            max_concurrent: at_once.map(squall_yaml::BoundedInteger),
+            duration: last.map(Into::into),
             min_healthy: alive,
             cooldown: rest,
         },
-    )
+    );
+    budget.prop_filter("no kinds", |budget| !budget.kinds().is_empty())
 }
 
 /// Generates at most one group of expectations per key, in random order.
