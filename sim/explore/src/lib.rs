@@ -31,5 +31,5 @@ pub mod strategies;
 
 pub use generate::generate;
 pub use layout::SystemLayout;
-pub use runs::{BASELINE_SEED, RunGenerator};
+pub use runs::{BASELINE_SEED, Baseline, RunGenerator};
 pub use squall_record::FailedCheck;

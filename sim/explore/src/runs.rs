@@ -1,9 +1,11 @@
 //! Turns a planned scenario into the plan of one seed, with its test commands and generated faults.
 
 use std::borrow::Cow;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use serde::{Deserialize, Serialize};
 use squall_fault::random::without_reseeding;
 use squall_host::Diagnostics;
 use squall_record::calls::{CallFault, CallFaultKind};
@@ -32,6 +34,25 @@ pub struct RunGenerator {
     plan: ScenarioPlan,
     harness: TestHarness,
     layout: SystemLayout,
+}
+
+/// What generated faults need from a run of [`BASELINE_SEED`] without them.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Baseline {
+    /// The duration of each phase, by name.
+    durations: BTreeMap<String, Duration>,
+    /// The client and the server of each connection between services.
+    connections: BTreeSet<(String, String)>,
+    pub events: EventCounts,
+}
+
+impl Baseline {
+    pub fn new(record: &RunRecord, events: EventCounts) -> Self {
+        let durations = record.summary.phases.iter().map(|phase| {
+            (phase.name.clone(), Duration::from_millis(phase.to_ms.saturating_sub(phase.from_ms)))
+        });
+        Self { durations: durations.collect(), connections: record.connections(), events }
+    }
 }
 
 impl RunGenerator {
@@ -83,12 +104,14 @@ impl RunGenerator {
         self.plan.scenario.steps().any(is_timed)
     }
 
-    /// Returns true if the runs of `selection` depend on [`RunGenerator::set_baseline`].
+    /// Returns true if the runs of `selection` depend on [`RunGenerator::set_baseline`], and it has
+    /// not been called.
     pub fn needs_baseline(&self, selection: &Selection) -> bool {
         let mut phases = self.plan.scenario.phases.iter();
         let shifts_in_unknown_length = selection.shift_steps
             && phases.any(|it| it.length.fixed().is_none() && it.steps.iter().any(is_timed));
-        shifts_in_unknown_length || (selection.explore && self.faults_need_baseline())
+        self.layout.connections.is_none()
+            && (shifts_in_unknown_length || (selection.explore && self.faults_need_baseline()))
     }
 
     fn faults_need_baseline(&self) -> bool {
@@ -116,15 +139,10 @@ impl RunGenerator {
         phases.any(|phase| phase.explore.is_some() && phase.length.workload().is_some())
     }
 
-    /// Takes the durations of the workloads, the connections between services and the events of
-    /// guests from a run of [`BASELINE_SEED`] without generated faults.
-    pub fn set_baseline(&mut self, record: &RunRecord, events: EventCounts) {
+    pub fn set_baseline(&mut self, Baseline { durations, connections, events }: Baseline) {
+        self.layout.baseline = durations;
+        self.layout.connections = Some(connections);
         self.layout.events = events;
-        let durations = record.summary.phases.iter().map(|phase| {
-            (phase.name.clone(), Duration::from_millis(phase.to_ms.saturating_sub(phase.from_ms)))
-        });
-        self.layout.baseline = durations.collect();
-        self.layout.connections = Some(record.connections());
     }
 
     /// Describes the fault kinds and services that are never part of a generated fault.

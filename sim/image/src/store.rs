@@ -104,13 +104,9 @@ impl ImageStore {
 
     /// Returns `$SQUALL_IMAGES`, or else `squall/images` in the user's cache directory.
     pub fn default_directory() -> PathBuf {
-        let set = |name| std::env::var_os(name).filter(|it| !it.is_empty()).map(PathBuf::from);
-        let cache = || {
-            let cache = set("XDG_CACHE_HOME").filter(|directory| directory.is_absolute());
-            cache.or_else(|| std::env::home_dir().map(|home| home.join(".cache")))
-        };
-        let directory = || cache().unwrap_or_else(std::env::temp_dir).join("squall/images");
-        set("SQUALL_IMAGES").unwrap_or_else(directory)
+        let own = std::env::var_os("SQUALL_IMAGES").filter(|it| !it.is_empty());
+        let cache = || cache_directory().unwrap_or_else(|| std::env::temp_dir().join("squall"));
+        own.map_or_else(|| cache().join("images"), PathBuf::from)
     }
 
     /// Returns the [digest](UnpackedImage::digest) of the image with this root directory.
@@ -379,6 +375,12 @@ fn remove(directory: &Path) -> io::Result<()> {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
         removed => removed,
     }
+}
+
+/// Returns Squall's directory in the user's cache directory, if the user has one.
+pub fn cache_directory() -> Option<PathBuf> {
+    let cache = std::env::var_os("XDG_CACHE_HOME").map(PathBuf::from).filter(|it| it.is_absolute());
+    Some(cache.or_else(|| Some(std::env::home_dir()?.join(".cache")))?.join("squall"))
 }
 
 /// Ensures that only the owner can access the store, because images contain setuid programs and

@@ -5,6 +5,7 @@
 //! are too short to confirm a guessed secret. A change can therefore go unnoticed here. The trace
 //! hash, not the fingerprint, decides whether a run was reproduced.
 
+mod digest;
 mod files;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,6 +17,8 @@ use squall_record::Implementation;
 use squall_record::untrusted::one_line;
 use squall_scenario::ScenarioPlan;
 
+use digest::FileDetails;
+pub(crate) use digest::digest;
 use files::FileHasher;
 
 /// Versions and hashes by name.
@@ -35,6 +38,10 @@ const DIFFERENCE_CHARS_MAX: usize = 300;
 
 /// Computes a plan's fingerprint.
 pub fn compute(plan: &ScenarioPlan, squall_version: &str) -> Fingerprint {
+    collect(plan, squall_version).0
+}
+
+fn collect(plan: &ScenarioPlan, squall_version: &str) -> (Fingerprint, FileDetails) {
     let inputs = &plan.inputs;
     let mut hasher = FileHasher::new(&inputs.directory, inputs.view.clone());
     let mut fingerprint = Fingerprint::from([
@@ -85,8 +92,9 @@ pub fn compute(plan: &ScenarioPlan, squall_version: &str) -> Fingerprint {
         }
     }
     hasher.add_paths(&paths);
-    fingerprint.extend(hasher.finish());
-    fingerprint
+    let (hashes, details) = hasher.finish();
+    fingerprint.extend(hashes);
+    (fingerprint, details)
 }
 
 /// Describes each difference between two fingerprints on one printable line.

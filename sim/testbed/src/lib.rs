@@ -11,7 +11,7 @@
 //! | `testbed` | runs discovery and the baseline, and plans each seed |
 //! | `discovery` | the run that generates a default scenario |
 //! | `examples` | reads the values of `--request` |
-//! | `baseline` | the run from which generated faults are derived |
+//! | `baseline` | the run from which generated faults are derived, and its cache |
 //! | `calls` | the run that finds the distinct calls between services and storage syscalls |
 //! | `versions` | opens a project with two versions of one of its files |
 //! | `run` | the run of one seed |

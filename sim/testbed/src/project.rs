@@ -20,6 +20,8 @@ pub struct Project {
     pub(crate) programs: ProgramRegistry,
     pub(crate) frontend: Arc<dyn Frontend>,
     pub(crate) examples: Arc<ProjectExamples>,
+    /// True if the plan has no inputs other than those that a fingerprint covers.
+    pub(crate) is_from_files: bool,
 }
 
 /// What a user needs to give an example of a write.
@@ -47,7 +49,7 @@ impl Project {
         let programs = &programs;
         let (scenario, examples) = read_scenario(file, selection, programs, &*frontend)?;
         let project = Self::from_plan(plan(scenario, programs)?, selection, programs, frontend)?;
-        let project = Self { examples, ..project };
+        let project = Self { examples, is_from_files: true, ..project };
         if !selection.requests.is_empty() && !project.needs_discovery() {
             let error = Diagnostic::new(
                 "`--request` needs a port for HTTP, and a system without an Antithesis harness",
@@ -74,7 +76,14 @@ impl Project {
         let harness = harness(&plan)?;
         let generator = RunGenerator::new(plan, harness)?;
         let (selection, programs) = (selection.clone(), programs.clone());
-        Ok(Self { generator, selection, programs, frontend, examples: Arc::default() })
+        Ok(Self {
+            generator,
+            selection,
+            programs,
+            frontend,
+            examples: Arc::default(),
+            is_from_files: false,
+        })
     }
 
     /// Returns this project with another scenario.
@@ -85,7 +94,9 @@ impl Project {
     pub fn with_scenario(&self, scenario: Scenario) -> Result<Self, Diagnostics> {
         let mut plan = plan(scenario, &self.programs)?;
         self.examples.add_inputs(&mut plan);
-        Self::from_plan(plan, &self.selection, &self.programs, self.frontend.clone())
+        let project =
+            Self::from_plan(plan, &self.selection, &self.programs, self.frontend.clone())?;
+        Ok(Self { is_from_files: self.is_from_files, ..project })
     }
 
     /// Generates faults from each seed if any phase has an `explore` budget.

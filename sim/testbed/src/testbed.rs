@@ -7,7 +7,6 @@ use squall_explore::RunGenerator;
 use squall_host::{Diagnostic, Diagnostics, Origin};
 use squall_record::calls::{CallFault, CallInventory, CallScope};
 use squall_record::{Branch, RunRecord, Selection};
-use squall_runner::event_counts::EventCounts;
 use squall_scenario::file::ScenarioStep;
 use squall_scenario::{ImageLookup, ProgramRegistry, Scenario, ScenarioPlan};
 
@@ -46,8 +45,8 @@ impl Testbed {
             project = project.with_scenario(default.scenario(&project.programs, true)?)?;
         }
         if project.generator.needs_baseline(&project.selection) {
-            let (record, events) = baseline::run(&project)?;
-            project.generator.set_baseline(&record, events);
+            let baseline = baseline::run(&project)?;
+            project.generator.set_baseline(baseline);
         }
         Ok(Self(project))
     }
@@ -134,6 +133,7 @@ impl Testbed {
                 programs: registry.clone(),
                 frontend: frontend.clone(),
                 examples: Arc::default(),
+                is_from_files: false,
             })
         };
         let (mut scenario, _) = read_scenario(file, selection, &registry, &*frontend)?;
@@ -153,15 +153,15 @@ impl Testbed {
         if project.generator.needs_baseline(selection) {
             let result = plan(scenario, programs)
                 .and_then(|plan| Project::from_plan(plan, selection, programs, frontend.clone()))
-                .and_then(|simulated| baseline::run(&simulated));
+                .and_then(|simulated| baseline::run(&Project { is_from_files: true, ..simulated }));
             match result {
-                Ok((record, events)) => {
-                    if !events.is_empty() {
+                Ok(mut baseline) => {
+                    if !std::mem::take(&mut baseline.events).is_empty() {
                         frontend.print(
                             "note: failpoints are generated only in the simulation, so a seed may have other faults there",
                         );
                     }
-                    project.generator.set_baseline(&record, EventCounts::new());
+                    project.generator.set_baseline(baseline);
                 }
                 Err(errors) if project.generator.measures_workload() => return Err(errors.into()),
                 Err(_) => frontend.print(

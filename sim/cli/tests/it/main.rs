@@ -1,6 +1,7 @@
 //! End-to-end tests of the `squall` binary.
 #![allow(clippy::unwrap_used)]
 
+mod baseline;
 mod bounds;
 mod causality;
 mod command;

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use squall_view::{Entry, EntryKind, ProjectView, read_start};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
-use super::{Fingerprint, NOT_HASHED};
+use super::{FileDetails, Fingerprint, NOT_HASHED};
 
 /// Maximum number of bytes that are read from one file outside the view, and from all such files.
 /// Beyond these limits, only a file's size counts.
@@ -33,6 +33,7 @@ pub(super) struct FileHasher {
     view: ProjectView,
     bytes_left: u64,
     hashes: Fingerprint,
+    details: FileDetails,
 }
 
 impl FileHasher {
@@ -42,6 +43,7 @@ impl FileHasher {
             view,
             bytes_left: TOTAL_MAX_BYTES,
             hashes: Fingerprint::new(),
+            details: FileDetails::default(),
         }
     }
 
@@ -49,6 +51,12 @@ impl FileHasher {
     pub(super) fn add_program(&mut self, chain: &[PathBuf]) {
         let Some(name) = chain.first().and_then(|path| path.file_name()) else { return };
         let name = format!("program {}", name.to_string_lossy());
+        let directories = chain.iter().filter_map(|path| path.parent()?.canonicalize().ok());
+        let directories = directories.filter(|it| it.ends_with("bin") || it.ends_with("sbin"));
+        // The root has directories that change constantly, and a project has its own hashes.
+        let prefixes = directories.filter_map(|it| Some(it.parent()?.to_owned()));
+        let prefixes = prefixes.filter(|it| !self.base.starts_with(it));
+        self.details.installations.extend(prefixes.chain(["/usr".into()]));
         let files = chain.iter().filter(|path| !path.is_symlink());
         let hashes: String = files.filter_map(|path| self.hash_live_file("", path)).collect();
         self.insert(name, short_hash("", xxh3_64(hashes.as_bytes()), false));
@@ -63,10 +71,17 @@ impl FileHasher {
                 let relative = name.strip_prefix(".").ok().filter(|_| *path != PathBuf::new());
                 let name = relative.unwrap_or(&name).to_string_lossy();
                 let local = tree.local_path(path);
+                if matches!(kind, EntryKind::Live) {
+                    self.details.live.insert(local.clone());
+                }
                 let hash = match kind {
-                    EntryKind::File(contents) => Some(hash_contents(&name, contents, metadata)),
+                    EntryKind::File(contents) => {
+                        Some(self.hash_contents(&name, contents, metadata))
+                    }
                     EntryKind::Symlink(target) => {
-                        Some(short_hash(&name, xxh3_64(target.as_os_str().as_bytes()), true))
+                        let hash = xxh3_64(target.as_os_str().as_bytes());
+                        self.details.hashes.push(hash);
+                        Some(short_hash(&name, hash, true))
                     }
                     EntryKind::Live if !metadata.is_dir() => self.hash_live_file(&name, &local),
                     EntryKind::Live if fs::read_dir(&local).is_err() => None,
@@ -82,11 +97,11 @@ impl FileHasher {
         }
     }
 
-    pub(super) fn finish(mut self) -> Fingerprint {
+    pub(super) fn finish(mut self) -> (Fingerprint, FileDetails) {
         if self.bytes_left == 0 {
             self.hashes.insert("input files".to_owned(), NOT_HASHED.to_owned());
         }
-        self.hashes
+        (self.hashes, self.details)
     }
 
     /// Inserts a hash. Files outside the project can have the same name, and then share an entry.
@@ -102,7 +117,19 @@ impl FileHasher {
         let metadata = fs::metadata(path).ok().filter(fs::Metadata::is_file)?;
         let bytes = read_start(path, FILE_MAX_BYTES.min(self.bytes_left)).ok()?;
         self.bytes_left -= bytes.len() as u64;
-        Some(hash_contents(name, &bytes, &metadata))
+        self.details.live.insert(path.to_owned());
+        Some(self.hash_contents(name, &bytes, &metadata))
+    }
+
+    /// Hashes a file's contents, size and execute permission.
+    fn hash_contents(&mut self, name: &str, contents: &[u8], metadata: &fs::Metadata) -> String {
+        let is_executable = metadata.permissions().mode() & 0o100 != 0;
+        let hash = xxh3_64_with_seed(contents, metadata.len() << 1 | u64::from(is_executable));
+        self.details.hashes.extend([hash, metadata.permissions().mode().into()]);
+        let lower = name.to_lowercase();
+        let is_secret = metadata.len() < SECRET_MAX_BYTES
+            || SECRET_WORDS.iter().any(|word| lower.contains(word));
+        short_hash(name, hash, is_secret)
     }
 
     /// Returns a path relative to the scenario. If that would name a home directory or start at
@@ -121,16 +148,6 @@ impl FileHasher {
             None => format!(".../{}", path.file_name().unwrap_or_default().to_string_lossy()),
         }
     }
-}
-
-/// Hashes a file's contents, size and execute permission.
-fn hash_contents(name: &str, contents: &[u8], metadata: &fs::Metadata) -> String {
-    let is_executable = metadata.permissions().mode() & 0o100 != 0;
-    let hash = xxh3_64_with_seed(contents, metadata.len() << 1 | u64::from(is_executable));
-    let lower = name.to_lowercase();
-    let is_secret =
-        metadata.len() < SECRET_MAX_BYTES || SECRET_WORDS.iter().any(|word| lower.contains(word));
-    short_hash(name, hash, is_secret)
 }
 
 /// Returns 8 bits of a hash for a secret, and otherwise 16.

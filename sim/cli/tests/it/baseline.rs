@@ -1,0 +1,65 @@
+//! Tests the cache of the run without faults.
+
+use std::fs;
+use std::os::unix::fs::MetadataExt;
+
+use squall_testing::has_package;
+
+use crate::common::{command, directory, err, had_real_programs, out, write};
+use crate::images::{BUSYBOX, save};
+
+const COMPOSE: &str = "services:
+  web:
+    image: acme/web:1
+    entrypoint: [sh, /app/main.sh]
+    healthcheck: {disable: true}
+    volumes: ['./app:/app']
+";
+
+const SCENARIO: &str = "scenario: x
+system: {compose: compose.yaml, images: [web.tar]}
+phases: [{phase: a, for: 9s, explore: {faults: [failpoint]}}]
+properties: [{unreachable: the first word, log: first}]
+";
+
+#[test]
+fn baseline_is_reused_with_the_same_result_until_an_input_changes() {
+    if !has_package("busybox-static", BUSYBOX) {
+        return;
+    }
+    let (project, cache) = (&directory("baseline"), directory("baseline-cache"));
+    save(&project.join("web.tar"));
+    write(project, "compose.yaml", COMPOSE);
+    write(project, "x.yaml", SCENARIO);
+    fs::create_dir_all(project.join("app/node_modules")).unwrap();
+    let script = "while true; do echo $(cat /app/word /app/node_modules/word); sleep 1; done";
+    write(project, "app/main.sh", script);
+    write(project, "app/word", "first");
+    write(project, "app/node_modules/word", "one");
+    let generate = || {
+        let mut init = command(project, &["init", "x.yaml", "--explore"]);
+        init.env("XDG_CACHE_HOME", &cache).output().unwrap()
+    };
+    // A repeated run would replace its entry with a new file.
+    let entries = || {
+        let entries = fs::read_dir(cache.join("squall/baselines")).unwrap();
+        Vec::from_iter(entries.map(|entry| entry.unwrap().metadata().unwrap().ino()))
+    };
+    let uncached = generate();
+    if !had_real_programs(&uncached) {
+        return;
+    }
+    let (written, cached) = (entries(), generate());
+    assert!(written.len() == 1 && written == entries());
+    assert_eq!(out(&cached), out(&uncached));
+    // The first command also unpacks the image.
+    assert!(err(&uncached).ends_with(&err(&cached)), "{}", err(&uncached));
+    assert!(out(&cached).contains("firstone"), "{}", out(&cached));
+    assert!(err(&cached).contains("fails even without generated faults"), "{}", err(&cached));
+
+    write(project, "app/word", "other");
+    assert!(out(&generate()).contains("otherone"));
+    // The fingerprint does not cover the contents of this directory.
+    write(project, "app/node_modules/word", "two");
+    assert!(out(&generate()).contains("othertwo"));
+}
