@@ -44,7 +44,8 @@ pub(crate) fn add_fault(scenario: &mut Scenario, fault: &CallFault) -> Result<()
         scenario.system.discard_unsynced = discard;
     }
     // The end of a workload ends its faults, and the checks that follow wait for the recovery.
-    if phase.length.workload().is_none() || index + 1 < count {
+    let has_workload = phase.length.workload().is_some() || scenario.generated_workload.is_some();
+    if !has_workload || index + 1 < count {
         let recovery = ScenarioPhase::new("after the failed call", PhaseLength::For(RECOVERY));
         scenario.phases.insert(index + 1, recovery);
     }
@@ -75,8 +76,9 @@ pub(crate) fn permitted_crashes(
     };
     let permits = |fault: ExploreFault| match &phase.explore {
         Some(budget) => {
-            budget.faults.contains(&fault)
-                && (budget.services.is_empty() || budget.services.iter().any(is_selected))
+            let is_default = budget.services.is_empty() && !layout.untargeted.contains(service);
+            budget.kinds().contains(&fault)
+                && (is_default || budget.services.iter().any(is_selected))
         }
         None => scenario.phases.iter().all(|other| other.explore.is_none()),
     };

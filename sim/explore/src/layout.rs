@@ -144,10 +144,8 @@ impl SystemLayout {
         let targets = targets.chain(scenario.commands.iter().map(|command| &command.service));
         let mut hosts: BTreeSet<String> = targets.filter_map(service).collect();
         hosts.extend(self.workload_hosts.iter().cloned());
-        // Without nodes, the client is the system under test.
-        let generated = scenario.generated_workload.iter().filter(|it| !it.nodes.is_empty());
         hosts.extend(
-            generated.filter(|it| !it.is_node(&it.service)).flat_map(|it| service(&it.service)),
+            scenario.generated_workload.iter().flat_map(|it| it.client_only().map(Into::into)),
         );
         let has_no_load =
             scenario.is_generated() && hosts.is_empty() && scenario.clients.is_empty();

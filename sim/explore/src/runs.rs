@@ -149,7 +149,9 @@ impl RunGenerator {
     pub fn notes(&self) -> Vec<String> {
         let mut notes = impossible_faults(&self.plan.scenario, &self.layout);
         let mut budgets = self.plan.scenario.phases.iter().filter_map(|it| it.explore.as_ref());
-        let names = Vec::from_iter(self.layout.untargeted.iter().map(String::as_str)).join(", ");
+        let client = self.plan.scenario.generated_workload.as_ref().and_then(|it| it.client_only());
+        let names = self.layout.untargeted.iter().map(String::as_str);
+        let names = Vec::from_iter(names.filter(|name| Some(*name) != client)).join(", ");
         if !names.is_empty() && budgets.any(|budget| budget.services.is_empty()) {
             notes.push(format!(
                 "generated faults target only servers, not {names}; set `explore.services` to change that"

@@ -152,6 +152,7 @@ fn runs_workload(plan: &ScenarioPlan, service: &str) -> bool {
     let steps = scenario.exec_commands().filter(|it| it.within.is_some() || it.driver.is_some());
     let pods = plan.outline.unit(service).map_or(&[][..], |unit| &unit.pods[..]);
     phases.chain(steps).any(|it| it.target.value == service || pods.contains(&it.target.value))
+        || scenario.generated_workload.as_ref().and_then(|it| it.client_only()) == Some(service)
 }
 
 /// Returns two patterns for each name: one for its message, and the shortest that also

@@ -63,6 +63,11 @@ impl GeneratedWorkload {
         self.nodes.iter().any(|node| pattern::text(node, service))
     }
 
+    /// Returns the service of the clients, unless it is part of the system under test.
+    pub fn client_only(&self) -> Option<&str> {
+        (!self.nodes.is_empty() && !self.is_node(&self.service)).then_some(&self.service)
+    }
+
     /// Returns the number of clients that perform operations during the phases.
     pub fn concurrency(&self, node_count: usize) -> usize {
         let default = if self.nodes.is_empty() { 1 } else { node_count.max(3) };
