@@ -20,6 +20,7 @@ mod files;
 mod findings;
 mod frontends;
 mod frozen_view;
+mod generated_workloads;
 mod guests;
 mod history;
 mod images;

@@ -1,0 +1,49 @@
+//! Tests generated workloads with the clients in `examples`. `squall-runner` tests the generators.
+
+use std::path::PathBuf;
+
+use squall_testing::has_program;
+
+use crate::common::{assert_contains, directory_with, run, run_guests};
+
+const SQLITE_CLIENT: &str = include_str!("../../../../examples/clients/sqlite.py");
+
+/// Returns a project whose only container runs SQLite, and loses power once.
+fn sqlite(name: &str, client: &str, pragmas: &str) -> PathBuf {
+    let compose = format!(
+        "services:
+  store:
+    image: example/python
+    environment: {{PRAGMAS: '{pragmas}'}}
+    volumes: ['./client.py:/client.py:ro', 'data:/data']
+volumes: {{data: {{}}}}"
+    );
+    let scenario = format!(
+        "scenario: x
+system: {{compose: compose.yaml, discard_unsynced: all}}
+workload: {{generate: set, client: {client}, service: store}}
+phases: [{{phase: all, for: 2s, steps: [{{at: 1s, power_off: store, for: 200ms}}]}}]"
+    );
+    let files = [("compose.yaml", &*compose), ("x.yaml", &scenario), ("client.py", SQLITE_CLIENT)];
+    directory_with(name, &files)
+}
+
+#[test]
+fn embedded_store_is_reopened_after_a_power_loss_and_loses_only_unsynced_commits() {
+    if !has_program("/usr/bin/python3") {
+        return;
+    }
+    let client = "/usr/bin/python3 -S /client.py";
+    let synced = sqlite("generated-synced", client, "");
+    let Some(text) = run_guests(&synced, "run x.yaml --check-determinism", 0) else { return };
+    assert_contains(&text, &["acknowledged elements were read", "deterministic"]);
+    let unsynced = sqlite("generated-unsynced", client, "pragma synchronous = normal");
+    assert_contains(&run(&unsynced, "run x.yaml", 1), &["FAIL"]);
+}
+
+#[test]
+fn client_that_cannot_start_is_inconclusive() {
+    let project = sqlite("generated-missing", "no-such-client", "");
+    let Some(text) = run_guests(&project, "run x.yaml", 2) else { return };
+    assert_contains(&text, &["setup-completes", "cannot run the client in store"]);
+}
