@@ -42,7 +42,7 @@ pub(crate) fn compare(args: &CompareArgs, context: &Context) -> CommandResult {
     }
     if args.selection.explore {
         return Err(bad_input(
-            "a comparison needs the same faults on both sides, so it cannot use `--explore`\n  help: save the faults of one seed with `squall init FILE --explore --seed N`",
+            "a comparison needs the same faults on both sides, so it cannot use `--explore`\n  help: save the faults of one seed with `squall init FILE --explore --seed N`; real platforms need `except: [failpoint]` in `explore`",
         ));
     }
     let is_same = if args.configs.is_empty() {

@@ -104,7 +104,7 @@ fn phase_steps(
     branch: Option<&BranchPoint<'_>>,
 ) -> Vec<Vec<ScenarioStep>> {
     let steps = scenario.phases.iter().enumerate().map(|(number, phase)| {
-        let Some(space) = fault_space(phase, layout, seed) else {
+        let Some(space) = fault_space(scenario, phase, layout, seed) else {
             return Vec::new();
         };
         let random = SeededRandom::new(seed, &format!("faults of phase {number}"));
@@ -134,7 +134,7 @@ fn phase_steps(
 pub fn impossible_faults(scenario: &Scenario, layout: &SystemLayout) -> Vec<String> {
     let mut notes = Vec::new();
     for phase in &scenario.phases {
-        let Some(space) = fault_space(phase, layout, 0) else {
+        let Some(space) = fault_space(scenario, phase, layout, 0) else {
             continue;
         };
         let (name, budget) = (&phase.name.value, space.budget);
@@ -163,6 +163,7 @@ pub fn impossible_faults(scenario: &Scenario, layout: &SystemLayout) -> Vec<Stri
 /// Returns `None` if the phase has no budget, or a workload that the run without faults did not
 /// reach.
 fn fault_space<'a>(
+    scenario: &Scenario,
     phase: &'a ScenarioPhase,
     layout: &'a SystemLayout,
     seed: u64,
@@ -176,7 +177,13 @@ fn fault_space<'a>(
         length => length.fixed().map(|end| Window { start_before: end, end_by: end })?,
     };
     let budget = phase.explore.as_ref()?;
-    Some(FaultSpace::new(budget, Density::select(phase, budget, seed), layout, window, seed))
+    Some(FaultSpace::new(
+        budget,
+        Density::select(scenario, phase, budget, seed),
+        layout,
+        window,
+        seed,
+    ))
 }
 
 fn workload_timeout(baseline: Duration) -> Duration {

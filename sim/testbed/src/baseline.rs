@@ -20,7 +20,7 @@ struct Outcome {
     baseline: Baseline,
     /// Set if the run did not pass.
     note: Option<String>,
-    /// True if the run lacked a feature, which the machine may have later.
+    /// True if the run used an unsupported feature. Such outcomes are not cached.
     is_unsupported: bool,
 }
 

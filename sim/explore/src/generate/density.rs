@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use squall_fault::SeededRandom;
 use squall_scenario::file::explore::ExploreFault;
-use squall_scenario::file::{ExploreBudget, ScenarioPhase};
+use squall_scenario::file::{ExploreBudget, Scenario, ScenarioPhase};
 
 use super::sample::{self, DurationRange};
 
@@ -45,15 +45,24 @@ pub(super) struct Density {
 }
 
 impl Density {
-    /// `expect` and `min_healthy` state how available a system is under a certain amount of faults,
-    /// so with either of them the defaults do not depend on the seed. Concurrent faults could also
-    /// affect more replicas than `target_sets` permits for one.
-    pub(super) fn select(phase: &ScenarioPhase, budget: &ExploreBudget, seed: u64) -> Self {
+    /// `expect` and `min_healthy` state how available a system is under a certain number and duration
+    /// of faults, so with either of them the defaults do not depend on the seed. Concurrent faults
+    /// could also affect more replicas than `target_sets` permits for one, or, unless a model allows
+    /// them, violate an invariant on requests.
+    pub(super) fn select(
+        scenario: &Scenario,
+        phase: &ScenarioPhase,
+        budget: &ExploreBudget,
+        seed: u64,
+    ) -> Self {
         let tests_availability = !phase.expect.is_empty() || !budget.min_healthy.0.is_empty();
         let random = &mut SeededRandom::new(seed, "density");
         let concurrency = random.choose(&CONCURRENCIES);
-        let default =
-            if tests_availability || !budget.target_sets.is_empty() { 1 } else { concurrency };
+        let checks_requests = scenario.invariants.iter().any(|it| !it.checks_history());
+        let is_sequential = tests_availability
+            || !budget.target_sets.is_empty()
+            || (checks_requests && budget.model.is_empty());
+        let default = if is_sequential { 1 } else { concurrency };
         let max_concurrent = budget.max_concurrent.map_or(default, |count| count.0);
         let bound = budget.duration.map(DurationRange::from);
         if let Some(duration) = bound.or(tests_availability.then_some(AVAILABILITY_DURATIONS)) {

@@ -138,7 +138,7 @@ impl FaultBuilder<'_> {
     /// Arms a failpoint on one target, which counts as down for the whole duration of the fault.
     pub(super) fn failpoint(&mut self) -> Option<()> {
         let (layout, killable) = (self.space.layout, &self.group.killable);
-        let target = self.select_one(killable)?;
+        let target = self.select_one(killable).filter(|_| self.allows_count(1))?;
         let container = target.possible().next()?;
         let service = layout.services.iter().find(|unit| unit.pods.contains(container))?;
         // An emulated container has events if a command runs in it as a guest.

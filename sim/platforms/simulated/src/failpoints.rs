@@ -20,6 +20,7 @@ use squall_runner::event_counts::{
 };
 use squall_runner::platform::{ArmedFailpoint, FailpointHit, FailpointRequest};
 use squall_runner::syscall_inventory::{ObservedSyscall, SyscallLog};
+use squall_scenario::Secrets;
 use squall_scenario::file::FailpointEvent;
 use tokio::sync::oneshot;
 
@@ -47,6 +48,8 @@ struct TableState {
     owners: BTreeMap<IpAddr, HostId>,
     /// The counts of each guest's host, if the run counts events.
     counts: Option<BTreeMap<HostId, HostCounts>>,
+    /// Describes the first event of each counted class.
+    examples: BTreeMap<EventClass, String>,
     /// The storage syscalls, if the run logs them.
     syscalls: Option<Vec<ObservedSyscall>>,
     /// The number of logged syscalls that have succeeded.
@@ -155,6 +158,11 @@ impl FailpointTable {
         log
     }
 
+    /// Returns true if the first event of a class had a secret. Its shape may have only a part of it.
+    pub(crate) fn has_secret(&self, class: &EventClass, secrets: &Secrets) -> bool {
+        self.0.lock().examples.get(class).is_some_and(|text| secrets.masked(text) != *text)
+    }
+
     /// Returns the counts of a run that ended at `end`. `names` has each host's service or client.
     pub(crate) fn event_counts(
         &self,
@@ -213,7 +221,7 @@ impl EventObserver for HostObserver {
     }
 
     fn observe(&self, event: GuestEvent<'_>) -> Vec<EventHold> {
-        let mut state = self.table.0.lock();
+        let state = &mut *self.table.0.lock();
         let is_startup = self.control.now() < self.started + STARTUP_WINDOW;
         let peer = state.peer(event);
         if let Some(counts) = &mut state.counts
@@ -223,6 +231,7 @@ impl EventObserver for HostObserver {
             let (classes, key) =
                 (&mut counts.entry(self.host).or_insert_with(new).classes, (class, peer));
             if classes.len() < CLASSES_MAX || classes.contains_key(&key) {
+                state.examples.entry(key.0.clone()).or_insert_with(|| describe(event));
                 let count = classes.entry(key).or_default();
                 *(if is_startup { &mut count.startup } else { &mut count.steady }) += 1;
             }

@@ -83,7 +83,6 @@ use squall_kubernetes::Kube;
 use squall_kubernetes::api_server::ApiServer;
 use squall_record::{Failure, HttpResult, IgnoredSetting, Preemption, RunRecord};
 
-use squall_runner::event_counts::EventClass;
 use squall_runner::journal::Journal;
 use squall_runner::runner::{ProgressListener, RunMeasurements, Runner};
 use squall_runner::{RunError, RunOptions};
@@ -193,7 +192,7 @@ fn run_plan(
     let trace = options.trace.as_deref().map(|path| trace_file::create(path, &plan.secrets));
     let (event_counts, syscall_sink) = (options.event_counts.clone(), options.syscalls.clone());
     let failpoints = FailpointTable::new(options, file_writes);
-    let observed = failpoints.clone();
+    let (observed, counted) = (failpoints.clone(), failpoints.clone());
     reach.follow(WrittenValues::from_scenario(&plan.scenario));
     let mut triggers = plan.scenario.steps().filter_map(|step| step.when.as_ref());
     let call_sink = options.calls.clone();
@@ -357,12 +356,7 @@ fn run_plan(
     // Classes become patterns in generated scenarios, which must not contain secrets.
     if let Some(sink) = &options.event_counts {
         for events in sink.lock().values_mut() {
-            events.classes.retain(|(class, _)| match class {
-                EventClass::File(_, text) | EventClass::Log(text) => {
-                    plan.secrets.masked(text) == *text
-                }
-                EventClass::Send { .. } => true,
-            });
+            events.classes.retain(|(class, _)| !counted.has_secret(class, &plan.secrets));
         }
     }
     let ((reported, without_shell), contacts) = outcome.value;

@@ -36,7 +36,7 @@ use crate::units::{Share, Time};
 #[serde(default)]
 #[schemars(rename = "Explore")]
 pub struct ExploreBudget {
-    /// The classes of faults that the system promises to survive: `crash`, `network`, `power_loss`,
+    /// The classes of faults that the system must tolerate: `crash`, `network`, `power_loss`,
     /// `clock_skew`, `disk_errors` or `corruption`. Every model also has the faults that only delay,
     /// and failpoints. Default: the first four, unless `faults` is set.
     #[serde(with = "As::<NonEmptyList<ModelClass>>")]
@@ -57,7 +57,8 @@ pub struct ExploreBudget {
     #[serde(with = "As::<NonEmptyList<TargetSet>>")]
     pub target_sets: Vec<TargetSet>,
     /// Maximum number of faults active at the same time. A fault on several replicas counts as one.
-    /// Default: each seed selects 1, 2 or 3; with `expect`, `min_healthy` or `target_sets`, 1.
+    /// Default: each seed selects 1, 2 or 3; 1 with `expect`, `min_healthy` or `target_sets`, or
+    /// with an invariant on requests and no `model`.
     pub max_concurrent: Option<BoundedInteger<1, 100>>,
     /// Range for the duration of each fault. Default: each seed selects a part of `100ms..30s`; with
     /// `expect` or `min_healthy`, of `1s..30s`.
@@ -107,7 +108,7 @@ impl ExploreBudget {
     }
 }
 
-/// A class of faults that a system can promise to survive.
+/// A class of faults that a system may have to tolerate.
 #[derive(
     Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize, Serialize, JsonSchema,
 )]
@@ -136,7 +137,7 @@ pub enum ModelClass {
     UserDefined,
 }
 
-/// Most systems do not promise to survive a failing disk.
+/// Most systems do not tolerate disk failures.
 const DEFAULT_MODEL: [ModelClass; 4] =
     [ModelClass::Crash, ModelClass::Network, ModelClass::PowerLoss, ModelClass::ClockSkew];
 

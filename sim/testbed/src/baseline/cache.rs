@@ -47,5 +47,7 @@ fn evict(directory: &Path) -> io::Result<()> {
     let dated = |entry: fs::DirEntry| Some((entry.metadata().ok()?.modified().ok()?, entry.path()));
     let mut entries = Vec::from_iter(fs::read_dir(directory)?.flatten().filter_map(dated));
     entries.sort();
-    entries.iter().rev().skip(ENTRIES_MAX).try_for_each(|(_, path)| fs::remove_file(path))
+    // Another process may have removed an entry already.
+    entries.iter().rev().skip(ENTRIES_MAX).for_each(|(_, path)| drop(fs::remove_file(path)));
+    Ok(())
 }

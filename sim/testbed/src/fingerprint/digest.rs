@@ -13,10 +13,6 @@ use squall_scenario::ScenarioPlan;
 use squall_scenario::file::write::write;
 use xxhash_rust::xxh3::Xxh3;
 
-/// The depth to which the directories of an installation are compared. Installing a package changes
-/// one of them, such as `/usr/local/lib/python3.13/dist-packages`.
-const INSTALLATION_DEPTH: usize = 4;
-
 /// Maximum number of entries whose change times are read.
 const ENTRIES_MAX: usize = 200_000;
 
@@ -27,14 +23,16 @@ pub(super) struct FileDetails {
     pub(super) hashes: Vec<u64>,
     /// The files and directories outside the view.
     pub(super) live: BTreeSet<PathBuf>,
-    /// The prefixes of the installed programs, such as `/usr`.
-    pub(super) installations: BTreeSet<PathBuf>,
+    pub(super) has_installed_programs: bool,
 }
 
-/// Returns the hash, or `None` if the inputs are too many, or if the executable or the project's
-/// directory cannot be read.
+/// Returns the hash, or `None` if the inputs are too many or cannot be read, or include installed
+/// programs, which can read any part of their installation.
 pub(crate) fn digest(plan: &ScenarioPlan) -> Option<u128> {
     let (fingerprint, details) = super::collect(plan, "");
+    if details.has_installed_programs {
+        return None;
+    }
     let mut hasher = Xxh3::new();
     // The version is the same for all builds of a commit.
     hash_identity(&fs::metadata("/proc/self/exe").ok()?, &mut hasher);
@@ -42,28 +40,23 @@ pub(crate) fn digest(plan: &ScenarioPlan) -> Option<u128> {
     // The options of the command have been applied to the scenario.
     (write(&plan.scenario, ""), fingerprint, details.hashes).hash(&mut hasher);
     (&plan.inputs.rendered, &plan.permissions.paths).hash(&mut hasher);
-    for name in plan.permissions.variables.iter().map(String::as_str).chain(["PATH"]) {
+    for name in &plan.permissions.variables {
         (name, std::env::var_os(name)).hash(&mut hasher);
     }
-    let live = details.live.into_iter().map(|path| (path, None));
-    let installations = details.installations.into_iter().map(|it| (it, Some(INSTALLATION_DEPTH)));
-    hash_trees(live.chain(installations).collect(), &mut hasher)?;
+    hash_trees(details.live.into_iter().collect(), &mut hasher)?;
     Some(hasher.digest128())
 }
 
-/// Hashes the identities of each tree's entries or, with a depth, of its directories to that depth.
-fn hash_trees(mut pending: Vec<(PathBuf, Option<usize>)>, hasher: &mut Xxh3) -> Option<()> {
+/// Hashes the identities of each tree's entries.
+fn hash_trees(mut pending: Vec<PathBuf>, hasher: &mut Xxh3) -> Option<()> {
     for _ in 0..ENTRIES_MAX {
-        let Some((path, depth)) = pending.pop() else { return Some(()) };
+        let Some(path) = pending.pop() else { return Some(()) };
         let Ok(metadata) = path.symlink_metadata() else { continue };
         path.hash(hasher);
         hash_identity(&metadata, hasher);
-        if metadata.is_dir() && depth != Some(0) {
+        if metadata.is_dir() {
             let entries = fs::read_dir(path).into_iter().flatten().flatten();
-            let entries =
-                entries.filter(|it| depth.is_none() || it.file_type().is_ok_and(|it| it.is_dir()));
-            let paths = BTreeSet::from_iter(entries.map(|entry| entry.path()));
-            pending.extend(paths.into_iter().map(|path| (path, depth.map(|depth| depth - 1))));
+            pending.extend(BTreeSet::from_iter(entries.map(|entry| entry.path())));
         }
     }
     None

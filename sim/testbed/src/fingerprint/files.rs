@@ -51,12 +51,7 @@ impl FileHasher {
     pub(super) fn add_program(&mut self, chain: &[PathBuf]) {
         let Some(name) = chain.first().and_then(|path| path.file_name()) else { return };
         let name = format!("program {}", name.to_string_lossy());
-        let directories = chain.iter().filter_map(|path| path.parent()?.canonicalize().ok());
-        let directories = directories.filter(|it| it.ends_with("bin") || it.ends_with("sbin"));
-        // The root has directories that change constantly, and a project has its own hashes.
-        let prefixes = directories.filter_map(|it| Some(it.parent()?.to_owned()));
-        let prefixes = prefixes.filter(|it| !self.base.starts_with(it));
-        self.details.installations.extend(prefixes.chain(["/usr".into()]));
+        self.details.has_installed_programs = true;
         let files = chain.iter().filter(|path| !path.is_symlink());
         let hashes: String = files.filter_map(|path| self.hash_live_file("", path)).collect();
         self.insert(name, short_hash("", xxh3_64(hashes.as_bytes()), false));
