@@ -217,7 +217,7 @@ impl<F: CachedFile, D> PendingChanges<F, D> {
         random: &mut SeededRandom,
     ) -> CrashOutcome<F, D> {
         self.commit(match discard {
-            UnsyncedDiscard::All => self.journal.expired_count(self.now_ns),
+            UnsyncedDiscard::All => 0, // `advance` has committed the expired entries
             UnsyncedDiscard::Data => self.journal.count(),
             UnsyncedDiscard::Random => self.journal.surviving_count(self.now_ns, random),
         });
