@@ -2,14 +2,15 @@
 
 use std::time::Duration;
 
-use squall_host::{Diagnostic, Origin, pattern};
+use squall_host::{Diagnostic, Origin};
 use squall_record::Verdict;
-use squall_record::calls::{CallFault, CallFaultKind};
+use squall_record::calls::{CallFault, CallFaultKind, CallRow, CallTarget, DistinctCall};
 use squall_runner::call_inventory::fault_step;
 use squall_scenario::Scenario;
 use squall_scenario::file::explore::ExploreFault;
-use squall_scenario::file::{ExecStep, Located, PhaseLength, ScenarioPhase, StepAction};
+use squall_scenario::file::{ExecStep, PhaseLength, ScenarioPhase, StepAction};
 
+use crate::generate::can_crash;
 use crate::layout::SystemLayout;
 
 /// The time in which a call's fault ends and the system recovers, before the next phase starts.
@@ -69,23 +70,47 @@ pub(crate) fn permitted_crashes(
     let runs_workload = top_level
         .chain(phase.length.workload())
         .any(|ExecStep { target, .. }| target.value == service || unit.pods.contains(target));
-    let is_selected = |name: &Located<String>| {
-        let role = layout.roles.iter().find(|role| role.name == name.value);
-        pattern::text(name, service)
-            || role.is_some_and(|role| role.among.iter().any(|it| unit.pods.contains(it)))
-    };
-    let permits = |fault: ExploreFault| match &phase.explore {
-        Some(budget) => {
-            let is_default = budget.services.is_empty() && !layout.untargeted.contains(service);
-            budget.kinds().contains(&fault)
-                && (is_default || budget.services.iter().any(is_selected))
+    let has_budget = scenario.phases.iter().any(|it| it.explore.is_some());
+    let [kills, loses_power] = [ExploreFault::Kill, ExploreFault::PowerOff].map(|kind| {
+        if has_budget {
+            can_crash(scenario, phase, layout, &kind, &unit.pods)
+        } else {
+            !layout.untargeted.contains(service)
         }
-        None => scenario.phases.iter().all(|other| other.explore.is_none()),
-    };
+    });
     let kinds = CallFaultKind::STORAGE.into_iter().filter(|kind| match kind {
         _ if runs_workload || unit.is_job => false,
-        CallFaultKind::PowerLoss(..) => !layout.shares_nodes && permits(ExploreFault::PowerOff),
-        _ => permits(ExploreFault::Kill),
+        CallFaultKind::PowerLoss(..) => loses_power && !layout.shares_nodes,
+        _ => kills,
     });
     kinds.collect()
+}
+
+/// If a budget has `model` or `faults`, removes the kills of callers and callees that
+/// [`permitted_crashes`] does not permit.
+pub(crate) fn remove_forbidden_kills(
+    scenario: &Scenario,
+    layout: &SystemLayout,
+    rows: &mut [CallRow],
+) {
+    let mut budgets = scenario.phases.iter().filter_map(|phase| phase.explore.as_ref());
+    if budgets.all(|budget| budget.model.is_empty() && budget.faults.is_empty()) {
+        return;
+    }
+    for CallRow { call: DistinctCall { caller, target, phase }, verdicts } in rows {
+        let CallTarget::Network { callee, .. } = target else { continue };
+        let can_kill = |service| {
+            // A call often occurs first in a phase without faults, to which any budget applies.
+            let has_budget = scenario.phases[*phase].explore.is_some();
+            let phases = (0..scenario.phases.len()).filter(|it| it == phase || !has_budget);
+            let mut permitted =
+                phases.flat_map(|it| permitted_crashes(scenario, layout, it, service));
+            permitted.any(|kind| matches!(kind, CallFaultKind::Kill(_)))
+        };
+        verdicts.retain(|kind, _| match kind {
+            CallFaultKind::CallerKilled => can_kill(caller),
+            CallFaultKind::CalleeKilled => can_kill(callee),
+            _ => true,
+        });
+    }
 }

@@ -160,6 +160,22 @@ pub fn impossible_faults(scenario: &Scenario, layout: &SystemLayout) -> Vec<Stri
     notes
 }
 
+/// Returns true if the phase has a budget that permits a kill or a power loss of each container.
+pub(crate) fn can_crash(
+    scenario: &Scenario,
+    phase: &ScenarioPhase,
+    layout: &SystemLayout,
+    kind: &ExploreFault,
+    containers: &[String],
+) -> bool {
+    phase.explore.as_ref().is_some_and(|budget| {
+        let window = Window { start_before: Duration::MAX, end_by: Duration::MAX };
+        let space =
+            FaultSpace::new(budget, Density::select(scenario, phase, budget, 0), layout, window, 0);
+        containers.iter().all(|container| space.can_crash(kind, container))
+    })
+}
+
 /// Returns `None` if the phase has no budget, or a workload that the run without faults did not
 /// reach.
 fn fault_space<'a>(

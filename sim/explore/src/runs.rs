@@ -8,7 +8,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use squall_fault::random::without_reseeding;
 use squall_host::Diagnostics;
-use squall_record::calls::{CallFault, CallFaultKind};
+use squall_record::calls::{CallFault, CallFaultKind, CallRow};
 use squall_record::{Branch, RunRecord, Selection};
 use squall_runner::event_counts::EventCounts;
 use squall_scenario::file::explore::{ExploreBudget, ExploreFault};
@@ -209,6 +209,12 @@ impl RunGenerator {
     pub fn permitted_crashes(&self, seed: u64) -> impl Fn(usize, &str) -> Vec<CallFaultKind> {
         let scenario = self.with_commands(seed, &Selection::default());
         move |phase, service| calls::permitted_crashes(&scenario, &self.layout, phase, service)
+    }
+
+    /// Removes the kills that a budget with `model` or `faults` forbids from calls between services.
+    pub fn remove_forbidden_kills(&self, seed: u64, rows: &mut [CallRow]) {
+        let scenario = self.with_commands(seed, &Selection::default());
+        calls::remove_forbidden_kills(&scenario, &self.layout, rows);
     }
 
     /// Returns a branch of the plan that [`Self::plan`] returns. It keeps the test commands.

@@ -42,9 +42,6 @@ pub struct CallInventory {
 pub struct CallRow {
     #[serde(flatten)]
     pub call: DistinctCall,
-    /// The preceding syscall, if it distinguishes this row from others of the same syscall.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub after: Option<String>,
     /// The applicable faults, each with the verdict of its run once that has ended.
     pub verdicts: BTreeMap<CallFaultKind, Option<SweepVerdict>>,
 }
@@ -77,6 +74,10 @@ pub enum CallTarget {
         /// The `nth` of a failpoint before the syscall, which also counts those that fail.
         nth_before: u32,
         nth_after: u32,
+        /// The preceding syscall, if there are rows for several. Written as `#3 after sync log`. It
+        /// does not affect a run, but an edit can give the same `nth` to another row.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        after: Option<String>,
     },
 }
 
@@ -186,9 +187,12 @@ impl fmt::Display for CallTarget {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Network { callee, pattern } => write!(f, "{callee} {pattern}"),
-            Self::Storage { syscall, path, nth_before, nth_after } => {
+            Self::Storage { syscall, path, nth_before, nth_after, after } => {
                 write!(f, "{syscall} {path} #{nth_before}")?;
-                if nth_after == nth_before { Ok(()) } else { write!(f, "/{nth_after}") }
+                if nth_after != nth_before {
+                    write!(f, "/{nth_after}")?;
+                }
+                after.as_ref().map_or(Ok(()), |after| write!(f, " after {after}"))
             }
         }
     }
@@ -217,6 +221,7 @@ impl FromStr for CallFault {
                 CallTarget::Network { callee: name.to_owned(), pattern: rest.to_owned() }
             } else {
                 let (path, nth) = rest.rsplit_once(" #")?;
+                let (nth, previous) = nth.split_once(" after ").unwrap_or((nth, ""));
                 let (before, after) = nth.split_once('/').unwrap_or((nth, nth));
                 let count = |text: &str| text.parse().ok().filter(|nth| *nth > 0);
                 CallTarget::Storage {
@@ -224,6 +229,7 @@ impl FromStr for CallFault {
                     path: path.to_owned(),
                     nth_before: count(before)?,
                     nth_after: count(after)?,
+                    after: (!previous.is_empty()).then(|| previous.to_owned()),
                 }
             };
             let phase = number.parse::<usize>().ok()?.checked_sub(1)?;
@@ -248,6 +254,7 @@ mod tests {
             "3:caller-killed a b COMMIT during GET /",
             "kill-before a sync /b #1/c #7",
             "2:power-loss-after/data a remove /b/* #5/3",
+            "kill-after a sync /b #5/3 after remove c",
         ] {
             let fault = text.parse::<CallFault>().unwrap();
             assert_eq!(fault.to_string(), text);

@@ -104,7 +104,7 @@ pub fn distinct_calls(
     let rows = ranked.into_iter().map(|(_, _, (caller, callee), pattern, phase, verdicts)| {
         let target = CallTarget::Network { callee: callee.to_owned(), pattern };
         let call = DistinctCall { caller: caller.to_owned(), target, phase };
-        CallRow { call, after: None, verdicts }
+        CallRow { call, verdicts }
     });
     CallInventory { rows: rows.collect(), notes }
 }
@@ -130,7 +130,7 @@ pub fn fault_step(CallFault { kind, call }: &CallFault) -> ScenarioStep {
             let pattern = CallPattern { message, name: Some(pattern), peer: Some(callee.into()) };
             (Duration::ZERO, FailpointEvent::Call(pattern), 1)
         }
-        CallTarget::Storage { syscall: class, path, nth_before, nth_after } => {
+        CallTarget::Storage { syscall: class, path, nth_before, nth_after, after: _ } => {
             let edge = match kind {
                 CallFaultKind::Kill(edge) | CallFaultKind::PowerLoss(edge, _) => *edge,
                 _ => SyscallEdge::Before,

@@ -84,6 +84,9 @@ pub trait ProgressListener: Send + Sync + 'static {
     /// Called after startup with the pods on each node. Only Kubernetes has nodes.
     fn pods_scheduled(&self, _nodes: &BTreeMap<Name, Vec<Name>>) {}
 
+    /// Called before the first phase, when hosts are added after that, and at the end of the run.
+    fn hosts_known(&self, _system: &dyn SystemUnderTest) {}
+
     /// Called for each phase, in order, once its exact start and end in virtual time are known.
     fn phase_bounds_known(&self, _from: Duration, _to: Duration) {}
 
@@ -211,6 +214,7 @@ impl Runner {
         let began = self.platform.now();
         self.progress.system_is_up(began);
         self.progress.pods_scheduled(&self.journal.nodes());
+        self.progress.hosts_known(&*self.system);
         let system = self.system.clone();
         let recorder = Recorder::new(began, Arc::new(move |address| system.service_at(address)));
         let recorder = recorder.with_exchanges(self.records_exchanges);
@@ -248,6 +252,7 @@ impl Runner {
         reported.requests = recorder.take();
         reported.exchanges = recorder.take_exchanges();
         reported.contacts = self.platform.contacts();
+        self.progress.hosts_known(&*self.system);
         reported
     }
 

@@ -18,6 +18,8 @@ use squall_scenario::Secrets;
 
 use crate::call_inventory::generalize;
 use crate::event_counts::shape;
+use crate::platform::SystemUnderTest;
+use crate::runner::ProgressListener;
 
 /// Maximum number of distinct syscalls.
 const SYSCALLS_MAX: usize = 50;
@@ -47,6 +49,28 @@ pub struct ObservedSyscall {
     pub completion: Option<u64>,
 }
 
+/// The state that determines which syscalls a failpoint counts.
+#[derive(Default)]
+pub struct PhaseLog {
+    /// The times of the phases, which a summary rounds to milliseconds.
+    times: Vec<Range<Duration>>,
+    /// The sets of hosts that each service has had since the first phase.
+    hosts: BTreeMap<String, BTreeSet<BTreeSet<HostId>>>,
+}
+
+impl ProgressListener for Mutex<PhaseLog> {
+    fn phase_bounds_known(&self, from: Duration, to: Duration) {
+        self.lock().times.push(from..to);
+    }
+
+    fn hosts_known(&self, system: &dyn SystemUnderTest) {
+        for service in system.services() {
+            let hosts = BTreeSet::from_iter(system.hosts(&service));
+            self.lock().hosts.entry(service).or_default().insert(hosts);
+        }
+    }
+}
+
 /// The class of a syscall and the pattern of its path.
 type SyscallName = (SyscallClass, String);
 
@@ -54,21 +78,28 @@ type SyscallName = (SyscallClass, String);
 struct SyscallGroup<'a> {
     service: &'a str,
     name: SyscallName,
-    previous: Option<SyscallName>,
+    /// See [`CallTarget::Storage`].
+    after: Option<String>,
     occurrences: Vec<(usize, &'a ObservedSyscall)>,
 }
 
-/// Returns the distinct syscalls. `phases` has the exact times of the phases, and `faults` returns
-/// the faults that are permitted for the index of a phase and a service.
+/// Returns the distinct syscalls. `faults` returns the faults that are permitted for the index of a
+/// phase and a service.
 pub fn distinct_syscalls(
     log: &SyscallLog,
-    phases: &[Range<Duration>],
+    PhaseLog { times: phases, hosts }: &PhaseLog,
     faults: impl Fn(usize, &str) -> Vec<CallFaultKind>,
     secrets: &Secrets,
 ) -> CallInventory {
     let start = phases.first().map_or(Duration::ZERO, |phase| phase.start);
     let (mut ranked, mut early, mut untested) = (Vec::new(), Vec::new(), Vec::new());
+    let mut changed = Vec::new();
     for (service, syscalls) in log {
+        // A failpoint counts the hosts that exist when it is armed, and the log has the last ones.
+        if hosts.get(service).is_some_and(|sets| sets.len() > 1) {
+            changed.push(service.clone());
+            continue;
+        }
         let is_permitted =
             Vec::from_iter((0..phases.len()).map(|it| !faults(it, service).is_empty()));
         let patterns = path_patterns(syscalls, secrets);
@@ -92,8 +123,9 @@ pub fn distinct_syscalls(
             let (is_ambiguous, mut all) = (all.len() > 1, Vec::from_iter(all));
             all.sort_by_key(|(_, occurrences)| Reverse(occurrences.len()));
             for (rank, (previous, occurrences)) in all.into_iter().enumerate() {
-                let (name, previous) = (name.clone(), previous.filter(|_| is_ambiguous));
-                ranked.push((rank, SyscallGroup { service, name, previous, occurrences }));
+                let after = is_ambiguous.then(|| describe_previous(previous, &name));
+                ranked
+                    .push((rank, SyscallGroup { service, name: name.clone(), after, occurrences }));
             }
         }
     }
@@ -103,6 +135,7 @@ pub fn distinct_syscalls(
     let excess = Vec::from_iter(excess.iter().map(|(_, it)| example(it.service, &it.name)));
     let notes = [
         ("syscalls before the first phase", early),
+        ("the syscalls of services whose set of containers changes", changed),
         ("distinct syscalls where a workload runs or `explore` permits no crash", untested),
         (&format!("distinct syscalls beyond the limit of {SYSCALLS_MAX}"), excess),
     ]
@@ -114,13 +147,7 @@ pub fn distinct_syscalls(
         let phase = group.median().0;
         let verdicts = faults(phase, group.service).into_iter().map(|kind| (kind, None)).collect();
         let call = group.select(&log[group.service], armed(&phases[phase]).start);
-        let after = group.previous.as_ref().map(|(class, path)| {
-            // The directory is usually the same, and would double the width of the table.
-            let directory = group.name.1.trim_end_matches(|c| c != '/');
-            let file = path.strip_prefix(directory).filter(|file| !file.is_empty());
-            format!("{class} {}", file.unwrap_or(path))
-        });
-        CallRow { call, after, verdicts }
+        CallRow { call, verdicts }
     });
     CallInventory { rows: rows.collect(), notes: notes.into_iter().flatten().collect() }
 }
@@ -145,7 +172,8 @@ impl<'a> SyscallGroup<'a> {
             .filter(|it| it.completion.is_some() && it.completion < median.completion);
         let [nth_before, nth_after] =
             [entered, completed.count()].map(|count| u32::try_from(count + 1).unwrap_or(u32::MAX));
-        let target = CallTarget::Storage { syscall, path, nth_before, nth_after };
+        let after = self.after.clone();
+        let target = CallTarget::Storage { syscall, path, nth_before, nth_after, after };
         DistinctCall { caller: self.service.to_owned(), target, phase }
     }
 }
@@ -153,6 +181,14 @@ impl<'a> SyscallGroup<'a> {
 /// Returns the part of a phase in which its failpoint is armed.
 fn armed(phase: &Range<Duration>) -> Range<Duration> {
     phase.start + ARM_TIME..phase.end.saturating_sub(DISARM_MARGIN)
+}
+
+fn describe_previous(previous: Option<SyscallName>, (_, own_path): &SyscallName) -> String {
+    let Some((class, path)) = previous else { return "nothing".to_owned() };
+    // The directory is usually the same, and would double the width of the table.
+    let directory = own_path.trim_end_matches(|c| c != '/');
+    let file = path.strip_prefix(directory).filter(|file| !file.is_empty());
+    format!("{class} {}", file.unwrap_or(&path))
 }
 
 fn example(service: &str, (class, path): &SyscallName) -> String {
@@ -181,20 +217,23 @@ mod tests {
 
     use super::*;
 
-    /// Returns the rows and notes for one syscall per second, of which those on `/absent` fail. The
-    /// first is before the phase.
+    /// Returns the rows and notes for one syscall per second, of which those on `/absent` fail and
+    /// those on `/new` are on a new host. The first is before the phase.
     fn inventory(syscalls: &[(SyscallClass, &str)], faults: &[CallFaultKind]) -> Vec<String> {
         let observed = syscalls.iter().zip(0..).map(|((class, path), index)| ObservedSyscall {
             at: Duration::from_secs(index),
-            host: HostId(0),
+            host: HostId((*path == "/new").into()),
             class: *class,
             path: (*path).to_owned(),
             completion: (*path != "/absent").then_some(index),
         });
         let log = SyscallLog::from([("db".to_owned(), observed.collect())]);
         let phase = Duration::from_millis(500)..Duration::from_secs(999);
-        let all = distinct_syscalls(&log, &[phase], |_, _| faults.to_vec(), &Secrets::default());
-        let rows = all.rows.iter().map(|it| format!("{} {:?}", it.call.target, it.after));
+        let sets = log["db"].iter().map(|it| BTreeSet::from([it.host]));
+        let phases =
+            PhaseLog { times: vec![phase], hosts: [("db".to_owned(), sets.collect())].into() };
+        let all = distinct_syscalls(&log, &phases, |_, _| faults.to_vec(), &Secrets::default());
+        let rows = all.rows.iter().map(|it| it.call.target.to_string());
         rows.chain(all.notes).collect()
     }
 
@@ -203,14 +242,21 @@ mod tests {
         let (log, absent) = ((Sync, "/d/log"), (Remove, "/absent"));
         let syscalls = [log, log, log, log, (Remove, "/a"), absent, (Remove, "/1"), log];
         let expected = [
-            r#"sync /d/log #2 Some("sync log")"#,
-            "remove /a #1 None",
-            "remove /* #3/2 None",
-            r#"sync /d/log #4 Some("remove /*")"#,
+            "sync /d/log #2 after sync log",
+            "remove /a #1",
+            "remove /* #3/2",
+            "sync /d/log #4 after remove /*",
             "syscalls before the first phase are not tested (1, such as `sync /d/log` in db)",
         ];
         assert_eq!(inventory(&syscalls, &CallFaultKind::STORAGE), expected);
         assert!(inventory(&syscalls, &[])[1].contains("permits no crash are not tested (3,"));
+    }
+
+    #[test]
+    fn service_whose_hosts_change_is_omitted() {
+        let lines =
+            inventory(&[(Sync, "/a"), (Sync, "/a"), (Sync, "/new")], &CallFaultKind::STORAGE);
+        assert!(lines.len() == 1 && lines[0].ends_with("changes are not tested (1, such as db)"));
     }
 
     #[test]
@@ -221,7 +267,7 @@ mod tests {
         let syscalls =
             Vec::from_iter(paths().map(|it| (Sync, it.as_str())).chain([(Rename, "/a")]));
         let lines = inventory(&syscalls, &CallFaultKind::STORAGE);
-        assert_eq!(lines[SYSCALLS_MAX - 1], "rename /a #1 None");
+        assert_eq!(lines[SYSCALLS_MAX - 1], "rename /a #1");
         assert!(lines.last().unwrap().contains("beyond the limit of 50"));
     }
 }

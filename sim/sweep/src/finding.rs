@@ -12,7 +12,6 @@ mod trial;
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
-use squall_record::calls::CallTarget;
 use squall_record::sweep::{
     DistinctFailure, FailureCounts, FindingStatus, SweepSummary, TrackedFinding,
 };
@@ -64,17 +63,12 @@ impl Finding {
     }
 
     /// Returns the scenario with which the failure rate in `file` was measured, if it is unchanged.
-    /// A fix often changes the `nth` of a syscall, so that may differ if only one scenario matches.
     pub fn measured_with<'a>(
         file: &Scenario,
         all: &'a [SweepScenario],
     ) -> Option<&'a SweepScenario> {
         let saved = file.finding.as_ref()?;
-        let similar = Vec::from_iter(all.iter().filter(|source| has_digest(source, &saved.digest)));
-        match similar[..] {
-            [only] => Some(only),
-            _ => similar.into_iter().find(|source| saved.digest == digest(source)),
-        }
+        all.iter().find(|source| saved.digest == digest(source))
     }
 
     /// Returns the `finding` key for a failure of `source`, without counts.
@@ -186,7 +180,7 @@ impl Finding {
 
     /// Returns true if the failure rate was measured with another scenario or other options.
     fn is_stale(&self) -> bool {
-        !has_digest(&self.source, &self.saved.digest)
+        self.saved.digest != digest(&self.source)
     }
 
     /// Returns the other signatures of the finding's check.
@@ -223,13 +217,7 @@ fn file_name(source: &SweepScenario) -> String {
     source.file.rsplit('/').next().unwrap_or_default().to_owned()
 }
 
-/// Returns true if `saved` is the digest of `source`, apart from the `nth` of a syscall.
-fn has_digest(source: &SweepScenario, saved: &str) -> bool {
-    digest(source).split('-').next() == saved.split('-').next()
-}
-
 /// Hashes how the system is tested. Omits the configuration of the system, which a fix may change.
-/// The `nth` of a syscall follows the hash, after a hyphen.
 fn digest(source: &SweepScenario) -> String {
     let mut scenario = Scenario::clone(&source.testbed.base().scenario);
     scenario.name.clear();
@@ -241,13 +229,6 @@ fn digest(source: &SweepScenario) -> String {
     system.scale.clear();
     system.implementations.values_mut().for_each(|program| program.settings = None);
     let mut text = format!("{} {}", source.selection.explore, write(&scenario, ""));
-    let (mut fault, mut suffix) = (source.selection.call_fault.clone(), String::new());
-    if let Some(fault) = &mut fault
-        && let CallTarget::Storage { nth_before, nth_after, .. } = &mut fault.call.target
-    {
-        suffix = format!("-{nth_before}");
-        (*nth_before, *nth_after) = (1, 1);
-    }
-    text.extend(fault.as_ref().map(ToString::to_string));
-    format!("{:016x}{suffix}", xxh3_64(text.as_bytes()))
+    text.extend(source.selection.call_fault.as_ref().map(ToString::to_string));
+    format!("{:016x}", xxh3_64(text.as_bytes()))
 }

@@ -1,6 +1,5 @@
 //! The run without faults that finds the distinct calls between services and storage syscalls.
 
-use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,8 +10,8 @@ use squall_record::calls::{CallInventory, CallScope};
 use squall_record::sweep::SweepVerdict;
 use squall_record::{FailedCheck, Summary, Verdict};
 use squall_runner::call_inventory::{CallSink, distinct_calls};
-use squall_runner::syscall_inventory::{SyscallSink, distinct_syscalls};
-use squall_runner::{ProgressListener, RunError, RunOptions};
+use squall_runner::syscall_inventory::{PhaseLog, SyscallSink, distinct_syscalls};
+use squall_runner::{RunError, RunOptions};
 use squall_scenario::file::ExecStep;
 
 use crate::{PlannedRun, Project, child};
@@ -77,7 +76,7 @@ fn simulate(
         syscalls: (scope != CallScope::Network).then(|| syscalls.clone()),
         ..run.options()
     };
-    let phases = Arc::new(PhaseTimes::default());
+    let phases = Arc::new(Mutex::new(PhaseLog::default()));
     let summary = run.simulate_with(&options, phases.clone(), None)?.summary;
     let end_ms = summary.phases.last().map_or(0, |phase| phase.to_ms);
     let is_late = |at: Duration| at.as_millis() > u128::from(end_ms);
@@ -87,8 +86,9 @@ fn simulate(
     };
     let (calls, syscalls) = (calls.lock(), syscalls.lock());
     let mut inventory = distinct_calls(&run.plan, &calls, phase_at);
+    project.generator.remove_forbidden_kills(run.seed, &mut inventory.rows);
     let crashes = project.generator.permitted_crashes(run.seed);
-    let storage = distinct_syscalls(&syscalls, &phases.0.lock(), crashes, &run.plan.secrets);
+    let storage = distinct_syscalls(&syscalls, &phases.lock(), crashes, &run.plan.secrets);
     inventory.rows.extend(storage.rows);
     inventory.notes.extend(storage.notes);
     let mut times = calls.iter().map(|it| it.at).chain(syscalls.values().flatten().map(|it| it.at));
@@ -112,14 +112,4 @@ fn no_calls_message(scope: CallScope, notes: &[String]) -> String {
     };
     let notes = String::from_iter(notes.iter().map(|note| format!("\n  note: {note}")));
     format!("in the run without faults, {reason}{notes}")
-}
-
-/// Collects the times of the phases, which a summary rounds to milliseconds.
-#[derive(Default)]
-struct PhaseTimes(Mutex<Vec<Range<Duration>>>);
-
-impl ProgressListener for PhaseTimes {
-    fn phase_bounds_known(&self, from: Duration, to: Duration) {
-        self.0.lock().push(from..to);
-    }
 }

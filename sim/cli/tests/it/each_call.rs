@@ -59,6 +59,18 @@ fn each_call_fails_in_four_runs_and_a_failure_replays() {
 }
 
 #[test]
+fn kills_that_a_fault_model_forbids_are_omitted() {
+    for (budget, cells) in [
+        ("{model: [network]}", "n/a n/a"),
+        ("{model: [crash], min_healthy: {back: 1}}", "n/a passed"),
+    ] {
+        let scenario = SCENARIO.replace("steps: [{kill: back}]", &format!("explore: {budget}"));
+        let text = run(&project("each-call-model", &scenario), "sweep x.yaml --each-call", 1);
+        assert_contains(&unwrapped(&text), &[&format!("GET /b FAILED FAILED {cells}")]);
+    }
+}
+
+#[test]
 fn failure_at_a_call_is_saved_with_its_failpoint() {
     let project = project("each-call-shrink", SCENARIO);
     let line = "sweep x.yaml --each-call --until-failure --shrink --format json";

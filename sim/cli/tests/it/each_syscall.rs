@@ -53,7 +53,7 @@ invariants: [set: {{lag: 0s}}]
 
 #[test]
 fn removal_before_the_sync_of_the_replacement_fails_after_a_power_loss() {
-    let project = project("each-syscall-removal", REMOVES_BEFORE_SYNC, "{faults: [power_off]}");
+    let project = project("each-syscall-removal", REMOVES_BEFORE_SYNC, "{model: [power_loss]}");
     let line = "sweep x.yaml --each-call --until-failure";
     let Some(text) = run_guests(&project, line, 1) else { return };
     let expected = [
@@ -66,7 +66,7 @@ fn removal_before_the_sync_of_the_replacement_fails_after_a_power_loss() {
 
 #[test]
 #[ignore = "takes several seconds"]
-fn rename_without_a_sync_is_saved_as_a_finding_whose_fix_is_verified() {
+fn finding_is_not_verified_with_another_row_of_its_syscall() {
     let project = project("each-syscall-rename", RENAMES_BEFORE_SYNC, "{}");
     let line = "sweep x.yaml --each-call=storage --until-failure --shrink";
     let Some(_) = run_guests(&project, line, 1) else { return };
@@ -77,7 +77,7 @@ fn rename_without_a_sync_is_saved_as_a_finding_whose_fix_is_verified() {
 
     let fixed = read(&project, "compose.yaml").replace("write tmp;", "write tmp; sync tmp;");
     write(&project, "compose.yaml", &fixed);
-    assert_contains(&run(&project, "sweep x.yaml --each-call", 0), &["FIXED"]);
+    assert_contains(&run(&project, "sweep x.yaml --each-call", 0), &["UNSEEN"]);
 }
 
 #[test]
@@ -97,8 +97,15 @@ fn only_the_crashes_that_the_budget_permits_are_tested() {
     assert_contains(&text, &["passed passed n/a n/a"]);
     let text = unwrapped(&run(&kills, "sweep x.yaml --each-call=network", 2));
     assert_contains(&text, &["no service called another"]);
+}
 
-    let pauses = project("each-syscall-pauses", commit, "{faults: [pause]}");
-    let text = unwrapped(&run(&pauses, "sweep x.yaml --each-call", 2));
-    assert_contains(&text, &["`explore` permits no crash"]);
+#[test]
+fn service_that_the_budget_protects_is_not_crashed() {
+    for budget in
+        ["{faults: [pause]}", "{faults: [kill], min_healthy: {db: 1}}", "{target_sets: [minority]}"]
+    {
+        let project = project("each-syscall-forbidden", "sync .", budget);
+        let Some(text) = run_guests(&project, "sweep x.yaml --each-call", 2) else { return };
+        assert_contains(&unwrapped(&text), &["`explore` permits no crash"]);
+    }
 }

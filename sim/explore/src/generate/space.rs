@@ -11,6 +11,7 @@ use super::density::Density;
 use super::fault::FaultBuilder;
 use super::limits::Limits;
 use super::sample;
+use super::targets::Targets;
 use crate::layout::{ReplicaSet, RoleLayout, SystemLayout};
 
 /// The number of failed attempts on an empty schedule after which a fault counts as impossible.
@@ -81,6 +82,21 @@ impl<'a> FaultSpace<'a> {
         };
         let groups = (0..self.groups.len()).filter(|_| self.unsupported(kind).is_none());
         groups.filter(is_possible).collect()
+    }
+
+    /// Returns true if a kill or a power loss can target this container other than through a role.
+    pub(super) fn can_crash(&self, kind: &ExploreFault, container: &String) -> bool {
+        // `min_healthy` may protect only some members of a group.
+        let is_within_limits = |group| {
+            let (length, mut random) = (self.density.duration.0, SeededRandom::new(0, "probes"));
+            let mut builder = FaultBuilder::new(self, group, Duration::ZERO, length, &mut random);
+            builder.fixed_target = Some(Targets::single(container));
+            builder.build(&ExploreFault::Kill).is_some_and(|fault| self.limits.allow(&fault, &[]))
+        };
+        let is_target = |group: usize| {
+            self.groups[group].killable.contains(container) && is_within_limits(group)
+        };
+        self.allows(kind) && self.groups_for(kind).into_iter().any(is_target)
     }
 
     /// Returns the reason why [`FaultSpace::groups_for`] finds no group.

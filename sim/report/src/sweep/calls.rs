@@ -61,10 +61,7 @@ fn table(title: &str, kinds: &[CallFaultKind], rows: &[&CallRow], chars_max: usi
             CallTarget::Network { callee, pattern } => {
                 [format!("{caller} → {callee}"), pattern.clone()]
             }
-            CallTarget::Storage { .. } => {
-                let after = row.after.as_ref().map(|it| format!(" after {it}")).unwrap_or_default();
-                [caller.clone(), format!("{target}{after}")]
-            }
+            CallTarget::Storage { .. } => [caller.clone(), target.to_string()],
         };
         let names = names.map(|name| one_line(&name, chars_max));
         table.add(

@@ -309,7 +309,10 @@ impl<'a> ScenarioRun<'a> {
                     self.faults.hosts_changed();
                     self.done(done);
                 }
-                () = self.runner.platform.hosts_changed() => self.faults.hosts_changed(),
+                () = self.runner.platform.hosts_changed() => {
+                    self.faults.hosts_changed();
+                    self.runner.progress.hosts_known(&*self.runner.system);
+                }
                 Some(()) = self.command_futures.next() => {}
                 () = next => self.execute_next(),
                 value = &mut until, if !is_due => return value,
