@@ -10,6 +10,8 @@
 //! - At its Nth **poll of a yield flag**. In runtimes with a global lock, such as Python's GIL, a
 //!   waiting thread sets a flag when its wait times out. We identify that flag and set a hardware
 //!   watchpoint on it. This reaches deep into loops that make no syscalls.
+//! - Just before its Nth **access to shared memory**, if another process maps that memory and the
+//!   CPU is contended. Only the shared mappings are protected, against reads too.
 //!
 //! The preempted thread then stays descheduled for up to 25 ms while the others run.
 //!
@@ -18,6 +20,7 @@
 //! | here | starting a search, and preempting the thread |
 //! | `search` | running a thread to its preemption points, called a *search* |
 //! | `schedule` | which threads are preempted, and after how many steps |
+//! | `shared` | searches of memory that processes share |
 //! | `budget` | the limit on the cost of searches |
 //! | `mprotect` | write-protecting and restoring memory |
 //! | `fast_path` | pages whose writes need not be counted individually |
@@ -27,6 +30,7 @@ mod fast_path;
 mod mprotect;
 mod schedule;
 pub(crate) mod search;
+mod shared;
 
 use std::collections::BTreeMap;
 
@@ -43,6 +47,7 @@ use fast_path::WritePredictor;
 use mprotect::ProtectedMemory;
 use schedule::PreemptionSchedule;
 use search::SearchStep;
+use shared::SharedSearches;
 
 const MS: u64 = S / 1_000;
 /// How long a preempted thread stays descheduled. This exceeds the thread switch interval of
@@ -66,7 +71,8 @@ pub(super) struct PreemptionState {
     yield_flags: BTreeMap<ProcessId, Vec<u64>>,
     fast_path: WritePredictor,
     active: Option<ActiveSearch>,
-    /// Time of the last preemption.
+    shared: SharedSearches,
+    /// Time of the last preemption, except those at shared memory.
     last_ns: u64,
     /// Whether to look for yield flags. That is attempted once per preemption.
     should_find_flags: bool,
@@ -98,6 +104,8 @@ struct ActiveSearch {
 enum SearchEnd {
     /// Preempt after this many more writes.
     Write(u64),
+    /// Preempt at the last of this many reads or writes of shared mappings, as `shared` counts them.
+    SharedAccess(u64),
     FlagPoll(u64),
     /// Collects candidate yield flags (such as Python's GIL drop request): the addresses that a
     /// thread writes between a timed-out wait and its next syscall. The count is the number of
@@ -118,7 +126,7 @@ impl SearchEnd {
 
     /// Returns true for a preemption point, and false for the steps that identify yield flags.
     fn is_preemption(&self) -> bool {
-        matches!(self, Self::Write(_) | Self::FlagPoll(_))
+        matches!(self, Self::Write(_) | Self::SharedAccess(_) | Self::FlagPoll(_))
     }
 }
 
@@ -143,6 +151,7 @@ impl PreemptionState {
             yield_flags: BTreeMap::new(),
             fast_path: WritePredictor::default(),
             active: None,
+            shared: SharedSearches::default(),
             last_ns: 0,
             should_find_flags: false,
         }
@@ -191,17 +200,18 @@ impl<C> Scheduler<C> {
             .as_ref()
             .is_some_and(|other| self.live_threads.contains(&other.thread));
         let is_complete = || self.host.preemptions.is_complete();
-        if is_paused || is_busy || is_complete() || !self.has_runnable_siblings(clock, thread) {
+        if is_paused || is_busy || is_complete() {
             return;
         }
-        let Some(end) = self.next_end(clock, thread) else { return };
+        let end = self.next_shared_end(processes, clock, thread);
+        let Some(end) = end.or_else(|| self.next_end(clock, thread)) else { return };
         let GuestThread { tid, process, .. } = self.threads[thread];
         match &end {
             SearchEnd::FlagPoll(_) => {
                 tracee::set_watchpoints(tid, &self.preemption.yield_flags[&process])
             }
             SearchEnd::ConfirmFlags(words) => tracee::set_watchpoints(tid, words),
-            SearchEnd::Write(_) | SearchEnd::FindFlags(..) => {}
+            SearchEnd::Write(_) | SearchEnd::SharedAccess(_) | SearchEnd::FindFlags(..) => {}
         }
         self.preemption.active = Some(ActiveSearch { thread, end, protected: None });
         if is_between_calls {
@@ -234,6 +244,9 @@ impl<C> Scheduler<C> {
 
     /// Continues the thread's search, or starts one if it is due. Returns the point to run to.
     fn next_end(&mut self, clock: &GuestClock, thread: ThreadId) -> Option<SearchEnd> {
+        if !self.has_runnable_siblings(clock, thread) {
+            return None;
+        }
         let GuestThread { tid, process, .. } = self.threads[thread];
         let has_flags = self.preemption.yield_flags.contains_key(&process);
         let is_other_preempted =
@@ -280,18 +293,22 @@ impl<C> Scheduler<C> {
         clock: &GuestClock,
         thread: ThreadId,
     ) -> SearchStep {
-        self.end_search(thread);
+        let is_shared = matches!(self.end_search(thread), Some(SearchEnd::SharedAccess(_)));
         self.threads[thread].next_search.preemptions_left -= 1;
         let Some(switch) = self.host.preemptions.next_preemption(self.host.name()) else {
             return SearchStep::Resume;
         };
-        let duration_ns = self.preemption_duration_ns(clock, thread);
+        let duration_ns = if is_shared {
+            self.preemption.schedule.pick_shared_duration_ms() * MS
+        } else {
+            self.preemption.last_ns = clock.now_ns;
+            self.preemption.should_find_flags = true;
+            self.preemption_duration_ns(clock, thread)
+        };
         self.trace(processes, thread, &format_args!("preempted for {} ms", duration_ns / MS));
         if switch.is_chosen {
             self.log_preemption(processes, thread, switch.number);
         }
-        self.preemption.last_ns = clock.now_ns;
-        self.preemption.should_find_flags = true;
         self.threads[thread].next_search.is_paused = true;
         self.threads[thread].status = ThreadStatus::Preempted(clock.now_ns + duration_ns);
         SearchStep::Preempted

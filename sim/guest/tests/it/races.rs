@@ -20,6 +20,9 @@ const PYTHON: &str = include_str!("../races/lost.py");
 const GO: &str = include_str!("../races/lost.go");
 const JAVA: &str = include_str!("../races/Lost.java");
 
+/// Two processes with a check-then-act race on shared memory.
+const SHARED: &str = include_str!("../races/shared.c");
+
 /// A lost-update race in server-like threads: each iteration starts with a pass-through syscall,
 /// and the second thread is mostly idle.
 const SERVES: &str = r#"
@@ -170,6 +173,11 @@ __attribute__((constructor)) static void start(void) {
 }
 "#;
 
+const STRESS: InjectFault = |control, host| {
+    control.set_stress(host, vec![CpuLoad { workers: 2, load: 1.0 }]);
+    false
+};
+
 /// Writes a source file into its own project directory and runs the build command `make` there.
 fn build_project(file: &str, text: &str, make: &[&str]) -> PathBuf {
     let directory = Path::new(env!("CARGO_TARGET_TMPDIR")).join(file.replace('.', "-"));
@@ -282,11 +290,30 @@ fn thread_is_preempted_under_cpu_stress_even_if_it_is_the_only_runnable_one() {
     if has("cc") {
         let directory = compiled("alone.c", ALONE);
         assert_output_for_all_seeds(&directory, None, "late 0");
-        let harm: InjectFault = |control, host| {
-            control.set_stress(host, vec![CpuLoad { workers: 2, load: 1.0 }]);
-            false
-        };
-        assert_output_for_all_seeds(&directory, Some(harm), "late 2");
+        assert_output_for_all_seeds(&directory, Some(STRESS), "late 2");
+    }
+}
+
+#[test]
+fn cpu_stress_exposes_a_race_between_processes_that_share_memory() {
+    if !has("cc") {
+        return;
+    }
+    let directory = compiled("shared.c", SHARED);
+    let run = |lock, fault| {
+        let preemptions = PreemptionLedger::default();
+        let options =
+            RunOptions { fault, preemptions: preemptions.clone(), ..RunOptions::default() };
+        let run = simulate_project(&directory, &["./it", lock], options);
+        let [line] = &run.lines[..] else { panic!("{run:#?}") };
+        (line.ends_with(" duplicates 0"), preemptions.points().len(), run.trace_hash)
+    };
+    assert!(matches!(run("none", None), (true, 0, _)));
+    let racy = run("none", Some(STRESS));
+    assert!(matches!(racy, (false, 1.., _)), "{racy:?}");
+    assert_eq!(racy, run("none", Some(STRESS)));
+    for lock in ["mutex", "spin", "file"] {
+        assert!(matches!(run(lock, Some(STRESS)), (true, 1.., _)), "{lock}");
     }
 }
 

@@ -15,6 +15,8 @@ pub(super) const PAGE_STOPS: u64 = 2;
 pub(super) const WATCHPOINT_STOPS: u64 = 2;
 /// Cost of running a syscall during a search, without that of write protection.
 pub(super) const SYSCALL_STOPS: u64 = 4;
+/// Cost of the entry, and of the exit, of a syscall during which memory stays protected.
+pub(super) const PROTECTED_SYSCALL_STOPS: u64 = 1;
 
 /// How much real time the guests of a run spend on finding preemption points. It varies by seed, as
 /// in swarm testing (Groce et al., 2012): most runs are fast, and some search thoroughly.

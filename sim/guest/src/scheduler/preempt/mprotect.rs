@@ -1,7 +1,9 @@
-//! Write-protects a guest process's memory and restores access.
+//! Protects a guest process's memory and restores access.
 //!
 //! Only the process itself can call `mprotect`, so one of its threads runs an injected loop. That
 //! costs one ptrace stop, regardless of the number of mappings.
+
+use std::collections::BTreeMap;
 
 use crate::arch::GUEST_CODE_ADDRESS;
 use crate::clock;
@@ -16,8 +18,11 @@ use crate::tracee::{self, Registers, Syscall};
 const LIBRARY_MIN: u64 = 64 << 10;
 /// Maximum number of `mprotect` calls per code injection, limited by the space for their arguments.
 const CHANGES_MAX: usize = 128;
+/// How often an instruction may access shared memory between two syscalls before its pages are left
+/// accessible. Otherwise a `memset` or a spin loop would use up the allowance.
+const REPEATS_MAX: u32 = 4;
 
-/// The memory of a process that is currently write-protected.
+/// The memory of a process that is currently protected.
 pub(super) struct ProtectedMemory {
     /// All memory mappings of the process before write protection. They stay valid until the next
     /// syscall.
@@ -25,6 +30,8 @@ pub(super) struct ProtectedMemory {
     ranges: Vec<MemoryRange>,
     /// A page that stays writable until another page is unprotected.
     writable_page: Option<MemoryRange>,
+    /// The accesses to shared memory since the last syscall, by instruction.
+    accesses: BTreeMap<u64, u32>,
 }
 
 /// An address range that is normally writable.
@@ -32,14 +39,15 @@ pub(super) struct ProtectedMemory {
 pub(super) struct MemoryRange {
     start: u64,
     end: u64,
-    /// The range's protection flags, without `PROT_WRITE`.
+    /// The range's protection flags while it is protected.
     protection: i32,
 }
 
 impl ProtectedMemory {
     /// Write-protects all memory that threads may share, except the stack of the stopped thread
-    /// `tid`. Returns `None` if that is not possible now.
-    pub(super) fn protect_all(process: &GuestProcess, tid: i32) -> Option<Self> {
+    /// `tid`. If `is_shared`, instead makes the shared mappings inaccessible. Returns `None` if that
+    /// is not possible now.
+    pub(super) fn protect_all(process: &GuestProcess, tid: i32, is_shared: bool) -> Option<Self> {
         // The kernel resets the handler of a forced signal that is blocked or ignored
         // (force_sig_info_to_task in kernel/signal.c), and the JVM depends on its SIGSEGV handler.
         let blocked = tracee::blocked_signals(tid).ok()?;
@@ -53,12 +61,42 @@ impl ProtectedMemory {
         let mappings = proc::mappings(process.pid);
         let has_room =
             mappings.iter().any(|one| (one.start..one.end).contains(&clock::SCRATCH_ADDRESS));
-        let ranges = shareable_ranges(&mappings, stack);
+        let ranges = if is_shared {
+            let range = |&Mapping { start, end, .. }| MemoryRange {
+                start,
+                end,
+                protection: libc::PROT_NONE,
+            };
+            shared_mappings(&mappings).map(range).filter(|range| !range.is_stack(stack)).collect()
+        } else {
+            shareable_ranges(&mappings, stack)
+        };
         if !has_room || ranges.is_empty() {
             return None;
         }
-        protect_preserving_signals(tid, ranges.iter().map(MemoryRange::read_only_args));
-        Some(Self { mappings, ranges, writable_page: None })
+        protect_preserving_signals(tid, ranges.iter().map(MemoryRange::protected_args));
+        Some(Self { mappings, ranges, writable_page: None, accesses: BTreeMap::new() })
+    }
+
+    /// Records that the instruction at `at` accesses shared memory. Returns true if it is in a loop.
+    pub(super) fn record_access(&mut self, at: u64) -> bool {
+        let count = self.accesses.entry(at).or_default();
+        *count += 1;
+        *count > REPEATS_MAX
+    }
+
+    /// Records a syscall, and returns true if shared mappings can stay protected during it. That
+    /// saves most of the cost for the frequent file syscalls of databases, which access memory only
+    /// through one argument.
+    pub(super) fn record_syscall(&mut self, call: &Syscall) -> bool {
+        let is_intact = std::mem::take(&mut self.accesses).values().all(|it| *it <= REPEATS_MAX);
+        let (start, length) = match call.number {
+            libc::SYS_pread64 | libc::SYS_pwrite64 => (call.args[1], call.args[2]),
+            libc::SYS_fcntl => (call.args[2], size_of::<libc::flock>() as u64),
+            _ => return false,
+        };
+        let end = start.saturating_add(length);
+        is_intact && self.ranges.iter().all(|range| range.end <= start || end <= range.start)
     }
 
     pub(super) fn size_bytes(&self) -> u64 {
@@ -83,7 +121,7 @@ impl ProtectedMemory {
     /// Makes a page writable, and protects the page that was left writable before.
     pub(super) fn unprotect_page(&mut self, tid: i32, page: MemoryRange) {
         let lent = self.writable_page.take();
-        protect(tid, lent.iter().map(MemoryRange::read_only_args).chain([page.writable_args()]));
+        protect(tid, lent.iter().map(MemoryRange::protected_args).chain([page.writable_args()]));
     }
 
     /// Makes a page writable until another page is unprotected.
@@ -94,7 +132,7 @@ impl ProtectedMemory {
 
     /// Protects the page that was left writable, if any.
     pub(super) fn protect_writable_page(&mut self, tid: i32) {
-        protect(tid, self.writable_page.take().iter().map(MemoryRange::read_only_args));
+        protect(tid, self.writable_page.take().iter().map(MemoryRange::protected_args));
     }
 
     pub(super) fn restore(self, tid: i32) {
@@ -108,18 +146,24 @@ impl MemoryRange {
         (self.start..=self.end).contains(&pointer)
     }
 
-    pub(super) fn write_protect(self, tid: i32) {
-        protect(tid, [self.read_only_args()]);
+    pub(super) fn protect_again(self, tid: i32) {
+        protect(tid, [self.protected_args()]);
     }
 
-    /// Returns the mprotect(2) arguments that write-protect this range.
-    fn read_only_args(&self) -> [u64; 3] {
+    /// Returns the mprotect(2) arguments that protect this range.
+    fn protected_args(&self) -> [u64; 3] {
         [self.start, self.end - self.start, self.protection as u64]
     }
 
     fn writable_args(&self) -> [u64; 3] {
-        Self { protection: self.protection | libc::PROT_WRITE, ..*self }.read_only_args()
+        let protection = self.protection | libc::PROT_READ | libc::PROT_WRITE;
+        Self { protection, ..*self }.protected_args()
     }
+}
+
+/// Returns the writable shared mappings. Executable ones, such as the simulator's, are omitted.
+pub(super) fn shared_mappings(mappings: &[Mapping]) -> impl Iterator<Item = &Mapping> {
+    mappings.iter().filter(|one| one.permissions == "rw-s")
 }
 
 fn shareable_ranges(mappings: &[Mapping], stack: u64) -> Vec<MemoryRange> {

@@ -45,6 +45,12 @@ const GAP_LOG_MAX: u64 = 14;
 const CONTENDED_STEPS: u64 = 1 << 11;
 /// The allowance of a search under CPU contention, in ptrace stops.
 const CONTENDED_STOPS: u64 = 4 * CONTENDED_STEPS;
+/// The allowance of a search of shared memory, in ptrace stops.
+const SHARED_STOPS: u64 = 1_024;
+/// Upper bound on the sites that such a search counts, as minimum and maximum exponents of two.
+const SHARED_SITES: (u64, u64) = (0, 4);
+/// Likewise for the duration of its preemption. Most are short, because the thread often holds a lock.
+const SHARED_DURATION_MS: (u64, u64) = (2, 4);
 
 pub(super) struct PreemptionSchedule {
     random: SeededRandom,
@@ -108,6 +114,16 @@ impl PreemptionSchedule {
         let steps = self.random.between(1, CONTENDED_STEPS);
         let end = if has_flags { SearchEnd::FlagPoll(steps) } else { SearchEnd::Write(steps) };
         NextSearch { end: Some(end), ..NextSearch::new(CONTENDED_STOPS, 1, WRITES) }
+    }
+
+    /// Returns the search for one preemption at an access to shared memory.
+    pub(super) fn for_shared_memory(&mut self) -> NextSearch {
+        let end = SearchEnd::SharedAccess(self.up_to_power(SHARED_SITES));
+        NextSearch { end: Some(end), ..NextSearch::new(SHARED_STOPS, 1, WRITES) }
+    }
+
+    pub(super) fn pick_shared_duration_ms(&mut self) -> u64 {
+        self.up_to_power(SHARED_DURATION_MS)
     }
 
     /// Picks the next preemption point of a search.

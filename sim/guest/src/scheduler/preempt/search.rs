@@ -35,9 +35,13 @@ impl<C> Scheduler<C> {
     ) -> Option<SearchStep> {
         let search = self.preemption.active.as_mut().filter(|search| search.thread == thread)?;
         let is_taken = search.protected.is_some();
+        let stays_protected =
+            |(taken, (at, is_intercepted)): (&mut ProtectedMemory, (Registers, bool))| {
+                !at.is_at_entry() || !is_intercepted && taken.record_syscall(&at.syscall())
+            };
         match (stop, &mut search.end) {
             (ThreadStop::Signal(libc::SIGSEGV), _) if is_taken => {
-                self.handle_write_fault(processes, clock, thread)
+                self.handle_page_fault(processes, clock, thread)
             }
             (ThreadStop::Signal(libc::SIGTRAP), SearchEnd::FlagPoll(looks)) => {
                 *looks -= 1;
@@ -58,7 +62,14 @@ impl<C> Scheduler<C> {
                 self.end_search(thread);
                 Some(SearchStep::Resume)
             }
-            (ThreadStop::Signal(_), SearchEnd::Write(_)) => None, // the search continues after the handler
+            // The search continues after the handler.
+            (ThreadStop::Signal(_), SearchEnd::Write(_) | SearchEnd::SharedAccess(_)) => None,
+            (ThreadStop::Syscall, SearchEnd::SharedAccess(_))
+                if search.protected.as_mut().zip(syscall).is_some_and(stays_protected) =>
+            {
+                self.threads[thread].next_search.charge(budget::PROTECTED_SYSCALL_STOPS);
+                Some(SearchStep::Resume)
+            }
             (ThreadStop::Syscall | ThreadStop::Seccomp, _) if is_taken => {
                 self.unprotect_for_syscall(thread)
             }
@@ -99,15 +110,15 @@ impl<C> Scheduler<C> {
         Some(SearchStep::Resume)
     }
 
-    /// Handles a write to protected memory. Returns `None` if the SIGSEGV is a real fault of the
+    /// Handles an access to protected memory. Returns `None` if the SIGSEGV is a real fault of the
     /// guest.
-    fn handle_write_fault(
+    fn handle_page_fault(
         &mut self,
         processes: &Processes,
         clock: &GuestClock,
         thread: ThreadId,
     ) -> Option<SearchStep> {
-        let GuestThread { tid, process, .. } = self.threads[thread];
+        let GuestThread { tid, process, registers, .. } = self.threads[thread];
         let (address, at) = (tracee::fault_address(tid)?, tracee::registers(tid).ok()?);
         let ActiveSearch { end, protected: taken, .. } = self.preemption.active.as_mut()?;
         let taken = taken.as_mut()?;
@@ -121,6 +132,17 @@ impl<C> Scheduler<C> {
         match end {
             SearchEnd::Write(writes) if *writes == 0 || next.is_over() => {
                 return Some(self.preempt(processes, clock, thread));
+            }
+            SearchEnd::SharedAccess(sites) => {
+                let site = (at.pc(), registers.syscall().number);
+                if self.preemption.shared.record_access(site, sites) || next.is_over() {
+                    return Some(self.preempt(processes, clock, thread));
+                }
+                if taken.record_access(at.pc()) {
+                    next.charge(budget::PAGE_STOPS);
+                    taken.unprotect_page(tid, page);
+                    return Some(SearchStep::Resume);
+                }
             }
             SearchEnd::Write(writes) => {
                 *writes -= 1;
@@ -145,7 +167,8 @@ impl<C> Scheduler<C> {
                 }
             }
         }
-        if arch::emulate_store(tid, &at, address).is_some() {
+        let can_emulate = !matches!(end, SearchEnd::SharedAccess(_));
+        if can_emulate && arch::emulate_store(tid, &at, address).is_some() {
             next.charge(budget::EMULATED_WRITE_STOPS);
             taken.protect_writable_page(tid);
             return Some(SearchStep::Resume);
@@ -159,7 +182,7 @@ impl<C> Scheduler<C> {
         if let Some(stop) = tracee::single_step(tid) {
             return Some(SearchStep::Stopped(stop));
         }
-        page.write_protect(tid);
+        page.protect_again(tid);
         Some(SearchStep::Resume)
     }
 
@@ -172,8 +195,8 @@ impl<C> Scheduler<C> {
         }
     }
 
-    /// Write-protects memory until the thread's next syscall, if the thread will be preempted
-    /// after a number of writes.
+    /// Protects memory until the thread's next syscall, if the thread will be preempted after a
+    /// number of accesses.
     pub(super) fn protect_memory(&mut self, processes: &Processes, thread: ThreadId) {
         let GuestThread { tid, process, .. } = self.threads[thread];
         let Some(search) = &mut self.preemption.active else { return };
@@ -184,7 +207,8 @@ impl<C> Scheduler<C> {
         }
         if !search.end.uses_watchpoints() {
             self.preemption.fast_path.interrupt();
-            search.protected = ProtectedMemory::protect_all(&processes[process], tid);
+            let is_shared = matches!(search.end, SearchEnd::SharedAccess(_));
+            search.protected = ProtectedMemory::protect_all(&processes[process], tid, is_shared);
         }
         let size_bytes = search.protected.as_ref().map(ProtectedMemory::size_bytes);
         next.charge(budget::SYSCALL_STOPS + size_bytes.map_or(0, budget::protection_stops));
