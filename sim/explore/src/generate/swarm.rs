@@ -73,13 +73,16 @@ fn class_weight(class: &ModelClass) -> u64 {
 }
 
 /// Returns the relative probability of a kind within its class. Kinds that force a failover or a
-/// recovery are preferred to those that only slow a system down.
+/// recovery are preferred to those that only slow a system down. So is `stress`, because most
+/// preemptions, and all between processes, need it.
 fn kind_weight(kind: &ExploreFault) -> u64 {
-    use ExploreFault::{BitFlip, CrashLoop, DiskStall, Isolate, Kill, OneWay, Partition, Pause};
+    use ExploreFault::{
+        BitFlip, CrashLoop, DiskStall, Isolate, Kill, OneWay, Partition, Pause, Stress,
+    };
     match kind {
         Partition => 10,
         Kill | DiskStall => 4,
-        Pause => 3,
+        Pause | Stress(..) => 3,
         CrashLoop | Isolate | OneWay | BitFlip => 2,
         _ => 1,
     }
