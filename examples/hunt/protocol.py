@@ -2,11 +2,15 @@
 
 import hashlib
 import json
+import os
 import random
 import sys
 
 # What a corrupt payload decodes to. It is an unexpected element of a set or a queue, and changes the total of a bank.
 CORRUPT = -1_000_000
+
+# Whether the clients avoid the bugs that the BUG.md files describe, which would mask other bugs.
+WORKAROUNDS = os.environ.get("WORKAROUNDS") != "off"
 
 
 def serve(client, transient=()):

@@ -1,5 +1,5 @@
 import latticedb
-from protocol import Store, serve
+from protocol import WORKAROUNDS, Store, serve
 
 
 class Client(Store):
@@ -9,6 +9,8 @@ class Client(Store):
 
     def create(self):
         self.db.create_node_property_index("Row", "id")
+        if WORKAROUNDS:
+            self.reopen(None)
 
     def put(self, rows):
         with self.db.write() as txn:

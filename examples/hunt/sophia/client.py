@@ -1,4 +1,6 @@
-from protocol import Store, serve
+import os
+
+from protocol import WORKAROUNDS, Store, serve
 from sophy import Schema, Sophia, StringIndex, U64Index
 
 
@@ -9,6 +11,10 @@ class Client(Store):
         self.rows = self.db.add_database("rows", Schema([U64Index("key")], [StringIndex("text")]))
         self.rows.compaction_node_size, self.rows.compaction_page_size = 65536, 16384
         assert self.db.open()
+
+    def create(self):
+        if WORKAROUNDS:
+            os.sync()
 
     def put(self, rows):
         with self.db.transaction() as txn:
