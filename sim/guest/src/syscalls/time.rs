@@ -132,6 +132,8 @@ pub(super) fn sleep(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> 
     let time_ns = GuestMemory::of(sandbox, thread).read_timeout_ns(request)?;
     let start_ns = if flags & libc::TIMER_ABSTIME == 0 { 0 } else { sandbox.clock.time_ns(clock) };
     let wait_ns = time_ns.ok_or(fail(libc::EFAULT))?.saturating_sub(start_ns);
+    // Unlike a timeout of zero, `usleep(0)` starts a timer, and so blocks for the timer slack.
+    let wait_ns = wait_ns.max((flags & libc::TIMER_ABSTIME == 0).into());
     let until_ns = sandbox.scheduler.until_ns(&sandbox.clock, thread, wait_ns);
     let wait = ThreadWait { until_ns: Some(until_ns), ..ThreadWait::default() };
     Ok(block_unless_expired(sandbox, wait, SyscallResult::Return(0)))

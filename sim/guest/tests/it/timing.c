@@ -28,6 +28,7 @@ int main(void) {
     struct epoll_event event;
     uint64_t count;
     MEASURE("usleep", usleep(20))
+    MEASURE("zero", usleep(0))
     MEASURE("nanosleep", syscall(SYS_nanosleep, &wait, NULL))
     MEASURE("ppoll", ppoll(NULL, 0, &wait, NULL))
     MEASURE("pselect", pselect(0, NULL, NULL, NULL, &wait, NULL))

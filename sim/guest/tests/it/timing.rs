@@ -23,6 +23,7 @@ fn timeouts_take_their_duration_plus_the_timer_slack() {
     for name in ["usleep", "nanosleep", "ppoll", "pselect", "epoll_pwait2", "futex"] {
         assert!((7_000..8_500).contains(&logged(&lines, name)), "{lines:#?}");
     }
+    assert!((5_000..6_500).contains(&logged(&lines, "zero")), "{lines:#?}");
     assert!((2_000..3_500).contains(&logged(&lines, "timerfd")), "{lines:#?}");
     assert!((105_000..107_000).contains(&logged(&lines, "poll")), "{lines:#?}");
     assert!((15_005_000..15_007_000).contains(&logged(&lines, "long")), "{lines:#?}");
