@@ -28,6 +28,9 @@ const UNREACHABLE: DurationRange = range_ms(2_000, 10_000);
 
 const CONCURRENCIES: [u32; 7] = [1, 1, 2, 2, 2, 3, 3];
 
+/// The share of the seeds whose crashes follow a disk stall.
+const STALLED_CRASHES: f64 = 0.3;
+
 /// A range is selected only if its shortest duration fits this many times into the phase.
 const FAULTS_MIN: u32 = 4;
 
@@ -42,6 +45,8 @@ pub(super) struct Density {
     /// The durations of the faults that must outlast a timeout to have an effect.
     pub(super) long_duration: DurationRange,
     pub(super) max_concurrent: u32,
+    /// Whether a short disk stall precedes each kill and power loss, if the budget allows stalls.
+    pub(super) stalls_before_crashes: bool,
 }
 
 impl Density {
@@ -67,7 +72,13 @@ impl Density {
         let bound = budget.duration.map(DurationRange::from);
         if let Some(duration) = bound.or(tests_availability.then_some(AVAILABILITY_DURATIONS)) {
             let long_duration = (sample::median(duration), duration.1);
-            return Self { duration, unreachable_duration: None, long_duration, max_concurrent };
+            return Self {
+                duration,
+                unreachable_duration: None,
+                long_duration,
+                max_concurrent,
+                stalls_before_crashes: false,
+            };
         }
         let fits = |(shortest, _): DurationRange| {
             phase.length.fixed().is_none_or(|length| shortest * FAULTS_MIN <= length)
@@ -75,7 +86,14 @@ impl Density {
         let weight = |&(range, weight): &(DurationRange, u64)| if fits(range) { weight } else { 0 };
         let (duration, _) = DURATIONS[sample::weighted(&DURATIONS, weight, random).unwrap_or(0)];
         let unreachable_duration = (fits(UNREACHABLE) && random.coin()).then_some(UNREACHABLE);
-        Self { duration, unreachable_duration, long_duration: LONG, max_concurrent }
+        let stalls_before_crashes = random.chance(STALLED_CRASHES);
+        Self {
+            duration,
+            unreachable_duration,
+            long_duration: LONG,
+            max_concurrent,
+            stalls_before_crashes,
+        }
     }
 
     /// Returns the range that replaces `duration` for this kind, if any.

@@ -134,6 +134,9 @@ impl<'a> FaultBuilder<'a> {
             ExploreFault::Kill | ExploreFault::Stop => {
                 let targets = self.select(&self.group.killable, CRASH_SIZES)?;
                 let is_kill = *kind == ExploreFault::Kill;
+                if is_kill {
+                    self.stall_before_crash(&targets);
+                }
                 let action = if is_kill { ProcessAction::Kill } else { ProcessAction::Stop };
                 self.add_process(action, targets);
             }

@@ -12,6 +12,9 @@ use super::sample::{self, DurationRange};
 use super::targets::{ANY_SIZE, CRASH_SIZES, Targets};
 use crate::failpoints::{FailpointSlot, generate_failpoint, latest_end};
 
+/// The duration of the disk stall that precedes a crash. It is shorter than common election timeouts.
+const CRASH_STALL: Duration = Duration::from_millis(250);
+
 /// The probability that a power loss affects several replica sets.
 const RACK: f64 = 0.25;
 
@@ -41,6 +44,7 @@ impl FaultBuilder<'_> {
     pub(super) fn power_off(&mut self) -> Option<()> {
         let rack = if self.random.chance(RACK) { self.select_rack() } else { None };
         let targets = rack.or_else(|| self.select(&self.group.killable, CRASH_SIZES))?;
+        self.stall_before_crash(&targets);
         let count = targets.containers.len() as u64;
         let batches = if count > 1 && self.random.coin() {
             targets.containers.iter().map(|name| Targets::single(name)).collect()
@@ -57,6 +61,21 @@ impl FaultBuilder<'_> {
             self.at += Duration::from_millis(gap_ms);
         }
         Some(())
+    }
+
+    /// In some seeds, blocks the targets' writes until a crash. A crash at a random time would rarely
+    /// occur between a response and the write that makes it durable.
+    pub(super) fn stall_before_crash(&mut self, targets: &Targets) {
+        let length = self.length;
+        if self.space.density.stalls_before_crashes
+            && self.space.allows(&ExploreFault::DiskStall)
+            && self.at + CRASH_STALL + length <= self.space.window.end_by
+        {
+            let writes = [DiskOperation::Append, DiskOperation::Sync];
+            self.length = CRASH_STALL;
+            self.add_disk_rule(disk_rule(DiskEffect::Delay(CRASH_STALL), &writes), targets.clone());
+            (self.at, self.length) = (self.at + CRASH_STALL, length);
+        }
     }
 
     pub(super) fn rolling_restart(&mut self) -> Option<()> {

@@ -81,7 +81,8 @@ fn kind_weight(kind: &ExploreFault) -> u64 {
     };
     match kind {
         Partition => 10,
-        Kill | DiskStall => 4,
+        DiskStall => 6,
+        Kill => 4,
         Pause | Stress(..) => 3,
         CrashLoop | Isolate | OneWay | BitFlip => 2,
         _ => 1,

@@ -342,6 +342,10 @@ fn whole_model_often_has_each_kind_and_pair_that_a_published_bug_needs() {
     };
     assert_share(&all, 3, |it| has(it, Fault::PowerOff) && has(it, ProcessAction::Pause.into()));
     assert_share(&all, 15, |steps| steps.iter().any(|it| it.when.is_some() && is_kill(it)));
+    assert_share(&all, 5, |steps| {
+        let mut stalls = steps.iter().filter(|it| disk_effect(it).is_some());
+        stalls.any(|it| steps.iter().any(|next| is_kill(next) && next.at == it.at + lasts(it)))
+    });
 }
 
 #[test]
