@@ -42,8 +42,11 @@ def perform(f, node, key=None, value=None, **request):
             leases[key] = lease
             return LEASE_S
         case "renew":
-            if "TTL" not in call("lease/keepalive", ID=leases[key]):
-                raise Rejected("the lease has expired")
+            try:
+                call("lease/keepalive", ID=leases[key])["TTL"]  # an expired lease has none
+            except Exception as error:
+                connection.close()  # the next request reconnects
+                raise Rejected(repr(error))
             return LEASE_S
         case "release":
             call("lease/revoke", ID=leases[key])

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use squall_fault::disk::DiskEffect;
-use squall_record::{Fault, HostFault, PropertyExample, PropertyKind, Symptom};
+use squall_record::{Fault, HostFault, Name, PropertyExample, PropertyKind, Symptom};
 use squall_scenario::file::property::NODES_SERVE;
 use squall_scenario::units::text::duration;
 use tokio::time::Instant;
@@ -97,8 +97,8 @@ impl Workload<'_> {
     /// Evaluates `nodes-serve`. `had_written` is true if a write succeeded during the phases.
     fn evaluate(&self, unserved: Option<Unserved>, had_written: bool) {
         let (runner, has_storage_fault) = (self.runner, self.has_storage_fault());
-        let properties = &mut runner.journal.reports().properties;
-        let state = properties.entry(NODES_SERVE, PropertyKind::Default);
+        let reports = &mut *runner.journal.reports();
+        let state = reports.properties.entry(NODES_SERVE, PropertyKind::Default);
         let Some(Unserved { node, is_write, error }) = unserved else { return };
         let what = if is_write { "write" } else { "read" };
         let on = node.as_ref().map(|node| format!(" on {node}")).unwrap_or_default();
@@ -111,9 +111,13 @@ impl Workload<'_> {
         } else if has_storage_fault {
             state.mark_inconclusive(detail + "; a node may reject requests after a storage fault");
         } else {
+            let at_us = micros(runner.platform.now());
+            let container = Name::from(node.unwrap_or_else(|| self.config.service.value.clone()));
+            // A client that cannot open records no operation.
+            reports.observed_us.insert(container.clone(), at_us);
             let example = PropertyExample {
-                at_us: micros(runner.platform.now()),
-                container: node.unwrap_or_else(|| self.config.service.value.clone()).into(),
+                at_us,
+                container,
                 details: Default::default(),
                 exit_status: None,
             };

@@ -13,9 +13,9 @@ const ACTIVE_KEYS: u64 = 3;
 /// inserts, and few updates keep the checkers fast.
 const UPDATES_PER_KEY: [u32; 3] = [2, 4, 16];
 
-/// The longest time for which a client holds a lock. A seed uses one of these.
-const HOLDS_MAX: [Duration; 3] =
-    [Duration::from_millis(50), Duration::from_secs(1), Duration::from_secs(20)];
+/// The longest time for which a client holds a lock. A seed selects one for each key. Only a long hold
+/// spans a fault and its healing.
+const HOLDS_MAX_MS: [u64; 4] = [50, 1_000, 20_000, 20_000];
 
 /// The number of keys that one transaction of the final reads has.
 const KEYS_PER_READ: usize = 50;
@@ -56,7 +56,7 @@ pub(super) struct OperationGenerator {
     /// All smaller keys have been active.
     next_key: u64,
     updates_per_key: u32,
-    hold_max: Duration,
+    holds_max_ms: [u64; ACTIVE_KEYS as usize],
 }
 
 #[derive(Default)]
@@ -72,7 +72,7 @@ impl OperationGenerator {
         Self {
             kind,
             updates_per_key: random.choose(&UPDATES_PER_KEY),
-            hold_max: random.choose(&HOLDS_MAX),
+            holds_max_ms: std::array::from_fn(|_| random.choose(&HOLDS_MAX_MS)),
             random,
             last_value: 0,
             keys: (0..ACTIVE_KEYS).map(|key| ActiveKey { key, ..ActiveKey::default() }).collect(),
@@ -116,8 +116,9 @@ impl OperationGenerator {
                 }
             }
             Generator::Lock => {
-                let hold = self.hold_max.mul_f64(self.random.unit());
-                acquire(self.active_key(), hold)
+                let key = self.random.below(ACTIVE_KEYS);
+                let hold_ms = self.random.below(self.holds_max_ms[key as usize]);
+                acquire(key, Duration::from_millis(hold_ms))
             }
             Generator::Set | Generator::Counter | Generator::Queue | Generator::Bank => {
                 self.write()
