@@ -69,6 +69,8 @@ struct WorkloadState {
     has_written: bool,
     /// `Ok` if a maintenance function has ever succeeded, and otherwise its last error.
     maintenance: BTreeMap<String, Result<(), RequestError>>,
+    /// `None` if a function of the history has ever had a definite outcome, and otherwise its first error.
+    functions: BTreeMap<String, Option<RequestError>>,
 }
 
 impl<'a> Workload<'a> {
@@ -132,6 +134,7 @@ impl<'a> Workload<'a> {
             sessions: 0,
             has_written: false,
             maintenance: BTreeMap::new(),
+            functions: BTreeMap::new(),
         });
         let (maintenance, is_stopped) = Default::default();
         Self { runner, config, nodes, clients, state, maintenance, is_stopped }
@@ -142,14 +145,16 @@ impl<'a> Workload<'a> {
         if !self.can_read_every_node() {
             return client.open(self).await;
         }
-        let balances = self.read_all(client).await?;
-        let count = balances.as_object().map(Map::len).or(balances.as_array().map(Vec::len));
-        if self.config.generate == Generator::Bank && count != Some(BALANCES.len()) {
-            return Err(RequestError::Failed(format!(
-                "{balances} does not have the accounts of `setup`"
-            )));
-        }
-        Ok(())
+        let value = self.read_all(client).await?;
+        let count = value.as_object().map(Map::len).or(value.as_array().map(Vec::len));
+        let is_integer =
+            value.is_i64() || value.as_str().is_some_and(|it| it.parse::<i64>().is_ok());
+        let expected = match self.config.generate {
+            Generator::Bank if count != Some(BALANCES.len()) => "the accounts of `setup`",
+            Generator::Linearizable if !value.is_null() && !is_integer => "null or an integer",
+            _ => return Ok(()),
+        };
+        Err(RequestError::Failed(format!("`read` returned {value} instead of {expected}")))
     }
 
     /// Pauses before another attempt of the setup, or returns the reason for giving up.
@@ -165,7 +170,10 @@ impl<'a> Workload<'a> {
             return Err(format!("cannot run the client in {}: {error}", self.config.service.value));
         } else if start.elapsed() >= limit {
             let limit = duration(limit);
-            return Err(format!("the client could not {what}{on} within {limit}: {error}"));
+            let help =
+                "; it must print and flush one line of JSON with the `type` ok, fail or info";
+            let help = if error.is_timeout() { help } else { "" };
+            return Err(format!("the client could not {what}{on} within {limit}: {error}{help}"));
         }
         pause_since(start).await;
         Ok(())
@@ -259,6 +267,13 @@ impl<'a> Workload<'a> {
     async fn stopped(&self) {
         // The sender outlives this future.
         let _ = self.is_stopped.subscribe().wait_for(|is_stopped| *is_stopped).await;
+    }
+
+    /// Records that an operation was indeterminate because of `error`, or that it was not.
+    fn record_completion(&self, f: &str, error: Option<&RequestError>) {
+        let functions = &mut self.state.lock().functions;
+        let first = functions.entry(f.to_owned()).or_insert_with(|| error.cloned());
+        first.take_if(|_| error.is_none());
     }
 
     /// Returns a new `process` for the history.

@@ -107,6 +107,18 @@ async fn second_response_to_a_request_makes_the_run_inconclusive() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn defect_of_the_client_makes_the_run_inconclusive() {
+    for (defect, check, detail) in [
+        (Defect::CrashesAtCas, "operations-complete", "every `cas` was indeterminate: the client"),
+        (Defect::OmitsValues, "setup-completes", "the response to `read` has no `value`"),
+    ] {
+        let (record, _) = run("linearizable", "1s", Some(defect), 0).await;
+        assert_eq!(record.summary.verdict, Verdict::Inconclusive);
+        assert!(result(&record, check).detail.contains(detail), "{:?}", result(&record, check));
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn maintenance_is_sent_to_clients_but_is_not_part_of_the_history() {
     let (record, fake) =
         run("set, rate: 100/s, maintenance: [compact, unsupported]", "1s", None, 0).await;

@@ -184,6 +184,10 @@ pub(super) fn read(
         Some(Either::Right(generated)) => (None, Some(generated)),
         None => (None, None),
     };
+    if let Some(workload) = generated_workload.as_ref().filter(|it| it.timeout().is_zero()) {
+        let message = "the `timeout` of a workload must be greater than 0";
+        problems.add_with_help(workload.service.line, message, "write for example `timeout: 5s`");
+    }
     let (phases, workload) = match form.phases {
         Some(phases) => (phases, workload),
         None => (phase::default_phases(workload, generated_workload.is_some(), form.explore), None),

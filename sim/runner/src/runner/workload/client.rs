@@ -50,6 +50,13 @@ impl RequestError {
         }
     }
 
+    pub(super) fn is_timeout(&self) -> bool {
+        match self {
+            Self::NotOpen(error) => error.is_timeout(),
+            other => matches!(other, Self::NoResponse(NoResponse::TimedOut(_))),
+        }
+    }
+
     /// Returns the part of the message that distinguishes one defect from another.
     pub(super) fn cause(&self) -> String {
         match self {
@@ -74,7 +81,7 @@ impl Client {
 
     /// Starts a process and sends `open`, unless both have been done.
     pub(super) async fn open(&mut self, workload: &Workload<'_>) -> Result<(), RequestError> {
-        self.process = self.process.take().and_then(|it| it.check(workload.runner));
+        self.process = self.process.take().and_then(|it| it.check(workload));
         if self.process.is_some() && self.session.is_some() {
             return Ok(());
         }
@@ -189,6 +196,10 @@ impl Client {
             Err(RequestError::Failed(_)) => (Outcome::Failed, Value::Null),
             Err(_) => (Outcome::Indeterminate, Value::Null),
         };
+        workload.record_completion(
+            &request.f,
+            result.as_ref().err().filter(|_| outcome == Outcome::Indeterminate),
+        );
         record(Some(outcome), value, result.as_ref().err().map(ToString::to_string));
         result
     }
@@ -196,11 +207,21 @@ impl Client {
     async fn send(&mut self, request: &Request, limit: Duration) -> Result<Value, RequestError> {
         let Request { f, key, value, .. } = request;
         let line = json!({"f": f, "node": self.node, "key": key, "value": value});
-        self.exchange(&line, limit).await
+        let value = self.exchange(&line, limit).await?;
+        if value.is_none() && request.has_result() {
+            let error =
+                format!("the response to `{f}` has no `value`; write null if there is none");
+            return Err(RequestError::Indeterminate(error));
+        }
+        Ok(value.unwrap_or_default())
     }
 
     /// Sends a line and returns the `value` of the response. Cancelling this kills the process.
-    async fn exchange(&mut self, line: &Value, limit: Duration) -> Result<Value, RequestError> {
+    async fn exchange(
+        &mut self,
+        line: &Value,
+        limit: Duration,
+    ) -> Result<Option<Value>, RequestError> {
         let session = self.session.take();
         let process = self.process.take().ok_or(NoResponse::Platform(CommandError::NotRunning))?;
         let (process, response) = process.request(line, limit).await?;

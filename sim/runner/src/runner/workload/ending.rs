@@ -53,6 +53,14 @@ impl Workload<'_> {
         if self.runner.scenario.default_properties.nodes_serve {
             self.evaluate(unserved, had_written);
         }
+        let state = self.state.lock();
+        if let Some((f, Some(error))) = state.functions.iter().find(|(_, error)| error.is_some()) {
+            let properties = &mut self.runner.journal.reports().properties;
+            let reason = format!("every `{f}` was indeterminate: {error}");
+            properties
+                .entry("operations-complete", PropertyKind::Default)
+                .mark_inconclusive(reason);
+        }
     }
 
     /// Replaces the clients of containers that scaling or a controller has replaced.

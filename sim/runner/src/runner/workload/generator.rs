@@ -37,6 +37,11 @@ impl Request {
         Self { f: f.to_owned(), key, value, is_write: false, hold: None }
     }
 
+    /// Returns true if a successful response must have a `value`.
+    pub(super) fn has_result(&self) -> bool {
+        matches!(self.f.as_str(), "read" | "dequeue" | "drain" | "txn")
+    }
+
     fn read(f: &str, key: Option<u64>) -> Self {
         Self::new(f, key, Value::Null)
     }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::FutureExt;
-use serde::Deserialize;
+use serde::{Deserialize, Deserializer};
 use serde_json::Value;
 use squall_record::{Name, Outcome};
 use squall_scenario::file::GeneratedWorkload;
@@ -12,6 +12,7 @@ use squall_scenario::units::text::duration;
 use tokio::sync::mpsc;
 use tokio::time::sleep;
 
+use super::Workload;
 use crate::Runner;
 use crate::platform::{CommandError, CommandFuture, ContainerCommand};
 use crate::properties::symptom::error_message;
@@ -33,8 +34,9 @@ pub(super) struct ClientProcess {
 #[derive(Debug, Deserialize)]
 pub(super) struct Response {
     r#type: ResponseType,
-    #[serde(default)]
-    pub(super) value: Value,
+    /// `None` if the key is missing, which differs from null.
+    #[serde(default, deserialize_with = "present")]
+    pub(super) value: Option<Value>,
     #[serde(default)]
     error: Value,
 }
@@ -80,12 +82,13 @@ impl ClientProcess {
         Ok(Self { container, command_id, requests, responses, exit })
     }
 
-    /// Returns this process unless it has exited. An unrequested response makes the run
-    /// inconclusive, because earlier ones may have been attributed to the wrong requests.
-    pub(super) fn check(mut self, runner: &Runner) -> Option<Self> {
+    /// Returns this process unless it has exited. An unrequested response stops the workload and makes
+    /// the run inconclusive, because earlier ones may have been attributed to the wrong requests.
+    pub(super) fn check(mut self, workload: &Workload<'_>) -> Option<Self> {
         if self.responses.try_recv().is_ok() {
             let what = "the client printed more than one response to a request";
-            runner.journal.add_unsupported(self.container.as_str(), what);
+            workload.runner.journal.add_unsupported(self.container.as_str(), what);
+            workload.stop();
             return None;
         }
         (&mut self.exit).now_or_never().is_none().then_some(self)
@@ -138,4 +141,8 @@ impl Response {
     pub(super) fn error(&self) -> Option<String> {
         crate::message::text(self.error.clone())
     }
+}
+
+fn present<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Value>, D::Error> {
+    Value::deserialize(deserializer).map(Some)
 }

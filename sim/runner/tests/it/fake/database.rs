@@ -30,6 +30,10 @@ pub(crate) enum Defect {
     Lags,
     /// The response to `acquire` arrives after its lease has expired. This is permitted.
     LateLease,
+    /// The client exits at every `cas`.
+    CrashesAtCas,
+    /// The client's responses have no `value`.
+    OmitsValues,
     /// The client responds twice to `add`.
     RespondsTwice,
 }
@@ -141,6 +145,8 @@ pub(super) fn run_client(fake: Arc<Fake>, command: ContainerCommand) -> CommandF
             let response = match result {
                 None if defect == Some(Defect::Hangs) => std::future::pending().await,
                 None => break,
+                _ if defect == Some(Defect::CrashesAtCas) && request["f"] == "cas" => break,
+                _ if defect == Some(Defect::OmitsValues) => json!({"type": "ok"}),
                 Some(None) => json!({"type": "fail", "error": "rejected"}),
                 Some(Some(value)) => json!({"type": "ok", "value": value}),
             };
