@@ -209,10 +209,12 @@ impl TargetLookup<'_> {
         }
     }
 
-    fn workload(&mut self, GeneratedWorkload { service, nodes, .. }: &GeneratedWorkload) {
+    fn workload(&mut self, GeneratedWorkload { service, nodes, client, .. }: &GeneratedWorkload) {
         nodes.iter().for_each(|pattern| self.pattern(pattern));
-        self.unit(service);
-        self.guest(service, "the client of a generated workload");
+        match self.outline.unit(service) {
+            Some(_) => self.command(service, client),
+            None => self.unknown(service),
+        }
     }
 
     fn budget(&mut self, budget: &ExploreBudget) {
