@@ -1,4 +1,5 @@
 // Prints how many clock reads calibration loops need, and what clock reads cost other programs.
+#include <poll.h>
 #include <stdio.h>
 #include <time.h>
 #include <unistd.h>
@@ -29,7 +30,7 @@ static int calibrate(long (*read_ns)(void), long threshold_ns) {
         for (; reads < 100; reads += 2) {
             long start = read_ns();
             if (read_ns() - start > threshold_ns) break;
-            usleep(0); // an intercepted syscall that does not block
+            poll(NULL, 0, 0); // an intercepted syscall that does not block
         }
         most = reads > most ? reads : most;
     }
