@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::disk::FileDamage;
+use crate::disk::{DiskEffect, FileDamage};
 use crate::{HostFault, KubectlVerb, LinkFault, PodFault, ProcessAction};
 
 /// An operation that injects a fault, reconfigures the system or repairs it. It does not include its
@@ -159,6 +159,17 @@ impl Fault {
     /// Returns the link faults that this fault consists of.
     pub fn link_faults(&self) -> &[LinkFault] {
         if let Self::Link(faults) = self { faults } else { &[] }
+    }
+
+    /// Returns the effects of the fault on disk operations.
+    pub fn disk_effects(&self) -> impl Iterator<Item = DiskEffect> {
+        let rules = if let Self::Host(HostFault::Disk(rules)) = self { &rules[..] } else { &[] };
+        rules.iter().map(|rule| rule.effect)
+    }
+
+    /// Returns true if disk operations can fail or transfer corrupted data as a result.
+    pub fn causes_disk_errors(&self) -> bool {
+        self.disk_effects().any(|effect| !matches!(effect, DiskEffect::Delay(_)))
     }
 
     /// Returns the serialized strings that come from a project's files, in order to mask secrets.

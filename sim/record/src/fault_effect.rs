@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 
 use squall_fault::ContactKind::{Closed, Failure, Listen, Request, Response, Served};
-use squall_fault::disk::DiskEffect;
 use squall_fault::{Fault, HostFault};
 
 use crate::{Contact, FaultInterval, Name, Pods, ProcessLife, RunRecord, TimedEvent};
@@ -78,14 +77,12 @@ impl<'a> FaultEffects<'a> {
         })
     }
 
-    /// Returns true if a disk fault other than a delay affected the process that a container ran at
-    /// `at_us`.
-    pub fn has_disk_fault(&self, container: &Name, at_us: u64) -> bool {
+    /// Returns true if disk errors were injected into the process that a container ran at `at_us`.
+    pub fn has_disk_errors(&self, container: &Name, at_us: u64) -> bool {
         let own = self.processes.iter().filter(|it| it.container == container);
         let started_us = own.map(|it| it.started_us).filter(|us| *us <= at_us).max();
         self.faults.iter().any(|fault| {
-            matches!(fault.event.event.fault(), Some(Fault::Host(HostFault::Disk(rules)))
-                if rules.iter().any(|rule| !matches!(rule.effect, DiskEffect::Delay(_))))
+            fault.event.event.fault().is_some_and(Fault::causes_disk_errors)
                 && fault.overlaps(started_us.unwrap_or(0), at_us)
                 && self.targets(fault, container.as_str())
         })

@@ -158,7 +158,7 @@ fn crashes<'a>(record: &'a RunRecord, effects: &FaultEffects<'_>) -> Vec<Observa
         };
         // A database aborts on purpose if it cannot write its log.
         let is_excused = effects.is_damaged(container.as_str(), at_us)
-            || (signal == "SIGABRT" && effects.has_disk_fault(container, at_us));
+            || (signal == "SIGABRT" && effects.has_disk_errors(container, at_us));
         let (class, cause) = if is_excused {
             (Class::Excused, " after a fault damaged its data")
         } else {

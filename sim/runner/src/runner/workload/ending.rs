@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use squall_fault::disk::DiskEffect;
-use squall_record::{Fault, HostFault, Name, PropertyExample, PropertyKind, Symptom};
+use squall_record::{Fault, Name, PropertyExample, PropertyKind, Symptom};
 use squall_scenario::file::property::NODES_SERVE;
 use squall_scenario::file::workload::Generator;
 use squall_scenario::units::text::duration;
@@ -166,10 +166,8 @@ impl Workload<'_> {
     /// Returns the reason if the client or a fault can explain `unserved`.
     fn doubt(&self, unserved: &Unserved, had_written: bool) -> Option<&'static str> {
         let faults = self.faults();
-        let is_storage_fault = |fault: &Fault| {
-            matches!(fault, Fault::Damage(_))
-                || disk_effects(fault).any(|effect| !matches!(effect, DiskEffect::Delay(_)))
-        };
+        let is_storage_fault =
+            |it: &Fault| matches!(it, Fault::Damage(_)) || it.causes_disk_errors();
         match unserved {
             Unserved::Write(_) if !had_written => Some("no earlier write succeeded either"),
             Unserved::Hung(f, _) if !self.state.lock().responded.contains(f) => {
@@ -189,8 +187,9 @@ impl Workload<'_> {
     pub(super) fn delay_max(&self) -> Duration {
         let delay = |fault: &Fault| match fault {
             Fault::Stall(time) => Some(*time),
-            _ => disk_effects(fault)
-                .filter_map(|it| if let DiskEffect::Delay(time) = it { Some(*time) } else { None })
+            _ => fault
+                .disk_effects()
+                .filter_map(|it| if let DiskEffect::Delay(time) = it { Some(time) } else { None })
                 .max(),
         };
         self.faults().iter().filter_map(delay).max().unwrap_or_default()
@@ -200,9 +199,4 @@ impl Workload<'_> {
         let journal = &self.runner.journal;
         journal.with(|events, _| events.iter().filter_map(|it| it.event.fault()).cloned().collect())
     }
-}
-
-fn disk_effects(fault: &Fault) -> impl Iterator<Item = &DiskEffect> {
-    let rules = if let Fault::Host(HostFault::Disk(rules)) = fault { &rules[..] } else { &[] };
-    rules.iter().map(|rule| &rule.effect)
 }
