@@ -132,6 +132,7 @@ async fn defect_of_the_client_makes_the_run_inconclusive() {
 async fn phases_without_writes_or_contention_are_inconclusive() {
     for (keys, defect, detail) in [
         ("set", Some(Defect::StartsReadOnly), "no write succeeded during the phases"),
+        ("set, timeout: 1m", Some(Defect::SlowWrites), "no write succeeded during the phases"),
         ("lock, concurrency: 1", None, "one client cannot contend"),
     ] {
         let (record, _) = run(keys, "6s", defect, 0).await;
@@ -143,17 +144,17 @@ async fn phases_without_writes_or_contention_are_inconclusive() {
 
 #[tokio::test(start_paused = true)]
 async fn embedded_store_may_be_slow_but_must_not_hang() {
-    for (defect, client_starts, passed, detail) in [
-        (Defect::Slow, 1, Some(true), ""),
-        (Defect::HangsAt(10), 2, Some(false), "succeeded for 2m after healing"),
-        (Defect::IgnoresMaintenance, 2, None, "has never responded to this function"),
+    for (defect, timeout, client_starts, passed, detail) in [
+        (Defect::Slow, "2m", 1, Some(true), ""),
+        (Defect::HangsAt(10), "25s", 2, Some(false), "no `add` succeeded for 30s after healing"),
+        (Defect::IgnoresMaintenance, "2m", 2, None, "has never responded to this function"),
     ] {
         let fake = Arc::new(Fake::new());
         fake.state.lock().unwrap().database.defect = Some(defect);
         let maintenance =
             if passed.is_none() { ", rate: 100/s, maintenance: [compact]" } else { "" };
         let text = format!(
-            "scenario: x\nsystem: {{compose: c.yml}}
+            "scenario: x\nsystem: {{compose: c.yml, startup_timeout: {timeout}}}
 workload: {{client: db, service: b, generate: set{maintenance}}}
 phases: [{{phase: all, for: 10s, steps: [{{at: 1s, kill: a, for: 1s}}]}}]"
         );

@@ -94,7 +94,7 @@ impl Client {
             let container = self.process.insert(process).container.clone();
             let (node, nodes, generate) = (&self.node, &workload.nodes, workload.config.generate);
             let request = json!({"f": "open", "node": node, "nodes": nodes, "generate": generate});
-            self.exchange(workload, &request, TimeLimit::Slow).await?;
+            self.exchange(workload, "open", &request, TimeLimit::Slow).await?;
             self.session = Some((container, workload.new_session()));
             Ok(())
         };
@@ -215,7 +215,7 @@ impl Client {
     ) -> Result<Value, RequestError> {
         let Request { f, key, value, .. } = request;
         let line = json!({"f": f, "node": self.node, "key": key, "value": value});
-        let value = self.exchange(workload, &line, limit).await?;
+        let value = self.exchange(workload, f, &line, limit).await?;
         let result = workload.state.lock().generator.check_result(f, value.as_ref());
         if let Err(error) = result {
             // An indeterminate `dequeue` would excuse a lost element. The setup reports the error itself.
@@ -227,16 +227,17 @@ impl Client {
         Ok(value.unwrap_or_default())
     }
 
-    /// Sends a line and returns the `value` of the response. Cancelling this kills the process.
+    /// Sends a line that calls `f`, and returns the `value` of the response. Cancelling this kills the
+    /// process.
     async fn exchange(
         &mut self,
         workload: &Workload<'_>,
+        f: &str,
         line: &Value,
         limit: TimeLimit,
     ) -> Result<Option<Value>, RequestError> {
         let session = self.session.take();
         let process = self.process.take().ok_or(NoResponse::Platform(CommandError::NotRunning))?;
-        let f = line["f"].as_str().unwrap_or_default();
         let (process, response) = process.request(line, workload.expire(f, limit)).await?;
         workload.state.lock().responded.insert(f.to_owned());
         self.process = Some(process);

@@ -132,16 +132,17 @@ impl Workload<'_> {
         let doubt = unserved.as_ref().and_then(|unserved| self.doubt(unserved, had_written));
         let reports = &mut *runner.journal.reports();
         let state = reports.properties.entry(NODES_SERVE, PropertyKind::Default);
-        let (class, node, error) = match unserved {
+        let startup_timeout = runner.scenario.system.startup_timeout;
+        let (class, node, limit, error) = match unserved {
             None => return,
-            Some(Unserved::Write(error)) => ("write".to_owned(), None, error),
-            Some(Unserved::Read(node, error)) => ("read".to_owned(), node, error),
+            Some(Unserved::Write(error)) => ("write".to_owned(), None, startup_timeout, error),
+            Some(Unserved::Read(node, error)) => ("read".to_owned(), node, startup_timeout, error),
             Some(Unserved::Hung(f, time)) => {
-                (format!("`{f}`"), None, NoResponse::TimedOut(time).into())
+                (format!("`{f}`"), None, time, NoResponse::TimedOut(time).into())
             }
         };
         let on = node.as_ref().map(|node| format!(" on {node}")).unwrap_or_default();
-        let limit = duration(runner.scenario.system.startup_timeout);
+        let limit = duration(limit);
         let detail = format!("no {class} succeeded{on} for {limit} after healing: {error}");
         if error.platform().is_some() {
             state.mark_inconclusive(detail);

@@ -34,6 +34,8 @@ pub(crate) enum Defect {
     LateLease,
     /// After a restart, every request takes 50 s. This is permitted.
     Slow,
+    /// Every `add` takes 50 s. This is permitted.
+    SlowWrites,
     /// No node accepts writes until the first restart.
     StartsReadOnly,
     /// A consumer keeps one further element until it drains or exits. This is permitted.
@@ -183,6 +185,7 @@ pub(super) fn run_client(fake: Arc<Fake>, command: ContainerCommand) -> CommandF
                 {
                     sleep(Duration::from_secs(50)).await
                 }
+                (Some(Defect::SlowWrites), Some("add")) => sleep(Duration::from_secs(50)).await,
                 (Some(Defect::HangsAt(number)), _)
                     if fake.state.lock().unwrap().database.requests.len() == number =>
                 {
