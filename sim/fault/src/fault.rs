@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::disk::{DiskEffect, FileDamage};
+use crate::disk::{DiskEffect, DiskRule, FileDamage};
 use crate::{HostFault, KubectlVerb, LinkFault, PodFault, ProcessAction};
 
 /// An operation that injects a fault, reconfigures the system or repairs it. It does not include its
@@ -161,15 +161,32 @@ impl Fault {
         if let Self::Link(faults) = self { faults } else { &[] }
     }
 
-    /// Returns the effects of the fault on disk operations.
-    pub fn disk_effects(&self) -> impl Iterator<Item = DiskEffect> {
-        let rules = if let Self::Host(HostFault::Disk(rules)) = self { &rules[..] } else { &[] };
-        rules.iter().map(|rule| rule.effect)
+    /// Returns the disk rules that this fault consists of.
+    pub fn disk_rules(&self) -> &[DiskRule] {
+        if let Self::Host(HostFault::Disk(rules)) = self { rules } else { &[] }
     }
 
     /// Returns true if disk operations can fail or transfer corrupted data as a result.
     pub fn causes_disk_errors(&self) -> bool {
-        self.disk_effects().any(|effect| !matches!(effect, DiskEffect::Delay(_)))
+        self.disk_rules().iter().any(|rule| !matches!(rule.effect, DiskEffect::Delay(_)))
+    }
+
+    /// Returns true if data in files or in memory can be corrupted, also after the fault has ended.
+    pub fn can_corrupt_data(&self) -> bool {
+        matches!(self, Self::Damage(_))
+            || self.disk_rules().iter().any(|it| matches!(it.effect, DiskEffect::Corrupt { .. }))
+    }
+
+    /// Returns the longest delay of one operation. The end of the fault does not shorten it.
+    pub fn delay_max(&self) -> Duration {
+        let delay = |rule: &DiskRule| match rule.effect {
+            DiskEffect::Delay(time) => time,
+            _ => Duration::ZERO,
+        };
+        match self {
+            Self::Stall(time) => *time,
+            _ => self.disk_rules().iter().map(delay).max().unwrap_or_default(),
+        }
     }
 
     /// Returns the serialized strings that come from a project's files, in order to mask secrets.

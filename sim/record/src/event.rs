@@ -33,6 +33,9 @@ pub enum Event {
     ProcessCrashed {
         program: String,
         signal: String,
+        /// The time since the process was created.
+        #[serde(default)]
+        age_us: u64,
     },
     /// The container's init called `abort`. Linux discards that SIGABRT, so the exit status is that
     /// of another signal.
@@ -115,7 +118,7 @@ impl fmt::Display for Event {
             Self::ContainerStarted => f.write_str("container started"),
             Self::ContainerExited(status) => write!(f, "container exited with status {status}"),
             Self::OomKilled => f.write_str("a process was killed: out of memory"),
-            Self::ProcessCrashed { program, signal } => {
+            Self::ProcessCrashed { program, signal, .. } => {
                 write!(f, "`{program}` crashed with {signal}")
             }
             Self::InitAborted => f.write_str("the main process aborted"),

@@ -68,24 +68,22 @@ impl<'a> FaultEffects<'a> {
             || self.record.influenced(&self.pods, &targets, fault.from_us).contains(service)
     }
 
-    /// Returns true if a fault corrupted or removed files of a container before `at_us`.
-    pub fn is_damaged(&self, container: &str, at_us: u64) -> bool {
-        self.faults.iter().any(|fault| {
-            matches!(fault.event.event.fault(), Some(Fault::Damage(_)))
-                && fault.from_us <= at_us
-                && self.targets(fault, container)
-        })
+    /// Returns the time of the last start of a container until `at_us`, or 0.
+    pub fn started_us(&self, container: &Name, at_us: u64) -> u64 {
+        let own = self.processes.iter().filter(|it| it.container == container);
+        own.map(|it| it.started_us).filter(|us| *us <= at_us).max().unwrap_or(0)
     }
 
-    /// Returns true if disk errors were injected into the process that a container ran at `at_us`.
-    pub fn has_disk_errors(&self, container: &Name, at_us: u64) -> bool {
-        let own = self.processes.iter().filter(|it| it.container == container);
-        let started_us = own.map(|it| it.started_us).filter(|us| *us <= at_us).max();
-        self.faults.iter().any(|fault| {
-            fault.event.event.fault().is_some_and(Fault::causes_disk_errors)
-                && fault.overlaps(started_us.unwrap_or(0), at_us)
-                && self.targets(fault, container.as_str())
-        })
+    /// Returns the faults on hosts that targeted a container between two times.
+    pub fn faults_on(
+        &self,
+        container: &Name,
+        from_us: u64,
+        to_us: u64,
+    ) -> impl Iterator<Item = &'a Fault> {
+        let active = self.faults.iter().filter(move |it| it.overlaps(from_us, to_us));
+        let own = active.filter(move |it| self.targets(it, container.as_str()));
+        own.filter_map(|it| it.event.event.fault())
     }
 
     /// Returns the contacts of a process, in time order.

@@ -193,7 +193,7 @@ impl EditText for TimedEvent {
         if let Event::Fault { fault, .. } = &mut self.event {
             edit(editor, Message, fault.texts_mut());
         }
-        if let Event::ProcessCrashed { program, signal } = &mut self.event {
+        if let Event::ProcessCrashed { program, signal, .. } = &mut self.event {
             edit(editor, Message, [program, signal]);
         }
         if let Event::Fault { description: text, .. }

@@ -16,6 +16,8 @@ pub(crate) enum Message {
     Crash {
         program: String,
         signal: String,
+        /// The time since the process was created.
+        age_us: u64,
     },
     /// Behaviour that the program does not emulate.
     Unsupported(String),
@@ -112,7 +114,8 @@ impl Message {
         }
         if let Some(crash) = json.get("squall_crash") {
             let field = |key: &str| crash[key].as_str().unwrap_or_default().to_owned();
-            return Ok(Self::Crash { program: field("program"), signal: field("signal") });
+            let age_us = crash["age_us"].as_u64().unwrap_or_default();
+            return Ok(Self::Crash { program: field("program"), signal: field("signal"), age_us });
         }
         if let Some(Value::String(what)) = json.remove("squall_unsupported") {
             return Ok(Self::Unsupported(what));

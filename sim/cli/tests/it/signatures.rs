@@ -121,28 +121,32 @@ int main(int count, char **words) { return count == 1 ? parse() : count == 2 ? m
 }
 
 #[test]
-fn abort_in_init_is_reported_as_sigabrt_and_allowed_after_a_disk_fault() {
+fn abort_is_allowed_only_after_disk_errors_in_the_same_process() {
     let source = r#"#include <fcntl.h>
 #include <stdlib.h>
 #include <unistd.h>
-int main(void) { int log = creat("/log", 0600); sleep(2); write(log, "a", 1); abort(); }"#;
+int main(void) { int log = creat("/log", 0600); sleep(2); write(log, "a", 1); sleep(2); abort(); }"#;
     let project = project("abort", "true", ("a.c", source));
     assert!(isolated("cc", &project).args(["-o", "a", "a.c"]).status().unwrap().success());
-    for (steps, status, expected) in [
-        ("", 1, "crashed with SIGABRT at `main`"),
-        (
-            "{at: 1s, for: 2s, disk: {slow: 20ms, target: tests}}",
-            1,
-            "crashed with SIGABRT at `main`",
-        ),
-        // The run is inconclusive, because no check observes the fault.
-        ("{at: 1s, for: 2s, disk: {errors: EIO, target: tests}}", 2, "`no-crash` allows that"),
+    let (crashed, allowed) = ("crashed with SIGABRT at `main`", "`no-crash` allows that");
+    let (init, child) = ("./a", "sh, -c, './a; sleep 9'");
+    let late_child = "sh, -c, 'sleep 2; echo a >> /log; sleep 2; ./a; sleep 9'";
+    // An allowed abort is inconclusive, because no check observes the fault.
+    for (command, fault, status, expected) in [
+        (init, "", 1, crashed),
+        (init, "slow: 20ms", 1, crashed),
+        (init, "errors: EIO", 2, allowed),
+        (child, "errors: EIO, operations: [append]", 2, allowed),
+        (late_child, "errors: EIO, operations: [append]", 1, crashed),
+        (late_child, "corrupt: {}, operations: [append]", 2, "possibly because a fault corrupted"),
     ] {
+        let step = format!("{{at: 1s, for: 2s, disk: {{{fault}, target: tests}}}}");
+        let steps = if fault.is_empty() { "" } else { &step };
         let scenario = format!(
             "scenario: x
-system: {{compose: compose.yaml, use: {{tests: {{run: [./a]}}}}}}
+system: {{compose: compose.yaml, use: {{tests: {{run: [{command}]}}}}}}
 default_properties: {{services-recover: false}}
-phases: [{{phase: a, for: 3s, steps: [{steps}]}}]"
+phases: [{{phase: a, for: 9s, steps: [{steps}]}}]"
         );
         std::fs::write(project.join("x.yaml"), scenario).unwrap();
         let Some(text) = run_guests(&project, "run x.yaml", status) else { return };

@@ -1,6 +1,7 @@
 //! Determines the causes of crashes, and reports those of processes other than the main process,
 //! whose exit status is the container's.
 
+use serde_json::json;
 use squall_fault::ProcessSignal;
 
 use super::GuestProcess;
@@ -26,10 +27,18 @@ impl GuestProcess {
         self.has_discarded_abort
     }
 
-    /// Returns the message that reports the termination by `signal`, if that is a crash.
-    pub(crate) fn crash_message(&self, signal: i32) -> Option<String> {
-        let name = ProcessSignal::crash_name(signal)?;
-        let crash = serde_json::json!({"squall_crash": {"program": self.program, "signal": name}});
-        (signal != libc::SIGABRT || !self.is_aborted_externally).then(|| crash.to_string())
+    /// Returns the name of `signal` if a termination by it is a crash.
+    pub(crate) fn crash_signal(&self, signal: i32) -> Option<&'static str> {
+        let is_external = signal == libc::SIGABRT && self.is_aborted_externally;
+        ProcessSignal::crash_name(signal).filter(|_| !is_external)
+    }
+
+    /// Returns the message that reports a termination by `signal` at the monotonic time `now_ns`, if
+    /// that is a crash.
+    pub(crate) fn crash_message(&self, signal: i32, now_ns: u64) -> Option<String> {
+        let (signal, age_us) =
+            (self.crash_signal(signal)?, now_ns.saturating_sub(self.started_ns) / 1000);
+        let crash = json!({"program": self.program, "signal": signal, "age_us": age_us});
+        Some(json!({"squall_crash": crash}).to_string())
     }
 }

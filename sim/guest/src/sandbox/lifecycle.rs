@@ -182,7 +182,8 @@ impl Sandbox {
             return;
         }
         let own = &self.processes[process];
-        if let Some(crash) = signal.and_then(|signal| own.crash_message(signal)) {
+        if let Some(crash) = signal.and_then(|signal| own.crash_message(signal, self.clock.now_ns))
+        {
             self.host.out.message(own.command_id, &crash);
         }
         let is_success = status == 0;
@@ -200,7 +201,7 @@ impl Sandbox {
             signal = libc::SIGABRT;
         }
         if let Some(callback) = &self.on_crash
-            && own.crash_message(signal).is_some()
+            && own.crash_signal(signal).is_some()
             && let Some(process) = StoppedProcess::read(own.pid)
         {
             let process = process.with_signal(self.scheduler[thread].tid, signal);

@@ -228,9 +228,9 @@ impl Journal {
             Ok(Message::Request(request)) => self.add_request(host, request),
             Ok(Message::OomKill) => self.record_event(at, host, Event::OomKilled),
             Ok(Message::InitAbort) => self.record_event(at, host, Event::InitAborted),
-            Ok(Message::Crash { program, signal }) => {
+            Ok(Message::Crash { program, signal, age_us }) => {
                 self.record_command_failure(at_us, command_id, NO_CRASH);
-                self.record_event(at, host, Event::ProcessCrashed { program, signal });
+                self.record_event(at, host, Event::ProcessCrashed { program, signal, age_us });
             }
             Ok(Message::Unsupported(what)) => self.add_unsupported(host, &what),
             Ok(Message::RejectedCall { what, kind }) => {

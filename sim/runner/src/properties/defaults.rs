@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 use squall_record::{
-    Event, FaultEffects, Name, ProcessSignal, PropertyExample, PropertyKind, RunRecord, Symptom,
+    Event, Fault, FaultEffects, Name, ProcessSignal, PropertyExample, PropertyKind, RunRecord,
+    Symptom,
 };
 use squall_scenario::file::DefaultProperties;
 use squall_scenario::file::property::{
@@ -99,7 +100,7 @@ fn symptom(
     let PropertyExample { at_us, container, details, exit_status } = example;
     let service = effects.pods.service(container.as_str());
     let child = effects.record.events.iter().find_map(|timed| match &timed.event {
-        Event::ProcessCrashed { program, signal }
+        Event::ProcessCrashed { program, signal, .. }
             if timed.host == *container && timed.at_us == *at_us =>
         {
             Some((format!(" of {program}"), signal.as_str()))
@@ -145,22 +146,29 @@ fn exit_signal(
 fn crashes<'a>(record: &'a RunRecord, effects: &FaultEffects<'_>) -> Vec<Observation<'a>> {
     let crashes = record.events.iter().filter_map(|timed| {
         let (container, at_us) = (&timed.host, timed.at_us);
-        let (process, signal, exit_status) = match &timed.event {
+        let (process, signal, exit_status, started_us) = match &timed.event {
             Event::ContainerExited(status) => (
                 container.to_string(),
                 exit_signal(record, container, at_us, *status)?,
                 Some(*status),
+                effects.started_us(container, at_us),
             ),
-            Event::ProcessCrashed { program, signal } => {
-                (format!("`{program}` in {container}"), signal.as_str(), None)
+            Event::ProcessCrashed { program, signal, age_us } => {
+                let started_us = at_us.saturating_sub(*age_us);
+                (format!("`{program}` in {container}"), signal.as_str(), None, started_us)
             }
             _ => return None,
         };
+        let earlier = || effects.faults_on(container, 0, at_us);
         // A database aborts on purpose if it cannot write its log.
-        let is_excused = effects.is_damaged(container.as_str(), at_us)
-            || (signal == "SIGABRT" && effects.has_disk_errors(container, at_us));
-        let (class, cause) = if is_excused {
+        let is_deliberate = signal == "SIGABRT"
+            && effects.faults_on(container, started_us, at_us).any(Fault::causes_disk_errors);
+        let (class, cause) = if is_deliberate {
+            (Class::Excused, " after disk errors")
+        } else if earlier().any(|it| matches!(it, Fault::Damage(_))) {
             (Class::Excused, " after a fault damaged its data")
+        } else if earlier().any(Fault::can_corrupt_data) {
+            (Class::Unknown, ", possibly because a fault corrupted its data")
         } else {
             (Class::Violation, "")
         };

@@ -216,7 +216,7 @@ fn has_permanent_fault(effects: &FaultEffects<'_>) -> bool {
             let mut later = effects.record.events.iter().filter(|it| it.at_us >= fault.from_us);
             !later.any(|it| it.host == fault.event.host && it.event.is(KubectlVerb::Uncordon))
         }
-        fault => matches!(fault, Some(Fault::Damage(_))),
+        fault => fault.is_some_and(Fault::can_corrupt_data),
     })
 }
 

@@ -20,7 +20,7 @@ use futures::future::{join_all, try_join_all};
 use serde_json::{Map, Value};
 use squall_fault::SeededRandom;
 use squall_host::Mutex;
-use squall_record::Name;
+use squall_record::{Fault, Name};
 use squall_scenario::file::workload::{BALANCES, GeneratedWorkload, Generator};
 use squall_scenario::units::text::duration;
 use tokio::sync::{Mutex as AsyncMutex, watch};
@@ -302,12 +302,13 @@ impl<'a> Workload<'a> {
             TimeLimit::Operation | TimeLimit::Slow => timeout.max(SLOW_TIMEOUT),
         };
         if has_timeout || !self.is_recording() {
-            sleep(duration).await;
-        } else {
-            self.reached(Stage::Healed).await;
-            sleep(duration + self.delay_max()).await;
-            self.state.lock().hung.get_or_insert_with(|| (f.to_owned(), duration));
+            return sleep(duration).map(|()| duration).await;
         }
+        self.reached(Stage::Healed).await;
+        let duration =
+            duration + self.faults().iter().map(Fault::delay_max).max().unwrap_or_default();
+        sleep(duration).await;
+        self.state.lock().hung.get_or_insert_with(|| (f.to_owned(), duration));
         duration
     }
 

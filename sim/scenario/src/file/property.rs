@@ -73,7 +73,7 @@ pub struct DefaultProperties {
     /// fault or the startup of a dependency explains the exit. Default: true.
     no_unexpected_exit: Either<bool, ExitSettings>,
     /// No process dies of SIGSEGV, SIGABRT, SIGBUS, SIGILL, SIGFPE or SIGTRAP, unless a fault damaged its
-    /// data. Default: true.
+    /// data, or it aborts after disk errors. Default: true.
     pub no_crash: bool,
     /// No process is killed for exceeding its memory limit. Default: true.
     pub no_oom_kill: bool,

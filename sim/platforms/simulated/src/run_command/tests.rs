@@ -308,18 +308,21 @@ fn oom_kill_is_reported() {
 #[test]
 fn fatal_signal_is_a_crash_unless_it_is_an_abort_by_another_process() {
     simulate_guest(1, spec(&["sleep", "infinity"]), async |container| {
-        let crash = r#"{"squall_crash":{"program":"sh","signal":"SIGSEGV"}}"#;
-        let of_sleep = crash.replace(r#""sh""#, r#""sleep""#);
         let cases = [
-            ("kill -SEGV $$", vec![crash]),
-            ("sh -c 'kill -SEGV $$'; exit 139", vec![crash]),
+            ("kill -SEGV $$", vec!["sh SIGSEGV"]),
+            ("sh -c 'kill -SEGV $$'; exit 139", vec!["sh SIGSEGV"]),
             ("exit 139", vec![]),
-            ("sleep 9 & sleep 1; kill -SEGV $!; wait $!", vec![&*of_sleep]),
+            ("sleep 9 & sleep 1; kill -SEGV $!; wait $!", vec!["sleep SIGSEGV"]),
             ("sleep 9 & sleep 1; kill -ABRT $!; wait $!; exit 139", vec![]),
         ];
         for ((script, expected), id) in cases.into_iter().zip(1..) {
             assert_eq!(container.shell(id, script).await.unwrap().status, 139, "{script}");
-            assert_eq!(container.lines(LineStream::Message(id)), expected, "{script}");
+            let crashes = container.lines(LineStream::Message(id)).into_iter().map(|line| {
+                let message: serde_json::Value = serde_json::from_str(&line).unwrap();
+                let field = |key: &str| message["squall_crash"][key].as_str().unwrap();
+                format!("{} {}", field("program"), field("signal"))
+            });
+            assert_eq!(Vec::from_iter(crashes), expected, "{script}");
         }
     });
 }

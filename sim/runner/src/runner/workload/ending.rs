@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures::future::join_all;
-use squall_fault::disk::DiskEffect;
 use squall_record::{Fault, Name, PropertyExample, PropertyKind, Symptom};
 use squall_scenario::file::property::NODES_SERVE;
 use squall_scenario::file::workload::Generator;
@@ -167,8 +166,7 @@ impl Workload<'_> {
     /// Returns the reason if the client or a fault can explain `unserved`.
     fn doubt(&self, unserved: &Unserved, had_written: bool) -> Option<&'static str> {
         let faults = self.faults();
-        let is_storage_fault =
-            |it: &Fault| matches!(it, Fault::Damage(_)) || it.causes_disk_errors();
+        let is_storage_fault = |it: &Fault| it.can_corrupt_data() || it.causes_disk_errors();
         match unserved {
             Unserved::Write(_) if !had_written => Some("no earlier write succeeded either"),
             Unserved::Hung(f, _) if !self.state.lock().responded.contains(f) => {
@@ -184,19 +182,7 @@ impl Workload<'_> {
         }
     }
 
-    /// Returns the longest delay that a fault has injected. Healing does not shorten it.
-    pub(super) fn delay_max(&self) -> Duration {
-        let delay = |fault: &Fault| match fault {
-            Fault::Stall(time) => Some(*time),
-            _ => fault
-                .disk_effects()
-                .filter_map(|it| if let DiskEffect::Delay(time) = it { Some(time) } else { None })
-                .max(),
-        };
-        self.faults().iter().filter_map(delay).max().unwrap_or_default()
-    }
-
-    fn faults(&self) -> Vec<Fault> {
+    pub(super) fn faults(&self) -> Vec<Fault> {
         let journal = &self.runner.journal;
         journal.with(|events, _| events.iter().filter_map(|it| it.event.fault()).cloned().collect())
     }
