@@ -4,6 +4,11 @@ description: >
   connection attempt blocks for `timeout connect` (10 s) and is then redispatched to the other server. With the load
   test's pause, this explains the 11 s gap between responses in the exercise.
 
+allow_failure:
+  rate: 2%
+  checks: [no-failed-request, success in "a database is killed"]
+  reason: A query that the database is executing at the time of the kill gets a 503.
+
 system:
   compose: docker-compose.yml
   environment: {VARIANT: as-published}

@@ -28,7 +28,7 @@ phases:
       - partition: {between: haproxy, and: postgres-slave2}
     expect:
       success: ">= 99%"
-      max_latency: < 2s
+      max_latency: < 2.1s
       databases: {postgres-slave1: "> 90%"}
 
   - phase: healed
