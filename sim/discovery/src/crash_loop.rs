@@ -93,11 +93,7 @@ mod tests {
     /// `api` crashes with `error` every 3 s, and `migrate` logs until `migration_s`.
     fn is_crash_loop(crashes: u64, error: &str, migration_s: u64) -> bool {
         let crash = |n| TimedEvent::new(n * 3_000_000, "api", Event::ContainerExited(1));
-        let line = |at_s: u64, host: &str, text: &str| Line {
-            at_us: at_s * 1_000_000,
-            host: host.into(),
-            text: text.to_owned(),
-        };
+        let line = |at_s: u64, host: &str, text: &str| Line::new(at_s * 1_000_000, host, text);
         let lines = vec![line(0, "api", error), line(migration_s, "migrate", "applying")];
         let start = TimedEvent::new(0, "migrate", Event::ContainerStarted);
         let events = Vec::from_iter([start].into_iter().chain((1..=crashes).map(crash)));

@@ -29,6 +29,8 @@ pub enum LineStream {
     Output,
     /// Output of the command with this id.
     Command(u32),
+    /// The simulator's description of a preemption.
+    Preemption,
     /// A JSON message for the runner, from the command with this id.
     Message(u32),
     /// A `tracing` event at this level.
@@ -86,6 +88,10 @@ impl OutputDriver for CapturedOutput {
 
     fn command_line(&self, command_id: u32, line: &str) {
         push(&self.0, LineStream::Command(command_id), line.to_owned());
+    }
+
+    fn preemption_line(&self, line: &str) {
+        push(&self.0, LineStream::Preemption, line.to_owned());
     }
 
     fn message(&self, command_id: u32, json: &str) {

@@ -75,7 +75,7 @@ pub fn unhealthy_hosts(record: &RunRecord, until_us: u64) -> Vec<Name> {
 pub fn hosts_with_errors(record: &RunRecord, until_us: u64) -> Vec<Name> {
     let starts = record.events.iter().filter(|timed| timed.event == Event::ContainerStarted);
     let containers = BTreeSet::from_iter(starts.map(|timed| &timed.host));
-    let lines = record.log.lines.iter().rev().filter(|line| containers.contains(&line.host));
+    let lines = record.log.output().rev().filter(|line| containers.contains(&line.host));
     let mut hosts = Vec::new();
     for line in lines.filter(|line| line.at_us <= until_us) {
         if hosts.len() < HOSTS_MAX && !hosts.contains(&line.host) && is_error(&line.text) {
@@ -90,7 +90,7 @@ pub fn hosts_with_errors(record: &RunRecord, until_us: u64) -> Vec<Name> {
 pub fn with_log_errors(message: &str, record: &RunRecord, hosts: &[Name], until_us: u64) -> String {
     let (mut text, mut quoted) = (message.to_owned(), Vec::new());
     for (index, host) in hosts.iter().enumerate() {
-        let lines = record.log.lines.iter().filter(|line| line.at_us <= until_us);
+        let lines = record.log.output().filter(|line| line.at_us <= until_us);
         let is_own =
             |line: &&Line| line.host == *host || pod_name(line.host.as_str()) == host.as_str();
         let lines = Vec::from_iter(lines.filter(is_own));
@@ -149,7 +149,7 @@ mod tests {
     use super::*;
 
     fn error_in(log: &str) -> Option<String> {
-        let line = |text: &str| Line { at_us: 0, host: "api".into(), text: text.to_owned() };
+        let line = |text: &str| Line::new(0, "api", text);
         let lines = Vec::from_iter(log.lines().map(line));
         last_error(&Vec::from_iter(&lines))
     }

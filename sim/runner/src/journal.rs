@@ -134,19 +134,28 @@ impl Journal {
         push_bounded(changes, EVENTS_MAX, log, StateChange { at_us, state });
     }
 
+    /// Logs the description of a preemption.
+    pub fn record_preemption(&self, at: Duration, host: &str, text: &str) {
+        self.push_line(Line { is_preemption: true, ..Line::new(micros(at), host, text) });
+    }
+
     /// Appends to the log. A proxy's line about a server going up or down is also recorded as an
     /// event.
     fn append_line(&self, at: Duration, host: &str, text: &str) {
         if squall_container::images::haproxy::server_state_change(text).is_some() {
             self.record_event(at, host, Event::ServerChanged(text.to_owned()));
         }
+        self.push_line(Line::new(
+            micros(at),
+            host,
+            &text[..text.floor_char_boundary(LINE_BYTES_MAX)],
+        ));
+    }
+
+    fn push_line(&self, line: Line) {
         let log = &mut self.0.lock().log;
         if log.lines.len() < LINES_MAX {
-            log.lines.push(Line {
-                at_us: micros(at),
-                host: Name::from(host),
-                text: text[..text.floor_char_boundary(LINE_BYTES_MAX)].to_owned(),
-            });
+            log.lines.push(line);
         } else {
             log.dropped += 1;
         }
@@ -194,7 +203,7 @@ impl Journal {
     /// Returns a host's last log lines, and the error with which its process exited.
     pub fn last_output(&self, host: &str) -> String {
         let inner = self.0.lock();
-        let lines = inner.log.lines.iter().rev();
+        let lines = inner.log.output().rev();
         let mut lines = lines.filter(|line| line.host.as_str() == host).peekable();
         let end_us = lines.peek().map_or(0, |line| line.at_us);
         let lines = lines.take_while(|line| line.at_us + LAST_LINES_WINDOW_US > end_us);
@@ -277,6 +286,15 @@ mod tests {
         assert_eq!(log.lines.len(), 2);
         assert_eq!(events.len(), 1);
         assert_eq!((events[0].at_us, events[0].event.cause()), (1_500_000, Cause::Note));
+    }
+
+    #[test]
+    fn preemption_is_logged_but_is_not_the_last_output() {
+        let journal = Journal::new();
+        journal.record_line(Duration::ZERO, "api", "total 999");
+        journal.record_preemption(Duration::ZERO, "api", "squall: thread 2 was preempted");
+        assert!(journal.last_output("api").ends_with("total 999"));
+        assert_eq!(journal.take().log.lines.len(), 2);
     }
 
     #[test]

@@ -187,13 +187,13 @@ mod tests {
     use super::*;
 
     fn line(at_ms: u64, host: &str, server: &str, lived_ms: u64) -> Line {
-        Line {
-            at_us: at_ms * 1000,
-            host: host.into(),
-            text: format!(
+        Line::new(
+            at_ms * 1000,
+            host,
+            format!(
                 "10.42.2.9:41234 [21/Nov/2026:12:00:00.123] pg_front pg_pool/{server} 1/0/{lived_ms} 1021 -- 1/1/0/0/0 0/0"
             ),
-        }
+        )
     }
 
     fn sample(sent_ms: u64, latency_ms: u64, status: u16) -> RequestRecord {

@@ -69,11 +69,7 @@ mod tests {
     fn run_check(lines: &[(&str, &str)], dropped: u64) -> InvariantResult {
         let mut record = record(vec![]);
         let lines = lines.iter().zip(1..);
-        let lines = lines.map(|((host, text), at_s)| Line {
-            at_us: at_s * 1_000_000,
-            host: (*host).into(),
-            text: (*text).to_owned(),
-        });
+        let lines = lines.map(|((host, text), at_s)| Line::new(at_s * 1_000_000, *host, *text));
         record.log.lines = lines.collect();
         record.log.dropped = dropped;
         evaluate(&EtcdOneLeaderPerTerm, &record)

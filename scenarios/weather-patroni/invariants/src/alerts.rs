@@ -260,10 +260,8 @@ mod tests {
             vec![step(60, ProcessAction::Stop.into()), step(120, ProcessAction::Start.into())];
         record.log.lines = messages
             .iter()
-            .map(|(at_s, text)| Line {
-                at_us: at_s * 1_000_000,
-                host: "telegram".into(),
-                text: format!("telegram: chat=1 text={text}"),
+            .map(|(at_s, text)| {
+                Line::new(at_s * 1_000_000, "telegram", format!("telegram: chat=1 text={text}"))
             })
             .collect();
         record

@@ -61,11 +61,11 @@ impl PostgresLogBuilder {
     fn add(&mut self, from_s: u64, to_s: u64, rest: &str) -> &mut Self {
         self.now_s = to_s;
         let (from_us, to_us) = (from_s * 1_000_000, to_s * 1_000_000);
-        self.lines.push(Line {
-            at_us: self.base_s * 1_000_000 + to_us,
-            host: "pg-witness".into(),
-            text: format!(r#"{{"pg_witness":1,{rest},"began_us":{from_us},"ended_us":{to_us}}}"#),
-        });
+        self.lines.push(Line::new(
+            self.base_s * 1_000_000 + to_us,
+            "pg-witness",
+            format!(r#"{{"pg_witness":1,{rest},"began_us":{from_us},"ended_us":{to_us}}}"#),
+        ));
         self
     }
 

@@ -144,11 +144,7 @@ mod tests {
             ),
             ("db-pg1-1", 100, PROMOTED),
         ] {
-            record.log.lines.push(Line {
-                at_us: at_s * 1_000_000,
-                host: host.into(),
-                text: text.to_owned(),
-            });
+            record.log.lines.push(Line::new(at_s * 1_000_000, host, text));
         }
         record.changes = vec![pod_of("db-pg0-1", "pg0"), pod_of("db-pg1-1", "pg1")];
         assert!(matches!(&record.changes[0].state, State::Pod(Pod { .. })));
@@ -222,11 +218,7 @@ mod tests {
             step(95, ProcessAction::Kill.into(), &["pg0"], &[]),
             step(110, ProcessAction::Start.into(), &["pg0"], &[]),
         ]);
-        record.log.lines.push(Line {
-            at_us: 120_000_000,
-            host: "db-pg0-1".into(),
-            text: PROMOTED.to_owned(),
-        });
+        record.log.lines.push(Line::new(120_000_000, "db-pg0-1", PROMOTED));
         let result = evaluate(&PostgresNoFailback::default(), &record);
         assert_eq!((result.passed, result.metrics["leader_changes"]), (Some(false), 2));
     }

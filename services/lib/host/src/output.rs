@@ -34,6 +34,10 @@ pub trait OutputDriver: Send + Sync + 'static {
     fn command_line(&self, _command_id: u32, line: &str) {
         self.line(line);
     }
+    /// See [`StandardOutput::preemption_line`].
+    fn preemption_line(&self, line: &str) {
+        self.line(line);
+    }
     /// See [`StandardOutput::message`].
     fn message(&self, _command_id: u32, _json: &str) {}
     /// See [`StandardOutput::set_writer`].
@@ -67,6 +71,11 @@ impl StandardOutput {
     /// Writes one line of output from a command that runs alongside the main process.
     pub fn command_line(&self, command_id: u32, line: &str) {
         self.0.command_line(command_id, line);
+    }
+
+    /// Logs that the simulator has preempted a thread. The line is not output of the process.
+    pub fn preemption_line(&self, line: &str) {
+        self.0.preemption_line(line);
     }
 
     /// Sends one JSON object to the test runner: an Antithesis SDK message, or an operation of a

@@ -330,7 +330,7 @@ impl<C> Scheduler<C> {
         let GuestProcess { pid, program, .. } = &processes[self.threads[thread].process];
         let at = tracee::registers(tid).map_or(0, |at| at.pc());
         let place = symbols::function_name(*pid, at).map(|name| format!(" in `{name}`"));
-        self.host.out.line(&format!(
+        self.host.out.preemption_line(&format!(
             "squall: thread {} of `{program}` was preempted{} (preemption {number})",
             self.threads[thread].inner_tid as u32,
             place.unwrap_or_default()

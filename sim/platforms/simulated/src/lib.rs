@@ -230,6 +230,7 @@ fn run_plan(
             match line.stream {
                 LineStream::ReportNote => written.add_note(format!("{host}: {}", line.text)),
                 LineStream::Panic => written.record_panic(at, host, &line.text),
+                LineStream::Preemption => written.record_preemption(at, host, &line.text),
                 LineStream::Command(id) => {
                     observed.on_line(line.host, &line.text);
                     written.record_output(at, host, id, &line.text, writer)

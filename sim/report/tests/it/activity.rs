@@ -49,7 +49,7 @@ fn record() -> RunRecord {
     for (at_s, host, text) in
         [(1, "db", "x-started"), (1, "api", "other"), (2, "db", "<compacting>"), (3, "db", "later")]
     {
-        let line = Line { at_us: at_s * 1_000_000, host: host.into(), text: text.to_owned() };
+        let line = Line::new(at_s * 1_000_000, host, text);
         record.log.lines.push(line);
     }
     record

@@ -17,6 +17,7 @@ fn sample(client: &str, sent_us: u64, latency_us: u64, value: Option<i64>) -> Re
 
 fn line(at_us: u64, host: &str, op: &str, value: i64) -> Line {
     Line {
+        is_preemption: false,
         at_us,
         host: host.into(),
         text: format!(r#"{{"counter":1,"op":"{op}","value":{value},"other":true}}"#),
@@ -58,6 +59,7 @@ fn lost_update() -> RunRecord {
         line(12_377_000, "counter-2", "wrote", 13),
         line(12_377_500, "counter-0", "read", 13),
         Line {
+            is_preemption: false,
             at_us: 12_360_000,
             host: "counter-0".into(),
             text: "\"counter\" is not all there is in a log".to_owned(),

@@ -191,7 +191,7 @@ fn oom_kills(record: &RunRecord) -> Vec<Observation<'_>> {
 }
 
 fn last_lines(record: &RunRecord, container: &Name, at_us: u64) -> Value {
-    let lines = record.log.lines.iter().rev();
+    let lines = record.log.output().rev();
     let lines = lines.filter(|line| line.host == *container && line.at_us <= at_us);
     let mut lines: Vec<&str> = lines.take(LAST_LINES).map(|line| line.text.as_str()).collect();
     lines.reverse();

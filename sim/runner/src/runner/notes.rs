@@ -52,7 +52,7 @@ pub(super) fn crashed_containers(record: &RunRecord) -> Vec<String> {
     }
     let failed = last.into_iter().filter(|(_, status)| !EXPECTED.contains(status));
     let texts = failed.map(|(name, status)| {
-        let mut lines = record.log.lines.iter().rev();
+        let mut lines = record.log.output().rev();
         let output = lines.find(|line| line.host == *name && !line.text.trim().is_empty());
         let output =
             output.map_or(String::new(), |line| format!("; last output: {}", line.text.trim()));

@@ -89,7 +89,7 @@ fn resolve_role(role: &ScenarioRole, runner: &Runner) -> Result<String, String> 
     let is_one = |host: &str| of.iter().any(|wanted| workloads.matches(wanted, host));
     match &role.rule {
         RoleRule::LastLogged(output) => runner.journal.with(|_, log| {
-            let mut lines = log.lines.iter().rev();
+            let mut lines = log.output().rev();
             let is_it =
                 |line: &&Line| line.text.contains(output.as_str()) && is_one(line.host.as_str());
             let last = lines.find(is_it).map(|line| line.host.to_string());

@@ -246,9 +246,8 @@ impl Analysis<'_> {
             return Some(quote(line.at_us, &line.text));
         }
         // If the scenario specifies preemptions, the last one is the likely cause.
-        let is_switch = |text: &str| text.starts_with("squall: thread ");
         let mut earlier = lines[..to].iter().rev();
-        if let Some(line) = earlier.find(|line| line.host == exchange.to && is_switch(&line.text)) {
+        if let Some(line) = earlier.find(|line| line.host == exchange.to && line.is_preemption) {
             return Some(quote(line.at_us, &line.text));
         }
         let events = self.record.events.iter().rev();
