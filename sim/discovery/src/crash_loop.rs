@@ -68,14 +68,14 @@ fn find(events: &[TimedEvent], log: &Log, servers: &BTreeMap<Name, u64>) -> Opti
             && !crashes.contains_key(host)
             && !servers.contains_key(pod_name(host.as_str()))
     };
-    let output_us = log.lines.iter().rfind(|line| is_initializing(&line.host)).map(|one| one.at_us);
+    let output_us = log.output().rfind(|line| is_initializing(&line.host)).map(|one| one.at_us);
     let progress_us = servers.values().copied().chain(output_us).fold(progress_us, u64::max);
     let may_progress = started.iter().any(|host| is_initializing(host));
     let idle_us = if may_progress { SETTLED_US } else { 0 };
     crashes.iter().find_map(|(host, crashes)| {
         let recent = Vec::from_iter(crashes.iter().filter(|(at_us, _)| *at_us > progress_us));
         let (last_us, status) = **recent.last().filter(|_| recent.len() >= CRASHES_MIN)?;
-        let lines = Vec::from_iter(log.lines.iter().filter(|line| line.host == **host));
+        let lines = Vec::from_iter(log.output().filter(|line| line.host == **host));
         let error = last_error(&lines).unwrap_or_default().to_ascii_lowercase();
         let needs_dependency = DEPENDENCY_WORDS.iter().any(|word| error.contains(word));
         let settled_us = if needs_dependency { SETTLED_WITH_DEPENDENCY_US } else { idle_us };

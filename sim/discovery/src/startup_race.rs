@@ -31,7 +31,7 @@ impl StartupRace {
             _ => None,
         });
         let has_stopped_trying = |host: &str| {
-            let mut lines = record.log.lines.iter().filter(|line| line.host.as_str() == host);
+            let mut lines = record.log.output().filter(|line| line.host.as_str() == host);
             let refusal = lines.rfind(|line| line.text.to_ascii_lowercase().contains("refused"));
             let events = record.events.iter().filter(|timed| timed.host.as_str() == host);
             let exits = events.filter(|timed| matches!(timed.event, Event::ContainerExited(1..)));

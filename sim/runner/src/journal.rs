@@ -136,7 +136,8 @@ impl Journal {
 
     /// Logs the description of a preemption.
     pub fn record_preemption(&self, at: Duration, host: &str, text: &str) {
-        self.push_line(Line { is_preemption: true, ..Line::new(micros(at), host, text) });
+        // The guest controls the names of its program and of its functions.
+        self.push_line(at, host, &squall_record::untrusted::plain_text(text), true);
     }
 
     /// Appends to the log. A proxy's line about a server going up or down is also recorded as an
@@ -145,17 +146,14 @@ impl Journal {
         if squall_container::images::haproxy::server_state_change(text).is_some() {
             self.record_event(at, host, Event::ServerChanged(text.to_owned()));
         }
-        self.push_line(Line::new(
-            micros(at),
-            host,
-            &text[..text.floor_char_boundary(LINE_BYTES_MAX)],
-        ));
+        self.push_line(at, host, text, false);
     }
 
-    fn push_line(&self, line: Line) {
+    fn push_line(&self, at: Duration, host: &str, text: &str, is_preemption: bool) {
+        let text = &text[..text.floor_char_boundary(LINE_BYTES_MAX)];
         let log = &mut self.0.lock().log;
         if log.lines.len() < LINES_MAX {
-            log.lines.push(line);
+            log.lines.push(Line { is_preemption, ..Line::new(micros(at), host, text) });
         } else {
             log.dropped += 1;
         }
@@ -295,6 +293,14 @@ mod tests {
         journal.record_preemption(Duration::ZERO, "api", "squall: thread 2 was preempted");
         assert!(journal.last_output("api").ends_with("total 999"));
         assert_eq!(journal.take().log.lines.len(), 2);
+    }
+
+    #[test]
+    fn preemption_line_is_bounded_plain_text() {
+        let journal = Journal::new();
+        let text = format!("\x1b[31m{}", "x".repeat(2 * LINE_BYTES_MAX));
+        journal.record_preemption(Duration::ZERO, "api", &text);
+        assert_eq!(journal.take().log.lines[0].text, "x".repeat(LINE_BYTES_MAX));
     }
 
     #[test]
