@@ -134,6 +134,8 @@
 //! - A busy-wait loop that counts its iterations is preempted after about 2^32 of them. One that
 //!   changes memory in another way makes the run inconclusive. That includes most Python loops that wait
 //!   for another thread without a syscall.
+//! - Squall interrupts a thread that runs for long without an intercepted syscall, or comes near its memory limit. That can
+//!   shorten a large `sendfile`, `splice` or read of `/dev/zero`, and the run may then not replay.
 //! - A guest sees one CPU, regardless of how many the scenario gives its host.
 //! - For a guest without an image, its project, `/usr`, `/etc` and the rest are separate file
 //!   systems, so renaming a file between them fails with EXDEV.

@@ -4,7 +4,7 @@ use std::io;
 use std::time::Duration;
 
 use crate::sys::interrupt_timer::{INTERVAL, InterruptTimer};
-use crate::sys::process_cpu_time;
+use crate::sys::{process_cpu_time, process_user_time};
 
 /// CPU time after which a running thread is first checked for a spin loop. The check repeats each
 /// time its CPU time doubles.
@@ -21,6 +21,8 @@ pub(crate) struct Watchdog {
     is_first_check: bool,
     /// The process's CPU time at the first check.
     initial_cpu_time: Option<Duration>,
+    /// The process's CPU time in user mode at the first check.
+    initial_user_time: Option<Duration>,
     /// Additional CPU time at which to check for a spin loop next.
     next_spin_check: Duration,
     /// The guest's CPU time per single step, as last measured. It is 100 times higher in an emulator.
@@ -39,6 +41,7 @@ impl Watchdog {
             is_armed: false,
             is_first_check: true,
             initial_cpu_time: None,
+            initial_user_time: None,
             next_spin_check,
             step_time: Duration::ZERO,
             asleep_in: None,
@@ -71,8 +74,9 @@ impl Watchdog {
     }
 
     /// Resets the state before waiting for a thread. A thread that has spun before is checked for a
-    /// loop immediately.
+    /// loop as early as possible.
     pub(crate) fn reset(&mut self, has_spun: bool) {
+        self.initial_user_time = None;
         let search = if has_spun { Duration::ZERO } else { FIRST_SPIN_CHECK };
         (self.initial_cpu_time, self.next_spin_check, self.asleep_in) = (None, search, None);
         self.is_first_check = !has_spun;
@@ -95,8 +99,12 @@ impl Watchdog {
         all.saturating_sub(*self.initial_cpu_time.get_or_insert(all))
     }
 
-    pub(crate) fn is_spin_check_due(&self, computed: Duration) -> bool {
-        computed >= self.next_spin_check
+    /// Returns false until the thread has run in user mode. It may still be in the syscall at which
+    /// it was resumed, and an interrupt would make that return early.
+    pub(crate) fn is_spin_check_due(&mut self, pid: i32, computed: Duration) -> bool {
+        let user_time = process_user_time(pid);
+        user_time > *self.initial_user_time.get_or_insert(user_time)
+            && computed >= self.next_spin_check
     }
 
     /// Records a check for a spin loop, which does not count as computation itself.

@@ -184,7 +184,25 @@ pub fn request_interrupt(thread: i32) {
 /// Interrupts a running thread. Returns [`ThreadStop::Other`] unless another stop came first.
 pub fn interrupt(thread: i32) -> ThreadStop {
     request_interrupt(thread);
-    next_stop(thread)
+    let stop = next_stop(thread);
+    clear_pending_interrupt(thread, stop).map_or(ThreadStop::Vanished, |()| stop)
+}
+
+/// Makes a thread that is at the entry of a syscall enter it again. The interrupt may still be
+/// pending, and would make the syscall return early as a signal does.
+fn clear_pending_interrupt(thread: i32, stop: ThreadStop) -> io::Result<()> {
+    match (stop, registers(thread)) {
+        (ThreadStop::Seccomp, Ok(at)) => {
+            restart_syscall(thread, &at);
+            run_to(thread, RunUntil::SeccompStop, stop)
+        }
+        (ThreadStop::Syscall, Ok(at)) if at.is_in_syscall() && at.is_at_entry() => {
+            restart_syscall(thread, &at);
+            run_to_syscall_stop(thread)?; // the exit of the skipped syscall
+            run_to_syscall_stop(thread)
+        }
+        _ => Ok(()),
+    }
 }
 
 /// Resumes a thread with `PTRACE_SINGLESTEP`, and returns its next significant stop.
@@ -361,4 +379,41 @@ pub fn read_u32(thread: i32, address: u64) -> Option<u32> {
 pub fn write_words(thread: i32, address: u64, words: &[u64]) {
     let bytes: Vec<u8> = words.iter().flat_map(|word| word.to_le_bytes()).collect();
     write(thread, address, &bytes);
+}
+
+#[cfg(test)]
+mod tests {
+    use std::process::{Command, Stdio};
+
+    use super::*;
+    use crate::proc;
+
+    #[test]
+    fn interrupt_at_a_syscall_entry_does_not_shorten_the_syscall() {
+        const BLOCK_BYTES: i64 = 1 << 20;
+        let mut command = Command::new("dd");
+        command.args(["if=/dev/zero", &format!("bs={BLOCK_BYTES}")]).stdout(Stdio::null());
+        let mut child = command.spawn().unwrap();
+        let thread = child.id() as i32;
+        seize(thread).unwrap();
+        interrupt(thread);
+        let has_written_block = |at: Registers| {
+            at.syscall().number == libc::SYS_write && !at.is_at_entry() && at.result() > 0
+        };
+        while !has_written_block(registers(thread).unwrap()) {
+            run_to_syscall_stop(thread).unwrap();
+        }
+
+        resume(thread, RunUntil::SyscallStop, 0);
+        while proc::state(thread) != Some('t') {
+            std::thread::yield_now();
+        }
+        assert_eq!(interrupt(thread), ThreadStop::Syscall);
+        assert_eq!(registers(thread).unwrap().syscall().number, libc::SYS_read);
+        run_to_syscall_stop(thread).unwrap();
+        let result = registers(thread).unwrap().result();
+        child.kill().unwrap();
+        child.wait().unwrap();
+        assert_eq!(result, BLOCK_BYTES);
+    }
 }

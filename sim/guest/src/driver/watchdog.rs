@@ -43,7 +43,7 @@ pub(super) fn check_running_thread(sandbox: &mut Sandbox, thread: ThreadId) -> O
         sandbox.report_endless_loop(thread);
         return None;
     }
-    if asleep_in.is_some() || !sandbox.watchdog.is_spin_check_due(computed) {
+    if asleep_in.is_some() || !sandbox.watchdog.is_spin_check_due(pid, computed) {
         return None;
     }
 

@@ -172,3 +172,8 @@ fn syscalls_that_sleep_in_the_kernel_match_linux() {
         assert_matches_linux(&[&program], "sleeping.txt");
     }
 }
+
+#[test]
+fn check_for_spin_loops_does_not_shorten_a_syscall() {
+    check("long_syscall");
+}

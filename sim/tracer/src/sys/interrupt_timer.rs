@@ -9,8 +9,9 @@ use std::io;
 use std::ptr::null_mut;
 use std::time::Duration;
 
-/// The interval between two expirations.
-pub const INTERVAL: Duration = Duration::from_millis(2);
+/// The interval between two expirations. It must not divide the kernel's tick: if the tracer ran at
+/// every tick, no user time would be charged to the guest.
+pub const INTERVAL: Duration = Duration::from_micros(1_900);
 
 thread_local! {
     // The signal handler accesses these, so they have no destructor and no lazy initialization.
