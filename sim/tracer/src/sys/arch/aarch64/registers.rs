@@ -67,7 +67,7 @@ pub fn fp_registers(thread: i32) -> [u64; 66] {
 /// Returns the registers at the entry of the syscall in which a thread was interrupted, and that
 /// syscall's result.
 pub fn interrupted_syscall(thread: i32) -> Option<(Registers, i64)> {
-    let at = registers(thread).ok()?;
+    let at = registers(thread).ok().filter(|at| !at.is_at_entry())?;
     let length = SYSCALL_INSTRUCTION.len();
     let is_syscall = |address| tracee::read(thread, address, length) == SYSCALL_INSTRUCTION;
     // Before a stop for a signal or an interrupt, the kernel clears the syscall number, and rewinds
