@@ -6,6 +6,7 @@
 #     cargo xtask bench ring-100 --seeds 1       one workload
 #     cargo xtask bench --scaling                cost by hosts, requests and virtual time
 #     cargo xtask bench etcd-6s --seeds 20 --without-preemption     interleaved with runs that disable preemption
+#     cargo xtask bench --shadow BINARY          interleaved with Shadow
 #     cargo xtask bench jdk --write DIR          writes the project to DIR/jdk, for profiling
 #
 # Needs perf, cc, javac, nginx, ab and etcd. `shop` also needs the programs of examples/guests, and the Git history.
@@ -21,7 +22,11 @@ import tempfile
 from pathlib import Path
 
 sys.dont_write_bytecode = True
+import shadow  # noqa: E402
 from workloads import SCALING, TABLE  # noqa: E402
+
+# Squall's disks are in memory too.
+SHADOW_DATA = Path(f"/dev/shm/bench-shadow-{os.getpid()}")
 
 
 def main():
@@ -34,9 +39,13 @@ def main():
     reference = parser.add_mutually_exclusive_group()
     reference.add_argument("--baseline", metavar="BINARY")
     reference.add_argument("--without-preemption", action="store_true")
+    reference.add_argument("--shadow", metavar="BINARY")
     args = parser.parse_args()
     known = TABLE | SCALING
     names = args.workloads or list(SCALING if args.scaling else TABLE)
+    if args.shadow and "shop" in names:
+        print("skipping shop: Shadow cannot inject its faults", file=sys.stderr)
+        names = [name for name in names if name != "shop"]
     if unknown := [name for name in names if name not in known]:
         parser.error(f"unknown workload {unknown[0]}; expected one of {', '.join(known)}")
     if not args.squall and not args.write:
@@ -64,6 +73,8 @@ def builds(args, workload, scenario):
         plain = copy.deepcopy(workload.scenario)
         plain["system"]["preemptions"] = []
         result.append((args.squall, write(scenario.with_name("plain.yaml"), plain)))
+    if args.shadow:
+        result.append((args.shadow, shadow.configure(workload.scenario, scenario.parent, SHADOW_DATA)))
     return result
 
 
@@ -78,11 +89,12 @@ def run(workload, binary, scenario, seed):
     counters = scenario.with_name("perf.csv")
     # `getrusage` omits processes that are killed with their pid namespace. The counter includes them.
     perf = ["perf", "stat", "--event=task-clock", "--field-separator=;", f"--output={counters}", "--"]
-    command = [*perf, Path(binary).resolve(), "run", scenario.name, "--seed", str(seed), "--logs"]
+    arguments = [scenario.name] if scenario.stem == "shadow" else ["run", scenario.name, "--logs"]
+    command = [*perf, Path(binary).resolve(), *arguments, "--seed", str(seed)]
     # Without a container engine, the installed programs run in place of images.
     environment = os.environ | {"LC_ALL": "C", "SQUALL_PULL": "never", "DOCKER_HOST": "unix:///nonexistent"}
     result = subprocess.run(command, cwd=scenario.parent, env=environment, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
-    count = sum(workload.marker in line for line in result.stdout.splitlines())
+    count = sum(workload.marker in line for line in (result.stdout + shadow.take_output(SHADOW_DATA)).splitlines())
     if count < workload.count:
         sys.exit(f"{result.stdout[-4000:]}\nerror: {binary}, seed {seed}: found `{workload.marker}` {count} times, expected {workload.count}")
     milliseconds, unit, *_ = counters.read_text().splitlines()[-1].split(";")

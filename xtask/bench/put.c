@@ -21,8 +21,10 @@ static int connect_to(const char *host) {
 
 // Returns true if etcd acknowledged the write. The key is eight digits, which is valid Base64.
 static int put(int fd, int key) {
-    char response[4096];
-    dprintf(fd, "POST /v3/kv/put HTTP/1.1\r\nHost: etcd\r\nContent-Length: 33\r\n\r\n{\"key\":\"%08d\",\"value\":\"AAAA\"}", key);
+    char request[128], response[4096];
+    // In Shadow, `dprintf` fails on a socket.
+    sprintf(request, "POST /v3/kv/put HTTP/1.1\r\nHost: etcd\r\nContent-Length: 33\r\n\r\n{\"key\":\"%08d\",\"value\":\"AAAA\"}", key);
+    if (write(fd, request, strlen(request)) < 0) exit(1);
     ssize_t length = read(fd, response, sizeof response - 1);
     if (length <= 0) exit(1);
     response[length] = 0;
