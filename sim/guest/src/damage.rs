@@ -18,7 +18,7 @@ use squall_fault::disk::{DiscardedChange, FileDamage};
 use squall_host::{Host, pattern};
 
 use crate::config::Config;
-use crate::filesystem::GuestFiles;
+use crate::filesystem::{GuestFiles, Volume, volumes};
 use crate::rootfs::reset_layer;
 
 /// Paths in the upper layer that Squall writes.
@@ -49,19 +49,17 @@ type DataFile = (PathBuf, PathBuf);
 
 impl GuestDisk {
     pub(crate) fn new(config: &Config, host: &Host, own: &Arc<GuestFiles>) -> Self {
-        let tree = |mount_point: String, files: &Arc<GuestFiles>, subdirectory| FileTree {
-            mount_point: mount_point.into(),
-            files: Arc::downgrade(files),
-            subdirectory,
+        let root = Volume { mount_point: "/".into(), subdirectory: "/".into(), files: own.clone() };
+        let is_writable = |volume: &Volume| {
+            config.read_only_paths.iter().all(|path| Path::new(path) != volume.mount_point)
         };
-        let mut trees = vec![tree("/".to_owned(), own, "/".to_owned())];
-        for volume in host.disk.volumes(&|| Arc::new(GuestFiles::new())) {
-            if !config.read_only_paths.contains(&volume.directory) {
-                let files = GuestFiles::from_annex(volume.store);
-                trees.push(tree(volume.directory, &files, volume.subdirectory));
-            }
-        }
-        Self { config: config.clone(), trees }
+        let trees = [root].into_iter().chain(volumes(host).filter(is_writable));
+        let trees = trees.map(|Volume { mount_point, subdirectory, files }| FileTree {
+            mount_point,
+            files: Arc::downgrade(&files),
+            subdirectory,
+        });
+        Self { config: config.clone(), trees: trees.collect() }
     }
 
     /// Removes and returns the changes that the last power loss discarded.

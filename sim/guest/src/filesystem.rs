@@ -117,11 +117,15 @@ impl GuestFiles {
         }
     }
 
-    /// Downcasts the external store attached to a simulated disk, which is always a `GuestFiles`.
-    pub(crate) fn from_annex(annex: Arc<dyn ExternalStore>) -> Arc<Self> {
-        let annex: Arc<dyn std::any::Any + Send + Sync> = annex;
-        let store = annex.downcast::<Self>();
-        store.unwrap_or_else(|_| Arc::new(Self::new()))
+    /// Returns the files on a host's own disk.
+    pub(crate) fn for_host(host: &Host) -> Arc<Self> {
+        Self::downcast(host.disk.external_store(&|| Arc::new(Self::new())))
+    }
+
+    /// The external store of a simulated disk is always a `GuestFiles`.
+    fn downcast(store: Arc<dyn ExternalStore>) -> Arc<Self> {
+        let store: Arc<dyn std::any::Any + Send + Sync> = store;
+        store.downcast().unwrap_or_else(|_| Arc::new(Self::new()))
     }
 
     /// Creates a directory in the overlay's upper layer if needed, and returns its path on the
@@ -271,21 +275,33 @@ pub(crate) fn disk_mount_point(path: &Path) -> Option<PathBuf> {
     path.ancestors().find(|it| it.parent() == Some(Path::new(BASE))).map(Path::to_owned)
 }
 
-/// Returns the host's shared volumes, as (mount point in the sandbox, path on the local machine).
-pub(crate) fn volumes(host: &Host) -> io::Result<Vec<(String, PathBuf)>> {
-    let volumes = host.disk.volumes(&|| Arc::new(GuestFiles::new()));
-    let volumes = volumes.into_iter().map(|volume| {
-        let place = GuestFiles::from_annex(volume.store).ensure_dir(&volume.subdirectory)?;
-        Ok((volume.directory, place))
-    });
-    volumes.collect()
+/// A shared volume of a host.
+pub(crate) struct Volume {
+    pub(crate) mount_point: PathBuf,
+    /// The part of `files` that is mounted.
+    pub(crate) subdirectory: String,
+    pub(crate) files: Arc<GuestFiles>,
+}
+
+impl Volume {
+    /// Creates the mounted directory if needed, and returns its path on the local machine.
+    pub(crate) fn source(&self) -> io::Result<PathBuf> {
+        self.files.ensure_dir(&self.subdirectory)
+    }
+}
+
+pub(crate) fn volumes(host: &Host) -> impl Iterator<Item = Volume> {
+    host.disk.volumes(&|| Arc::new(GuestFiles::new())).into_iter().map(|volume| Volume {
+        mount_point: volume.directory.into(),
+        subdirectory: volume.subdirectory,
+        files: GuestFiles::downcast(volume.store),
+    })
 }
 
 /// Returns the creation time of each of the host's volumes, keyed by device number.
 pub(crate) fn volume_creation_times(host: &Host, own: &GuestFiles) -> BTreeMap<u64, CreationTime> {
     let (mut times, mut earliest) = (BTreeMap::new(), own.created.real);
-    for volume in host.disk.volumes(&|| Arc::new(GuestFiles::new())) {
-        let files = GuestFiles::from_annex(volume.store);
+    for Volume { files, .. } in volumes(host) {
         // Without root, the volumes and the guest's own files are on one device.
         earliest = earliest.min(files.created.real);
         let created = CreationTime { real: earliest, ..files.created };

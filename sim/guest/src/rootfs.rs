@@ -27,7 +27,7 @@ use squall_host::net::Net;
 
 use crate::clock;
 use crate::config::Config;
-use crate::filesystem::{GuestFiles, disk_mount_point, remove_all};
+use crate::filesystem::{GuestFiles, disk_mount_point, remove_all, volumes};
 use crate::machine::kernel::PERSONALITY;
 use crate::machine::procfs::TMPFS_SOURCE;
 use crate::mounts::VisibleFiles;
@@ -45,8 +45,6 @@ pub(crate) struct SandboxSetup<'a> {
     pub(crate) config: &'a Config,
     pub(crate) host: &'a Host,
     pub(crate) address: Option<IpAddr>,
-    /// Shared volumes, as (mount point in the sandbox, path on the local machine).
-    pub(crate) volumes: Vec<(String, PathBuf)>,
     pub(crate) files: &'a GuestFiles,
 }
 
@@ -193,8 +191,7 @@ impl SandboxDirectory<'_> {
             layer.write(Path::new(path), content, 0o755)?;
         }
         let mut plan = SpawnPlan::default();
-        let volumes = resident.volumes.iter().map(|(_, source)| source.as_path());
-        plan.disks.extend(volumes.chain([self.directory]).filter_map(disk_mount_point));
+        plan.disks.extend(disk_mount_point(self.directory));
         self.plan_mounts(&mut plan, resident)?;
         interface::configure_interfaces(&mut plan, *address);
         procfs::mask_kernel_entries(&mut plan, config.limits.machine_size())?;
@@ -261,9 +258,12 @@ impl SandboxDirectory<'_> {
         bind(plan, "bind-mount the upper layer", "files", "root");
         // Directories that are not stored in the upper layer, with their local paths.
         let mut external = BTreeMap::new();
-        for (target, source) in &setup.volumes {
-            container_files::populate_volume(setup.config, Path::new(target), source)?;
-            external.insert(Path::new(target), source.clone());
+        let volumes = volumes(setup.host).map(|volume| Ok((volume.source()?, volume.mount_point)));
+        let volumes = volumes.collect::<io::Result<Vec<_>>>()?;
+        for (source, target) in &volumes {
+            container_files::populate_volume(setup.config, target, source)?;
+            plan.disks.extend(disk_mount_point(source));
+            external.insert(target.as_path(), source.clone());
         }
         let tmpfs: Vec<&Path> = setup.config.tmpfs_paths().map(Path::new).collect();
         let targets = self.mounts.directories.keys().chain(&self.mounts.binds);

@@ -5,7 +5,6 @@
 //! the host's disk.
 
 use std::path::Path;
-use std::sync::Arc;
 
 use bytes::Bytes;
 use squall_host::{Diagnostics, Host, ProcessSpec, Shutdown};
@@ -49,7 +48,7 @@ pub async fn shell(
             "Shell on {name}. Virtual time is paused while you type. `exit` resumes the run."
         ));
     }
-    let store = GuestFiles::from_annex(host.disk.external_store(&|| Arc::new(GuestFiles::new())));
+    let store = GuestFiles::for_host(&host);
     let (left, leaves) = oneshot::channel();
     let door = store.exec_sender.lock().clone();
     let door = door.filter(|door| !door.is_closed());

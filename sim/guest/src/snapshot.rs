@@ -14,7 +14,7 @@ use squall_disk::sparse;
 use squall_host::Host;
 
 use crate::clock::S;
-use crate::filesystem::GuestFiles;
+use crate::filesystem::{GuestFiles, volumes};
 use crate::safe_open::{is_opaque, set_opaque};
 use crate::sys::host_ns;
 
@@ -55,14 +55,11 @@ pub fn restore(host: &Host, from: &Path) -> io::Result<()> {
 /// Returns the directories that hold a guest's files, each with its name in a snapshot and its file
 /// system.
 fn snapshot_dirs(host: &Host) -> io::Result<Vec<(String, Arc<GuestFiles>, PathBuf)>> {
-    let own = GuestFiles::from_annex(host.disk.external_store(&|| Arc::new(GuestFiles::new())));
+    let own = GuestFiles::for_host(host);
     let mut directories = vec![("files".to_owned(), own.clone(), own.ensure_dir("/")?)];
-    for (index, volume) in
-        host.disk.volumes(&|| Arc::new(GuestFiles::new())).into_iter().enumerate()
-    {
-        let files = GuestFiles::from_annex(volume.store);
-        let place = files.ensure_dir(&volume.subdirectory)?;
-        directories.push((format!("volume{index}"), files, place));
+    for (index, volume) in volumes(host).enumerate() {
+        let source = volume.source()?;
+        directories.push((format!("volume{index}"), volume.files, source));
     }
     Ok(directories)
 }

@@ -15,7 +15,7 @@ use squall_fault::SeededRandom;
 use squall_fault::disk::{DiscardedChange, UnsyncedDiscard};
 use squall_host::Host;
 
-use crate::filesystem::GuestFiles;
+use crate::filesystem::{GuestFiles, Volume, volumes};
 use crate::safe_open::GuestRoot;
 
 /// The subdirectory that the orchestrators mount. Any other volume is on a file server.
@@ -50,15 +50,13 @@ impl VolumeMount {
         discard: UnsyncedDiscard,
         random: &mut SeededRandom,
     ) -> io::Result<Vec<Self>> {
-        let volumes = host.disk.volumes(&|| Arc::new(GuestFiles::new())).into_iter();
-        let mounts = volumes.map(|volume| {
-            let files = GuestFiles::from_annex(volume.store);
+        let mounts = volumes(host).map(|Volume { mount_point, subdirectory, files }| {
             files.apply_pending_faults()?;
             files.start_tracking(discard, random.branch())?;
             let root = GuestRoot::new(format!("/proc/{pid}/root").as_ref())?;
-            let mount_point = root.real_path(volume.directory.as_ref())?;
+            let mount_point = root.real_path(&mount_point)?;
             files.users.lock().running.insert(guest.directory.clone());
-            let subdirectory = Path::new("/").join(volume.subdirectory);
+            let subdirectory = Path::new("/").join(subdirectory);
             Ok(Self { guest: guest.directory.clone(), mount_point, subdirectory, files })
         });
         mounts.collect()

@@ -17,7 +17,7 @@ use crate::config::Config;
 use crate::error::Error;
 use crate::files::Files;
 use crate::files::times::Timestamps;
-use crate::filesystem::{GuestFiles, volumes};
+use crate::filesystem::GuestFiles;
 use crate::handle::GuestHandle;
 use crate::limits::Limits;
 use crate::output::Outputs;
@@ -46,7 +46,7 @@ pub(crate) fn start(
     address: Option<IpAddr>,
 ) -> Result<Sandbox, Error> {
     raise_fd_limit();
-    let store = GuestFiles::from_annex(host.disk.external_store(&|| Arc::new(GuestFiles::new())));
+    let store = GuestFiles::for_host(host);
     let mut random = SeededRandom::from_state(sys::entropy());
     let prepared = prepare(config, host, address, &store, &mut random);
     let (clock, urandom, output, mut plan) = prepared?;
@@ -154,7 +154,7 @@ fn prepare(
     let (output, written) = pipe_with(PipeFlags::CLOEXEC)?;
     fcntl_setpipe_size(&output, OUTPUT_CAPACITY)?;
     rustix::io::ioctl_fionbio(&output, true)?;
-    let resident = SandboxSetup { config, host, address, volumes: volumes(host)?, files: store };
+    let resident = SandboxSetup { config, host, address, files: store };
     let plan = room.build_rootfs(&resident, seccomp_filter())?;
     // The child needs the pipe's write end. Our copy is closed when the plan is dropped.
     Ok((clock, urandom, output.into(), plan.redirect(written, &[1, 2])))

@@ -14,7 +14,7 @@ use std::sync::Arc;
 use rustix::event::epoll::EventFlags;
 use squall_host::{Host, Mutex};
 
-use crate::filesystem::GuestFiles;
+use crate::filesystem::{GuestFiles, volumes};
 use crate::poller::{EventSource, Poller};
 use crate::safe_open::GuestRoot;
 use crate::timestamps::watcher::WriteWatcher;
@@ -52,16 +52,11 @@ impl Timestamps {
         poller: Arc<Poller>,
     ) -> io::Result<Self> {
         let mut mounts = Vec::new();
-        for volume in host.disk.volumes(&|| Arc::new(GuestFiles::new())) {
+        for volume in volumes(host) {
             let root = GuestRoot::new(format!("/proc/{pid}/root").as_ref())?;
-            let files = GuestFiles::from_annex(volume.store);
-            let source = files.ensure_dir(&volume.subdirectory)?;
-            let path = PathBuf::from(volume.directory);
-            mounts.push(Mount {
-                mount_point: root.real_path(&path).unwrap_or(path),
-                source,
-                files,
-            });
+            let source = volume.source()?;
+            let mount_point = root.real_path(&volume.mount_point).unwrap_or(volume.mount_point);
+            mounts.push(Mount { mount_point, source, files: volume.files });
         }
         mounts.sort_by(|a, b| b.mount_point.cmp(&a.mount_point));
         mounts.push(Mount { mount_point: "/".into(), source: store.layer(), files: store.clone() });

@@ -5,7 +5,6 @@ use std::fs;
 use std::os::fd::OwnedFd;
 use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 
 use bytes::Bytes;
 use rustix::fs::AtFlags;
@@ -15,7 +14,7 @@ use super::buffers::{SyscallBuffers, moves_offset};
 use super::effects::creates_entry;
 use super::{Operation, pass_through, row};
 use crate::files::on_disk;
-use crate::filesystem::GuestFiles;
+use crate::filesystem::volumes;
 use crate::processes::ThreadId;
 use crate::sandbox::{CompletionHook, HandlerResult, Sandbox, SyscallResult, fail};
 use crate::scheduler::lock::nonblocking_command;
@@ -106,8 +105,7 @@ pub(super) fn lock(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> S
     }
     // There is no notification when another host releases a lock on a shared volume.
     let path = fd_path(sandbox, thread, call.int(0)).unwrap_or_default();
-    let volumes = sandbox.host.disk.volumes(&|| Arc::new(GuestFiles::new()));
-    let is_shared = volumes.iter().any(|volume| path.starts_with(&volume.directory));
+    let is_shared = volumes(&sandbox.host).any(|volume| path.starts_with(volume.mount_point));
     sandbox.scheduler.modify_syscall(thread, |call| call.args[1] = at_once as u64);
     SyscallResult::PassThroughThen(Box::new(move |sandbox, thread, result| {
         sandbox.scheduler.wait_for_lock(
