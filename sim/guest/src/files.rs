@@ -133,9 +133,8 @@ impl Files {
     /// Determines [`Self::is_bind_mount`] from the path of a file on the device, as process `pid`
     /// sees it.
     pub(crate) fn find_bind_mount(&mut self, pid: i32, path: Option<PathBuf>, system: u64) -> bool {
-        let mount = |path: &Path, is_link| {
-            GuestRoot::new(format!("/proc/{pid}/root").as_ref()).ok()?.mount_ids(path, is_link)
-        };
+        let mount =
+            |path: &Path, is_link| GuestRoot::for_process(pid).ok()?.mount_ids(path, is_link);
         let path: Option<PathBuf> = path.map(|path| path.components().collect()); // the name may be empty
         let found = path.and_then(|path| {
             let found = [false, true].into_iter().filter_map(|is_link| mount(&path, is_link));

@@ -3,7 +3,6 @@
 //! A [`Program`](squall_host::Program) is opaque and is loaded before the run starts, so the handle
 //! reaches the guest as a task-local value.
 
-use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -276,7 +275,7 @@ impl GuestHandle {
 
 /// Returns true if the sandbox of the process `pid` has an executable for each name.
 pub(crate) fn has_programs(pid: i32, config: &Config, names: &[String]) -> bool {
-    let Ok(root) = GuestRoot::new(Path::new(&format!("/proc/{pid}/root"))) else {
+    let Ok(root) = GuestRoot::for_process(pid) else {
         return false;
     };
     let search = config.env.get("PATH").map_or("", String::as_str);

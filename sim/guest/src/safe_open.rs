@@ -12,10 +12,9 @@ use std::path::{Path, PathBuf};
 use rustix::fs::{AtFlags, FileType, Mode, OFlags, ResolveFlags, StatxFlags, XattrFlags};
 use rustix::io::Errno;
 use rustix::process::{Gid, Uid};
+use squall_subprocess::installation::LINKS_MAX;
 
 use crate::userns::is_real_root;
-
-const LINKS_MAX: u32 = 40;
 
 /// A directory that acts as `/` when resolving paths inside it.
 pub(crate) struct GuestRoot {
@@ -33,6 +32,11 @@ impl GuestRoot {
         })
     }
 
+    /// Opens the root directory of a process or thread.
+    pub(crate) fn for_process(pid: i32) -> io::Result<Self> {
+        Self::new(format!("/proc/{pid}/root").as_ref())
+    }
+
     /// Sets the lower layers, by mount point. Symlinks that exist only there are followed, and a
     /// directory created in the upper layer copies its owner and mode from there.
     pub(crate) fn with_lower(self, lower: BTreeMap<PathBuf, PathBuf>) -> Self {
@@ -47,7 +51,7 @@ impl GuestRoot {
 
     /// Returns the metadata of a path, following symlinks within the root.
     pub(crate) fn metadata(&self, path: &Path) -> io::Result<Metadata> {
-        File::from(self.resolve(path, OFlags::PATH)?).metadata()
+        self.find(path, true)?.metadata()
     }
 
     /// Opens a file for reading. The last path component must not be a symlink.
@@ -65,8 +69,7 @@ impl GuestRoot {
 
     /// Returns the device number and mount ID of a path, or of the symlink itself if `is_link`.
     pub(crate) fn mount_ids(&self, path: &Path, is_link: bool) -> Option<(u64, u64)> {
-        let flags = if is_link { OFlags::PATH | OFlags::NOFOLLOW } else { OFlags::PATH };
-        let file = self.resolve(path, flags).ok()?;
+        let file = self.find(path, !is_link).ok()?;
         let about = rustix::fs::statx(&file, "", AtFlags::EMPTY_PATH, StatxFlags::MNT_ID).ok()?;
         Some((libc::makedev(about.stx_dev_major, about.stx_dev_minor), about.stx_mnt_id))
     }
@@ -79,7 +82,7 @@ impl GuestRoot {
 
     /// Returns true if the path exists, even as a dangling symlink.
     pub(crate) fn exists(&self, path: &Path) -> bool {
-        self.resolve(path, OFlags::PATH | OFlags::NOFOLLOW).is_ok()
+        self.find(path, false).is_ok()
     }
 
     /// Creates a directory if needed, and returns its symlink-free path on the local machine.
@@ -90,8 +93,7 @@ impl GuestRoot {
 
     /// Creates a file, replacing any existing entry of that name.
     pub(crate) fn write(&self, path: &Path, content: &[u8], mode: u32) -> io::Result<File> {
-        let name = path.file_name().ok_or(Errno::ISDIR)?;
-        let directory = self.create_dirs(path.parent().unwrap_or(path), LINKS_MAX)?;
+        let (directory, name) = self.create_parent(path)?;
         match rustix::fs::unlinkat(&directory, name, AtFlags::empty()) {
             Err(Errno::NOENT) | Ok(()) => {}
             Err(error) => return Err(error.into()),
@@ -107,19 +109,15 @@ impl GuestRoot {
     /// Creates a symlink, unless the path exists.
     pub(crate) fn link(&self, path: &Path, target: &Path) -> io::Result<()> {
         if !self.exists(path) {
-            let directory = self.ensure_dir(path.parent().unwrap_or(path))?;
-            std::os::unix::fs::symlink(
-                target,
-                directory.join(path.file_name().unwrap_or_default()),
-            )?;
+            let (directory, name) = self.create_parent(path)?;
+            rustix::fs::symlinkat(target, directory, name)?;
         }
         Ok(())
     }
 
     /// Creates a socket file that has no listener, unless the path exists.
     pub(crate) fn socket(&self, path: &Path) -> io::Result<()> {
-        let name = path.file_name().ok_or(Errno::ISDIR)?;
-        let directory = self.create_dirs(path.parent().unwrap_or(path), LINKS_MAX)?;
+        let (directory, name) = self.create_parent(path)?;
         let mode = Mode::from_raw_mode(0o666);
         match rustix::fs::mknodat(&directory, name, FileType::Socket, mode, 0) {
             Ok(()) => Ok(rustix::fs::chmodat(&directory, name, mode, AtFlags::empty())?), // override our umask
@@ -132,12 +130,16 @@ impl GuestRoot {
     /// the upper layer.
     pub(crate) fn whiteout(&self, path: &Path) -> io::Result<()> {
         if !self.exists(path) {
-            let directory = self.ensure_dir(path.parent().unwrap_or(path))?;
-            let place = directory.join(path.file_name().unwrap_or_default());
-            let nothing = Mode::empty();
-            rustix::fs::mknodat(rustix::fs::CWD, &place, FileType::CharacterDevice, nothing, 0)?;
+            let (directory, name) = self.create_parent(path)?;
+            rustix::fs::mknodat(directory, name, FileType::CharacterDevice, Mode::empty(), 0)?;
         }
         Ok(())
+    }
+
+    /// Creates the parent of a path if needed. Returns it and the last component.
+    fn create_parent<'p>(&self, path: &'p Path) -> io::Result<(OwnedFd, &'p OsStr)> {
+        let name = path.file_name().ok_or(Errno::ISDIR)?;
+        Ok((self.create_dirs(path.parent().unwrap_or(path), LINKS_MAX)?, name))
     }
 
     fn resolve(&self, path: &Path, flags: OFlags) -> rustix::io::Result<OwnedFd> {
@@ -164,7 +166,7 @@ impl GuestRoot {
         Self::new(source).ok()?.resolve(rest, OFlags::PATH | OFlags::NOFOLLOW).ok()
     }
 
-    fn create_dirs(&self, path: &Path, links_left: u32) -> rustix::io::Result<OwnedFd> {
+    fn create_dirs(&self, path: &Path, links_left: usize) -> rustix::io::Result<OwnedFd> {
         let flags = OFlags::PATH | OFlags::DIRECTORY;
         let errno = match self.resolve(path, flags) {
             Err(errno @ (Errno::NOENT | Errno::NOTDIR)) => errno,

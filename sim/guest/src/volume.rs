@@ -53,7 +53,7 @@ impl VolumeMount {
         let mounts = volumes(host).map(|Volume { mount_point, subdirectory, files }| {
             files.apply_pending_faults()?;
             files.start_tracking(discard, random.branch())?;
-            let root = GuestRoot::new(format!("/proc/{pid}/root").as_ref())?;
+            let root = GuestRoot::for_process(pid)?;
             let mount_point = root.real_path(&mount_point)?;
             files.users.lock().running.insert(guest.directory.clone());
             let subdirectory = Path::new("/").join(subdirectory);

@@ -41,8 +41,7 @@ enum TerminalWait {
 
 /// Spawns an exec session's command in this sandbox.
 pub(crate) fn start_exec_session(sandbox: &mut Sandbox, visitor: ExecSession) {
-    let root = format!("/proc/{}/root", sandbox.processes[0].pid);
-    if let Ok(inside) = GuestRoot::new(Path::new(&root)) {
+    if let Ok(inside) = GuestRoot::for_process(sandbox.processes[0].pid) {
         for (path, content) in &visitor.files {
             // Skip files that cannot be written.
             let _ = inside.write(Path::new(path), content, 0o644);

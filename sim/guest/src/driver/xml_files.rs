@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 use std::io::Read;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::Duration;
 
 use squall_host::command::WrittenFile;
@@ -29,7 +29,7 @@ pub(super) fn read(
         return Vec::new();
     }
     times.stamp_writes(now);
-    let root = GuestRoot::new(Path::new(&format!("/proc/{pid}/root"))).ok();
+    let root = GuestRoot::for_process(pid).ok();
     let mut remaining_bytes = TOTAL_BYTES_MAX;
     let files = paths.into_iter().filter_map(|path| {
         let file = root.as_ref()?.open(&path).ok()?;

@@ -53,7 +53,7 @@ impl Timestamps {
     ) -> io::Result<Self> {
         let mut mounts = Vec::new();
         for volume in volumes(host) {
-            let root = GuestRoot::new(format!("/proc/{pid}/root").as_ref())?;
+            let root = GuestRoot::for_process(pid)?;
             let source = volume.source()?;
             let mount_point = root.real_path(&volume.mount_point).unwrap_or(volume.mount_point);
             mounts.push(Mount { mount_point, source, files: volume.files });

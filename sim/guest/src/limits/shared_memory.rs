@@ -30,7 +30,7 @@ impl Limits {
         if mounts.len() <= 1 {
             return false; // only /dev/shm, which callers recognize by its path
         }
-        let root = GuestRoot::new(format!("/proc/{}/root", process.pid).as_ref());
+        let root = GuestRoot::for_process(process.pid);
         let ids =
             root.ok().and_then(|root| path.ancestors().find_map(|it| root.mount_ids(it, true)));
         ids.is_some_and(|(device, _)| mounts.contains_key(&device))
@@ -46,7 +46,7 @@ impl Limits {
 impl SharedMemory {
     /// Opens /dev/shm and the other tmpfs mounts of a process that has not run yet.
     pub(super) fn new<'a>(pid: i32, tmpfs: impl Iterator<Item = &'a str>) -> Self {
-        let root = GuestRoot::new(format!("/proc/{pid}/root").as_ref()).ok();
+        let root = GuestRoot::for_process(pid).ok();
         let mount = |path: &str| {
             let directory = root.as_ref()?.open(Path::new(path)).ok()?;
             Some((directory.metadata().ok()?.dev(), directory))

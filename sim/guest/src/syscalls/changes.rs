@@ -146,7 +146,7 @@ fn decode_path_change(tid: i32, call: &Syscall) -> io::Result<Option<TreeChange>
         Some(flags) => (flags & libc::O_TRUNC != 0).then_some(0),
         None => (row.operation == Truncate).then_some(call.args[1]),
     };
-    let root = GuestRoot::new(format!("/proc/{tid}/root").as_ref())?;
+    let root = GuestRoot::for_process(tid)?;
     let (mut paths, mut replaces) = (Vec::new(), false);
     for file in row.files {
         let Some(name) = file.path(call) else { continue };

@@ -45,7 +45,7 @@ fn is_docker_socket(sandbox: &Sandbox, thread: ThreadId, call: &Syscall) -> bool
     let path = path.split(|byte| *byte == 0).next().unwrap_or_default();
     let directory = std::fs::read_link(format!("/proc/{tid}/cwd")).unwrap_or_default();
     let path = directory.join(OsStr::from_bytes(path));
-    let Ok(root) = GuestRoot::new(format!("/proc/{tid}/root").as_ref()) else { return false };
+    let Ok(root) = GuestRoot::for_process(tid) else { return false };
     // A tmpfs or a volume can hide the socket file, so only its directory must exist.
     let resolve = |path: &Path| {
         let in_directory = || Some(root.real_path(path.parent()?).ok()?.join(path.file_name()?));

@@ -46,7 +46,7 @@ pub(super) fn open_path(tid: i32, path: &Path, follows: bool) -> Option<File> {
         .find_map(|prefix| path.strip_prefix(prefix).ok()?.to_str()?.parse().ok());
     match fd {
         Some(fd) if follows => open_fd(tid, fd),
-        _ => GuestRoot::new(format!("/proc/{tid}/root").as_ref()).ok()?.find(path, follows).ok(),
+        _ => GuestRoot::for_process(tid).ok()?.find(path, follows).ok(),
     }
 }
 

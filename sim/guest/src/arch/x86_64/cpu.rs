@@ -40,7 +40,7 @@ pub(crate) fn set_up_cpu(pid: i32, interpreter: u64) -> bool {
     let interpreter = mappings.iter().find(|mapping| mapping.start == interpreter);
     for code in mappings.iter().filter(|it| it.inode != 0 && it.permissions == "r-xp") {
         let file = if interpreter.is_some_and(|interpreter| interpreter.path == code.path) {
-            let root = GuestRoot::new(format!("/proc/{pid}/root").as_ref());
+            let root = GuestRoot::for_process(pid);
             root.and_then(|root| root.open(Path::new(&code.path)))
         } else {
             File::open(format!("/proc/{pid}/exe"))
