@@ -11,9 +11,10 @@ use std::time::Duration;
 
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::fs::{FileType, MemfdFlags, Mode, OFlags};
-use rustix::pipe::{PipeFlags, fcntl_setpipe_size, pipe_with};
 use rustix::pty::{OpenptFlags, ioctl_tiocgptpeer, unlockpt};
 use rustix::termios::{OptionalActions, OutputModes, SpecialCodeIndex, Termios};
+
+use crate::fd;
 
 /// Capacity of the output pipe, in bytes.
 const OUTPUT_CAPACITY: usize = 1 << 20;
@@ -67,16 +68,8 @@ impl Console {
         let mut commands = File::from(rustix::fs::memfd_create("commands", MemfdFlags::CLOEXEC)?);
         io::copy(&mut given, &mut commands)?;
         commands.rewind()?;
-        let (ours, output) = pipe_with(PipeFlags::CLOEXEC)?;
-        fcntl_setpipe_size(&ours, OUTPUT_CAPACITY)?;
-        rustix::io::ioctl_fionbio(&ours, true)?;
-        Ok(Self {
-            input: commands.into(),
-            output,
-            ours: ours.into(),
-            user_output: shown,
-            keyboard: None,
-        })
+        let (ours, output) = fd::output_pipe(OUTPUT_CAPACITY)?;
+        Ok(Self { input: commands.into(), output, ours, user_output: shown, keyboard: None })
     }
 
     fn from_terminal(file: OwnedFd, shown: File) -> io::Result<Self> {

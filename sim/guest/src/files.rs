@@ -6,8 +6,6 @@ pub(crate) mod times;
 pub(crate) mod write_budget;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs;
-use std::os::fd::OwnedFd;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -15,10 +13,10 @@ use squall_host::Host;
 
 use crate::config::Config;
 use crate::filesystem::{CreationTime, GuestFiles, volume_creation_times};
-use crate::proc;
 use crate::processes::{ProcessId, Processes};
 use crate::safe_open::GuestRoot;
 use crate::userns::is_real_root;
+use crate::{fd, proc};
 use history::FileHistory;
 use ids::VirtualIds;
 use times::Timestamps;
@@ -192,17 +190,12 @@ impl Files {
         if self.may_have_sync_fd(process) {
             return;
         }
-        let entries = fs::read_dir(format!("/proc/{}/fd", processes[process].pid));
-        let fds = entries.into_iter().flatten().flatten();
-        let mut fds = fds.filter_map(|entry| entry.file_name().to_str()?.parse().ok());
-        if fds.any(|fd| processes[process].dup_fd(fd).is_some_and(|file| is_sync_fd(&file))) {
+        let mut files =
+            fd::list(processes[process].pid).filter_map(|(fd, _)| processes[process].dup_fd(fd));
+        if files.any(|file| fd::has_flag(file, libc::O_DSYNC)) {
             self.on_sync_open(process);
         }
     }
-}
-
-pub(crate) fn is_sync_fd(file: &OwnedFd) -> bool {
-    rustix::fs::fcntl_getfl(file).is_ok_and(|flags| flags.bits() as i32 & libc::O_DSYNC != 0)
 }
 
 /// Returns the path if it is on the disk, that is, absolute and outside /dev, /proc and /sys. The

@@ -47,6 +47,7 @@
 //! | `events` | the syscalls and log lines at which failpoints fire |
 //! | `snapshot` | saving and restoring the writable layer across runs |
 //! | `inspect` | reads the activity and the processes of a running guest |
+//! | `fd` | the paths, types and flags of fds |
 //! | `safe_open` | symlink-safe access to guest files |
 //! | `handle`, `shell`, `console` | commands, signals and shells in a sandbox, like `docker exec` |
 //!
@@ -169,6 +170,7 @@ mod elf;
 mod entry;
 mod error;
 mod events;
+mod fd;
 mod files;
 mod filesystem;
 mod fingerprint;

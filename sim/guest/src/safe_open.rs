@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::ffi::OsStr;
 use std::fs::{File, Metadata};
 use std::io::{self, Write};
-use std::os::fd::{AsRawFd, OwnedFd};
+use std::os::fd::OwnedFd;
 use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 
@@ -14,6 +14,7 @@ use rustix::io::Errno;
 use rustix::process::{Gid, Uid};
 use squall_subprocess::installation::LINKS_MAX;
 
+use crate::fd;
 use crate::userns::is_real_root;
 
 /// A directory that acts as `/` when resolving paths inside it.
@@ -63,8 +64,7 @@ impl GuestRoot {
 
     /// Resolves a guest path to its path on the local machine.
     pub(crate) fn real_path(&self, path: &Path) -> io::Result<PathBuf> {
-        let file = self.resolve(path, OFlags::PATH)?;
-        std::fs::read_link(format!("/proc/self/fd/{}", file.as_raw_fd()))
+        fd::path(self.find(path, true)?)
     }
 
     /// Returns the device number and mount ID of a path, or of the symlink itself if `is_link`.
@@ -87,8 +87,7 @@ impl GuestRoot {
 
     /// Creates a directory if needed, and returns its symlink-free path on the local machine.
     pub(crate) fn ensure_dir(&self, path: impl AsRef<Path>) -> io::Result<PathBuf> {
-        let directory = self.create_dirs(path.as_ref(), LINKS_MAX)?;
-        std::fs::read_link(format!("/proc/self/fd/{}", directory.as_raw_fd()))
+        fd::path(self.create_dirs(path.as_ref(), LINKS_MAX)?)
     }
 
     /// Creates a file, replacing any existing entry of that name.
@@ -156,11 +155,8 @@ impl GuestRoot {
 
     /// Opens the lower layer's counterpart of `name` in an upper-layer directory.
     fn open_in_lower(&self, directory: &OwnedFd, name: &OsStr) -> Option<OwnedFd> {
-        let path =
-            |file: &OwnedFd| std::fs::read_link(format!("/proc/self/fd/{}", file.as_raw_fd()));
-        let inside =
-            path(directory).ok()?.strip_prefix(path(&self.directory).ok()?).ok()?.join(name);
-        let inside = Path::new("/").join(inside);
+        let (root, path) = (fd::path(&self.directory).ok()?, fd::path(directory).ok()?);
+        let inside = Path::new("/").join(path.strip_prefix(root).ok()?).join(name);
         let (source, rest) = (self.lower.iter().rev())
             .find_map(|(target, source)| Some((source, inside.strip_prefix(target).ok()?)))?;
         Self::new(source).ok()?.resolve(rest, OFlags::PATH | OFlags::NOFOLLOW).ok()
@@ -202,7 +198,7 @@ impl GuestRoot {
             copy_dir_ownership(&directory, name, &below)?;
         }
         if is_removed {
-            set_opaque(&Path::new("/proc/self/fd").join(made.as_raw_fd().to_string()))?;
+            set_opaque(&fd::link(&made))?;
         }
         Ok(made)
     }

@@ -8,13 +8,13 @@
 //! drivers/tty/n_tty.c). [`complete_read`] and [`wait_for_input`] handle most cases with unread input.
 //! No syscall flushes the work item in the remaining cases, which are reported as nondeterminism.
 
-use std::fs;
 use std::os::fd::OwnedFd;
 
 use rustix::event::{Timespec, poll};
 use rustix::io::ioctl_fionread;
 use rustix::termios::{LocalModes, OutputModes, tcgetattr};
 
+use crate::fd;
 use crate::poller::is_ready;
 use crate::processes::ThreadId;
 use crate::sandbox::Sandbox;
@@ -127,7 +127,7 @@ fn report_nondeterminism(sandbox: &mut Sandbox, thread: ThreadId, action: &str) 
 
 /// Also blocks until a running work item completes, including its echo of the input.
 fn has_unread_input(file: &OwnedFd) -> bool {
-    ioctl_fionread(file).is_ok_and(|bytes| bytes > 0)
+    fd::unread_bytes(file) > 0
 }
 
 /// Extends a short read with the data that was still queued, unless it reads a single line.
@@ -148,7 +148,7 @@ fn complete_read(
     loop {
         is_ready(&file);
         let room = buffers.total_len() - data.len() as u64;
-        let mut more = vec![0; ioctl_fionread(&file).unwrap_or(0).min(room) as usize];
+        let mut more = vec![0; fd::unread_bytes(&file).min(room) as usize];
         match rustix::io::read(&file, &mut more) {
             Ok(count @ 1..) => data.extend(&more[..count]),
             _ => break,
@@ -189,9 +189,7 @@ fn slave_of(sandbox: &Sandbox, thread: ThreadId, master_fd: i32) -> Option<Owned
 fn open_ends(sandbox: &Sandbox) -> Vec<(PtyEnd, Option<u32>, OwnedFd)> {
     let mut ends = Vec::new();
     for process in sandbox.processes.live() {
-        let entries = fs::read_dir(format!("/proc/{}/fd", process.pid));
-        ends.extend(entries.into_iter().flatten().flatten().filter_map(|entry| {
-            let fd = entry.file_name().to_str()?.parse().ok()?;
+        ends.extend(fd::list(process.pid).filter_map(|(fd, _)| {
             Some((end_of_fd(process.pid, fd)?, index_of_fd(process.pid, fd), process.dup_fd(fd)?))
         }));
     }

@@ -6,7 +6,6 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use rustix::event::epoll::EventFlags;
-use rustix::pipe::{PipeFlags, fcntl_setpipe_size, pipe_with};
 use squall_antithesis::{MESSAGE_DIRECTORY, MessageWatcher};
 use squall_fault::SeededRandom;
 use squall_host::Host;
@@ -35,7 +34,7 @@ use crate::spawn::ProcessNamespaces;
 use crate::sys::subprocess::GuestCountGuard;
 use crate::volume::VolumeMount;
 use crate::watchdog::Watchdog;
-use crate::{sys, syscalls};
+use crate::{fd, sys, syscalls};
 
 /// Capacity of the guest's stdout and stderr pipe, in bytes.
 const OUTPUT_CAPACITY: usize = 1 << 20;
@@ -151,13 +150,11 @@ fn prepare(
     let clock = GuestClock::new(&open(room.clock_path())?, uptime_ns)?;
     let urandom = open(room.urandom_path())?;
     rustix::io::ioctl_fionbio(&urandom, true)?;
-    let (output, written) = pipe_with(PipeFlags::CLOEXEC)?;
-    fcntl_setpipe_size(&output, OUTPUT_CAPACITY)?;
-    rustix::io::ioctl_fionbio(&output, true)?;
+    let (output, written) = fd::output_pipe(OUTPUT_CAPACITY)?;
     let resident = SandboxSetup { config, host, address, files: store };
     let plan = room.build_rootfs(&resident, seccomp_filter())?;
     // The child needs the pipe's write end. Our copy is closed when the plan is dropped.
-    Ok((clock, urandom, output.into(), plan.redirect(written, &[1, 2])))
+    Ok((clock, urandom, output, plan.redirect(written, &[1, 2])))
 }
 
 /// Raises our fd limit: each guest socket, and each fd a guest blocks on, needs an fd in this

@@ -8,9 +8,9 @@
 use std::os::fd::OwnedFd;
 
 use rustix::event::epoll::EventFlags;
-use rustix::fs::{FileType, OFlags};
 
 use super::sleep::is_interrupted;
+use crate::fd;
 use crate::processes::ThreadId;
 use crate::sandbox::{Sandbox, SyscallResult};
 use crate::scheduler::wait::ThreadWait;
@@ -65,7 +65,7 @@ pub(super) fn transferred_file(
         return None;
     }
     let file = sandbox.dup_guest_fd(thread, call.int(0))?;
-    let kind = FileType::from_raw_mode(rustix::fs::fstat(&file).ok()?.st_mode);
+    let kind = fd::file_type(&file);
     (kind.is_socket() || kind.is_fifo() || rustix::termios::isatty(&file)).then_some(file)
 }
 
@@ -92,8 +92,8 @@ pub(super) fn interrupted_write(sandbox: &Sandbox, thread: ThreadId) -> Option<O
     let is_short =
         (1..SyscallBuffers::from_syscall(tid, &call)?.total_len()).contains(&(result as u64));
     let file = transferred_file(sandbox, thread, &call)?;
-    let is_nonblocking = message_flags(&call) & libc::MSG_DONTWAIT != 0
-        || rustix::fs::fcntl_getfl(&file).ok()?.contains(OFlags::NONBLOCK);
+    let is_nonblocking =
+        message_flags(&call) & libc::MSG_DONTWAIT != 0 || fd::has_flag(&file, libc::O_NONBLOCK);
     (is_short && !is_nonblocking).then_some(file)
 }
 

@@ -4,9 +4,8 @@
 //! under the inode in the upper layer or in the volume, which is found by its path.
 
 use std::collections::BTreeMap;
-use std::fs::{self, File};
+use std::fs::File;
 use std::io;
-use std::os::fd::AsRawFd;
 use std::os::unix::fs::MetadataExt;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -14,6 +13,7 @@ use std::sync::Arc;
 use rustix::event::epoll::EventFlags;
 use squall_host::{Host, Mutex};
 
+use crate::fd;
 use crate::filesystem::{GuestFiles, volumes};
 use crate::poller::{EventSource, Poller};
 use crate::safe_open::GuestRoot;
@@ -97,7 +97,7 @@ impl Timestamps {
     /// Starts to detect the writes to a file that has just been opened for writing.
     pub(crate) fn watch(&mut self, file: &File, times: SharedTimes) {
         let mut watcher = self.watcher.lock();
-        let result = watcher.watch(&proc_path(file), times).and_then(|inotify| {
+        let result = watcher.watch(&fd::link(file), times).and_then(|inotify| {
             let watch =
                 |it: Arc<Poller>| it.watch(inotify, EventSource::FileWrites, EventFlags::IN);
             self.poller.take().map_or(Ok(()), watch)
@@ -127,18 +127,9 @@ impl Timestamps {
     }
 }
 
-/// Returns the path of one of our files, as the guest sees it.
-pub(crate) fn guest_path(file: &File) -> Option<PathBuf> {
-    fs::read_link(proc_path(file)).ok()
-}
-
-fn proc_path(file: &File) -> PathBuf {
-    format!("/proc/self/fd/{}", file.as_raw_fd()).into()
-}
-
 /// Returns the table and the inode number of a file that outlives the sandbox.
 fn locate<'a>(mounts: &'a [Mount], file: &File) -> Option<(&'a TimestampTable, u64)> {
-    let path = guest_path(file)?;
+    let path = fd::path(file).ok()?;
     mounts.iter().find_map(|mount| {
         let local = mount.source.join(path.strip_prefix(&mount.mount_point).ok()?);
         Some((&mount.files.timestamps, local.symlink_metadata().ok()?.ino()))

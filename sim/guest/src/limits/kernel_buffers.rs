@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 use std::fs;
 
 use super::Limits;
+use crate::fd;
 use crate::poller::is_ready;
 use crate::processes::Processes;
 use crate::scheduler::Scheduler;
@@ -69,21 +70,19 @@ impl Limits {
         let (mut seen, mut fd_count) = (BTreeSet::new(), 0);
         let (mut queued_bytes, mut capacity_bytes, mut nonempty_capacity_bytes) = (0, 0, 0);
         for process in processes.live() {
-            let entries = fs::read_dir(format!("/proc/{}/fd", process.pid));
-            for entry in entries.into_iter().flatten().flatten() {
+            for (fd, link) in fd::list(process.pid) {
                 fd_count += 1;
-                let link = fs::read_link(entry.path()).unwrap_or_default();
+                let link = fs::read_link(link).unwrap_or_default();
                 let size_bytes = match link.to_str().and_then(|link| link.split_once(":[")) {
                     Some(("pipe", _)) => PIPE_BYTES,
                     Some(("socket", _)) => SOCKET_BYTES,
                     _ => continue,
                 };
                 if seen.insert(link)
-                    && let Ok(fd) = entry.file_name().to_string_lossy().parse()
                     && let Some(file) = process.dup_fd(fd)
                     && sockets.find(&file).is_none()
                 {
-                    let unread_bytes = rustix::io::ioctl_fionread(&file).unwrap_or(0);
+                    let unread_bytes = fd::unread_bytes(&file);
                     queued_bytes += unread_bytes;
                     capacity_bytes += size_bytes;
                     // The first datagram may be empty.

@@ -4,13 +4,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::io::{Seek, read_to_string};
-use std::os::fd::{AsRawFd, OwnedFd};
+use std::os::fd::OwnedFd;
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
 use rustix::fs::{FlockOperation, flock, fstatvfs};
 
 use super::Limits;
+use crate::fd;
 use crate::processes::GuestProcess;
 use crate::safe_open::GuestRoot;
 
@@ -62,7 +63,7 @@ impl SharedMemory {
             self.close_unused_memfds();
         }
         if flock(guest_file, FlockOperation::NonBlockingLockShared).is_ok() {
-            self.memfds.extend(File::open(format!("/proc/self/fd/{}", guest_file.as_raw_fd())));
+            self.memfds.extend(File::open(fd::link(guest_file)));
         }
     }
 

@@ -5,10 +5,10 @@ use std::fs::File;
 use std::io::{self, Read};
 use std::os::fd::OwnedFd;
 
-use rustix::pipe::{PipeFlags, fcntl_setpipe_size, pipe_with};
 use squall_antithesis::{TEXT_LINE_MAX_BYTES, is_line_complete};
 use squall_host::output::StandardOutput;
 
+use crate::fd;
 use crate::processes::ProcessId;
 use crate::sys::host_ns;
 
@@ -67,10 +67,8 @@ impl GuestOutput {
 
     /// Creates a pipe for a command's stdout or stderr. Returns its reader and its write end.
     pub(crate) fn for_command(log: StandardOutput) -> io::Result<(Self, OwnedFd)> {
-        let (reader, writer) = pipe_with(PipeFlags::CLOEXEC)?;
-        fcntl_setpipe_size(&reader, COMMAND_PIPE_BYTES)?;
-        rustix::io::ioctl_fionbio(&reader, true)?;
-        Ok((Self::new(reader.into(), log), writer))
+        let (reader, writer) = fd::output_pipe(COMMAND_PIPE_BYTES)?;
+        Ok((Self::new(reader, log), writer))
     }
 
     /// Logs a denied operation or exceeded limit once, and records it as the likely cause if the
@@ -175,7 +173,7 @@ impl GuestOutput {
 
     /// Returns the length of the stream, including the data that has not been read.
     pub(crate) fn written_bytes(&self) -> u64 {
-        self.read_bytes + rustix::io::ioctl_fionread(&self.pipe).unwrap_or(0)
+        self.read_bytes + fd::unread_bytes(&self.pipe)
     }
 
     pub(crate) fn is_same_pipe(&self, file: &OwnedFd) -> bool {

@@ -4,14 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::os::fd::OwnedFd;
 use std::time::Duration;
 
-use rustix::fs::{FileType, fstat};
-
 use super::Sandbox;
 use crate::computation::meter::{BurstSegment, ComputationMeter, CpuSample};
 use crate::computation::{ComputationKind, ComputationOptions, LongComputation};
 use crate::processes::{ProcessId, ThreadId};
 use crate::scheduler::wait::ThreadWait;
-use crate::{symbols, sys};
+use crate::{fd, symbols, sys};
 
 /// How many times its charged time a computation must use to be reported.
 const UNDERCHARGE_FACTOR: u32 = 4;
@@ -135,8 +133,7 @@ impl Sandbox {
     fn has_piped_output(&mut self, thread: ThreadId) -> bool {
         [libc::STDOUT_FILENO, libc::STDERR_FILENO].into_iter().any(|fd| {
             self.dup_guest_fd(thread, fd).is_some_and(|file| {
-                fstat(&file).is_ok_and(|stat| FileType::from_raw_mode(stat.st_mode).is_fifo())
-                    && !self.is_logged_pipe(thread, &file)
+                fd::file_type(&file).is_fifo() && !self.is_logged_pipe(thread, &file)
             })
         })
     }

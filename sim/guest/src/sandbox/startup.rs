@@ -7,13 +7,14 @@
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::os::fd::{AsRawFd, OwnedFd};
+use std::os::fd::OwnedFd;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use rustix::fs::{FileType, Stat};
 
 use super::Sandbox;
+use crate::fd;
 use crate::files::ids::FileId;
 use crate::handle::{StartupEvent, StartupOptions};
 use crate::processes::{ProcessId, ThreadId};
@@ -157,7 +158,7 @@ impl Sandbox {
         if let Some(has_classes) = process.files.get(&key).copied() {
             return self.charge(thread, Work::ClassRead, has_classes.into());
         }
-        let path = fs::read_link(format!("/proc/self/fd/{}", file.as_raw_fd())).unwrap_or_default();
+        let path = fd::path(file).unwrap_or_default();
         let (name, size_kb) = (file_name(&path), (stat.st_size as u64 + 500) / 1_000);
         let extension = name.rsplit_once('.').map_or("", |(_, extension)| extension);
         let runtime = process.runtime;

@@ -1,7 +1,6 @@
 //! A guest's timers: timerfds, and timers that raise a signal.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt::Display;
 use std::fs;
 use std::os::fd::OwnedFd;
 
@@ -10,10 +9,10 @@ use super::thread::ThreadStatus;
 use crate::clock::cpu_time::CpuScope;
 use crate::clock::{Clock, GuestClock, S};
 use crate::poller::is_ready;
-use crate::proc;
 use crate::processes::{GuestProcess, ProcessId, Processes, ThreadId};
 use crate::sys::{self, is_same_file};
 use crate::tracee;
+use crate::{fd, proc};
 
 #[derive(Default)]
 pub(crate) struct Timers {
@@ -64,20 +63,17 @@ struct TimerFd {
     unread: u32,
 }
 
-/// Returns the `eventfd-id` of an fd, which identifies an eventfd across processes. `process` may
-/// be `self`.
-fn eventfd_id(process: impl Display, descriptor: impl Display) -> Option<u64> {
-    let about = proc::fdinfo(process, descriptor);
+/// Returns the `eventfd-id` of an fd, which identifies an eventfd across processes.
+fn eventfd_id(pid: i32, descriptor: i32) -> Option<u64> {
+    let about = proc::fdinfo(pid, descriptor);
     proc::field(&about, "eventfd-id:")?.parse().ok()
 }
 
 /// Returns the IDs of all eventfds that a process has open.
 fn eventfds(pid: i32) -> impl Iterator<Item = u64> {
-    let files = fs::read_dir(format!("/proc/{pid}/fd")).into_iter().flatten();
-    files.flatten().filter_map(move |file| {
-        let is_one =
-            fs::read_link(file.path()).is_ok_and(|to| to.ends_with("anon_inode:[eventfd]"));
-        is_one.then(|| eventfd_id(pid, file.file_name().display()))?
+    fd::list(pid).filter_map(move |(fd, link)| {
+        let is_eventfd = fs::read_link(link).is_ok_and(|to| to.ends_with("anon_inode:[eventfd]"));
+        is_eventfd.then(|| eventfd_id(pid, fd))?
     })
 }
 

@@ -10,12 +10,12 @@ use super::events::path_text;
 use super::files::file_path;
 use super::{Operation, row};
 use crate::files::on_disk;
-use crate::proc;
 use crate::processes::ThreadId;
 use crate::sandbox::Sandbox;
 use crate::scheduler::thread::ThreadStatus;
 use crate::sys::host_ns;
 use crate::timestamps::Timestamp;
+use crate::{fd, proc};
 
 /// Maximum number of reported threads.
 const THREADS_MAX: usize = 16;
@@ -62,9 +62,7 @@ fn thread_activity(sandbox: &Sandbox, thread: ThreadId) -> Option<ThreadActivity
 
 /// Returns the path, and the real device and inode number, of a process's writable regular files.
 fn files_open_for_writing(pid: i32) -> impl Iterator<Item = (String, (u64, u64))> {
-    let entries = fs::read_dir(format!("/proc/{pid}/fd")).into_iter().flatten().flatten();
-    entries.filter_map(|entry| {
-        let link = entry.path();
+    fd::list(pid).filter_map(|(_, link)| {
         let path = on_disk(fs::read_link(&link).ok()?)?;
         // The mode of the link is the access mode of the fd (proc_pid_fd(5)).
         let is_writable = link.symlink_metadata().ok()?.mode() & libc::S_IWUSR != 0;

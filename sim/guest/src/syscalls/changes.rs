@@ -3,18 +3,19 @@
 //! If the host can lose power, a second seccomp filter stops all writes. Such a stop takes no
 //! virtual time, is not traced and does not switch threads, so the run is the same without it.
 
-use std::os::fd::{AsRawFd, OwnedFd};
+use std::io;
+use std::os::fd::OwnedFd;
 use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
-use std::{fs, io};
 
-use rustix::fs::{FileType, OFlags};
+use rustix::fs::OFlags;
 use squall_disk::rollback::TreeChange;
 
 use super::buffers::moves_offset;
 use super::paths::{absolute_path, read_path};
 use super::row::OpenFlags;
 use super::{Operation, SyscallBuffers, row};
+use crate::fd;
 use crate::processes::ThreadId;
 use crate::safe_open::GuestRoot;
 use crate::sandbox::Sandbox;
@@ -41,9 +42,8 @@ pub(super) fn regular_file(
     thread: ThreadId,
     fd: i32,
 ) -> Option<(OwnedFd, PathBuf)> {
-    let file = sandbox.dup_guest_fd(thread, fd)?;
-    let is_file = FileType::from_raw_mode(rustix::fs::fstat(&file).ok()?.st_mode).is_file();
-    let path = is_file.then(|| current_path(&file))??;
+    let file = sandbox.dup_guest_fd(thread, fd).filter(|file| fd::file_type(file).is_file())?;
+    let path = fd::path(&file).ok()?;
     Some((file, path))
 }
 
@@ -113,11 +113,6 @@ pub(crate) fn open_flags(tid: i32, call: &Syscall) -> Option<i32> {
         OpenFlags::Pointer(index) => tracee::read_words::<1>(tid, call.args[index])[0] as i32,
         OpenFlags::Fixed(flags) => flags,
     })
-}
-
-/// Returns the guest path of one of our fds.
-pub(super) fn current_path(file: &OwnedFd) -> Option<PathBuf> {
-    fs::read_link(format!("/proc/self/fd/{}", file.as_raw_fd())).ok()
 }
 
 /// Returns the change that a sync of `path` makes. A removed file may have another name.

@@ -8,6 +8,7 @@ use rustix::fs::{FileType, Stat};
 use super::buffers::moves_offset;
 use super::changes::{regular_file, written_fd};
 use super::{Operation, SyscallBuffers, row};
+use crate::fd;
 use crate::files::on_disk;
 use crate::processes::ThreadId;
 use crate::sandbox::{Sandbox, SyscallResult};
@@ -89,10 +90,9 @@ pub(crate) fn update_write_budget(sandbox: &mut Sandbox, thread: ThreadId, call:
 }
 
 fn writes_to_socket(sandbox: &Sandbox, thread: ThreadId, call: &Syscall) -> bool {
-    let stat = |fd| rustix::fs::fstat(sandbox.dup_guest_fd(thread, fd)?).ok();
-    let is_socket = |stat: Stat| FileType::from_raw_mode(stat.st_mode).is_socket();
+    let file = written_fd(call).and_then(|fd| sandbox.dup_guest_fd(thread, fd));
     row(call.number).operation == Operation::Send
-        || written_fd(call).and_then(stat).is_some_and(is_socket)
+        || file.is_some_and(|file| fd::file_type(file).is_socket())
 }
 
 fn requested_bytes(sandbox: &Sandbox, thread: ThreadId, call: &Syscall) -> Option<u64> {

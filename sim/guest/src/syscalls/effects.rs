@@ -11,9 +11,9 @@ use super::cost::CREATE_NS;
 use super::events::path_text;
 use super::paths::{absolute_path, open_argument, open_fd, open_parent, open_path, read_path};
 use super::{Operation, row};
+use crate::fd;
 use crate::files::history::HistoryEntry;
 use crate::files::on_disk;
-use crate::files::times::guest_path;
 use crate::processes::ThreadId;
 use crate::sandbox::{Sandbox, SyscallResult};
 use crate::timestamps::{SharedTimes, Timestamp, timestamp};
@@ -112,7 +112,7 @@ impl Effect {
                 let command_id = sandbox.process(thread).command_id;
                 if row.operation == Operation::Rename
                     && command_id != 0
-                    && let Some(path) = open().and_then(|file| guest_path(&file))
+                    && let Some(path) = open().and_then(|file| fd::path(file).ok())
                 {
                     sandbox.output.on_file_replaced(command_id, &path);
                 }
@@ -140,8 +140,8 @@ fn on_open(
     creates: bool,
 ) -> Option<()> {
     let (tid, now) = (sandbox.scheduler[thread].tid, sandbox.file_time());
-    let file = open_fd(tid, fd).filter(|it| it.metadata().is_ok_and(|it| it.is_file()))?;
-    let path = guest_path(&file).filter(|it| !it.starts_with("/proc"))?;
+    let file = open_fd(tid, fd).filter(|file| fd::file_type(file).is_file())?;
+    let path = fd::path(&file).ok().filter(|it| !it.starts_with("/proc"))?;
     let times = sandbox.files.times().entry(&file);
     let mut change = None;
     // `creates` is also true for an existing file behind a link such as /dev/stdout.

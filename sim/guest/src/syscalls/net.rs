@@ -9,10 +9,9 @@ use rustix::net::sockopt::socket_acceptconn;
 use super::buffers::SyscallBuffers;
 use super::memory::time_ns;
 use super::time::block_unless_expired;
-use super::wait::{self, is_nonblocking, timeout_ns};
+use super::wait::{self, timeout_ns};
 use super::{address, datagram, docker_socket};
 use crate::poller::is_ready;
-use crate::proc;
 use crate::processes::ThreadId;
 use crate::sandbox::{HandlerResult, Sandbox, SyscallResult, fail};
 use crate::scheduler::wait::ThreadWait;
@@ -21,6 +20,7 @@ use crate::sockets::udp::UdpState;
 use crate::sockets::{GuestSocket, ReconnectBehavior, SocketId, SocketState, interface};
 use crate::sys::probe_socket::ProbeSocket;
 use crate::tracee::{self, Syscall};
+use crate::{fd, proc};
 
 /// Returns the open(2) flags of a guest fd, including `O_CLOEXEC`.
 fn file_flags(sandbox: &Sandbox, thread: ThreadId, descriptor: u64) -> u64 {
@@ -139,7 +139,7 @@ pub(super) fn connect(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -
     // A Unix socket never fails with EINPROGRESS, so the call blocks until it is connected.
     let is_unix = docker_socket::redirect(sandbox, thread, call);
     let (id, file) = emulated_socket(sandbox, thread, call)?;
-    let may_wait = is_unix || !is_nonblocking(file.as_fd());
+    let may_wait = is_unix || !fd::has_flag(&file, libc::O_NONBLOCK);
     let socket = sandbox.sockets.get(id).ok_or(SyscallResult::PassThrough)?;
     let (tid, place) = (sandbox.scheduler[thread].tid, (call.args[1], call.args[2]));
     let read_peer = |socket: &GuestSocket| {
@@ -358,16 +358,12 @@ pub(super) fn receive(
         // At the end of a failed connection, report its error once. EPIPE is reported only to
         // writers.
         SocketState::Failed(_)
-            if socket.errno != libc::EPIPE && is_ready(&file) && !has_bytes(&file) =>
+            if socket.errno != libc::EPIPE && is_ready(&file) && fd::unread_bytes(&file) == 0 =>
         {
             socket.take_error(&file).map_or_else(|| without_address(sandbox, thread, call), fail)
         }
         _ => without_address(sandbox, thread, call),
     })
-}
-
-fn has_bytes(file: &OwnedFd) -> bool {
-    rustix::io::ioctl_fionread(file).is_ok_and(|bytes| bytes > 0)
 }
 
 fn accept(
@@ -446,9 +442,7 @@ pub(super) fn getsockname(
 /// Handles network interface ioctls (netdevice(7)) on a socket of any type.
 pub(super) fn ioctl(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> HandlerResult {
     let file = sandbox.dup_guest_fd(thread, call.int(0)).ok_or(SyscallResult::PassThrough)?;
-    if !rustix::fs::fstat(&file)
-        .is_ok_and(|about| FileType::from_raw_mode(about.st_mode).is_socket())
-    {
+    if !fd::file_type(&file).is_socket() {
         return Err(SyscallResult::PassThrough);
     }
     let (tid, own) = (sandbox.scheduler[thread].tid, sandbox.sockets.host_address);

@@ -3,7 +3,6 @@
 
 use std::fs::{self, File, Permissions};
 use std::io::Read;
-use std::os::fd::AsRawFd;
 use std::os::unix::fs::{FileExt, PermissionsExt};
 use std::sync::atomic::Ordering;
 
@@ -17,11 +16,11 @@ use crate::clock::S;
 use crate::clock::cpu_time::CpuScope;
 use crate::machine::procfs::{self, ProcContents, ProcPath, ProcState, StatTimes, TaskState};
 use crate::machine::sysfs;
-use crate::proc;
 use crate::processes::ThreadId;
 use crate::sandbox::{Sandbox, SyscallResult};
 use crate::sockets::listing::{SocketFamily, route};
 use crate::tracee::{self, Syscall};
+use crate::{fd, proc};
 
 /// The mode of a simulated file. It distinguishes the file from the guest's own memfds.
 const FILE_MODE: u32 = 0o444;
@@ -166,7 +165,7 @@ fn open_memfd(
 /// Returns what the guest must read from an fd, or `None` if it is not a file in /proc.
 fn contents_of_proc_fd(sandbox: &mut Sandbox, thread: ThreadId, fd: i32) -> Option<ProcContents> {
     let file = File::from(sandbox.dup_guest_fd(thread, fd)?);
-    let path = fs::read_link(format!("/proc/self/fd/{}", file.as_raw_fd())).ok()?;
+    let path = fd::path(&file).ok()?;
     if path.strip_prefix(sysfs::CGROUP_DIRECTORY) == Ok("cpu.stat".as_ref()) {
         return Some((sysfs::cpu_stat(sandbox.clock.cpu_time(CpuScope::Sandbox)) + "\n").into());
     }

@@ -8,7 +8,7 @@ use super::files::file_path;
 use super::paths::open_argument;
 use super::{row, user};
 use crate::clock::S;
-use crate::files::times::guest_path;
+use crate::fd;
 use crate::processes::ThreadId;
 use crate::sandbox::{Sandbox, SyscallResult};
 use crate::settings::GuestUser;
@@ -118,7 +118,7 @@ fn rewrite_times(
 
 /// Reports the FIFO that serves as `/dev/random` and `/dev/urandom` as a character device.
 fn show_random_device(stat: &mut StatBuffer, file: Option<File>) {
-    let is_random = file.and_then(|it| guest_path(&it)).is_some_and(|it| it.ends_with("random"));
+    let is_random = file.and_then(|it| fd::path(it).ok()).is_some_and(|it| it.ends_with("random"));
     let (layout, minor) = (stat.layout, if is_random { 8 } else { 9 });
     stat.set_u32(layout.mode, libc::S_IFCHR | 0o666);
     stat.set_u32(layout.links, 1);

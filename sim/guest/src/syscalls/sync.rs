@@ -10,18 +10,16 @@ use std::path::{Path, PathBuf};
 use squall_disk::rollback::TreeChange;
 use squall_host::disk::ExternalAccess;
 
-use super::changes::{
-    current_path, open_flags, regular_file, sync_change, track_change, written_fd,
-};
+use super::changes::{open_flags, regular_file, sync_change, track_change, written_fd};
 use super::files::{DiskResult, disk_fd_path, submit_to_disk};
 use super::rule::{Condition, Test, has};
 use super::{Operation, cost, effects, row};
-use crate::files::{is_sync_fd, on_disk};
-use crate::proc;
+use crate::files::on_disk;
 use crate::processes::ThreadId;
 use crate::sandbox::{HandlerResult, Sandbox, SyscallResult, fail};
 use crate::scheduler::wait::ThreadWait;
 use crate::tracee::Syscall;
+use crate::{fd, proc};
 
 /// The `pwritev2` flags that make one write synchronous.
 pub(super) const HAS_SYNC_FLAG: Condition = has!(5, RWF_SYNC | RWF_DSYNC);
@@ -47,12 +45,7 @@ pub(super) fn fsync(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> 
 
 /// Returns true if all files of a `syncfs` or `msync` are on a tmpfs.
 fn syncs_only_tmpfs(sandbox: &Sandbox, thread: ThreadId, call: &Syscall) -> bool {
-    let paths = match call.number {
-        libc::SYS_msync => mapped_paths(sandbox.process(thread).pid, call),
-        _ => Vec::from_iter(
-            sandbox.dup_guest_fd(thread, call.int(0)).as_ref().and_then(current_path),
-        ),
-    };
+    let paths = synced_paths(sandbox, thread, call, sandbox.dup_guest_fd(thread, call.int(0)));
     let is_in_memory = |path: PathBuf| {
         on_disk(path).is_none_or(|it| sandbox.limits.is_on_tmpfs(sandbox.process(thread), &it))
     };
@@ -103,7 +96,7 @@ pub(crate) fn sync_write_target(
         has_sync_flag(call) || sandbox.files.may_have_sync_fd(sandbox.scheduler[thread].process)
     })?;
     let (file, path) = regular_file(sandbox, thread, fd)?;
-    let is_sync = has_sync_flag(call) || is_sync_fd(&file);
+    let is_sync = has_sync_flag(call) || fd::has_flag(&file, libc::O_DSYNC);
     (is_sync && !sandbox.limits.is_on_tmpfs(sandbox.process(thread), &path))
         .then_some((file, on_disk(path)?))
 }
@@ -120,10 +113,7 @@ fn wait_for_sync(
     let complete = move |sandbox: &mut Sandbox, thread, result: DiskResult| {
         if sandbox.files.tracks_changes() {
             // The file may have been renamed during the wait.
-            let paths = match call.number {
-                libc::SYS_msync => mapped_paths(sandbox.process(thread).pid, &call),
-                _ => Vec::from_iter(file.as_ref().and_then(current_path)),
-            };
+            let paths = synced_paths(sandbox, thread, &call, file);
             let changes = match result {
                 Ok(_) if paths.is_empty() => vec![TreeChange::SyncAll],
                 Ok(_) => paths.into_iter().map(sync_change).collect(),
@@ -137,9 +127,17 @@ fn wait_for_sync(
     submit_to_disk(sandbox, thread, (ExternalAccess::Sync, path), Vec::new(), complete)
 }
 
-/// Returns the files that are mapped in the address range of an `msync`.
-fn mapped_paths(pid: i32, call: &Syscall) -> Vec<PathBuf> {
-    let [start, len, ..] = call.args;
+/// Returns the files that are mapped in the address range of an `msync`, or else the path of `file`.
+fn synced_paths(
+    sandbox: &Sandbox,
+    thread: ThreadId,
+    call: &Syscall,
+    file: Option<OwnedFd>,
+) -> Vec<PathBuf> {
+    if call.number != libc::SYS_msync {
+        return Vec::from_iter(file.and_then(|file| fd::path(file).ok()));
+    }
+    let (pid, [start, len, ..]) = (sandbox.process(thread).pid, call.args);
     let mut mappings = proc::mappings(pid);
     mappings.retain(|it| it.start < start.saturating_add(len) && start < it.end);
     let links =

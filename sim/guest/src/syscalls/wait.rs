@@ -1,9 +1,9 @@
 //! Syscalls that block on file descriptors: reads, `accept`, `poll`, `select` and `epoll_wait`.
 
-use std::os::fd::{AsFd, AsRawFd, BorrowedFd, OwnedFd};
+use std::os::fd::OwnedFd;
 
 use rustix::event::epoll::EventFlags;
-use rustix::fs::{FileType, OFlags};
+use rustix::fs::FileType;
 use rustix::net::sockopt::{Timeout, socket_timeout};
 
 use super::fast_path::{self, count_unnecessary_stop};
@@ -18,7 +18,7 @@ use crate::scheduler::signal;
 use crate::scheduler::wait::ThreadWait;
 use crate::sockets::SocketId;
 use crate::tracee::Syscall;
-use crate::{proc, sysno};
+use crate::{fd, proc, sysno};
 
 /// Size of `struct epoll_event`. Its last eight bytes are the data.
 const EPOLL_EVENT_SIZE: usize = size_of::<libc::epoll_event>();
@@ -128,19 +128,8 @@ fn is_any_ready(files: &[(OwnedFd, EventFlags)]) -> bool {
     !files.is_empty() && has_events(files.iter().map(|(file, events)| (file, *events)))
 }
 
-/// Returns true if the fd has `O_NONBLOCK` set.
-pub(super) fn is_nonblocking(file: BorrowedFd<'_>) -> bool {
-    let flags = rustix::fs::fcntl_getfl(file);
-    flags.is_ok_and(|flags| flags.contains(OFlags::NONBLOCK))
-}
-
-fn is_write_only(file: &OwnedFd) -> bool {
-    rustix::fs::fcntl_getfl(file).is_ok_and(|flags| flags.contains(OFlags::WRONLY))
-}
-
 fn is_epoll(file: &OwnedFd) -> bool {
-    let link = std::fs::read_link(format!("/proc/self/fd/{}", file.as_raw_fd()));
-    link.is_ok_and(|link| link.as_os_str() == "anon_inode:[eventpoll]")
+    fd::path(file).is_ok_and(|link| link.as_os_str() == "anon_inode:[eventpoll]")
 }
 
 /// Handles the read syscalls and `accept`, which blocks on a listener in the same way.
@@ -161,8 +150,8 @@ pub(super) fn read(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> H
     net::check_receive(socket.and_then(|id| sandbox.sockets.get(id)), call, &file, &about)?;
     let may_wait = !FileType::from_raw_mode(about.st_mode).is_file()
         && net::message_flags(call) & libc::MSG_DONTWAIT == 0
-        && !is_nonblocking(file.as_fd());
-    if may_wait && !is_ready(&file) && (socket.is_some() || !is_write_only(&file)) {
+        && !fd::has_flag(&file, libc::O_NONBLOCK);
+    if may_wait && !is_ready(&file) && (socket.is_some() || !fd::has_flag(&file, libc::O_WRONLY)) {
         let timeout_ns = socket_timeout_ns(sandbox, &file, socket, libc::SO_RCVTIMEO);
         let signalfd_mask = signalfd_mask(sandbox, thread, call.int(0));
         let files = vec![(file, EventFlags::IN)];
