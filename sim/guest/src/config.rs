@@ -170,7 +170,6 @@ impl Config {
         cache: &MountCache,
         problems: &mut FileProblems,
     ) -> Option<Self> {
-        let limits = GuestLimits { cpu_millis: launch.cpu_limit_millis, ..guest.limits() };
         let missing = |kind: &str, path: PathBuf| {
             let message = format!("{kind} `{}` does not exist", path.display());
             InvalidValue::new(message, "use a path relative to the directory of this file")
@@ -287,9 +286,8 @@ impl Config {
             config.stop_signal.get_or_insert(entry::stop_signal(&name));
         }
         config.cpu_per_request = guest.cpu_per_request.0;
-        let processes = guest.processes.unwrap_or(config.limits.processes);
-        config.limits =
-            GuestLimits { memory_bytes: config.limits.memory_bytes, processes, ..limits };
+        config.limits.processes = guest.processes.unwrap_or(config.limits.processes);
+        config.limits.disk_bytes = guest.disk.map_or(config.limits.disk_bytes, u64::from);
         config.notes.extend(notes);
         Some(config)
     }

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use squall_host::ProcessSpec;
 use squall_host::container::{Capabilities, SHM_DIRECTORY};
@@ -13,7 +14,7 @@ use squall_view::ProjectView;
 use crate::config::{Config, no_rdrand};
 use crate::entry;
 use crate::mounts::VisibleFiles;
-use crate::settings::{Guest, GuestUser, UserAccounts};
+use crate::settings::{GuestLimits, GuestUser, UserAccounts};
 
 impl Config {
     /// Returns the mount points of the tmpfs mounts other than /dev/shm.
@@ -42,7 +43,7 @@ impl Config {
         let mut env = spec.env.clone();
         env.entry("HOME".to_owned()).or_insert_with(|| accounts.home(user));
         env.extend([no_rdrand()]);
-        let mut limits = Guest::default().limits();
+        let mut limits = GuestLimits::default();
         limits.cpu_millis = spec.cpu_limit_millis;
         limits.memory_bytes = spec.memory_limit_bytes.unwrap_or(limits.memory_bytes);
         limits.processes = limits.processes.min(spec.container.pids_limit.unwrap_or(u32::MAX));
@@ -65,7 +66,7 @@ impl Config {
             groups: if is_root { Vec::new() } else { accounts.supplementary_groups(user) },
             stop_signal: spec.stop_signal.as_deref().and_then(entry::parse_signal),
             notes: Vec::new(),
-            cpu_per_request: Guest::default().cpu_per_request.0,
+            cpu_per_request: Duration::ZERO,
             files: files.map(|(path, content)| (path.into(), content)).collect(),
             covered: spec.files.covered().iter().map(PathBuf::from).collect(),
             mounts,

@@ -194,7 +194,7 @@ impl SandboxDirectory<'_> {
         plan.disks.extend(disk_mount_point(self.directory));
         self.plan_mounts(&mut plan, resident)?;
         interface::configure_interfaces(&mut plan, *address);
-        procfs::mask_kernel_entries(&mut plan, config.limits.machine_size())?;
+        procfs::mask_kernel_entries(&mut plan, config.limits)?;
         if config.container.has_open_stdin {
             redirect_stdin_to_empty_fifo(&mut plan);
         } else {

@@ -8,8 +8,6 @@ use serde::Deserialize;
 use squall_units::{Bytes, Time};
 use squall_yaml::{Either, Located};
 
-use crate::machine::MachineSize;
-
 /// The value of `run`: the command as a list, or a map of settings.
 pub type GuestSettings = Either<Vec<Located<String>>, Guest>;
 
@@ -56,33 +54,37 @@ pub struct Guest {
 pub struct GuestLimits {
     pub memory_bytes: u64,
     pub disk_bytes: u64,
+    /// Maximum number of processes and threads.
     pub processes: u32,
     /// The CPU quota that the guest reads from its cgroup, in thousandths of a CPU.
     pub cpu_millis: Option<u64>,
 }
 
 impl GuestLimits {
-    pub(crate) fn machine_size(self) -> MachineSize {
-        let Self { memory_bytes, cpu_millis, processes, .. } = self;
-        MachineSize { memory_bytes, cpu_millis, processes }
+    /// Returns the host's memory. As on Docker, it does not shrink with the container's limit. The
+    /// JVM ignores a limit that is not below it.
+    pub(crate) fn total_bytes(&self) -> u64 {
+        const DEFAULT_BYTES: u64 = 8 << 30;
+        match self.memory_bytes {
+            ..=DEFAULT_BYTES => DEFAULT_BYTES,
+            limit => limit.saturating_add(1 << 30),
+        }
+    }
+
+    /// Returns the container's memory usage. It is constant, because the real one depends on the
+    /// kernel.
+    pub(crate) fn used_bytes(&self) -> u64 {
+        self.memory_bytes / 4
+    }
+
+    pub(crate) fn free_bytes(&self) -> u64 {
+        self.total_bytes() - self.used_bytes()
     }
 }
 
 impl Default for GuestLimits {
     fn default() -> Self {
         Self { memory_bytes: 8 << 30, disk_bytes: 4 << 30, processes: 4_096, cpu_millis: None }
-    }
-}
-
-impl Guest {
-    pub(crate) fn limits(&self) -> GuestLimits {
-        let usual = GuestLimits::default();
-        GuestLimits {
-            memory_bytes: self.memory.map_or(usual.memory_bytes, u64::from),
-            disk_bytes: self.disk.map_or(usual.disk_bytes, u64::from),
-            processes: self.processes.unwrap_or(usual.processes),
-            cpu_millis: None,
-        }
     }
 }
 

@@ -8,7 +8,8 @@ pub(crate) use process::{StatTimes, TaskState, mountinfo, mounts};
 
 use crate::clock::S;
 use crate::clock::cpu_time::{CpuTime, TICK_NS};
-use crate::machine::{MachineSize, arch, kernel};
+use crate::machine::{arch, kernel};
+use crate::settings::GuestLimits;
 
 /// What a guest reads from a /proc file.
 #[derive(Debug, PartialEq, Eq)]
@@ -30,7 +31,7 @@ impl From<String> for ProcContents {
 /// The state of a simulated host that /proc reports.
 #[derive(Clone, Copy)]
 pub(crate) struct ProcState {
-    pub(crate) size: MachineSize,
+    pub(crate) limits: GuestLimits,
     pub(crate) cpu: CpuTime,
     pub(crate) uptime_s: u64,
     /// Boot time, in seconds since the Unix epoch.
@@ -96,7 +97,7 @@ fn system_file(name: &str, state: &ProcState) -> ProcContents {
     if let Some(name) = name.strip_prefix("sys/") {
         return sysctl::contents(name);
     }
-    let ProcState { size, cpu, uptime_s, boot_time_s, .. } = state;
+    let ProcState { limits, cpu, uptime_s, boot_time_s, .. } = state;
     let [user, system] = cpu.ticks();
     let times = format!(
         "{user} 0 {system} {} 0 0 0 0 0 0",
@@ -116,7 +117,7 @@ fn system_file(name: &str, state: &ProcState) -> ProcContents {
         }
         "interrupts" | "softirqs" => "           CPU0\n",
         "loadavg" => "0.00 0.00 0.00 1/50 100\n",
-        "meminfo" => &meminfo(size),
+        "meminfo" => &meminfo(limits),
         "partitions" => "major minor  #blocks  name\n\n",
         "pressure/cpu" | "pressure/io" | "pressure/memory" => NO_PRESSURE,
         "stat" => &format!(
@@ -137,8 +138,8 @@ fn system_file(name: &str, state: &ProcState) -> ProcContents {
     text.to_owned().into()
 }
 
-fn meminfo(size: &MachineSize) -> String {
-    let (total, free) = (size.total_bytes() / 1_024, size.free_bytes() / 1_024);
+fn meminfo(limits: &GuestLimits) -> String {
+    let (total, free) = (limits.total_bytes() / 1_024, limits.free_bytes() / 1_024);
     let fields = [
         ("MemTotal:", total),
         ("MemFree:", free),

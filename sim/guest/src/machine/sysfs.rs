@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use crate::clock::cpu_time::CpuTime;
-use crate::machine::MachineSize;
+use crate::settings::GuestLimits;
 
 /// The mount point of the cgroup hierarchy.
 pub(crate) const CGROUP_DIRECTORY: &str = "/sys/fs/cgroup";
@@ -52,21 +52,21 @@ pub(crate) fn cpu_stat(time: CpuTime) -> String {
 }
 
 /// Returns every file in /sys, as its relative path and its contents.
-pub(crate) fn files(size: &MachineSize) -> Vec<(&'static str, String)> {
-    let used = size.used_bytes();
-    let quota_us = size.cpu_millis.map(|millis| millis.saturating_mul(CPU_PERIOD_US / 1_000));
+pub(crate) fn files(limits: &GuestLimits) -> Vec<(&'static str, String)> {
+    let used = limits.used_bytes();
+    let quota_us = limits.cpu_millis.map(|millis| millis.saturating_mul(CPU_PERIOD_US / 1_000));
     let quota_us = quota_us.map_or("max".to_owned(), |quota_us| quota_us.to_string());
-    let limits = [
+    let configured = [
         ("fs/cgroup/cpu.max", format!("{quota_us} {CPU_PERIOD_US}")),
         ("fs/cgroup/cpu.stat", cpu_stat(CpuTime::default())),
         ("fs/cgroup/memory.current", used.to_string()),
-        ("fs/cgroup/memory.max", size.memory_bytes.to_string()),
+        ("fs/cgroup/memory.max", limits.memory_bytes.to_string()),
         (
             "fs/cgroup/memory.stat",
             format!("anon {used}\nfile 0\nshmem 0\ninactive_file 0\nactive_file 0"),
         ),
-        ("fs/cgroup/pids.max", size.processes.to_string()),
+        ("fs/cgroup/pids.max", limits.processes.to_string()),
     ];
     let constants = CONSTANT_FILES.map(|(path, text)| (path, text.to_owned()));
-    constants.into_iter().chain(limits).map(|(path, text)| (path, text + "\n")).collect()
+    constants.into_iter().chain(configured).map(|(path, text)| (path, text + "\n")).collect()
 }

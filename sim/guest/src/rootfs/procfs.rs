@@ -8,8 +8,8 @@ use std::{fs, io};
 
 use super::{bind, remount_read_only};
 use crate::clock::cpu_time::CpuTime;
-use crate::machine::MachineSize;
 use crate::machine::procfs::{ProcContents, ProcPath, ProcState, TaskState};
+use crate::settings::GuestLimits;
 use crate::spawn::SpawnPlan;
 
 /// The entries that are read-only but not masked, as in Docker.
@@ -20,9 +20,9 @@ const UNMASKED: [&str; 5] = ["sys", "sysrq-trigger", "irq", "bus", "fs"];
 const MASK: &str = "/proc/sys/kernel/ostype";
 
 /// Adds mounts to the plan for each entry of /proc, except processes and the symlinks to them.
-pub(super) fn mask_kernel_entries(plan: &mut SpawnPlan, size: MachineSize) -> io::Result<()> {
+pub(super) fn mask_kernel_entries(plan: &mut SpawnPlan, limits: GuestLimits) -> io::Result<()> {
     let state = ProcState {
-        size,
+        limits,
         cpu: CpuTime::default(),
         uptime_s: 0,
         boot_time_s: 0,

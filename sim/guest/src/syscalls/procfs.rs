@@ -262,11 +262,11 @@ fn proc_contents(
         _ => {
             let boot_time_ns =
                 sandbox.clock.read_ns(libc::CLOCK_REALTIME).saturating_sub(sandbox.clock.now_ns);
-            let (size, uptime_s) = (sandbox.config.limits.machine_size(), sandbox.clock.now_ns / S);
+            let (limits, uptime_s) = (sandbox.config.limits, sandbox.clock.now_ns / S);
             let cpu = sandbox.clock.cpu_time(CpuScope::Sandbox);
             let task = ProcPath::tid(name).and_then(|tid| sandbox.scheduler.task_state(tid));
             let (task, boot_time_s) = (task.unwrap_or(TaskState::Zombie), boot_time_ns / S);
-            return path.contents(&ProcState { size, cpu, uptime_s, boot_time_s, task }, real);
+            return path.contents(&ProcState { limits, cpu, uptime_s, boot_time_s, task }, real);
         }
     };
     text.into()

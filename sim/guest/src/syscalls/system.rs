@@ -26,9 +26,9 @@ pub(super) fn getrandom(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall)
 pub(super) fn sysinfo(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> HandlerResult {
     let mut words = [0_u64; 14];
     // struct sysinfo: uptime, totalram, freeram; then procs and mem_unit.
-    let size = sandbox.config.limits.machine_size();
+    let limits = sandbox.config.limits;
     (words[0], words[4], words[5]) =
-        (sandbox.clock.now_ns / S, size.total_bytes(), size.free_bytes());
+        (sandbox.clock.now_ns / S, limits.total_bytes(), limits.free_bytes());
     (words[10], words[13]) = (50, 1);
     GuestMemory::of(sandbox, thread).write_words(call.args[0], &words)?;
     Ok(SyscallResult::Return(0))
