@@ -99,10 +99,22 @@ impl GuestUser {
     pub const ROOT: Self = Self { uid: 0, gid: 0 };
 }
 
-/// The contents of /etc/passwd and /etc/group.
+/// The entries of /etc/passwd and /etc/group.
 pub(crate) struct UserAccounts {
-    passwd: String,
-    groups: String,
+    users: Vec<PasswdEntry>,
+    groups: Vec<GroupEntry>,
+}
+
+struct PasswdEntry {
+    name: String,
+    ids: GuestUser,
+    home: Option<String>,
+}
+
+struct GroupEntry {
+    name: String,
+    gid: u32,
+    members: Vec<String>,
 }
 
 impl UserAccounts {
@@ -113,7 +125,23 @@ impl UserAccounts {
     /// Loads the accounts through `read`, which returns the contents of a path.
     pub(crate) fn from_reader(read: impl Fn(&str) -> Option<String>) -> Self {
         let read = |path| read(path).unwrap_or_default();
-        Self { passwd: read("/etc/passwd"), groups: read("/etc/group") }
+        let user = |line: &str| {
+            let mut fields = line.split(':');
+            let name = fields.next()?.to_owned();
+            let (uid, gid) = (fields.nth(1)?.parse().ok()?, fields.next()?.parse().ok()?);
+            let home = fields.nth(1).map(str::to_owned);
+            Some(PasswdEntry { name, ids: GuestUser { uid, gid }, home })
+        };
+        let group = |line: &str| {
+            let mut fields = line.split(':');
+            let (name, gid) = (fields.next()?.to_owned(), fields.nth(1)?.parse().ok()?);
+            let members = fields.next().into_iter().flat_map(|list| list.split(','));
+            Some(GroupEntry { name, gid, members: members.map(str::to_owned).collect() })
+        };
+        Self {
+            users: read("/etc/passwd").lines().filter_map(user).collect(),
+            groups: read("/etc/group").lines().filter_map(group).collect(),
+        }
     }
 
     /// Resolves `USER` or `USER:GROUP`, by name or numeric ID, as in a container's `user` setting.
@@ -122,16 +150,10 @@ impl UserAccounts {
             Some((name, group)) => (name, Some(group)),
             None => (name, None),
         };
-        let mut entries = self.passwd.lines().filter_map(|line| {
-            let mut fields = line.split(':');
-            let own = fields.next()?;
-            let uid: u32 = fields.nth(1)?.parse().ok()?;
-            let gid = fields.next()?.parse().ok()?;
-            (own == name || uid.to_string() == name).then_some(GuestUser { uid, gid })
-        });
+        let entry = self.users.iter().find(|it| it.name == name || it.ids.uid.to_string() == name);
         // As on Docker, a uid without an account has the root group.
         let unnamed = || name.parse().ok().map(|uid| GuestUser { uid, gid: 0 });
-        let user = entries.next().or_else(unnamed)?;
+        let user = entry.map(|entry| entry.ids).or_else(unnamed)?;
         let gid = match group {
             Some(group) => group.parse().ok().or_else(|| self.group(group))?,
             None => user.gid,
@@ -140,53 +162,32 @@ impl UserAccounts {
     }
 
     pub(crate) fn group(&self, name: &str) -> Option<u32> {
-        let mut groups = self.groups.lines().map(|line| line.split(':'));
-        let mut group =
-            groups.find_map(|mut group| (group.next() == Some(name)).then_some(group))?;
-        group.nth(1)?.parse().ok()
+        self.groups.iter().find(|group| group.name == name).map(|group| group.gid)
     }
 
     pub(crate) fn name(&self, uid: u32) -> Option<&str> {
-        let uid = uid.to_string();
-        let mut users = self.passwd.lines().map(|line| line.split(':'));
-        users.find_map(|mut user| {
-            let name = user.next()?;
-            (user.nth(1)? == uid).then_some(name)
-        })
+        self.users.iter().find(|entry| entry.ids.uid == uid).map(|entry| entry.name.as_str())
     }
 
     /// Returns a user's supplementary groups.
     pub(crate) fn supplementary_groups(&self, user: GuestUser) -> Vec<u32> {
         let name = self.name(user.uid);
-        let groups = self.groups.lines().filter_map(|line| {
-            let mut fields = line.split(':').skip(2);
-            let gid = fields.next()?.parse().ok()?;
-            let mut members = fields.next()?.split(',');
-            members.any(|member| Some(member) == name).then_some(gid)
-        });
-        groups.collect()
+        let is_member = |group: &&GroupEntry| group.members.iter().any(|it| Some(&**it) == name);
+        self.groups.iter().filter(is_member).map(|group| group.gid).collect()
     }
 
     /// Returns the home directories of root and human users. Those of system users are excluded,
     /// because they may be application directories.
     pub(crate) fn homes(&self) -> Vec<PathBuf> {
-        let own = std::env::var_os("HOME").map(PathBuf::from);
-        let of_people = self.passwd.lines().filter_map(|line| {
-            let mut fields = line.split(':').skip(2);
-            let uid: u32 = fields.next()?.parse().ok()?;
-            let is_person = uid == 0 || (1_000..65_534).contains(&uid);
-            fields.nth(2).filter(|_| is_person).map(PathBuf::from)
-        });
-        of_people.chain(own).collect()
+        let users = self.users.iter().filter(|entry| matches!(entry.ids.uid, 0 | 1_000..65_534));
+        let homes = users.filter_map(|entry| entry.home.as_ref()).map(PathBuf::from);
+        homes.chain(std::env::var_os("HOME").map(PathBuf::from)).collect()
     }
 
     /// Returns a user's home directory, or `/` for a user without an entry, as Docker does.
     pub(crate) fn home(&self, user: GuestUser) -> String {
-        let uid = user.uid.to_string();
-        let mut entries = self.passwd.lines().map(|line| line.split(':'));
-        let home =
-            entries.find_map(|mut entry| (entry.nth(2) == Some(&*uid)).then(|| entry.nth(2))?);
-        home.unwrap_or("/").to_owned()
+        let entry = self.users.iter().find(|entry| entry.ids.uid == user.uid);
+        entry.and_then(|entry| entry.home.as_deref()).unwrap_or("/").to_owned()
     }
 }
 
@@ -196,10 +197,12 @@ mod tests {
 
     #[test]
     fn users_resolve_by_name_and_uid() {
-        let accounts = UserAccounts {
-            passwd: "root:x:0:0:root:/root:/bin/bash\npostgres:x:106:113::/var/lib/postgresql:/bin/bash\n".into(),
-            groups: "root:x:0:\nssl-cert:x:112:postgres\n".into(),
-        };
+        let passwd =
+            "root:x:0:0:root:/root:/bin/bash\npostgres:x:106:113::/var/lib/postgresql:/bin/bash\n";
+        let group = "root:x:0:\nssl-cert:x:112:postgres\n";
+        let accounts = UserAccounts::from_reader(|path| {
+            Some(if path == "/etc/passwd" { passwd } else { group }.into())
+        });
         let found = |name| accounts.find(name).map(|user| (user.uid, user.gid));
         assert_eq!(found("postgres"), Some((106, 113)));
         assert_eq!(found("106"), Some((106, 113)));
