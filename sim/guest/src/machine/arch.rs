@@ -6,8 +6,3 @@
 pub(crate) mod native;
 
 pub(crate) use native::{auxv_value, cpuinfo, missing_features};
-
-// The entries of the auxiliary vector that describe the CPU (getauxval(3)).
-const AT_HWCAP: u64 = 16;
-const AT_HWCAP2: u64 = 26;
-const AT_MINSIGSTKSZ: u64 = 51;

@@ -5,17 +5,14 @@ use std::net::{IpAddr, Ipv4Addr};
 
 use super::write_proc_setting;
 use crate::netlink::{attribute, message};
-use crate::sockets::interface::mac_address;
+use crate::sockets::interface::{ifreq, ifreq_with_address, mac_address};
 use crate::spawn::SpawnPlan;
 
 /// Brings up `lo` and a dummy `eth0` with the host's address, for programs that enumerate
 /// interfaces.
 pub(super) fn configure_interfaces(plan: &mut SpawnPlan, address: Option<IpAddr>) {
-    const SIOCSIFFLAGS: u64 = 0x8914;
-    const SIOCSIFADDR: u64 = 0x8916;
-    const SIOCSIFNETMASK: u64 = 0x891c;
     let running = (libc::IFF_UP | libc::IFF_RUNNING) as u16;
-    let flags = |name: &str| request(name, &running.to_ne_bytes());
+    let flags = |name: &str| ifreq(name, &running.to_ne_bytes());
     write_proc_setting(plan, "/proc/sys/net/ipv6/conf/all/disable_ipv6", "1");
     let netlink = [libc::AF_NETLINK, libc::SOCK_RAW, libc::NETLINK_ROUTE].map(|word| word as u64);
     plan.attempt(libc::SYS_socket, netlink);
@@ -30,41 +27,25 @@ pub(super) fn configure_interfaces(plan: &mut SpawnPlan, address: Option<IpAddr>
     let any = [libc::AF_INET, libc::SOCK_DGRAM, 0].map(|word| word as u64);
     plan.attempt(libc::SYS_socket, any);
     let up = plan.add_bytes(flags("lo"));
-    plan.attempt_on_last_fd(libc::SYS_ioctl, [0, SIOCSIFFLAGS, up]);
+    plan.attempt_on_last_fd(libc::SYS_ioctl, [0, libc::SIOCSIFFLAGS, up]);
     if let Some(IpAddr::V4(address)) = address {
-        let socket_address = |ip: [u8; 4]| {
-            let family = (libc::AF_INET as u16).to_ne_bytes();
-            request("eth0", &[&family[..], &[0, 0], &ip].concat())
-        };
-        let own = plan.add_bytes(socket_address(address.octets()));
-        let mask = plan.add_bytes(socket_address([255, 255, 0, 0]));
+        let own = plan.add_bytes(ifreq_with_address("eth0", address));
+        let mask = plan.add_bytes(ifreq_with_address("eth0", Ipv4Addr::new(255, 255, 0, 0)));
         let up = plan.add_bytes(flags("eth0"));
-        plan.attempt_on_last_fd(libc::SYS_ioctl, [0, SIOCSIFADDR, own]);
-        plan.attempt_on_last_fd(libc::SYS_ioctl, [0, SIOCSIFNETMASK, mask]);
-        plan.attempt_on_last_fd(libc::SYS_ioctl, [0, SIOCSIFFLAGS, up]);
+        plan.attempt_on_last_fd(libc::SYS_ioctl, [0, libc::SIOCSIFADDR, own]);
+        plan.attempt_on_last_fd(libc::SYS_ioctl, [0, libc::SIOCSIFNETMASK, mask]);
+        plan.attempt_on_last_fd(libc::SYS_ioctl, [0, libc::SIOCSIFFLAGS, up]);
     }
-}
-
-/// Encodes a `struct ifreq` (netdevice(7)).
-fn request(interface: &str, value: &[u8]) -> Vec<u8> {
-    let mut request = vec![0; 40];
-    request[..interface.len()].copy_from_slice(interface.as_bytes());
-    request[16..16 + value.len()].copy_from_slice(value);
-    request
 }
 
 /// Returns the rtnetlink(7) message that creates `eth0` as a dummy link with the host's MAC
 /// address.
 fn new_interface(own: Ipv4Addr) -> Vec<u8> {
-    const IFLA_ADDRESS: u16 = 1;
-    const IFLA_IFNAME: u16 = 3;
-    const IFLA_LINKINFO: u16 = 18;
-    const IFLA_INFO_KIND: u16 = 1;
     let body = [
         vec![0; 16], // struct ifinfomsg, all defaults
-        attribute(IFLA_IFNAME, b"eth0\0"),
-        attribute(IFLA_ADDRESS, &mac_address(own)),
-        attribute(IFLA_LINKINFO, &attribute(IFLA_INFO_KIND, b"dummy")),
+        attribute(libc::IFLA_IFNAME, b"eth0\0"),
+        attribute(libc::IFLA_ADDRESS, &mac_address(own)),
+        attribute(libc::IFLA_LINKINFO, &attribute(libc::IFLA_INFO_KIND, b"dummy")),
     ]
     .concat();
     let flags = libc::NLM_F_REQUEST | libc::NLM_F_CREATE;

@@ -87,7 +87,6 @@ impl Sandbox {
     /// Sets up the auxiliary vector, the vDSO and the CPU of a program that has not yet run its first
     /// instruction.
     fn set_up_program(&mut self, tid: i32) {
-        const IGNORE: u64 = 1; // AT_IGNORE
         let Ok(registers) = tracee::registers(tid) else {
             return;
         };
@@ -122,7 +121,7 @@ impl Sandbox {
             // Run to the syscall-exit stop of `execve` first.
             let is_ours = tracee::run_to_syscall_stop(tid).and_then(|()| clock::install(tid, base));
             if is_ours.is_err() {
-                tracee::write_words(tid, at, &[IGNORE]); // hide the vDSO, so that every clock read is a syscall
+                tracee::write_words(tid, at, &[libc::AT_IGNORE]); // hide the vDSO, so that every clock read is a syscall
             }
         }
         if !arch::set_up_cpu(tid, interpreter) {

@@ -19,9 +19,6 @@ const TIMER_SLACK_NS: u64 = 50_000;
 /// `usleep(20)` until they fire. With Linux's slack, etcd makes 40% more intercepted syscalls.
 const GO_TIMER_SLACK_NS: u64 = 1_000_000;
 
-/// Set in a robust futex word whose owner has exited (futex(2)).
-pub(crate) const FUTEX_OWNER_DIED: u32 = 1 << 30;
-
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum FutexKey {
     Private(ProcessId, u64),
@@ -228,7 +225,7 @@ impl<C> Scheduler<C> {
         let is_left = |thread: &ThreadId| {
             let GuestThread { tid, wait, .. } = &self.threads[*thread];
             let word = wait.futex.as_ref().and_then(|futex| tracee::read_u32(*tid, futex.address));
-            word.is_some_and(|word| word & FUTEX_OWNER_DIED != 0)
+            word.is_some_and(|word| word & libc::FUTEX_OWNER_DIED != 0)
         };
         let queues = self.futexes.iter();
         let left = queues.filter(|(_, queue)| queue.front().is_some_and(is_left));

@@ -12,9 +12,6 @@ const NAME: usize = 16;
 
 /// Prefix length of the `eth0` subnet.
 pub(super) const PREFIX: u8 = 16;
-/// `RT_SCOPE_HOST`: an address that is valid only on this host (rtnetlink(7)).
-pub(super) const SCOPE_HOST: u8 = 254;
-const LOWER_UP: i32 = 1 << 16;
 /// Transmit queue length, in packets.
 pub(super) const TX_QUEUE_LEN: u32 = 1_000;
 
@@ -48,7 +45,7 @@ pub(super) fn gateway(own: Ipv4Addr) -> Ipv4Addr {
 }
 
 pub(super) fn links(own: Ipv4Addr) -> Vec<NetworkInterface> {
-    let up = libc::IFF_UP | libc::IFF_RUNNING | LOWER_UP;
+    let up = libc::IFF_UP | libc::IFF_RUNNING | libc::IFF_LOWER_UP;
     let lo = NetworkInterface {
         index: 1,
         name: "lo",
@@ -58,7 +55,7 @@ pub(super) fn links(own: Ipv4Addr) -> Vec<NetworkInterface> {
         hardware: [[0; 6]; 2],
         address: Ipv4Addr::LOCALHOST,
         prefix: 8,
-        scope: SCOPE_HOST,
+        scope: libc::RT_SCOPE_HOST,
     };
     let eth0 = (!own.is_loopback()).then(|| NetworkInterface {
         index: 2,
@@ -74,20 +71,18 @@ pub(super) fn links(own: Ipv4Addr) -> Vec<NetworkInterface> {
     [lo].into_iter().chain(eth0).collect()
 }
 
-impl NetworkInterface {
-    /// Encodes a `struct ifreq` with this interface's name and `value`.
-    fn request(&self, value: &[u8]) -> Vec<u8> {
-        let mut request = self.name.as_bytes().to_vec();
-        request.resize(NAME, 0);
-        request.extend(value);
-        request.resize(IFREQ_SIZE, 0);
-        request
-    }
+/// Encodes a `struct ifreq`.
+pub(crate) fn ifreq(name: &str, value: &[u8]) -> Vec<u8> {
+    let mut request = name.as_bytes().to_vec();
+    request.resize(NAME, 0);
+    request.extend(value);
+    request.resize(IFREQ_SIZE, 0);
+    request
+}
 
-    fn with_address(&self, address: Ipv4Addr) -> Vec<u8> {
-        let family = [libc::AF_INET as u16, 0].map(u16::to_ne_bytes);
-        self.request(&[family.as_flattened(), &address.octets()].concat())
-    }
+pub(crate) fn ifreq_with_address(name: &str, address: Ipv4Addr) -> Vec<u8> {
+    let family = [libc::AF_INET as u16, 0].map(u16::to_ne_bytes);
+    ifreq(name, &[family.as_flattened(), &address.octets()].concat())
 }
 
 /// Handles an ioctl on one interface. Returns the resulting `struct ifreq` or an errno.
@@ -101,20 +96,22 @@ pub(crate) fn handle_ioctl(own: Ipv4Addr, request: u64, asked: &[u8]) -> Result<
     };
     let link = links(own).into_iter().find(is_meant).ok_or(libc::ENODEV)?;
     let mask = u32::MAX << (32 - link.prefix);
+    let with_value = |value: &[u8]| ifreq(link.name, value);
+    let with_address = |address| ifreq_with_address(link.name, address);
     Ok(match request {
-        libc::SIOCGIFNAME | libc::SIOCGIFINDEX => link.request(&link.index.to_ne_bytes()),
-        libc::SIOCGIFFLAGS => link.request(&(link.flags as u16).to_ne_bytes()),
-        libc::SIOCGIFADDR | libc::SIOCGIFDSTADDR => link.with_address(link.address),
-        libc::SIOCGIFNETMASK => link.with_address(mask.into()),
-        libc::SIOCGIFBRDADDR if link.scope == SCOPE_HOST => {
-            link.with_address(Ipv4Addr::UNSPECIFIED)
+        libc::SIOCGIFNAME | libc::SIOCGIFINDEX => with_value(&link.index.to_ne_bytes()),
+        libc::SIOCGIFFLAGS => with_value(&(link.flags as u16).to_ne_bytes()),
+        libc::SIOCGIFADDR | libc::SIOCGIFDSTADDR => with_address(link.address),
+        libc::SIOCGIFNETMASK => with_address(mask.into()),
+        libc::SIOCGIFBRDADDR if link.scope == libc::RT_SCOPE_HOST => {
+            with_address(Ipv4Addr::UNSPECIFIED)
         }
-        libc::SIOCGIFBRDADDR => link.with_address(with_host_part(own, [255; 2])),
-        libc::SIOCGIFMETRIC => link.request(&[]),
-        libc::SIOCGIFMTU => link.request(&link.mtu.to_ne_bytes()),
-        libc::SIOCGIFTXQLEN => link.request(&TX_QUEUE_LEN.to_ne_bytes()),
+        libc::SIOCGIFBRDADDR => with_address(with_host_part(own, [255; 2])),
+        libc::SIOCGIFMETRIC => with_value(&[]),
+        libc::SIOCGIFMTU => with_value(&link.mtu.to_ne_bytes()),
+        libc::SIOCGIFTXQLEN => with_value(&TX_QUEUE_LEN.to_ne_bytes()),
         libc::SIOCGIFHWADDR => {
-            link.request(&[&link.kind.to_ne_bytes()[..], &link.hardware[0]].concat())
+            with_value(&[&link.kind.to_ne_bytes()[..], &link.hardware[0]].concat())
         }
         _ => return Err(libc::EPERM), // interfaces cannot be modified
     })
@@ -123,7 +120,7 @@ pub(crate) fn handle_ioctl(own: Ipv4Addr, request: u64, asked: &[u8]) -> Result<
 /// Returns all interfaces with their addresses, in the format of `SIOCGIFCONF`.
 pub(crate) fn ifconf(own: Ipv4Addr) -> Vec<u8> {
     let links = links(own).into_iter();
-    links.flat_map(|link| link.with_address(link.address)).collect()
+    links.flat_map(|link| ifreq_with_address(link.name, link.address)).collect()
 }
 
 #[cfg(test)]
@@ -134,15 +131,13 @@ mod tests {
     fn ioctl_finds_interface_by_name_and_index() {
         let own = Ipv4Addr::new(172, 18, 0, 3);
         let ask = |request, asked: Vec<u8>| handle_ioctl(own, request, &asked);
-        let eth0 = &links(own)[1];
         let by_number = [vec![0; NAME], 2_u32.to_ne_bytes().to_vec()].concat();
         let found = ask(libc::SIOCGIFNAME, by_number).unwrap();
         assert!(found.starts_with(b"eth0\0"));
         let mask = ask(libc::SIOCGIFNETMASK, found.clone()).unwrap();
         assert_eq!(mask[20..24], [255, 255, 0, 0]);
         assert_eq!(ask(libc::SIOCSIFFLAGS, found), Err(libc::EPERM));
-        let another = NetworkInterface { name: "eth1", ..links(own).remove(0) };
-        assert_eq!(ask(libc::SIOCGIFMTU, another.request(&[])), Err(libc::ENODEV));
-        assert_eq!(ifconf(own).len(), 2 * eth0.request(&[]).len());
+        assert_eq!(ask(libc::SIOCGIFMTU, ifreq("eth1", &[])), Err(libc::ENODEV));
+        assert_eq!(ifconf(own).len(), 2 * IFREQ_SIZE);
     }
 }

@@ -3,38 +3,15 @@
 
 use std::net::{Ipv4Addr, Ipv6Addr};
 
-use super::interface::{
-    NetworkInterface, PREFIX, SCOPE_HOST, TX_QUEUE_LEN, gateway, links, with_host_part,
+use libc::{
+    IFA_ADDRESS, IFA_BROADCAST, IFA_F_PERMANENT, IFA_FLAGS, IFA_LABEL, IFA_LOCAL, IFLA_ADDRESS,
+    IFLA_ALT_IFNAME, IFLA_BROADCAST, IFLA_IFNAME, IFLA_MTU, IFLA_OPERSTATE, IFLA_QDISC,
+    IFLA_TXQLEN, RT_SCOPE_HOST, RT_SCOPE_LINK, RT_TABLE_LOCAL, RT_TABLE_MAIN, RTA_DST, RTA_GATEWAY,
+    RTA_OIF, RTA_PREFSRC, RTA_TABLE, RTN_LOCAL, RTN_UNICAST, RTPROT_KERNEL,
 };
-use crate::netlink::{HEADER, attribute, message};
 
-// rtnetlink(7) constants that the libc crate lacks.
-const IFLA_ADDRESS: u16 = 1;
-const IFLA_BROADCAST: u16 = 2;
-const IFLA_IFNAME: u16 = 3;
-const IFLA_MTU: u16 = 4;
-const IFLA_QDISC: u16 = 6;
-const IFLA_TXQLEN: u16 = 13;
-const IFLA_OPERSTATE: u16 = 16;
-const IFLA_ALT_IFNAME: u16 = 53;
-const IFA_ADDRESS: u16 = 1;
-const IFA_LOCAL: u16 = 2;
-const IFA_LABEL: u16 = 3;
-const IFA_BROADCAST: u16 = 4;
-const IFA_FLAGS: u16 = 8;
-const IFA_F_PERMANENT: u32 = 0x80;
-const RTA_DST: u16 = 1;
-const RTA_OIF: u16 = 4;
-const RTA_GATEWAY: u16 = 5;
-const RTA_PREFSRC: u16 = 7;
-const RTA_TABLE: u16 = 15;
-const RT_TABLE_MAIN: u8 = 254;
-const RT_TABLE_LOCAL: u8 = 255;
-const RTPROT_KERNEL: u8 = 2;
-const RTN_UNICAST: u8 = 1;
-const RTN_LOCAL: u8 = 2;
-const SCOPE_LINK: u8 = 253;
-const OPER_UP: u8 = 6;
+use super::interface::{NetworkInterface, PREFIX, TX_QUEUE_LEN, gateway, links, with_host_part};
+use crate::netlink::{HEADER, attribute, message};
 
 impl NetworkInterface {
     /// Encodes this link as a `struct ifinfomsg` with attributes.
@@ -52,7 +29,7 @@ impl NetworkInterface {
             fixed.concat(),
             attribute(IFLA_IFNAME, name.as_bytes()),
             attribute(IFLA_TXQLEN, &TX_QUEUE_LEN.to_ne_bytes()),
-            attribute(IFLA_OPERSTATE, &[OPER_UP]),
+            attribute(IFLA_OPERSTATE, &[libc::IF_OPER_UP as u8]),
             attribute(IFLA_MTU, &self.mtu.to_ne_bytes()),
             attribute(IFLA_QDISC, b"noqueue\0"),
             attribute(IFLA_ADDRESS, &own),
@@ -67,7 +44,7 @@ impl NetworkInterface {
         let fixed = [libc::AF_INET as u8, prefix, IFA_F_PERMANENT as u8, scope];
         let name = format!("{}\0", self.name);
         let broadcast = match self.scope {
-            SCOPE_HOST => Vec::new(),
+            RT_SCOPE_HOST => Vec::new(),
             _ => attribute(IFA_BROADCAST, &with_host_part(self.address, [255; 2]).octets()),
         };
         [
@@ -83,7 +60,7 @@ impl NetworkInterface {
 
     /// Encodes the address `::1` on this link.
     fn ipv6_address(&self) -> Vec<u8> {
-        let fixed = [libc::AF_INET6 as u8, 128, IFA_F_PERMANENT as u8, SCOPE_HOST];
+        let fixed = [libc::AF_INET6 as u8, 128, IFA_F_PERMANENT as u8, RT_SCOPE_HOST];
         [
             [fixed, self.index.to_ne_bytes()].concat(),
             attribute(IFA_ADDRESS, &Ipv6Addr::LOCALHOST.octets()),
@@ -108,9 +85,9 @@ impl NetworkInterface {
     /// Encodes a route over this link as a `struct rtmsg` with attributes.
     fn route(&self, (to, prefix): (Ipv4Addr, u8), gateway: Option<Ipv4Addr>) -> Vec<u8> {
         let (kind, scope) = match gateway {
-            _ if self.scope == SCOPE_HOST => (RTN_LOCAL, SCOPE_HOST),
+            _ if self.scope == RT_SCOPE_HOST => (RTN_LOCAL, RT_SCOPE_HOST),
             Some(_) => (RTN_UNICAST, 0),
-            None => (RTN_UNICAST, SCOPE_LINK),
+            None => (RTN_UNICAST, RT_SCOPE_LINK),
         };
         let family = libc::AF_INET as u8;
         let fixed = [family, prefix, 0, 0, RT_TABLE_MAIN, RTPROT_KERNEL, scope, kind, 0, 0, 0, 0];
@@ -197,7 +174,8 @@ fn handle_request(
             let mut links = links(own);
             links.retain(|link| index == 0 || link.index == index);
             let ipv4 = links.iter().filter(|_| is_ipv4).map(NetworkInterface::address);
-            let ipv6 = links.iter().filter(|link| is_ipv6 && has_ipv6 && link.scope == SCOPE_HOST);
+            let ipv6 =
+                links.iter().filter(|link| is_ipv6 && has_ipv6 && link.scope == RT_SCOPE_HOST);
             Ok(ipv4.chain(ipv6.map(NetworkInterface::ipv6_address)).collect())
         }
         libc::RTM_GETROUTE if is_ipv4 => {

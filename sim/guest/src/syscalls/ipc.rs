@@ -3,8 +3,8 @@
 use std::mem::offset_of;
 
 use libc::{
-    SYS_msgctl, SYS_msgrcv, SYS_msgsnd, SYS_semctl, SYS_semop, SYS_shmctl, SYS_shmget, msqid_ds,
-    semid_ds, shmid_ds,
+    GETNCNT, GETZCNT, MSG_STAT, SEM_STAT, SEM_STAT_ANY, SETALL, SETVAL, SYS_msgctl, SYS_msgrcv,
+    SYS_msgsnd, SYS_semctl, SYS_semop, SYS_shmctl, SYS_shmget, msqid_ds, semid_ds, shmid_ds,
 };
 
 use super::memory::GuestMemory;
@@ -15,15 +15,8 @@ use crate::sandbox::{HandlerResult, Sandbox, SyscallResult, fail};
 use crate::scheduler::wait::ThreadWait;
 use crate::tracee::{self, Syscall};
 
-// Commands of semctl(2), msgctl(2) and shmctl(2).
-const MSG_STAT: i32 = 11;
+// Commands of msgctl(2) and shmctl(2) that the libc crate lacks.
 const MSG_STAT_ANY: i32 = 13;
-const GETNCNT: i32 = 14;
-const GETZCNT: i32 = 15;
-const SETVAL: i32 = 16;
-const SETALL: i32 = 17;
-const SEM_STAT: i32 = 18;
-const SEM_STAT_ANY: i32 = 20;
 const SHM_STAT: i32 = 13;
 const SHM_STAT_ANY: i32 = 15;
 

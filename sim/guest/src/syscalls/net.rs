@@ -467,10 +467,9 @@ pub(super) fn ioctl(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> 
 const MULTICAST_JOIN_OPTIONS: [(i32, i32); 4] = [
     (libc::IPPROTO_IP, libc::IP_ADD_MEMBERSHIP),
     (libc::IPPROTO_IP, libc::IP_ADD_SOURCE_MEMBERSHIP),
-    (libc::IPPROTO_IP, MCAST_JOIN_GROUP),
+    (libc::IPPROTO_IP, libc::MCAST_JOIN_GROUP),
     (libc::IPPROTO_IPV6, libc::IPV6_ADD_MEMBERSHIP),
 ];
-const MCAST_JOIN_GROUP: i32 = 42;
 /// Programs probe for these options before they send or expect several datagrams in one buffer.
 const UDP_OFFLOAD_OPTIONS: [(i32, i32); 2] =
     [(libc::SOL_UDP, libc::UDP_SEGMENT), (libc::SOL_UDP, libc::UDP_GRO)];

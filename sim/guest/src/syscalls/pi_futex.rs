@@ -1,16 +1,14 @@
 //! Priority-inheritance futexes (`PTHREAD_PRIO_INHERIT`), whose word holds the owner's tid.
 //! Priorities are not simulated, so waiters acquire the lock in FIFO order.
 
+use libc::{FUTEX_OWNER_DIED, FUTEX_TID_MASK, FUTEX_WAITERS};
+
 use super::memory::GuestMemory;
 use super::time::block_unless_expired;
 use crate::processes::ThreadId;
 use crate::sandbox::{HandlerResult, Sandbox, SyscallResult, fail};
-use crate::scheduler::wait::{FUTEX_OWNER_DIED, FutexKey, FutexWait, ThreadWait};
+use crate::scheduler::wait::{FutexKey, FutexWait, ThreadWait};
 use crate::tracee::Syscall;
-
-// Fields of a PI futex word (futex(2)).
-const FUTEX_TID_MASK: u32 = 0x3fff_ffff;
-const FUTEX_WAITERS: u32 = 1 << 31;
 
 /// Handles `FUTEX_LOCK_PI`, `FUTEX_LOCK_PI2` and `FUTEX_TRYLOCK_PI`.
 pub(super) fn lock_pi(

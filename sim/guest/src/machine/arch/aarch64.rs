@@ -5,7 +5,7 @@
 
 use std::sync::LazyLock;
 
-use super::{AT_HWCAP, AT_HWCAP2, AT_MINSIGSTKSZ};
+use libc::{AT_HWCAP, AT_HWCAP2, AT_MINSIGSTKSZ};
 
 const AT_HWCAP3: u64 = 29;
 const AT_HWCAP4: u64 = 30;

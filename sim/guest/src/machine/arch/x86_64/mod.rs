@@ -4,8 +4,7 @@ pub(crate) mod cpu;
 pub(crate) mod cpuid_sites;
 
 use cpu::SimulatedCpu;
-
-use super::{AT_HWCAP, AT_HWCAP2, AT_MINSIGSTKSZ};
+use libc::{AT_HWCAP, AT_HWCAP2, AT_MINSIGSTKSZ};
 
 /// Returns the simulated value of an entry of the auxiliary vector, if it depends on the CPU.
 pub(crate) fn auxv_value(key: u64) -> Option<u64> {
