@@ -118,11 +118,6 @@ impl GuestClock {
         Ok(clock)
     }
 
-    /// Returns the value of a clock for which [`Clock::system`] is defined.
-    pub(crate) fn read_ns(&self, id: i32) -> u64 {
-        self.time_ns(Clock::system(id).unwrap_or_default())
-    }
-
     pub(crate) fn time_ns(&self, clock: Clock) -> u64 {
         match clock {
             Clock::Monotonic => self.now_ns,
@@ -130,6 +125,11 @@ impl GuestClock {
             Clock::Cpu(scope) => self.cpu_time(scope).total_ns(),
             Clock::UserCpu(scope) => self.cpu_time(scope).user_ns,
         }
+    }
+
+    /// Returns the realtime clock, in seconds since the Unix epoch.
+    pub(crate) fn realtime_s(&self) -> u64 {
+        self.time_ns(Clock::Realtime) / S
     }
 
     pub(crate) fn cpu_time(&self, scope: CpuScope) -> CpuTime {
@@ -286,11 +286,6 @@ impl GuestClock {
 fn entry<T: Default>(table: &mut Vec<T>, index: usize) -> &mut T {
     table.resize_with(table.len().max(index + 1), T::default);
     &mut table[index]
-}
-
-/// Returns the simulated host's realtime clock, in seconds since the Unix epoch.
-pub(crate) fn realtime_s() -> u64 {
-    host_ns(libc::CLOCK_REALTIME) / S
 }
 
 /// Injects a syscall at any ptrace stop of a thread whose process has the shared pages. `data` is

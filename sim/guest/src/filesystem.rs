@@ -21,7 +21,7 @@ use squall_host::{Host, Mutex};
 use tokio::sync::mpsc;
 
 use crate::affinity::ReservedCpu;
-use crate::clock;
+use crate::clock::S;
 use crate::console::ExecSession;
 use crate::rootfs::ProjectLayers;
 use crate::safe_open::GuestRoot;
@@ -102,7 +102,7 @@ impl GuestFiles {
         let real = fs::metadata(&directory)
             .map_or(Timestamp::MAX, |it| timestamp(it.mtime(), it.mtime_nsec()));
         Self {
-            created: CreationTime { real, virtual_s: clock::realtime_s() },
+            created: CreationTime { real, virtual_s: host_ns(libc::CLOCK_REALTIME) / S },
             directory,
             timestamps: TimestampTable::default(),
             _cpu: ReservedCpu::reserve(),

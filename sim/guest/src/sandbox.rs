@@ -25,7 +25,7 @@ use std::time::Duration;
 use squall_fault::SeededRandom;
 use squall_host::Host;
 
-use crate::clock::GuestClock;
+use crate::clock::{Clock, GuestClock};
 use crate::config::Config;
 use crate::console::ExecSession;
 use crate::files::Files;
@@ -177,7 +177,7 @@ impl Sandbox {
 
     /// Returns the timestamp of a file that is changed now.
     pub(crate) fn file_time(&self) -> Timestamp {
-        self.clock.read_ns(libc::CLOCK_REALTIME).into()
+        self.clock.time_ns(Clock::Realtime).into()
     }
 
     /// Updates the timestamps of the files that have been written.

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use super::Scheduler;
 use super::thread::GuestThread;
-use crate::clock::{GuestClock, S, SCRATCH_ADDRESS};
+use crate::clock::{GuestClock, SCRATCH_ADDRESS};
 use crate::processes::{Processes, ThreadId};
 use crate::tracee::{self, Syscall};
 
@@ -56,7 +56,7 @@ impl<C> Scheduler<C> {
         };
         let result = self.inject_syscall(thread, number, args);
         if result >= 0 {
-            self.ipc_times.insert((number, call.int(0)), clock.read_ns(libc::CLOCK_REALTIME) / S);
+            self.ipc_times.insert((number, call.int(0)), clock.realtime_s());
         }
         (is_nonblocking || result != -i64::from(would_block)).then_some(result)
     }
@@ -95,7 +95,7 @@ impl<C> Scheduler<C> {
 
     /// Sets the times of these syscalls for a System V object, unless it already has them.
     pub(crate) fn record_ipc_creation(&mut self, clock: &GuestClock, numbers: &[i64], id: i32) {
-        let now_s = clock.read_ns(libc::CLOCK_REALTIME) / S;
+        let now_s = clock.realtime_s();
         for number in numbers {
             self.ipc_times.entry((*number, id)).or_insert(now_s);
         }

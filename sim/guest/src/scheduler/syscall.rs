@@ -3,7 +3,7 @@
 use super::Scheduler;
 use super::thread::GuestThread;
 use super::wait::ThreadWait;
-use crate::clock::{GuestClock, S};
+use crate::clock::{Clock, GuestClock, S};
 use crate::processes::{Processes, ThreadId};
 use crate::sysno;
 use crate::tracee::{self, Syscall};
@@ -89,15 +89,15 @@ impl<C> Scheduler<C> {
         *self.threads[thread].until_ns.get_or_insert(end_ns)
     }
 
-    /// Returns the deadline of a syscall with an absolute timeout on the clock `clock_id`.
+    /// Returns the deadline of a syscall with an absolute timeout on the clock `base`.
     pub(crate) fn until_clock_ns(
         &mut self,
         clock: &GuestClock,
         thread: ThreadId,
-        clock_id: i32,
+        base: Clock,
         time_ns: u64,
     ) -> u64 {
-        let wait_ns = time_ns.saturating_sub(clock.read_ns(clock_id));
+        let wait_ns = time_ns.saturating_sub(clock.time_ns(base));
         self.until_ns(clock, thread, wait_ns)
     }
 

@@ -9,7 +9,7 @@ use libc::{
 
 use super::memory::GuestMemory;
 use super::time::block_unless_expired;
-use crate::clock::S;
+use crate::clock::Clock;
 use crate::processes::ThreadId;
 use crate::sandbox::{HandlerResult, Sandbox, SyscallResult, fail};
 use crate::scheduler::wait::ThreadWait;
@@ -45,7 +45,7 @@ pub(super) fn operate(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -
             (wait_ns.map(|ns| scheduler.until_ns(clock, thread, ns)), libc::EAGAIN)
         }
         libc::SYS_mq_timedsend | libc::SYS_mq_timedreceive => {
-            let deadline = |ns| scheduler.until_clock_ns(clock, thread, libc::CLOCK_REALTIME, ns);
+            let deadline = |ns| scheduler.until_clock_ns(clock, thread, Clock::Realtime, ns);
             (memory.read_timeout_ns(call.args[4])?.map(deadline), libc::ETIMEDOUT)
         }
         _ => (None, 0),
@@ -113,7 +113,7 @@ pub(super) fn control(_: &mut Sandbox, _: ThreadId, call: &Syscall) -> SyscallRe
                 scheduler.set_result(thread, count as i64);
             }
             (_, libc::IPC_SET | SETVAL | SETALL) => {
-                let now_s = clock.read_ns(libc::CLOCK_REALTIME) / S;
+                let now_s = clock.realtime_s();
                 scheduler.ipc_times().insert((call.number, id), now_s);
                 scheduler.retry_ipc(&sandbox.processes, clock);
             }

@@ -5,6 +5,7 @@ use libc::{FUTEX_OWNER_DIED, FUTEX_TID_MASK, FUTEX_WAITERS};
 
 use super::memory::GuestMemory;
 use super::time::block_unless_expired;
+use crate::clock::Clock;
 use crate::processes::ThreadId;
 use crate::sandbox::{HandlerResult, Sandbox, SyscallResult, fail};
 use crate::scheduler::wait::{FutexKey, FutexWait, ThreadWait};
@@ -35,7 +36,7 @@ pub(super) fn lock_pi(
             memory.write(address, &awaited.to_ne_bytes())?;
             let is_calendar =
                 operation != libc::FUTEX_LOCK_PI2 || call.int(1) & libc::FUTEX_CLOCK_REALTIME != 0;
-            let clock = if is_calendar { libc::CLOCK_REALTIME } else { libc::CLOCK_MONOTONIC };
+            let clock = if is_calendar { Clock::Realtime } else { Clock::Monotonic };
             let until_ns = memory.read_timeout_ns(call.args[3])?.map(|time_ns| {
                 sandbox.scheduler.until_clock_ns(&sandbox.clock, thread, clock, time_ns)
             });

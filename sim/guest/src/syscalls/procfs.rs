@@ -12,8 +12,8 @@ use squall_fault::SeededRandom;
 use super::changes::open_flags;
 use super::row;
 use crate::arch::SHARED_DIRTY_KIB;
-use crate::clock::S;
 use crate::clock::cpu_time::CpuScope;
+use crate::clock::{Clock, S};
 use crate::machine::procfs::{self, ProcContents, ProcPath, ProcState, StatTimes, TaskState};
 use crate::machine::sysfs;
 use crate::processes::ThreadId;
@@ -261,7 +261,7 @@ fn proc_contents(
         }
         _ => {
             let boot_time_ns =
-                sandbox.clock.read_ns(libc::CLOCK_REALTIME).saturating_sub(sandbox.clock.now_ns);
+                sandbox.clock.time_ns(Clock::Realtime).saturating_sub(sandbox.clock.now_ns);
             let (limits, uptime_s) = (sandbox.config.limits, sandbox.clock.now_ns / S);
             let cpu = sandbox.clock.cpu_time(CpuScope::Sandbox);
             let task = ProcPath::tid(name).and_then(|tid| sandbox.scheduler.task_state(tid));

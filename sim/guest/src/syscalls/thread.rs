@@ -3,6 +3,7 @@
 use super::memory::GuestMemory;
 use super::pi_futex::{lock_pi, unlock_pi};
 use super::time::block_unless_expired;
+use crate::clock::Clock;
 use crate::proc;
 use crate::processes::{ProcessId, ThreadId};
 use crate::sandbox::{HandlerResult, Sandbox, SyscallResult, fail};
@@ -60,11 +61,8 @@ pub(super) fn futex(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> 
             if time != 0 && sandbox.scheduler[thread].has_timed_out(sandbox.clock.now_ns) {
                 return Err(fail(libc::ETIMEDOUT));
             }
-            let clock = if call.int(1) & libc::FUTEX_CLOCK_REALTIME != 0 {
-                libc::CLOCK_REALTIME
-            } else {
-                libc::CLOCK_MONOTONIC
-            };
+            let is_realtime = call.int(1) & libc::FUTEX_CLOCK_REALTIME != 0;
+            let clock = if is_realtime { Clock::Realtime } else { Clock::Monotonic };
             let until_ns = memory.read_timeout_ns(time)?.map(|ns| match operation {
                 libc::FUTEX_WAIT => sandbox.scheduler.until_ns(&sandbox.clock, thread, ns),
                 _ => sandbox.scheduler.until_clock_ns(&sandbox.clock, thread, clock, ns),

@@ -90,7 +90,7 @@ pub(super) fn gettimeofday(
 
 pub(super) fn time(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> HandlerResult {
     sandbox.clock.charge_syscall_read();
-    let seconds = sandbox.clock.time_ns(Clock::Realtime) / S;
+    let seconds = sandbox.clock.realtime_s();
     write_optional(GuestMemory::of(sandbox, thread), call.args[0], &[seconds])?;
     Ok(SyscallResult::Return(seconds as i64))
 }
