@@ -10,7 +10,7 @@
 //! | `filter`, `bpf` | the seccomp filters and their assembler |
 //! | `docs` | the book's syscall page |
 //! | `time` | clocks and sleeps |
-//! | `cpu_time` | `times`, `getrusage` and `RLIMIT_CPU` |
+//! | `cpu_time` | `times` and `getrusage` |
 //! | `timer` | interval timers, POSIX timers and timerfd |
 //! | `wait` | `read`, `accept`, `poll`, `select`, `epoll_wait` |
 //! | `fast_path` | reads and polls without a ptrace stop |
@@ -36,7 +36,7 @@
 //! | `events` | syscalls at which a failpoint can fire |
 //! | `activity` | the syscalls and files that are in use when a fault hits |
 //! | `user` | emulated uids and gids when Squall is not root |
-//! | `system` | randomness, system information and pipes |
+//! | `system` | randomness, system information, resource limits and pipes |
 
 pub(crate) mod activity;
 pub(crate) mod address;

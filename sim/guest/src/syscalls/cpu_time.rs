@@ -1,4 +1,4 @@
-//! Syscalls that report or limit CPU time.
+//! Syscalls that report CPU time.
 
 use super::memory::GuestMemory;
 use super::time::write_optional;
@@ -26,32 +26,6 @@ pub(super) fn getrusage(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall)
         _ => return Err(fail(libc::EINVAL)),
     };
     GuestMemory::of(sandbox, thread).write_words(call.args[1], &time.rusage())?;
-    Ok(SyscallResult::Return(0))
-}
-
-/// Emulates `RLIMIT_CPU`, which the kernel would apply to real CPU time.
-pub(super) fn rlimit(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> HandlerResult {
-    let memory = GuestMemory::of(sandbox, thread);
-    let (pid, new, old) = match call.number {
-        libc::SYS_prlimit64 => (call.int(0), call.args[2], call.args[3]),
-        libc::SYS_getrlimit => (0, 0, call.args[1]),
-        _ => (0, call.args[1], 0),
-    };
-    if new == 0 && old == 0 && call.number != libc::SYS_prlimit64 {
-        return Err(fail(libc::EFAULT));
-    }
-    let process = find_process(sandbox, thread, pid).ok_or(fail(libc::ESRCH))?;
-    let old_limits_s = sandbox.processes[process].cpu_limits_s;
-    if new != 0 {
-        let [soft_s, hard_s] = memory.read_words(new)?;
-        if soft_s > hard_s {
-            return Err(fail(libc::EINVAL));
-        } else if hard_s > old_limits_s[1] {
-            return Err(fail(libc::EPERM)); // a container lacks `CAP_SYS_RESOURCE`
-        }
-        sandbox.set_cpu_limits(process, [soft_s, hard_s]);
-    }
-    write_optional(memory, old, &old_limits_s)?;
     Ok(SyscallResult::Return(0))
 }
 

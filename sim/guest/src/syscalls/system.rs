@@ -1,5 +1,6 @@
-//! Syscalls for randomness, system and CPU information, and pipes.
+//! Syscalls for randomness, system and CPU information, resource limits, and pipes.
 
+use super::cpu_time::find_process;
 use super::memory::GuestMemory;
 use crate::clock::S;
 use crate::limits::kernel_buffers::PIPE_BYTES;
@@ -75,33 +76,36 @@ pub(super) fn simulated_file_system(
     sysfs::file_system_magic(&path)
 }
 
-/// Reports constant values for `RLIMIT_NPROC` and `RLIMIT_SIGPENDING`, and ignores changes.
+/// Emulates `RLIMIT_CPU`, which the kernel would apply to real CPU time. Reports constant values for
+/// `RLIMIT_NPROC` and `RLIMIT_SIGPENDING`, and ignores changes to them.
 pub(super) fn rlimit(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> HandlerResult {
-    if call.args[usize::from(call.number == libc::SYS_prlimit64)] as u32 == libc::RLIMIT_CPU {
-        return super::cpu_time::rlimit(sandbox, thread, call);
-    }
     let memory = GuestMemory::of(sandbox, thread);
     let optional = |index: usize| Some(call.args[index]).filter(|address| *address != 0);
-    let (resource, new, old) = match call.number {
-        libc::SYS_prlimit64 => {
-            check_tid(sandbox, thread, call.int(0))?;
-            (call.args[1], optional(2), optional(3))
-        }
-        libc::SYS_getrlimit => (call.args[0], None, Some(call.args[1])),
-        _ => (call.args[0], Some(call.args[1]), None),
+    let (pid, resource, new, old) = match call.number {
+        libc::SYS_prlimit64 => (call.int(0), call.args[1], optional(2), optional(3)),
+        libc::SYS_getrlimit => (0, call.args[0], None, Some(call.args[1])),
+        _ => (0, call.args[0], Some(call.args[1]), None),
+    };
+    let (process, old_limits) = if resource as u32 == libc::RLIMIT_CPU {
+        let process = find_process(sandbox, thread, pid).ok_or(fail(libc::ESRCH))?;
+        (Some(process), sandbox.processes[process].cpu_limits_s)
+    } else {
+        check_tid(sandbox, thread, pid)?;
+        let is_nproc = resource as u32 == libc::RLIMIT_NPROC;
+        (None, [if is_nproc { libc::RLIM_INFINITY } else { kernel::PENDING_SIGNALS_MAX }; 2])
     };
     if let Some(address) = new {
         let [soft, hard] = memory.read_words(address)?;
-        if soft > hard {
-            return Err(fail(libc::EINVAL));
+        match process {
+            _ if soft > hard => return Err(fail(libc::EINVAL)),
+            // A container lacks `CAP_SYS_RESOURCE`.
+            Some(_) if hard > old_limits[1] => return Err(fail(libc::EPERM)),
+            Some(process) => sandbox.set_cpu_limits(process, [soft, hard]),
+            None => {}
         }
     }
-    let limit = match resource as u32 {
-        libc::RLIMIT_NPROC => libc::RLIM_INFINITY,
-        _ => kernel::PENDING_SIGNALS_MAX,
-    };
     if let Some(address) = old {
-        memory.write_words(address, &[limit; 2])?;
+        memory.write_words(address, &old_limits)?;
     }
     Ok(SyscallResult::Return(0))
 }
