@@ -83,6 +83,7 @@ use crate::sandbox::{Sandbox, SyscallResult, fail};
 use crate::tracee::Syscall;
 pub(crate) use buffers::SyscallBuffers;
 pub(crate) use filter::{log_filter, seccomp_filter, tracking_filter};
+pub(crate) use net::message_flags;
 pub(crate) use row::{Operation, Property, Support};
 pub(crate) use rule::{Action, Mode};
 pub(crate) use table::row;

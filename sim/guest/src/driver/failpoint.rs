@@ -5,21 +5,17 @@
 //! take no virtual time, are not traced and do not switch threads, so the guest behaves the same
 //! until a failpoint fires.
 
-use std::ops::RangeInclusive;
-
 use futures::future::join_all;
 use squall_fault::failpoint::{SyscallClass, SyscallEdge};
 
+use super::sleep::RESTART_RESULTS;
 use crate::events::{EventHold, GuestEvent, SyscallEvent};
 use crate::processes::ThreadId;
 use crate::sandbox::failpoint::EnteredSyscall;
 use crate::sandbox::{CompletionHook, Sandbox, SyscallResult};
 use crate::scheduler::wait::ThreadWait;
-use crate::syscalls::{SyscallBuffers, events};
+use crate::syscalls::{Operation, SyscallBuffers, events, row};
 use crate::tracee::{self, Registers, Syscall, ThreadStop};
-
-/// The kernel-internal results of a syscall that is going to be restarted (linux/errno.h).
-const RESTART_RESULTS: RangeInclusive<i64> = -516..=-512;
 
 /// Starts or stops observing. Called before each batch.
 pub(super) fn update_observation(sandbox: &mut Sandbox) {
@@ -70,7 +66,7 @@ fn observe_entry(
     let event = events::decode(sandbox, thread, &call);
     let before = event.as_ref().map(|event| GuestEvent::Syscall(SyscallEdge::Before, event));
     let holds = before.map(|event| sandbox.failpoints.observe(event)).unwrap_or_default();
-    if event.is_some() || events::is_write(&call) {
+    if event.is_some() || row(call.number).operation == Operation::Write {
         let entered = EnteredSyscall { call, pc: registers.pc(), event };
         sandbox.failpoints.entered.insert(thread, entered);
     }

@@ -5,15 +5,21 @@
 //! their own conditions. Any other syscall is retried after each batch, which takes no virtual time
 //! and is not traced.
 
+use std::ops::RangeInclusive;
+
 use super::fifo::open_fifo;
 use super::is_halted;
 use super::step::{handle_stop, wait_for_stop};
-use super::write::{ERESTARTSYS, block_in_write, transferred_file};
+use super::write::{block_in_write, transferred_file};
 use crate::processes::ThreadId;
 use crate::sandbox::Sandbox;
 use crate::scheduler::wait::ThreadWait;
 use crate::tracee::{self, Registers, RunUntil, ThreadStop};
 use crate::{proc, sys};
+
+/// The kernel-internal results of a syscall that is going to be restarted (linux/errno.h).
+pub(super) const RESTART_RESULTS: RangeInclusive<i64> = -516..=-ERESTARTSYS;
+const ERESTARTSYS: i64 = 512;
 
 /// Returns the syscall and arguments in which a thread is sleeping, from /proc/[tid]/syscall.
 pub(super) fn sleeping_syscall(tid: i32) -> Option<String> {
@@ -106,7 +112,7 @@ fn run_until_asleep(tid: i32) -> ThreadStop {
     }
 }
 
-/// Returns true for `EINTR` and the kernel-internal restart results (linux/errno.h).
+/// Returns true for `EINTR` and the [`RESTART_RESULTS`].
 pub(super) fn is_interrupted(result: i64) -> bool {
-    result == -i64::from(libc::EINTR) || (-516..=-ERESTARTSYS).contains(&result)
+    result == -i64::from(libc::EINTR) || RESTART_RESULTS.contains(&result)
 }

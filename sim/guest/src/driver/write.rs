@@ -14,12 +14,10 @@ use crate::fd;
 use crate::processes::ThreadId;
 use crate::sandbox::{Sandbox, SyscallResult};
 use crate::scheduler::wait::ThreadWait;
-use crate::syscalls::wait::timeout_ns;
-use crate::syscalls::{Property, SyscallBuffers, row};
+use crate::syscalls::wait::file_wait;
+use crate::syscalls::{Property, SyscallBuffers, message_flags, row};
 use crate::tracee::{self, Syscall, ThreadStop};
 
-/// The kernel-internal errno of an interrupted syscall, visible to tracers.
-pub(super) const ERESTARTSYS: i64 = 512;
 /// The bytes below the stack pointer that a function may use. arm64 has no red zone.
 pub(super) const RED_ZONE: u64 = 128;
 /// Size of `struct msghdr`, in 64-bit words.
@@ -67,14 +65,6 @@ pub(super) fn transferred_file(
     let file = sandbox.dup_guest_fd(thread, call.int(0))?;
     let kind = fd::file_type(&file);
     (kind.is_socket() || kind.is_fifo() || rustix::termios::isatty(&file)).then_some(file)
-}
-
-fn message_flags(call: &Syscall) -> i32 {
-    match call.number {
-        libc::SYS_sendto | libc::SYS_recvfrom => call.int(3),
-        libc::SYS_sendmsg | libc::SYS_recvmsg => call.int(2),
-        _ => 0,
-    }
 }
 
 /// Returns true for a read that consumes data until its buffers are full.
@@ -127,17 +117,8 @@ pub(super) fn block_in_write(
     if tracee::run_to_syscall_stop(tid).is_err() {
         return Some(ThreadStop::Vanished);
     }
-    let (events, timeout) = if is_full_read(&at.syscall()) {
-        (EventFlags::IN, libc::SO_RCVTIMEO)
-    } else {
-        (EventFlags::OUT, libc::SO_SNDTIMEO)
-    };
-    let timeout_ns = timeout_ns(sandbox, &file, timeout);
-    let wait = ThreadWait {
-        until_ns: timeout_ns.map(|ns| sandbox.scheduler.until_ns(&sandbox.clock, thread, ns)),
-        files: vec![(file, events)],
-        ..ThreadWait::default()
-    };
+    let events = if is_full_read(&at.syscall()) { EventFlags::IN } else { EventFlags::OUT };
+    let wait = file_wait(sandbox, thread, file, events);
     sandbox.block(thread, wait);
     None
 }

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use squall_fault::failpoint::SyscallClass;
 
-use super::changes::{regular_file, written_fd};
+use super::changes::regular_file;
 use super::files::file_path;
 use super::{Operation, row};
 use crate::events::SyscallEvent;
@@ -12,11 +12,6 @@ use crate::files::on_disk;
 use crate::processes::ThreadId;
 use crate::sandbox::Sandbox;
 use crate::tracee::Syscall;
-
-/// Returns true if the syscall writes to an fd, which may be stdout or stderr.
-pub(crate) fn is_write(call: &Syscall) -> bool {
-    written_fd(call).is_some()
-}
 
 /// Returns the event of a syscall that the kernel has not executed yet.
 pub(crate) fn decode(

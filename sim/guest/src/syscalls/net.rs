@@ -9,7 +9,7 @@ use rustix::net::sockopt::socket_acceptconn;
 use super::buffers::SyscallBuffers;
 use super::memory::time_ns;
 use super::time::block_unless_expired;
-use super::wait::{self, timeout_ns};
+use super::wait::{self, file_wait};
 use super::{address, datagram, docker_socket};
 use crate::poller::is_ready;
 use crate::processes::ThreadId;
@@ -184,12 +184,7 @@ pub(super) fn connect(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -
             return Ok(reconnect(sandbox, thread, call, own));
         }
     }
-    let timeout_ns = timeout_ns(sandbox, &file, libc::SO_SNDTIMEO);
-    let wait = ThreadWait {
-        until_ns: timeout_ns.map(|ns| sandbox.scheduler.until_ns(&sandbox.clock, thread, ns)),
-        files: vec![(file, EventFlags::OUT)],
-        ..ThreadWait::default()
-    };
+    let wait = file_wait(sandbox, thread, file, EventFlags::OUT);
     Ok(block_unless_expired(sandbox, wait, fail(libc::EINPROGRESS)))
 }
 
@@ -282,7 +277,7 @@ pub(super) fn recvmmsg(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) 
 }
 
 /// Returns the `MSG_*` flags of a send or receive syscall, or 0 if it has none.
-pub(super) fn message_flags(call: &Syscall) -> i32 {
+pub(crate) fn message_flags(call: &Syscall) -> i32 {
     match call.number {
         libc::SYS_recvfrom | libc::SYS_sendto | libc::SYS_sendmmsg => call.int(3),
         libc::SYS_recvmsg | libc::SYS_sendmsg => call.int(2),

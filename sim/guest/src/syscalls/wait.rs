@@ -29,13 +29,21 @@ const LOOPBACK_WAIT_NS: u64 = 20_000;
 /// The default of `fs.nr_open`, which bounds `RLIMIT_NOFILE`.
 const FDS_MAX: u32 = 1 << 20;
 
-/// Returns a socket's `SO_RCVTIMEO` or `SO_SNDTIMEO`. For Unix sockets the value comes from the
-/// kernel.
-pub(crate) fn timeout_ns(sandbox: &mut Sandbox, file: &OwnedFd, option: i32) -> Option<u64> {
-    let socket = sandbox.sockets.find(file);
-    socket_timeout_ns(sandbox, file, socket, option)
+/// Returns the wait until a file is readable or writable, or until its timeout if it is a socket.
+pub(crate) fn file_wait(
+    sandbox: &mut Sandbox,
+    thread: ThreadId,
+    file: OwnedFd,
+    events: EventFlags,
+) -> ThreadWait {
+    let option = if events == EventFlags::IN { libc::SO_RCVTIMEO } else { libc::SO_SNDTIMEO };
+    let timeout_ns = socket_timeout_ns(sandbox, &file, sandbox.sockets.find(&file), option);
+    let until_ns = timeout_ns.map(|ns| sandbox.scheduler.until_ns(&sandbox.clock, thread, ns));
+    ThreadWait { until_ns, files: vec![(file, events)], ..ThreadWait::default() }
 }
 
+/// Returns a socket's `SO_RCVTIMEO` or `SO_SNDTIMEO`. For Unix sockets the value comes from the
+/// kernel.
 fn socket_timeout_ns(
     sandbox: &mut Sandbox,
     file: &OwnedFd,
@@ -55,7 +63,7 @@ fn socket_timeout_ns(
 
 /// Returns the signal mask of a signalfd(2), or 0 for other fds. A signalfd polls as ready only
 /// in the signalled process, not in ours.
-pub(crate) fn signalfd_mask(sandbox: &Sandbox, thread: ThreadId, descriptor: i32) -> u64 {
+fn signalfd_mask(sandbox: &Sandbox, thread: ThreadId, descriptor: i32) -> u64 {
     let process = sandbox.process(thread);
     if !process.has_signalfd {
         return 0;
