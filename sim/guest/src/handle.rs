@@ -259,16 +259,15 @@ impl GuestHandle {
     }
 
     /// Attaches the calling guest. Prepares its configuration, and returns its request queue.
-    pub(crate) fn attach(config: &mut Config) -> mpsc::Receiver<GuestRequest> {
-        let handle = Self::current();
-        config.sdk_command_id = config.sdk_command_id.or(handle.has_sdk.then_some(0));
-        if let Some(name) = &handle.hostname {
+    pub(crate) fn attach(&self, config: &mut Config) -> mpsc::Receiver<GuestRequest> {
+        config.sdk_command_id = config.sdk_command_id.or(self.has_sdk.then_some(0));
+        if let Some(name) = &self.hostname {
             config.env.entry("HOSTNAME".to_owned()).or_insert_with(|| name.clone());
             config.container.hostname = Some(name.clone());
         }
-        handle.programs.iter().for_each(|name| config.add_program(name));
+        self.programs.iter().for_each(|name| config.add_program(name));
         let (sender, receiver) = mpsc::channel(1);
-        *handle.commands.lock() = Some(sender);
+        *self.commands.lock() = Some(sender);
         receiver
     }
 }

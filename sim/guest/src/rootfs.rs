@@ -34,7 +34,7 @@ use crate::mounts::VisibleFiles;
 use crate::safe_open::GuestRoot;
 use crate::settings::GuestUser;
 use crate::snapshot::copy_ownership;
-use crate::spawn::SpawnPlan;
+use crate::spawn::{AT_FDCWD, SpawnPlan};
 use crate::userns::is_real_root;
 
 pub(crate) use container_files::reset_layer;
@@ -140,7 +140,7 @@ impl SandboxDirectory<'_> {
     fn create_base_directories(&self, layer: &GuestRoot) -> io::Result<()> {
         let shown = self.mounts;
         for directory in &shown.empty {
-            mirror_directory(layer, directory, directory)?;
+            mirror_directory(layer, directory)?;
         }
         // A bind mount's path may contain symlinks or private directories, so it is created later.
         let is_new = |path: &&PathBuf| !shown.binds.contains(*path) && !layer.exists(path);
@@ -215,13 +215,10 @@ impl SandboxDirectory<'_> {
         let length = name.len() as u64;
         let name = plan.add_c_string(name);
         plan.attempt(libc::SYS_sethostname, [name, length]);
-        let (none, root) = (plan.add_c_string("none"), plan.add_c_string("/"));
         let private = libc::MS_REC | libc::MS_PRIVATE;
-        let what = "make the mounts private";
-        plan.require(what, libc::SYS_mount, [none, root, 0, private, 0]);
+        mount(plan, "make the mounts private", "none", "/", "", private, "");
         // Use short relative paths from here on, because guests see them in /proc/self/mounts.
-        let here = plan.add_c_string(&self.directory.to_string_lossy());
-        plan.require("enter the sandbox directory", libc::SYS_chdir, [here]);
+        chdir(plan, "enter the sandbox directory", &self.directory.to_string_lossy());
         self.mount_files(plan, resident)?;
         self.limit_writes(plan, resident.config)?;
         mount(plan, "mount /proc", "proc", "root/proc", "proc", 0, "");
@@ -242,13 +239,12 @@ impl SandboxDirectory<'_> {
             let options = format!("size={DIRECTORY_MAX_BYTES},nr_inodes=1m");
             mount(plan, "mount the message directory", "tmpfs", &to, "tmpfs", 0, &options);
         }
-        let new_root = plan.add_c_string("root");
-        plan.require("enter the new root", libc::SYS_chdir, [new_root]);
+        chdir(plan, "enter the new root", "root");
         let here = plan.add_c_string(".");
         let what = "pivot to the new root";
         plan.require(what, libc::SYS_pivot_root, [here, here]);
         plan.require(what, libc::SYS_umount2, [here, libc::MNT_DETACH as u64]);
-        plan.require(what, libc::SYS_chdir, [root]);
+        chdir(plan, what, "/");
         enter_workdir(plan, resident.config);
         Ok(())
     }
@@ -379,26 +375,23 @@ impl SandboxDirectory<'_> {
             bind_to_self(plan, path, &place);
             only_read.push(place);
         }
-        let nothing = plan.add_c_string("");
         // Without root, the layer is in the local /dev/shm, whose flags cannot be cleared.
         let locked = if geteuid().is_root() { 0 } else { libc::MS_NOSUID };
         let flags = libc::MS_BIND | libc::MS_REMOUNT | libc::MS_RDONLY | libc::MS_NODEV | locked;
         for place in only_read {
-            let place = plan.add_c_string(&place);
-            let args = [nothing, place, nothing, flags, 0];
-            plan.require("remount files read-only", libc::SYS_mount, args);
+            mount(plan, "remount files read-only", "", &place, "", flags, "");
         }
         Ok(())
     }
 }
 
-/// Creates a directory in the layer with the owner and mode of a local one, unless it exists.
-fn mirror_directory(layer: &GuestRoot, directory: &Path, here: &Path) -> io::Result<()> {
+/// Creates a directory in the layer with the owner and mode of the local one, unless it exists.
+fn mirror_directory(layer: &GuestRoot, directory: &Path) -> io::Result<()> {
     if layer.exists(directory) {
         return Ok(());
     }
     let own = layer.ensure_dir(directory)?;
-    match fs::metadata(here) {
+    match fs::metadata(directory) {
         Ok(about) => copy_ownership(&fs::File::open(own)?, &about),
         Err(_) => Ok(()),
     }
@@ -459,15 +452,14 @@ fn mount_devpts(plan: &mut SpawnPlan) {
 
 /// Adds the creation of a mount point to the plan, for a file system that exists only in the child.
 fn create_mount_point(plan: &mut SpawnPlan, path: &str, is_file: bool) {
-    let here = libc::AT_FDCWD as u64;
     let directories = path.match_indices('/').map(|(end, _)| &path[..end]);
     for directory in directories.chain((!is_file).then_some(path)) {
         let directory = plan.add_c_string(&format!("root{directory}"));
-        plan.attempt(libc::SYS_mkdirat, [here, directory, 0o755]);
+        plan.attempt(libc::SYS_mkdirat, [AT_FDCWD, directory, 0o755]);
     }
     if is_file {
         let file = plan.add_c_string(&format!("root{path}"));
-        plan.attempt(libc::SYS_mknodat, [here, file, u64::from(libc::S_IFREG | 0o644), 0]);
+        plan.attempt(libc::SYS_mknodat, [AT_FDCWD, file, u64::from(libc::S_IFREG | 0o644), 0]);
     }
 }
 
@@ -486,8 +478,7 @@ fn bind_to_self(plan: &mut SpawnPlan, path: &str, place: &str) {
 fn write_proc_setting(plan: &mut SpawnPlan, path: &str, value: &str) {
     let path = plan.add_c_string(path);
     let (text, length) = (plan.add_c_string(value), value.len() as u64);
-    let here = libc::AT_FDCWD as u64;
-    plan.attempt(libc::SYS_openat, [here, path, libc::O_WRONLY as u64]);
+    plan.attempt(libc::SYS_openat, [AT_FDCWD, path, libc::O_WRONLY as u64]);
     plan.attempt_on_last_fd(libc::SYS_write, [0, text, length]);
 }
 
@@ -506,20 +497,20 @@ fn remount_read_only(plan: &mut SpawnPlan, path: &str) {
 }
 
 fn redirect_stdin_to_null(plan: &mut SpawnPlan) {
-    let (null, here) = (plan.add_c_string("/dev/null"), libc::AT_FDCWD as u64);
-    plan.attempt(libc::SYS_openat, [here, null, libc::O_RDONLY as u64]);
+    let null = plan.add_c_string("/dev/null");
+    plan.attempt(libc::SYS_openat, [AT_FDCWD, null, libc::O_RDONLY as u64]);
     plan.attempt_on_last_fd(libc::SYS_dup3, [0, 0]);
 }
 
 /// Makes reads from stdin block: the fd is also the FIFO's only writer.
 fn redirect_stdin_to_empty_fifo(plan: &mut SpawnPlan) {
-    let (path, here) = (plan.add_c_string("/dev/squall-stdin"), libc::AT_FDCWD as u64);
+    let path = plan.add_c_string("/dev/squall-stdin");
     let what = "create the standard input";
-    plan.require(what, libc::SYS_mknodat, [here, path, u64::from(libc::S_IFIFO | 0o666), 0]);
-    plan.require(what, libc::SYS_openat, [here, path, libc::O_RDWR as u64]);
+    plan.require(what, libc::SYS_mknodat, [AT_FDCWD, path, u64::from(libc::S_IFIFO | 0o666), 0]);
+    plan.require(what, libc::SYS_openat, [AT_FDCWD, path, libc::O_RDWR as u64]);
     plan.attempt_on_last_fd(libc::SYS_dup3, [0, 0]);
     plan.attempt(libc::SYS_fchmod, [0, 0o666]); // the local umask still applies to `mknodat`
-    plan.attempt(libc::SYS_unlinkat, [here, path, 0]);
+    plan.attempt(libc::SYS_unlinkat, [AT_FDCWD, path, 0]);
 }
 
 /// Resets all inherited process state, installs the seccomp filter, and executes the program.
@@ -641,9 +632,12 @@ pub(crate) fn command_plan(
 }
 
 fn enter_workdir(plan: &mut SpawnPlan, config: &Config) {
-    let directory = &config.directory;
+    chdir(plan, format!("enter {}", config.directory), &config.directory);
+}
+
+fn chdir(plan: &mut SpawnPlan, what: impl Into<String>, directory: &str) {
     let path = plan.add_c_string(directory);
-    plan.require(format!("enter {directory}"), libc::SYS_chdir, [path]);
+    plan.require(what, libc::SYS_chdir, [path]);
 }
 
 fn set_mode(path: &Path, mode: u32) -> io::Result<()> {

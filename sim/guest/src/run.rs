@@ -41,7 +41,8 @@ pub(crate) async fn run_with(
     host: Host,
     shutdown: Shutdown,
 ) -> Result<(), Error> {
-    let mut commands = GuestHandle::attach(&mut config);
+    let handle = GuestHandle::current();
+    let mut commands = handle.attach(&mut config);
     let addresses = host.net.resolve(host.name()).await.unwrap_or_default();
     let sandbox = start(&config, &host, addresses.first().copied()).inspect_err(|error| {
         if let Some(what) = error.describe_local_cause() {
@@ -53,11 +54,11 @@ pub(crate) async fn run_with(
         let _ = door.try_send(visitor); // the channel has capacity for one
     }
     *sandbox.files.store().exec_sender.lock() = Some(door);
-    GuestHandle::current().set_disk(GuestDisk::new(&config, &host, sandbox.files.store()));
+    handle.set_disk(GuestDisk::new(&config, &host, sandbox.files.store()));
     // The inspector reads the sandbox while this task waits, so no lock is held across an await.
     let sandbox = Arc::new(Mutex::new(sandbox));
-    GuestHandle::current().inspector().attach(sandbox.clone());
-    let timer = GuestHandle::current().timer();
+    handle.inspector().attach(sandbox.clone());
+    let timer = handle.timer();
     let mut is_asked = false;
     loop {
         if let Ok(visitor) = visitors.try_recv() {
@@ -130,10 +131,5 @@ async fn sleep_or_pending(timer: SleepFn, time: Option<Duration>) {
 /// Completes the next time the task is woken by a pending socket or disk operation of the guest.
 async fn next_wakeup() {
     let mut is_first = true;
-    poll_fn(
-        |_| {
-            if std::mem::replace(&mut is_first, false) { Poll::Pending } else { Poll::Ready(()) }
-        },
-    )
-    .await;
+    poll_fn(|_| if std::mem::take(&mut is_first) { Poll::Pending } else { Poll::Ready(()) }).await;
 }

@@ -11,6 +11,8 @@ use crate::sys::fork::{Step, StepError, pad_args};
 
 pub(crate) use spawner::{ProcessNamespaces, Spawner};
 
+pub(crate) const AT_FDCWD: u64 = libc::AT_FDCWD as u64;
+
 /// The syscalls that a new child runs before it becomes the guest, and the buffers they point to.
 #[derive(Default)]
 pub(crate) struct SpawnPlan {

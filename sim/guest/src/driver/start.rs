@@ -1,6 +1,6 @@
 //! Creates a sandbox and starts its first process.
 
-use std::fs::{File, OpenOptions};
+use std::fs::OpenOptions;
 use std::io;
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -45,21 +45,35 @@ pub(crate) fn start(
     address: Option<IpAddr>,
 ) -> Result<Sandbox, Error> {
     raise_fd_limit();
-    let store = GuestFiles::for_host(host);
+    let (handle, store) = (GuestHandle::current(), GuestFiles::for_host(host));
     let mut random = SeededRandom::from_state(sys::entropy());
-    let prepared = prepare(config, host, address, &store, &mut random);
-    let (clock, urandom, output, mut plan) = prepared?;
-    let (tracks_changes, discard) = (host.disk.may_lose_power(), GuestHandle::current().discard);
+    store.apply_pending_faults()?;
+    store.set_capacity(config.limits.disk_bytes);
+    let directory = SandboxDirectory {
+        directory: &store.directory,
+        mounts: &config.mounts,
+        cache: &handle.cache.layers,
+    };
+    directory.clear()?;
+    let open = |path| OpenOptions::new().read(true).write(true).open(path);
+    let uptime_ns = random.between(1_000 * S, 100_000 * S);
+    let clock = GuestClock::new(&open(directory.clock_path())?, uptime_ns)?;
+    let urandom = open(directory.urandom_path())?;
+    rustix::io::ioctl_fionbio(&urandom, true).map_err(io::Error::from)?;
+    let (output, writer) = fd::output_pipe(OUTPUT_CAPACITY)?;
+    let setup = SandboxSetup { config, host, address, files: &store };
+    // Our copy of the pipe's write end is closed when the plan is dropped.
+    let mut plan = directory.build_rootfs(&setup, seccomp_filter())?.redirect(writer, &[1, 2]);
+    let (tracks_changes, discard) = (host.disk.may_lose_power(), handle.discard);
     let mut tracking_random = random.clone(); // tracking must not advance `random`
     if tracks_changes {
         store.start_tracking(discard, tracking_random.branch())?;
         plan.add_filter(tracking_filter());
     }
-    if GuestHandle::current().computation.declared.is_some() {
+    if handle.computation.declared.is_some() {
         plan.add_filter(syscalls::log_filter());
     }
-    let pid = GuestHandle::current().cache.spawn(&plan, ProcessNamespaces::New);
-    let pid = pid.map_err(Error::Start)?;
+    let pid = handle.cache.spawn(&plan, ProcessNamespaces::New).map_err(Error::Start)?;
 
     let poller = Arc::new(Poller::new()?);
     poller.watch(&output, EventSource::Output, EventFlags::IN)?;
@@ -67,7 +81,6 @@ pub(crate) fn start(
     let message_directory = format!("/proc/{pid}/root{MESSAGE_DIRECTORY}");
     let messages =
         config.sdk_command_id.map(|_| MessageWatcher::create(message_directory.as_ref()));
-    let handle = GuestHandle::current();
     let times = Timestamps::new(host, &store, pid, handle.cache.writes.clone(), poller.clone())?;
     let boot_id = syscalls::procfs::random_uuid(&mut random);
     let boot_id = store.boot_id.lock().get_or_insert(boot_id).clone();
@@ -107,16 +120,11 @@ pub(crate) fn start(
     sandbox.processes[first].user = config.user;
     sandbox.scheduler.add_thread(pid, first);
     if tracks_changes {
-        let mounts = VolumeMount::track_all(
-            host,
-            sandbox.files.store(),
-            pid,
-            discard,
-            &mut tracking_random,
-        )?;
-        *sandbox.files.store().volume_mounts.lock() = mounts;
+        let store = sandbox.files.store();
+        let mounts = VolumeMount::track_all(host, store, pid, discard, &mut tracking_random)?;
+        *store.volume_mounts.lock() = mounts;
     }
-    sandbox.begin_startup(GuestHandle::current().startup);
+    sandbox.begin_startup(handle.startup);
 
     sandbox.watchdog.arm();
     wait_for_stop(&mut sandbox, 0); // wait for the exec stop
@@ -130,31 +138,6 @@ pub(super) fn seccomp_filter() -> Vec<u8> {
 
 pub(super) fn tracking_filter() -> Vec<u8> {
     GuestHandle::current().cache.tracking_filter.get_or_init(syscalls::tracking_filter).clone()
-}
-
-#[allow(clippy::type_complexity)]
-fn prepare(
-    config: &Config,
-    host: &Host,
-    address: Option<IpAddr>,
-    store: &GuestFiles,
-    random: &mut SeededRandom,
-) -> io::Result<(GuestClock, File, File, crate::spawn::SpawnPlan)> {
-    store.apply_pending_faults()?;
-    store.set_capacity(config.limits.disk_bytes);
-    let cache = &GuestHandle::current().cache.layers;
-    let room = SandboxDirectory { directory: &store.directory, mounts: &config.mounts, cache };
-    room.clear()?;
-    let open = |path| OpenOptions::new().read(true).write(true).open(path);
-    let uptime_ns = random.between(1_000 * S, 100_000 * S);
-    let clock = GuestClock::new(&open(room.clock_path())?, uptime_ns)?;
-    let urandom = open(room.urandom_path())?;
-    rustix::io::ioctl_fionbio(&urandom, true)?;
-    let (output, written) = fd::output_pipe(OUTPUT_CAPACITY)?;
-    let resident = SandboxSetup { config, host, address, files: store };
-    let plan = room.build_rootfs(&resident, seccomp_filter())?;
-    // The child needs the pipe's write end. Our copy is closed when the plan is dropped.
-    Ok((clock, urandom, output, plan.redirect(written, &[1, 2])))
 }
 
 /// Raises our fd limit: each guest socket, and each fd a guest blocks on, needs an fd in this

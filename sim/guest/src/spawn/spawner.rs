@@ -13,7 +13,7 @@ use rustix::mount::{MoveMountFlags, OpenTreeFlags};
 use rustix::pipe::{PipeFlags, pipe_with};
 use rustix::process::{getegid, geteuid};
 
-use super::{SpawnError, SpawnPlan};
+use super::{AT_FDCWD, SpawnError, SpawnPlan};
 use crate::filesystem::{BASE, has_private_mounts};
 use crate::sys::fork::{self, Child};
 
@@ -32,8 +32,6 @@ const NAMESPACES: i32 = libc::CLONE_NEWNS
     | libc::CLONE_NEWUTS
     | libc::CLONE_NEWIPC
     | libc::CLONE_NEWCGROUP;
-
-const CWD: u64 = libc::AT_FDCWD as u64;
 
 pub(crate) struct Spawner {
     null: OwnedFd,
@@ -122,11 +120,11 @@ impl Spawner {
             let (path, empty) =
                 (child.add_c_string(&disk.to_string_lossy()), child.add_c_string(""));
             let clone = OpenTreeFlags::OPEN_TREE_CLONE.bits().into();
-            helper.require(what, libc::SYS_open_tree, [CWD, path, clone]);
+            helper.require(what, libc::SYS_open_tree, [AT_FDCWD, path, clone]);
             helper.attempt_on_last_fd(libc::SYS_dup3, [0, fd]);
-            child.attempt(libc::SYS_mkdirat, [CWD, path, 0o700]);
+            child.attempt(libc::SYS_mkdirat, [AT_FDCWD, path, 0o700]);
             let from_fd = MoveMountFlags::MOVE_MOUNT_F_EMPTY_PATH.bits().into();
-            child.require(what, libc::SYS_move_mount, [fd, empty, CWD, path, from_fd]);
+            child.require(what, libc::SYS_move_mount, [fd, empty, AT_FDCWD, path, from_fd]);
             // A working directory such as /proc/self/fd/N would otherwise be outside the new root.
             child.require(what, libc::SYS_close, [fd]);
         }
@@ -149,14 +147,14 @@ fn create_base_namespace(fds: &[OwnedFd; 2]) -> bool {
     let (mut plan, what) = (SpawnPlan::default(), "create the base mount namespace");
     let [base, tmpfs] = [BASE, "tmpfs"].map(|text| plan.add_c_string(text));
     let cloexec = libc::O_CLOEXEC as u64;
-    plan.require(what, libc::SYS_open_tree, [CWD, base, cloexec]);
+    plan.require(what, libc::SYS_open_tree, [AT_FDCWD, base, cloexec]);
     plan.attempt_on_last_fd(libc::SYS_close, [0]);
     plan.require(what, libc::SYS_unshare, [libc::CLONE_NEWNS as u64]);
     plan.require(what, libc::SYS_umount2, [base, libc::MNT_DETACH as u64]);
     plan.require(what, libc::SYS_mount, [tmpfs, base, tmpfs]);
     for (path, flags, fd) in [("/proc/self/ns/mnt", 0, &fds[0]), ("/", libc::O_PATH, &fds[1])] {
         let path = plan.add_c_string(path);
-        plan.require(what, libc::SYS_openat, [CWD, path, flags as u64 | cloexec]);
+        plan.require(what, libc::SYS_openat, [AT_FDCWD, path, flags as u64 | cloexec]);
         plan.attempt_on_last_fd(libc::SYS_dup3, [0, raw(fd), cloexec]);
         plan.attempt_on_last_fd(libc::SYS_close, [0]);
     }
