@@ -9,10 +9,11 @@ use bytes::Bytes;
 use squall_host::container::ContainerSettings;
 use squall_host::launch::SourceFile;
 use squall_host::{Diagnostics, ProcessSpec};
+use squall_subprocess::installation::is_executable_file;
 use squall_view::Tree;
 use squall_yaml::{Either, FileProblems, InvalidValue, parse};
 
-use crate::container::{bind_source, is_executable, is_mounted_program, search_paths};
+use crate::container::{bind_source, is_mounted_program, search_paths};
 use crate::elf;
 use crate::entry;
 use crate::mounts::cache::MountCache;
@@ -293,11 +294,6 @@ impl Config {
     }
 }
 
-/// Returns the environment variable that stops OpenSSL from using RDRAND and RDSEED.
-pub(crate) fn no_rdrand() -> (String, String) {
-    ("OPENSSL_ia32cap".to_owned(), "~0x4000000000000000:~0x40000".to_owned())
-}
-
 /// Adds a directory to a guest's `PATH` unless it is present: at the end, or before the system
 /// directories.
 fn add_to_path(path: &mut String, directory: &Path, precedes_system: bool) {
@@ -318,7 +314,7 @@ fn is_venv_bin(directory: &Path) -> bool {
 /// Resolves a program name to a local path. Searches the active virtual environment, the guest's
 /// `path` and Squall's own `PATH`, in that order.
 fn find_program(name: &str, directory: &Path, path: &str) -> Option<PathBuf> {
-    let runs = |path: &PathBuf| std::fs::metadata(path).is_ok_and(|it| is_executable(&it));
+    let runs = |path: &PathBuf| is_executable_file(path);
     if name.contains('/') {
         return absolute(directory, name).filter(runs);
     }

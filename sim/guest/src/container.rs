@@ -11,7 +11,7 @@ use squall_host::ProcessSpec;
 use squall_host::container::{Capabilities, SHM_DIRECTORY};
 use squall_view::ProjectView;
 
-use crate::config::{Config, no_rdrand};
+use crate::config::Config;
 use crate::entry;
 use crate::mounts::VisibleFiles;
 use crate::settings::{GuestLimits, GuestUser, UserAccounts};
@@ -42,7 +42,8 @@ impl Config {
         let files = spec.files.all().filter(|(path, content)| !is_bound(path, content));
         let mut env = spec.env.clone();
         env.entry("HOME".to_owned()).or_insert_with(|| accounts.home(user));
-        env.extend([no_rdrand()]);
+        // Stop OpenSSL from using RDRAND and RDSEED.
+        env.insert("OPENSSL_ia32cap".to_owned(), "~0x4000000000000000:~0x40000".to_owned());
         let mut limits = GuestLimits::default();
         limits.cpu_millis = spec.cpu_limit_millis;
         limits.memory_bytes = spec.memory_limit_bytes.unwrap_or(limits.memory_bytes);

@@ -269,13 +269,12 @@ pub fn load_confined(
     Ok(program_from_config(config.confined(check, &cache.view)?))
 }
 
-pub fn program_from_config(config: Config) -> Program {
-    let computes = match config.cpu_per_request {
+fn program_from_config(config: Config) -> Program {
+    let cpu_time = match config.cpu_per_request {
         Duration::ZERO => "is simulated as almost zero".to_owned(),
         time => format!("is {time:?} per request"),
     };
-    let about = format!("its CPU time {computes}");
-    let taken_for = [&[about], &config.notes[..]].concat();
-    let facts = ProgramInfo { assumptions: taken_for, ..ProgramInfo::default() };
-    Program::new(facts, move |host, shutdown| run(config.clone(), host, shutdown))
+    let assumptions = [&[format!("its CPU time {cpu_time}")], &config.notes[..]].concat();
+    let info = ProgramInfo { assumptions, ..ProgramInfo::default() };
+    Program::new(info, move |host, shutdown| run(config.clone(), host, shutdown))
 }

@@ -175,12 +175,6 @@ pub(crate) fn to_v6(ip: Ipv4Addr) -> Ipv6Addr {
     }
 }
 
-/// Returns the inode number of a socket, or `None` for other file types.
-fn inode(about: &Stat) -> Option<u64> {
-    let is_socket = FileType::from_raw_mode(about.st_mode).is_socket();
-    is_socket.then_some(about.st_ino)
-}
-
 const ANY: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::UNSPECIFIED, 0);
 
 impl GuestSockets {
@@ -218,7 +212,8 @@ impl GuestSockets {
 
     /// Returns the emulated socket with this `fstat` result, if any.
     pub(crate) fn find_by_stat(&self, about: &Stat) -> Option<SocketId> {
-        self.by_inode.get(&inode(about)?).copied()
+        let is_socket = FileType::from_raw_mode(about.st_mode).is_socket();
+        self.by_inode.get(&about.st_ino).copied().filter(|_| is_socket)
     }
 
     pub(crate) fn get(&mut self, id: SocketId) -> Option<&mut GuestSocket> {

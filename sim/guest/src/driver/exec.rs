@@ -128,14 +128,12 @@ pub(crate) fn run_batch_with_consoles(sandbox: &mut Sandbox, cx: &mut Context<'_
 /// Kills cancelled exec sessions and reports the exit status of finished ones. Returns true if
 /// any finished.
 fn reap_exec_sessions(sandbox: &mut Sandbox, cx: &mut Context<'_>) -> bool {
-    let mut given_up = Vec::new();
-    for (process, visitor) in &mut sandbox.exec_sessions {
-        if visitor.exit_sender.poll_closed(cx).is_ready() {
-            given_up.push(*process);
-        }
-    }
-    for process in &given_up {
-        sandbox.kill(*process);
+    let sessions = sandbox.exec_sessions.iter_mut();
+    let cancelled = sessions.filter_map(|(process, visitor)| {
+        visitor.exit_sender.poll_closed(cx).is_ready().then_some(*process)
+    });
+    for process in Vec::from_iter(cancelled) {
+        sandbox.kill(process);
     }
     let has_ended = |process: ProcessId| !sandbox.processes[process].is_alive();
     let gone: Vec<_> =

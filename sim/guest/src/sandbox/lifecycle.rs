@@ -9,10 +9,12 @@ use squall_tracer::dump::StoppedProcess;
 use super::{Sandbox, SyscallResult};
 use crate::entry::stop_signal;
 use crate::error::exhaustion_help;
+use crate::machine::arch::auxv_value;
 use crate::processes::{ProcessId, ThreadId};
 use crate::scheduler::signal;
 use crate::scheduler::thread::ThreadStatus;
 use crate::tracee::{self, RunUntil, Syscall, ThreadStop};
+use crate::volume::VolumeMount;
 use crate::{arch, clock, proc};
 
 impl Sandbox {
@@ -109,11 +111,7 @@ impl Sandbox {
                     tracee::write_words(tid, value, &random);
                 }
                 libc::AT_BASE => interpreter = value,
-                _ => tracee::write_words(
-                    tid,
-                    at + 8,
-                    crate::machine::arch::auxv_value(key).as_slice(),
-                ),
+                _ => tracee::write_words(tid, at + 8, auxv_value(key).as_slice()),
             }
             at += 16;
         }
@@ -310,12 +308,7 @@ impl Sandbox {
 impl Drop for Sandbox {
     fn drop(&mut self) {
         self.kill_all(128 + libc::SIGKILL);
-        self.files
-            .store()
-            .volume_mounts
-            .lock()
-            .iter()
-            .for_each(crate::volume::VolumeMount::release);
+        self.files.store().volume_mounts.lock().iter().for_each(VolumeMount::release);
     }
 }
 

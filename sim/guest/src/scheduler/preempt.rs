@@ -199,8 +199,7 @@ impl<C> Scheduler<C> {
             .active
             .as_ref()
             .is_some_and(|other| self.live_threads.contains(&other.thread));
-        let is_complete = || self.host.preemptions.is_complete();
-        if is_paused || is_busy || is_complete() {
+        if is_paused || is_busy || self.host.preemptions.is_complete() {
             return;
         }
         let end = self.next_shared_end(processes, clock, thread);

@@ -8,7 +8,7 @@ use crate::processes::{ProcessId, Processes, STOP_SIGNALS, ThreadId};
 use crate::{proc, sys, tracee};
 
 /// Returns true if `signal` is in the signal bitmask.
-fn mask_contains(signals: u64, signal: i32) -> bool {
+pub(super) fn mask_contains(signals: u64, signal: i32) -> bool {
     signals >> (signal - 1) & 1 == 1
 }
 

@@ -154,11 +154,6 @@ impl<C> Scheduler<C> {
         threads.filter(|thread| self.threads[*thread].process == process).collect()
     }
 
-    /// Translates a tid from the sandbox's PID namespace to the simulator's.
-    pub(crate) fn outer_tid(&self, process: ProcessId, inner_tid: i32) -> Option<i32> {
-        self.with_inner_tid(process, inner_tid).map(|thread| self.threads[thread].tid)
-    }
-
     pub(crate) fn with_inner_tid(&self, process: ProcessId, inner_tid: i32) -> Option<ThreadId> {
         self.find_thread(inner_tid).filter(|thread| self.threads[*thread].process == process)
     }

@@ -5,6 +5,7 @@ use std::fs;
 use std::os::fd::OwnedFd;
 
 use super::Scheduler;
+use super::signal::mask_contains;
 use super::thread::ThreadStatus;
 use crate::clock::cpu_time::CpuScope;
 use crate::clock::{Clock, GuestClock, S};
@@ -248,7 +249,7 @@ impl<C> Scheduler<C> {
         let last = self.last_threads.get(&process).filter(is_runnable);
         let thread = last.or_else(|| threads.iter().find(|thread| clock.is_computing(**thread)))?;
         let tid = self.threads[*thread].tid;
-        (tracee::blocked_signals(tid).ok()? >> (alarm.signal - 1) & 1 == 0).then_some(tid)
+        (!mask_contains(tracee::blocked_signals(tid).ok()?, alarm.signal)).then_some(tid)
     }
 
     /// Drops timerfds that no process has open. `close` is not intercepted, so they would otherwise

@@ -5,7 +5,7 @@ use std::net::{Ipv4Addr, SocketAddrV4};
 
 use squall_host::net::ListedSocket;
 
-use super::interface::gateway;
+use super::interface::{gateway, with_host_part};
 use super::to_v6;
 use super::{GuestSocket, GuestSockets, SocketState, v4};
 use crate::files::ids::VirtualIds;
@@ -144,8 +144,7 @@ pub(crate) fn route(own: Ipv4Addr) -> String {
         return text;
     }
     let hex = |ip: Ipv4Addr| format!("{:08X}", u32::from_ne_bytes(ip.octets()));
-    let [a, b, ..] = own.octets();
-    let (none, here) = (Ipv4Addr::UNSPECIFIED, Ipv4Addr::new(a, b, 0, 0));
+    let (none, here) = (Ipv4Addr::UNSPECIFIED, with_host_part(own, [0; 2]));
     let mask = Ipv4Addr::new(255, 255, 0, 0);
     for (to, gateway, flags, mask) in
         [(none, gateway(own), "0003", none), (here, none, "0001", mask)]

@@ -154,14 +154,13 @@ impl SyscallRow {
             rules,
             handler: |_, _, _| SyscallResult::PassThrough,
             traced: &[],
-            cost_ns: 0,
+            cost_ns: STOP_NS,
             operation: Operation::Other,
             files: &[],
             no_follow: None,
             buffers: None,
             properties: &[],
         }
-        .costs(STOP_NS)
     }
 
     pub(super) const fn costs(self, cost_ns: u64) -> Self {

@@ -161,8 +161,8 @@ pub(super) fn create(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) ->
             _ if !(1..=SIGNAL_MAX).contains(&alarm.signal) => return Err(fail(libc::EINVAL)),
             libc::SIGEV_SIGNAL | libc::SIGEV_THREAD => {}
             libc::SIGEV_THREAD_ID => {
-                let tid = sandbox.scheduler.outer_tid(process, target as i32);
-                alarm.thread = Some(tid.ok_or(fail(libc::EINVAL))?);
+                let target = sandbox.scheduler.with_inner_tid(process, target as i32);
+                alarm.thread = Some(sandbox.scheduler[target.ok_or(fail(libc::EINVAL))?].tid);
             }
             _ => return Err(fail(libc::EINVAL)),
         }

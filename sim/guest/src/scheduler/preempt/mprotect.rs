@@ -9,6 +9,7 @@ use crate::arch::GUEST_CODE_ADDRESS;
 use crate::clock;
 use crate::proc::{self, Mapping};
 use crate::processes::GuestProcess;
+use crate::scheduler::signal::mask_contains;
 use crate::sys::guest_code::mprotect_loop_offset;
 use crate::sys::page_bytes;
 use crate::tracee::{self, Registers, Syscall};
@@ -52,7 +53,7 @@ impl ProtectedMemory {
         // (force_sig_info_to_task in kernel/signal.c), and the JVM depends on its SIGSEGV handler.
         let blocked = tracee::blocked_signals(tid).ok()?;
         let is_unwanted = |signal: i32| {
-            blocked >> (signal - 1) & 1 == 1 || process.action(signal).0 == libc::SIG_IGN as u64
+            mask_contains(blocked, signal) || process.action(signal).0 == libc::SIG_IGN as u64
         };
         if is_unwanted(libc::SIGSEGV) || is_unwanted(libc::SIGTRAP) {
             return None;

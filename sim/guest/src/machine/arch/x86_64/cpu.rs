@@ -91,19 +91,9 @@ impl SimulatedCpu {
         registers
     }
 
-    /// Returns the `AT_HWCAP` entry of the auxiliary vector.
-    pub(crate) fn hwcap(&self) -> u64 {
-        self.cpuid(1, 0)[3].into()
-    }
-
     /// Returns the `AT_MINSIGSTKSZ` entry of the auxiliary vector.
     pub(crate) fn min_signal_stack_bytes(&self) -> u64 {
         SIGNAL_FRAME_BYTES + u64::from(self.xsave_bytes - XSAVE_BYTES)
-    }
-
-    /// Returns the features of the simulated CPU that the real one lacks.
-    pub(crate) fn missing_features(&self) -> Vec<&'static str> {
-        self.feature_names(false)
     }
 
     /// Returns /proc/cpuinfo.
@@ -125,7 +115,8 @@ impl SimulatedCpu {
         Self { features, xsave_bytes: XSAVE_BYTES.max(real(0xd, 0)[1]) }
     }
 
-    fn feature_names(&self, is_present: bool) -> Vec<&'static str> {
+    /// Returns the features that the real CPU has, or those that it lacks.
+    pub(super) fn feature_names(&self, is_present: bool) -> Vec<&'static str> {
         let registers = FEATURES.iter().zip(self.features);
         let features = registers.flat_map(|((_, bits), value)| {
             bits.iter().filter(move |(bit, _)| (value >> bit & 1 == 1) == is_present)
@@ -168,7 +159,7 @@ mod tests {
             0xd => [u32::MAX, 832, 0, 0],
             _ => [u32::MAX; 4],
         });
-        assert_eq!(cpu.missing_features(), ["avx2"]);
+        assert_eq!(cpu.feature_names(false), ["avx2"]);
         assert_eq!(cpu.cpuid(7, 0), [0, 0x0008_0108, 0, 0]);
         assert!(cpu.cpuinfo().contains(" bmi1 bmi2 "));
     }
