@@ -4,6 +4,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use squall_fault::ProcessSignal;
 use squall_host::ProcessSpec;
 use squall_host::launch::plain_image;
 
@@ -26,16 +27,11 @@ const PATRONI: &str = include_str!("entry/patroni.sh");
 
 /// Parses a stop signal given by name or number.
 pub(crate) fn parse_signal(name: &str) -> Option<i32> {
+    if let Some(signal) = ProcessSignal::parse(name) {
+        return Some(signal.number());
+    }
     let upper = name.to_ascii_uppercase();
     Some(match upper.strip_prefix("SIG").unwrap_or(&upper) {
-        "HUP" => libc::SIGHUP,
-        "INT" => libc::SIGINT,
-        "QUIT" => libc::SIGQUIT,
-        "KILL" => libc::SIGKILL,
-        "USR1" => libc::SIGUSR1,
-        "USR2" => libc::SIGUSR2,
-        "TERM" => libc::SIGTERM,
-        "WINCH" => libc::SIGWINCH,
         // systemd stops on a real-time signal. SIGRTMIN is 34, because libc reserves the first two.
         name if let Some(more) = name.strip_prefix("RTMIN+") => 34 + more.parse::<i32>().ok()?,
         number => number.parse().ok().filter(|number| (1..65).contains(number))?,
@@ -119,4 +115,15 @@ pub(crate) fn install_command(program: &str) -> Option<String> {
         _ => return None,
     };
     Some(format!("apt-get install {package}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_stop_signal_of_a_compose_file_is_parsed() {
+        let signals = ["SIGPWR", "quit", "SIGRTMIN+3", "6", "SIGNONE"].map(parse_signal);
+        assert_eq!(signals, [Some(libc::SIGPWR), Some(libc::SIGQUIT), Some(37), Some(6), None]);
+    }
 }
