@@ -10,7 +10,7 @@ pub(crate) mod pipe;
 use std::collections::BTreeSet;
 use std::fs::File;
 
-use squall_antithesis::{MessageWatcher, SdkMessage};
+use squall_antithesis::MessageWatcher;
 use squall_host::output::{ProcessEvent, StandardOutput};
 
 use crate::processes::{ProcessId, Processes};
@@ -22,8 +22,6 @@ pub(crate) struct Outputs {
     log: GuestOutput,
     commands: Vec<RunningCommand>,
     messages: Option<MessageWatcher>,
-    /// Messages that have been read and not forwarded, each with its writer.
-    unsent_messages: Vec<(ProcessId, SdkMessage)>,
     /// The process that is running, or that ran last.
     writer: ProcessId,
     /// The processes whose start has been reported.
@@ -37,7 +35,6 @@ impl Outputs {
             out,
             commands: Vec::new(),
             messages,
-            unsent_messages: Vec::new(),
             writer: 0,
             started: BTreeSet::new(),
         }

@@ -8,23 +8,17 @@ use squall_antithesis::MessageWatcher;
 use super::Outputs;
 
 impl Outputs {
+    /// Forwards new messages, and attributes them to the process that ran last.
     pub(crate) fn forward_messages(&mut self) {
-        self.read_messages();
-        for (writer, message) in self.unsent_messages.drain(..) {
-            self.out.set_writer(writer as u32);
-            self.out.message(message.command_id, &message.json);
-        }
-    }
-
-    /// Reads new messages, and attributes them to the process that ran last.
-    pub(crate) fn read_messages(&mut self) {
         let Some(watcher) = &mut self.messages else { return };
         let (was_full, messages) = (watcher.was_full(), watcher.read());
         if !was_full && watcher.was_full() {
             self.out.message(0, r#"{"squall_output_full":{}}"#);
         }
-        let writer = self.writer;
-        self.unsent_messages.extend(messages.into_iter().map(|message| (writer, message)));
+        for message in messages {
+            self.out.set_writer(self.writer as u32);
+            self.out.message(message.command_id, &message.json);
+        }
     }
 
     /// Responds to a request of the helper program.
