@@ -38,6 +38,8 @@ pub(crate) struct ProcState {
     pub(crate) boot_time_s: u64,
     /// The state of the thread that the file describes, if any.
     pub(crate) task: TaskState,
+    /// Its times, if the file is its `stat`.
+    pub(crate) times: Option<StatTimes>,
 }
 
 /// The source of a container's own tmpfs mounts, which distinguishes them from bind mounts of a
@@ -85,7 +87,7 @@ impl<'a> ProcPath<'a> {
     ) -> ProcContents {
         match self {
             Self::System(name) => system_file(name, state),
-            Self::Process(name) => process::contents(name, state.task, real),
+            Self::Process(name) => process::contents(name, state, real),
             Self::Net(name) => net_file(name),
         }
     }

@@ -27,6 +27,7 @@ pub(super) fn mask_kernel_entries(plan: &mut SpawnPlan, limits: GuestLimits) -> 
         uptime_s: 0,
         boot_time_s: 0,
         task: TaskState::Running,
+        times: None,
     };
     for entry in fs::read_dir("/proc")? {
         let entry = entry?;

@@ -192,15 +192,12 @@ fn contents_of_proc_path(
             .out
             .report_nondeterminism(&format!("`{program}` read {path}, which is not simulated"));
     }
-    Some(match (contents, stat_times(sandbox, path)) {
-        (ProcContents::Simulated(stat), Some(times)) => times.insert_into(&stat).into(),
-        (contents, _) => contents,
-    })
+    Some(contents)
 }
 
-/// Returns the times for /proc/PID/stat or /proc/PID/task/TID/stat, or `None` for another path.
-fn stat_times(sandbox: &Sandbox, path: &str) -> Option<StatTimes> {
-    let ids = path.strip_prefix("/proc/")?.strip_suffix("/stat")?;
+/// Returns the times for `PID/stat` or `PID/task/TID/stat`, or `None` for another file in /proc.
+fn stat_times(sandbox: &Sandbox, name: &str) -> Option<StatTimes> {
+    let ids = name.strip_suffix("/stat")?;
     let (pid, tid) = ids.split_once("/task/").map_or((ids, None), |(pid, tid)| (pid, Some(tid)));
     let process = sandbox.processes.with_inner_pid(pid.parse().ok()?)?;
     let scope = match tid {
@@ -266,7 +263,9 @@ fn proc_contents(
             let cpu = sandbox.clock.cpu_time(CpuScope::Sandbox);
             let task = ProcPath::tid(name).and_then(|tid| sandbox.scheduler.task_state(tid));
             let (task, boot_time_s) = (task.unwrap_or(TaskState::Zombie), boot_time_ns / S);
-            return path.contents(&ProcState { limits, cpu, uptime_s, boot_time_s, task }, real);
+            let times = stat_times(sandbox, name);
+            return path
+                .contents(&ProcState { limits, cpu, uptime_s, boot_time_s, task, times }, real);
         }
     };
     text.into()

@@ -1,30 +1,17 @@
 //! The files in /proc/PID, with constant memory usage.
 
-use super::{ProcContents, TMPFS_SOURCE};
+use super::{ProcContents, ProcState, TMPFS_SOURCE};
 use crate::clock::cpu_time::{CpuTime, TICK_NS};
 use crate::machine::arch::auxv_value;
 use crate::machine::kernel::PENDING_SIGNALS_MAX;
 use crate::machine::sysfs::CGROUP_DIRECTORY;
 
 /// The times in proc_pid_stat(5).
+#[derive(Clone, Copy)]
 pub(crate) struct StatTimes {
     pub(crate) own: CpuTime,
     pub(crate) children: CpuTime,
     pub(crate) started_ns: u64,
-}
-
-impl StatTimes {
-    pub(crate) fn insert_into(&self, stat: &[u8]) -> String {
-        let stat = String::from_utf8_lossy(stat);
-        let Some((name, fields)) = stat.rsplit_once(") ") else { return stat.into_owned() };
-        let ticks = [self.own.ticks(), self.children.ticks()];
-        let fields = fields.split(' ').zip(3..).map(|(field, number)| match number {
-            14..=17 => ticks.as_flattened()[number - 14].to_string(),
-            22 => (self.started_ns / TICK_NS).to_string(),
-            _ => field.to_owned(),
-        });
-        format!("{name}) {}", fields.collect::<Vec<_>>().join(" "))
-    }
 }
 
 /// The state of a thread in the simulated schedule (proc_pid_stat(5)).
@@ -78,7 +65,7 @@ pub(crate) fn mounts(real_mountinfo: &str) -> String {
 
 pub(super) fn contents(
     name: &str,
-    task: TaskState,
+    &ProcState { task, times, .. }: &ProcState,
     real: impl FnOnce() -> Vec<u8>,
 ) -> ProcContents {
     let text = |bytes: Vec<u8>| String::from_utf8_lossy(&bytes).into_owned();
@@ -89,7 +76,7 @@ pub(super) fn contents(
         "pagemap" | "stack" | "syscall" => return ProcContents::Nondeterministic,
         "auxv" => return ProcContents::Simulated(auxv(&real())),
         "limits" => return text(real()).lines().map(limits_line).collect::<String>().into(),
-        "stat" => return stat(&text(real()), task).into(),
+        "stat" => return stat(&text(real()), task, times).into(),
         "status" => {
             return text(real())
                 .lines()
@@ -188,14 +175,18 @@ fn limits_line(line: &str) -> String {
 }
 
 /// Rewrites proc_pid_stat(5).
-fn stat(real: &str, task: TaskState) -> String {
+fn stat(real: &str, task: TaskState, times: Option<StatTimes>) -> String {
     let Some((name, fields)) = real.rsplit_once(") ") else { return real.to_owned() };
+    let ticks = times.map_or([[0; 2]; 2], |times| [times.own.ticks(), times.children.ticks()]);
+    let ticks = Vec::from_iter(ticks.as_flattened().iter().map(u64::to_string));
+    let start_ticks = times.map_or(100, |times| times.started_ns / TICK_NS).to_string();
     let fields = fields.split_whitespace().zip(3..=52).map(|(field, number)| match number {
         3 => &task.description()[..1],
         35 if task.is_waiting() => "1", // wchan
-        9..=17 | 19 | 35 | 39..=44 => "0",
-        18 => "20",        // priority
-        22 => "100",       // starttime
+        9..=13 | 19 | 35 | 39..=44 => "0",
+        14..=17 => &ticks[number - 14],
+        18 => "20", // priority
+        22 => &start_ticks,
         23 => "104857600", // vsize
         24 => "2560",      // rss
         _ => field,
