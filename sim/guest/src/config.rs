@@ -28,20 +28,20 @@ const UNKNOWN_USER: GuestUser = GuestUser { uid: 1000, gid: 1000 };
 
 #[derive(Clone, Debug)]
 pub struct Config {
-    pub program: String,
+    pub(crate) program: String,
     /// The argument vector, starting with the program name as written.
-    pub args: Vec<String>,
-    pub env: BTreeMap<String, String>,
+    pub(crate) args: Vec<String>,
+    pub(crate) env: BTreeMap<String, String>,
     /// The working directory in the sandbox.
-    pub directory: String,
+    pub(crate) directory: String,
     pub user: GuestUser,
     /// The signal that stops the guest gracefully, if it overrides the image's default.
-    pub stop_signal: Option<i32>,
+    pub(crate) stop_signal: Option<i32>,
     /// Notes about this guest for the report.
-    pub notes: Vec<String>,
+    pub(crate) notes: Vec<String>,
     /// Simulated CPU time per request.
     pub cpu_per_request: Duration,
-    pub mounts: VisibleFiles,
+    pub(crate) mounts: VisibleFiles,
     /// The frozen contents of the project's entries in `mounts`, by path in the sandbox.
     pub(crate) trees: BTreeMap<PathBuf, Arc<Tree>>,
     pub limits: GuestLimits,

@@ -220,7 +220,6 @@ pub use handle::{
     GuestCommand, GuestCommandExit, GuestHandle, SleepFn, StartupCallback, StartupEvent,
 };
 pub use inspect::{CrashCallback, GuestInspector, ProcessReader};
-pub use mounts::VisibleFiles;
 pub use mounts::cache::MountCache;
 pub use mounts::inputs::GuestInputs;
 pub use run::run;

@@ -25,7 +25,7 @@ const PROJECT: &str = "/project";
 
 /// The local files and directories that are visible to a guest.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub struct VisibleFiles {
+pub(crate) struct VisibleFiles {
     /// Mounted directories, from sandbox path to local path. Parents sort before their children.
     pub(crate) directories: BTreeMap<PathBuf, PathBuf>,
     pub(crate) links: BTreeMap<PathBuf, PathBuf>,

@@ -9,7 +9,7 @@ use squall_units::{Bytes, Time};
 use squall_yaml::{Either, Located};
 
 /// The value of `run`: the command as a list, or a map of settings.
-pub type GuestSettings = Either<Vec<Located<String>>, Guest>;
+pub(crate) type GuestSettings = Either<Vec<Located<String>>, Guest>;
 
 /// A locally installed program that runs unmodified in the simulation.
 #[derive(Clone, Debug, Default, Deserialize, JsonSchema)]
