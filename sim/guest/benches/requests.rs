@@ -14,7 +14,7 @@ use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 use futures::future::join_all;
-use harness::{GuestHost, address, has, simulate};
+use harness::{GuestHost, RunOptions, address, has, simulate};
 use squall_host::Host;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
@@ -58,7 +58,7 @@ fn main() {
 /// seconds.
 fn measure_wall_time(command: &[&str], requests: usize, idle_s: u64) -> Duration {
     let began = Instant::now();
-    let test_run = simulate(1, &[GuestHost("web", command)], move |host| {
+    let test_run = simulate(RunOptions::with_seed(1), &[GuestHost("web", command)], move |host| {
         Box::pin(async move {
             let all = (0..CONNECTIONS).map(|_| send_requests(&host, requests / CONNECTIONS));
             let answered: usize = join_all(all).await.into_iter().sum();

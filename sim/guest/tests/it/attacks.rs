@@ -10,12 +10,13 @@ use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::os::unix::net::{SocketAddr, UnixListener};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command};
-use std::time::Duration;
 
 use squall_guest::settings::GuestLimits;
 use tempfile::TempDir;
 
-use crate::harness::{GuestHost, InjectFault, RunOptions, TestRun, has, simulate_with};
+use crate::harness::{
+    CYCLE_POWER, GuestHost, InjectFault, RESTART, RunOptions, TestRun, has, is_logged, run_for,
+};
 
 /// A home directory that contains a project and unrelated private files.
 struct Home(TempDir);
@@ -65,12 +66,7 @@ fn simulate_in(home: &Home, command: &[&str], harm: Option<InjectFault>) -> Test
         shared: Some("/var/shared"),
         ..RunOptions::default()
     };
-    simulate_with(course, &[GuestHost("evil", command)], |_| {
-        Box::pin(async {
-            tokio::time::sleep(Duration::from_secs(6)).await;
-            String::new()
-        })
-    })
+    run_for(6, course, &[GuestHost("evil", command)])
 }
 
 /// Creates symlinks at the paths that Squall writes to on restart, on power-on and during cleanup.
@@ -88,16 +84,7 @@ fn guest_symlinks_cannot_redirect_writes_to_local_files() {
     if !has("sh") {
         return;
     }
-    let restarted: InjectFault = |control, host| {
-        control.kill(host);
-        true
-    };
-    let without_power: InjectFault = |control, host| {
-        control.power_off(host);
-        control.power_on(host);
-        true
-    };
-    for harm in [restarted, without_power] {
+    for harm in [RESTART, CYCLE_POWER] {
         let home = Home::new();
         let before = home.all();
         let own = home.path().display().to_string();
@@ -122,9 +109,9 @@ fn i386_and_x32_syscalls_are_denied_and_logged() {
         "squall: `python3` made an x32 system call (number 39)",
         "tried all",
     ] {
-        assert!(lines.iter().any(|line| line.contains(output)), "{lines:#?}");
+        assert!(is_logged(&lines, output), "{lines:#?}");
     }
-    assert!(!lines.iter().any(|line| line.contains("REACHED")), "{lines:#?}");
+    assert!(!is_logged(&lines, "REACHED"), "{lines:#?}");
 }
 
 /// Local resources that a guest must not reach: files, TCP and Unix sockets, and a process.
@@ -212,14 +199,7 @@ fn run_with_tight_limits(script: &str) -> Vec<String> {
         limits: Some(limits),
         ..RunOptions::default()
     };
-    let test_run =
-        simulate_with(course, &[GuestHost("greedy", &["python3", "-u", "-c", script])], |_| {
-            Box::pin(async {
-                tokio::time::sleep(Duration::from_secs(3)).await;
-                String::new()
-            })
-        });
-    test_run.lines
+    run_for(3, course, &[GuestHost("greedy", &["python3", "-u", "-c", script])]).lines
 }
 
 const MEMORY: &str = "import os, time
@@ -256,22 +236,23 @@ fn memory_process_and_disk_limits_are_enforced() {
     if !has("python3") {
         return;
     }
-    let description = |lines: &[String], text: &str| {
-        assert!(lines.iter().any(|line| line.contains(text)), "{lines:#?}")
-    };
+    let assert_contains = |lines: &[String], text| assert!(is_logged(lines, text), "{lines:#?}");
     let lines = run_with_tight_limits(MEMORY);
-    description(&lines, "squall: `python3` was killed, out of memory");
-    description(&lines, "ended by 9");
-    description(
+    assert_contains(&lines, "squall: `python3` was killed, out of memory");
+    assert_contains(&lines, "ended by 9");
+    assert_contains(
         &run_with_tight_limits(SHARED_MEMORY),
         "ended: `python3` was killed, out of memory",
     );
     let lines = run_with_tight_limits(PROCESSES);
-    description(&lines, "made 49 [Errno 11] Resource temporarily unavailable");
-    description(&lines, "squall: this container has reached its limit of 50 processes and threads");
+    assert_contains(&lines, "made 49 [Errno 11] Resource temporarily unavailable");
+    assert_contains(
+        &lines,
+        "squall: this container has reached its limit of 50 processes and threads",
+    );
     if rustix::process::geteuid().is_root() {
         let lines = run_with_tight_limits(DISK);
-        description(&lines, "No space left on device");
-        description(&lines, "squall: the disk of this container is full");
+        assert_contains(&lines, "No space left on device");
+        assert_contains(&lines, "squall: the disk of this container is full");
     }
 }

@@ -4,7 +4,9 @@ use std::time::Duration;
 
 use squall_testing::has_package;
 
-use crate::harness::{GuestHost, RunOptions, assert_logged, has, run_twice, simulate_with};
+use crate::harness::{
+    GuestHost, RunOptions, assert_deterministic, assert_logged, has, is_logged, run_for, run_twice,
+};
 
 const ETCD: [&str; 7] = [
     "etcd",
@@ -73,7 +75,7 @@ fn patroni_fails_over_when_leader_is_killed() {
     // Delay the second member so that the first becomes leader, even if it must retry etcd after 5
     // s.
     let late = format!("sleep 10\n{PATRONI}");
-    let once = || {
+    let first = assert_deterministic(|| {
         let machines = [
             GuestHost("one", &["sh", "-c", PATRONI, "one", "10.0.0.2"]),
             GuestHost("other", &["sh", "-c", &late, "other", "10.0.0.3"]),
@@ -90,17 +92,9 @@ fn patroni_fails_over_when_leader_is_killed() {
             fault_after: Some(Duration::from_secs(20)),
             ..RunOptions::default()
         };
-        simulate_with(course, &machines, |_| {
-            Box::pin(async {
-                tokio::time::sleep(Duration::from_secs(100)).await;
-                String::new()
-            })
-        })
-    };
-    let first = once();
-    let output = |text: &str| first.lines.iter().any(|line| line.contains(text));
-    assert!(output("writer: 19 on 10.0.0.2"), "{:#?}", first.lines);
-    assert!(output("writer: 60 on 10.0.0.3"), "{:#?}", first.lines);
-    assert!(output("promoted self to leader"), "{:#?}", first.lines);
-    assert_eq!(first, once());
+        run_for(100, course, &machines)
+    });
+    for text in ["writer: 19 on 10.0.0.2", "writer: 60 on 10.0.0.3", "promoted self to leader"] {
+        assert!(is_logged(&first.lines, text), "{:#?}", first.lines);
+    }
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use squall_guest::{ComputationKind, ComputationOptions, LongComputation};
 
-use crate::harness::{GuestHost, RunOptions, TestRun, compile, has, simulate_with};
+use crate::harness::{GuestHost, RunOptions, TestRun, compile, has, is_logged, run_for};
 
 /// Runs `computation.c`, and returns the last computation that was reported.
 fn run(mode: &str, options: ComputationOptions) -> (TestRun, Option<LongComputation>) {
@@ -40,7 +40,7 @@ fn run_with(
         ..Default::default()
     };
     let hosts = [GuestHost("one", main)];
-    let run = simulate_with(options, &hosts, |_| Box::pin(async { String::new() }));
+    let run = run_for(0, options, &hosts);
     (run, reported.lock().unwrap().take())
 }
 
@@ -171,8 +171,7 @@ fn endless_loop_is_reported_as_unsupported_with_its_place() {
     let computation = computation.unwrap();
     assert_eq!(computation.kind, ComputationKind::Endless);
     assert_eq!(computation.place.as_deref(), Some("`hash` of computation"));
-    let is_report =
-        |line: &String| line.contains(r#"{"squall_unsupported":"thread 1 of `computation`"#);
-    assert!(first.lines.iter().any(is_report), "{:#?}", first.lines);
+    let report = r#"{"squall_unsupported":"thread 1 of `computation`"#;
+    assert!(is_logged(&first.lines, report), "{:#?}", first.lines);
     assert_eq!(first, run("endless", options).0);
 }

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::time::{Duration, SystemTime};
 
 use crate::harness::{
-    GuestHost, RunOptions, TestRun, assert_logged, compile, has, run_twice, simulate_with,
+    GuestHost, RunOptions, TestRun, assert_logged, compile, has, run_for, run_twice,
 };
 
 /// A program whose memory layout is sensitive to path length: it stores paths and iterates over a
@@ -38,12 +38,7 @@ fn simulate_app(directory: &Path, age: Duration) -> TestRun {
     let course =
         RunOptions { seed: 7, directory: Some(directory.to_owned()), ..RunOptions::default() };
     let machines = [GuestHost("one", &["python3", "-u", "app.py"])];
-    simulate_with(course, &machines, |_| {
-        Box::pin(async {
-            tokio::time::sleep(Duration::from_secs(5)).await;
-            String::new()
-        })
-    })
+    run_for(5, course, &machines)
 }
 
 #[test]

@@ -5,11 +5,13 @@ use std::time::Duration;
 
 use squall_engine::{Control, HostId};
 use squall_fault::clock::ClockSkew;
-use squall_fault::cpu::CpuModel;
 use squall_fault::disk::{ByteFilling, DiskEffect, DiskOperation, DiskRule};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
-use crate::harness::{GuestHost, InjectFault, RunOptions, address, has, simulate_with};
+use crate::harness::{
+    GuestHost, InjectFault, RESTART, RunOptions, address, assert_deterministic, cpu_model,
+    disk_rule, has, run_for, set_disk, simulate,
+};
 
 /// A server that appends a byte to a file per connection and replies with the previous size and the
 /// time. It syncs only when that size is odd.
@@ -43,10 +45,10 @@ async fn request_count(host: &squall_host::Host) -> String {
 
 /// Sends five requests a second apart, and injects a fault after the third. Returns the responses.
 fn responses_around_fault(program: &str, harm: InjectFault) -> Vec<String> {
-    let once = || {
+    let first = assert_deterministic(|| {
         let machines = [GuestHost("counter", &["python3", "-u", "-c", program])];
         let course = RunOptions { fault: Some(harm), ..RunOptions::default() };
-        simulate_with(course, &machines, |host| {
+        simulate(course, &machines, |host| {
             Box::pin(async move {
                 let mut answers = Vec::new();
                 for _ in 0..5 {
@@ -56,9 +58,7 @@ fn responses_around_fault(program: &str, harm: InjectFault) -> Vec<String> {
                 answers.join("\n")
             })
         })
-    };
-    let first = once();
-    assert_eq!(first, once());
+    });
     first.value.lines().map(str::to_owned).collect()
 }
 
@@ -71,10 +71,7 @@ fn files_survive_kill_and_restart() {
     if !has("python3") {
         return;
     }
-    let answers = responses_around_fault(COUNTER, |control, host| {
-        control.kill(host);
-        true
-    });
+    let answers = responses_around_fault(COUNTER, RESTART);
     assert_eq!(numbers(&answers), ["0", "1", "2", "3", "4"], "{answers:?}");
 }
 
@@ -124,32 +121,18 @@ while True:
 /// Runs the program with a disk fault. Returns its first log line, from before the fault, and its
 /// last log line.
 fn output_around_fault(harm: InjectFault) -> [String; 2] {
-    let once = || {
+    let first = assert_deterministic(|| {
         let course = RunOptions { fault: Some(harm), ..RunOptions::default() };
         let machines = [GuestHost("scribe", &["python3", "-u", "-c", DISK_IO])];
-        simulate_with(course, &machines, |_| {
-            Box::pin(async {
-                tokio::time::sleep(Duration::from_secs(6)).await;
-                String::new()
-            })
-        })
-    };
-    let first = once();
-    assert_eq!(first, once());
-    let output = |line: Option<&String>| line.unwrap().split_once(": ").unwrap().1.to_owned();
-    [output(first.lines.first()), output(first.lines.last())]
+        run_for(6, course, &machines)
+    });
+    let output = first.output();
+    [output[0], output[output.len() - 1]].map(str::to_owned)
 }
 
 pub(crate) fn inject_disk_fault(control: &Control, host: HostId, effect: DiskEffect) -> bool {
-    let rule = DiskRule {
-        path: Some("/tmp/*".to_owned()),
-        operations: vec![DiskOperation::Append, DiskOperation::Read],
-        probability: 1.0,
-        effect,
-        hit: Default::default(),
-    };
-    control.set_disk(host, vec![rule]);
-    false
+    let rule = disk_rule(&[DiskOperation::Append, DiskOperation::Read], effect);
+    set_disk(control, host, DiskRule { path: Some("/tmp/*".to_owned()), ..rule })
 }
 
 #[test]
@@ -182,7 +165,7 @@ fn cpu_per_request_adds_latency_and_counts_against_quota() {
         let course =
             RunOptions { cpu_per_request: Duration::from_millis(50), cpu, ..RunOptions::default() };
         let machines = [GuestHost("counter", &["python3", "-u", "-c", ECHO])];
-        let test_run = simulate_with(course, &machines, |host| {
+        let test_run = simulate(course, &machines, |host| {
             Box::pin(async move {
                 let server = SocketAddr::new(address(0).into(), 80);
                 let mut stream = host.net.connect(server).await.unwrap();
@@ -196,11 +179,10 @@ fn cpu_per_request_adds_latency_and_counts_against_quota() {
         });
         test_run.value.parse::<u64>().unwrap()
     };
-    let cpu = |limit| CpuModel { cores: 1, limit, poll: Duration::from_micros(10), spread: 0.0 };
     assert!((200..210).contains(&answered_after(None)));
-    assert!((200..210).contains(&answered_after(Some(cpu(None)))));
+    assert!((200..210).contains(&answered_after(Some(cpu_model(1, None)))));
     // A quota of 0.2 CPUs, granted at the start of each 100 ms period.
-    assert!((800..1_100).contains(&answered_after(Some(cpu(Some(0.2))))));
+    assert!((800..1_100).contains(&answered_after(Some(cpu_model(1, Some(0.2))))));
 }
 
 const ECHO: &str = "import socket
@@ -218,12 +200,7 @@ fn guests_share_a_volume() {
         GuestHost("writer", &["sh", "-c", "sleep 1; echo hello > /var/shared/file"]),
         GuestHost("reader", &["sh", "-c", "ls /var/shared; sleep 2; cat /var/shared/file"]),
     ];
-    let test_run = simulate_with(course, &machines, |_| {
-        Box::pin(async {
-            tokio::time::sleep(Duration::from_secs(1)).await;
-            String::new()
-        })
-    });
+    let test_run = run_for(1, course, &machines);
     assert_eq!(test_run.lines.len(), 1, "{:#?}", test_run.lines);
     assert!(test_run.lines[0].ends_with("reader: hello"), "{:#?}", test_run.lines);
 }

@@ -3,23 +3,23 @@
 use std::time::Duration;
 
 use squall_fault::clock::ClockSkew;
-use squall_fault::cpu::CpuModel;
 use squall_fault::disk::{DiskEffect, DiskOperation, DiskRule};
 
-use crate::harness::{GuestHost, InjectFault, RunOptions, compile, has, simulate_with};
-
-const RESTART: InjectFault = |control, host| {
-    control.kill(host);
-    true
+use crate::harness::{
+    CYCLE_POWER, GuestHost, InjectFault, RESTART, RunOptions, compile, cpu_model, disk_rule, has,
+    run_for, set_disk,
 };
 
 /// Returns the output of all hosts, with a fault after one second.
 fn output(options: RunOptions, fault: InjectFault, hosts: &[GuestHost<'_>]) -> Vec<String> {
     let fault_after = Some(Duration::from_secs(1));
     let options = RunOptions { fault: Some(fault), fault_after, ..options };
-    let lines = simulate_with(options, hosts, |_| Box::pin(async { String::new() })).lines;
-    let texts = lines.iter().map(|line| line.split_once(": ").unwrap().1.to_owned());
-    texts.filter(|text| !text.contains("has memory-mapped")).collect()
+    let run = run_for(0, options, hosts);
+    run.output()
+        .into_iter()
+        .filter(|text| !text.contains("has memory-mapped"))
+        .map(str::to_owned)
+        .collect()
 }
 
 #[test]
@@ -29,12 +29,7 @@ fn timestamps_survive_a_restart_and_a_power_loss() {
             mkdir /etc/new; echo | tee /tmp/file /etc/new/file >> /etc/passwd; sync
         fi
         stat -c '%y %z %w' /tmp/file /etc/new /etc/new/file /etc/passwd /etc | md5sum; sleep 9";
-    let cycle_power: InjectFault = |control, host| {
-        control.power_off(host);
-        control.power_on(host);
-        true
-    };
-    for fault in [RESTART, cycle_power].into_iter().filter(|_| has("sh")) {
+    for fault in [RESTART, CYCLE_POWER].into_iter().filter(|_| has("sh")) {
         let lines =
             output(RunOptions::default(), fault, &[GuestHost("one", &["sh", "-c", SCRIPT])]);
         assert!(lines.len() == 2 && lines[0] == lines[1], "{lines:#?}");
@@ -66,13 +61,7 @@ fn failing_writes_prevent_new_entries() {
         return;
     }
     let fail: InjectFault = |control, host| {
-        let (operations, effect) = (vec![DiskOperation::Append], DiskEffect::Errno(libc::EIO));
-        let hit = Default::default();
-        control.set_disk(
-            host,
-            vec![DiskRule { path: None, operations, probability: 1.0, effect, hit }],
-        );
-        false
+        set_disk(control, host, disk_rule(&[DiskOperation::Append], DiskEffect::Errno(libc::EIO)))
     };
     let hosts = [GuestHost("one", &["sh", "-c", SCRIPT])];
     assert_eq!(output(RunOptions::default(), fail, &hosts), ["001111"]);
@@ -87,13 +76,8 @@ fn procfs_remains_simulated_during_a_disk_fault() {
         return;
     }
     let fault: InjectFault = |control, host| {
-        let (operations, effect) = (vec![DiskOperation::Read], DiskEffect::Errno(libc::EIO));
-        let hit = Default::default();
-        control.set_disk(
-            host,
-            vec![DiskRule { path: None, operations, probability: 0.0, effect, hit }],
-        );
-        false
+        let rule = disk_rule(&[DiskOperation::Read], DiskEffect::Errno(libc::EIO));
+        set_disk(control, host, DiskRule { probability: 0.0, ..rule })
     };
     let hosts = [GuestHost("one", &["sh", "-c", SCRIPT])];
     assert_eq!(output(RunOptions::default(), fault, &hosts), ["refused"]);
@@ -105,8 +89,7 @@ fn timed_kill_can_occur_between_any_two_file_operations() {
         return;
     }
     let program = compile("files.c", "files");
-    let model = CpuModel { cores: 2, limit: None, poll: Duration::from_micros(10), spread: 0.0 };
-    for cpu in [None, Some(model)] {
+    for cpu in [None, Some(cpu_model(2, None))] {
         let mut lead_us = 40;
         // The states after a truncation, among removals and among writes, each with a step size.
         for (state, step_us) in

@@ -9,6 +9,7 @@ use std::time::Duration;
 use futures::future::BoxFuture;
 use squall_engine::{Config, Control, HostId, HostMount, HostSpec, SimulationOutcome, run};
 use squall_fault::cpu::CpuModel;
+use squall_fault::disk::{DiskEffect, DiskOperation, DiskRule};
 use squall_guest::settings::{GuestLimits, GuestUser};
 use squall_guest::{ComputationOptions, Config as Guest, GuestCommand, GuestHandle, SearchEffort};
 use squall_host::preemption::PreemptionLedger;
@@ -25,6 +26,17 @@ pub(crate) struct TestRun {
     pub(crate) events: u64,
 }
 
+impl TestRun {
+    pub(crate) fn output(&self) -> Vec<&str> {
+        texts(&self.lines)
+    }
+}
+
+/// Returns log lines without their time and host.
+pub(crate) fn texts(lines: &[String]) -> Vec<&str> {
+    lines.iter().map(|line| line.split_once(": ").unwrap().1).collect()
+}
+
 /// A host name and the command that it runs.
 pub(crate) struct GuestHost<'a>(pub(crate) &'a str, pub(crate) &'a [&'a str]);
 
@@ -35,9 +47,8 @@ pub(crate) fn address(index: usize) -> Ipv4Addr {
 
 /// The spawn error if the local machine cannot run guests, as is common inside containers.
 static FORBIDDEN: LazyLock<Option<String>> = LazyLock::new(|| {
-    let test_run =
-        simulate(0, &[GuestHost("one", &["true"])], |_| Box::pin(async { String::new() }));
-    let mut lines = test_run.lines.into_iter();
+    let mut lines =
+        run_for(0, RunOptions::default(), &[GuestHost("one", &["true"])]).lines.into_iter();
     lines.find(|line| line.contains("(guests need"))
 });
 
@@ -56,6 +67,13 @@ pub(crate) fn is_architecture(name: &str) -> bool {
     std::env::consts::ARCH == name
 }
 
+/// Runs a simulation twice, and asserts that the runs are identical.
+pub(crate) fn assert_deterministic(simulate: impl Fn() -> TestRun) -> TestRun {
+    let first = simulate();
+    assert_eq!(first, simulate());
+    first
+}
+
 /// Runs the hosts twice, asserts that the runs are identical, and returns the last host's log
 /// lines.
 pub(crate) fn run_twice(programs: &[&str], machines: &[GuestHost<'_>]) -> Vec<String> {
@@ -63,24 +81,20 @@ pub(crate) fn run_twice(programs: &[&str], machines: &[GuestHost<'_>]) -> Vec<St
         return Vec::new();
     }
     let last = machines.last().map_or("", |machine| machine.0).to_owned();
-    let once = || {
-        simulate(7, machines, |_| {
-            Box::pin(async {
-                tokio::time::sleep(Duration::from_secs(28)).await;
-                String::new()
-            })
-        })
-    };
-    let first = once();
-    assert_eq!(first, once());
+    let first = assert_deterministic(|| run_for(28, RunOptions::with_seed(7), machines));
     let own = first.lines.iter().filter(|line| line.contains(&format!(" {last}: ")));
     let own: Vec<String> = own.cloned().collect();
     assert!(!own.is_empty(), "{:#?}", first.lines);
     own
 }
 
+/// Asserts that a line contains `text`, unless [`run_twice`] has skipped the test.
 pub(crate) fn assert_logged(lines: &[String], text: &str) {
-    assert!(lines.is_empty() || lines.iter().any(|line| line.contains(text)), "{lines:#?}");
+    assert!(lines.is_empty() || is_logged(lines, text), "{lines:#?}");
+}
+
+pub(crate) fn is_logged(lines: &[String], text: &str) -> bool {
+    lines.iter().any(|line| line.contains(text))
 }
 
 /// Compiles a C file in `tests/it` and returns the program's path.
@@ -106,6 +120,34 @@ pub(crate) fn compile(source: &str, name: &str) -> String {
 
 /// Injects a fault into a host. Returns true if its guest must be restarted.
 pub(crate) type InjectFault = fn(&Control, HostId) -> bool;
+
+pub(crate) const RESTART: InjectFault = |control, host| {
+    control.kill(host);
+    true
+};
+
+pub(crate) const CYCLE_POWER: InjectFault = |control, host| {
+    control.power_off(host);
+    control.power_on(host);
+    true
+};
+
+/// Returns a rule that affects these operations on every file.
+pub(crate) fn disk_rule(operations: &[DiskOperation], effect: DiskEffect) -> DiskRule {
+    let (operations, hit) = (operations.to_vec(), Default::default());
+    DiskRule { path: None, operations, probability: 1.0, effect, hit }
+}
+
+/// The body of an [`InjectFault`] that sets one disk rule.
+pub(crate) fn set_disk(control: &Control, host: HostId, rule: DiskRule) -> bool {
+    control.set_disk(host, vec![rule]);
+    false
+}
+
+/// Returns a CPU model without jitter.
+pub(crate) fn cpu_model(cores: u32, limit: Option<f64>) -> CpuModel {
+    CpuModel { cores, limit, poll: Duration::from_micros(10), spread: 0.0 }
+}
 
 /// Options for a test simulation.
 #[derive(Default)]
@@ -142,6 +184,12 @@ pub(crate) struct RunOptions {
     pub(crate) search_effort: Option<SearchEffort>,
 }
 
+impl RunOptions {
+    pub(crate) fn with_seed(seed: u64) -> Self {
+        Self { seed, ..Self::default() }
+    }
+}
+
 /// Creates a new trace file in `directory`, so that two traces can be compared.
 fn trace(directory: String) -> Box<dyn std::io::Write + Send> {
     let test = std::thread::current().name().unwrap_or("main").to_owned();
@@ -150,21 +198,21 @@ fn trace(directory: String) -> Box<dyn std::io::Write + Send> {
     Box::new(std::io::BufWriter::new(file.unwrap()))
 }
 
-/// Starts the hosts, runs the client `ask` after two seconds, and returns the result.
-pub(crate) fn simulate(
-    seed: u64,
-    machines: &[GuestHost<'_>],
-    ask: impl FnOnce(Host) -> BoxFuture<'static, String> + Send + 'static,
-) -> TestRun {
-    let course = RunOptions { seed, ..RunOptions::default() };
-    simulate_with(course, machines, ask)
+/// Runs the hosts for two seconds plus `seconds`, without a client.
+pub(crate) fn run_for(seconds: u64, options: RunOptions, machines: &[GuestHost<'_>]) -> TestRun {
+    simulate(options, machines, move |_| {
+        Box::pin(async move {
+            tokio::time::sleep(Duration::from_secs(seconds)).await;
+            String::new()
+        })
+    })
 }
 
-/// Like [`simulate`], with options.
-pub(crate) fn simulate_with(
+/// Starts the hosts, runs `client` after two seconds, and returns the result.
+pub(crate) fn simulate(
     course: RunOptions,
     machines: &[GuestHost<'_>],
-    ask: impl FnOnce(Host) -> BoxFuture<'static, String> + Send + 'static,
+    client: impl FnOnce(Host) -> BoxFuture<'static, String> + Send + 'static,
 ) -> TestRun {
     let usual = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/it");
     let directory = course.directory.clone().unwrap_or(usual);
@@ -257,7 +305,7 @@ pub(crate) fn simulate_with(
         control.start(asker, move |host, _| {
             Box::pin(async move {
                 tokio::time::sleep(Duration::from_secs(2)).await;
-                let _ = sender.send(ask(host).await);
+                let _ = sender.send(client(host).await);
                 Ok(())
             })
         });

@@ -3,7 +3,7 @@
 
 use squall_guest::settings::GuestUser;
 
-use crate::harness::{GuestHost, RunOptions, assert_logged, has, run_twice, simulate_with};
+use crate::harness::{GuestHost, RunOptions, assert_logged, has, run_for, run_twice};
 
 /// Reads the same /proc file with each of Linux's read syscalls.
 const READS: &str = "import os
@@ -86,9 +86,7 @@ fn guest_runs_as_configured_user() {
     let course =
         RunOptions { user: Some(GuestUser { uid: 65_534, gid: 65_534 }), ..RunOptions::default() };
     let description = "id -u; id -g; grep CapEff /proc/self/status; touch /etc/passwd || echo refused; touch /tmp/own && echo own";
-    let test_run = simulate_with(course, &[GuestHost("one", &["sh", "-c", description])], |_| {
-        Box::pin(async { String::new() })
-    });
+    let test_run = run_for(0, course, &[GuestHost("one", &["sh", "-c", description])]);
     let all = test_run.lines.join("\n");
     for output in ["one: 65534", "CapEff:\t0000000000000000", "refused", "own"] {
         assert!(all.contains(output), "{all}");

@@ -5,7 +5,7 @@ use std::sync::LazyLock;
 
 use squall_guest::settings::GuestLimits;
 
-use crate::harness::{GuestHost, RunOptions, compile, has, simulate_with};
+use crate::harness::{GuestHost, RunOptions, compile, has, is_logged, run_for};
 
 const MEMORY_MIB: u64 = 44;
 
@@ -26,18 +26,18 @@ fn run_limited(command: &[&str]) -> (u64, String) {
             tmpfs: vec!["/cache".to_owned()],
             ..RunOptions::default()
         };
-        simulate_with(options, &[GuestHost("one", command)], |_| Box::pin(async { String::new() }))
+        run_for(0, options, &[GuestHost("one", command)])
     };
     // Memory is sampled in real time until it is near the limit. On a busy machine the simulator
     // may miss that point, and then reports that the run is not reproducible.
     let run = || {
         let mut runs = std::iter::repeat_with(simulate).take(5);
-        let run = runs.find(|run| !run.lines.iter().any(|it| it.contains("squall_nondeterminism")));
+        let run = runs.find(|run| !is_logged(&run.lines, "squall_nondeterminism"));
         run.unwrap_or_else(|| panic!("{command:?}: no run was reproducible"))
     };
     let first = run();
     assert_eq!(first, run(), "{command:?}");
-    let lines = first.lines.iter().map(|line| line.split_once("one: ").unwrap().1);
+    let lines = first.output().into_iter();
     let (counts, text): (Vec<&str>, Vec<&str>) =
         lines.partition(|line| line.parse::<u64>().is_ok());
     (counts.len() as u64, text.join("\n"))

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use crate::harness::{GuestHost, address, compile, has, is_architecture, run_twice};
+use crate::harness::{GuestHost, address, compile, has, is_architecture, run_twice, texts};
 
 fn file(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/it/linux").join(name)
@@ -14,15 +14,14 @@ fn file(name: &str) -> PathBuf {
 fn assert_matches_linux(command: &[&str], output: &str) {
     let real = std::fs::read_to_string(file(output)).unwrap();
     let lines = run_twice(&[], &[GuestHost("one", command)]);
-    let own = lines.iter().map(|line| line.split_once("one: ").unwrap().1);
+    let mut simulated = texts(&lines);
     // Crashes are also reported to the runner.
-    let own: Vec<&str> = own.filter(|line| !line.starts_with(r#"{"squall_crash""#)).collect();
-    // Pad the shorter output, so that missing lines count as differences.
-    let count = real.lines().count().max(own.len());
-    let (real, own) = (real.lines().map(Some), own.into_iter().map(Some));
-    let both = real.chain([None].into_iter().cycle()).zip(own.chain([None].into_iter().cycle()));
-    let differ: Vec<_> = both.take(count).filter(|(real, own)| real != own).collect();
-    assert!(differ.is_empty(), "{differ:#?}");
+    simulated.retain(|line| !line.starts_with(r#"{"squall_crash""#));
+    let real = Vec::from_iter(real.lines());
+    let pairs =
+        (0..real.len().max(simulated.len())).map(|index| (real.get(index), simulated.get(index)));
+    let differences = Vec::from_iter(pairs.filter(|(real, simulated)| real != simulated));
+    assert!(differences.is_empty(), "{differences:#?}");
 }
 
 fn script(name: &str) {
@@ -39,7 +38,7 @@ fn check(name: &str) {
         let native = Command::new(&program).output().unwrap();
         assert_eq!(String::from_utf8_lossy(&native.stdout), "done\n", "on Linux");
         let lines = run_twice(&[], &[GuestHost("one", &[&program])]);
-        assert!(matches!(&lines[..], [line] if line.ends_with("one: done")), "{lines:#?}");
+        assert_eq!(texts(&lines), ["done"]);
     }
 }
 
@@ -66,9 +65,8 @@ fn closed_udp_port_of_another_host_refuses_datagrams() {
         let command = [&*compile("linux/network.c", "network"), &*address(0).to_string()];
         let lines =
             run_twice(&[], &[GuestHost("other", &["sleep", "9"]), GuestHost("one", &command)]);
-        let own = Vec::from_iter(lines.iter().map(|line| line.split_once("one: ").unwrap().1));
         let real = std::fs::read_to_string(file("network.txt")).unwrap();
-        assert_eq!(own, Vec::from_iter(real.lines().take(13)));
+        assert_eq!(texts(&lines), Vec::from_iter(real.lines().take(13)));
     }
 }
 
@@ -146,7 +144,7 @@ fn semaphores_and_message_queues_block_in_virtual_time() {
 fn guest_cannot_enable_aslr_or_disable_instruction_traps() {
     if has("cc") {
         let lines = run_twice(&[], &[GuestHost("one", &[&compile("linux/traps.c", "traps")])]);
-        assert!(matches!(&lines[..], [line] if line.ends_with("one: done")), "{lines:#?}");
+        assert_eq!(texts(&lines), ["done"]);
     }
 }
 

@@ -9,7 +9,7 @@ use squall_guest::machine_fingerprint;
 use squall_guest::settings::GuestLimits;
 
 use crate::harness::{
-    GuestHost, RunOptions, TestRun, compile, has, is_architecture, run_twice, simulate_with,
+    GuestHost, RunOptions, TestRun, compile, has, is_architecture, run_for, run_twice, texts,
 };
 
 fn run(command: &[&str]) -> TestRun {
@@ -20,11 +20,7 @@ fn run_with(command: &[&str], options: RunOptions) -> TestRun {
     let limits =
         GuestLimits { memory_bytes: 512 << 20, cpu_millis: Some(500), ..GuestLimits::default() };
     let options = RunOptions { limits: Some(limits), ..options };
-    simulate_with(options, &[GuestHost("one", command)], |_| Box::pin(async { String::new() }))
-}
-
-fn output(run: &TestRun) -> Vec<&str> {
-    run.lines.iter().map(|line| line.split_once("one: ").unwrap().1).collect()
+    run_for(0, options, &[GuestHost("one", command)])
 }
 
 #[test]
@@ -62,7 +58,7 @@ fn cpu_kernel_proc_and_sys_are_fixed() {
         loaded.unwrap()
     });
     assert_eq!(idle, loaded);
-    let mut lines = output(&idle);
+    let mut lines = idle.output();
     lines.retain(|line| !line.starts_with("varies with the seed: "));
     assert_eq!(lines.len() + 2, idle.lines.len(), "{:#?}", idle.lines);
     assert_eq!(
@@ -80,7 +76,7 @@ fn arm64_counter_keys_and_features_are_fixed_and_exclusive_stores_complete() {
     }
     let program = compile("machine/arm64.c", "arm64");
     let lines = run_twice(&[], &[GuestHost("one", &[&program])]);
-    let lines = Vec::from_iter(lines.iter().map(|line| line.split_once("one: ").unwrap().1));
+    let lines = texts(&lines);
     let expected = [
         "counter 1000000000 Hz, 2000 ms",
         "signed pointer 1000",
@@ -106,7 +102,7 @@ fn asynchronous_pseudoterminal_transfer_is_reported_as_nondeterminism() {
         ("packet", Some("packet mode")),
     ] {
         let run = run(&[&program, case]);
-        let lines = output(&run);
+        let lines = run.output();
         match (&lines[..], expected) {
             (["done"], None) => {}
             ([report, "done"], Some(text))
@@ -128,7 +124,7 @@ print(len(open('/proc/net/if_inet6').readlines()), socket(AF_INET6).connect_ex((
         [(false, ["::1 127.0.0.1", "1 111"]), (true, ["127.0.0.1", "0 99"])]
     {
         let options = RunOptions { is_ipv6_disabled, ..RunOptions::default() };
-        assert_eq!(output(&run_with(&["python3", "-c", SCRIPT], options)), expected);
+        assert_eq!(run_with(&["python3", "-c", SCRIPT], options).output(), expected);
     }
 }
 
@@ -137,7 +133,7 @@ fn reading_a_real_proc_file_is_reported_as_nondeterminism() {
     if has("cat") {
         let run = run(&["cat", "/proc/self/stat", "/proc/self/syscall"]);
         let reports = Vec::from_iter(
-            output(&run).into_iter().filter(|it| it.contains("squall_nondeterminism")),
+            run.output().into_iter().filter(|it| it.contains("squall_nondeterminism")),
         );
         assert!(
             matches!(reports[..], [report] if report.contains("`cat` read /proc/1/syscall")),
@@ -150,7 +146,7 @@ fn reading_a_real_proc_file_is_reported_as_nondeterminism() {
 fn symlink_does_not_expose_the_real_proc() {
     if has("sh") {
         let run = run(&["sh", "-c", "ln -s /proc /tmp/p; cat /tmp/p/sys/kernel/osrelease"]);
-        assert_eq!(output(&run), ["5.15.0-squall"]);
+        assert_eq!(run.output(), ["5.15.0-squall"]);
     }
 }
 
@@ -170,10 +166,8 @@ fn mounts_inside_a_tmpfs_work_and_their_timestamps_are_fixed() {
     let binds = binds.map(|(target, source)| (target.to_owned(), source)).into();
     let options = RunOptions { binds, tmpfs: vec!["/cache".into()], ..RunOptions::default() };
     let command = ["sh", "-c", "cat /cache/c/d; stat -c %y /cache/a/b/*"];
-    let run = simulate_with(options, &[GuestHost("one", &command)], |_| {
-        Box::pin(async { String::new() })
-    });
-    let lines = output(&run);
+    let run = run_for(0, options, &[GuestHost("one", &command)]);
+    let lines = run.output();
     assert_eq!(lines, ["text", lines[2], lines[2], lines[2]]);
 }
 
@@ -187,7 +181,7 @@ fn fingerprint_includes_the_local_kernel_version() {
 #[ignore = "needs a JDK"]
 fn jvm_detects_the_container_limits() {
     if has("java") {
-        let lines = output(&run(&["java", "-XshowSettings:system", "-version"])).join("\n");
+        let lines = run(&["java", "-XshowSettings:system", "-version"]).output().join("\n");
         for expected in ["Provider: cgroupv2", "CPU Quota: 50000us", "Memory Limit: 512.00M"] {
             assert!(lines.contains(expected), "{lines}");
         }

@@ -7,20 +7,11 @@ use std::path::Path;
 use std::sync::LazyLock;
 use std::time::Duration;
 
-use squall_engine::{Control, HostId};
-use squall_fault::disk::{DiskEffect, DiskOperation, DiskRule};
+use squall_fault::disk::{DiskEffect, DiskOperation};
 
-use crate::harness::{GuestHost, InjectFault, RunOptions, TestRun, compile, has, simulate_with};
-
-const CYCLE_POWER: InjectFault = |control, host| {
-    control.power_off(host);
-    control.power_on(host);
-    true
-};
-
-const KILL: InjectFault = |control, host| {
-    control.kill(host);
-    true
+use crate::harness::{
+    CYCLE_POWER, GuestHost, InjectFault, RESTART, RunOptions, TestRun, compile, disk_rule, has,
+    is_logged, run_for, set_disk,
 };
 
 /// The path of the compiled `power_loss/crash.c`.
@@ -28,20 +19,14 @@ static PROGRAM: LazyLock<String> = LazyLock::new(|| compile("power_loss/crash.c"
 
 /// Runs a guest until `end_s` plus two seconds.
 fn run(options: RunOptions, command: &[&str], end_s: u64) -> TestRun {
-    simulate_with(options, &[GuestHost("one", command)], move |_| {
-        Box::pin(async move {
-            tokio::time::sleep(Duration::from_secs(end_s)).await;
-            String::new()
-        })
-    })
+    run_for(end_s, options, &[GuestHost("one", command)])
 }
 
 /// Runs a guest, injects a fault after `after_s` seconds, and returns its output.
 fn output(command: &[&str], seed: u64, fault: InjectFault, after_s: u64) -> Vec<String> {
     let (fault, fault_after) = (Some(fault), Some(Duration::from_secs(after_s)));
     let options = RunOptions { seed, fault, fault_after, ..RunOptions::default() };
-    let lines = run(options, command, after_s + 8).lines;
-    lines.iter().map(|line| line.split_once("one: ").unwrap().1.to_owned()).collect()
+    run(options, command, after_s + 8).output().into_iter().map(str::to_owned).collect()
 }
 
 /// Returns the outcomes of each case, as `CASE: OUTCOME OUTCOME`. `lines` returns `CASE OUTCOME`
@@ -140,7 +125,7 @@ fn nothing_is_lost_after_a_kill_a_syncfs_or_an_hour() {
         return;
     }
     for mode in ["rename", "write"] {
-        let expected = output(&[&PROGRAM, mode], 0, KILL, 1);
+        let expected = output(&[&PROGRAM, mode], 0, RESTART, 1);
         assert!(
             expected.len() > 4 && expected.iter().all(|it| it.ends_with(" new")),
             "{expected:#?}"
@@ -154,7 +139,7 @@ fn nothing_is_lost_after_a_kill_a_syncfs_or_an_hour() {
 fn boot_id_changes_only_with_a_power_loss() {
     if has("sh") {
         let script = "cat /proc/sys/kernel/random/boot_id; sleep 3";
-        for (fault, is_same) in [(KILL, true), (CYCLE_POWER, false)] {
+        for (fault, is_same) in [(RESTART, true), (CYCLE_POWER, false)] {
             let ids = output(&["sh", "-c", script], 0, fault, 1);
             assert_eq!(ids[0] == ids[1], is_same, "{ids:?}");
         }
@@ -173,8 +158,7 @@ fn changes_to_lower_layer_files_are_reverted_in_order() {
     let outcome = |seed| {
         let (fault, shared) = (Some(CYCLE_POWER), Some("/var/shared"));
         let options = RunOptions { seed, fault, shared, ..RunOptions::default() };
-        let lines = run(options, &["sh", "-c", script], 4).lines;
-        vec![lines[0].split_once("one: ").unwrap().1.to_owned()]
+        vec![run(options, &["sh", "-c", script], 4).output()[0].to_owned()]
     };
     let expected = ["kept: 0000 1000 1100 1111"];
     assert_eq!(collect_outcomes(outcome, |_, found| found == expected), expected);
@@ -198,8 +182,8 @@ fn shared_volume_loses_changes_with_its_last_running_guest() {
         let outcome = |seed| {
             let (fault, shared) = (Some(CYCLE_POWER), Some("/var/shared"));
             let options = RunOptions { seed, fault, shared, ..RunOptions::default() };
-            let lines = run(options, &["sh", "-c", &write_to_volume(then)], 4).lines;
-            lines.iter().map(|line| line.split_once("one: ").unwrap().1.to_owned()).collect()
+            let run = run(options, &["sh", "-c", &write_to_volume(then)], 4);
+            run.output().into_iter().map(str::to_owned).collect()
         };
         assert_eq!(collect_outcomes(outcome, |seed, it| seed >= 3 && it == expected), expected);
     }
@@ -215,13 +199,7 @@ fn power_loss_that_cannot_affect_a_shared_volume_is_reported() {
         let options = RunOptions { fault, shared, is_shared_remotely, ..RunOptions::default() };
         let (first, second) = (["sh", "-c", first], ["sh", "-c", second]);
         let hosts = [GuestHost("one", &first), GuestHost("two", &second)];
-        let run = simulate_with(options, &hosts, |_| {
-            Box::pin(async {
-                tokio::time::sleep(Duration::from_secs(4)).await;
-                String::new()
-            })
-        });
-        run.lines.iter().any(|line| line.contains("unsynced changes in the volume /var/shared"))
+        is_logged(&run_for(4, options, &hosts).lines, "unsynced changes in the volume /var/shared")
     };
     assert!(is_reported(&write_to_volume(""), "sleep 100", false));
     assert!(is_reported(&write_to_volume(""), "true", true));
@@ -237,13 +215,8 @@ fn disk_faults_do_not_affect_a_tmpfs() {
     let script = r#"$| = 1; sleep 2; for $file ("/cache/file", "/tmp/file") {
         sysopen(F, $file, 010101); print syswrite(F, "x") // 0, unlink($file), "\n" }"#;
     let fault: InjectFault = |control, host| {
-        let operations = vec![DiskOperation::Sync, DiskOperation::Append, DiskOperation::Remove];
-        let (effect, hit) = (DiskEffect::Errno(libc::EIO), Default::default());
-        control.set_disk(
-            host,
-            vec![DiskRule { path: None, operations, probability: 1.0, effect, hit }],
-        );
-        false
+        let operations = [DiskOperation::Sync, DiskOperation::Append, DiskOperation::Remove];
+        set_disk(control, host, disk_rule(&operations, DiskEffect::Errno(libc::EIO)))
     };
     let (fault, fault_after) = (Some(fault), Some(Duration::from_secs(1)));
     let options =
@@ -260,21 +233,13 @@ fn synchronous_writes_take_the_sync_latency_and_fail_with_it() {
     }
     let script = r#"$| = 1; sysopen(F, "/tmp/file", 010101); sleep 2; $start = time;
         $result = syswrite(F, "x") // $!; print "$result after ", time - $start, " s\n""#;
-    fn affect_syncs(control: &Control, host: HostId, effect: DiskEffect) {
-        let (operations, hit) = (vec![DiskOperation::Sync], Default::default());
-        control.set_disk(
-            host,
-            vec![DiskRule { path: None, operations, probability: 1.0, effect, hit }],
-        );
-    }
     let slow: InjectFault = |control, host| {
-        affect_syncs(control, host, DiskEffect::Delay(Duration::from_secs(2)));
-        false
+        let delay = DiskEffect::Delay(Duration::from_secs(2));
+        set_disk(control, host, disk_rule(&[DiskOperation::Sync], delay))
     };
     assert_eq!(output(&["perl", "-e", script], 0, slow, 1), ["1 after 2 s"]);
     let broken: InjectFault = |control, host| {
-        affect_syncs(control, host, DiskEffect::Errno(libc::EIO));
-        false
+        set_disk(control, host, disk_rule(&[DiskOperation::Sync], DiskEffect::Errno(libc::EIO)))
     };
     assert_eq!(output(&["perl", "-e", script], 0, broken, 1), ["Input/output error after 0 s"]);
 }

@@ -5,14 +5,13 @@ use std::net::SocketAddr;
 use std::os::unix::fs::PermissionsExt;
 use std::time::Duration;
 
-use futures::FutureExt;
 use squall_host::Host;
 use squall_testing::has_package;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use crate::harness::{
-    GuestHost, InjectFault, RunOptions, address, assert_logged, has, run_twice, simulate,
-    simulate_with,
+    GuestHost, InjectFault, RunOptions, address, assert_deterministic, assert_logged, has,
+    is_logged, run_for, run_twice, simulate,
 };
 
 /// Sends a GET request and returns the whole response or the error.
@@ -33,14 +32,14 @@ fn python_http_server_is_deterministic() {
     if !has("python3") {
         return;
     }
-    let once = || {
+    let first = assert_deterministic(|| {
         let machines = [GuestHost("web", &["python3", "-u", "-m", "http.server", "8000"])];
-        simulate(7, &machines, |host| Box::pin(async move { get(&host, "/main.rs").await }))
-    };
-    let first = once();
+        simulate(RunOptions::with_seed(7), &machines, |host| {
+            Box::pin(async move { get(&host, "/main.rs").await })
+        })
+    });
     assert!(first.value.contains("200 OK"), "{first:#?}");
     assert!(first.value.contains("Integration tests for guests"), "{}", first.value);
-    assert_eq!(first, once());
 }
 
 const PYTHON_CLIENT: &str = "import time, urllib.request, random, uuid
@@ -284,8 +283,7 @@ print \"balance $balance\\n\";
 /// Returns the seeds with which deposits are lost.
 fn losing_seeds(program: &[&str]) -> Vec<u64> {
     let loses = |seed: &u64| {
-        let test_run =
-            simulate(*seed, &[GuestHost("bank", program)], |_| Box::pin(async { String::new() }));
+        let test_run = run_for(0, RunOptions::with_seed(*seed), &[GuestHost("bank", program)]);
         let balance = test_run.lines.iter().find_map(|line| line.split_once("balance "));
         balance.unwrap_or_else(|| panic!("{:#?}", test_run.lines)).1 != "30"
     };
@@ -392,9 +390,7 @@ print(client.getsockname()[0], client.getpeername()[0], client.recv(99).decode()
     if has("python3") {
         let (fault, fault_after) = (Some(start_service), Some(Duration::from_millis(100)));
         let options = RunOptions { fault, fault_after, ..RunOptions::default() };
-        let run = simulate_with(options, &[GuestHost("one", &["python3", "-c", CLIENT])], |_| {
-            Box::pin(tokio::time::sleep(Duration::from_secs(9)).map(|()| String::new()))
-        });
+        let run = run_for(9, options, &[GuestHost("one", &["python3", "-c", CLIENT])]);
         assert!(run.lines.iter().any(|it| it.ends_with("one: ::1 ::1 127.0.0.1")), "{run:#?}");
     }
 }
@@ -416,9 +412,7 @@ print(socket.socket().connect_ex(('127.0.0.1', 80)), server.accept()[1][0])";
     };
     if has("python3") {
         let options = RunOptions { fault: Some(start_client), ..RunOptions::default() };
-        let run = simulate_with(options, &[GuestHost("one", &["python3", "-c", SERVER])], |_| {
-            Box::pin(tokio::time::sleep(Duration::from_secs(9)).map(|()| String::new()))
-        });
+        let run = run_for(9, options, &[GuestHost("one", &["python3", "-c", SERVER])]);
         assert!(run.lines.iter().any(|it| it.ends_with("one: 111 ::1")), "{run:#?}");
     }
 }
@@ -476,16 +470,8 @@ fn flock_waiter_does_not_poll_and_wakes_immediately() {
         return;
     }
     let holds = "flock /tmp/lock sleep 1000 & sleep 1; flock /tmp/lock echo mine";
-    let once = || {
-        simulate(7, &[GuestHost("one", &["sh", "-c", holds])], |_| {
-            Box::pin(async {
-                tokio::time::sleep(std::time::Duration::from_secs(2_000)).await;
-                String::new()
-            })
-        })
-    };
-    let first = once();
-    assert_eq!(first, once());
+    let hosts = [GuestHost("one", &["sh", "-c", holds])];
+    let first = assert_deterministic(|| run_for(2_000, RunOptions::with_seed(7), &hosts));
     assert!(first.lines[0].starts_with("1000.0"), "{:#?}", first.lines);
     assert!(first.events < 2_000, "{}", first.events); // polling every millisecond would cause a million events
 }
@@ -514,13 +500,13 @@ fn simulator_fds_are_close_on_exec() {
     let serves = ["python3", "-m", "http.server", "80"];
     let machines =
         [GuestHost("server", &serves), GuestHost("client", &["python3", "-c", KEEPS_OPEN])];
-    let test_run = simulate(7, &machines, move |_| {
+    let test_run = simulate(RunOptions::with_seed(7), &machines, move |_| {
         Box::pin(async move {
             let new: Vec<_> = inherited().difference(&before).cloned().collect();
             format!("{new:?}")
         })
     });
-    assert_logged(&test_run.lines, "open");
+    assert!(is_logged(&test_run.lines, "open"), "{test_run:#?}");
     assert_eq!(test_run.value, "[]");
 }
 
@@ -544,12 +530,8 @@ fn closed_timerfd_stops_firing() {
     if !has("python3") {
         return;
     }
-    let test_run = simulate(7, &[GuestHost("idle", &["python3", "-c", TIMERS])], |_| {
-        Box::pin(async {
-            tokio::time::sleep(std::time::Duration::from_secs(20)).await;
-            String::new()
-        })
-    });
+    let test_run =
+        run_for(20, RunOptions::with_seed(7), &[GuestHost("idle", &["python3", "-c", TIMERS])]);
     assert_eq!(test_run.lines, [""; 0]);
     assert!(test_run.events < 2_000, "{}", test_run.events); // a single leaked timer would cause 20,000 events
 }

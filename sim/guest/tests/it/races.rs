@@ -3,15 +3,14 @@
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::time::Duration;
 
-use squall_fault::cpu::{CpuLoad, CpuModel};
+use squall_fault::cpu::CpuLoad;
 use squall_fault::disk::DiskEffect;
 use squall_guest::SearchEffort;
 use squall_host::preemption::PreemptionLedger;
 
 use crate::faults::inject_disk_fault;
-use crate::harness::{GuestHost, InjectFault, RunOptions, TestRun, has, simulate_with};
+use crate::harness::{GuestHost, InjectFault, RunOptions, TestRun, cpu_model, has, run_for};
 
 // Two threads that each do an unsynchronized read-modify-write.
 const C: &str = include_str!("../races/lost.c");
@@ -196,15 +195,9 @@ fn compiled(file: &str, text: &str) -> PathBuf {
 }
 
 fn simulate_project(directory: &Path, command: &[&str], options: RunOptions) -> TestRun {
-    let cpu =
-        Some(CpuModel { cores: 1, limit: None, poll: Duration::from_micros(10), spread: 0.0 });
+    let cpu = Some(cpu_model(1, None));
     let course = RunOptions { cpu, directory: Some(directory.to_owned()), ..options };
-    simulate_with(course, &[GuestHost("one", command)], |_| {
-        Box::pin(async {
-            tokio::time::sleep(Duration::from_secs(60)).await;
-            String::new()
-        })
-    })
+    run_for(60, course, &[GuestHost("one", command)])
 }
 
 /// Returns true if one of 40 seeds causes a lost update. Asserts that the run is identical in
@@ -220,7 +213,7 @@ fn finds_lost_update(directory: &Path, command: &[&str]) -> bool {
         }
     }
     (0..40).filter(|seed| SearchEffort::for_seed(*seed) == SearchEffort::High).any(|seed| {
-        let options = || RunOptions { seed, ..RunOptions::default() };
+        let options = || RunOptions::with_seed(seed);
         let first = simulate_project(directory, command, options());
         let [line, ..] = &first.lines[..] else { panic!("{first:#?}") };
         let total = line.rsplit_once(" total ").and_then(|(_, total)| total.parse::<u32>().ok());
@@ -367,7 +360,7 @@ fn only_the_selected_preemptions_occur_and_they_are_counted_across_hosts() {
             ..RunOptions::default()
         };
         let hosts = [GuestHost("one", &["./it"]), GuestHost("two", &["./it"])];
-        simulate_with(options, &hosts, |_| Box::pin(async { String::new() }));
+        run_for(0, options, &hosts);
         let counts = preemptions.counts_by_host();
         counts["one"] + counts["two"]
     };

@@ -1,8 +1,5 @@
 //! Tests of timer resolution and of the startup model. All times are virtual.
 
-use std::path::Path;
-use std::process::Command;
-
 use crate::harness::{GuestHost, compile, has, run_twice};
 
 /// Returns the number after `name` in the log.
@@ -16,10 +13,7 @@ fn timeouts_take_their_duration_plus_the_timer_slack() {
     if !has("cc") {
         return;
     }
-    let program = Path::new(env!("CARGO_TARGET_TMPDIR")).join("timing");
-    let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/it/timing.c");
-    assert!(Command::new("cc").arg(source).arg("-o").arg(&program).status().unwrap().success());
-    let lines = run_twice(&[], &[GuestHost("one", &[program.to_str().unwrap()])]);
+    let lines = run_twice(&[], &[GuestHost("one", &[&compile("timing.c", "timing")])]);
     for name in ["usleep", "nanosleep", "ppoll", "pselect", "epoll_pwait2", "futex"] {
         assert!((7_000..8_500).contains(&logged(&lines, name)), "{lines:#?}");
     }
