@@ -227,15 +227,15 @@ impl GuestClock {
     /// decreases.
     pub(crate) fn sync_with_host(&mut self) {
         let monotonic_ns = host_ns(libc::CLOCK_MONOTONIC);
-        let own_ns = monotonic_ns - self.created_ns + self.uptime_ns;
-        self.now_ns = self.now_ns.max(own_ns);
-        self.realtime_offset_ns = host_ns(libc::CLOCK_REALTIME).wrapping_sub(own_ns);
+        let guest_ns = monotonic_ns - self.created_ns + self.uptime_ns;
+        self.now_ns = self.now_ns.max(guest_ns);
+        self.realtime_offset_ns = host_ns(libc::CLOCK_REALTIME).wrapping_sub(guest_ns);
     }
 
     /// Returns how far the guest's clock is ahead of the host's.
     pub(crate) fn ahead_ns(&self) -> u64 {
-        let own_ns = host_ns(libc::CLOCK_MONOTONIC) - self.created_ns + self.uptime_ns;
-        self.now_ns.saturating_sub(own_ns)
+        let guest_ns = host_ns(libc::CLOCK_MONOTONIC) - self.created_ns + self.uptime_ns;
+        self.now_ns.saturating_sub(guest_ns)
     }
 
     /// Writes the time to the shared page. Call this before resuming a guest thread.
@@ -318,17 +318,17 @@ pub(crate) fn install(thread: i32, base: u64) -> io::Result<()> {
     tracee::write(thread, name, &[FILE.as_bytes(), &[0]].concat());
     let call = |number, args| tracee::inject(thread, gate, number, args);
     let flags = libc::O_RDWR | libc::O_CLOEXEC;
-    let here = libc::AT_FDCWD as u64;
-    let file = call(libc::SYS_openat, pad_args([here, name, flags as u64]))?;
+    let cwd = libc::AT_FDCWD as u64;
+    let file = call(libc::SYS_openat, pad_args([cwd, name, flags as u64]))?;
     let protection = (libc::PROT_READ | libc::PROT_WRITE | libc::PROT_EXEC) as u64;
     let flags = (libc::MAP_SHARED | libc::MAP_FIXED_NOREPLACE) as u64;
     let map = [GUEST_CODE_ADDRESS, SIZE_BYTES as u64, protection, flags, file as u64, 0];
-    let place = if file < 0 { file } else { call(libc::SYS_mmap, map)? };
+    let address = if file < 0 { file } else { call(libc::SYS_mmap, map)? };
     if file >= 0 {
         call(libc::SYS_close, pad_args([file as u64]))?;
     }
-    if place != GUEST_CODE_ADDRESS as i64 {
-        return Err(io::Error::from_raw_os_error(-place as i32));
+    if address != GUEST_CODE_ADDRESS as i64 {
+        return Err(io::Error::from_raw_os_error(-address as i32));
     }
     for (function, code) in VDSO_PATCHES.iter() {
         tracee::poke(thread, base + function, &jump_to(GUEST_CODE_ADDRESS + code))?;

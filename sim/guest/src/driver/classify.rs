@@ -54,9 +54,9 @@ pub(super) fn check_stop(sandbox: &mut Sandbox, thread: ThreadId, stop: ThreadSt
 
 /// Returns true at the entry of a syscall that can add data to a pipe or socket.
 fn is_entering_write(tid: i32) -> bool {
-    tracee::registers(tid).is_ok_and(|at| {
-        let number = at.syscall().number;
-        at.is_at_entry()
+    tracee::registers(tid).is_ok_and(|regs| {
+        let number = regs.syscall().number;
+        regs.is_at_entry()
             && (matches!(syscalls::row(number).operation, Operation::Write | Operation::Send)
                 || matches!(number, libc::SYS_vmsplice | libc::SYS_tee))
     })
@@ -70,7 +70,9 @@ pub(super) fn classify_stop(
     match stop {
         ThreadStop::Other => StopClass::Ignored,
         ThreadStop::Seccomp => match tracee::registers(sandbox.scheduler[thread].tid) {
-            Ok(at) if filter_action(&at.syscall()) != Action::Intercept => StopClass::Observed(at),
+            Ok(regs) if filter_action(&regs.syscall()) != Action::Intercept => {
+                StopClass::Observed(regs)
+            }
             // The remainder of a blocked write is not a new syscall.
             _ if sandbox.scheduler[thread].written.is_some() => StopClass::Ignored,
             entry => StopClass::Simulated(entry.ok()),
@@ -91,14 +93,14 @@ fn classify_transparent_stop(sandbox: &mut Sandbox, thread: ThreadId) -> StopCla
     {
         return StopClass::Ignored;
     }
-    let Ok(at) = tracee::registers(sandbox.scheduler[thread].tid) else {
+    let Ok(regs) = tracee::registers(sandbox.scheduler[thread].tid) else {
         return StopClass::Ignored;
     };
-    if is_intercepted_now(sandbox, thread, &at) {
+    if is_intercepted_now(sandbox, thread, &regs) {
         return StopClass::Simulated(None);
     }
-    if sandbox.scheduler[thread].write_budget.is_active() && at.is_at_entry() {
-        update_write_budget(sandbox, thread, &at.syscall());
+    if sandbox.scheduler[thread].write_budget.is_active() && regs.is_at_entry() {
+        update_write_budget(sandbox, thread, &regs.syscall());
     }
     StopClass::Ignored
 }

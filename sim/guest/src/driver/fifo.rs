@@ -15,11 +15,11 @@ use crate::tracee::{self, Registers, Syscall};
 pub(super) fn open_fifo(
     sandbox: &mut Sandbox,
     thread: ThreadId,
-    at: &Registers,
+    regs: &Registers,
 ) -> Option<FifoOpen> {
     let tid = sandbox.scheduler[thread].tid;
-    let flags = open_flags(tid, &at.syscall())?;
-    let path_fd = inject_open(sandbox, thread, at, libc::O_PATH)?;
+    let flags = open_flags(tid, &regs.syscall())?;
+    let path_fd = inject_open(sandbox, thread, regs, libc::O_PATH)?;
     let link = format!("/proc/{tid}/fd/{path_fd}");
     let is_fifo =
         rustix::fs::stat(&link).is_ok_and(|it| FileType::from_raw_mode(it.st_mode).is_fifo());
@@ -30,7 +30,7 @@ pub(super) fn open_fifo(
         .flatten();
     close(sandbox, thread, path_fd);
     let fd = is_fifo
-        .then(|| inject_open(sandbox, thread, at, flags | libc::O_NONBLOCK | libc::O_CLOEXEC));
+        .then(|| inject_open(sandbox, thread, regs, flags | libc::O_NONBLOCK | libc::O_CLOEXEC));
     drop(reader);
     sandbox.scheduler.discard_fifo_closes();
     let fd = fd.flatten()?;
@@ -42,15 +42,15 @@ pub(super) fn open_fifo(
 }
 
 /// Repeats an open of an existing file with other flags. Returns the fd.
-fn inject_open(sandbox: &Sandbox, thread: ThreadId, at: &Registers, flags: i32) -> Option<i32> {
+fn inject_open(sandbox: &Sandbox, thread: ThreadId, regs: &Registers, flags: i32) -> Option<i32> {
     let tid = sandbox.scheduler[thread].tid;
     let flags = (flags & !libc::O_CREAT) as u64;
-    let Syscall { number, args: [first, second, third, ..] } = at.syscall();
+    let Syscall { number, args: [first, second, third, ..] } = regs.syscall();
     let (number, args) = match number {
         libc::SYS_openat2 => {
             // struct open_how: flags, mode, resolve.
             let [_, _, resolve] = tracee::read_words(tid, third);
-            let how = at.sp() - RED_ZONE - 24;
+            let how = regs.sp() - RED_ZONE - 24;
             tracee::write_words(tid, how, &[flags, 0, resolve]);
             (number, [first, second, how, 24])
         }

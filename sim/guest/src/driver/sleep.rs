@@ -35,27 +35,27 @@ pub(super) fn sleeping_syscall(tid: i32) -> Option<String> {
 pub(super) fn block_sleeping_thread(sandbox: &mut Sandbox, thread: ThreadId) -> Option<ThreadStop> {
     let tid = sandbox.scheduler[thread].tid;
     let stop = tracee::interrupt(tid);
-    let (ThreadStop::Other | ThreadStop::Syscall, Some((at, result))) =
+    let (ThreadStop::Other | ThreadStop::Syscall, Some((regs, result))) =
         (stop, tracee::interrupted_syscall(tid))
     else {
         return Some(stop);
     };
-    if let Some(file) = transferred_file(sandbox, thread, &at.syscall()) {
+    if let Some(file) = transferred_file(sandbox, thread, &regs.syscall()) {
         return block_in_write(sandbox, thread, file, stop);
     }
     if !is_interrupted(result) {
         return Some(stop);
     }
     sandbox.clock.read_back();
-    let own = &mut sandbox.scheduler[thread];
+    let state = &mut sandbox.scheduler[thread];
     // With a hook, the syscall was intercepted, and its handler may have changed the arguments.
-    if own.exit_hook.is_none() {
-        own.registers = at;
+    if state.exit_hook.is_none() {
+        state.registers = regs;
     }
-    own.is_restartable = result == -ERESTARTSYS;
-    match open_fifo(sandbox, thread, &at) {
+    state.is_restartable = result == -ERESTARTSYS;
+    match open_fifo(sandbox, thread, &regs) {
         Some(open) => sandbox.scheduler[thread].fifo_open = Some(open),
-        None => sandbox.scheduler[thread].retried_syscall = Some(at),
+        None => sandbox.scheduler[thread].retried_syscall = Some(regs),
     }
     sandbox.block(thread, ThreadWait::default());
     None
@@ -66,13 +66,13 @@ pub(super) fn retry_syscalls(sandbox: &mut Sandbox) {
     let is_retried = |thread: &ThreadId| sandbox.scheduler[*thread].retried_syscall.is_some();
     let threads = sandbox.scheduler.live_threads().iter().copied().filter(is_retried);
     for thread in Vec::from_iter(threads) {
-        let Some(at) = sandbox.scheduler[thread].retried_syscall else { continue };
+        let Some(regs) = sandbox.scheduler[thread].retried_syscall else { continue };
         if is_halted(sandbox) {
             return;
         }
         sandbox.output.forward_messages();
         sandbox.output.set_writer(&sandbox.processes, sandbox.scheduler[thread].process);
-        let Some(stop) = try_syscall(sandbox.scheduler[thread].tid, &at) else { continue };
+        let Some(stop) = try_syscall(sandbox.scheduler[thread].tid, &regs) else { continue };
         sandbox.scheduler.stop_waiting(thread);
         sandbox.scheduler.enqueue(thread);
         sandbox.scheduler.count_run();
@@ -87,10 +87,10 @@ pub(super) fn retry_syscalls(sandbox: &mut Sandbox) {
 
 /// Executes the syscall in `at` with all signals blocked. Returns the stop at its exit, or `None`
 /// if it slept and was interrupted again.
-fn try_syscall(tid: i32, at: &Registers) -> Option<ThreadStop> {
+fn try_syscall(tid: i32, regs: &Registers) -> Option<ThreadStop> {
     let blocked = tracee::blocked_signals(tid).ok()?;
     sys::ptrace::set_blocked_signals(tid, u64::MAX).ok()?;
-    tracee::restart_syscall(tid, at);
+    tracee::restart_syscall(tid, regs);
     let stop =
         tracee::run_to_syscall_stop(tid).map_or(ThreadStop::Vanished, |()| run_until_asleep(tid));
     let _ = sys::ptrace::set_blocked_signals(tid, blocked); // fails only if the thread was killed

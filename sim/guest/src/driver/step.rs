@@ -133,7 +133,7 @@ fn simulate_stop(
     stop: ThreadStop,
     entry: Option<Registers>,
 ) -> bool {
-    if entry.is_some_and(|at| account_syscall(sandbox, thread, &at.syscall())) {
+    if entry.is_some_and(|regs| account_syscall(sandbox, thread, &regs.syscall())) {
         return true;
     }
     sandbox.clock.read_back();
@@ -190,9 +190,9 @@ fn simulate_stop(
         ThreadStop::Signal(libc::SIGPIPE) if replace_broken_pipe(sandbox, thread) => {}
         ThreadStop::Signal(signal) => {
             if let Some((number, architecture)) = tracee::seccomp_trap(tid, signal) {
-                let objection = syscalls::describe_unsupported_abi(number, architecture);
+                let syscall = syscalls::describe_unsupported_abi(number, architecture);
                 let program = &sandbox.processes[sandbox.scheduler[thread].process].program;
-                sandbox.output.log().warn_denied(format!("`{program}` made {objection}"));
+                sandbox.output.log().warn_denied(format!("`{program}` made {syscall}"));
             }
             return deliver(sandbox, thread, signal);
         }
@@ -223,12 +223,12 @@ fn deliver(sandbox: &mut Sandbox, thread: ThreadId, signal: i32) -> bool {
         libc::SIGSTOP if !sandbox.processes[process].is_stopped_by(signal) => 0,
         signal => signal,
     };
-    let is_end = sandbox.processes.is_fatal_signal(process, signal);
+    let is_fatal = sandbox.processes.is_fatal_signal(process, signal);
     sandbox.processes[process].reset_one_shot_handler(signal);
-    if is_end {
+    if is_fatal {
         sandbox.observe_crash(thread, signal);
     }
-    if is_end && process == 0 {
+    if is_fatal && process == 0 {
         sandbox.kill_all(128 + signal);
         return true;
     }
@@ -236,10 +236,10 @@ fn deliver(sandbox: &mut Sandbox, thread: ThreadId, signal: i32) -> bool {
     if signal == libc::SIGCONT {
         sandbox.scheduler.notify_parent(&sandbox.processes, &sandbox.clock, process);
     }
-    if is_end {
+    if is_fatal {
         sandbox.reap(process);
     }
-    is_end
+    is_fatal
 }
 
 /// Charges and records the intercepted syscall at whose entry the thread is stopped.
@@ -283,7 +283,7 @@ fn continue_search(sandbox: &mut Sandbox, thread: ThreadId, stop: ThreadStop) ->
     }
     let tid = sandbox.scheduler[thread].tid;
     let registers = (stop == ThreadStop::Syscall).then(|| tracee::registers(tid).ok()).flatten();
-    let syscall = registers.map(|at| (at, is_intercepted_now(sandbox, thread, &at)));
+    let syscall = registers.map(|regs| (regs, is_intercepted_now(sandbox, thread, &regs)));
     let Sandbox { scheduler, processes, clock, .. } = sandbox;
     Some(match scheduler.handle_search_stop(processes, clock, thread, stop, syscall)? {
         SearchStep::Resume => {

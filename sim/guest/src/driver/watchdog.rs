@@ -83,7 +83,7 @@ fn detect_spin_loop(sandbox: &mut Sandbox, thread: ThreadId, longest: usize) -> 
         return Some(stop);
     }
     if let Some(burst) = sandbox.computation.meter.burst(thread) {
-        burst.address = tracee::registers(sandbox.scheduler[thread].tid).ok().map(|at| at.pc());
+        burst.address = tracee::registers(sandbox.scheduler[thread].tid).ok().map(|regs| regs.pc());
     }
     let Sandbox { scheduler, processes, clock, random, watchdog, .. } = sandbox;
     let step_time = &mut watchdog.step_time;

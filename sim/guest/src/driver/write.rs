@@ -45,11 +45,16 @@ fn skip_written(tid: i32, stack: u64, call: &mut Syscall, written: u64) {
 
 /// Stores the `struct iovec` array of the unwritten data just below `end`. Returns its address and
 /// length.
-fn store_remaining_iovecs(tid: i32, (at, count): (u64, u64), written: u64, end: u64) -> (u64, u64) {
-    let left = SyscallBuffers::from_iovecs(tid, at, count).remaining_iovecs(written);
-    let place = end - 8 * left.len() as u64;
-    tracee::write_words(tid, place, &left);
-    (place, left.len() as u64 / 2)
+fn store_remaining_iovecs(
+    tid: i32,
+    (iovecs, count): (u64, u64),
+    written: u64,
+    end: u64,
+) -> (u64, u64) {
+    let remaining = SyscallBuffers::from_iovecs(tid, iovecs, count).remaining_iovecs(written);
+    let address = end - 8 * remaining.len() as u64;
+    tracee::write_words(tid, address, &remaining);
+    (address, remaining.len() as u64 / 2)
 }
 
 /// Returns the socket, pipe or terminal of a syscall that sleeps until it has transferred all its
@@ -77,8 +82,8 @@ fn is_full_read(call: &Syscall) -> bool {
 /// returned early because of the interrupt.
 pub(super) fn interrupted_write(sandbox: &Sandbox, thread: ThreadId) -> Option<OwnedFd> {
     let tid = sandbox.scheduler[thread].tid;
-    let (at, result) = tracee::interrupted_syscall(tid)?;
-    let call = Some(at.syscall()).filter(|it| row(it.number).has(Property::BlocksWhenFull))?;
+    let (regs, result) = tracee::interrupted_syscall(tid)?;
+    let call = Some(regs.syscall()).filter(|it| row(it.number).has(Property::BlocksWhenFull))?;
     let is_short =
         (1..SyscallBuffers::from_syscall(tid, &call)?.total_len()).contains(&(result as u64));
     let file = transferred_file(sandbox, thread, &call)?;
@@ -95,7 +100,7 @@ pub(super) fn block_in_write(
     stop: ThreadStop,
 ) -> Option<ThreadStop> {
     let tid = sandbox.scheduler[thread].tid;
-    let Some((at, result)) = tracee::interrupted_syscall(tid) else { return Some(stop) };
+    let Some((regs, result)) = tracee::interrupted_syscall(tid) else { return Some(stop) };
     // A write that has blocked before was resumed with `PTRACE_SYSCALL`, so it stops at syscall
     // exit first.
     let is_cut_short = stop == ThreadStop::Syscall && (result >= 0 || is_interrupted(result));
@@ -104,20 +109,20 @@ pub(super) fn block_in_write(
     }
     sandbox.clock.read_back();
     let written = u64::try_from(result).unwrap_or(0);
-    let rest = at.modify_syscall(|call| skip_written(tid, at.sp(), call, written));
-    let own = &mut sandbox.scheduler[thread];
-    if own.written.is_none() {
-        own.registers = at;
-        own.is_restartable = row(at.syscall().number).has(Property::Restarts);
+    let rest = regs.modify_syscall(|call| skip_written(tid, regs.sp(), call, written));
+    let state = &mut sandbox.scheduler[thread];
+    if state.written.is_none() {
+        state.registers = regs;
+        state.is_restartable = row(regs.syscall().number).has(Property::Restarts);
     }
-    own.written = Some(own.written.unwrap_or(0) + written);
-    (own.exit_hook, own.decided) =
+    state.written = Some(state.written.unwrap_or(0) + written);
+    (state.exit_hook, state.decided) =
         (None, Some(SyscallResult::PassThroughThen(Box::new(end_write))));
     tracee::restart_syscall(tid, &rest);
     if tracee::run_to_syscall_stop(tid).is_err() {
         return Some(ThreadStop::Vanished);
     }
-    let events = if is_full_read(&at.syscall()) { EventFlags::IN } else { EventFlags::OUT };
+    let events = if is_full_read(&regs.syscall()) { EventFlags::IN } else { EventFlags::OUT };
     let wait = file_wait(sandbox, thread, file, events);
     sandbox.block(thread, wait);
     None

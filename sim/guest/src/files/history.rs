@@ -54,11 +54,11 @@ impl FileHistory {
             let recorded_times = entry.and_then(|it| it.times.as_ref()).map(|it| *it.lock());
             let times = open.get(path).copied().or(recorded_times).unwrap_or_default();
             // A guest can set the modification time to any value, but not the change time.
-            let write = times.modified.min(times.changed).map(|at| (FileChangeKind::Modified, at));
+            let write =
+                times.modified.min(times.changed).map(|time| (FileChangeKind::Modified, time));
             let changes = write.into_iter().chain(entry.and_then(|it| it.change.clone()));
-            let last_change = changes.max_by_key(|(_, at)| *at).map(|(kind, at)| FileChange {
-                kind,
-                age_us: u64::try_from((now - at) / 1_000).unwrap_or(0),
+            let last_change = changes.max_by_key(|(_, time)| *time).map(|(kind, time)| {
+                FileChange { kind, age_us: u64::try_from((now - time) / 1_000).unwrap_or(0) }
             });
             FileActivity {
                 path: path.clone(),

@@ -88,9 +88,9 @@ impl Sandbox {
         for (bytes, pipe) in log_bytes.iter_mut().zip(self.output.logged_pipes(command_id)) {
             *bytes = pipe.written_bytes();
         }
-        let (own, state) = (&self.processes[process], &mut self.computation);
+        let (info, state) = (&self.processes[process], &mut self.computation);
         let sample = CpuSample {
-            user_time: sys::process_user_time(own.pid),
+            user_time: sys::process_user_time(info.pid),
             now_ns: self.clock.now_ns,
             log_bytes,
             fast_polls_left: self.clock.fast_polls_left(),
@@ -98,7 +98,7 @@ impl Sandbox {
         let burst = state.meter.sample(thread, sample);
         // The background threads of a runtime sleep during its startup too.
         let has_slept =
-            [own.pid, self.scheduler[thread].tid].iter().any(|tid| state.slept_tids.contains(tid));
+            [info.pid, self.scheduler[thread].tid].iter().any(|tid| state.slept_tids.contains(tid));
         let (kind, prepaid) = if !is_main {
             (ComputationKind::Other, self.startup.charged_to(process))
         } else if !state.has_used_network && has_slept {
@@ -119,10 +119,13 @@ impl Sandbox {
             return;
         }
         if burst.place.is_none() {
-            burst.place =
-                burst.address.take().and_then(|at| symbols::describe_address(own.pid, at));
+            burst.place = burst
+                .address
+                .take()
+                .and_then(|address| symbols::describe_address(info.pid, address));
         }
-        let (program, place, cpu_time) = (own.program.clone(), burst.place.clone(), burst.cpu_time);
+        let (program, place, cpu_time) =
+            (info.program.clone(), burst.place.clone(), burst.cpu_time);
         let segment = burst.longest_segment;
         state.longest = cpu_time;
         let has_piped_output = self.has_piped_output(thread);
@@ -157,16 +160,18 @@ impl Sandbox {
     /// Makes the run inconclusive because a thread is in an endless loop, and suspends the guest.
     /// Killing it would look like a crash. The place varies between runs, so it is not traced.
     pub(crate) fn report_endless_loop(&mut self, thread: ThreadId) {
-        let (own, state) = (&self.processes[self.scheduler[thread].process], &mut self.computation);
-        let (program, cpu_time) = (own.program.clone(), state.options.endless_min);
+        let (info, state) =
+            (&self.processes[self.scheduler[thread].process], &mut self.computation);
+        let (program, cpu_time) = (info.program.clone(), state.options.endless_min);
         self.host.out.report_unsupported(&format!(
             "thread {} of `{program}` used {cpu_time:?} of CPU time without blocking or reading the clock; \
              if it waits for another thread or for a timer, add a sleep or `sched_yield` to its loop, \
              and otherwise give it less work",
             self.scheduler[thread].inner_tid
         ));
-        let address = crate::tracee::registers(self.scheduler[thread].tid).ok().map(|at| at.pc());
-        let place = address.and_then(|at| symbols::describe_address(own.pid, at));
+        let address =
+            crate::tracee::registers(self.scheduler[thread].tid).ok().map(|regs| regs.pc());
+        let place = address.and_then(|regs| symbols::describe_address(info.pid, regs));
         (state.is_endless, state.unreported) = (true, None);
         let kind = ComputationKind::Endless;
         (state.options.report)(LongComputation {

@@ -93,33 +93,34 @@ impl Sandbox {
             return;
         };
         // The auxiliary vector follows argv and envp, each of which is NULL-terminated.
-        let mut at = registers.sp() + 8;
+        let mut address = registers.sp() + 8;
         for _ in 0..2 {
-            while tracee::read_words::<1>(tid, at) != [0] {
-                at += 8;
+            while tracee::read_words::<1>(tid, address) != [0] {
+                address += 8;
             }
-            at += 8;
+            address += 8;
         }
         let (mut vdso, mut interpreter) = (None, 0);
         loop {
-            let [key, value] = tracee::read_words::<2>(tid, at);
+            let [key, value] = tracee::read_words::<2>(tid, address);
             match key {
                 libc::AT_NULL => break,
-                libc::AT_SYSINFO_EHDR => vdso = Some((at, value)),
+                libc::AT_SYSINFO_EHDR => vdso = Some((address, value)),
                 libc::AT_RANDOM => {
                     let random = [self.random.next(), self.random.next()];
                     tracee::write_words(tid, value, &random);
                 }
                 libc::AT_BASE => interpreter = value,
-                _ => tracee::write_words(tid, at + 8, auxv_value(key).as_slice()),
+                _ => tracee::write_words(tid, address + 8, auxv_value(key).as_slice()),
             }
-            at += 16;
+            address += 16;
         }
-        if let Some((at, base)) = vdso {
+        if let Some((address, base)) = vdso {
             // Run to the syscall-exit stop of `execve` first.
-            let is_ours = tracee::run_to_syscall_stop(tid).and_then(|()| clock::install(tid, base));
-            if is_ours.is_err() {
-                tracee::write_words(tid, at, &[libc::AT_IGNORE]); // hide the vDSO, so that every clock read is a syscall
+            let installed =
+                tracee::run_to_syscall_stop(tid).and_then(|()| clock::install(tid, base));
+            if installed.is_err() {
+                tracee::write_words(tid, address, &[libc::AT_IGNORE]); // hide the vDSO, so that every clock read is a syscall
             }
         }
         if !arch::set_up_cpu(tid, interpreter) {
@@ -178,10 +179,10 @@ impl Sandbox {
             self.exit = Some(status);
             return;
         }
-        let own = &self.processes[process];
-        if let Some(crash) = signal.and_then(|signal| own.crash_message(signal, self.clock.now_ns))
+        let info = &self.processes[process];
+        if let Some(crash) = signal.and_then(|signal| info.crash_message(signal, self.clock.now_ns))
         {
-            self.host.out.message(own.command_id, &crash);
+            self.host.out.message(info.command_id, &crash);
         }
         let is_success = status == 0;
         self.host.out.report_process(ProcessEvent::Exited { id: process as u32, is_success });
@@ -191,15 +192,15 @@ impl Sandbox {
 
     /// Passes a thread's process to the crash callback, if the fatal `signal` indicates a crash.
     pub(crate) fn observe_crash(&self, thread: ThreadId, mut signal: i32) {
-        let own = self.process(thread);
+        let info = self.process(thread);
         // If SIGABRT does not terminate the process, `abort` executes a faulting instruction.
-        if own.has_discarded_abort() {
-            self.host.out.message(own.command_id, r#"{"squall_init_abort":true}"#);
+        if info.has_discarded_abort() {
+            self.host.out.message(info.command_id, r#"{"squall_init_abort":true}"#);
             signal = libc::SIGABRT;
         }
         if let Some(callback) = &self.on_crash
-            && own.crash_signal(signal).is_some()
-            && let Some(process) = StoppedProcess::read(own.pid)
+            && info.crash_signal(signal).is_some()
+            && let Some(process) = StoppedProcess::read(info.pid)
         {
             let process = process.with_signal(self.scheduler[thread].tid, signal);
             callback(process, &|| self.processes.read_stopped(None));
@@ -219,11 +220,11 @@ impl Sandbox {
         let mut threads = self.scheduler.threads_of(process);
         // The thread group leader can be reaped only after the other threads.
         threads.sort_by_key(|thread| self.scheduler[*thread].tid == self.processes[process].pid);
-        let mut left = threads.clone();
+        let mut remaining = threads.clone();
         // One thread's exit may depend on another being reaped, so the watchdog bounds each wait.
         self.watchdog.arm();
-        while !left.is_empty() {
-            left.retain(|thread| {
+        while !remaining.is_empty() {
+            remaining.retain(|thread| {
                 let tid = self.scheduler[*thread].tid;
                 match tracee::wait(tid, false) {
                     None => true,
@@ -264,8 +265,8 @@ impl Sandbox {
 
     /// Sends the stop signal to the init process, as `docker stop` does.
     pub(crate) fn terminate(&mut self) {
-        let of_image = || stop_signal(&self.processes[0].program);
-        let signal = self.config.stop_signal.unwrap_or_else(of_image);
+        let image_default = || stop_signal(&self.processes[0].program);
+        let signal = self.config.stop_signal.unwrap_or_else(image_default);
         self.scheduler.send_signal(&self.processes, &self.clock, 0, signal);
     }
 
@@ -273,13 +274,13 @@ impl Sandbox {
     /// or `None` if any process may have received it.
     pub(crate) fn handle_sent_signal(&mut self, target: Option<i32>, signal: i32) {
         for process in self.processes.ids() {
-            let own = &self.processes[process];
-            if !own.is_alive() || target.is_some_and(|target| target != own.inner_pid) {
+            let info = &self.processes[process];
+            if !info.is_alive() || target.is_some_and(|target| target != info.inner_pid) {
                 continue;
             }
             if signal != libc::SIGKILL {
                 self.scheduler.check_pending_signals(&self.processes, &self.clock, process);
-            } else if process != 0 && (target.is_some() || is_dying(own.pid)) {
+            } else if process != 0 && (target.is_some() || is_dying(info.pid)) {
                 self.reap(process);
             }
         }

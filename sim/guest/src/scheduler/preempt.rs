@@ -166,10 +166,10 @@ impl PreemptionState {
 
 impl<C> Scheduler<C> {
     /// Decides whether to attempt a preemption of a new thread, and of its creator.
-    pub(crate) fn plan_searches(&mut self, maker: ThreadId, child: ThreadId) {
+    pub(crate) fn plan_searches(&mut self, creator: ThreadId, child: ThreadId) {
         self.host.preemptions.register_multithreaded_host(self.host.name());
         let searches = self.preemption.schedule.on_thread_created();
-        for (thread, search) in [child, maker].into_iter().zip(searches) {
+        for (thread, search) in [child, creator].into_iter().zip(searches) {
             if let Some(search) = search
                 && self.threads[thread].next_search.is_over()
             {
@@ -220,18 +220,16 @@ impl<C> Scheduler<C> {
 
     /// Returns true if another thread of the process could run during a preemption.
     fn has_runnable_siblings(&self, clock: &GuestClock, thread: ThreadId) -> bool {
-        let back_ns = clock.now_ns + PREEMPTED_NS;
-        let is_rival = |other: &GuestThread<C>| match other.status {
+        let end_ns = clock.now_ns + PREEMPTED_NS;
+        let can_run = |other: &GuestThread<C>| match other.status {
             ThreadStatus::Ready | ThreadStatus::Preempted(_) => true,
             // Under CPU contention a thread is preempted regardless, and a request may arrive
             // meanwhile.
             ThreadStatus::Blocked if self.is_contended(clock) => true,
-            ThreadStatus::Blocked => {
-                other.wait.until_ns.is_some_and(|until_ns| until_ns <= back_ns)
-            }
+            ThreadStatus::Blocked => other.wait.until_ns.is_some_and(|until_ns| until_ns <= end_ns),
             _ => false,
         };
-        self.siblings(thread).any(is_rival)
+        self.siblings(thread).any(can_run)
     }
 
     /// Returns the other threads of a thread's process.
@@ -250,7 +248,7 @@ impl<C> Scheduler<C> {
         let has_flags = self.preemption.yield_flags.contains_key(&process);
         let is_other_preempted =
             self.siblings(thread).any(|other| matches!(other.status, ThreadStatus::Preempted(_)));
-        let has_timed_out = |at: Registers| at.result() == -i64::from(libc::ETIMEDOUT);
+        let has_timed_out = |regs: Registers| regs.result() == -i64::from(libc::ETIMEDOUT);
         let needs_flags = is_other_preempted && !has_flags && self.preemption.should_find_flags;
         if needs_flags && tracee::registers(tid).is_ok_and(has_timed_out) {
             self.preemption.should_find_flags = false;
@@ -294,7 +292,7 @@ impl<C> Scheduler<C> {
     ) -> SearchStep {
         let is_shared = matches!(self.end_search(thread), Some(SearchEnd::SharedAccess(_)));
         self.threads[thread].next_search.preemptions_left -= 1;
-        let Some(switch) = self.host.preemptions.next_preemption(self.host.name()) else {
+        let Some(preemption) = self.host.preemptions.next_preemption(self.host.name()) else {
             return SearchStep::Resume;
         };
         let duration_ns = if is_shared {
@@ -305,8 +303,8 @@ impl<C> Scheduler<C> {
             self.preemption_duration_ns(clock, thread)
         };
         self.trace(processes, thread, &format_args!("preempted for {} ms", duration_ns / MS));
-        if switch.is_chosen {
-            self.log_preemption(processes, thread, switch.number);
+        if preemption.is_chosen {
+            self.log_preemption(processes, thread, preemption.number);
         }
         self.threads[thread].next_search.is_paused = true;
         self.threads[thread].status = ThreadStatus::Preempted(clock.now_ns + duration_ns);
@@ -327,12 +325,12 @@ impl<C> Scheduler<C> {
     fn log_preemption(&self, processes: &Processes, thread: ThreadId, number: u32) {
         let GuestThread { tid, .. } = self.threads[thread];
         let GuestProcess { pid, program, .. } = &processes[self.threads[thread].process];
-        let at = tracee::registers(tid).map_or(0, |at| at.pc());
-        let place = symbols::function_name(*pid, at).map(|name| format!(" in `{name}`"));
+        let pc = tracee::registers(tid).map_or(0, |pc| pc.pc());
+        let function = symbols::function_name(*pid, pc).map(|name| format!(" in `{name}`"));
         self.host.out.preemption_line(&format!(
             "squall: thread {} of `{program}` was preempted{} (preemption {number})",
             self.threads[thread].inner_tid as u32,
-            place.unwrap_or_default()
+            function.unwrap_or_default()
         ));
     }
 

@@ -51,16 +51,16 @@ fn step_until(
     longest: usize,
     mut is_end: impl FnMut(&Registers) -> bool,
 ) -> Result<usize, StepAbort> {
-    let mut at = registers(tid)?;
+    let mut regs = registers(tid)?;
     for count in 1..=longest {
-        if !arch::can_single_step(tid, &at) {
+        if !arch::can_single_step(tid, &regs) {
             return Err(StepAbort::NoLoop);
         }
         if let Some(stop) = tracee::single_step(tid) {
             return Err(StepAbort::Stopped(stop));
         }
-        at = registers(tid)?;
-        if is_end(&at) {
+        regs = registers(tid)?;
+        if is_end(&regs) {
             return Ok(count);
         }
     }
@@ -82,22 +82,22 @@ fn step_to_loop_anchor(
     step_times(tid, arch::SETTLING_STEPS)?;
     let first = registers(tid)?.words();
     let mut least = first;
-    let length = step_until(tid, longest, |at| {
-        trace.record(tid, at);
-        least = least.min(at.words());
-        at.words() == first
+    let length = step_until(tid, longest, |regs| {
+        trace.record(tid, regs);
+        least = least.min(regs.words());
+        regs.words() == first
     })?;
     if least != first {
-        step_until(tid, length, |at| at.words() == least)?;
+        step_until(tid, length, |regs| regs.words() == least)?;
     }
     Ok(length)
 }
 
 /// Runs one loop iteration and returns true if registers and memory are unchanged.
 fn is_iteration_idempotent(pid: i32, tid: i32, length: usize) -> Result<bool, StepAbort> {
-    let begun = registers(tid)?.words();
+    let initial = registers(tid)?.words();
     let before = hash_state(pid, tid);
-    step_until(tid, length, |at| at.words() == begun)?;
+    step_until(tid, length, |regs| regs.words() == initial)?;
     Ok(before.is_some() && before == hash_state(pid, tid))
 }
 
@@ -246,7 +246,7 @@ impl<C> Scheduler<C> {
         step_time: &mut Duration,
     ) -> Result<bool, ThreadStop> {
         let (tid, pid) = (self.threads[thread].tid, processes[self.threads[thread].process].pid);
-        let is_in_call = tracee::registers(tid).is_ok_and(|at| at.is_in_syscall());
+        let is_in_call = tracee::registers(tid).is_ok_and(|regs| regs.is_in_syscall());
         let found = if is_in_call {
             Err(StepAbort::NoLoop)
         } else {

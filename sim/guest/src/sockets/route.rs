@@ -141,8 +141,8 @@ fn find_attribute(attributes: &[u8], kinds: &[u16]) -> Option<Vec<u8>> {
     None
 }
 
-fn word(bytes: &[u8], at: usize) -> u32 {
-    let word = bytes.get(at..at + 4).and_then(|word| word.try_into().ok());
+fn word(bytes: &[u8], offset: usize) -> u32 {
+    let word = bytes.get(offset..offset + 4).and_then(|word| word.try_into().ok());
     word.map_or(0, u32::from_ne_bytes)
 }
 
@@ -211,7 +211,8 @@ pub(super) fn replies(
         let length = (word(requests, 0) as usize).clamp(HEADER, requests.len());
         let (request, rest) = requests.split_at(length);
         requests = rest.get(length.next_multiple_of(4) - length..).unwrap_or_default();
-        let [kind, flags] = [4, 6].map(|at| u16::from_ne_bytes([request[at], request[at + 1]]));
+        let [kind, flags] =
+            [4, 6].map(|offset| u16::from_ne_bytes([request[offset], request[offset + 1]]));
         let has = |flag: i32| i32::from(flags) & flag == flag;
         let names = (word(request, 8), port);
         let is_dump = has(libc::NLM_F_DUMP);
@@ -256,11 +257,11 @@ mod tests {
 
     fn kinds(answer: &[u8]) -> Vec<u16> {
         let mut kinds = Vec::new();
-        let mut at = 0;
-        while at < answer.len() {
-            kinds.push(u16::from_ne_bytes([answer[at + 4], answer[at + 5]]));
-            assert_eq!([word(answer, at + 8), word(answer, at + 12)], [7, 1]);
-            at += word(answer, at) as usize;
+        let mut offset = 0;
+        while offset < answer.len() {
+            kinds.push(u16::from_ne_bytes([answer[offset + 4], answer[offset + 5]]));
+            assert_eq!([word(answer, offset + 8), word(answer, offset + 12)], [7, 1]);
+            offset += word(answer, offset) as usize;
         }
         kinds
     }

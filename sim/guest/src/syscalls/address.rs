@@ -14,10 +14,10 @@ const ADDRESS_MAX: u32 = 128;
 /// Reads the address to which a socket binds.
 pub(super) fn read_local(
     tid: i32,
-    place: (u64, u64),
+    sockaddr: (u64, u64),
     socket: &GuestSocket,
 ) -> Result<SocketAddrV4, i32> {
-    let (ip, port) = read(tid, place, socket, !socket.is_ipv6)?;
+    let (ip, port) = read(tid, sockaddr, socket, !socket.is_ipv6)?;
     Ok(SocketAddrV4::new(to_v4(ip).ok_or(libc::EADDRNOTAVAIL)?, port))
 }
 
@@ -25,10 +25,10 @@ pub(super) fn read_local(
 /// address of its family.
 pub(super) fn read_destination(
     tid: i32,
-    place: (u64, u64),
+    sockaddr: (u64, u64),
     socket: &GuestSocket,
 ) -> Result<SocketAddrV4, i32> {
-    let (ip, port) = read(tid, place, socket, !socket.is_ipv6 || socket.is_udp())?;
+    let (ip, port) = read(tid, sockaddr, socket, !socket.is_ipv6 || socket.is_udp())?;
     let ip = match ip {
         IpAddr::V4(Ipv4Addr::UNSPECIFIED) => Ipv4Addr::LOCALHOST,
         IpAddr::V6(Ipv6Addr::UNSPECIFIED) => LOCALHOST_V6,
@@ -38,15 +38,15 @@ pub(super) fn read_destination(
 }
 
 /// Returns true if the family of an address is `AF_UNSPEC`, with which `connect` disconnects.
-pub(super) fn is_unspecified(tid: i32, (at, length): (u64, u64)) -> bool {
-    length >= 2 && tracee::read(tid, at, 2) == [0, 0]
+pub(super) fn is_unspecified(tid: i32, (pointer, length): (u64, u64)) -> bool {
+    length >= 2 && tracee::read(tid, pointer, 2) == [0, 0]
 }
 
 /// Writes a socket address, truncated to the guest's buffer, and its full length.
 pub(super) fn write(
     tid: i32,
-    at: u64,
-    length_at: u64,
+    pointer: u64,
+    length_pointer: u64,
     (address, is_ipv6): (SocketAddrV4, bool),
 ) -> Result<(), i32> {
     let (family, size) = if is_ipv6 { (libc::AF_INET6, 28) } else { (libc::AF_INET, 16) };
@@ -58,28 +58,28 @@ pub(super) fn write(
         bytes.extend(address.ip().octets());
     }
     bytes.resize(size, 0);
-    write_bytes(tid, at, length_at, &bytes)
+    write_bytes(tid, pointer, length_pointer, &bytes)
 }
 
 /// Reads the size of a guest's buffer from a `socklen_t`.
-pub(super) fn read_length(tid: i32, at: u64) -> Result<usize, i32> {
-    let length = tracee::read_u32(tid, at).ok_or(libc::EFAULT)?;
+pub(super) fn read_length(tid: i32, pointer: u64) -> Result<usize, i32> {
+    let length = tracee::read_u32(tid, pointer).ok_or(libc::EFAULT)?;
     usize::try_from(length as i32).map_err(|_| libc::EINVAL)
 }
 
-fn write_bytes(tid: i32, at: u64, length_at: u64, bytes: &[u8]) -> Result<(), i32> {
-    let room = read_length(tid, length_at)?;
-    let is_written = tracee::try_write(tid, at, &bytes[..bytes.len().min(room)])
-        && tracee::try_write(tid, length_at, &(bytes.len() as u32).to_ne_bytes());
+fn write_bytes(tid: i32, pointer: u64, length_pointer: u64, bytes: &[u8]) -> Result<(), i32> {
+    let capacity = read_length(tid, length_pointer)?;
+    let is_written = tracee::try_write(tid, pointer, &bytes[..bytes.len().min(capacity)])
+        && tracee::try_write(tid, length_pointer, &(bytes.len() as u32).to_ne_bytes());
     is_written.then_some(()).ok_or(libc::EFAULT)
 }
 
 /// Writes a `sockaddr_nl` (netlink(7)). The kernel's port ID is 0.
-pub(super) fn write_netlink_address(tid: i32, at: u64, length_at: u64, port: u32) {
-    if at != 0 {
+pub(super) fn write_netlink_address(tid: i32, pointer: u64, length_pointer: u64, port: u32) {
+    if pointer != 0 {
         let family = [libc::AF_NETLINK as u16, 0].map(u16::to_ne_bytes);
         let bytes = [family.as_flattened(), &port.to_ne_bytes(), &[0; 4]].concat();
-        let _ = write_bytes(tid, at, length_at, &bytes); // an invalid buffer is not reported
+        let _ = write_bytes(tid, pointer, length_pointer, &bytes); // an invalid buffer is not reported
     }
 }
 
@@ -87,12 +87,12 @@ pub(super) fn write_netlink_address(tid: i32, at: u64, length_at: u64, port: u32
 /// IPv4-mapped address to IPv4. Returns an errno for any other address.
 fn read(
     tid: i32,
-    (at, length): (u64, u64),
+    (pointer, length): (u64, u64),
     socket: &GuestSocket,
     takes_ipv4: bool,
 ) -> Result<(IpAddr, u16), i32> {
     let length = Some(length as u32).filter(|it| *it <= ADDRESS_MAX).ok_or(libc::EINVAL)? as usize;
-    let bytes = tracee::read(tid, at, length);
+    let bytes = tracee::read(tid, pointer, length);
     if bytes.len() < length {
         return Err(libc::EFAULT);
     }

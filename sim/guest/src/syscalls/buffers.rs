@@ -14,41 +14,41 @@ pub(crate) struct SyscallBuffers(Vec<(u64, usize)>);
 impl SyscallBuffers {
     /// Returns the buffers of a read or write syscall, or `None` for any other syscall.
     pub(crate) fn from_syscall(tid: i32, call: &Syscall) -> Option<Self> {
-        let [_, at, count, ..] = call.args;
+        let [_, address, count, ..] = call.args;
         Some(match row(call.number).buffers? {
-            BufferLayout::Single => Self::single(at, count),
-            BufferLayout::Iovecs => Self::from_iovecs(tid, at, count),
-            BufferLayout::Msghdr => Self::from_msghdr(tid, at),
+            BufferLayout::Single => Self::single(address, count),
+            BufferLayout::Iovecs => Self::from_iovecs(tid, address, count),
+            BufferLayout::Msghdr => Self::from_msghdr(tid, address),
         })
     }
 
-    fn single(at: u64, length: u64) -> Self {
-        Self(vec![(at, length as usize)])
+    fn single(address: u64, length: u64) -> Self {
+        Self(vec![(address, length as usize)])
     }
 
     /// Reads the buffers from an array of `struct iovec`.
-    pub(crate) fn from_iovecs(tid: i32, at: u64, count: u64) -> Self {
+    pub(crate) fn from_iovecs(tid: i32, address: u64, count: u64) -> Self {
         let pieces = (0..count.min(IOV_MAX)).map(|index| {
-            let [base, length] = tracee::read_words(tid, at + index * 16);
+            let [base, length] = tracee::read_words(tid, address + index * 16);
             (base, length as usize)
         });
         Self(pieces.collect())
     }
 
     /// Reads the buffers from a `struct msghdr`.
-    pub(super) fn from_msghdr(tid: i32, at: u64) -> Self {
-        let [_, _, list, count] = tracee::read_words(tid, at);
+    pub(super) fn from_msghdr(tid: i32, address: u64) -> Self {
+        let [_, _, list, count] = tracee::read_words(tid, address);
         Self::from_iovecs(tid, list, count)
     }
 
     /// Returns the buffers without their first `done` bytes, encoded as a `struct iovec` array.
     pub(crate) fn remaining_iovecs(&self, mut done: u64) -> Vec<u64> {
         let mut left = Vec::new();
-        for (at, length) in &self.0 {
+        for (address, length) in &self.0 {
             let skipped = done.min(*length as u64);
             done -= skipped;
             if skipped < *length as u64 {
-                left.extend([at + skipped, *length as u64 - skipped]);
+                left.extend([address + skipped, *length as u64 - skipped]);
             }
         }
         left
@@ -61,16 +61,16 @@ impl SyscallBuffers {
     /// Reads up to `length` bytes from the buffers.
     pub(crate) fn read(&self, tid: i32, length: usize) -> Vec<u8> {
         let mut data = Vec::new();
-        for (at, room) in &self.0 {
-            data.extend(tracee::read(tid, *at, (length - data.len()).min(*room)));
+        for (address, capacity) in &self.0 {
+            data.extend(tracee::read(tid, *address, (length - data.len()).min(*capacity)));
         }
         data
     }
 
     pub(crate) fn write(&self, tid: i32, mut data: &[u8]) {
-        for (at, room) in &self.0 {
-            let (piece, rest) = data.split_at(data.len().min(*room));
-            tracee::write(tid, *at, piece);
+        for (address, capacity) in &self.0 {
+            let (piece, rest) = data.split_at(data.len().min(*capacity));
+            tracee::write(tid, *address, piece);
             data = rest;
         }
     }
@@ -86,8 +86,8 @@ mod tests {
     use super::*;
 
     /// Decodes buffers from the test's own memory, which can be read like a guest's.
-    fn buffers(number: i64, at: *const u64, count: u64) -> Option<SyscallBuffers> {
-        let call = Syscall { number, args: [3, at as u64, count, 0, 0, 0] };
+    fn buffers(number: i64, address: *const u64, count: u64) -> Option<SyscallBuffers> {
+        let call = Syscall { number, args: [3, address as u64, count, 0, 0, 0] };
         SyscallBuffers::from_syscall(std::process::id() as i32, &call)
     }
 

@@ -101,7 +101,7 @@ pub(super) fn receive(
     let control = (call.number == libc::SYS_recvmsg).then(|| ControlBuffer::new(tid, call.args[1]));
     let is_peek = message_flags(call) & libc::MSG_PEEK != 0;
     SyscallResult::PassThroughThen(Box::new(move |sandbox, _, result| {
-        let own = sandbox.sockets.host_address;
+        let host_ip = sandbox.sockets.host_address;
         let socket = sandbox.sockets.get(id)?;
         let udp = socket.udp()?;
         let datagram = match result {
@@ -110,7 +110,7 @@ pub(super) fn receive(
             _ => udp.pop(),
         };
         socket.update_readiness(&file);
-        write_metadata(tid, name, control, socket, own, &datagram?);
+        write_metadata(tid, name, control, socket, host_ip, &datagram?);
         None
     }))
 }
@@ -122,7 +122,7 @@ pub(super) fn receive_more(
     call: &Syscall,
     file: &OwnedFd,
 ) -> i64 {
-    let own = sockets.host_address;
+    let host_ip = sockets.host_address;
     let socket = sockets.find(file).and_then(|id| sockets.get(id));
     let Some(socket) = socket.filter(|_| call.int(3) & libc::MSG_PEEK == 0) else { return 0 };
     let mut count = 0;
@@ -130,15 +130,15 @@ pub(super) fn receive_more(
         let Some(datagram) = socket.udp().and_then(|udp| udp.pop()) else { break };
         let buffers = SyscallBuffers::from_msghdr(tid, header);
         buffers.write(tid, &datagram.data);
-        let (length, room) = (datagram.data.len() as u64, buffers.total_len());
-        let flags = if length > room { libc::MSG_TRUNC } else { 0 };
-        let length = if call.int(3) & libc::MSG_TRUNC == 0 { length.min(room) } else { length };
+        let (length, capacity) = (datagram.data.len() as u64, buffers.total_len());
+        let flags = if length > capacity { libc::MSG_TRUNC } else { 0 };
+        let length = if call.int(3) & libc::MSG_TRUNC == 0 { length.min(capacity) } else { length };
         let control = ControlBuffer::new(tid, header);
         tracee::write_words(tid, header + MSG_CONTROLLEN, &[0]);
         tracee::write(tid, header + MSG_FLAGS, &flags.to_ne_bytes());
         tracee::write(tid, header + MSG_LEN, &(length as u32).to_ne_bytes());
         let name = (tracee::read_words::<1>(tid, header)[0], header + MSG_NAMELEN);
-        write_metadata(tid, name, Some(control), socket, own, &datagram);
+        write_metadata(tid, name, Some(control), socket, host_ip, &datagram);
         count += 1;
     }
     socket.update_readiness(file);
@@ -157,7 +157,7 @@ fn write_metadata(
     (name, name_length): (u64, u64),
     control: Option<ControlBuffer>,
     socket: &GuestSocket,
-    own: Ipv4Addr,
+    host_ip: Ipv4Addr,
     datagram: &Datagram,
 ) {
     if name != 0 {
@@ -165,7 +165,7 @@ fn write_metadata(
     }
     let Some(control) = control else { return };
     let from = *datagram.from.ip();
-    let to = if from.is_loopback() { from } else { own };
+    let to = if from.is_loopback() { from } else { host_ip };
     let interface = (if to == from { 1_u32 } else { 2 }).to_ne_bytes();
     let (ip, ipv6) = (libc::IPPROTO_IP, libc::IPPROTO_IPV6);
     let (hops, to_v6) = (datagram.hop_limit.to_ne_bytes(), to_v6(to).octets());
@@ -201,7 +201,7 @@ impl ControlBuffer {
         let bytes = tracee::read(tid, self.address, self.size.min(CONTROL_MAX));
         let mut rest = &bytes[..];
         loop {
-            let int = |at: usize| Some(i32::from_ne_bytes(*rest.get(at..)?.first_chunk()?));
+            let int = |offset: usize| Some(i32::from_ne_bytes(*rest.get(offset..)?.first_chunk()?));
             if let (libc::IPPROTO_IPV6, libc::IPV6_HOPLIMIT) | (libc::IPPROTO_IP, libc::IP_TTL) =
                 (int(8)?, int(12)?)
             {

@@ -196,7 +196,8 @@ mod tests {
     #[test]
     fn only_the_code_of_the_fast_path_bypasses_a_stop() {
         let (filter, call) = (seccomp_filter(), Syscall::new(libc::SYS_recvfrom, []));
-        let allows = |at| interpret(&filter, arch::AUDIT_ARCH, at, &call).0 == SECCOMP_RET_ALLOW;
+        let allows =
+            |address| interpret(&filter, arch::AUDIT_ARCH, address, &call).0 == SECCOMP_RET_ALLOW;
         assert_eq!(allows(arch::GUEST_CODE_ADDRESS), arch::HAS_FAST_PATH);
         assert!(!allows(arch::GUEST_CODE_ADDRESS + sys::clock_page::DATA_OFFSET as u64));
     }

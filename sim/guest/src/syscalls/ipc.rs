@@ -97,11 +97,11 @@ pub(super) fn control(_: &mut Sandbox, _: ThreadId, call: &Syscall) -> SyscallRe
                 let id = if command == libc::IPC_STAT { id } else { result as i32 };
                 let tid = scheduler[thread].tid;
                 for (offset, number) in times {
-                    let at = buffer + *offset as u64;
+                    let address = buffer + *offset as u64;
                     let time_s = scheduler.ipc_times().get(&(*number, id)).copied().unwrap_or(0);
                     // The time is 0 until the operation has occurred.
-                    if tracee::read_words(tid, at) != [0] {
-                        tracee::write_words(tid, at, &[time_s]);
+                    if tracee::read_words(tid, address) != [0] {
+                        tracee::write_words(tid, address, &[time_s]);
                     }
                 }
             }

@@ -289,8 +289,8 @@ pub(crate) fn message_flags(call: &Syscall) -> i32 {
 pub(super) fn address_args(tid: i32, call: &Syscall) -> (u64, u64) {
     match (call.number, call.args) {
         (libc::SYS_recvfrom | libc::SYS_sendto, [.., address, length]) => (address, length),
-        (libc::SYS_recvmsg | libc::SYS_sendmsg, [_, at, ..]) => {
-            (tracee::read_words::<1>(tid, at)[0], at.wrapping_add(8))
+        (libc::SYS_recvmsg | libc::SYS_sendmsg, [_, header, ..]) => {
+            (tracee::read_words::<1>(tid, header)[0], header.wrapping_add(8))
         }
         _ => (0, 0),
     }

@@ -70,7 +70,7 @@ fn rewrite(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall, stat: &mut S
 
 fn rewrite_owner(sandbox: &mut Sandbox, thread: ThreadId, stat: &mut StatBuffer, is_new: bool) {
     let fields = [stat.layout.uid, stat.layout.gid];
-    let mut owners = fields.map(|at| stat.u32(at));
+    let mut owners = fields.map(|offset| stat.u32(offset));
     if user::ids_are_emulated() && owners[0] == 0 {
         let GuestUser { uid, gid } = sandbox.process(thread).user;
         owners = [uid, gid];
@@ -95,7 +95,7 @@ fn rewrite_times(
     is_mounted: bool,
 ) {
     let (layout, created) = (stat.layout, sandbox.files.creation_time(stat.device()));
-    let initial = |at| match stat.time(at) {
+    let initial = |offset| match stat.time(offset) {
         // A mounted file that is unchanged in this run can have timestamps in the future.
         real if real >= created.real && (is_new || !is_mounted) => (created.virtual_s * S).into(),
         _ if is_mounted => ((created.virtual_s / DAY_S - 1) * DAY_S * S).into(),
@@ -113,7 +113,7 @@ fn rewrite_times(
         let known = if times.born.is_some() { libc::STATX_BTIME } else { 0 };
         stat.set_u32(STATX_MASK, stat.u32(STATX_MASK) | known);
     }
-    shown.into_iter().for_each(|(at, time)| stat.set_time(at, time));
+    shown.into_iter().for_each(|(offset, time)| stat.set_time(offset, time));
 }
 
 /// Reports the FIFO that serves as `/dev/random` and `/dev/urandom` as a character device.
@@ -128,7 +128,7 @@ fn show_random_device(stat: &mut StatBuffer, file: Option<File>) {
 /// Returns true if the device is the guest's /proc, whose inodes the kernel creates on lookup.
 fn is_procfs(sandbox: &Sandbox, thread: ThreadId, device: u64) -> bool {
     let pid = sandbox.process(thread).pid;
-    fs::metadata(format!("/proc/{pid}/root/proc")).is_ok_and(|about| about.dev() == device)
+    fs::metadata(format!("/proc/{pid}/root/proc")).is_ok_and(|metadata| metadata.dev() == device)
 }
 
 /// Returns true if the syscall's file is in a bind-mounted directory. The result is
@@ -199,37 +199,37 @@ struct StatBuffer {
 }
 
 impl StatBuffer {
-    fn u32(&self, at: usize) -> u32 {
-        self.bytes[at..].first_chunk().map_or(0, |it| u32::from_le_bytes(*it))
+    fn u32(&self, offset: usize) -> u32 {
+        self.bytes[offset..].first_chunk().map_or(0, |it| u32::from_le_bytes(*it))
     }
 
-    fn u64(&self, at: usize) -> u64 {
-        self.bytes[at..].first_chunk().map_or(0, |it| u64::from_le_bytes(*it))
+    fn u64(&self, offset: usize) -> u64 {
+        self.bytes[offset..].first_chunk().map_or(0, |it| u64::from_le_bytes(*it))
     }
 
-    fn set_u32(&mut self, at: usize, value: u32) {
-        self.bytes[at..at + 4].copy_from_slice(&value.to_le_bytes());
+    fn set_u32(&mut self, offset: usize, value: u32) {
+        self.bytes[offset..offset + 4].copy_from_slice(&value.to_le_bytes());
     }
 
-    fn set_u64(&mut self, at: usize, value: u64) {
-        self.bytes[at..at + 8].copy_from_slice(&value.to_le_bytes());
+    fn set_u64(&mut self, offset: usize, value: u64) {
+        self.bytes[offset..offset + 8].copy_from_slice(&value.to_le_bytes());
     }
 
-    fn time(&self, at: usize) -> Timestamp {
-        timestamp(self.u64(at) as i64, self.u32(at + 8).into())
+    fn time(&self, offset: usize) -> Timestamp {
+        timestamp(self.u64(offset) as i64, self.u32(offset + 8).into())
     }
 
-    fn set_time(&mut self, at: usize, time: Timestamp) {
-        self.set_u64(at, time.div_euclid(S.into()) as u64);
-        self.set_u32(at + 8, time.rem_euclid(S.into()) as u32);
+    fn set_time(&mut self, offset: usize, time: Timestamp) {
+        self.set_u64(offset, time.div_euclid(S.into()) as u64);
+        self.set_u32(offset + 8, time.rem_euclid(S.into()) as u32);
     }
 
     fn device(&self) -> u64 {
-        let at = self.layout.device;
+        let offset = self.layout.device;
         if self.layout.is_statx {
-            libc::makedev(self.u32(at), self.u32(at + 4))
+            libc::makedev(self.u32(offset), self.u32(offset + 4))
         } else {
-            self.u64(at)
+            self.u64(offset)
         }
     }
 
@@ -240,12 +240,12 @@ impl StatBuffer {
         }
     }
 
-    fn set_device_number(&mut self, at: usize, major: u32, minor: u32) {
+    fn set_device_number(&mut self, offset: usize, major: u32, minor: u32) {
         if self.layout.is_statx {
-            self.set_u32(at, major);
-            self.set_u32(at + 4, minor);
+            self.set_u32(offset, major);
+            self.set_u32(offset + 4, minor);
         } else {
-            self.set_u64(at, libc::makedev(major, minor));
+            self.set_u64(offset, libc::makedev(major, minor));
         }
     }
 }

@@ -20,15 +20,15 @@ pub(super) fn set(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> Sy
     }
     let process = sandbox.scheduler[thread].process;
     let user = &mut sandbox.processes[process].user;
-    let (own, wanted) = match call.number {
+    let (current, requested) = match call.number {
         libc::SYS_setuid => (&mut user.uid, call.args[0]),
         libc::SYS_setreuid | libc::SYS_setresuid => (&mut user.uid, call.args[1]),
         libc::SYS_setgid => (&mut user.gid, call.args[0]),
         libc::SYS_setregid | libc::SYS_setresgid => (&mut user.gid, call.args[1]),
         _ => return SyscallResult::ReturnAsKernel(0), // supplementary groups
     };
-    if wanted as u32 != u32::MAX {
-        *own = wanted as u32; // -1 leaves the ID unchanged
+    if requested as u32 != u32::MAX {
+        *current = requested as u32; // -1 leaves the ID unchanged
     }
     SyscallResult::ReturnAsKernel(0)
 }
@@ -41,13 +41,13 @@ pub(super) fn get(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> Sy
     let GuestUser { uid, gid } = sandbox.process(thread).user;
     let is_group =
         [libc::SYS_getgid, libc::SYS_getegid, libc::SYS_getresgid].contains(&call.number);
-    let own = if is_group { gid } else { uid };
+    let id = if is_group { gid } else { uid };
     if [libc::SYS_getresuid, libc::SYS_getresgid].contains(&call.number) {
         let tid = sandbox.scheduler[thread].tid;
-        call.args[..3].iter().for_each(|at| tracee::write(tid, *at, &own.to_ne_bytes()));
+        call.args[..3].iter().for_each(|address| tracee::write(tid, *address, &id.to_ne_bytes()));
         return SyscallResult::ReturnAsKernel(0);
     }
-    SyscallResult::ReturnAsKernel(own.into())
+    SyscallResult::ReturnAsKernel(id.into())
 }
 
 /// Handles the `chown` family, which leaves the owner unchanged when IDs are emulated.

@@ -32,8 +32,8 @@ pub(crate) fn replace_broken_pipe(sandbox: &mut Sandbox, thread: ThreadId) -> bo
 }
 
 fn take_connection_error(sandbox: &mut Sandbox, thread: ThreadId) -> Option<i32> {
-    let (at, result) = tracee::interrupted_syscall(sandbox.scheduler[thread].tid)?;
-    let call = at.syscall();
+    let (regs, result) = tracee::interrupted_syscall(sandbox.scheduler[thread].tid)?;
+    let call = regs.syscall();
     let is_write = matches!(row(call.number).operation, Operation::Write | Operation::Send);
     if !is_write || result != -i64::from(libc::EPIPE) {
         return None;

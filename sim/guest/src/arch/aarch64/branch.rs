@@ -10,18 +10,18 @@ use crate::tracee::Registers;
 pub(crate) const SETTLING_STEPS: usize = 32;
 
 /// Returns true if single-stepping the next instruction has no side effects.
-pub(crate) fn can_single_step(tid: i32, at: &Registers) -> bool {
-    instruction_at(tid, at.pc).to_le_bytes() != SYSCALL_INSTRUCTION
+pub(crate) fn can_single_step(tid: i32, regs: &Registers) -> bool {
+    instruction_at(tid, regs.pc).to_le_bytes() != SYSCALL_INSTRUCTION
 }
 
 /// Combines the registers that the next instruction tests or compares, or returns 0. The flags
 /// are insufficient: they do not change until a counter reaches its bound.
-pub(crate) fn branch_inputs(tid: i32, at: &Registers) -> u64 {
-    tested_registers(instruction_at(tid, at.pc), at)
+pub(crate) fn branch_inputs(tid: i32, regs: &Registers) -> u64 {
+    tested_registers(instruction_at(tid, regs.pc), regs)
 }
 
-fn tested_registers(instruction: u32, at: &Registers) -> u64 {
-    let [target, first, second] = [0, 5, 16].map(|shift| at.operand(instruction >> shift));
+fn tested_registers(instruction: u32, regs: &Registers) -> u64 {
+    let [target, first, second] = [0, 5, 16].map(|shift| regs.operand(instruction >> shift));
     let both = first ^ second.rotate_left(32);
     // Bit 31 selects the operand size.
     match instruction >> 24 & 0x7f {
@@ -42,9 +42,9 @@ mod tests {
     fn comparisons_and_tests_depend_only_on_their_operands() {
         let inputs = |instruction| {
             let depends_on = |number: &u32| {
-                let mut at = Registers::default();
-                at.set_operand(*number, 1);
-                tested_registers(instruction, &at) != 0
+                let mut regs = Registers::default();
+                regs.set_operand(*number, 1);
+                tested_registers(instruction, &regs) != 0
             };
             Vec::from_iter((0..31).filter(depends_on))
         };

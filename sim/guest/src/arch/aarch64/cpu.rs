@@ -35,16 +35,16 @@ pub(crate) fn emulate_instruction(
     read_counter: impl FnOnce() -> u64,
     restore_handler: impl FnOnce(),
 ) -> bool {
-    let Ok(mut at) = tracee::registers(tid) else { return false };
-    let instruction = instruction_at(tid, at.pc);
+    let Ok(mut regs) = tracee::registers(tid) else { return false };
+    let instruction = instruction_at(tid, regs.pc);
     let value = match instruction & !31 {
         CNTFRQ_EL0 => S,
         CNTVCT_EL0 | CNTVCTSS_EL0 => read_counter(),
         _ => return false,
     };
-    at.set_operand(instruction, value);
-    at.pc += 4;
-    tracee::set_registers(tid, &at);
+    regs.set_operand(instruction, value);
+    regs.pc += 4;
+    tracee::set_registers(tid, &regs);
     restore_handler();
     true
 }

@@ -11,8 +11,8 @@ use crate::tracee::{self, Registers};
 
 /// Emulates the instruction that faulted while writing to `address`. Returns `None` if the thread
 /// must execute it itself.
-pub(crate) fn emulate_store(tid: i32, at: &Registers, address: u64) -> Option<()> {
-    let store = Store::decode(instruction_at(tid, at.pc), at)?;
+pub(crate) fn emulate_store(tid: i32, regs: &Registers, address: u64) -> Option<()> {
+    let store = Store::decode(instruction_at(tid, regs.pc), regs)?;
     let end = store.address.checked_add(store.data.len() as u64)?;
     // A fault elsewhere is a jump into data, or the address has a tag.
     let is_in_one_page = store.address / page_bytes() == (end - 1) / page_bytes();
@@ -31,8 +31,8 @@ pub(crate) fn emulate_store(tid: i32, at: &Registers, address: u64) -> Option<()
 }
 
 /// Returns false for a store-exclusive: the fault has made it fail, and the thread must retry it.
-pub(crate) fn can_single_step_store(tid: i32, at: &Registers) -> bool {
-    !is_store_exclusive(instruction_at(tid, at.pc))
+pub(crate) fn can_single_step_store(tid: i32, regs: &Registers) -> bool {
+    !is_store_exclusive(instruction_at(tid, regs.pc))
 }
 
 struct Store {
@@ -43,7 +43,7 @@ struct Store {
 }
 
 impl Store {
-    fn decode(instruction: u32, at: &Registers) -> Option<Self> {
+    fn decode(instruction: u32, regs: &Registers) -> Option<Self> {
         let field = |shift: u32, bits: u32| instruction >> shift & ((1 << bits) - 1);
         let signed =
             |shift, bits| i64::from((field(shift, bits) << (32 - bits)) as i32 >> (32 - bits));
@@ -55,7 +55,7 @@ impl Store {
             0x3900_0000 | 0x3920_0000 => (i64::from(field(10, 12)) << scale, 0),
             0x3800_0000 => (signed(12, 9), field(10, 2)),
             0x3820_0000 if field(10, 2) == 2 => {
-                let index = at.operand(field(16, 5));
+                let index = regs.operand(field(16, 5));
                 let index = match field(13, 3) {
                     0b010 => i64::from(index as u32),
                     0b110 => i64::from(index as i32),
@@ -66,14 +66,14 @@ impl Store {
             0x0880_0000 => (0, 0), // `stlr`
             _ => return None,
         };
-        let (base, mut registers) = (at.base(field(5, 5)), *at);
+        let (base, mut registers) = (regs.base(field(5, 5)), *regs);
         let sum = base.wrapping_add_signed(offset);
         match (mode & 1, field(5, 5)) {
             (0, _) => {}
             (_, 31) => registers.sp = sum,
             (_, number) => registers.set_operand(number, sum),
         }
-        let values = [0, 10].map(|shift| at.operand(field(shift, 5)).to_le_bytes());
+        let values = [0, 10].map(|shift| regs.operand(field(shift, 5)).to_le_bytes());
         let values = values[..1 + usize::from(is_pair)].iter();
         let data = values.flat_map(|value| &value[..1 << scale]).copied().collect();
         Some(Self { address: if mode == 1 { base } else { sum }, data, registers })
@@ -100,7 +100,7 @@ mod tests {
         tracee::interrupt(tid);
         let mappings = proc::mappings(tid);
         let start = |wanted| mappings.iter().find(|it| it.permissions == wanted).unwrap().start;
-        let (mut at, memory) = (tracee::registers(tid).unwrap(), start("rw-p"));
+        let (mut regs, memory) = (tracee::registers(tid).unwrap(), start("rw-p"));
         let (mut random, mut left) = (SeededRandom::new(1, "test"), 500);
         while left > 0 {
             // The base register is `x1`, and no other operand is.
@@ -108,21 +108,21 @@ mod tests {
             let is_stlr = code & 0x3fe0_0000 == 0x0880_0000;
             let code = if is_stlr { code | 0x001f_fc00 } else { code };
             let is_reserved = code & 0x3fe0_4c00 == 0x3820_0800;
-            (at.x, at.pc) = (std::array::from_fn(|_| random.next()), start("r-xp"));
-            at.x[1] = 0;
+            (regs.x, regs.pc) = (std::array::from_fn(|_| random.next()), start("r-xp"));
+            regs.x[1] = 0;
             let is_valid = !is_reserved && [0, 10, 16].iter().all(|shift| code >> shift & 31 != 1);
-            let Some(store) = Store::decode(code, &at).filter(|_| is_valid) else { continue };
+            let Some(store) = Store::decode(code, &regs).filter(|_| is_valid) else { continue };
             let address = memory + 16 + if is_stlr { 0 } else { random.between(0, 7) };
-            at.x[1] = address.wrapping_sub(store.address);
-            tracee::poke(tid, at.pc, &u64::from(code).to_le_bytes()).unwrap();
+            regs.x[1] = address.wrapping_sub(store.address);
+            tracee::poke(tid, regs.pc, &u64::from(code).to_le_bytes()).unwrap();
             let after = |act: &dyn Fn()| {
-                tracee::set_registers(tid, &at);
+                tracee::set_registers(tid, &regs);
                 tracee::write_words(tid, memory, &[u64::MAX; 6]);
                 act();
                 (tracee::registers(tid).unwrap().words(), tracee::read_words::<6>(tid, memory))
             };
             let real = after(&|| assert_eq!(tracee::single_step(tid), None, "{code:#x}"));
-            assert_eq!(after(&|| emulate_store(tid, &at, address).unwrap()), real, "{code:#x}");
+            assert_eq!(after(&|| emulate_store(tid, &regs, address).unwrap()), real, "{code:#x}");
             left -= 1;
         }
         let _ = (child.kill(), child.wait());

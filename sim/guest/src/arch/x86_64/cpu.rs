@@ -75,24 +75,26 @@ pub(crate) fn emulate_instruction(
     read_counter: impl FnOnce() -> u64,
     restore_handler: impl FnOnce(),
 ) -> bool {
-    let Ok(mut at) = tracee::registers(tid) else { return false };
+    let Ok(mut regs) = tracee::registers(tid) else { return false };
     let counter = || {
         let ns = read_counter();
         (ns & 0xffff_ffff, ns >> 32)
     };
-    match tracee::read(tid, at.rip, 3)[..] {
-        [0x0f, 0x31, ..] => (at.rip, (at.rax, at.rdx)) = (at.rip + 2, counter()),
+    match tracee::read(tid, regs.rip, 3)[..] {
+        [0x0f, 0x31, ..] => (regs.rip, (regs.rax, regs.rdx)) = (regs.rip + 2, counter()),
         // `rdtscp` also returns the CPU number.
-        [0x0f, 0x01, 0xf9] => (at.rip, (at.rax, at.rdx), at.rcx) = (at.rip + 3, counter(), 0),
+        [0x0f, 0x01, 0xf9] => {
+            (regs.rip, (regs.rax, regs.rdx), regs.rcx) = (regs.rip + 3, counter(), 0)
+        }
         [0x0f, CPUID | PATCHED_CPUID, ..] => {
-            let result = SimulatedCpu::get().cpuid(at.rax as u32, at.rcx as u32);
-            [at.rax, at.rbx, at.rcx, at.rdx] = result.map(u64::from);
-            at.rip += 2;
+            let result = SimulatedCpu::get().cpuid(regs.rax as u32, regs.rcx as u32);
+            [regs.rax, regs.rbx, regs.rcx, regs.rdx] = result.map(u64::from);
+            regs.rip += 2;
             restore_handler();
         }
         _ => return false,
     }
-    tracee::set_registers(tid, &at);
+    tracee::set_registers(tid, &regs);
     true
 }
 

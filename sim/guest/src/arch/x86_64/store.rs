@@ -13,18 +13,18 @@ const LENGTH_MAX: usize = 15;
 
 /// Emulates the instruction that faulted while writing to `address`. Returns `None` if the thread
 /// must execute it itself.
-pub(crate) fn emulate_store(tid: i32, at: &Registers, address: u64) -> Option<()> {
+pub(crate) fn emulate_store(tid: i32, regs: &Registers, address: u64) -> Option<()> {
     // A store at the edge of a page may span two pages. A fault at `rip` is not a store but a jump
     // into data.
-    if !(1..=PAGE - 8).contains(&(address % PAGE)) || address == at.rip {
+    if !(1..=PAGE - 8).contains(&(address % PAGE)) || address == regs.rip {
         return None;
     }
-    let write = SimpleWrite::decode(&tracee::read(tid, at.rip, LENGTH_MAX), at)?;
+    let write = SimpleWrite::decode(&tracee::read(tid, regs.rip, LENGTH_MAX), regs)?;
     let is_replaced = write.operation == Operation::Move && write.bits == u64::BITS;
     let old = if is_replaced { 0 } else { tracee::read_words::<1>(tid, address)[0] };
-    let (new, eflags) = write.applied(old, at.eflags);
+    let (new, eflags) = write.applied(old, regs.eflags);
     tracee::poke(tid, address, &new.to_le_bytes()).ok()?; // fails for shared mappings
-    tracee::set_registers(tid, &Registers { rip: at.rip + write.length, eflags, ..*at });
+    tracee::set_registers(tid, &Registers { rip: regs.rip + write.length, eflags, ..*regs });
     Some(())
 }
 
@@ -59,7 +59,7 @@ const REX_W: u8 = 0b1000;
 const REX_R: u8 = 0b0100;
 
 impl SimpleWrite {
-    fn decode(code: &[u8], at: &Registers) -> Option<Self> {
+    fn decode(code: &[u8], regs: &Registers) -> Option<Self> {
         let is_prefix = |byte: &&u8| [OPERAND_SIZE, LOCK, FS_SEGMENT].contains(byte);
         let (prefixes, rest) = code.split_at(code.iter().take_while(is_prefix).count());
         let (rex, rest) = match rest {
@@ -88,8 +88,8 @@ impl SimpleWrite {
         let (constant, rest) =
             skip_memory_operand(mod_rm, rest)?.split_at_checked(constant_bytes)?;
         let operand = match constant {
-            [] if bits == 8 && rex == 0 && field >= 4 => register(at, field - 4) >> 8, // `ah`, `ch`, `dh` or `bh`
-            [] => register(at, field + 2 * (rex & REX_R)),
+            [] if bits == 8 && rex == 0 && field >= 4 => register(regs, field - 4) >> 8, // `ah`, `ch`, `dh` or `bh`
+            [] => register(regs, field + 2 * (rex & REX_R)),
             [lower @ .., highest] => {
                 let signed = i64::from(*highest as i8) as u64;
                 lower.iter().rfold(signed, |higher, byte| higher << 8 | u64::from(*byte))
@@ -141,9 +141,9 @@ fn skip_memory_operand(mod_rm: u8, rest: &[u8]) -> Option<&[u8]> {
     }
 }
 
-fn register(at: &Registers, number: u8) -> u64 {
-    let low = [at.rax, at.rcx, at.rdx, at.rbx, at.rsp, at.rbp, at.rsi, at.rdi];
-    let high = [at.r8, at.r9, at.r10, at.r11, at.r12, at.r13, at.r14, at.r15];
+fn register(regs: &Registers, number: u8) -> u64 {
+    let low = [regs.rax, regs.rcx, regs.rdx, regs.rbx, regs.rsp, regs.rbp, regs.rsi, regs.rdi];
+    let high = [regs.r8, regs.r9, regs.r10, regs.r11, regs.r12, regs.r13, regs.r14, regs.r15];
     [low, high].as_flattened()[usize::from(number)]
 }
 
@@ -162,7 +162,7 @@ mod tests {
         child: Child,
         tid: i32,
         /// Initial registers. `rdi` points to writable memory.
-        at: Registers,
+        regs: Registers,
     }
 
     impl TestProcess {
@@ -174,27 +174,30 @@ mod tests {
             }
             tracee::seize(tid).unwrap();
             tracee::interrupt(tid);
-            let own = proc::mappings(tid);
-            let start = |rights| own.iter().find(|one| one.permissions == rights).unwrap().start;
+            let mappings = proc::mappings(tid);
+            let start = |permissions| {
+                mappings.iter().find(|mapping| mapping.permissions == permissions).unwrap().start
+            };
             let (rip, rdi) = (start("r-xp"), start("rw-p") + 64);
-            let at = Registers { rip, rdi, orig_rax: u64::MAX, ..tracee::registers(tid).unwrap() };
-            Self { child, tid, at }
+            let regs =
+                Registers { rip, rdi, orig_rax: u64::MAX, ..tracee::registers(tid).unwrap() };
+            Self { child, tid, regs }
         }
 
         fn load(&self, code: &[u8]) {
             let mut words = code.to_vec();
             words.resize(24, 0);
-            tracee::poke(self.tid, self.at.rip, &words).unwrap();
+            tracee::poke(self.tid, self.regs.rip, &words).unwrap();
         }
 
         /// Returns the registers and memory after `act`.
-        fn after(&self, at: &Registers, memory: [u64; 2], act: impl FnOnce()) -> Vec<u64> {
-            tracee::set_registers(self.tid, at);
-            tracee::write_words(self.tid, at.rdi, &memory);
+        fn after(&self, regs: &Registers, memory: [u64; 2], act: impl FnOnce()) -> Vec<u64> {
+            tracee::set_registers(self.tid, regs);
+            tracee::write_words(self.tid, regs.rdi, &memory);
             act();
             let now = tracee::registers(self.tid).unwrap();
             let now = Registers { eflags: now.eflags & STATUS_FLAGS, ..now }.words();
-            [&now[..], &tracee::read_words::<2>(self.tid, at.rdi)].concat()
+            [&now[..], &tracee::read_words::<2>(self.tid, regs.rdi)].concat()
         }
     }
 
@@ -211,17 +214,21 @@ mod tests {
         random.choose(&[0, edge, edge - 1, edge.wrapping_neg(), any, any])
     }
 
-    fn registers(mut at: Registers, random: &mut SeededRandom) -> Registers {
+    fn registers(mut regs: Registers, random: &mut SeededRandom) -> Registers {
         let mut numbers = || std::array::from_fn(|_| number(random));
-        [at.rax, at.rcx, at.rdx, at.rbx, at.rsp, at.rbp, at.rsi] = numbers();
-        [at.r8, at.r9, at.r10, at.r11, at.r12, at.r13, at.r14] = numbers();
-        Registers { r15: number(random), eflags: at.eflags ^ random.next() & STATUS_FLAGS, ..at }
+        [regs.rax, regs.rcx, regs.rdx, regs.rbx, regs.rsp, regs.rbp, regs.rsi] = numbers();
+        [regs.r8, regs.r9, regs.r10, regs.r11, regs.r12, regs.r13, regs.r14] = numbers();
+        Registers {
+            r15: number(random),
+            eflags: regs.eflags ^ random.next() & STATUS_FLAGS,
+            ..regs
+        }
     }
 
     /// Generates an instruction with random prefixes, opcode and immediate that addresses `[rdi]`
     /// in a random addressing mode.
-    fn instruction(at: &Registers, random: &mut SeededRandom) -> Vec<u8> {
-        const PLACES: [&[u8]; 8] = [
+    fn instruction(regs: &Registers, random: &mut SeededRandom) -> Vec<u8> {
+        const OPERANDS: [&[u8]; 8] = [
             &[0x07],
             &[0x47, 0],
             &[0x87, 0, 0, 0, 0],
@@ -237,12 +244,12 @@ mod tests {
         let is_opcode =
             |byte: &u8| !matches!(*byte, OPERAND_SIZE | LOCK | FS_SEGMENT | 0x40..=0x4f);
         let opcode = random.choose(&Vec::from_iter((0..=u8::MAX).filter(is_opcode)));
-        let place = random.choose(&PLACES);
-        let mut code = [prefix, rex, &[opcode], place, &number(random).to_le_bytes()].concat();
+        let operand = random.choose(&OPERANDS);
+        let mut code = [prefix, rex, &[opcode], operand, &number(random).to_le_bytes()].concat();
         let mod_rm = prefix.len() + rex.len() + 1;
         code[mod_rm] |= random.next() as u8 & 0b0011_1000;
-        if let ([0x05, ..], Some(write)) = (place, SimpleWrite::decode(&code, at)) {
-            let from_end = (at.rdi - at.rip - write.length) as u32;
+        if let ([0x05, ..], Some(write)) = (operand, SimpleWrite::decode(&code, regs)) {
+            let from_end = (regs.rdi - regs.rip - write.length) as u32;
             code[mod_rm + 1..][..4].copy_from_slice(&from_end.to_le_bytes());
         }
         code
@@ -250,23 +257,24 @@ mod tests {
 
     #[test]
     fn emulated_store_instructions_have_the_same_effect_as_on_the_real_cpu() {
-        let (bench, mut random) = (TestProcess::new(), SeededRandom::new(1, "test"));
+        let (process, mut random) = (TestProcess::new(), SeededRandom::new(1, "test"));
         let mut left = 3_000;
         while left > 0 {
-            let at = registers(bench.at, &mut random);
-            let code = instruction(&at, &mut random);
+            let regs = registers(process.regs, &mut random);
+            let code = instruction(&regs, &mut random);
             // `lock mov` is not a valid instruction.
             let is_valid = |write: SimpleWrite| {
                 write.operation != Operation::Move || !code[..2].contains(&LOCK)
             };
-            if !SimpleWrite::decode(&code, &at).is_some_and(is_valid) {
+            if !SimpleWrite::decode(&code, &regs).is_some_and(is_valid) {
                 continue;
             }
-            bench.load(&code);
+            process.load(&code);
             let memory = [number(&mut random), random.next()];
             let real =
-                bench.after(&at, memory, || assert_eq!(tracee::single_step(bench.tid), None));
-            let ours = bench.after(&at, memory, || emulate_store(bench.tid, &at, at.rdi).unwrap());
+                process.after(&regs, memory, || assert_eq!(tracee::single_step(process.tid), None));
+            let ours = process
+                .after(&regs, memory, || emulate_store(process.tid, &regs, regs.rdi).unwrap());
             assert_eq!(ours, real, "{code:02x?} on {memory:x?}");
             left -= 1;
         }
@@ -274,15 +282,15 @@ mod tests {
 
     #[test]
     fn page_crossing_stores_and_fetch_faults_are_not_emulated() {
-        let bench = TestProcess::new();
-        bench.load(&[0x48, 0x89, 0x07]); // mov [rdi], rax
-        let (page, at) = (bench.at.rdi / PAGE * PAGE, &bench.at);
-        let is_made = |address| emulate_store(bench.tid, at, address).is_some();
-        let made = [0, 1, PAGE - 8, PAGE - 7].map(|offset| is_made(page + offset));
-        assert_eq!(made, [false, true, true, false]);
-        bench.load(&[]); // add [rax], al
+        let process = TestProcess::new();
+        process.load(&[0x48, 0x89, 0x07]); // mov [rdi], rax
+        let (page, regs) = (process.regs.rdi / PAGE * PAGE, &process.regs);
+        let is_emulated = |address| emulate_store(process.tid, regs, address).is_some();
+        let emulated = [0, 1, PAGE - 8, PAGE - 7].map(|offset| is_emulated(page + offset));
+        assert_eq!(emulated, [false, true, true, false]);
+        process.load(&[]); // add [rax], al
         assert_eq!(
-            emulate_store(bench.tid, &Registers { rip: at.rip + 8, ..*at }, at.rip + 8),
+            emulate_store(process.tid, &Registers { rip: regs.rip + 8, ..*regs }, regs.rip + 8),
             None
         );
     }

@@ -28,14 +28,14 @@ pub(super) struct WritePredictor {
 impl WritePredictor {
     /// Records that the instruction at `at` writes to `page`. Returns true if the thread is
     /// expected to move on to another page.
-    pub(super) fn record_write(&mut self, process: ProcessId, at: u64, page: MemoryRange) -> bool {
+    pub(super) fn record_write(&mut self, process: ProcessId, pc: u64, page: MemoryRange) -> bool {
         if self.last.is_some_and(|(last, _)| last == page) {
             return false;
         }
-        if let Some((_, first)) = self.last.replace((page, (process, at))) {
+        if let Some((_, first)) = self.last.replace((page, (process, pc))) {
             *self.page_changes.entry(first).or_default() += 1;
         }
-        self.page_changes.get(&(process, at)).is_some_and(|times| *times >= MIN_OBSERVATIONS)
+        self.page_changes.get(&(process, pc)).is_some_and(|times| *times >= MIN_OBSERVATIONS)
     }
 
     /// Ends the current sequence of writes, because a syscall or another thread intervenes.

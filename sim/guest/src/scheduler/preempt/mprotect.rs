@@ -60,8 +60,9 @@ impl ProtectedMemory {
         }
         let stack = tracee::registers(tid).ok().filter(Registers::can_run_injected_code)?.sp();
         let mappings = proc::mappings(process.pid);
-        let has_room =
-            mappings.iter().any(|one| (one.start..one.end).contains(&clock::SCRATCH_ADDRESS));
+        let has_scratch = mappings
+            .iter()
+            .any(|mapping| (mapping.start..mapping.end).contains(&clock::SCRATCH_ADDRESS));
         let ranges = if is_shared {
             let range = |&Mapping { start, end, .. }| MemoryRange {
                 start,
@@ -72,7 +73,7 @@ impl ProtectedMemory {
         } else {
             shareable_ranges(&mappings, stack)
         };
-        if !has_room || ranges.is_empty() {
+        if !has_scratch || ranges.is_empty() {
             return None;
         }
         protect_preserving_signals(tid, ranges.iter().map(MemoryRange::protected_args));
@@ -80,8 +81,8 @@ impl ProtectedMemory {
     }
 
     /// Records that the instruction at `at` accesses shared memory. Returns true if it is in a loop.
-    pub(super) fn record_access(&mut self, at: u64) -> bool {
-        let count = self.accesses.entry(at).or_default();
+    pub(super) fn record_access(&mut self, pc: u64) -> bool {
+        let count = self.accesses.entry(pc).or_default();
         *count += 1;
         *count > REPEATS_MAX
     }
@@ -105,8 +106,8 @@ impl ProtectedMemory {
     }
 
     /// Returns true if the instruction address is in libc or the dynamic linker.
-    pub(super) fn is_in_libc(&self, at: u64) -> bool {
-        let code = self.mappings.iter().find(|one| (one.start..one.end).contains(&at));
+    pub(super) fn is_in_libc(&self, pc: u64) -> bool {
+        let code = self.mappings.iter().find(|mapping| (mapping.start..mapping.end).contains(&pc));
         code.is_some_and(|code| {
             ["/libc.", "/libc-", "/libpthread", "/ld-"].iter().any(|name| code.path.contains(name))
         })
@@ -121,8 +122,11 @@ impl ProtectedMemory {
 
     /// Makes a page writable, and protects the page that was left writable before.
     pub(super) fn unprotect_page(&mut self, tid: i32, page: MemoryRange) {
-        let lent = self.writable_page.take();
-        protect(tid, lent.iter().map(MemoryRange::protected_args).chain([page.writable_args()]));
+        let previous = self.writable_page.take();
+        protect(
+            tid,
+            previous.iter().map(MemoryRange::protected_args).chain([page.writable_args()]),
+        );
     }
 
     /// Makes a page writable until another page is unprotected.
@@ -164,29 +168,29 @@ impl MemoryRange {
 
 /// Returns the writable shared mappings. Executable ones, such as the simulator's, are omitted.
 pub(super) fn shared_mappings(mappings: &[Mapping]) -> impl Iterator<Item = &Mapping> {
-    mappings.iter().filter(|one| one.permissions == "rw-s")
+    mappings.iter().filter(|mapping| mapping.permissions == "rw-s")
 }
 
 fn shareable_ranges(mappings: &[Mapping], stack: u64) -> Vec<MemoryRange> {
-    let mut of_library = 0;
-    let is_wanted = |one: &&Mapping| {
+    let mut library_end = 0;
+    let is_wanted = |mapping: &&Mapping| {
         // A library's writable data has two mappings: file-backed `.data`, then anonymous `.bss`.
-        let is_of_library =
-            one.path.contains(".so") || one.path.is_empty() && one.start == of_library;
-        if is_of_library {
-            of_library = one.end;
+        let is_library =
+            mapping.path.contains(".so") || mapping.path.is_empty() && mapping.start == library_end;
+        if is_library {
+            library_end = mapping.end;
         }
-        let is_large = one.end - one.start >= LIBRARY_MIN;
-        one.permissions.starts_with("rw")
-            && (is_large || !is_of_library)
-            && !one.path.starts_with("/dev/")
-            && !(one.start..one.end).contains(&stack)
+        let is_large = mapping.end - mapping.start >= LIBRARY_MIN;
+        mapping.permissions.starts_with("rw")
+            && (is_large || !is_library)
+            && !mapping.path.starts_with("/dev/")
+            && !(mapping.start..mapping.end).contains(&stack)
     };
-    let range = |one: &Mapping| MemoryRange {
-        start: one.start,
-        end: one.end,
+    let range = |mapping: &Mapping| MemoryRange {
+        start: mapping.start,
+        end: mapping.end,
         protection: libc::PROT_READ
-            | if one.permissions.contains('x') { libc::PROT_EXEC } else { 0 },
+            | if mapping.permissions.contains('x') { libc::PROT_EXEC } else { 0 },
     };
     mappings.iter().filter(is_wanted).map(range).collect()
 }
@@ -200,9 +204,9 @@ fn protect_preserving_signals(tid: i32, changes: impl IntoIterator<Item = [u64; 
 /// Applies protection changes through a thread that was just running, and so has no pending
 /// signals.
 fn protect(tid: i32, changes: impl IntoIterator<Item = [u64; 3]>) {
-    for some in Vec::from_iter(changes).chunks(CHANGES_MAX) {
-        tracee::write_words(tid, clock::SCRATCH_ADDRESS, some.as_flattened());
-        let args = [0, 0, 0, clock::SCRATCH_ADDRESS, some.len() as u64];
+    for chunk in Vec::from_iter(changes).chunks(CHANGES_MAX) {
+        tracee::write_words(tid, clock::SCRATCH_ADDRESS, chunk.as_flattened());
+        let args = [0, 0, 0, clock::SCRATCH_ADDRESS, chunk.len() as u64];
         let (code, call) =
             (GUEST_CODE_ADDRESS + mprotect_loop_offset(), Syscall::new(libc::SYS_mprotect, args));
         let _ = tracee::run_injected_code(tid, code, call); // fails only if the thread was killed

@@ -143,8 +143,8 @@ impl PreemptionSchedule {
     /// Returns a number between 1 and a random power of two, so that small and large magnitudes are
     /// equally likely.
     fn up_to_power(&mut self, (log_min, log_max): (u64, u64)) -> u64 {
-        let most = 1 << self.random.between(log_min, log_max);
-        self.random.between(1, most)
+        let max = 1 << self.random.between(log_min, log_max);
+        self.random.between(1, max)
     }
 }
 

@@ -34,20 +34,20 @@ impl<C> Scheduler<C> {
         syscall: Option<(Registers, bool)>,
     ) -> Option<SearchStep> {
         let search = self.preemption.active.as_mut().filter(|search| search.thread == thread)?;
-        let is_taken = search.protected.is_some();
+        let is_protected = search.protected.is_some();
         let stays_protected =
-            |(taken, (at, is_intercepted)): (&mut ProtectedMemory, (Registers, bool))| {
-                !at.is_at_entry() || !is_intercepted && taken.record_syscall(&at.syscall())
+            |(memory, (regs, is_intercepted)): (&mut ProtectedMemory, (Registers, bool))| {
+                !regs.is_at_entry() || !is_intercepted && memory.record_syscall(&regs.syscall())
             };
         match (stop, &mut search.end) {
-            (ThreadStop::Signal(libc::SIGSEGV), _) if is_taken => {
+            (ThreadStop::Signal(libc::SIGSEGV), _) if is_protected => {
                 self.handle_page_fault(processes, clock, thread)
             }
-            (ThreadStop::Signal(libc::SIGTRAP), SearchEnd::FlagPoll(looks)) => {
-                *looks -= 1;
+            (ThreadStop::Signal(libc::SIGTRAP), SearchEnd::FlagPoll(polls)) => {
+                *polls -= 1;
                 let next = &mut self.threads[thread].next_search;
                 next.charge(budget::WATCHPOINT_STOPS);
-                if *looks == 0 || next.is_over() {
+                if *polls == 0 || next.is_over() {
                     return Some(self.preempt(processes, clock, thread));
                 }
                 let GuestThread { tid, process, .. } = self.threads[thread];
@@ -70,7 +70,7 @@ impl<C> Scheduler<C> {
                 self.threads[thread].next_search.charge(budget::PROTECTED_SYSCALL_STOPS);
                 Some(SearchStep::Resume)
             }
-            (ThreadStop::Syscall | ThreadStop::Seccomp, _) if is_taken => {
+            (ThreadStop::Syscall | ThreadStop::Seccomp, _) if is_protected => {
                 self.unprotect_for_syscall(thread)
             }
             (ThreadStop::Syscall, _) => {
@@ -102,8 +102,9 @@ impl<C> Scheduler<C> {
             && let SearchEnd::FindFlags(words, _) = search.end
             && !words.is_empty()
         {
-            for asked in self.preempted_threads(process) {
-                self.threads[asked].next_search.end = Some(SearchEnd::ConfirmFlags(words.clone()));
+            for preempted in self.preempted_threads(process) {
+                self.threads[preempted].next_search.end =
+                    Some(SearchEnd::ConfirmFlags(words.clone()));
             }
         }
         tracee::restart_syscall(tid, &registers);
@@ -119,14 +120,14 @@ impl<C> Scheduler<C> {
         thread: ThreadId,
     ) -> Option<SearchStep> {
         let GuestThread { tid, process, registers, .. } = self.threads[thread];
-        let (address, at) = (tracee::fault_address(tid)?, tracee::registers(tid).ok()?);
-        let ActiveSearch { end, protected: taken, .. } = self.preemption.active.as_mut()?;
-        let taken = taken.as_mut()?;
-        let page = taken.page(address)?;
+        let (address, regs) = (tracee::fault_address(tid)?, tracee::registers(tid).ok()?);
+        let ActiveSearch { end, protected: memory, .. } = self.preemption.active.as_mut()?;
+        let memory = memory.as_mut()?;
+        let page = memory.page(address)?;
         let next = &mut self.threads[thread].next_search;
-        if page.is_stack(at.sp()) {
+        if page.is_stack(regs.sp()) {
             next.charge(budget::PAGE_STOPS);
-            taken.unprotect_page(tid, page); // Go allocates its stacks on the heap
+            memory.unprotect_page(tid, page); // Go allocates its stacks on the heap
             return Some(SearchStep::Resume);
         }
         match end {
@@ -134,23 +135,23 @@ impl<C> Scheduler<C> {
                 return Some(self.preempt(processes, clock, thread));
             }
             SearchEnd::SharedAccess(sites) => {
-                let site = (at.pc(), registers.syscall().number);
+                let site = (regs.pc(), registers.syscall().number);
                 if self.preemption.shared.record_access(site, sites) || next.is_over() {
                     return Some(self.preempt(processes, clock, thread));
                 }
-                if taken.record_access(at.pc()) {
+                if memory.record_access(regs.pc()) {
                     next.charge(budget::PAGE_STOPS);
-                    taken.unprotect_page(tid, page);
+                    memory.unprotect_page(tid, page);
                     return Some(SearchStep::Resume);
                 }
             }
             SearchEnd::Write(writes) => {
                 *writes -= 1;
-                if self.preemption.fast_path.record_write(process, at.pc(), page)
+                if self.preemption.fast_path.record_write(process, regs.pc(), page)
                     && *writes > EXACT_WRITES
                 {
                     next.charge(budget::PAGE_STOPS);
-                    taken.leave_writable(tid, page);
+                    memory.leave_writable(tid, page);
                     return Some(SearchStep::Resume);
                 }
             }
@@ -158,7 +159,7 @@ impl<C> Scheduler<C> {
             SearchEnd::FindFlags(words, left) => {
                 *left -= 1;
                 let word = address & !7;
-                if !words.contains(&word) && !taken.is_in_libc(at.pc()) {
+                if !words.contains(&word) && !memory.is_in_libc(regs.pc()) {
                     words.push(word);
                 }
                 if *left == 0 || words.len() > tracee::watchpoint_count(tid) {
@@ -168,17 +169,17 @@ impl<C> Scheduler<C> {
             }
         }
         let can_emulate = !matches!(end, SearchEnd::SharedAccess(_));
-        if can_emulate && arch::emulate_store(tid, &at, address).is_some() {
+        if can_emulate && arch::emulate_store(tid, &regs, address).is_some() {
             next.charge(budget::EMULATED_WRITE_STOPS);
-            taken.protect_writable_page(tid);
+            memory.protect_writable_page(tid);
             return Some(SearchStep::Resume);
         }
         next.charge(budget::EXECUTED_WRITE_STOPS);
-        if !arch::can_single_step_store(tid, &at) {
-            taken.leave_writable(tid, page);
+        if !arch::can_single_step_store(tid, &regs) {
+            memory.leave_writable(tid, page);
             return Some(SearchStep::Resume);
         }
-        taken.unprotect_page(tid, page);
+        memory.unprotect_page(tid, page);
         if let Some(stop) = tracee::single_step(tid) {
             return Some(SearchStep::Stopped(stop));
         }
@@ -227,8 +228,8 @@ impl<C> Scheduler<C> {
     /// Restores write access to all memory until the thread returns from its next syscall.
     pub(crate) fn unprotect_memory(&mut self, thread: ThreadId) {
         let search = self.preemption.active.as_mut().filter(|search| search.thread == thread);
-        if let Some(taken) = search.and_then(|search| search.protected.take()) {
-            taken.restore(self.threads[thread].tid);
+        if let Some(memory) = search.and_then(|search| search.protected.take()) {
+            memory.restore(self.threads[thread].tid);
         }
     }
 }

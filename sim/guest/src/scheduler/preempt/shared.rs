@@ -92,8 +92,10 @@ fn shares_memory(processes: &Processes, process: &GuestProcess) -> bool {
     let mut others = processes.live().filter(|other| other.pid != process.pid).peekable();
     let mappings = others.peek().map(|_| proc::mappings(process.pid)).unwrap_or_default();
     // The inode number of a System V segment is its id, which a memfd's can equal.
-    let file = |one: &proc::Mapping| (one.device, one.inode, one.path.clone());
+    let file = |mapping: &proc::Mapping| (mapping.device, mapping.inode, mapping.path.clone());
     let files = Vec::from_iter(shared_mappings(&mappings).map(file));
     !files.is_empty()
-        && others.flat_map(|other| proc::mappings(other.pid)).any(|one| files.contains(&file(&one)))
+        && others
+            .flat_map(|other| proc::mappings(other.pid))
+            .any(|mapping| files.contains(&file(&mapping)))
 }

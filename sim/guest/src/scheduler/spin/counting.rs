@@ -62,7 +62,7 @@ pub(super) fn fast_forward(pid: i32, tid: i32, period: &LoopTrace) -> Result<Loo
     sorted.sort_unstable();
     let unique = sorted.chunk_by(|one, next| one == next).find(|entries| entries.len() == 1);
     let anchor = unique.ok_or(StepAbort::NoLoop)?[0];
-    step_until(tid, period.len(), |at| trace_entry(tid, at) == anchor)?;
+    step_until(tid, period.len(), |regs| trace_entry(tid, regs) == anchor)?;
     let mut trace = LoopTrace(period.0.clone());
     trace.rotate(period.0.iter().take_while(|entry| **entry != anchor).count() + 1);
     trace.run_iteration(tid)?;
@@ -122,8 +122,8 @@ impl LoopTrace {
     }
 
     /// Appends the instruction that a thread executes next.
-    pub(super) fn record(&mut self, tid: i32, at: &Registers) {
-        self.0.push(trace_entry(tid, at));
+    pub(super) fn record(&mut self, tid: i32, regs: &Registers) {
+        self.0.push(trace_entry(tid, regs));
     }
 
     /// Keeps one period of the trace. Fails if it does not repeat.
@@ -148,16 +148,16 @@ impl LoopTrace {
     /// Single-steps one iteration. Fails before the first instruction that deviates from the trace.
     fn run_iteration(&self, tid: i32) -> Result<(), StepAbort> {
         let (mut expected, mut is_same) = (self.0.iter(), true);
-        step_until(tid, self.len(), |at| {
-            is_same = expected.next() == Some(&trace_entry(tid, at));
+        step_until(tid, self.len(), |regs| {
+            is_same = expected.next() == Some(&trace_entry(tid, regs));
             !is_same || expected.len() == 0
         })?;
         is_same.then_some(()).ok_or(StepAbort::NoLoop)
     }
 }
 
-fn trace_entry(tid: i32, at: &Registers) -> TraceEntry {
-    [at.pc(), at.sp(), arch::branch_inputs(tid, at)]
+fn trace_entry(tid: i32, regs: &Registers) -> TraceEntry {
+    [regs.pc(), regs.sp(), arch::branch_inputs(tid, regs)]
 }
 
 impl Counter {
@@ -181,10 +181,10 @@ impl Location {
     fn write(self, tid: i32, value: u32) -> Result<(), StepAbort> {
         match self {
             Self::Register(index) => {
-                let mut at = registers(tid)?;
-                let register = &mut *at.general_mut()[index];
+                let mut regs = registers(tid)?;
+                let register = &mut *regs.general_mut()[index];
                 *register = *register & !u64::from(u32::MAX) | u64::from(value);
-                tracee::set_registers(tid, &at);
+                tracee::set_registers(tid, &regs);
             }
             Self::Memory(address) => tracee::write(tid, address, &value.to_le_bytes()),
         }
