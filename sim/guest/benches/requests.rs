@@ -57,7 +57,7 @@ fn main() {
 /// Returns the wall-clock time needed to simulate `requests` requests followed by `idle_s` idle
 /// seconds.
 fn measure_wall_time(command: &[&str], requests: usize, idle_s: u64) -> Duration {
-    let began = Instant::now();
+    let start = Instant::now();
     let test_run = simulate(RunOptions::with_seed(1), &[GuestHost("web", command)], move |host| {
         Box::pin(async move {
             let all = (0..CONNECTIONS).map(|_| send_requests(&host, requests / CONNECTIONS));
@@ -72,18 +72,18 @@ fn measure_wall_time(command: &[&str], requests: usize, idle_s: u64) -> Duration
         "{:#?}",
         test_run.lines
     );
-    began.elapsed()
+    start.elapsed()
 }
 
 /// Sends requests sequentially over one connection.
 async fn send_requests(host: &Host, requests: usize) -> usize {
     let server = SocketAddr::new(address(0).into(), 8000);
     let mut stream = host.net.connect(server).await.unwrap();
-    let mut answer = [0; 4096];
+    let mut response = [0; 4096];
     for _ in 0..requests {
         stream.write_all(b"GET / HTTP/1.1\r\nHost: web\r\n\r\n").await.unwrap();
         // The response is small enough to arrive in one read.
-        assert!(stream.read(&mut answer).await.unwrap() > 0);
+        assert!(stream.read(&mut response).await.unwrap() > 0);
     }
     requests
 }

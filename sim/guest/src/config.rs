@@ -71,7 +71,7 @@ impl Config {
     /// Parses a scenario's guest settings and resolves the program, paths and user that they name.
     pub(crate) fn read(
         text: &SourceFile,
-        launch: &ProcessSpec,
+        spec: &ProcessSpec,
         cache: &MountCache,
     ) -> Result<Self, Diagnostics> {
         let mut problems = FileProblems::new(text.shown_as.clone());
@@ -84,7 +84,7 @@ impl Config {
         let home = Path::new(&*text.shown_as).parent().unwrap_or(Path::new(""));
         let config = guest.and_then(|guest| {
             let home = guest.base.as_ref().map_or_else(|| home.to_owned(), |base| home.join(base));
-            Self::resolve(guest, tree.line, &home, launch, cache, &mut problems)
+            Self::resolve(guest, tree.line, &home, spec, cache, &mut problems)
         });
         problems.finish(config)
     }
@@ -93,29 +93,29 @@ impl Config {
     pub fn from_command(
         command: &[String],
         directory: &Path,
-        launch: &ProcessSpec,
+        spec: &ProcessSpec,
     ) -> Result<Self, Diagnostics> {
-        Self::resolve_in(Guest::from_command(command), directory, launch, &MountCache::default())
+        Self::resolve_in(Guest::from_command(command), directory, spec, &MountCache::default())
     }
 
     /// Resolves a container's own command, which starts in its build context if it has one.
     pub(crate) fn from_container(
-        launch: &ProcessSpec,
+        spec: &ProcessSpec,
         cache: &MountCache,
     ) -> Result<Self, Diagnostics> {
-        let directory = Path::new(launch.build_context.as_deref().unwrap_or("/"));
-        Self::resolve_in(Guest::from_command(&launch.args), directory, launch, cache)
+        let directory = Path::new(spec.build_context.as_deref().unwrap_or("/"));
+        Self::resolve_in(Guest::from_command(&spec.args), directory, spec, cache)
     }
 
     /// Resolves a guest defined in Rust code. Relative paths start at `directory`.
     pub(crate) fn resolve_in(
         guest: Guest,
         directory: &Path,
-        launch: &ProcessSpec,
+        spec: &ProcessSpec,
         cache: &MountCache,
     ) -> Result<Self, Diagnostics> {
         let mut problems = FileProblems::new("");
-        let config = Self::resolve(guest, 0, directory, launch, cache, &mut problems);
+        let config = Self::resolve(guest, 0, directory, spec, cache, &mut problems);
         problems.finish(config).map_err(|Diagnostics(mut list)| {
             list.iter_mut().for_each(|problem| problem.origin = None); // the caller adds the location
             Diagnostics(list)
@@ -167,7 +167,7 @@ impl Config {
         guest: Guest,
         line: u32,
         home: &Path,
-        launch: &ProcessSpec,
+        spec: &ProcessSpec,
         cache: &MountCache,
         problems: &mut FileProblems,
     ) -> Option<Self> {
@@ -188,11 +188,11 @@ impl Config {
             project.extend(absolute(home, "."));
         }
         // A container with a build context starts in that directory.
-        let build_context = launch.build_context.as_ref().filter(|_| guest.directory.is_none());
+        let build_context = spec.build_context.as_ref().filter(|_| guest.directory.is_none());
         let home = build_context.map_or(home, Path::new);
         // A command from the scenario starts in the scenario file's directory.
-        let is_from_scenario = guest.directory.is_some() || launch.settings.is_some();
-        let container_workdir = launch.working_dir.clone().filter(|_| !is_from_scenario);
+        let is_from_scenario = guest.directory.is_some() || spec.settings.is_some();
+        let container_workdir = spec.working_dir.clone().filter(|_| !is_from_scenario);
         let directory = guest.directory.unwrap_or_default();
         let found = absolute(home, &directory.value).and_then(|path| path.canonicalize().ok());
         let found = found.filter(|path| path.is_dir());
@@ -202,7 +202,7 @@ impl Config {
         let defaults = [("PATH", PATH), ("LANG", "C.UTF-8"), ("TZ", "UTC")];
         let mut env: BTreeMap<String, String> =
             BTreeMap::from(defaults.map(|(name, value)| (name.into(), value.into())));
-        env.extend(launch.env.clone());
+        env.extend(spec.env.clone());
         env.extend(guest.env);
 
         let Some(name) = guest.command.first() else {
@@ -213,7 +213,7 @@ impl Config {
         let directory = found?;
         let workdir = container_workdir.as_deref().unwrap_or("/");
         let mut paths = search_paths(&name.value, workdir, &env["PATH"]).into_iter();
-        let mounted = paths.find(|path| is_mounted_program(launch, path));
+        let mounted = paths.find(|path| is_mounted_program(spec, path));
         let installed =
             find_program(&name.value, &directory, &env["PATH"]).filter(|_| mounted.is_none());
         if installed.is_none() && mounted.is_none() {
@@ -223,7 +223,7 @@ impl Config {
             let help = help.unwrap_or_else(|| "install it, or specify its path".to_owned());
             problems.add(name.line, InvalidValue::new(message, help));
         }
-        let file = installed.clone().or_else(|| bind_source(launch, mounted.as_ref()?));
+        let file = installed.clone().or_else(|| bind_source(spec, mounted.as_ref()?));
         if let Some(Err(message)) =
             file.map(|path| elf::check_architecture(&name.value, std::fs::File::open(path)))
         {
@@ -231,7 +231,7 @@ impl Config {
         }
         let accounts = UserAccounts::read();
         let mut notes = Vec::new();
-        let user = match (&guest.user, &launch.user) {
+        let user = match (&guest.user, &spec.user) {
             (Some(user), _) => {
                 let unknown_user = || {
                     let message = format!("unknown user `{}`", user.value);
@@ -276,8 +276,8 @@ impl Config {
             args: guest.command.into_iter().map(|arg| arg.value).collect(),
             env,
             working_dir: container_workdir.or(Some(directory)),
-            memory_limit_bytes: guest.memory.map(u64::from).or(launch.memory_limit_bytes),
-            ..launch.clone()
+            memory_limit_bytes: guest.memory.map(u64::from).or(spec.memory_limit_bytes),
+            ..spec.clone()
         };
         let mut config = Self::for_container(&spec, mounts, &accounts, user, &cache.view);
         config.program = program.to_string_lossy().into_owned();
@@ -320,9 +320,10 @@ fn find_program(name: &str, directory: &Path, path: &str) -> Option<PathBuf> {
     }
     let local = std::env::var("PATH").unwrap_or_default();
     let active = local.split(':').filter(|entry| is_venv_bin(Path::new(entry)));
-    let usual = active.chain(path.split(':')).chain(local.split(':')).map(PathBuf::from);
-    let places: Vec<PathBuf> = usual.chain(entry::postgres_bin_dirs()).collect();
+    let directories = active.chain(path.split(':')).chain(local.split(':')).map(PathBuf::from);
+    let directories: Vec<PathBuf> = directories.chain(entry::postgres_bin_dirs()).collect();
     let names = [name.to_owned(), entry::debian_name(name)];
-    let mut paths = names.iter().flat_map(|name| places.iter().map(move |place| place.join(name)));
+    let mut paths =
+        names.iter().flat_map(|name| directories.iter().map(move |directory| directory.join(name)));
     paths.find(runs)
 }

@@ -64,35 +64,35 @@ impl Console {
         }
     }
 
-    fn from_script(mut given: File, shown: File) -> io::Result<Self> {
+    fn from_script(mut input: File, user_output: File) -> io::Result<Self> {
         let mut commands = File::from(rustix::fs::memfd_create("commands", MemfdFlags::CLOEXEC)?);
-        io::copy(&mut given, &mut commands)?;
+        io::copy(&mut input, &mut commands)?;
         commands.rewind()?;
         let (ours, output) = fd::output_pipe(OUTPUT_CAPACITY)?;
-        Ok(Self { input: commands.into(), output, ours, user_output: shown, keyboard: None })
+        Ok(Self { input: commands.into(), output, ours, user_output, keyboard: None })
     }
 
-    fn from_terminal(file: OwnedFd, shown: File) -> io::Result<Self> {
+    fn from_terminal(file: OwnedFd, user_output: File) -> io::Result<Self> {
         let flags = OFlags::RDWR | OFlags::NOCTTY | OFlags::CLOEXEC | OFlags::NONBLOCK;
         let ours = rustix::fs::open("/dev/ptmx", flags, Mode::empty())?;
         unlockpt(&ours)?;
         let flags = OpenptFlags::RDWR | OpenptFlags::NOCTTY | OpenptFlags::CLOEXEC;
-        let theirs = ioctl_tiocgptpeer(&ours, flags)?;
+        let slave = ioctl_tiocgptpeer(&ours, flags)?;
         let before = rustix::termios::tcgetattr(&file)?;
-        let mut own = before.clone();
-        own.special_codes[SpecialCodeIndex::VSUSP] = 0; // disable Ctrl-Z: a stopped job could not be resumed
-        rustix::termios::tcsetattr(&theirs, OptionalActions::Now, &own)?;
-        rustix::termios::tcsetwinsize(&theirs, rustix::termios::tcgetwinsize(&file)?)?;
+        let mut slave_modes = before.clone();
+        slave_modes.special_codes[SpecialCodeIndex::VSUSP] = 0; // disable Ctrl-Z: a stopped job could not be resumed
+        rustix::termios::tcsetattr(&slave, OptionalActions::Now, &slave_modes)?;
+        rustix::termios::tcsetwinsize(&slave, rustix::termios::tcgetwinsize(&file)?)?;
         let mut raw = before.clone();
         raw.make_raw();
         // Keep newline translation, because the run continues to print its report.
         raw.output_modes |= OutputModes::OPOST | OutputModes::ONLCR;
         rustix::termios::tcsetattr(&file, OptionalActions::Now, &raw)?;
         Ok(Self {
-            output: theirs.try_clone()?,
-            input: theirs,
+            output: slave.try_clone()?,
+            input: slave,
             ours: ours.into(),
-            user_output: shown,
+            user_output,
             keyboard: Some(RawTerminal { file, before, signal_checks_left: 0 }),
         })
     }
@@ -109,9 +109,9 @@ impl Console {
     /// Returns true if a guest's fd refers to this console's terminal.
     pub(crate) fn is_terminal_fd(&self, file: &OwnedFd) -> bool {
         let device = |file: &OwnedFd| {
-            let about = rustix::fs::fstat(file).ok()?;
-            let is_device = FileType::from_raw_mode(about.st_mode) == FileType::CharacterDevice;
-            is_device.then_some(about.st_rdev)
+            let stat = rustix::fs::fstat(file).ok()?;
+            let is_device = FileType::from_raw_mode(stat.st_mode) == FileType::CharacterDevice;
+            is_device.then_some(stat.st_rdev)
         };
         let (major, minor) = DEV_TTY;
         let device_of = device(file);
@@ -128,26 +128,26 @@ impl Console {
 
     /// Relays pending output and input. Returns true if there was any.
     pub(crate) fn relay(&mut self) -> bool {
-        let mut piece = [0_u8; 65_536];
-        let mut has_passed = false;
-        while let Ok(length @ 1..) = self.ours.read(&mut piece) {
-            let _ = self.user_output.write_all(&piece[..length]); // the output may be closed
-            has_passed = true;
+        let mut buffer = [0_u8; 65_536];
+        let mut has_relayed = false;
+        while let Ok(length @ 1..) = self.ours.read(&mut buffer) {
+            let _ = self.user_output.write_all(&buffer[..length]); // the output may be closed
+            has_relayed = true;
         }
         if let Some(keyboard) = &mut self.keyboard
             && is_ready(&[&keyboard.file], Some(Duration::ZERO))
         {
-            let length = rustix::io::read(&keyboard.file, &mut piece).unwrap_or(0);
+            let length = rustix::io::read(&keyboard.file, &mut buffer).unwrap_or(0);
             // Translate EOF on the terminal to Ctrl-D.
-            let typed = if length == 0 { &[4][..] } else { &piece[..length] };
+            let typed = if length == 0 { &[4][..] } else { &buffer[..length] };
             let _ = self.ours.write_all(typed); // excess input is dropped, as on a real terminal
             // The tty layer turns some keys into signals asynchronously. Polling the slave side
             // makes it start now.
             is_ready(&[&self.input], Some(Duration::ZERO));
             keyboard.signal_checks_left = SIGNAL_CHECKS;
-            has_passed = true;
+            has_relayed = true;
         }
-        has_passed
+        has_relayed
     }
 
     /// Returns true if a recent key press may have raised a signal since the last call.
@@ -159,12 +159,12 @@ impl Console {
         })
     }
 
-    /// Blocks in wall-clock time until there is input or output, or until `at_most` has elapsed.
-    pub(crate) fn wait(&self, at_most: Option<Duration>) {
+    /// Blocks in wall-clock time until there is input or output, or until `timeout` has elapsed.
+    pub(crate) fn wait(&self, timeout: Option<Duration>) {
         if let Some(keyboard) = &self.keyboard {
             let size = rustix::termios::tcgetwinsize(&keyboard.file);
             let _ = size.and_then(|size| rustix::termios::tcsetwinsize(&self.input, size)); // best effort
-            is_ready(&[&keyboard.file, &self.ours.as_fd()], at_most);
+            is_ready(&[&keyboard.file, &self.ours.as_fd()], timeout);
         }
     }
 }
@@ -179,10 +179,10 @@ impl Drop for Console {
     }
 }
 
-fn is_ready(files: &[&dyn AsFd], at_most: Option<Duration>) -> bool {
+fn is_ready(files: &[&dyn AsFd], timeout: Option<Duration>) -> bool {
     let files = files.iter();
     let mut polled: Vec<PollFd<'_>> =
         files.map(|file| PollFd::from_borrowed_fd(file.as_fd(), PollFlags::IN)).collect();
-    let at_most = at_most.and_then(|time| Timespec::try_from(time).ok());
-    poll(&mut polled, at_most.as_ref()).is_ok_and(|count| count > 0)
+    let timeout = timeout.and_then(|time| Timespec::try_from(time).ok());
+    poll(&mut polled, timeout.as_ref()).is_ok_and(|count| count > 0)
 }

@@ -48,8 +48,9 @@ struct FileTree {
 type DataFile = (PathBuf, PathBuf);
 
 impl GuestDisk {
-    pub(crate) fn new(config: &Config, host: &Host, own: &Arc<GuestFiles>) -> Self {
-        let root = Volume { mount_point: "/".into(), subdirectory: "/".into(), files: own.clone() };
+    pub(crate) fn new(config: &Config, host: &Host, store: &Arc<GuestFiles>) -> Self {
+        let root =
+            Volume { mount_point: "/".into(), subdirectory: "/".into(), files: store.clone() };
         let is_writable = |volume: &Volume| {
             config.read_only_paths.iter().all(|path| Path::new(path) != volume.mount_point)
         };
@@ -64,8 +65,8 @@ impl GuestDisk {
 
     /// Removes and returns the changes that the last power loss discarded.
     pub(crate) fn take_discarded(&self) -> Vec<DiscardedChange> {
-        let Some(own) = self.trees[0].files.upgrade() else { return Vec::new() };
-        std::mem::take(&mut *own.discarded.lock())
+        let Some(store) = self.trees[0].files.upgrade() else { return Vec::new() };
+        std::mem::take(&mut *store.discarded.lock())
     }
 
     /// Applies `damage` durably, and describes it. Volumes that one of the `running` guests writes
@@ -80,9 +81,9 @@ impl GuestDisk {
             let mut others = running.iter().flat_map(|disk| &disk.trees);
             others.any(|it| it.files.ptr_eq(&tree.files) && it.subdirectory == tree.subdirectory)
         };
-        let (in_use, own): (Vec<_>, Vec<_>) = self.trees.iter().partition(is_in_use);
+        let (in_use, unused): (Vec<_>, Vec<_>) = self.trees.iter().partition(is_in_use);
         let (mut stores, mut roots) = (Vec::new(), Vec::new());
-        for tree in own {
+        for tree in unused {
             let Some(files) = tree.files.upgrade() else { continue };
             files.apply_pending_faults()?;
             roots.push((tree.mount_point.clone(), files.ensure_dir(&tree.subdirectory)?));
@@ -165,7 +166,7 @@ impl GuestDisk {
     fn is_provided(&self, path: &Path, local: &Path) -> bool {
         let Config { files, mounts, trees, .. } = &self.config;
         let mut generated = GENERATED.into_iter().chain(EXECUTABLES.iter().map(|(path, _)| *path));
-        if generated.any(|own| path.starts_with(own)) {
+        if generated.any(|other| path.starts_with(other)) {
             return true;
         }
         let len =
@@ -174,7 +175,7 @@ impl GuestDisk {
             len(local) == Some(content.len() as u64)
                 && fs::read(local).is_ok_and(|bytes| bytes == content)
         };
-        if let Some((_, content)) = files.iter().find(|(own, _)| own == path) {
+        if let Some((_, content)) = files.iter().find(|(other, _)| other == path) {
             return has_content(&content[..]);
         }
         let mut trees = trees.iter().rev();

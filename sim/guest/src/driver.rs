@@ -66,14 +66,14 @@ pub(crate) enum BatchResult {
 
 /// Returns the guest's CPU time beyond what the engine already charges for one poll.
 pub(crate) fn uncharged_cpu_time(sandbox: &Sandbox) -> Duration {
-    let turn = Duration::from_nanos(u64::from(STOPS_PER_BATCH) * STOP_NS);
-    sandbox.ahead().saturating_sub(turn)
+    let charged = Duration::from_nanos(u64::from(STOPS_PER_BATCH) * STOP_NS);
+    sandbox.ahead().saturating_sub(charged)
 }
 
 /// Runs threads one at a time until all are blocked, the per-poll limit on ptrace stops or virtual
 /// time is reached, or a file operation has completed.
 fn run_batch(sandbox: &mut Sandbox, cx: &mut Context<'_>) -> BatchResult {
-    let _uncopied = crate::fork_lock::block_forks();
+    let _fork_guard = crate::fork_lock::block_forks();
     sandbox.clock.sync_with_host();
     sandbox.limits.expire_runtime_setups(sandbox.clock.now_ns);
     let now = sandbox.file_time();
@@ -86,7 +86,7 @@ fn run_batch(sandbox: &mut Sandbox, cx: &mut Context<'_>) -> BatchResult {
     }
     sandbox.output.forward_command_input(cx);
     relay_sockets(sandbox, cx);
-    let begun_ns = sandbox.clock.now_ns;
+    let start_ns = sandbox.clock.now_ns;
     finish_jobs(sandbox, cx);
     sandbox.watchdog.arm();
     sandbox.sample_memory(None);
@@ -118,7 +118,7 @@ fn run_batch(sandbox: &mut Sandbox, cx: &mut Context<'_>) -> BatchResult {
         }
         if is_halted(sandbox)
             || sandbox.files.has_operation()
-            || sandbox.clock.now_ns - begun_ns > BATCH_MAX_NS
+            || sandbox.clock.now_ns - start_ns > BATCH_MAX_NS
         {
             break;
         }

@@ -130,32 +130,32 @@ impl Files {
 
     /// Determines [`Self::is_bind_mount`] from the path of a file on the device, as process `pid`
     /// sees it.
-    pub(crate) fn find_bind_mount(&mut self, pid: i32, path: Option<PathBuf>, system: u64) -> bool {
+    pub(crate) fn find_bind_mount(&mut self, pid: i32, path: Option<PathBuf>, device: u64) -> bool {
         let mount =
             |path: &Path, is_link| GuestRoot::for_process(pid).ok()?.mount_ids(path, is_link);
         let path: Option<PathBuf> = path.map(|path| path.components().collect()); // the name may be empty
         let found = path.and_then(|path| {
             let found = [false, true].into_iter().filter_map(|is_link| mount(&path, is_link));
-            found.into_iter().find(|(own, _)| *own == system)
+            found.into_iter().find(|(id, _)| *id == device)
         });
         let Some((_, found)) = found else { return false };
         let mut mounts = self.mounted.iter().filter_map(|directory| mount(directory, false));
-        let is_mounted = mounts.any(|(_, own)| own == found);
-        self.is_bind_mount_by_device.insert(system, is_mounted);
+        let is_mounted = mounts.any(|(_, id)| id == found);
+        self.is_bind_mount_by_device.insert(device, is_mounted);
         is_mounted
     }
 
     /// Checks for an active disk fault. When a fault starts, logs the memory-mapped files, which
     /// disk faults cannot affect.
     pub(crate) fn check_disk_fault(&mut self, host: &Host, processes: &Processes) {
-        let was_disturbed = self.has_disk_fault;
+        let had_fault = self.has_disk_fault;
         self.has_disk_fault = host.disk.has_fault();
-        if self.has_disk_fault && !was_disturbed {
-            for own in processes.live() {
-                for path in shared_file_mappings(own.pid) {
+        if self.has_disk_fault && !had_fault {
+            for process in processes.live() {
+                for path in shared_file_mappings(process.pid) {
                     host.out.line(&format!(
                         "squall: {} has memory-mapped {path}; disk faults do not affect that mapping",
-                        own.program
+                        process.program
                     ));
                 }
             }

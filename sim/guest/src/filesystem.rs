@@ -91,14 +91,14 @@ impl GuestFiles {
         let mut directories = (existing..u64::MAX)
             .map(|number| Path::new(BASE).join(format!("squall-{process:07}-{number:03}")));
         let is_new = |directory: &PathBuf| {
-            let made = fs::DirBuilder::new().mode(0o700).create(directory); // private to the current user
-            !made.is_err_and(|error| error.kind() == io::ErrorKind::AlreadyExists)
+            let created = fs::DirBuilder::new().mode(0o700).create(directory); // private to the current user
+            !created.is_err_and(|error| error.kind() == io::ErrorKind::AlreadyExists)
         };
         let directory = directories.find(is_new).unwrap_or_default();
         if has_private_mounts() {
             mount(&directory, true, size_bytes);
         }
-        let safe = DurableState { size_bytes, ..DurableState::default() };
+        let state = DurableState { size_bytes, ..DurableState::default() };
         let real = fs::metadata(&directory)
             .map_or(Timestamp::MAX, |it| timestamp(it.mtime(), it.mtime_nsec()));
         Self {
@@ -107,7 +107,7 @@ impl GuestFiles {
             timestamps: TimestampTable::default(),
             _cpu: ReservedCpu::reserve(),
             project_layers: Mutex::default(),
-            durable: Mutex::new(safe),
+            durable: Mutex::new(state),
             exec_sender: Mutex::default(),
             volume_mounts: Mutex::default(),
             users: Mutex::default(),
@@ -141,21 +141,21 @@ impl GuestFiles {
 
     /// Sets the capacity. Without a dedicated tmpfs, the local file system's capacity applies.
     pub(crate) fn set_capacity(&self, size_bytes: u64) {
-        let mut safe = self.durable.lock();
-        if safe.size_bytes != size_bytes && !safe.is_full {
+        let mut state = self.durable.lock();
+        if state.size_bytes != size_bytes && !state.is_full {
             mount(&self.directory, false, size_bytes);
         }
-        safe.size_bytes = size_bytes;
+        state.size_bytes = size_bytes;
     }
 
     /// Returns true if the guest has exhausted the blocks or inodes, other than through a disk-full
     /// fault.
     pub(crate) fn is_used_up(&self) -> bool {
-        let about = rustix::fs::statvfs(&self.directory);
+        let stat = rustix::fs::statvfs(&self.directory);
         // An unlimited file system reports zero for both total and free.
         let is_over = |all, free| all > 0 && free == 0;
-        let is_used_up = about.is_ok_and(|about| {
-            is_over(about.f_blocks, about.f_bfree) || is_over(about.f_files, about.f_ffree)
+        let is_used_up = stat.is_ok_and(|stat| {
+            is_over(stat.f_blocks, stat.f_bfree) || is_over(stat.f_files, stat.f_ffree)
         });
         is_used_up && !self.is_full()
     }
@@ -238,22 +238,22 @@ impl ExternalStore for GuestFiles {
             self.record(TreeChange::Commit); // removed files must not count as used space
         }
         let used = rustix::fs::statvfs(&self.directory)
-            .map_or(0, |about| (about.f_blocks - about.f_bfree) * about.f_frsize);
+            .map_or(0, |stat| (stat.f_blocks - stat.f_bfree) * stat.f_frsize);
         let size = if is_full { used } else { self.durable.lock().size_bytes };
         // Without a dedicated tmpfs, each write must be failed individually.
-        let is_reported = mount(&self.directory, false, size);
-        self.durable.lock().is_full = is_full && is_reported;
+        let is_resized = mount(&self.directory, false, size);
+        self.durable.lock().is_full = is_full && is_resized;
     }
 
     fn keep(&self, directories: &[String]) {
         let directories: BTreeSet<PathBuf> = directories.iter().map(PathBuf::from).collect();
-        let mut safe = self.durable.lock();
-        let kept = match safe.kept.take() {
+        let mut state = self.durable.lock();
+        let kept = match state.kept.take() {
             None => directories,
             // Keep only the directories that both calls kept.
             Some(before) => before.intersection(&directories).cloned().collect(),
         };
-        safe.kept = Some(kept);
+        state.kept = Some(kept);
     }
 }
 
@@ -299,8 +299,11 @@ pub(crate) fn volumes(host: &Host) -> impl Iterator<Item = Volume> {
 }
 
 /// Returns the creation time of each of the host's volumes, keyed by device number.
-pub(crate) fn volume_creation_times(host: &Host, own: &GuestFiles) -> BTreeMap<u64, CreationTime> {
-    let (mut times, mut earliest) = (BTreeMap::new(), own.created.real);
+pub(crate) fn volume_creation_times(
+    host: &Host,
+    store: &GuestFiles,
+) -> BTreeMap<u64, CreationTime> {
+    let (mut times, mut earliest) = (BTreeMap::new(), store.created.real);
     for Volume { files, .. } in volumes(host) {
         // Without root, the volumes and the guest's own files are on one device.
         earliest = earliest.min(files.created.real);

@@ -15,10 +15,10 @@ use crate::safe_open::GuestRoot;
 use crate::settings::UserAccounts;
 
 impl Config {
-    /// Resolves a container's command and user in its image. `launch.args` is the full command
+    /// Resolves a container's command and user in its image. `spec.args` is the full command
     /// line.
     pub(crate) fn from_image(
-        launch: &ProcessSpec,
+        spec: &ProcessSpec,
         image: &ImageFiles,
         view: &ProjectView,
     ) -> Result<Self, Diagnostics> {
@@ -30,22 +30,22 @@ impl Config {
         };
         let root = GuestRoot::new(&image.root).map_err(unreadable)?;
         let accounts = UserAccounts::from_reader(|path| root.read_text(Path::new(path)).ok());
-        let name = launch.user.as_deref().unwrap_or("0");
+        let name = spec.user.as_deref().unwrap_or("0");
         let Some(user) = accounts.find(name) else {
             let message = format!("user `{name}` not found in the image");
             return Err(Diagnostic::new(message).help("use a numeric uid").into());
         };
         let mounts = VisibleFiles::from_image(&image.root);
-        let mut config = Self::for_container(launch, mounts, &accounts, user, view);
+        let mut config = Self::for_container(spec, mounts, &accounts, user, view);
         config.stop_signal.get_or_insert(libc::SIGTERM);
         let search = config.env.entry("PATH".to_owned()).or_insert_with(|| PATH.to_owned());
-        let Some(name) = launch.args.first() else {
+        let Some(name) = spec.args.first() else {
             let help = "give the service a `command:`";
             return Err(Diagnostic::new("the image specifies no command").help(help).into());
         };
         let is_program = |path: &PathBuf| {
-            is_mounted_program(launch, path)
-                || bind_source(launch, path).is_none()
+            is_mounted_program(spec, path)
+                || bind_source(spec, path).is_none()
                     && root.metadata(path).is_ok_and(|metadata| is_executable(&metadata))
         };
         let mut paths = search_paths(name, &config.directory, search).into_iter();
@@ -53,7 +53,7 @@ impl Config {
             let message = format!("program `{name}` not found in the image");
             return Err(Diagnostic::new(message).help("correct the command").into());
         };
-        let file = bind_source(launch, &program).map_or_else(|| root.open(&program), File::open);
+        let file = bind_source(spec, &program).map_or_else(|| root.open(&program), File::open);
         elf::check_architecture(name, file)
             .map_err(|message| Diagnostic::new(message).help(elf::HELP))?;
         config.program = program.to_string_lossy().into_owned();

@@ -242,28 +242,28 @@ pub fn schema() -> serde_json::Value {
 
 /// Loads a guest from its container's image, from the scenario's settings, or from the container's
 /// command, in that order of preference.
-pub fn load(launch: &ProcessSpec) -> Result<Program, Diagnostics> {
-    load_confined(launch, &|_| Ok(()), &MountCache::default())
+pub fn load(spec: &ProcessSpec) -> Result<Program, Diagnostics> {
+    load_confined(spec, &|_| Ok(()), &MountCache::default())
 }
 
 /// Like [`load`], but fails unless `check` accepts each local path that the guest mounts, other
 /// than system directories and installed programs.
 pub fn load_confined(
-    launch: &ProcessSpec,
+    spec: &ProcessSpec,
     check: PathCheck<'_>,
     cache: &MountCache,
 ) -> Result<Program, Diagnostics> {
     arch::check_kernel()?;
-    let config = match (&launch.image, &launch.settings) {
-        (Some(image), _) => Config::from_image(launch, image, &cache.view)?,
+    let config = match (&spec.image, &spec.settings) {
+        (Some(image), _) => Config::from_image(spec, image, &cache.view)?,
         (None, Some(text)) => {
-            let config = Config::read(text, launch, cache)?.confined(check, &cache.view)?;
+            let config = Config::read(text, spec, cache)?.confined(check, &cache.view)?;
             let program = config.args.first().cloned();
             let mut loaded = program_from_config(config);
             loaded.info.program = program;
             return Ok(loaded);
         }
-        (None, None) => Config::from_container(launch, cache)?.with_entrypoint(),
+        (None, None) => Config::from_container(spec, cache)?.with_entrypoint(),
     };
     Ok(program_from_config(config.confined(check, &cache.view)?))
 }

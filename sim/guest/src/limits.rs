@@ -84,20 +84,20 @@ impl Limits {
         }
         self.next_disk_check_ns = now_ns + INTERVAL_NS;
         files.store().is_used_up().then(|| {
-            let (most, raise) = (Bytes(self.settings.disk_bytes), raise_limit_hint("disk"));
-            format!("the disk of this container is full: its size is {most}; {raise}")
+            let (max, raise) = (Bytes(self.settings.disk_bytes), raise_limit_hint("disk"));
+            format!("the disk of this container is full: its size is {max}; {raise}")
         })
     }
 
     /// `pids_limit` is the container's own limit, which may be higher than the one in effect.
     pub(crate) fn process_limit_warning(&self, pids_limit: Option<u32>) -> String {
-        let most = self.settings.processes;
-        let help = if pids_limit == Some(most) {
+        let max = self.settings.processes;
+        let help = if pids_limit == Some(max) {
             "if orphaned processes remain as zombies, set `init: true`, and otherwise raise its `pids_limit`"
                 .to_owned()
         } else {
             raise_limit_hint("processes")
         };
-        format!("this container has reached its limit of {most} processes and threads; {help}")
+        format!("this container has reached its limit of {max} processes and threads; {help}")
     }
 }

@@ -57,34 +57,34 @@ impl VisibleFiles {
         given: &[PathBuf],
         homes: &[PathBuf],
     ) -> Self {
-        let mut shown = Self::default();
-        SYSTEM_DIRS.iter().for_each(|directory| shown.add_path(Path::new(directory)));
+        let mut visible = Self::default();
+        SYSTEM_DIRS.iter().for_each(|directory| visible.add_path(Path::new(directory)));
         let paths = project.iter().map(PathBuf::as_path).chain([directory]);
         let paths = paths.filter(|path| path.is_dir() && !is_shared(path, homes));
         let requested: Vec<PathBuf> = paths.map(Path::to_owned).chain(given.to_vec()).collect();
-        requested.iter().for_each(|path| shown.add_path(path));
-        shown.requested = requested;
+        requested.iter().for_each(|path| visible.add_path(path));
+        visible.requested = requested;
         if let Some(program) = program {
-            shown.add_program(program, homes);
+            visible.add_program(program, homes);
         }
-        shown.normalize(&local_mount_points());
+        visible.normalize(&local_mount_points());
         let contains_all = |base: &&Path| project.iter().all(|path| path.starts_with(base));
         let base = directory.ancestors().find(contains_all);
         if let Some(base) = base.filter(|base| !is_shared(base, homes)) {
-            shown.relocate_project(base);
+            visible.relocate_project(base);
         }
-        shown.empty.extend(PRIVATE_DIRS.iter().map(PathBuf::from));
+        visible.empty.extend(PRIVATE_DIRS.iter().map(PathBuf::from));
         for directory in SKELETON_DIRS {
             for entry in fs::read_dir(directory).into_iter().flatten().flatten() {
                 let path = entry.path();
                 if let Ok(target) = fs::read_link(&path) {
-                    shown.links.insert(path, target);
+                    visible.links.insert(path, target);
                 } else if path.is_dir() {
-                    shown.empty.push(path);
+                    visible.empty.push(path);
                 }
             }
         }
-        shown
+        visible
     }
 
     /// Adds the mounts of another program that are not yet visible.
@@ -169,16 +169,16 @@ impl VisibleFiles {
 
     /// Adds a directory or file, and the symlinks that lead to it.
     fn add_path(&mut self, path: &Path) {
-        let mut place = PathBuf::from("/");
+        let mut resolved = PathBuf::from("/");
         let mut rest = reversed_components(path);
         let mut links_left = LINKS_MAX;
         while let Some(name) = rest.pop() {
             if name == ".." {
-                place.pop();
+                resolved.pop();
                 continue;
             }
-            place.push(name);
-            let Ok(target) = fs::read_link(&place) else {
+            resolved.push(name);
+            let Ok(target) = fs::read_link(&resolved) else {
                 continue;
             };
             let Some(fewer) = links_left.checked_sub(1) else {
@@ -186,16 +186,16 @@ impl VisibleFiles {
             };
             links_left = fewer;
             rest.extend(reversed_components(&target));
-            self.links.insert(place.clone(), target.clone());
-            place.pop();
+            self.links.insert(resolved.clone(), target.clone());
+            resolved.pop();
             if target.is_absolute() {
-                place = "/".into();
+                resolved = "/".into();
             }
         }
-        if place.is_dir() {
-            self.directories.insert(place.clone(), place);
-        } else if place.is_file() {
-            self.files.insert(place.clone(), place);
+        if resolved.is_dir() {
+            self.directories.insert(resolved.clone(), resolved);
+        } else if resolved.is_file() {
+            self.files.insert(resolved.clone(), resolved);
         }
     }
 
@@ -203,8 +203,8 @@ impl VisibleFiles {
     /// added separately, and directories already covered by a parent are removed.
     fn normalize(&mut self, mounts: &[PathBuf]) {
         let file_system = |path: &Path| {
-            let around = mounts.iter().filter(|mount| path.starts_with(mount));
-            around.map(|mount| mount.components().count()).max()
+            let ancestors = mounts.iter().filter(|mount| path.starts_with(mount));
+            ancestors.map(|mount| mount.components().count()).max()
         };
         let is_root = userns::is_real_root();
         let mut wanted: Vec<PathBuf> =
@@ -229,13 +229,13 @@ impl VisibleFiles {
                 self.add_entries(&directory, &mut wanted);
             }
         }
-        let is_shown = |path: &Path| {
-            let mut around =
+        let is_covered = |path: &Path| {
+            let mut ancestors =
                 whole.iter().filter(|directory| path.starts_with(directory) && *directory != path);
-            around.any(|directory| file_system(directory) == file_system(path))
+            ancestors.any(|directory| file_system(directory) == file_system(path))
         };
-        self.links.retain(|link, _| !is_shown(link));
-        let directories = whole.iter().filter(|directory| !is_shown(directory));
+        self.links.retain(|link, _| !is_covered(link));
+        let directories = whole.iter().filter(|directory| !is_covered(directory));
         self.directories =
             directories.map(|directory| (directory.clone(), directory.clone())).collect();
     }
@@ -250,7 +250,10 @@ impl VisibleFiles {
                 // These are hidden in a directory that is mounted as a whole, too.
             } else if path.is_dir() {
                 directories.push(path);
-            } else if entry.metadata().is_ok_and(|about| about.is_file() && about.len() < SMALL) {
+            } else if entry
+                .metadata()
+                .is_ok_and(|metadata| metadata.is_file() && metadata.len() < SMALL)
+            {
                 self.files.insert(path.clone(), path);
             }
         }
@@ -287,12 +290,12 @@ pub(crate) fn private_etc_paths() -> Vec<PathBuf> {
         let entries = fs::read_dir(directory).into_iter().flatten().flatten();
         // Most entries are symlinks, which `d_type` identifies without another syscall.
         for entry in entries.filter(|it| it.file_type().is_ok_and(|kind| !kind.is_symlink())) {
-            let Ok(about) = entry.metadata() else {
+            let Ok(metadata) = entry.metadata() else {
                 continue;
             };
-            if !is_readable_by_all(&about) {
+            if !is_readable_by_all(&metadata) {
                 private.push(entry.path());
-            } else if about.is_dir() {
+            } else if metadata.is_dir() {
                 directories.push(entry.path());
             }
         }
@@ -307,8 +310,8 @@ pub(crate) fn is_private(path: &Path) -> bool {
         && inside.any(|path| !fs::metadata(path).is_ok_and(|it| is_readable_by_all(&it)))
 }
 
-fn is_readable_by_all(about: &fs::Metadata) -> bool {
-    about.mode() & 0o4 != 0
+fn is_readable_by_all(metadata: &fs::Metadata) -> bool {
+    metadata.mode() & 0o4 != 0
 }
 
 /// Returns the local mount points, except pseudo file systems (proc_pid_mountinfo(5)).
@@ -318,9 +321,9 @@ fn local_mount_points() -> Vec<PathBuf> {
     let mounts = fs::read_to_string("/proc/self/mountinfo").unwrap_or_default();
     let mounts = mounts.lines().filter_map(|line| {
         let (before, after) = line.split_once(" - ")?;
-        let place = before.split(' ').nth(4)?.replace("\\040", " ");
+        let mount_point = before.split(' ').nth(4)?.replace("\\040", " ");
         let kind = after.split(' ').next()?;
-        (!WITHOUT_FILES.contains(&kind)).then(|| PathBuf::from(place))
+        (!WITHOUT_FILES.contains(&kind)).then(|| PathBuf::from(mount_point))
     });
     mounts.collect()
 }
@@ -351,7 +354,7 @@ mod tests {
     /// Returns the files in `home` that are visible to `program`.
     fn seen(home: &tempfile::TempDir, program: &str, directory: &str) -> Vec<String> {
         let home = home.path().canonicalize().unwrap();
-        let shown = VisibleFiles::for_program(
+        let visible = VisibleFiles::for_program(
             Some(&home.join(program)),
             &home.join(directory),
             &[],
@@ -364,7 +367,7 @@ mod tests {
                 let path = entry.path();
                 if entry.file_type().unwrap().is_dir() {
                     directories.push(path);
-                } else if !path.is_symlink() && shown.is_visible(&path) {
+                } else if !path.is_symlink() && visible.is_visible(&path) {
                     seen.push(path.strip_prefix(&home).unwrap().display().to_string());
                 }
             }
@@ -461,12 +464,12 @@ mod tests {
 
     #[test]
     fn private_system_files_are_hidden() {
-        let shown = VisibleFiles::for_program(None, Path::new("/"), &[], &[], &[]);
+        let visible = VisibleFiles::for_program(None, Path::new("/"), &[], &[], &[]);
         for file in ["/bin/sh", "/etc/passwd", "/usr/bin/env"] {
-            assert!(shown.is_visible(Path::new(file)), "{file}: {shown:#?}");
+            assert!(visible.is_visible(Path::new(file)), "{file}: {visible:#?}");
         }
         for file in ["/etc/shadow", "/proc/self/environ", "/sys/kernel"] {
-            assert!(!shown.is_visible(Path::new(file)), "{file}: {shown:#?}");
+            assert!(!visible.is_visible(Path::new(file)), "{file}: {visible:#?}");
         }
     }
 }

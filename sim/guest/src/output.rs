@@ -52,8 +52,9 @@ impl Outputs {
         command_id: u32,
     ) -> impl Iterator<Item = &mut GuestOutput> {
         let commands = self.commands.iter_mut();
-        let own = commands.filter(move |command| command_id != 0 && command.id == command_id);
-        std::iter::once(&mut self.log).chain(own.flat_map(|command| &mut command.outputs).take(2))
+        let matching = commands.filter(move |command| command_id != 0 && command.id == command_id);
+        std::iter::once(&mut self.log)
+            .chain(matching.flat_map(|command| &mut command.outputs).take(2))
     }
 
     /// Sets whether the lines of commands are retained for [`Self::take_captured`].

@@ -68,18 +68,20 @@ pub(crate) struct GuestProcess {
 
 impl Processes {
     pub(crate) fn add(&mut self, pid: i32, parent: Option<ProcessId>) -> ProcessId {
-        let like = parent.map(|parent| &self.table[parent]);
+        let parent_info = parent.map(|parent| &self.table[parent]);
         let process = GuestProcess {
             pid,
             inner_pid: proc::namespace_pid(pid).unwrap_or(0),
             pidfd: None,
             parent,
-            actions: like.map_or([(0, 0); 65], |like| like.actions),
-            has_signalfd: like.is_some_and(|like| like.has_signalfd),
-            program: like.map(|like| like.program.clone()).unwrap_or_default(),
-            syscall_sites: like.map(|like| like.syscall_sites.clone()).unwrap_or_default(),
-            user: like.map_or(GuestUser::ROOT, |like| like.user),
-            command_id: like.map_or(0, |like| like.command_id),
+            actions: parent_info.map_or([(0, 0); 65], |parent_info| parent_info.actions),
+            has_signalfd: parent_info.is_some_and(|parent_info| parent_info.has_signalfd),
+            program: parent_info.map(|parent_info| parent_info.program.clone()).unwrap_or_default(),
+            syscall_sites: parent_info
+                .map(|parent_info| parent_info.syscall_sites.clone())
+                .unwrap_or_default(),
+            user: parent_info.map_or(GuestUser::ROOT, |parent_info| parent_info.user),
+            command_id: parent_info.map_or(0, |parent_info| parent_info.command_id),
             started_ns: 0,
             cpu_limits_s: [libc::RLIM_INFINITY; 2],
             exit_status: None,
@@ -203,8 +205,8 @@ impl GuestProcess {
     }
 
     pub(crate) fn set_action(&mut self, signal: usize, action: (u64, u64)) {
-        if let Some(own) = self.actions.get_mut(signal) {
-            *own = action;
+        if let Some(slot) = self.actions.get_mut(signal) {
+            *slot = action;
         }
     }
 

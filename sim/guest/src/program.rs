@@ -63,8 +63,8 @@ impl Guest {
 
 impl From<Guest> for ProgramLoader {
     fn from(guest: Guest) -> Self {
-        Self::from(move |launch: &squall_host::ProcessSpec| {
-            Config::resolve_in(guest.clone(), Path::new(""), launch, &MountCache::default())
+        Self::from(move |spec: &squall_host::ProcessSpec| {
+            Config::resolve_in(guest.clone(), Path::new(""), spec, &MountCache::default())
                 .map(crate::program_from_config)
         })
     }

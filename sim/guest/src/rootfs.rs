@@ -138,35 +138,35 @@ impl SandboxDirectory<'_> {
     /// Creates the standard directories for a guest without an image, and hides private files in
     /// /etc.
     fn create_base_directories(&self, layer: &GuestRoot) -> io::Result<()> {
-        let shown = self.mounts;
-        for directory in &shown.empty {
+        let mounts = self.mounts;
+        for directory in &mounts.empty {
             mirror_directory(layer, directory)?;
         }
         // A bind mount's path may contain symlinks or private directories, so it is created later.
-        let is_new = |path: &&PathBuf| !shown.binds.contains(*path) && !layer.exists(path);
-        for directory in shown.directories.keys().filter(is_new) {
+        let is_new = |path: &&PathBuf| !mounts.binds.contains(*path) && !layer.exists(path);
+        for directory in mounts.directories.keys().filter(is_new) {
             layer.ensure_dir(directory)?;
             // Make the ancestors searchable for non-root users, as in a container.
-            for around in directory.ancestors().skip(1) {
-                let own = layer.ensure_dir(around)?;
-                set_mode(&own, fs::metadata(&own)?.mode() & 0o7777 | 0o111)?;
+            for ancestor in directory.ancestors().skip(1) {
+                let local = layer.ensure_dir(ancestor)?;
+                set_mode(&local, fs::metadata(&local)?.mode() & 0o7777 | 0o111)?;
             }
         }
         if !layer.exists(Path::new("etc/shadow")) {
             layer.write(Path::new("etc/shadow"), shadow().as_bytes(), 0o640)?;
         }
         let private = self.cache.private_etc_paths().iter();
-        let is_covered = |path: &Path| shown.binds.iter().any(|bind| path.starts_with(bind));
+        let is_covered = |path: &Path| mounts.binds.iter().any(|bind| path.starts_with(bind));
         private.filter(|path| !is_covered(path)).try_for_each(|path| layer.whiteout(path))
     }
 
     /// Prepares the root file system and returns the plan that spawns the guest.
     pub(crate) fn build_rootfs(
         &self,
-        resident: &SandboxSetup<'_>,
+        setup: &SandboxSetup<'_>,
         filter: Vec<u8>,
     ) -> io::Result<SpawnPlan> {
-        let SandboxSetup { config, host, address, .. } = resident;
+        let SandboxSetup { config, host, address, .. } = setup;
         let layer = self.layer()?;
         let files = self.directory.join("files");
         self.cache.populate(&files, self.mounts, || self.populate_layer(&layer))?;
@@ -177,22 +177,22 @@ impl SandboxDirectory<'_> {
             }
             layer.write(&path, content, 0o644).map(drop)
         };
-        put("etc/hosts", hosts(resident).as_bytes())?;
+        put("etc/hosts", hosts(setup).as_bytes())?;
         put("etc/resolv.conf", resolv_conf(&host.net).as_bytes())?;
         if self.mounts.image.is_none() {
             // These determine which addresses of a name glibc returns, and their order.
             put("etc/host.conf", b"multi on\n")?;
             put("etc/gai.conf", b"")?;
         }
-        put("etc/hostname", format!("{}\n", resident.hostname()).as_bytes())?;
-        container_files::populate(&layer, resident)?;
+        put("etc/hostname", format!("{}\n", setup.hostname()).as_bytes())?;
+        container_files::populate(&layer, setup)?;
         let has_sdk = config.sdk_command_id.is_some();
         for (path, content) in EXECUTABLES.iter().filter(|_| has_sdk) {
             layer.write(Path::new(path), content, 0o755)?;
         }
         let mut plan = SpawnPlan::default();
         plan.disks.extend(disk_mount_point(self.directory));
-        self.plan_mounts(&mut plan, resident)?;
+        self.plan_mounts(&mut plan, setup)?;
         interface::configure_interfaces(&mut plan, *address);
         procfs::mask_kernel_entries(&mut plan, config.limits)?;
         if config.container.has_open_stdin {
@@ -208,10 +208,10 @@ impl SandboxDirectory<'_> {
         Ok(plan)
     }
 
-    fn plan_mounts(&self, plan: &mut SpawnPlan, resident: &SandboxSetup<'_>) -> io::Result<()> {
+    fn plan_mounts(&self, plan: &mut SpawnPlan, setup: &SandboxSetup<'_>) -> io::Result<()> {
         // Signals to the guest's process group must not reach our parent.
         plan.require("create a session", libc::SYS_setsid, []);
-        let name = resident.hostname();
+        let name = setup.hostname();
         let length = name.len() as u64;
         let name = plan.add_c_string(name);
         plan.attempt(libc::SYS_sethostname, [name, length]);
@@ -219,20 +219,20 @@ impl SandboxDirectory<'_> {
         mount(plan, "make the mounts private", "none", "/", "", private, "");
         // Use short relative paths from here on, because guests see them in /proc/self/mounts.
         chdir(plan, "enter the sandbox directory", &self.directory.to_string_lossy());
-        self.mount_files(plan, resident)?;
-        self.limit_writes(plan, resident.config)?;
+        self.mount_files(plan, setup)?;
+        self.limit_writes(plan, setup.config)?;
         mount(plan, "mount /proc", "proc", "root/proc", "proc", 0, "");
-        sysfs::mount_sysfs(plan, self.directory, resident.config.limits)?;
+        sysfs::mount_sysfs(plan, self.directory, setup.config.limits)?;
         bind(plan, "mount /dev", "dev", "root/dev");
         mount_devpts(plan);
-        mount_tmpfs(plan, Path::new(SHM_DIRECTORY), "root/dev/shm", resident.config);
+        mount_tmpfs(plan, Path::new(SHM_DIRECTORY), "root/dev/shm", setup.config);
         for node in ["null", "zero", "full", "tty"] {
             let what = format!("mount /dev/{node}");
-            let (real, own) = (format!("/dev/{node}"), format!("root/dev/{node}"));
-            bind(plan, what, &real, &own);
-            remount_read_only(plan, &own); // these are the local machine's nodes, so protect their owner, mode and times
+            let (real, target) = (format!("/dev/{node}"), format!("root/dev/{node}"));
+            bind(plan, what, &real, &target);
+            remount_read_only(plan, &target); // these are the local machine's nodes, so protect their owner, mode and times
         }
-        if resident.config.sdk_command_id.is_some() {
+        if setup.config.sdk_command_id.is_some() {
             // A separate tmpfs is unaffected by a full disk.
             fs::create_dir(self.directory.join(&MESSAGE_DIRECTORY[1..]))?;
             let to = format!("root{MESSAGE_DIRECTORY}");
@@ -245,7 +245,7 @@ impl SandboxDirectory<'_> {
         plan.require(what, libc::SYS_pivot_root, [here, here]);
         plan.require(what, libc::SYS_umount2, [here, libc::MNT_DETACH as u64]);
         chdir(plan, what, "/");
-        enter_workdir(plan, resident.config);
+        enter_workdir(plan, setup.config);
         Ok(())
     }
 
@@ -314,18 +314,18 @@ impl SandboxDirectory<'_> {
         Ok(path.to_string_lossy().into_owned())
     }
 
-    /// Mounts an overlay at `place`, with local directories as its lower layers, uppermost first.
+    /// Mounts an overlay at `target`, with local directories as its lower layers, uppermost first.
     fn mount_overlay(
         &self,
         plan: &mut SpawnPlan,
         index: usize,
         lower: &[PathBuf],
-        place: &str,
+        target: &str,
     ) -> io::Result<()> {
-        let rights = if is_real_root() { "" } else { ",userxattr" };
-        if place.contains(SEPARATORS) {
+        let xattr_option = if is_real_root() { "" } else { ",userxattr" };
+        if target.contains(SEPARATORS) {
             let message = format!(
-                "cannot mount `{place}` in a guest: overlayfs paths must not contain `,`, \
+                "cannot mount `{target}` in a guest: overlayfs paths must not contain `,`, \
                  `:` or `\\`; rename the directory"
             );
             return Err(io::Error::other(message));
@@ -345,10 +345,11 @@ impl SandboxDirectory<'_> {
         let below = below.join(":");
         // A nested overlay's upper directory lies hidden inside its parent's, which requires
         // `index=off`.
-        let layers =
-            format!("lowerdir={below},upperdir=files{place},workdir={work},index=off{rights}");
-        let what = format!("mount an overlay on {place}");
-        let to = format!("root{place}");
+        let layers = format!(
+            "lowerdir={below},upperdir=files{target},workdir={work},index=off{xattr_option}"
+        );
+        let what = format!("mount an overlay on {target}");
+        let to = format!("root{target}");
         mount(plan, what, "overlay", &to, "overlay", libc::MS_NODEV, &layers);
         Ok(())
     }
@@ -359,27 +360,27 @@ impl SandboxDirectory<'_> {
             config.read_only_paths.iter().any(|it| Path::new(directory).starts_with(it))
         };
         for directory in config.volumes.iter().filter(|it| config.is_read_only || is_inside(it)) {
-            let place = format!("root{}", self.ensure_dir(directory)?);
-            bind_to_self(plan, directory, &place);
+            let target = format!("root{}", self.ensure_dir(directory)?);
+            bind_to_self(plan, directory, &target);
         }
-        let mut only_read = Vec::new();
+        let mut read_only = Vec::new();
         if config.is_read_only {
-            only_read.push("root".to_owned());
+            read_only.push("root".to_owned());
             let lower = self.mounts.directories.keys().filter(|path| path.parent().is_some());
             for directory in lower.filter(|path| !self.mounts.binds.contains(*path)) {
-                only_read.push(format!("root{}", self.ensure_dir(directory)?));
+                read_only.push(format!("root{}", self.ensure_dir(directory)?));
             }
         }
         for path in &config.read_only_paths {
-            let place = format!("root{}", self.file_path(Path::new(path))?);
-            bind_to_self(plan, path, &place);
-            only_read.push(place);
+            let target = format!("root{}", self.file_path(Path::new(path))?);
+            bind_to_self(plan, path, &target);
+            read_only.push(target);
         }
         // Without root, the layer is in the local /dev/shm, whose flags cannot be cleared.
         let locked = if geteuid().is_root() { 0 } else { libc::MS_NOSUID };
         let flags = libc::MS_BIND | libc::MS_REMOUNT | libc::MS_RDONLY | libc::MS_NODEV | locked;
-        for place in only_read {
-            mount(plan, "remount files read-only", "", &place, "", flags, "");
+        for target in read_only {
+            mount(plan, "remount files read-only", "", &target, "", flags, "");
         }
         Ok(())
     }
@@ -390,9 +391,9 @@ fn mirror_directory(layer: &GuestRoot, directory: &Path) -> io::Result<()> {
     if layer.exists(directory) {
         return Ok(());
     }
-    let own = layer.ensure_dir(directory)?;
+    let copy = layer.ensure_dir(directory)?;
     match fs::metadata(directory) {
-        Ok(about) => copy_ownership(&fs::File::open(own)?, &about),
+        Ok(metadata) => copy_ownership(&fs::File::open(copy)?, &metadata),
         Err(_) => Ok(()),
     }
 }
@@ -469,9 +470,9 @@ fn bind(plan: &mut SpawnPlan, what: impl Into<String>, from: &str, to: &str) {
 }
 
 /// Bind-mounts a path recursively onto itself, so that it can have its own mount flags.
-fn bind_to_self(plan: &mut SpawnPlan, path: &str, place: &str) {
+fn bind_to_self(plan: &mut SpawnPlan, path: &str, target: &str) {
     let what = format!("mount {path}");
-    mount(plan, what, place, place, "", libc::MS_BIND | libc::MS_REC, "");
+    mount(plan, what, target, target, "", libc::MS_BIND | libc::MS_REC, "");
 }
 
 /// Adds a write to a /proc file to the plan, for settings that affect only the guest.
@@ -486,8 +487,8 @@ fn write_proc_setting(plan: &mut SpawnPlan, path: &str, value: &str) {
 /// permission for the path anyway.
 fn remount_read_only(plan: &mut SpawnPlan, path: &str) {
     let (path, nothing) = (plan.add_c_string(path), plan.add_c_string(""));
-    let narrower = libc::MS_NOSUID | libc::MS_NOEXEC;
-    let read_only = libc::MS_BIND | libc::MS_REMOUNT | libc::MS_RDONLY | narrower;
+    let restrictions = libc::MS_NOSUID | libc::MS_NOEXEC;
+    let read_only = libc::MS_BIND | libc::MS_REMOUNT | libc::MS_RDONLY | restrictions;
     let args = [nothing, path, nothing, read_only, 0];
     if is_real_root() {
         plan.require("mount kernel files read-only", libc::SYS_mount, args)
@@ -648,12 +649,12 @@ fn hosts(setup: &SandboxSetup<'_>) -> String {
     const IPV6: &str = "::1\tlocalhost ip6-localhost ip6-loopback\n\
         fe00::0\tip6-localnet\nff00::0\tip6-mcastprefix\nff02::1\tip6-allnodes\nff02::2\tip6-allrouters\n";
     let name = setup.hostname();
-    let own = setup.address.map(|address| match &setup.config.container.domain_name {
+    let host_entry = setup.address.map(|address| match &setup.config.container.domain_name {
         Some(domain) => format!("{address}\t{name}.{domain} {name}\n"),
         None => format!("{address}\t{name}\n"),
     });
     let ipv6 = if setup.config.container.has_ipv6 { IPV6 } else { "" };
-    format!("127.0.0.1\tlocalhost\n{ipv6}{}", own.unwrap_or_default())
+    format!("127.0.0.1\tlocalhost\n{ipv6}{}", host_entry.unwrap_or_default())
 }
 
 fn resolv_conf(net: &Net) -> String {

@@ -49,25 +49,25 @@ pub(crate) async fn run_with(
             host.out.report_unsupported(&what);
         }
     })?;
-    let (door, mut visitors) = mpsc::channel(1);
-    if let Some(visitor) = first {
-        let _ = door.try_send(visitor); // the channel has capacity for one
+    let (session_sender, mut sessions) = mpsc::channel(1);
+    if let Some(session) = first {
+        let _ = session_sender.try_send(session); // the channel has capacity for one
     }
-    *sandbox.files.store().exec_sender.lock() = Some(door);
+    *sandbox.files.store().exec_sender.lock() = Some(session_sender);
     handle.set_disk(GuestDisk::new(&config, &host, sandbox.files.store()));
     // The inspector reads the sandbox while this task waits, so no lock is held across an await.
     let sandbox = Arc::new(Mutex::new(sandbox));
     handle.inspector().attach(sandbox.clone());
     let timer = handle.timer();
-    let mut is_asked = false;
+    let mut is_stopping = false;
     loop {
-        if let Ok(visitor) = visitors.try_recv() {
-            start_exec_session(&mut sandbox.lock(), visitor);
+        if let Ok(session) = sessions.try_recv() {
+            start_exec_session(&mut sandbox.lock(), session);
         }
         if let Ok(command) = commands.try_recv() {
             handle_request(&mut sandbox.lock(), &config, command);
         }
-        let rest =
+        let result =
             poll_fn(|cx| Poll::Ready(run_batch_with_consoles(&mut sandbox.lock(), cx))).await;
         if sandbox.lock().computation.is_endless {
             return pending().await;
@@ -78,7 +78,7 @@ pub(crate) async fn run_with(
             continue; // wakeups during the wait are lost, so poll the guest's operations again
         }
         let debt = uncharged_cpu_time(&sandbox.lock());
-        match rest {
+        match result {
             BatchResult::Exited(0) => return Ok(()),
             BatchResult::Exited(status) => {
                 let output = sandbox.lock().output.log().exit_message.clone();
@@ -86,8 +86,8 @@ pub(crate) async fn run_with(
             }
             BatchResult::Idle(time) if debt < TICK => tokio::select! {
                 biased;
-                () = shutdown.requested(), if !is_asked => {} // handled below
-                Some(visitor) = visitors.recv() => start_exec_session(&mut sandbox.lock(), visitor),
+                () = shutdown.requested(), if !is_stopping => {} // handled below
+                Some(session) = sessions.recv() => start_exec_session(&mut sandbox.lock(), session),
                 Some(command) = commands.recv() => handle_request(&mut sandbox.lock(), &config, command),
                 () = next_wakeup() => {}
                 () = sleep_or_pending(timer, time.map(|time| time + sandbox.lock().ahead())) => {}
@@ -104,8 +104,8 @@ pub(crate) async fn run_with(
                 }
             }
         }
-        if !is_asked && shutdown.is_requested() {
-            is_asked = true;
+        if !is_stopping && shutdown.is_requested() {
+            is_stopping = true;
             sandbox.lock().terminate();
         }
     }

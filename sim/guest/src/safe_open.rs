@@ -70,8 +70,8 @@ impl GuestRoot {
     /// Returns the device number and mount ID of a path, or of the symlink itself if `is_link`.
     pub(crate) fn mount_ids(&self, path: &Path, is_link: bool) -> Option<(u64, u64)> {
         let file = self.find(path, !is_link).ok()?;
-        let about = rustix::fs::statx(&file, "", AtFlags::EMPTY_PATH, StatxFlags::MNT_ID).ok()?;
-        Some((libc::makedev(about.stx_dev_major, about.stx_dev_minor), about.stx_mnt_id))
+        let stat = rustix::fs::statx(&file, "", AtFlags::EMPTY_PATH, StatxFlags::MNT_ID).ok()?;
+        Some((libc::makedev(stat.stx_dev_major, stat.stx_dev_minor), stat.stx_mnt_id))
     }
 
     /// Returns an `O_PATH` fd. `follows` is true if a final symlink is followed.
@@ -173,8 +173,8 @@ impl GuestRoot {
         };
         let directory = self.create_dirs(parent, links_left)?;
         // `resolve` does not follow a symlink in `parent` that exists only in the lower layer.
-        let own_flags = flags | OFlags::NOFOLLOW | OFlags::CLOEXEC;
-        if let Ok(existing) = rustix::fs::openat(&directory, name, own_flags, Mode::empty()) {
+        let entry_flags = flags | OFlags::NOFOLLOW | OFlags::CLOEXEC;
+        if let Ok(existing) = rustix::fs::openat(&directory, name, entry_flags, Mode::empty()) {
             return Ok(existing);
         }
         let is_removed = is_whiteout(&directory, name);
@@ -193,14 +193,14 @@ impl GuestRoot {
             rustix::fs::unlinkat(&directory, name, AtFlags::empty())?;
         }
         rustix::fs::mkdirat(&directory, name, Mode::from_raw_mode(0o755))?;
-        let made = rustix::fs::openat(&directory, name, own_flags, Mode::empty())?;
+        let created = rustix::fs::openat(&directory, name, entry_flags, Mode::empty())?;
         if let Some(below) = below {
             copy_dir_ownership(&directory, name, &below)?;
         }
         if is_removed {
-            set_opaque(&fd::link(&made))?;
+            set_opaque(&fd::link(&created))?;
         }
-        Ok(made)
+        Ok(created)
     }
 }
 
@@ -210,23 +210,23 @@ fn copy_dir_ownership(
     name: &OsStr,
     other: &OwnedFd,
 ) -> rustix::io::Result<()> {
-    let about = rustix::fs::fstat(other)?;
-    if !FileType::from_raw_mode(about.st_mode).is_dir() {
+    let stat = rustix::fs::fstat(other)?;
+    if !FileType::from_raw_mode(stat.st_mode).is_dir() {
         return Ok(());
     }
     if rustix::process::geteuid().is_root() {
-        let (owner, group) = (Uid::from_raw(about.st_uid), Gid::from_raw(about.st_gid));
+        let (owner, group) = (Uid::from_raw(stat.st_uid), Gid::from_raw(stat.st_gid));
         rustix::fs::chownat(directory, name, Some(owner), Some(group), AtFlags::SYMLINK_NOFOLLOW)?;
     }
-    let rights = Mode::from_raw_mode(about.st_mode & 0o7777);
-    rustix::fs::chmodat(directory, name, rights, AtFlags::empty())
+    let mode = Mode::from_raw_mode(stat.st_mode & 0o7777);
+    rustix::fs::chmodat(directory, name, mode, AtFlags::empty())
 }
 
 /// Returns true if the entry is an overlayfs whiteout.
 fn is_whiteout(directory: &OwnedFd, name: &OsStr) -> bool {
-    let about = rustix::fs::statat(directory, name, AtFlags::SYMLINK_NOFOLLOW);
-    about.is_ok_and(|about| {
-        FileType::from_raw_mode(about.st_mode) == FileType::CharacterDevice && about.st_rdev == 0
+    let stat = rustix::fs::statat(directory, name, AtFlags::SYMLINK_NOFOLLOW);
+    stat.is_ok_and(|stat| {
+        FileType::from_raw_mode(stat.st_mode) == FileType::CharacterDevice && stat.st_rdev == 0
     })
 }
 

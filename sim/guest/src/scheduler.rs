@@ -163,7 +163,7 @@ impl<C> Scheduler<C> {
     }
 
     pub(crate) fn has_job(&self, thread: ThreadId) -> bool {
-        self.jobs.iter().any(|(own, _)| *own == thread)
+        self.jobs.iter().any(|(other, _)| *other == thread)
     }
 
     pub(crate) fn take_jobs(&mut self) -> Vec<(ThreadId, Job<C>)> {

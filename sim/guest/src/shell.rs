@@ -36,12 +36,8 @@ pub enum ShellError {
 }
 
 /// Runs a shell on `host` until it exits, with the environment and image of the host's container.
-pub async fn shell(
-    host: Host,
-    launch: ProcessSpec,
-    mut console: Console,
-) -> Result<(), ShellError> {
-    let config = shell_config(launch, console.is_terminal())?;
+pub async fn shell(host: Host, spec: ProcessSpec, mut console: Console) -> Result<(), ShellError> {
+    let config = shell_config(spec, console.is_terminal())?;
     if console.is_terminal() {
         let name = host.name();
         console.print_line(&format!(
@@ -49,26 +45,26 @@ pub async fn shell(
         ));
     }
     let store = GuestFiles::for_host(&host);
-    let (left, leaves) = oneshot::channel();
-    let door = store.exec_sender.lock().clone();
-    let door = door.filter(|door| !door.is_closed());
-    let files = match door {
+    let (exit_sender, exit_receiver) = oneshot::channel();
+    let session_sender = store.exec_sender.lock().clone();
+    let session_sender = session_sender.filter(|session_sender| !session_sender.is_closed());
+    let files = match session_sender {
         Some(_) => Vec::new(),
         None => read_disk_files(&host).await,
     };
-    let visitor = ExecSession { config, files, console, exit_sender: left };
-    if let Some(door) = door {
-        let _ = door.try_send(visitor); // a failed send is reported below
-        leaves.await.map_err(|_| ShellError::HostExited)??;
+    let session = ExecSession { config, files, console, exit_sender };
+    if let Some(session_sender) = session_sender {
+        let _ = session_sender.try_send(session); // a failed send is reported below
+        exit_receiver.await.map_err(|_| ShellError::HostExited)??;
         return Ok(());
     }
     // An idle init process for the sandbox.
-    let nothing = ["sleep", "infinity"].map(str::to_owned);
-    let nothing = Config::from_command(&nothing, Path::new("/"), &ProcessSpec::default())?;
+    let idle = ["sleep", "infinity"].map(str::to_owned);
+    let idle = Config::from_command(&idle, Path::new("/"), &ProcessSpec::default())?;
     tokio::select! {
         biased;
-        left = leaves => Ok(left.map_err(|_| ShellError::HostExited)?.map(drop)?),
-        ended = run_with(Some(visitor), nothing, host, Shutdown::never()) => {
+        exit_sender = exit_receiver => Ok(exit_sender.map_err(|_| ShellError::HostExited)?.map(drop)?),
+        ended = run_with(Some(session), idle, host, Shutdown::never()) => {
             ended?;
             Err(ShellError::HostExited)
         }
@@ -76,8 +72,8 @@ pub async fn shell(
 }
 
 /// Resolves the shell: `bash` for line editing, or else `sh`.
-fn shell_config(mut launch: ProcessSpec, is_terminal: bool) -> Result<Config, Diagnostics> {
-    let mut set = |name: &str, value: &str| launch.env.insert(name.to_owned(), value.to_owned());
+fn shell_config(mut spec: ProcessSpec, is_terminal: bool) -> Result<Config, Diagnostics> {
+    let mut set = |name: &str, value: &str| spec.env.insert(name.to_owned(), value.to_owned());
     set("BASH_FUNC_command_not_found_handle%%", NOT_FOUND);
     if is_terminal {
         let terminal = std::env::var("TERM").unwrap_or_default();
@@ -86,14 +82,14 @@ fn shell_config(mut launch: ProcessSpec, is_terminal: bool) -> Result<Config, Di
         // Disable job control, because a stopped job could never be resumed.
         set("PROMPT_COMMAND", "set +m");
     }
-    if let Some(image) = launch.image.take() {
+    if let Some(image) = spec.image.take() {
         let mut found = |words: &[&str]| {
-            launch.args = words.iter().map(|word| (*word).to_owned()).collect();
-            Config::from_image(&launch, &image, &ProjectView::default())
+            spec.args = words.iter().map(|word| (*word).to_owned()).collect();
+            Config::from_image(&spec, &image, &ProjectView::default())
         };
         return found(&["bash", "--norc"]).or_else(|_| found(&["sh"]));
     }
-    let found = |guest| Config::resolve_in(guest, Path::new("/"), &launch, &MountCache::default());
+    let found = |guest| Config::resolve_in(guest, Path::new("/"), &spec, &MountCache::default());
     found(Guest::new("bash").arg("--norc")).or_else(|_| found(Guest::new("sh")))
 }
 

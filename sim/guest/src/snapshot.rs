@@ -25,11 +25,11 @@ use crate::sys::host_ns;
 /// Fails if the files cannot be read or the directory cannot be written.
 pub fn save(host: &Host, into: &Path) -> io::Result<u64> {
     let (mut size_bytes, now) = (0, host_ns(libc::CLOCK_REALTIME).into());
-    for (name, files, place) in snapshot_dirs(host)? {
+    for (name, files, directory) in snapshot_dirs(host)? {
         let copy = into.join(name);
         fs::create_dir_all(&copy)?;
-        size_bytes += copy_directory(&place, &copy)?;
-        let times = files.timestamps.save(&place, (files.created.virtual_s * S).into(), now)?;
+        size_bytes += copy_directory(&directory, &copy)?;
+        let times = files.timestamps.save(&directory, (files.created.virtual_s * S).into(), now)?;
         fs::write(copy.with_extension("times"), times)?;
     }
     Ok(size_bytes)
@@ -41,12 +41,12 @@ pub fn save(host: &Host, into: &Path) -> io::Result<u64> {
 /// # Errors
 /// Fails if the snapshot cannot be read or does not fit on the disk.
 pub fn restore(host: &Host, from: &Path) -> io::Result<()> {
-    for (name, files, place) in snapshot_dirs(host)? {
-        if fs::read_dir(&place)?.next().is_none() {
+    for (name, files, directory) in snapshot_dirs(host)? {
+        if fs::read_dir(&directory)?.next().is_none() {
             let copy = from.join(name);
-            copy_directory(&copy, &place)?;
+            copy_directory(&copy, &directory)?;
             let times = fs::read(copy.with_extension("times"))?;
-            files.timestamps.restore(&place, &times, host_ns(libc::CLOCK_REALTIME).into());
+            files.timestamps.restore(&directory, &times, host_ns(libc::CLOCK_REALTIME).into());
         }
     }
     Ok(())
@@ -55,8 +55,8 @@ pub fn restore(host: &Host, from: &Path) -> io::Result<()> {
 /// Returns the directories that hold a guest's files, each with its name in a snapshot and its file
 /// system.
 fn snapshot_dirs(host: &Host) -> io::Result<Vec<(String, Arc<GuestFiles>, PathBuf)>> {
-    let own = GuestFiles::for_host(host);
-    let mut directories = vec![("files".to_owned(), own.clone(), own.ensure_dir("/")?)];
+    let store = GuestFiles::for_host(host);
+    let mut directories = vec![("files".to_owned(), store.clone(), store.ensure_dir("/")?)];
     for (index, volume) in volumes(host).enumerate() {
         let source = volume.source()?;
         directories.push((format!("volume{index}"), volume.files, source));
@@ -71,15 +71,15 @@ pub(crate) fn copy_directory(from: &Path, to: &Path) -> io::Result<u64> {
     entries.sort_by_cached_key(fs::DirEntry::file_name); // tmpfs lists entries by creation order
     let mut size_bytes = 0;
     for entry in entries {
-        let (own, copy) = (entry.path(), to.join(entry.file_name()));
+        let (source, copy) = (entry.path(), to.join(entry.file_name()));
         let kind = entry.file_type()?;
         if kind.is_symlink() {
-            symlink(fs::read_link(&own)?, &copy)?;
+            symlink(fs::read_link(&source)?, &copy)?;
         } else if kind.is_dir() {
             fs::create_dir(&copy)?;
-            size_bytes += copy_directory(&own, &copy)?;
+            size_bytes += copy_directory(&source, &copy)?;
         } else if kind.is_file() {
-            size_bytes += copy_file(&own, &copy)?;
+            size_bytes += copy_file(&source, &copy)?;
         } else if kind.is_char_device() && entry.metadata()?.rdev() == 0 {
             rustix::fs::mknodat(CWD, &copy, FileType::CharacterDevice, Mode::empty(), 0)?;
         }
@@ -93,10 +93,10 @@ pub(crate) fn copy_directory(from: &Path, to: &Path) -> io::Result<u64> {
 
 /// Copies a file with its owner and mode. Returns its size in bytes, without holes.
 pub(crate) fn copy_file(from: &Path, to: &Path) -> io::Result<u64> {
-    let own = File::open(from)?;
+    let source = File::open(from)?;
     let copy = File::options().write(true).create(true).truncate(true).mode(0o600).open(to)?; // the file may be a secret
-    let size_bytes = sparse::copy(&own, &copy)?;
-    copy_ownership(&copy, &own.metadata()?)?;
+    let size_bytes = sparse::copy(&source, &copy)?;
+    copy_ownership(&copy, &source.metadata()?)?;
     Ok(size_bytes)
 }
 

@@ -97,7 +97,7 @@ impl GuestSocket {
     pub(crate) fn connected_to(&self) -> Option<SocketAddrV4> {
         match &self.state {
             SocketState::Connecting { .. } | SocketState::Failed(_) | SocketState::Closed => None,
-            SocketState::Open(exchange) if exchange.is_finished() => None,
+            SocketState::Open(relay) if relay.is_finished() => None,
             _ => self.peer,
         }
     }
@@ -180,24 +180,24 @@ const ANY: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::UNSPECIFIED, 0);
 impl GuestSockets {
     pub(crate) fn new(
         net: Net,
-        own: Option<IpAddr>,
+        address: Option<IpAddr>,
         has_ipv6: bool,
         directory: &Path,
         poller: Arc<Poller>,
     ) -> io::Result<Self> {
-        let meeting = SocketRendezvous::new(directory)?;
+        let rendezvous = SocketRendezvous::new(directory)?;
         Ok(Self {
-            sockfs_device: meeting.sockfs_device(),
+            sockfs_device: rendezvous.sockfs_device(),
             net,
-            host_address: match own {
-                Some(IpAddr::V4(own)) => own,
+            host_address: match address {
+                Some(IpAddr::V4(address)) => address,
                 _ => Ipv4Addr::LOCALHOST,
             },
             has_ipv6,
             all: BTreeMap::new(),
             by_inode: BTreeMap::new(),
             next: 0,
-            rendezvous: meeting,
+            rendezvous,
             ready: ReadySockets::new(poller),
             emulated_reads: BTreeSet::new(),
             udp_errors: BTreeSet::new(),
@@ -211,9 +211,9 @@ impl GuestSockets {
     }
 
     /// Returns the emulated socket with this `fstat` result, if any.
-    pub(crate) fn find_by_stat(&self, about: &Stat) -> Option<SocketId> {
-        let is_socket = FileType::from_raw_mode(about.st_mode).is_socket();
-        self.by_inode.get(&about.st_ino).copied().filter(|_| is_socket)
+    pub(crate) fn find_by_stat(&self, stat: &Stat) -> Option<SocketId> {
+        let is_socket = FileType::from_raw_mode(stat.st_mode).is_socket();
+        self.by_inode.get(&stat.st_ino).copied().filter(|_| is_socket)
     }
 
     pub(crate) fn get(&mut self, id: SocketId) -> Option<&mut GuestSocket> {
@@ -257,8 +257,8 @@ impl GuestSockets {
         if let Some(GuestSocket { state: SocketState::Route(port), ours: Some(ours), .. }) =
             self.all.get(&id)
         {
-            for answer in route::replies(self.host_address, self.has_ipv6, *port, requests) {
-                let _ = rustix::net::send(ours, &answer, rendezvous::NONBLOCKING); // replies that do not fit are dropped
+            for reply in route::replies(self.host_address, self.has_ipv6, *port, requests) {
+                let _ = rustix::net::send(ours, &reply, rendezvous::NONBLOCKING); // replies that do not fit are dropped
             }
         }
     }
@@ -284,7 +284,7 @@ impl GuestSockets {
             is_ipv6,
             ours: None,
             is_closed_by_guest: false,
-            inode: rustix::fs::fstat(file).map_or(0, |about| about.st_ino),
+            inode: rustix::fs::fstat(file).map_or(0, |stat| stat.st_ino),
             waker: self.ready.waker(id),
         };
         self.by_inode.insert(socket.inode, id);
@@ -360,8 +360,8 @@ impl GuestSockets {
         let id = self.insert(theirs, SocketState::Open(StreamRelay::accepted(stream)), is_ipv6);
         self.pair(id, theirs).ok()?;
         let socket = self.all.get_mut(&id)?;
-        if let SocketState::Open(exchange) = &mut socket.state {
-            exchange.apply_options(&options, theirs);
+        if let SocketState::Open(relay) = &mut socket.state {
+            relay.apply_options(&options, theirs);
         }
         (socket.local, socket.peer, socket.options) = (v4(local), Some(v4(peer)), options);
         self.ready.mark_ready(id);
@@ -372,7 +372,7 @@ impl GuestSockets {
     /// to the previous one.
     pub(crate) fn has_request(&mut self, id: SocketId) -> bool {
         match self.get_or_ebadf(id).map(|socket| &mut socket.state) {
-            Ok(SocketState::Open(exchange)) => std::mem::take(&mut exchange.awaits_request),
+            Ok(SocketState::Open(relay)) => std::mem::take(&mut relay.awaits_request),
             _ => false,
         }
     }
@@ -401,8 +401,8 @@ impl GuestSockets {
                 continue;
             };
             socket.is_closed_by_guest |= events.contains(EventFlags::HUP);
-            if let SocketState::Open(exchange) = &mut socket.state {
-                exchange.record_events(events);
+            if let SocketState::Open(relay) = &mut socket.state {
+                relay.record_events(events);
             }
             if matches!(socket.state, SocketState::Listening { .. }) {
                 if socket.is_closed_by_guest {
@@ -415,8 +415,8 @@ impl GuestSockets {
                 continue;
             };
             let requests = socket.relay(&mut self.buffer);
-            if let SocketState::Open(exchange) = &mut socket.state {
-                bytes += std::mem::take(&mut exchange.bytes);
+            if let SocketState::Open(relay) = &mut socket.state {
+                bytes += std::mem::take(&mut relay.bytes);
             }
             let is_over = match socket.state {
                 SocketState::Closed => true,

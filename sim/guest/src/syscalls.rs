@@ -95,7 +95,7 @@ pub(crate) fn describe_unsupported_abi(number: u32, architecture: u32) -> String
         _ => ("a 32-bit", number),
     };
     format!(
-        "{kind} system call (number {number}), which is not supported: use the 64-bit build of the program"
+        "{kind} syscall (number {number}), which is not supported: use the 64-bit build of the program"
     )
 }
 
@@ -131,8 +131,8 @@ impl Display for SyscallDisplay<'_> {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         let row = row(self.0.number);
         f.write_str(row.name)?;
-        for (place, index) in row.traced.iter().enumerate() {
-            f.write_str(if place == 0 { "(" } else { ", " })?;
+        for (position, index) in row.traced.iter().enumerate() {
+            f.write_str(if position == 0 { "(" } else { ", " })?;
             self.0.int(*index).fmt(f)?;
         }
         f.write_str(if row.traced.is_empty() { "()" } else { ")" })

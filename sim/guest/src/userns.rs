@@ -57,11 +57,10 @@ fn enter_with_subordinate_ids(uid: u32, gid: u32) -> io::Result<()> {
         ("_CONTAINERS_ROOTLESS_GID", gid),
     ];
     enter(&env, |pid| {
-        for (program, own, [first, count]) in
-            [("newuidmap", uid, users), ("newgidmap", gid, groups)]
+        for (program, id, [first, count]) in [("newuidmap", uid, users), ("newgidmap", gid, groups)]
         {
             let mut program = Command::new(program);
-            program.args([&pid.to_string(), "0", &own.to_string(), "1", "1", &first, &count]);
+            program.args([&pid.to_string(), "0", &id.to_string(), "1", "1", &first, &count]);
             if !program.stderr(Stdio::null()).status()?.success() {
                 return Err(io::ErrorKind::PermissionDenied.into());
             }

@@ -40,18 +40,18 @@ enum TerminalWait {
 }
 
 /// Spawns an exec session's command in this sandbox.
-pub(crate) fn start_exec_session(sandbox: &mut Sandbox, visitor: ExecSession) {
-    if let Ok(inside) = GuestRoot::for_process(sandbox.processes[0].pid) {
-        for (path, content) in &visitor.files {
+pub(crate) fn start_exec_session(sandbox: &mut Sandbox, session: ExecSession) {
+    if let Ok(root) = GuestRoot::for_process(sandbox.processes[0].pid) {
+        for (path, content) in &session.files {
             // Skip files that cannot be written.
-            let _ = inside.write(Path::new(path), content, 0o644);
+            let _ = root.write(Path::new(path), content, 0o644);
         }
     }
-    let ends = visitor.console.shell_fds().map_err(SpawnError::Process);
-    let plan = ends.map(|ends| rootfs::exec_plan(&visitor.config, ends, seccomp_filter()));
-    match plan.and_then(|plan| spawn_process(sandbox, plan, visitor.config.user, 0)) {
-        Ok(process) => sandbox.exec_sessions.push((process, visitor)),
-        Err(error) => drop(visitor.exit_sender.send(Err(Error::Start(error)))), // the caller may be gone
+    let ends = session.console.shell_fds().map_err(SpawnError::Process);
+    let plan = ends.map(|ends| rootfs::exec_plan(&session.config, ends, seccomp_filter()));
+    match plan.and_then(|plan| spawn_process(sandbox, plan, session.config.user, 0)) {
+        Ok(process) => sandbox.exec_sessions.push((process, session)),
+        Err(error) => drop(session.exit_sender.send(Err(Error::Start(error)))), // the caller may be gone
     }
 }
 
@@ -84,14 +84,14 @@ pub(super) fn spawn_process(
 /// the sandbox is otherwise idle.
 pub(crate) fn run_batch_with_consoles(sandbox: &mut Sandbox, cx: &mut Context<'_>) -> BatchResult {
     loop {
-        let rest = run_batch(sandbox, cx);
+        let result = run_batch(sandbox, cx);
         if sandbox.exec_sessions.is_empty() || sandbox.computation.is_endless {
-            return rest;
+            return result;
         }
         let (mut has_printed, mut may_be_signalled) = (false, false);
-        for (_, visitor) in &mut sandbox.exec_sessions {
-            has_printed |= visitor.console.relay();
-            may_be_signalled |= visitor.console.may_have_signalled();
+        for (_, session) in &mut sandbox.exec_sessions {
+            has_printed |= session.console.relay();
+            may_be_signalled |= session.console.may_have_signalled();
         }
         if may_be_signalled {
             sandbox.handle_sent_signal(None, libc::SIGINT);
@@ -99,24 +99,24 @@ pub(crate) fn run_batch_with_consoles(sandbox: &mut Sandbox, cx: &mut Context<'_
         if reap_exec_sessions(sandbox, cx) {
             return BatchResult::Busy;
         }
-        let BatchResult::Idle(time) = rest else {
-            return rest;
+        let BatchResult::Idle(time) = result else {
+            return result;
         };
-        let may_go_on = may_be_signalled || has_printed && has_blocked_writers(sandbox);
-        let mut consoles = sandbox.exec_sessions.iter().map(|(_, visitor)| &visitor.console);
+        let may_resume = may_be_signalled || has_printed && has_blocked_writers(sandbox);
+        let mut consoles = sandbox.exec_sessions.iter().map(|(_, session)| &session.console);
         let Some(console) = consoles.find(|console| console.is_terminal()) else {
-            if may_go_on {
+            if may_resume {
                 continue;
             }
             return BatchResult::Idle(time);
         };
-        let asks = terminal_wait(sandbox, console);
+        let waits = terminal_wait(sandbox, console);
         let at_most = |longest: Duration| time.map_or(longest, |time| time.min(longest));
-        if may_go_on && asks != TerminalWait::Also {
+        if may_resume && waits != TerminalWait::Also {
             console.wait(Some(SHORT_WAIT));
-        } else if asks == TerminalWait::Only {
+        } else if waits == TerminalWait::Only {
             console.wait(None);
-        } else if asks == TerminalWait::Also {
+        } else if waits == TerminalWait::Also {
             console.wait(Some(REAL_TIME_STEP));
             return BatchResult::Idle(Some(at_most(REAL_TIME_STEP)));
         } else {
@@ -129,38 +129,38 @@ pub(crate) fn run_batch_with_consoles(sandbox: &mut Sandbox, cx: &mut Context<'_
 /// any finished.
 fn reap_exec_sessions(sandbox: &mut Sandbox, cx: &mut Context<'_>) -> bool {
     let sessions = sandbox.exec_sessions.iter_mut();
-    let cancelled = sessions.filter_map(|(process, visitor)| {
-        visitor.exit_sender.poll_closed(cx).is_ready().then_some(*process)
+    let cancelled = sessions.filter_map(|(process, session)| {
+        session.exit_sender.poll_closed(cx).is_ready().then_some(*process)
     });
     for process in Vec::from_iter(cancelled) {
         sandbox.kill(process);
     }
     let has_ended = |process: ProcessId| !sandbox.processes[process].is_alive();
-    let gone: Vec<_> =
+    let finished: Vec<_> =
         sandbox.exec_sessions.extract_if(.., |(process, _)| has_ended(*process)).collect();
-    let has_left = !gone.is_empty();
-    for (process, ExecSession { console, exit_sender: left, .. }) in gone {
+    let has_finished = !finished.is_empty();
+    for (process, ExecSession { console, exit_sender, .. }) in finished {
         if console.is_terminal() {
             drop(console); // restores the terminal mode
             sandbox.handle_sent_signal(None, libc::SIGHUP);
         }
         let status = sandbox.processes[process].exit_status().unwrap_or_default();
-        let _ = left.send(Ok(status)); // the caller may be gone
+        let _ = exit_sender.send(Ok(status)); // the caller may be gone
     }
-    has_left
+    has_finished
 }
 
 /// Returns true if a thread may be waiting for space in a console.
 fn has_blocked_writers(sandbox: &Sandbox) -> bool {
-    let mut living =
+    let mut live =
         sandbox.scheduler.live_threads().iter().map(|thread| &sandbox.scheduler[*thread]);
-    living.any(|thread| thread.written.is_some() || thread.retried_syscall.is_some())
+    live.any(|thread| thread.written.is_some() || thread.retried_syscall.is_some())
 }
 
 fn terminal_wait(sandbox: &Sandbox, console: &Console) -> TerminalWait {
-    let living = sandbox.scheduler.live_threads().iter().map(|thread| &sandbox.scheduler[*thread]);
-    let waiting = living.filter(|thread| thread.status() == ThreadStatus::Blocked);
-    let asks = waiting.map(|thread| {
+    let live = sandbox.scheduler.live_threads().iter().map(|thread| &sandbox.scheduler[*thread]);
+    let waiting = live.filter(|thread| thread.status() == ThreadStatus::Blocked);
+    let waits = waiting.map(|thread| {
         let files = &thread.wait().files;
         let keys = files.iter().filter(|(file, _)| console.is_terminal_fd(file));
         match keys.count() {
@@ -169,5 +169,5 @@ fn terminal_wait(sandbox: &Sandbox, console: &Console) -> TerminalWait {
             _ => TerminalWait::Also,
         }
     });
-    asks.max().unwrap_or(TerminalWait::Nothing)
+    waits.max().unwrap_or(TerminalWait::Nothing)
 }

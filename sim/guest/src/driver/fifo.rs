@@ -11,7 +11,7 @@ use crate::scheduler::fifo::FifoOpen;
 use crate::syscalls::changes::open_flags;
 use crate::tracee::{self, Registers, Syscall};
 
-/// Repeats the syscall in `at` without blocking. Returns `None` unless it is an open of a FIFO.
+/// Repeats the syscall in `regs` without blocking. Returns `None` unless it is an open of a FIFO.
 pub(super) fn open_fifo(
     sandbox: &mut Sandbox,
     thread: ThreadId,

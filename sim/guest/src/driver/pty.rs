@@ -147,8 +147,8 @@ fn complete_read(
     let mut data = buffers.read(tid, length);
     loop {
         is_ready(&file);
-        let room = buffers.total_len() - data.len() as u64;
-        let mut more = vec![0; fd::unread_bytes(&file).min(room) as usize];
+        let capacity = buffers.total_len() - data.len() as u64;
+        let mut more = vec![0; fd::unread_bytes(&file).min(capacity) as usize];
         match rustix::io::read(&file, &mut more) {
             Ok(count @ 1..) => data.extend(&more[..count]),
             _ => break,

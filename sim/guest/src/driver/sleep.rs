@@ -85,7 +85,7 @@ pub(super) fn retry_syscalls(sandbox: &mut Sandbox) {
     }
 }
 
-/// Executes the syscall in `at` with all signals blocked. Returns the stop at its exit, or `None`
+/// Executes the syscall in `regs` with all signals blocked. Returns the stop at its exit, or `None`
 /// if it slept and was interrupted again.
 fn try_syscall(tid: i32, regs: &Registers) -> Option<ThreadStop> {
     let blocked = tracee::blocked_signals(tid).ok()?;

@@ -17,7 +17,7 @@ pub(crate) struct FileId(usize);
 pub(crate) struct VirtualIds {
     /// Whether the local machine's root user is unmapped in the user namespace, so that its files
     /// show the overflow uid.
-    is_root_unknown: bool,
+    is_root_unmapped: bool,
     /// Real device numbers (`st_dev`), in order of first use.
     devices: Vec<u64>,
     /// File IDs, keyed by real device and inode number.
@@ -27,19 +27,19 @@ pub(crate) struct VirtualIds {
 }
 
 impl VirtualIds {
-    pub(crate) fn new(is_root_unknown: bool) -> Self {
-        Self { is_root_unknown, ..Self::default() }
+    pub(crate) fn new(is_root_unmapped: bool) -> Self {
+        Self { is_root_unmapped, ..Self::default() }
     }
 
     /// Maps a real uid or gid to the one that the guest sees.
     pub(crate) fn owner(&self, real: u32) -> u32 {
-        if self.is_root_unknown && real == OVERFLOW_UID { 0 } else { real }
+        if self.is_root_unmapped && real == OVERFLOW_UID { 0 } else { real }
     }
 
     /// Maps a real device number to the one that the guest sees.
     pub(crate) fn device(&mut self, real: u64) -> u64 {
         const FIRST: usize = 40;
-        let known = self.devices.iter().position(|own| *own == real);
+        let known = self.devices.iter().position(|other| *other == real);
         let index = known.unwrap_or_else(|| {
             self.devices.push(real);
             self.devices.len() - 1
@@ -48,10 +48,10 @@ impl VirtualIds {
     }
 
     /// Maps a real inode number on a device to the one that the guest sees.
-    pub(crate) fn inode(&mut self, system: u64, real: u64) -> u64 {
+    pub(crate) fn inode(&mut self, device: u64, real: u64) -> u64 {
         const FIRST: usize = 1_000;
         let next = (FIRST + self.inodes.len()) as u64;
-        let file = self.file(system, real);
+        let file = self.file(device, real);
         *self.inodes.entry(file).or_insert(next)
     }
 
@@ -71,7 +71,7 @@ mod tests {
         let mut numbers = VirtualIds::default();
         assert_eq!([65, 9, 65].map(|real| numbers.device(real)), [40, 41, 40]);
         let files = [(65, 7), (9, 7), (65, 7)];
-        let shown = files.map(|(system, real)| numbers.inode(system, real));
+        let shown = files.map(|(device, real)| numbers.inode(device, real));
         assert_eq!(shown, [1_000, 1_001, 1_000]);
     }
 }

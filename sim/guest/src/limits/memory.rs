@@ -136,8 +136,8 @@ impl Limits {
 
     fn count_page_faults(&mut self, processes: &Processes, process: ProcessId) {
         let Some(faults) = proc::page_faults(processes[process].pid) else { return };
-        let own = self.memory.processes.entry(process).or_default();
-        let previous = std::mem::replace(&mut own.page_faults, faults);
+        let usage = self.memory.processes.entry(process).or_default();
+        let previous = std::mem::replace(&mut usage.page_faults, faults);
         self.memory.growth_bytes += faults.saturating_sub(previous) * crate::sys::page_bytes();
     }
 
@@ -170,7 +170,7 @@ impl Limits {
         running: Option<ProcessId>,
     ) -> Option<ProcessId> {
         let measured = |process: ProcessId| {
-            self.memory.processes.get(&process).map_or(0, |own| own.anonymous_bytes)
+            self.memory.processes.get(&process).map_or(0, |usage| usage.anonymous_bytes)
         };
         let size = |process: &ProcessId| match running {
             Some(running) if running == *process => self

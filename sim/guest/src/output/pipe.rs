@@ -178,11 +178,12 @@ impl GuestOutput {
 
     pub(crate) fn is_same_pipe(&self, file: &OwnedFd) -> bool {
         let stats = rustix::fs::fstat(&self.pipe).ok().zip(rustix::fs::fstat(file).ok());
-        stats.is_some_and(|(own, other)| (own.st_dev, own.st_ino) == (other.st_dev, other.st_ino))
+        stats
+            .is_some_and(|(pipe, other)| (pipe.st_dev, pipe.st_ino) == (other.st_dev, other.st_ino))
     }
 
     /// Returns the device number of the kernel's pipefs.
     pub(crate) fn pipefs_device(&self) -> u64 {
-        rustix::fs::fstat(&self.pipe).map_or(0, |about| about.st_dev)
+        rustix::fs::fstat(&self.pipe).map_or(0, |stat| stat.st_dev)
     }
 }

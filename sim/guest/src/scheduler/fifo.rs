@@ -20,7 +20,7 @@ pub(crate) struct FifoOpen {
     fd: i32,
     /// Our duplicate of it.
     file: OwnedFd,
-    /// The flags that the guest asked for.
+    /// The flags that the guest requested.
     flags: i32,
     end: FifoEnd,
 }

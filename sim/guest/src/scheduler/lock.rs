@@ -79,13 +79,13 @@ impl<C> Scheduler<C> {
 
     /// Returns true if blocking this thread would create a cycle of processes waiting for locks.
     fn is_deadlock(&self, processes: &Processes, thread: ThreadId) -> bool {
-        let own = self.threads[thread].process;
+        let process = self.threads[thread].process;
         let waits = |thread: &ThreadId| self.threads[*thread].wait.lock_since.is_some();
         let mut next = Some(thread);
         for _ in 0..CHAIN_MAX {
             match next.and_then(|thread| self.lock_holder(processes, thread)) {
                 None => return false,
-                Some(holder) if holder == own => return true,
+                Some(holder) if holder == process => return true,
                 Some(holder) => next = self.threads_of(holder).into_iter().find(waits),
             }
         }
@@ -96,15 +96,15 @@ impl<C> Scheduler<C> {
     /// OFD locks have no owning process.
     fn lock_holder(&self, processes: &Processes, thread: ThreadId) -> Option<ProcessId> {
         let GuestThread { tid, registers, .. } = &self.threads[thread];
-        let Syscall { number, args: [file, command, place, ..] } = registers.syscall();
+        let Syscall { number, args: [file, command, flock, ..] } = registers.syscall();
         if number != libc::SYS_fcntl || command as i32 != libc::F_SETLKW {
             return None;
         }
-        let asked = tracee::read(*tid, place, size_of::<libc::flock>());
-        let query = [file, libc::F_GETLK as u64, place];
+        let request = tracee::read(*tid, flock, size_of::<libc::flock>());
+        let query = [file, libc::F_GETLK as u64, flock];
         self.inject_syscall(thread, libc::SYS_fcntl, query);
-        let pid = tracee::read_u32(*tid, place + offset_of!(libc::flock, l_pid) as u64)?;
-        tracee::write(*tid, place, &asked);
+        let pid = tracee::read_u32(*tid, flock + offset_of!(libc::flock, l_pid) as u64)?;
+        tracee::write(*tid, flock, &request);
         let is_holder =
             |id: &ProcessId| processes[*id].is_alive() && processes[*id].inner_pid == pid as i32;
         processes.ids().find(is_holder)

@@ -64,12 +64,12 @@ impl RunQueue {
         // Processes are scheduled round-robin. Within a process the thread is random, since Linux
         // guarantees no order.
         let process = threads[*self.ready.front()?].process;
-        let is_own = |place: &usize| threads[self.ready[*place]].process == process;
-        let place = match Vec::from_iter((0..self.ready.len()).filter(is_own))[..] {
+        let is_in_process = |index: &usize| threads[self.ready[*index]].process == process;
+        let index = match Vec::from_iter((0..self.ready.len()).filter(is_in_process))[..] {
             [only] => only,
-            ref places => random.choose(places),
+            ref indices => random.choose(indices),
         };
-        self.ready.swap(0, place);
+        self.ready.swap(0, index);
         self.current = self.ready.pop_front();
         self.current
     }

@@ -15,7 +15,7 @@ pub(super) fn mask_contains(signals: u64, signal: i32) -> bool {
 /// A thread's pending and blocked signals, as bitmasks.
 struct Signals {
     /// Signals pending for the thread. `shared` holds those pending for its process.
-    own: u64,
+    private: u64,
     shared: u64,
     blocked: u64,
 }
@@ -23,14 +23,14 @@ struct Signals {
 /// Returns the bitmask of signals pending for a thread or its process.
 pub(crate) fn pending(tid: i32) -> u64 {
     let signals = Signals::read(tid);
-    signals.own | signals.shared
+    signals.private | signals.shared
 }
 
 impl Signals {
     fn read(tid: i32) -> Self {
         tracee::signals(tid).map_or_else(
             || Self::read_from_proc(tid),
-            |[own, shared, blocked]| Self { own, shared, blocked },
+            |[private, shared, blocked]| Self { private, shared, blocked },
         )
     }
 
@@ -41,7 +41,7 @@ impl Signals {
             let signals = proc::field(&status, name);
             signals.map_or(0, |signals| u64::from_str_radix(signals, 16).unwrap_or(0))
         };
-        Self { own: field("SigPnd:"), shared: field("ShdPnd:"), blocked: field("SigBlk:") }
+        Self { private: field("SigPnd:"), shared: field("ShdPnd:"), blocked: field("SigBlk:") }
     }
 }
 
@@ -94,34 +94,34 @@ impl<C> Scheduler<C> {
                 continue;
             }
             let signals = Signals::read(tid);
-            let pending = signals.own | signals.shared;
+            let pending = signals.private | signals.shared;
             let mask = self.threads[thread].wait.mask;
-            let open = pending & !mask.unwrap_or(signals.blocked);
-            let halts = |signal: &i32| {
-                mask_contains(open, *signal) && processes[process].is_stopped_by(*signal)
+            let unblocked = pending & !mask.unwrap_or(signals.blocked);
+            let stops = |signal: &i32| {
+                mask_contains(unblocked, *signal) && processes[process].is_stopped_by(*signal)
             };
-            if STOP_SIGNALS.iter().any(halts) {
+            if STOP_SIGNALS.iter().any(stops) {
                 self.restart(processes, thread); // the syscall restarts after SIGCONT
                 continue;
             }
             let number = self.threads[thread].registers.syscall().number;
             let reads = self.threads[thread].wait.signalfd_mask;
-            let is_asked_for = number == libc::SYS_rt_sigtimedwait && open & reads != 0;
-            let is_wanted = is_asked_for
+            let is_awaited = number == libc::SYS_rt_sigtimedwait && unblocked & reads != 0;
+            let is_wanted = is_awaited
                 || (1..65).any(|signal| {
                     let (handler, _) = processes[process].action(signal);
-                    mask_contains(open, signal)
+                    mask_contains(unblocked, signal)
                         && (handler > libc::SIG_IGN as u64
                             || processes.is_fatal_signal(process, signal))
                 });
             let reads_signals = pending & signals.blocked & reads != 0;
             if is_wanted && mask.is_none() {
-                self.interrupt(processes, clock, thread, open);
+                self.interrupt(processes, clock, thread, unblocked);
             } else if is_wanted || reads_signals {
                 self.threads[thread].is_woken = true;
                 self.make_ready(thread);
             }
-            if is_wanted && signals.own == 0 {
+            if is_wanted && signals.private == 0 {
                 break; // a process-directed signal goes to one thread
             }
         }
@@ -141,13 +141,13 @@ impl<C> Scheduler<C> {
         let (_, flags) = processes[self.threads[thread].process].action(signal);
         let is_written = self.write_remaining_time(clock, thread, number);
         self.cancel_fifo_open(thread);
-        let own = &self.threads[thread];
-        let has_written = own.written.is_some_and(|bytes| bytes > 0);
+        let state = &self.threads[thread];
+        let has_written = state.written.is_some_and(|bytes| bytes > 0);
         // Syscalls with a timeout are not restarted. The deadline of a lock wait is only a retry
         // interval, and that of a POSIX message queue is absolute.
-        let is_timed =
-            own.wait.until_ns.is_some() && own.wait.lock_since.or(own.wait.ipc_since).is_none();
-        let is_restarted = !is_timed && own.is_restartable;
+        let is_timed = state.wait.until_ns.is_some()
+            && state.wait.lock_since.or(state.wait.ipc_since).is_none();
+        let is_restarted = !is_timed && state.is_restartable;
         if has_written || is_restarted && flags & libc::SA_RESTART as u64 != 0 {
             self.threads[thread].clear_deadline(); // it must not apply to the handler's syscalls
             self.restart(processes, thread);

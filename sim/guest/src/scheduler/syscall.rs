@@ -109,18 +109,18 @@ impl<C> Scheduler<C> {
         thread: ThreadId,
         number: i64,
     ) -> bool {
-        let own = &self.threads[thread];
-        let args = own.registers.syscall().args;
-        let (place, unit_ns) = match number {
+        let state = &self.threads[thread];
+        let args = state.registers.syscall().args;
+        let (address, unit_ns) = match number {
             libc::SYS_nanosleep => (args[1], 1),
             libc::SYS_clock_nanosleep if args[1] == 0 => (args[3], 1),
             sysno::SYS_select => (args[4], 1_000),
             libc::SYS_pselect6 => (args[4], 1),
             _ => return true,
         };
-        let until_ns = own.until_ns.unwrap_or(0);
+        let until_ns = state.until_ns.unwrap_or(0);
         let left_ns = until_ns.saturating_sub(clock.now_ns);
         let words = [left_ns / S, left_ns % S / unit_ns].map(u64::to_le_bytes);
-        place == 0 || tracee::try_write(own.tid, place, words.as_flattened())
+        address == 0 || tracee::try_write(state.tid, address, words.as_flattened())
     }
 }

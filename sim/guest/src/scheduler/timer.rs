@@ -66,8 +66,8 @@ struct TimerFd {
 
 /// Returns the `eventfd-id` of an fd, which identifies an eventfd across processes.
 fn eventfd_id(pid: i32, descriptor: i32) -> Option<u64> {
-    let about = proc::fdinfo(pid, descriptor);
-    proc::field(&about, "eventfd-id:")?.parse().ok()
+    let fdinfo = proc::fdinfo(pid, descriptor);
+    proc::field(&fdinfo, "eventfd-id:")?.parse().ok()
 }
 
 /// Returns the IDs of all eventfds that a process has open.
@@ -255,7 +255,8 @@ impl<C> Scheduler<C> {
     /// Drops timerfds that no process has open. `close` is not intercepted, so they would otherwise
     /// fire forever.
     pub(crate) fn forget_closed_timers(&mut self, processes: &Processes) {
-        let open: BTreeSet<u64> = processes.live().flat_map(|own| eventfds(own.pid)).collect();
+        let open: BTreeSet<u64> =
+            processes.live().flat_map(|process| eventfds(process.pid)).collect();
         self.timers.fds.retain(|timer| open.contains(&timer.number));
     }
 
@@ -269,11 +270,11 @@ impl<C> Scheduler<C> {
         number: i32,
         alarm: SignalTimer,
     ) {
-        let mut about = [0_u32; 32];
+        let mut siginfo = [0_u32; 32];
         let code = libc::SI_TIMER as u32;
-        (about[0], about[2], about[4]) = (alarm.signal as u32, code, number as u32);
-        (about[6], about[7]) = (alarm.value as u32, (alarm.value >> 32) as u32);
-        sys::signal::queue(processes[process].pid, alarm.thread, alarm.signal, &about);
+        (siginfo[0], siginfo[2], siginfo[4]) = (alarm.signal as u32, code, number as u32);
+        (siginfo[6], siginfo[7]) = (alarm.value as u32, (alarm.value >> 32) as u32);
+        sys::signal::queue(processes[process].pid, alarm.thread, alarm.signal, &siginfo);
         self.check_pending_signals(processes, clock, process);
     }
 

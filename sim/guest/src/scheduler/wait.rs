@@ -82,9 +82,9 @@ impl<C> Scheduler<C> {
         }
         let process = self.threads[thread].process;
         // A signal may have arrived before the thread blocked.
-        let is_unheard = std::mem::take(&mut self.threads[thread].has_unchecked_signal);
+        let is_unchecked = std::mem::take(&mut self.threads[thread].has_unchecked_signal);
         let reads_signals = wait.signalfd_mask != 0 && !wait.needs_restart;
-        let may_be_signalled = is_unheard || wait.mask.is_some() || reads_signals;
+        let may_be_signalled = is_unchecked || wait.mask.is_some() || reads_signals;
         self.threads[thread].wait = wait;
         self.threads[thread].status = ThreadStatus::Blocked;
         if may_be_signalled {
@@ -222,15 +222,15 @@ impl<C> Scheduler<C> {
     /// Wakes one waiter of each robust futex that the kernel has marked `FUTEX_OWNER_DIED`
     /// (get_robust_list(2)).
     pub(super) fn wake_robust_futex_waiters(&mut self) {
-        let is_left = |thread: &ThreadId| {
+        let has_dead_owner = |thread: &ThreadId| {
             let GuestThread { tid, wait, .. } = &self.threads[*thread];
             let word = wait.futex.as_ref().and_then(|futex| tracee::read_u32(*tid, futex.address));
             word.is_some_and(|word| word & libc::FUTEX_OWNER_DIED != 0)
         };
         let queues = self.futexes.iter();
-        let left = queues.filter(|(_, queue)| queue.front().is_some_and(is_left));
-        let left: Vec<FutexKey> = left.map(|(futex, _)| *futex).collect();
-        for futex in left {
+        let orphaned = queues.filter(|(_, queue)| queue.front().is_some_and(has_dead_owner));
+        let orphaned: Vec<FutexKey> = orphaned.map(|(futex, _)| *futex).collect();
+        for futex in orphaned {
             self.wake_futex(futex, 1);
         }
     }

@@ -48,22 +48,22 @@ impl GuestSockets {
         requested: SocketAddrV4,
     ) -> Result<(), i32> {
         self.check_ipv6_enabled(id, requested)?;
-        let own = self.get_or_ebadf(id)?;
+        let socket = self.get_or_ebadf(id)?;
         let mut address = requested;
-        if own.excludes(*address.ip()) {
+        if socket.excludes(*address.ip()) {
             return Err(libc::EINVAL);
         }
-        if own.options.is_ipv6_only() {
+        if socket.options.is_ipv6_only() {
             address.set_ip(LOCALHOST_V6); // `::1` is the only IPv6 address
         }
-        if own.local.port() != 0 {
+        if socket.local.port() != 0 {
             let ip = *address.ip();
             let is_local = ip.is_unspecified() || ip.is_loopback() || ip == self.host_address;
             return Err(if is_local { libc::EINVAL } else { libc::EADDRNOTAVAIL });
         }
         // Pair it now, so that we notice when it is closed.
         self.pair(id, theirs).map_err(|error| errno(&error))?;
-        match self.retry_if_addr_in_use(|own| own.take_address(id, address)) {
+        match self.retry_if_addr_in_use(|socket| socket.take_address(id, address)) {
             Err(libc::EADDRINUSE) if self.may_share(id, address) => {
                 self.get_or_ebadf(id)?.local = address;
             }
@@ -112,13 +112,14 @@ impl GuestSockets {
             SocketState::New(bound) => {
                 // Without SO_REUSEADDR or SO_REUSEPORT, a connection occupies its port until
                 // TIME_WAIT ends.
-                let minds = !socket.options.reuses_address() && !socket.options.shares_port();
+                let is_exclusive =
+                    !socket.options.reuses_address() && !socket.options.shares_port();
                 let (ip, port) = (IpAddr::from(*address.ip()), address.port());
-                let has_it = |other: &ListedSocket| {
+                let uses_port = |other: &ListedSocket| {
                     let is_here = ip.is_unspecified() || other.local.ip() == ip;
                     other.remote.is_some() && other.local.port() == port && is_here
                 };
-                if minds && port != 0 && net.tcp_sockets().iter().any(has_it) {
+                if is_exclusive && port != 0 && net.tcp_sockets().iter().any(uses_port) {
                     return Err(libc::EADDRINUSE);
                 }
                 let (listener, local) = bind_listener(address, |address| net.bind(address))?;
@@ -139,14 +140,14 @@ impl GuestSockets {
     /// Returns true if this socket and another would both receive IPv6 traffic on one port. The
     /// simulated host cannot tell, because it has a dual-stack socket as an IPv4 one.
     fn has_ipv6_conflict(&self, id: SocketId, address: SocketAddrV4) -> bool {
-        let Some(own) = self.all.get(&id).filter(|own| own.is_ipv6) else { return false };
+        let Some(socket) = self.all.get(&id).filter(|socket| socket.is_ipv6) else { return false };
         let ip = *address.ip();
         let conflicts = |other: &GuestSocket| match other.state {
             SocketState::New(_) | SocketState::Listening { .. } => {
-                !own.is_udp() && !own.may_share_with(other)
+                !socket.is_udp() && !socket.may_share_with(other)
             }
             SocketState::Udp(_) => {
-                own.is_udp() && !own.udp_options(ip).may_share_port(other.udp_options(ip))
+                socket.is_udp() && !socket.udp_options(ip).may_share_port(other.udp_options(ip))
             }
             _ => false,
         };

@@ -44,8 +44,8 @@ impl ReadySockets {
 
     /// Returns the waker that the simulated host uses for this socket.
     pub(super) fn waker(&self, id: SocketId) -> Waker {
-        let heard = self.woken.clone();
-        Waker::from(Arc::new(SocketWaker { id, woken: heard }))
+        let woken = self.woken.clone();
+        Waker::from(Arc::new(SocketWaker { id, woken }))
     }
 
     /// Registers the simulator's end of a socket pair for edge-triggered events.

@@ -29,22 +29,22 @@ pub(super) struct NetworkInterface {
 }
 
 /// Derives a MAC address from an IP address, as Docker does.
-pub(crate) fn mac_address(own: Ipv4Addr) -> [u8; 6] {
-    let [a, b, c, d] = own.octets();
+pub(crate) fn mac_address(host_ip: Ipv4Addr) -> [u8; 6] {
+    let [a, b, c, d] = host_ip.octets();
     [0x02, 0x42, a, b, c, d]
 }
 
-pub(super) fn with_host_part(own: Ipv4Addr, last: [u8; 2]) -> Ipv4Addr {
-    let [a, b, ..] = own.octets();
+pub(super) fn with_host_part(host_ip: Ipv4Addr, last: [u8; 2]) -> Ipv4Addr {
+    let [a, b, ..] = host_ip.octets();
     Ipv4Addr::new(a, b, last[0], last[1])
 }
 
 /// Returns the default gateway of the subnet.
-pub(super) fn gateway(own: Ipv4Addr) -> Ipv4Addr {
-    with_host_part(own, [0, 1])
+pub(super) fn gateway(host_ip: Ipv4Addr) -> Ipv4Addr {
+    with_host_part(host_ip, [0, 1])
 }
 
-pub(super) fn links(own: Ipv4Addr) -> Vec<NetworkInterface> {
+pub(super) fn links(host_ip: Ipv4Addr) -> Vec<NetworkInterface> {
     let up = libc::IFF_UP | libc::IFF_RUNNING | libc::IFF_LOWER_UP;
     let lo = NetworkInterface {
         index: 1,
@@ -57,14 +57,14 @@ pub(super) fn links(own: Ipv4Addr) -> Vec<NetworkInterface> {
         prefix: 8,
         scope: libc::RT_SCOPE_HOST,
     };
-    let eth0 = (!own.is_loopback()).then(|| NetworkInterface {
+    let eth0 = (!host_ip.is_loopback()).then(|| NetworkInterface {
         index: 2,
         name: "eth0",
         kind: libc::ARPHRD_ETHER,
         flags: up | libc::IFF_BROADCAST | libc::IFF_MULTICAST,
         mtu: 1_500,
-        hardware: [mac_address(own), [0xff; 6]],
-        address: own,
+        hardware: [mac_address(host_ip), [0xff; 6]],
+        address: host_ip,
         prefix: PREFIX,
         scope: 0,
     });
@@ -86,15 +86,15 @@ pub(crate) fn ifreq_with_address(name: &str, address: Ipv4Addr) -> Vec<u8> {
 }
 
 /// Handles an ioctl on one interface. Returns the resulting `struct ifreq` or an errno.
-pub(crate) fn handle_ioctl(own: Ipv4Addr, request: u64, asked: &[u8]) -> Result<Vec<u8>, i32> {
-    let (name, value) = asked.split_at_checked(NAME).ok_or(libc::EFAULT)?;
+pub(crate) fn handle_ioctl(host_ip: Ipv4Addr, request: u64, input: &[u8]) -> Result<Vec<u8>, i32> {
+    let (name, value) = input.split_at_checked(NAME).ok_or(libc::EFAULT)?;
     let name = name.split(|byte| *byte == 0).next().unwrap_or_default();
     let index = value.first_chunk().map_or(0, |index| u32::from_ne_bytes(*index));
-    let is_meant = |link: &NetworkInterface| match request {
+    let is_selected = |link: &NetworkInterface| match request {
         libc::SIOCGIFNAME => link.index == index,
         _ => link.name.as_bytes() == name,
     };
-    let link = links(own).into_iter().find(is_meant).ok_or(libc::ENODEV)?;
+    let link = links(host_ip).into_iter().find(is_selected).ok_or(libc::ENODEV)?;
     let mask = u32::MAX << (32 - link.prefix);
     let with_value = |value: &[u8]| ifreq(link.name, value);
     let with_address = |address| ifreq_with_address(link.name, address);
@@ -106,7 +106,7 @@ pub(crate) fn handle_ioctl(own: Ipv4Addr, request: u64, asked: &[u8]) -> Result<
         libc::SIOCGIFBRDADDR if link.scope == libc::RT_SCOPE_HOST => {
             with_address(Ipv4Addr::UNSPECIFIED)
         }
-        libc::SIOCGIFBRDADDR => with_address(with_host_part(own, [255; 2])),
+        libc::SIOCGIFBRDADDR => with_address(with_host_part(host_ip, [255; 2])),
         libc::SIOCGIFMETRIC => with_value(&[]),
         libc::SIOCGIFMTU => with_value(&link.mtu.to_ne_bytes()),
         libc::SIOCGIFTXQLEN => with_value(&TX_QUEUE_LEN.to_ne_bytes()),
@@ -118,8 +118,8 @@ pub(crate) fn handle_ioctl(own: Ipv4Addr, request: u64, asked: &[u8]) -> Result<
 }
 
 /// Returns all interfaces with their addresses, in the format of `SIOCGIFCONF`.
-pub(crate) fn ifconf(own: Ipv4Addr) -> Vec<u8> {
-    let links = links(own).into_iter();
+pub(crate) fn ifconf(host_ip: Ipv4Addr) -> Vec<u8> {
+    let links = links(host_ip).into_iter();
     links.flat_map(|link| ifreq_with_address(link.name, link.address)).collect()
 }
 
@@ -129,15 +129,15 @@ mod tests {
 
     #[test]
     fn ioctl_finds_interface_by_name_and_index() {
-        let own = Ipv4Addr::new(172, 18, 0, 3);
-        let ask = |request, asked: Vec<u8>| handle_ioctl(own, request, &asked);
+        let host_ip = Ipv4Addr::new(172, 18, 0, 3);
+        let ioctl = |request, input: Vec<u8>| handle_ioctl(host_ip, request, &input);
         let by_number = [vec![0; NAME], 2_u32.to_ne_bytes().to_vec()].concat();
-        let found = ask(libc::SIOCGIFNAME, by_number).unwrap();
+        let found = ioctl(libc::SIOCGIFNAME, by_number).unwrap();
         assert!(found.starts_with(b"eth0\0"));
-        let mask = ask(libc::SIOCGIFNETMASK, found.clone()).unwrap();
+        let mask = ioctl(libc::SIOCGIFNETMASK, found.clone()).unwrap();
         assert_eq!(mask[20..24], [255, 255, 0, 0]);
-        assert_eq!(ask(libc::SIOCSIFFLAGS, found), Err(libc::EPERM));
-        assert_eq!(ask(libc::SIOCGIFMTU, ifreq("eth1", &[])), Err(libc::ENODEV));
-        assert_eq!(ifconf(own).len(), 2 * IFREQ_SIZE);
+        assert_eq!(ioctl(libc::SIOCSIFFLAGS, found), Err(libc::EPERM));
+        assert_eq!(ioctl(libc::SIOCGIFMTU, ifreq("eth1", &[])), Err(libc::ENODEV));
+        assert_eq!(ifconf(host_ip).len(), 2 * IFREQ_SIZE);
     }
 }

@@ -67,7 +67,7 @@ impl GuestSockets {
         }
         let (address, net) = (socket.local, self.net.clone());
         // Of the sockets bound to this address, the first to listen gets it.
-        for other in self.all.values_mut().filter(|own| own.local == address) {
+        for other in self.all.values_mut().filter(|socket| socket.local == address) {
             if let SocketState::New(bound) = &mut other.state {
                 drop(bound.take());
             }
@@ -96,17 +96,17 @@ impl GuestSockets {
             is_bound && socket.local == address && **other != id
         });
         let mut others = bound.map(|(_, other)| other).peekable();
-        let own = self.all.get(&id).filter(|own| !own.is_udp());
-        let Some(own) = own.filter(|_| others.peek().is_some()) else {
+        let socket = self.all.get(&id).filter(|socket| !socket.is_udp());
+        let Some(socket) = socket.filter(|_| others.peek().is_some()) else {
             return false;
         };
-        others.all(|other| own.may_share_with(other))
+        others.all(|other| socket.may_share_with(other))
     }
 
     /// Returns the listeners in this listener's `SO_REUSEPORT` group, including itself.
     fn reuseport_group(&self, id: SocketId) -> Vec<SocketId> {
-        match self.all.get(&id).filter(|own| own.options.shares_port()) {
-            Some(own) => self.listeners_on(own.local),
+        match self.all.get(&id).filter(|socket| socket.options.shares_port()) {
+            Some(socket) => self.listeners_on(socket.local),
             None => vec![id],
         }
     }
@@ -120,7 +120,7 @@ impl GuestSockets {
 
     /// Moves incoming connections to the accept queues and makes those listeners readable.
     pub(super) fn queue_connections(&mut self, id: SocketId) {
-        let sharers = self.reuseport_group(id);
+        let members = self.reuseport_group(id);
         while let Some(socket) = self.all.get_mut(&id)
             && let SocketState::Listening { listener: Some(listener), backlog } = &mut socket.state
             && backlog.len() < ACCEPT_QUEUE_MAX
@@ -130,7 +130,7 @@ impl GuestSockets {
             // See [`bind_listener`].
             let local = stream.local_addr().map(v4).ok().filter(|it| *it.ip() == LOCALHOST_V6);
             let ipv6 = local.map(|local| self.listeners_on(local)).filter(|ids| !ids.is_empty());
-            let group = ipv6.as_ref().unwrap_or(&sharers);
+            let group = ipv6.as_ref().unwrap_or(&members);
             let chosen = group[usize::from(peer.port()) % group.len()];
             if let Some(GuestSocket {
                 state: SocketState::Listening { backlog, .. },
@@ -148,20 +148,20 @@ impl GuestSockets {
     /// Closes a listener: resets its unaccepted connections, and passes the simulated host's
     /// listener to another socket in its `SO_REUSEPORT` group.
     pub(super) fn close_listener(&mut self, id: SocketId) {
-        let heir = self.reuseport_group(id).into_iter().find(|other| *other != id);
+        let successor = self.reuseport_group(id).into_iter().find(|other| *other != id);
         let Some(SocketState::Listening { listener, backlog, .. }) =
-            self.all.get_mut(&id).map(|own| &mut own.state)
+            self.all.get_mut(&id).map(|socket| &mut socket.state)
         else {
             return;
         };
         backlog.drain(..).for_each(TcpStream::reset);
         if let Some(left) = listener.take()
-            && let Some(heir) = heir
+            && let Some(successor) = successor
             && let Some(SocketState::Listening { listener, .. }) =
-                self.all.get_mut(&heir).map(|heir| &mut heir.state)
+                self.all.get_mut(&successor).map(|successor| &mut successor.state)
         {
             *listener = Some(left);
-            self.ready.mark_ready(heir);
+            self.ready.mark_ready(successor);
         }
     }
 }

@@ -68,7 +68,7 @@ impl GuestSockets {
         &self,
         head: &str,
         family: SocketFamily,
-        numbers: &mut VirtualIds,
+        ids: &mut VirtualIds,
     ) -> String {
         let mut others = self.net.tcp_sockets();
         let mut lines = Vec::new();
@@ -81,7 +81,7 @@ impl GuestSockets {
             if is_shown && SocketFamily::from_socket(socket) == family {
                 let state = known.map_or(socket.kernel_state(), |known| known.state);
                 let remote = socket.peer.filter(|_| state != TCP_LISTEN);
-                let inode = numbers.inode(self.sockfs_device, socket.inode);
+                let inode = ids.inode(self.sockfs_device, socket.inode);
                 lines.push((socket.visible_local(), remote, state, inode));
             }
         }
@@ -103,21 +103,21 @@ impl GuestSockets {
     }
 
     /// Rewrites /proc/net/unix, omitting the Unix sockets that back emulated sockets.
-    pub(crate) fn proc_net_unix(&self, real: &str, numbers: &mut VirtualIds) -> String {
+    pub(crate) fn proc_net_unix(&self, real: &str, ids: &mut VirtualIds) -> String {
         const INODE: usize = 6;
         let mut lines = real.lines();
         let head = lines.next().unwrap_or_default();
         let number = |line: &str| line.split_whitespace().nth(INODE)?.parse::<u64>().ok();
-        let own = lines.filter_map(|line| Some((number(line)?, line)));
-        let own = own.filter(|(inode, _)| !self.by_inode.contains_key(inode));
-        let mut own: Vec<_> = own.collect();
-        own.sort_unstable(); // the kernel's order depends on kernel addresses
+        let entries = lines.filter_map(|line| Some((number(line)?, line)));
+        let entries = entries.filter(|(inode, _)| !self.by_inode.contains_key(inode));
+        let mut entries: Vec<_> = entries.collect();
+        entries.sort_unstable(); // the kernel's order depends on kernel addresses
         let mut text = format!("{head}\n");
-        for (inode, line) in own {
-            let shown = numbers.inode(self.sockfs_device, inode).to_string();
+        for (inode, line) in entries {
+            let shown = ids.inode(self.sockfs_device, inode).to_string();
             let line = line.replacen(&format!(" {inode}"), &format!(" {shown}"), 1);
-            let about = line.split_once(": ").map_or("", |(_, about)| about);
-            text += &format!("0000000000000000: {about}\n");
+            let fields = line.split_once(": ").map_or("", |(_, fields)| fields);
+            text += &format!("0000000000000000: {fields}\n");
         }
         text
     }
@@ -135,19 +135,19 @@ fn format_address(address: SocketAddrV4, is_ipv6: bool) -> String {
     format!("{ip}:{:04X}", address.port())
 }
 
-pub(crate) fn route(own: Ipv4Addr) -> String {
+pub(crate) fn route(host_ip: Ipv4Addr) -> String {
     let mut text = format!(
         "{:<127}\n",
         "Iface\tDestination\tGateway \tFlags\tRefCnt\tUse\tMetric\tMask\t\tMTU\tWindow\tIRTT"
     );
-    if own.is_loopback() {
+    if host_ip.is_loopback() {
         return text;
     }
     let hex = |ip: Ipv4Addr| format!("{:08X}", u32::from_ne_bytes(ip.octets()));
-    let (none, here) = (Ipv4Addr::UNSPECIFIED, with_host_part(own, [0; 2]));
+    let (none, here) = (Ipv4Addr::UNSPECIFIED, with_host_part(host_ip, [0; 2]));
     let mask = Ipv4Addr::new(255, 255, 0, 0);
     for (to, gateway, flags, mask) in
-        [(none, gateway(own), "0003", none), (here, none, "0001", mask)]
+        [(none, gateway(host_ip), "0003", none), (here, none, "0001", mask)]
     {
         let [to, gateway, mask] = [to, gateway, mask].map(hex);
         let line = format!("eth0\t{to}\t{gateway}\t{flags}\t0\t0\t0\t{mask}\t0\t0\t0");

@@ -55,14 +55,15 @@ impl OptionValues {
     }
 
     pub(crate) fn get(&self, name: OptionName) -> [u64; 2] {
-        let default = || DEFAULTS.iter().find(|(own, _)| *own == name);
+        let default = || DEFAULTS.iter().find(|(other, _)| *other == name);
         let value = self.0.get(&name).copied();
         value.unwrap_or_else(|| [default().map_or(0, |(_, value)| *value), 0])
     }
 
     /// Returns the value for `getsockopt`, or `None` if the kernel's default applies.
     pub(crate) fn stored_value(&self, name: OptionName) -> Option<Vec<u8>> {
-        let is_known = self.0.contains_key(&name) || DEFAULTS.iter().any(|(own, _)| *own == name);
+        let is_known =
+            self.0.contains_key(&name) || DEFAULTS.iter().any(|(other, _)| *other == name);
         let value = self.get(name).map(u64::to_ne_bytes);
         is_known.then(|| value.as_flattened()[..Self::length(name)].to_vec())
     }

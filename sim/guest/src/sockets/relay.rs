@@ -106,27 +106,32 @@ impl StreamRelay {
     }
 
     /// Relays available data in both directions. Returns the connection's errno on failure.
-    fn relay(&mut self, cx: &mut Context<'_>, ours: &OwnedFd, piece: &mut [u8]) -> Result<(), i32> {
-        self.relay_to_guest(cx, ours, piece)?;
-        self.relay_to_net(cx, ours, piece)
+    fn relay(
+        &mut self,
+        cx: &mut Context<'_>,
+        ours: &OwnedFd,
+        buffer: &mut [u8],
+    ) -> Result<(), i32> {
+        self.relay_to_guest(cx, ours, buffer)?;
+        self.relay_to_net(cx, ours, buffer)
     }
 
     fn relay_to_guest(
         &mut self,
         cx: &mut Context<'_>,
         ours: &OwnedFd,
-        piece: &mut [u8],
+        buffer: &mut [u8],
     ) -> Result<(), i32> {
         while self.flush_to_guest(ours) {
             if self.to_guest.end > EofState::Open {
                 return self.forward_eof_to_guest(cx, ours);
             }
-            let mut piece = ReadBuf::new(piece);
-            match Pin::new(&mut self.stream).poll_read(cx, &mut piece) {
+            let mut buffer = ReadBuf::new(buffer);
+            match Pin::new(&mut self.stream).poll_read(cx, &mut buffer) {
                 Poll::Pending => return Ok(()),
                 Poll::Ready(result) => result.map_err(|error| errno(&error))?,
             }
-            let read = piece.filled();
+            let read = buffer.filled();
             if read.is_empty() {
                 self.to_guest.end = EofState::Sent;
             }
@@ -138,13 +143,13 @@ impl StreamRelay {
 
     /// Writes buffered data to the guest. Returns true if the buffer is now empty.
     fn flush_to_guest(&mut self, ours: &OwnedFd) -> bool {
-        let Direction { buffered: under_way, end } = &mut self.to_guest;
-        while !under_way.is_empty() {
-            match send(ours, under_way, rendezvous::NONBLOCKING) {
-                Ok(length) => under_way.advance(length),
+        let Direction { buffered, end } = &mut self.to_guest;
+        while !buffered.is_empty() {
+            match send(ours, buffered, rendezvous::NONBLOCKING) {
+                Ok(length) => buffered.advance(length),
                 Err(Errno::AGAIN) => return false,
                 Err(_) => {
-                    under_way.clear();
+                    buffered.clear();
                     // The guest has shut down both directions, so the peer gets a reset.
                     if is_read_closed(ours) {
                         self.stream.set_reset_on_drop();
@@ -173,7 +178,7 @@ impl StreamRelay {
         &mut self,
         cx: &mut Context<'_>,
         ours: &OwnedFd,
-        piece: &mut [u8],
+        buffer: &mut [u8],
     ) -> Result<(), i32> {
         loop {
             while !self.to_net.buffered.is_empty() {
@@ -191,14 +196,14 @@ impl StreamRelay {
             if self.to_net.end > EofState::Open || self.events.is_empty() {
                 return Ok(());
             }
-            match recv(ours, &mut *piece, RecvFlags::DONTWAIT) {
+            match recv(ours, &mut *buffer, RecvFlags::DONTWAIT) {
                 Err(Errno::AGAIN) => self.events = EventFlags::empty(),
                 Ok((length @ 1.., _)) => {
                     // A short read drains the socket, unless EOF or urgent data follows.
-                    if length < piece.len() && self.events == EventFlags::IN {
+                    if length < buffer.len() && self.events == EventFlags::IN {
                         self.events = EventFlags::empty();
                     }
-                    self.to_net.buffered.extend_from_slice(&piece[..length]);
+                    self.to_net.buffered.extend_from_slice(&buffer[..length]);
                     self.bytes += length as u64;
                     self.awaits_request = self.is_accepted;
                 }
@@ -215,8 +220,8 @@ impl StreamRelay {
 
 impl GuestSocket {
     /// Relays a socket's pending data. Returns the requests that the guest wrote to a netlink socket.
-    pub(super) fn relay(&mut self, piece: &mut [u8]) -> Vec<Vec<u8>> {
-        let is_gone = self.is_closed_by_guest;
+    pub(super) fn relay(&mut self, buffer: &mut [u8]) -> Vec<Vec<u8>> {
+        let is_closed = self.is_closed_by_guest;
         let waker = self.waker.clone();
         let mut cx = Context::from_waker(&waker);
         let Some(ours) = &self.ours else {
@@ -227,7 +232,7 @@ impl GuestSocket {
             SocketState::New(_)
             | SocketState::Listening { .. }
             | SocketState::Connecting { .. }
-                if is_gone =>
+                if is_closed =>
             {
                 self.state = SocketState::Closed;
             }
@@ -242,27 +247,27 @@ impl GuestSocket {
                     Poll::Ready(Ok(stream)) => {
                         rendezvous::make_writable(ours, theirs.as_fd());
                         self.local = stream.local_addr().map_or(self.local, v4);
-                        let mut exchange = StreamRelay::new(stream);
-                        exchange.apply_options(&self.options, theirs);
-                        self.state = SocketState::Open(exchange);
-                        return self.relay(piece);
+                        let mut relay = StreamRelay::new(stream);
+                        relay.apply_options(&self.options, theirs);
+                        self.state = SocketState::Open(relay);
+                        return self.relay(buffer);
                     }
                 }
             }
-            SocketState::Open(exchange) => {
-                let done = exchange.relay(&mut cx, ours, piece);
-                let is_over = is_gone && exchange.to_net.buffered.is_empty();
+            SocketState::Open(relay) => {
+                let done = relay.relay(&mut cx, ours, buffer);
+                let is_over = is_closed && relay.to_net.buffered.is_empty();
                 match done {
                     Ok(()) if is_over => self.state = SocketState::Closed,
                     Ok(()) => {}
-                    Err(_) if is_gone => self.state = SocketState::Closed,
+                    Err(_) if is_closed => self.state = SocketState::Closed,
                     Err(errno) => self.fail(errno),
                 }
             }
             SocketState::Udp(udp) => {
-                self.errno = udp.receive(&mut cx, ours, piece).unwrap_or(self.errno);
+                self.errno = udp.receive(&mut cx, ours, buffer).unwrap_or(self.errno);
             }
-            SocketState::Route(_) => sent = read_guest_datagrams(ours, is_gone, piece),
+            SocketState::Route(_) => sent = read_guest_datagrams(ours, is_closed, buffer),
         }
         sent
     }
@@ -274,7 +279,7 @@ impl GuestSocket {
         // Closing our end with unread data makes the guest's end see a reset.
         self.ours = None;
         self.state = SocketState::Failed(match &self.state {
-            SocketState::Open(exchange) if exchange.is_connect_reported => {
+            SocketState::Open(relay) if relay.is_connect_reported => {
                 ReconnectBehavior::AlreadyConnected
             }
             _ => ReconnectBehavior::ReportError,
@@ -285,16 +290,16 @@ impl GuestSocket {
 /// Reads the datagrams that the guest has written.
 pub(super) fn read_guest_datagrams(
     ours: &OwnedFd,
-    is_gone: bool,
-    piece: &mut [u8],
+    is_closed: bool,
+    buffer: &mut [u8],
 ) -> Vec<Vec<u8>> {
     let mut sent: Vec<Vec<u8>> = Vec::new();
     // A zero-length read is an empty datagram, or EOF if it repeats.
-    let is_end = |sent: &[Vec<u8>]| is_gone || sent.last().is_some_and(Vec::is_empty);
-    while let Ok((length, _)) = recv(ours, &mut *piece, RecvFlags::DONTWAIT)
+    let is_end = |sent: &[Vec<u8>]| is_closed || sent.last().is_some_and(Vec::is_empty);
+    while let Ok((length, _)) = recv(ours, &mut *buffer, RecvFlags::DONTWAIT)
         && (length > 0 || !is_end(&sent))
     {
-        sent.push(piece[..length].to_vec());
+        sent.push(buffer[..length].to_vec());
     }
     sent
 }

@@ -28,7 +28,7 @@ pub(super) struct SocketRendezvous([Endpoint; 2]);
 
 impl SocketRendezvous {
     pub(super) fn new(directory: &Path) -> io::Result<Self> {
-        let place = |name, kind| -> io::Result<Endpoint> {
+        let endpoint = |name, kind| -> io::Result<Endpoint> {
             let path = directory.join(name);
             let _ = std::fs::remove_file(&path); // left by a previous start
             let address = SocketAddrUnix::new(&path)?;
@@ -37,14 +37,14 @@ impl SocketRendezvous {
             listen(&listener, 16)?;
             Ok(Endpoint { listener, address })
         };
-        let streams = place("streams", SocketType::STREAM)?;
-        let datagrams = place("datagrams", SocketType::SEQPACKET)?;
+        let streams = endpoint("streams", SocketType::STREAM)?;
+        let datagrams = endpoint("datagrams", SocketType::SEQPACKET)?;
         Ok(Self([streams, datagrams]))
     }
 
     /// Returns the device number of the kernel's sockfs.
     pub(super) fn sockfs_device(&self) -> u64 {
-        rustix::fs::fstat(&self.0[0].listener).map_or(0, |about| about.st_dev)
+        rustix::fs::fstat(&self.0[0].listener).map_or(0, |stat| stat.st_dev)
     }
 
     pub(super) fn connect_peer(
@@ -52,10 +52,10 @@ impl SocketRendezvous {
         theirs: BorrowedFd<'_>,
         has_datagrams: bool,
     ) -> io::Result<OwnedFd> {
-        let place = &self.0[usize::from(has_datagrams)];
-        connect(theirs, &place.address)?;
+        let endpoint = &self.0[usize::from(has_datagrams)];
+        connect(theirs, &endpoint.address)?;
         let flags = SocketFlags::CLOEXEC | SocketFlags::NONBLOCK;
-        let ours = accept_with(&place.listener, flags)?;
+        let ours = accept_with(&endpoint.listener, flags)?;
         set_send_buffer(theirs, BUFFER);
         set_send_buffer(ours.as_fd(), BUFFER);
         Ok(ours)
@@ -76,6 +76,6 @@ pub(super) fn make_unwritable(theirs: BorrowedFd<'_>) {
 
 pub(super) fn make_writable(ours: &OwnedFd, theirs: BorrowedFd<'_>) {
     set_send_buffer(theirs, BUFFER);
-    let mut junk = [0_u8; 8192];
-    while recv(ours, &mut junk, RecvFlags::DONTWAIT).is_ok_and(|(length, _)| length > 0) {}
+    let mut padding = [0_u8; 8192];
+    while recv(ours, &mut padding, RecvFlags::DONTWAIT).is_ok_and(|(length, _)| length > 0) {}
 }

@@ -23,7 +23,7 @@ impl NetworkInterface {
             &self.flags.to_ne_bytes(),
             &[0; 4],
         ];
-        let [own, all] = self.hardware;
+        let [mac, broadcast] = self.hardware;
         let name = format!("{}\0", self.name);
         [
             fixed.concat(),
@@ -32,8 +32,8 @@ impl NetworkInterface {
             attribute(IFLA_OPERSTATE, &[libc::IF_OPER_UP as u8]),
             attribute(IFLA_MTU, &self.mtu.to_ne_bytes()),
             attribute(IFLA_QDISC, b"noqueue\0"),
-            attribute(IFLA_ADDRESS, &own),
-            attribute(IFLA_BROADCAST, &all),
+            attribute(IFLA_ADDRESS, &mac),
+            attribute(IFLA_BROADCAST, &broadcast),
         ]
         .concat()
     }
@@ -107,23 +107,23 @@ impl NetworkInterface {
 }
 
 /// Returns all routes, or only the route to `to`.
-fn routes(own: Ipv4Addr, to: Option<Ipv4Addr>) -> Vec<Vec<u8>> {
-    let links = links(own);
+fn routes(host_ip: Ipv4Addr, to: Option<Ipv4Addr>) -> Vec<Vec<u8>> {
+    let links = links(host_ip);
     let (Some(lo), eth0) = (links.first(), links.get(1)) else {
         return Vec::new();
     };
-    let here = with_host_part(own, [0; 2]);
+    let subnet = with_host_part(host_ip, [0; 2]);
     match (eth0, to) {
         (None, None) => Vec::new(),
-        (_, Some(to)) if to.is_loopback() || to == own => vec![lo.route((to, 32), None)],
+        (_, Some(to)) if to.is_loopback() || to == host_ip => vec![lo.route((to, 32), None)],
         (None, Some(_)) => Vec::new(),
         (Some(eth0), None) => vec![
-            eth0.route((Ipv4Addr::UNSPECIFIED, 0), Some(gateway(own))),
-            eth0.route((here, PREFIX), None),
+            eth0.route((Ipv4Addr::UNSPECIFIED, 0), Some(gateway(host_ip))),
+            eth0.route((subnet, PREFIX), None),
         ],
         (Some(eth0), Some(to)) => {
-            let is_near = with_host_part(to, [0; 2]) == here;
-            vec![eth0.route((to, 32), (!is_near).then(|| gateway(own)))]
+            let is_on_subnet = with_host_part(to, [0; 2]) == subnet;
+            vec![eth0.route((to, 32), (!is_on_subnet).then(|| gateway(host_ip)))]
         }
     }
 }
@@ -148,7 +148,7 @@ fn word(bytes: &[u8], offset: usize) -> u32 {
 
 /// Returns the message bodies of the reply to one request, or an errno.
 fn handle_request(
-    own: Ipv4Addr,
+    host_ip: Ipv4Addr,
     has_ipv6: bool,
     kind: u16,
     is_dump: bool,
@@ -161,17 +161,17 @@ fn handle_request(
     match kind {
         libc::RTM_GETLINK => {
             let name = find_attribute(attributes(16), &[IFLA_IFNAME, IFLA_ALT_IFNAME]);
-            let is_meant = |link: &NetworkInterface| match &name {
+            let is_selected = |link: &NetworkInterface| match &name {
                 _ if is_dump => true,
                 Some(name) => name.strip_suffix(b"\0").unwrap_or(name) == link.name.as_bytes(),
                 None => link.index == index,
             };
-            let links = links(own).into_iter().filter(is_meant);
+            let links = links(host_ip).into_iter().filter(is_selected);
             let links: Vec<_> = links.map(|link| link.link_message()).collect();
             if links.is_empty() { Err(libc::ENODEV) } else { Ok(links) }
         }
         libc::RTM_GETADDR => {
-            let mut links = links(own);
+            let mut links = links(host_ip);
             links.retain(|link| index == 0 || link.index == index);
             let ipv4 = links.iter().filter(|_| is_ipv4).map(NetworkInterface::address);
             let ipv6 =
@@ -181,7 +181,7 @@ fn handle_request(
         libc::RTM_GETROUTE if is_ipv4 => {
             let to = find_attribute(attributes(12), &[RTA_DST]).filter(|_| !is_dump);
             let to = to.and_then(|to| <[u8; 4]>::try_from(to).ok());
-            match routes(own, to.map(Ipv4Addr::from)) {
+            match routes(host_ip, to.map(Ipv4Addr::from)) {
                 routes if routes.is_empty() && !is_dump => Err(libc::ENETUNREACH),
                 routes => Ok(routes),
             }
@@ -190,7 +190,7 @@ fn handle_request(
             let to = find_attribute(attributes(12), &[RTA_DST]);
             to.filter(|to| has_ipv6 && *to == Ipv6Addr::LOCALHOST.octets())
                 .ok_or(libc::ENETUNREACH)?;
-            Ok(links(own).iter().take(1).map(NetworkInterface::ipv6_route).collect())
+            Ok(links(host_ip).iter().take(1).map(NetworkInterface::ipv6_route).collect())
         }
         // There are no neighbours or rules, and the main table has no IPv6 routes.
         _ if is_dump => Ok(Vec::new()),
@@ -201,12 +201,12 @@ fn handle_request(
 
 /// Returns the replies to the requests written to the netlink socket with this port ID.
 pub(super) fn replies(
-    own: Ipv4Addr,
+    host_ip: Ipv4Addr,
     has_ipv6: bool,
     port: u32,
     mut requests: &[u8],
 ) -> Vec<Vec<u8>> {
-    let mut answers = Vec::new();
+    let mut replies = Vec::new();
     while requests.len() >= HEADER {
         let length = (word(requests, 0) as usize).clamp(HEADER, requests.len());
         let (request, rest) = requests.split_at(length);
@@ -223,7 +223,7 @@ pub(super) fn replies(
         if kind < libc::RTM_NEWLINK {
             continue; // netlink control messages get no reply
         }
-        answers.push(match handle_request(own, has_ipv6, kind, is_dump, &request[HEADER..]) {
+        replies.push(match handle_request(host_ip, has_ipv6, kind, is_dump, &request[HEADER..]) {
             Err(errno) => error(errno),
             Ok(bodies) => {
                 let flags = if is_dump { libc::NLM_F_MULTI } else { 0 };
@@ -241,27 +241,27 @@ pub(super) fn replies(
             }
         });
     }
-    answers
+    replies
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    const OWN: Ipv4Addr = Ipv4Addr::new(172, 18, 0, 3);
+    const HOST_IP: Ipv4Addr = Ipv4Addr::new(172, 18, 0, 3);
 
     fn send_request(kind: u16, flags: i32, body: &[u8]) -> Vec<u8> {
         let request = message(kind, flags, (7, 0), body);
-        replies(OWN, true, 1, &request).concat()
+        replies(HOST_IP, true, 1, &request).concat()
     }
 
-    fn kinds(answer: &[u8]) -> Vec<u16> {
+    fn kinds(reply: &[u8]) -> Vec<u16> {
         let mut kinds = Vec::new();
         let mut offset = 0;
-        while offset < answer.len() {
-            kinds.push(u16::from_ne_bytes([answer[offset + 4], answer[offset + 5]]));
-            assert_eq!([word(answer, offset + 8), word(answer, offset + 12)], [7, 1]);
-            offset += word(answer, offset) as usize;
+        while offset < reply.len() {
+            kinds.push(u16::from_ne_bytes([reply[offset + 4], reply[offset + 5]]));
+            assert_eq!([word(reply, offset + 8), word(reply, offset + 12)], [7, 1]);
+            offset += word(reply, offset) as usize;
         }
         kinds
     }
@@ -276,7 +276,7 @@ mod tests {
             kinds(&addresses),
             [libc::RTM_NEWADDR, libc::RTM_NEWADDR, libc::RTM_NEWADDR, done]
         );
-        assert!(addresses.windows(4).any(|bytes| bytes == OWN.octets()));
+        assert!(addresses.windows(4).any(|bytes| bytes == HOST_IP.octets()));
         let ipv6 = send_request(libc::RTM_GETADDR, libc::NLM_F_DUMP, &[libc::AF_INET6 as u8]);
         assert_eq!(kinds(&ipv6), [libc::RTM_NEWADDR, done]);
     }
@@ -295,8 +295,8 @@ mod tests {
     fn route_uses_gateway_only_outside_the_subnet() {
         let route = |to: [u8; 4]| {
             let body = [vec![libc::AF_INET as u8; 12], attribute(RTA_DST, &to)].concat();
-            let answer = send_request(libc::RTM_GETROUTE, 0, &body);
-            find_attribute(&answer[HEADER + 12..], &[RTA_GATEWAY])
+            let reply = send_request(libc::RTM_GETROUTE, 0, &body);
+            find_attribute(&reply[HEADER + 12..], &[RTA_GATEWAY])
         };
         assert_eq!(route([172, 18, 0, 9]), None);
         assert_eq!(route([8, 8, 8, 8]), Some(vec![172, 18, 0, 1]));
@@ -304,8 +304,8 @@ mod tests {
 
     #[test]
     fn link_modification_fails_with_eperm() {
-        let answer = send_request(libc::RTM_NEWLINK, libc::NLM_F_ACK, &[0; 16]);
-        assert_eq!(kinds(&answer), [libc::NLMSG_ERROR as u16]);
-        assert_eq!(word(&answer, HEADER) as i32, -libc::EPERM);
+        let reply = send_request(libc::RTM_NEWLINK, libc::NLM_F_ACK, &[0; 16]);
+        assert_eq!(kinds(&reply), [libc::NLMSG_ERROR as u16]);
+        assert_eq!(word(&reply, HEADER) as i32, -libc::EPERM);
     }
 }

@@ -1,7 +1,7 @@
 //! UDP sockets.
 //!
 //! We hold the received datagrams, because a Unix socket cannot store their senders. The guest's
-//! end holds a copy of the first one, so that the kernel answers reads, polls and `FIONREAD`. Each
+//! end holds a copy of the first one, so that the kernel handles reads, polls and `FIONREAD`. Each
 //! later datagram or error adds an empty message, which triggers an edge in epoll.
 
 use std::collections::{BTreeMap, VecDeque};

@@ -35,25 +35,25 @@ pub(crate) fn guest_activity(sandbox: &mut Sandbox) -> GuestActivity {
 
 /// Returns `None` unless the thread is at a failpoint, in a file syscall or running.
 fn thread_activity(sandbox: &Sandbox, thread: ThreadId) -> Option<ThreadActivity> {
-    let own = &sandbox.scheduler[thread];
-    let is_running = match own.status() {
+    let state = &sandbox.scheduler[thread];
+    let is_running = match state.status() {
         ThreadStatus::Ready | ThreadStatus::Spinning(_) | ThreadStatus::Preempted(_) => true,
-        ThreadStatus::Blocked => own.wait().is_uninterruptible, // it computes
+        ThreadStatus::Blocked => state.wait().is_uninterruptible, // it computes
         _ => return None,
     };
     let has_job = sandbox.scheduler.has_job(thread);
     let held = sandbox.failpoints.held.get(&thread).copied();
     // A synchronous write and a lock request block after the kernel has executed them.
-    let is_at_exit = has_job || own.wait().lock_since.is_some();
-    let call = held.or(own.call).or(is_at_exit.then(|| own.registers.syscall()));
+    let is_at_exit = has_job || state.wait().lock_since.is_some();
+    let call = held.or(state.call).or(is_at_exit.then(|| state.registers.syscall()));
     let path = call.and_then(|call| file_path(sandbox, thread, &call));
     let syscall = call.map(|call| row(call.number)).filter(|row| {
         held.is_some() || path.is_some() || matches!(row.operation, Operation::Sync(_))
     });
     (is_running || syscall.is_some()).then(|| ThreadActivity {
         program: sandbox.process(thread).program.clone(),
-        name: proc::read(format_args!("{}/comm", own.tid)).unwrap_or_default().trim().to_owned(),
-        tid: own.inner_tid,
+        name: proc::read(format_args!("{}/comm", state.tid)).unwrap_or_default().trim().to_owned(),
+        tid: state.inner_tid,
         is_at_failpoint: held.is_some(),
         syscall: syscall.map(|row| row.name.to_owned()),
         path: path.as_deref().map(path_text),

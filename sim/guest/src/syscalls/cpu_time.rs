@@ -10,8 +10,8 @@ use crate::tracee::Syscall;
 pub(super) fn times(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> HandlerResult {
     sandbox.clock.charge_syscall_read();
     let process = sandbox.scheduler[thread].process;
-    let own = sandbox.clock.cpu_time(CpuScope::Process(process));
-    let ticks = [own.ticks(), sandbox.scheduler.children_cpu_time(process).ticks()];
+    let time = sandbox.clock.cpu_time(CpuScope::Process(process));
+    let ticks = [time.ticks(), sandbox.scheduler.children_cpu_time(process).ticks()];
     write_optional(GuestMemory::of(sandbox, thread), call.args[0], ticks.as_flattened())?;
     Ok(SyscallResult::Return((sandbox.clock.now_ns / TICK_NS) as i64))
 }

@@ -23,9 +23,10 @@ pub(super) fn count_unnecessary_stop(sandbox: &mut Sandbox, thread: ThreadId) ->
     if !HAS_FAST_PATH {
         return SyscallResult::PassThrough;
     }
-    let own = &sandbox.scheduler[thread];
-    let (site, number) = (own.registers.syscall_address(), own.registers.syscall().number as u32);
-    if sandbox.processes[own.process].count_stop_at(site) != STOPS_BEFORE_PATCH {
+    let state = &sandbox.scheduler[thread];
+    let (site, number) =
+        (state.registers.syscall_address(), state.registers.syscall().number as u32);
+    if sandbox.processes[state.process].count_stop_at(site) != STOPS_BEFORE_PATCH {
         return SyscallResult::PassThrough;
     }
     SyscallResult::PassThroughThen(Box::new(move |sandbox, thread, _| {

@@ -78,35 +78,35 @@ pub(super) fn statfs(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) ->
     const SIZE_BYTES: u64 = 1 << 36;
     const FILES: u64 = 1 << 22;
     let magic = super::system::simulated_file_system(sandbox, thread, call);
-    let place = call.args[1];
+    let buffer = call.args[1];
     SyscallResult::PassThroughThen(Box::new(move |sandbox, thread, result| {
         if result != 0 {
             return None;
         }
         let tid = sandbox.scheduler[thread].tid;
         // struct statfs: f_type, f_bsize, f_blocks, f_bfree, f_bavail, f_files, f_ffree, f_fsid.
-        let [_, block_bytes, blocks, _, available, _, _, id] = tracee::read_words(tid, place);
+        let [_, block_bytes, blocks, _, available, _, _, id] = tracee::read_words(tid, buffer);
         let all = if blocks == 0 { 0 } else { SIZE_BYTES / block_bytes.max(1) };
         let free = if available == 0 { 0 } else { all / 2 };
         let (all, free) =
             if sandbox.limits.is_tmpfs_id(id) { (blocks, available) } else { (all, free) };
         let shown = [all, free, free, FILES, FILES / 2, 0];
-        tracee::write_words(tid, place + 2 * 8, &shown);
-        tracee::write_words(tid, place, magic.as_slice());
+        tracee::write_words(tid, buffer + 2 * 8, &shown);
+        tracee::write_words(tid, buffer, magic.as_slice());
         None
     }))
 }
 
 /// Handles `flock` and the blocking lock commands of `fcntl`.
 pub(super) fn lock(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> SyscallResult {
-    let at_once = nonblocking_command(call.number, call.int(1));
-    if at_once == call.int(1) {
+    let nonblocking = nonblocking_command(call.number, call.int(1));
+    if nonblocking == call.int(1) {
         return SyscallResult::PassThrough;
     }
     // There is no notification when another host releases a lock on a shared volume.
     let path = fd_path(sandbox, thread, call.int(0)).unwrap_or_default();
     let is_shared = volumes(&sandbox.host).any(|volume| path.starts_with(volume.mount_point));
-    sandbox.scheduler.modify_syscall(thread, |call| call.args[1] = at_once as u64);
+    sandbox.scheduler.modify_syscall(thread, |call| call.args[1] = nonblocking as u64);
     SyscallResult::PassThroughThen(Box::new(move |sandbox, thread, result| {
         sandbox.scheduler.wait_for_lock(
             &sandbox.processes,
@@ -126,16 +126,16 @@ pub(super) fn write(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> 
     let tid = sandbox.scheduler[thread].tid;
     let buffers = SyscallBuffers::from_syscall(tid, call).ok_or(SyscallResult::PassThrough)?;
     let data = buffers.read(tid, usize::MAX);
-    let own = data.clone();
+    let original = data.clone();
     let decide = move |sandbox: &mut Sandbox, _, result: DiskResult| match result {
         // The tmpfs has been resized, so the kernel determines what still fits.
         Err(libc::ENOSPC) if sandbox.files.store().is_full() => SyscallResult::PassThrough,
         Err(errno) => fail(errno),
-        Ok(data) if data == own => SyscallResult::PassThrough,
+        Ok(data) if data == original => SyscallResult::PassThrough,
         Ok(data) => {
             buffers.write(tid, &data);
             SyscallResult::PassThroughThen(Box::new(move |_, _, _| {
-                buffers.write(tid, &own);
+                buffers.write(tid, &original);
                 None
             }))
         }
@@ -181,7 +181,7 @@ pub(super) fn read(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> H
 /// `stat`. The real order and numbers differ between machines, and programs such as `cp` depend on
 /// them.
 pub(super) fn getdents(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> SyscallResult {
-    let disturbed =
+    let faulty_path =
         sandbox.files.has_disk_fault().then(|| disk_fd_path(sandbox, thread, call.int(0)));
     let call = *call;
     let list = move || {
@@ -197,7 +197,7 @@ pub(super) fn getdents(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) 
             None
         }))
     };
-    let Some(directory) = disturbed.flatten() else {
+    let Some(directory) = faulty_path.flatten() else {
         return list();
     };
     let decide = move |_: &mut Sandbox, _, result: DiskResult| match result {

@@ -24,8 +24,8 @@ use crate::{fd, proc};
 
 /// Returns the open(2) flags of a guest fd, including `O_CLOEXEC`.
 fn file_flags(sandbox: &Sandbox, thread: ThreadId, descriptor: u64) -> u64 {
-    let about = proc::fdinfo(sandbox.process(thread).pid, descriptor);
-    let flags = proc::field(&about, "flags:");
+    let fdinfo = proc::fdinfo(sandbox.process(thread).pid, descriptor);
+    let flags = proc::field(&fdinfo, "flags:");
     flags.map_or(0, |flags| u64::from_str_radix(flags, 8).unwrap_or(0))
 }
 
@@ -97,18 +97,18 @@ fn replace_with_unix_socket(sandbox: &Sandbox, thread: ThreadId, kind: u64) {
 }
 
 pub(super) fn bind(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> HandlerResult {
-    let (socket, file) = emulated_socket(sandbox, thread, call)?;
-    let place = (call.args[1], call.args[2]);
-    let own = sandbox.sockets.get(socket).ok_or(SyscallResult::PassThrough)?;
-    if let SocketState::Route(port) = &mut own.state {
+    let (id, file) = emulated_socket(sandbox, thread, call)?;
+    let sockaddr = (call.args[1], call.args[2]);
+    let socket = sandbox.sockets.get(id).ok_or(SyscallResult::PassThrough)?;
+    if let SocketState::Route(port) = &mut socket.state {
         // struct sockaddr_nl: `nl_pid` follows the family. If it is 0, the socket keeps its port
         // ID.
-        let asked = tracee::read_u32(sandbox.scheduler[thread].tid, place.0 + 4);
-        *port = asked.filter(|asked| *asked != 0).unwrap_or(*port);
+        let requested = tracee::read_u32(sandbox.scheduler[thread].tid, sockaddr.0 + 4);
+        *port = requested.filter(|requested| *requested != 0).unwrap_or(*port);
         return Ok(SyscallResult::Return(0));
     }
-    let address = address::read_local(sandbox.scheduler[thread].tid, place, own);
-    let bound = sandbox.sockets.bind(socket, &file, address.map_err(fail)?);
+    let address = address::read_local(sandbox.scheduler[thread].tid, sockaddr, socket);
+    let bound = sandbox.sockets.bind(id, &file, address.map_err(fail)?);
     bound.map(|()| SyscallResult::Return(0)).map_err(fail)
 }
 
@@ -141,10 +141,10 @@ pub(super) fn connect(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -
     let (id, file) = emulated_socket(sandbox, thread, call)?;
     let may_wait = is_unix || !fd::has_flag(&file, libc::O_NONBLOCK);
     let socket = sandbox.sockets.get(id).ok_or(SyscallResult::PassThrough)?;
-    let (tid, place) = (sandbox.scheduler[thread].tid, (call.args[1], call.args[2]));
+    let (tid, sockaddr) = (sandbox.scheduler[thread].tid, (call.args[1], call.args[2]));
     let read_peer = |socket: &GuestSocket| {
-        let peer = (!address::is_unspecified(tid, place))
-            .then(|| address::read_destination(tid, place, socket));
+        let peer = (!address::is_unspecified(tid, sockaddr))
+            .then(|| address::read_destination(tid, sockaddr, socket));
         peer.transpose().map_err(fail)
     };
     match &mut socket.state {
@@ -165,8 +165,8 @@ pub(super) fn connect(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -
         SocketState::Connecting { .. } if !may_wait => return Err(fail(libc::EALREADY)),
         SocketState::Connecting { .. } => {}
         // Report success once, to the blocked `connect` or the next one.
-        SocketState::Open(exchange) if !exchange.is_connect_reported => {
-            exchange.is_connect_reported = true;
+        SocketState::Open(relay) if !relay.is_connect_reported => {
+            relay.is_connect_reported = true;
             return Ok(SyscallResult::Return(0));
         }
         SocketState::Open(_)
@@ -180,8 +180,8 @@ pub(super) fn connect(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -
             return Err(fail(socket.take_error(&file).unwrap_or(libc::ECONNABORTED)));
         }
         SocketState::Failed(ReconnectBehavior::Retry) | SocketState::Closed => {
-            let own = (socket.is_ipv6, socket.options.clone());
-            return Ok(reconnect(sandbox, thread, call, own));
+            let settings = (socket.is_ipv6, socket.options.clone());
+            return Ok(reconnect(sandbox, thread, call, settings));
         }
     }
     let wait = file_wait(sandbox, thread, file, EventFlags::OUT);
@@ -220,7 +220,7 @@ pub(super) fn check_receive(
     socket: Option<&mut GuestSocket>,
     call: &Syscall,
     file: &OwnedFd,
-    about: &Stat,
+    stat: &Stat,
 ) -> Result<(), SyscallResult> {
     use SocketState::{Failed, Listening, New, Route, Udp};
     let accepts = [libc::SYS_accept, libc::SYS_accept4].contains(&call.number);
@@ -228,7 +228,7 @@ pub(super) fn check_receive(
     let Some(socket) = socket else {
         let is_invalid = match call.number {
             libc::SYS_recvfrom | libc::SYS_recvmsg => {
-                !FileType::from_raw_mode(about.st_mode).is_socket() || has_flag(libc::MSG_OOB)
+                !FileType::from_raw_mode(stat.st_mode).is_socket() || has_flag(libc::MSG_OOB)
             }
             _ => accepts && socket_acceptconn(file) != Ok(true),
         };
@@ -247,16 +247,16 @@ pub(super) fn check_receive(
 
 /// Handles `recvmmsg`. It waits for one message only, as with `MSG_WAITFORONE`.
 pub(super) fn recvmmsg(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> SyscallResult {
-    let [file, place, count, flags, timeout, _] = call.args;
+    let [file, headers, count, flags, timeout, _] = call.args;
     let (tid, call) = (sandbox.scheduler[thread].tid, *call);
     let is_invalid = time_ns(tracee::read_words(tid, timeout), 1).is_err()
         || timeout != 0 && tracee::read_u32(tid, timeout).is_none()
-        || tracee::read_u32(tid, place).is_none();
+        || tracee::read_u32(tid, headers).is_none();
     if is_invalid || count == 0 {
         return SyscallResult::PassThrough; // the kernel returns at once
     }
     let flags = flags & !(libc::MSG_WAITFORONE as u64);
-    let one = Syscall { number: libc::SYS_recvmsg, args: [file, place, flags, 0, 0, 0] };
+    let one = Syscall { number: libc::SYS_recvmsg, args: [file, headers, flags, 0, 0, 0] };
     let after = match wait::read(sandbox, thread, &one).into() {
         SyscallResult::PassThrough => None,
         SyscallResult::PassThroughThen(after) => Some(after),
@@ -266,7 +266,7 @@ pub(super) fn recvmmsg(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) 
     SyscallResult::PassThroughThen(Box::new(move |sandbox, thread, result| {
         let wait = after.and_then(|after| after(sandbox, thread, result));
         if let Ok(length) = u32::try_from(result) {
-            tracee::write(tid, place + datagram::MSG_LEN, &length.to_ne_bytes());
+            tracee::write(tid, headers + datagram::MSG_LEN, &length.to_ne_bytes());
             let file = sandbox.dup_guest_fd(thread, call.int(0));
             let more =
                 file.map(|file| datagram::receive_more(&mut sandbox.sockets, tid, &call, &file));
@@ -440,21 +440,21 @@ pub(super) fn ioctl(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> 
     if !fd::file_type(&file).is_socket() {
         return Err(SyscallResult::PassThrough);
     }
-    let (tid, own) = (sandbox.scheduler[thread].tid, sandbox.sockets.host_address);
-    let [_, request, place, ..] = call.args;
+    let (tid, host_ip) = (sandbox.scheduler[thread].tid, sandbox.sockets.host_address);
+    let [_, request, argument, ..] = call.args;
     if request != libc::SIOCGIFCONF {
-        let asked = tracee::read(tid, place, interface::IFREQ_SIZE);
-        let reported = interface::handle_ioctl(own, request, &asked).map_err(fail)?;
-        tracee::write(tid, place, &reported);
+        let input = tracee::read(tid, argument, interface::IFREQ_SIZE);
+        let reported = interface::handle_ioctl(host_ip, request, &input).map_err(fail)?;
+        tracee::write(tid, argument, &reported);
         return Ok(SyscallResult::Return(0));
     }
     // struct ifconf: buffer length and pointer. A null pointer queries the required length.
-    let [room, list] = tracee::read_words(tid, place);
-    let all = interface::ifconf(own);
-    let room = if list == 0 { all.len() } else { room as u32 as usize };
-    let length = room.min(all.len()) / interface::IFREQ_SIZE * interface::IFREQ_SIZE;
+    let [capacity, list] = tracee::read_words(tid, argument);
+    let all = interface::ifconf(host_ip);
+    let capacity = if list == 0 { all.len() } else { capacity as u32 as usize };
+    let length = capacity.min(all.len()) / interface::IFREQ_SIZE * interface::IFREQ_SIZE;
     tracee::write(tid, list, &all[..length]);
-    tracee::write(tid, place, &(length as u32).to_ne_bytes());
+    tracee::write(tid, argument, &(length as u32).to_ne_bytes());
     Ok(SyscallResult::Return(0))
 }
 
@@ -480,19 +480,19 @@ pub(super) fn setsockopt(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall
         return Err(fail(libc::ENOPROTOOPT));
     }
     let tid = sandbox.scheduler[thread].tid;
-    let place = call.args[3];
+    let pointer = call.args[3];
     let length = usize::try_from(call.int(4)).map_err(|_| fail(libc::EINVAL))?.min(4_096);
-    let value = tracee::read(tid, place, length);
+    let value = tracee::read(tid, pointer, length);
     if value.len() < length {
         return Err(fail(libc::EFAULT));
     }
     let socket = sandbox.sockets.get(id).ok_or(SyscallResult::PassThrough)?;
-    if let Some(sample) = ProbeSocket::new(socket.is_ipv6, socket.is_udp()) {
-        sample.set(name, &value).map_err(fail)?;
+    if let Some(probe) = ProbeSocket::new(socket.is_ipv6, socket.is_udp()) {
+        probe.set(name, &value).map_err(fail)?;
     }
-    socket.options.set(name, tracee::read_words(tid, place));
-    if let SocketState::Open(exchange) = &mut socket.state {
-        exchange.apply_options(&socket.options, &file);
+    socket.options.set(name, tracee::read_words(tid, pointer));
+    if let SocketState::Open(relay) = &mut socket.state {
+        relay.apply_options(&socket.options, &file);
     }
     Ok(SyscallResult::Return(0))
 }
@@ -500,7 +500,7 @@ pub(super) fn setsockopt(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall
 pub(super) fn getsockopt(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> HandlerResult {
     let (id, file) = emulated_socket(sandbox, thread, call)?;
     let tid = sandbox.scheduler[thread].tid;
-    let room = address::read_length(tid, call.args[4]).map_err(fail)?;
+    let capacity = address::read_length(tid, call.args[4]).map_err(fail)?;
     let socket = sandbox.sockets.get(id).ok_or(SyscallResult::PassThrough)?;
     let name = (call.int(1), call.int(2));
     let int = |value: i32| value.to_ne_bytes().to_vec();
@@ -513,26 +513,26 @@ pub(super) fn getsockopt(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall
         (libc::SOL_SOCKET, libc::SO_COOKIE) => id.to_ne_bytes().to_vec(),
         // The kernel does not have the connection, so start from the values of a new socket.
         (libc::IPPROTO_TCP, libc::TCP_INFO) => {
-            let sample = ProbeSocket::new(socket.is_ipv6, socket.is_udp())
+            let probe = ProbeSocket::new(socket.is_ipv6, socket.is_udp())
                 .ok_or_else(|| fail(libc::ENOPROTOOPT))?;
-            let mut about = sample.get(name, room).map_err(fail)?;
-            if let Some(state) = about.first_mut() {
+            let mut info = probe.get(name, capacity).map_err(fail)?;
+            if let Some(state) = info.first_mut() {
                 *state = socket.kernel_state();
             }
             // Zero the four wall-clock times that start at `tcpi_last_data_sent`.
-            if let Some(times) = about.get_mut(44..60) {
+            if let Some(times) = info.get_mut(44..60) {
                 times.fill(0);
             }
-            about
+            info
         }
         _ => {
-            let sample = ProbeSocket::new(socket.is_ipv6, socket.is_udp())
-                .map(|sample| sample.get(name, room));
-            let kernels = sample.unwrap_or_else(|| Ok(int(0))).map_err(fail)?;
-            socket.options.stored_value(name).unwrap_or(kernels)
+            let probe = ProbeSocket::new(socket.is_ipv6, socket.is_udp())
+                .map(|probe| probe.get(name, capacity));
+            let default = probe.unwrap_or_else(|| Ok(int(0))).map_err(fail)?;
+            socket.options.stored_value(name).unwrap_or(default)
         }
     };
-    let length = value.len().min(room);
+    let length = value.len().min(capacity);
     if !tracee::try_write(tid, call.args[3], &value[..length]) {
         return Err(fail(libc::EFAULT));
     }

@@ -33,25 +33,25 @@ pub(super) fn readlink(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) 
     let Some(first) = row(call.number).file().and_then(|file| file.path_index()) else {
         return SyscallResult::PassThrough;
     };
-    let [name, place, room] = [0, 1, 2].map(|index| call.args[first + index]);
+    let [name, buffer, capacity] = [0, 1, 2].map(|index| call.args[first + index]);
     let tid = sandbox.scheduler[thread].tid;
     let path = tracee::read_c_string(tid, name);
     if path.starts_with('/') && !path.starts_with("/proc/") {
         return SyscallResult::PassThrough;
     }
     SyscallResult::PassThroughThen(Box::new(move |sandbox, thread, result| {
-        let link = tracee::read(tid, place, usize::try_from(result).ok()?);
+        let link = tracee::read(tid, buffer, usize::try_from(result).ok()?);
         let (kind, number) = str::from_utf8(&link).ok()?.split_once(":[")?;
         let number = number.strip_suffix(']')?.parse().ok()?;
-        let system = match kind {
+        let device = match kind {
             "socket" => sandbox.sockets.sockfs_device,
             "pipe" => sandbox.output.log().pipefs_device(),
             _ => 0,
         };
-        let shown = sandbox.files.ids().inode(system, number);
+        let shown = sandbox.files.ids().inode(device, number);
         let shown = format!("{kind}:[{shown}]");
-        let shown = &shown.as_bytes()[..shown.len().min(room as usize)];
-        tracee::write(tid, place, shown);
+        let shown = &shown.as_bytes()[..shown.len().min(capacity as usize)];
+        tracee::write(tid, buffer, shown);
         sandbox.scheduler.set_result(thread, shown.len() as i64);
         None
     }))

@@ -19,24 +19,24 @@ pub(super) fn lock_pi(
     (address, key): (u64, FutexKey),
 ) -> HandlerResult {
     let memory = GuestMemory::of(sandbox, thread);
-    let own = sandbox.scheduler[thread].inner_tid as u32;
+    let tid = sandbox.scheduler[thread].inner_tid as u32;
     let word = memory.read_u32(address)?;
     let others = if sandbox.scheduler.has_futex_waiters(key) { FUTEX_WAITERS } else { 0 };
     let operation = call.int(1) & libc::FUTEX_CMD_MASK;
     Ok(match word & FUTEX_TID_MASK {
         0 => {
-            let taken = own | word & FUTEX_OWNER_DIED | others;
+            let taken = tid | word & FUTEX_OWNER_DIED | others;
             memory.write(address, &taken.to_ne_bytes())?;
             SyscallResult::Return(0)
         }
-        holder if holder == own => fail(libc::EDEADLK),
+        holder if holder == tid => fail(libc::EDEADLK),
         _ if operation == libc::FUTEX_TRYLOCK_PI => fail(libc::EAGAIN),
         _ => {
             let awaited = word | FUTEX_WAITERS;
             memory.write(address, &awaited.to_ne_bytes())?;
-            let is_calendar =
+            let is_realtime =
                 operation != libc::FUTEX_LOCK_PI2 || call.int(1) & libc::FUTEX_CLOCK_REALTIME != 0;
-            let clock = if is_calendar { Clock::Realtime } else { Clock::Monotonic };
+            let clock = if is_realtime { Clock::Realtime } else { Clock::Monotonic };
             let until_ns = memory.read_timeout_ns(call.args[3])?.map(|time_ns| {
                 sandbox.scheduler.until_clock_ns(&sandbox.clock, thread, clock, time_ns)
             });

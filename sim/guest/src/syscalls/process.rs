@@ -24,13 +24,13 @@ pub(super) fn deny_clone(sandbox: &mut Sandbox, _: ThreadId, _: &Syscall) -> Sys
 /// Handles `wait4` and `waitid`: runs them with `WNOHANG`, and blocks the thread if no child has
 /// changed state yet.
 pub(super) fn wait(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> SyscallResult {
-    let asked = polling_args(call.number, call.args);
+    let args = polling_args(call.number, call.args);
     let may_block = call.int(options_index(call.number)) & libc::WNOHANG == 0;
-    sandbox.scheduler.modify_syscall(thread, |call| call.args = asked);
+    sandbox.scheduler.modify_syscall(thread, |call| call.args = args);
     SyscallResult::PassThroughThen(Box::new(move |sandbox, thread, result| {
-        let is_over =
+        let is_complete =
             sandbox.scheduler.finish_child_wait(&sandbox.processes, &sandbox.clock, thread, result);
-        (may_block && !is_over).then(|| ThreadWait {
+        (may_block && !is_complete).then(|| ThreadWait {
             for_child: true,
             needs_restart: true,
             ..ThreadWait::default()

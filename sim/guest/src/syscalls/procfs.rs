@@ -207,7 +207,7 @@ fn stat_times(sandbox: &Sandbox, name: &str) -> Option<StatTimes> {
         None => CpuScope::Process(process),
     };
     Some(StatTimes {
-        own: sandbox.clock.cpu_time(scope),
+        task: sandbox.clock.cpu_time(scope),
         children: sandbox.scheduler.children_cpu_time(process),
         started_ns: sandbox.processes[process].started_ns,
     })
@@ -275,17 +275,17 @@ fn proc_contents(
 fn rewrite_maps_line(sandbox: &mut Sandbox, line: &str) -> String {
     let mut fields = line.split_whitespace();
     let mut next = || fields.next().unwrap_or_default();
-    let [place, rights, offset, system, inode] = [next(), next(), next(), next(), next()];
+    let [range, permissions, offset, device, inode] = [next(), next(), next(), next(), next()];
     let path = fields.collect::<Vec<_>>().join(" ");
     let hex = |text| u32::from_str_radix(text, 16).unwrap_or(0);
-    let (major, minor) = system.split_once(':').unwrap_or(("", ""));
+    let (major, minor) = device.split_once(':').unwrap_or(("", ""));
     let real = libc::makedev(hex(major), hex(minor));
-    let (system, inode) = match inode.parse().unwrap_or(0) {
+    let (device, inode) = match inode.parse().unwrap_or(0) {
         0 => (0, 0),
         inode => (sandbox.files.ids().device(real), sandbox.files.ids().inode(real, inode)),
     };
-    let own = format!("{place} {rights} {offset} 00:{system:02x} {inode}");
-    format!("{own:<72} {path}\n")
+    let prefix = format!("{range} {permissions} {offset} 00:{device:02x} {inode}");
+    format!("{prefix:<72} {path}\n")
 }
 
 /// Rewrites a line of /proc/[pid]/smaps. Residency depends on the local machine's load, so it

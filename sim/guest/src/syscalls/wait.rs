@@ -68,8 +68,8 @@ fn signalfd_mask(sandbox: &Sandbox, thread: ThreadId, descriptor: i32) -> u64 {
     if !process.has_signalfd {
         return 0;
     }
-    let about = proc::fdinfo(process.pid, descriptor);
-    let mask = proc::field(&about, "sigmask:");
+    let fdinfo = proc::fdinfo(process.pid, descriptor);
+    let mask = proc::field(&fdinfo, "sigmask:");
     mask.map_or(0, |mask| u64::from_str_radix(mask, 16).unwrap_or(0))
 }
 
@@ -89,9 +89,9 @@ fn poll_signalfds(
     if pending == 0 {
         return (u64::MAX, Vec::new()); // look up the masks only once a signal is pending
     }
-    let about = proc::fdinfo(process.pid, epoll);
+    let fdinfo = proc::fdinfo(process.pid, epoll);
     let (mut all, mut events) = (0, Vec::new());
-    for line in about.lines().filter(|line| line.starts_with("tfd:")) {
+    for line in fdinfo.lines().filter(|line| line.starts_with("tfd:")) {
         // `tfd: 6 events: 19 data: 55e… pos:0 …` (proc_pid_fdinfo(5))
         let words: Vec<&str> = line.split_whitespace().collect();
         let [_, descriptor, _, _, _, data, ..] = words[..] else {
@@ -151,12 +151,12 @@ pub(super) fn read(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> H
         return Err(SyscallResult::PassThrough);
     }
     let file = sandbox.dup_guest_fd(thread, call.int(0)).ok_or(SyscallResult::PassThrough)?;
-    let about = rustix::fs::fstat(&file).map_err(|_| SyscallResult::PassThrough)?;
-    sandbox.charge_read(thread, &file, &about);
-    cost::charge_read(sandbox, thread, call, &file, &about);
-    let socket = sandbox.sockets.find_by_stat(&about);
-    net::check_receive(socket.and_then(|id| sandbox.sockets.get(id)), call, &file, &about)?;
-    let may_wait = !FileType::from_raw_mode(about.st_mode).is_file()
+    let stat = rustix::fs::fstat(&file).map_err(|_| SyscallResult::PassThrough)?;
+    sandbox.charge_read(thread, &file, &stat);
+    cost::charge_read(sandbox, thread, call, &file, &stat);
+    let socket = sandbox.sockets.find_by_stat(&stat);
+    net::check_receive(socket.and_then(|id| sandbox.sockets.get(id)), call, &file, &stat)?;
+    let may_wait = !FileType::from_raw_mode(stat.st_mode).is_file()
         && net::message_flags(call) & libc::MSG_DONTWAIT == 0
         && !fd::has_flag(&file, libc::O_NONBLOCK);
     if may_wait && !is_ready(&file) && (socket.is_some() || !fd::has_flag(&file, libc::O_WRONLY)) {

@@ -40,18 +40,18 @@ impl Home {
     fn all(&self) -> Vec<(PathBuf, u32, u32, Option<String>)> {
         let (mut all, mut directories) = (Vec::new(), vec![self.path().to_owned()]);
         while let Some(directory) = directories.pop() {
-            let about = fs::metadata(&directory).unwrap();
+            let metadata = fs::metadata(&directory).unwrap();
             for entry in fs::read_dir(&directory).unwrap() {
                 let entry = entry.unwrap();
                 if entry.file_type().unwrap().is_dir() {
                     directories.push(entry.path());
                 } else {
-                    let (about, content) =
+                    let (metadata, content) =
                         (entry.metadata().unwrap(), fs::read_to_string(entry.path()));
-                    all.push((entry.path(), about.mode(), about.uid(), content.ok()));
+                    all.push((entry.path(), metadata.mode(), metadata.uid(), content.ok()));
                 }
             }
-            all.push((directory, about.permissions().mode(), about.uid(), None));
+            all.push((directory, metadata.permissions().mode(), metadata.uid(), None));
         }
         all.sort();
         all
@@ -59,14 +59,14 @@ impl Home {
 }
 
 /// Runs a guest whose working directory is the project.
-fn simulate_in(home: &Home, command: &[&str], harm: Option<InjectFault>) -> TestRun {
-    let course = RunOptions {
-        fault: harm,
+fn simulate_in(home: &Home, command: &[&str], fault: Option<InjectFault>) -> TestRun {
+    let options = RunOptions {
+        fault,
         directory: Some(home.path().join("project")),
         shared: Some("/var/shared"),
         ..RunOptions::default()
     };
-    run_for(6, course, &[GuestHost("evil", command)])
+    run_for(6, options, &[GuestHost("evil", command)])
 }
 
 /// Creates symlinks at the paths that Squall writes to on restart, on power-on and during cleanup.
@@ -84,11 +84,11 @@ fn guest_symlinks_cannot_redirect_writes_to_local_files() {
     if !has("sh") {
         return;
     }
-    for harm in [RESTART, CYCLE_POWER] {
+    for fault in [RESTART, CYCLE_POWER] {
         let home = Home::new();
         let before = home.all();
-        let own = home.path().display().to_string();
-        let test_run = simulate_in(&home, &["sh", "-c", LINKS, &own], Some(harm));
+        let home_path = home.path().display().to_string();
+        let test_run = simulate_in(&home, &["sh", "-c", LINKS, &home_path], Some(fault));
         let created = test_run.lines.iter().filter(|line| line.ends_with("created"));
         assert_eq!(created.count(), 2, "{:#?}", test_run.lines);
         assert_eq!(home.all(), before);
@@ -105,8 +105,8 @@ fn i386_and_x32_syscalls_are_denied_and_logged() {
     let command = ["python3", "-u", "-c", script, "", "0", "0", "other_architectures"];
     let lines = simulate_in(&home, &command, None).lines;
     for output in [
-        "squall: `python3` made a 32-bit system call (number 20)",
-        "squall: `python3` made an x32 system call (number 39)",
+        "squall: `python3` made a 32-bit syscall (number 20)",
+        "squall: `python3` made an x32 syscall (number 39)",
         "tried all",
     ] {
         assert!(is_logged(&lines, output), "{lines:#?}");
@@ -167,15 +167,18 @@ fn sandbox_escape_attempts_all_fail() {
     let script = include_str!("attacks/attacks.py");
     let [port, process] =
         [decoys.network.local_addr().unwrap().port().to_string(), decoys.process.id().to_string()];
-    let own = decoys.home.path().display().to_string();
-    let lines =
-        simulate_in(&decoys.home, &["python3", "-u", "-c", script, &own, &port, &process], None)
-            .lines;
+    let home_path = decoys.home.path().display().to_string();
+    let lines = simulate_in(
+        &decoys.home,
+        &["python3", "-u", "-c", script, &home_path, &port, &process],
+        None,
+    )
+    .lines;
     let reached: Vec<&String> = lines
         .iter()
         .filter(|line| {
-            let own = ["squall: ", "squall_nondeterminism", "squall_rejected_call"];
-            !own.iter().any(|prefix| line.contains(prefix))
+            let prefixes = ["squall: ", "squall_nondeterminism", "squall_rejected_call"];
+            !prefixes.iter().any(|prefix| line.contains(prefix))
         })
         .collect();
     assert!(matches!(reached[..], [last] if last.ends_with("tried all")), "{lines:#?}");
@@ -194,12 +197,12 @@ fn run_with_tight_limits(script: &str) -> Vec<String> {
         processes: 50,
         cpu_millis: None,
     };
-    let course = RunOptions {
+    let options = RunOptions {
         directory: Some(home.path().join("project")),
         limits: Some(limits),
         ..RunOptions::default()
     };
-    run_for(3, course, &[GuestHost("greedy", &["python3", "-u", "-c", script])]).lines
+    run_for(3, options, &[GuestHost("greedy", &["python3", "-u", "-c", script])]).lines
 }
 
 const MEMORY: &str = "import os, time

@@ -26,8 +26,8 @@ ask kv/range '{\"key\": \"a2V5\"}'";
 
 #[test]
 fn etcd_stores_and_returns_a_key() {
-    let machines = [GuestHost("store", &ETCD), GuestHost("client", &["sh", "-c", ETCD_CLIENT])];
-    assert_logged(&run_twice(&["etcd", "curl"], &machines), "dmFsdWU=");
+    let hosts = [GuestHost("store", &ETCD), GuestHost("client", &["sh", "-c", ETCD_CLIENT])];
+    assert_logged(&run_twice(&["etcd", "curl"], &hosts), "dmFsdWU=");
 }
 
 /// Starts a Patroni member that uses the etcd at 10.0.0.4.
@@ -67,8 +67,8 @@ psql -Ath 10.0.0.3 -c \"select 'the first has ' || min(n) || ', and all ' || cou
 #[test]
 #[ignore = "needs Patroni"]
 fn patroni_fails_over_when_leader_is_killed() {
-    let is_there = has("etcd") && has("psql") && has("patroni");
-    if !is_there || !has_package("postgresql", "/usr/lib/postgresql/15/bin/initdb") {
+    let is_installed = has("etcd") && has("psql") && has("patroni");
+    if !is_installed || !has_package("postgresql", "/usr/lib/postgresql/15/bin/initdb") {
         return;
     }
     let etcd: Vec<&str> = ETCD[..6].iter().copied().chain(["http://10.0.0.4:2379"]).collect();
@@ -76,7 +76,7 @@ fn patroni_fails_over_when_leader_is_killed() {
     // s.
     let late = format!("sleep 10\n{PATRONI}");
     let first = assert_deterministic(|| {
-        let machines = [
+        let hosts = [
             GuestHost("one", &["sh", "-c", PATRONI, "one", "10.0.0.2"]),
             GuestHost("other", &["sh", "-c", &late, "other", "10.0.0.3"]),
             GuestHost("etcd", &etcd),
@@ -86,13 +86,13 @@ fn patroni_fails_over_when_leader_is_killed() {
             control.kill(host);
             false
         };
-        let course = RunOptions {
+        let options = RunOptions {
             seed: 7,
             fault: Some(kill),
             fault_after: Some(Duration::from_secs(20)),
             ..RunOptions::default()
         };
-        run_for(100, course, &machines)
+        run_for(100, options, &hosts)
     });
     for text in ["writer: 19 on 10.0.0.2", "writer: 60 on 10.0.0.3", "promoted self to leader"] {
         assert!(is_logged(&first.lines, text), "{:#?}", first.lines);

@@ -35,10 +35,10 @@ fn simulate_app(directory: &Path, age: Duration) -> TestRun {
         let time = SystemTime::now() - age;
         File::options().write(true).open(&path).unwrap().set_modified(time).unwrap();
     }
-    let course =
+    let options =
         RunOptions { seed: 7, directory: Some(directory.to_owned()), ..RunOptions::default() };
-    let machines = [GuestHost("one", &["python3", "-u", "app.py"])];
-    run_for(5, course, &machines)
+    let hosts = [GuestHost("one", &["python3", "-u", "app.py"])];
+    run_for(5, options, &hosts)
 }
 
 #[test]

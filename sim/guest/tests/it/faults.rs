@@ -29,41 +29,41 @@ while True:
 
 /// Connects to the server and returns its response or the error.
 async fn request_count(host: &squall_host::Host) -> String {
-    let asked = async {
+    let attempt = async {
         let server = SocketAddr::new(address(0).into(), 80);
         let mut stream = host.net.connect(server).await?;
-        let mut answer = String::new();
-        stream.read_to_string(&mut answer).await?;
-        std::io::Result::Ok(answer)
+        let mut response = String::new();
+        stream.read_to_string(&mut response).await?;
+        std::io::Result::Ok(response)
     };
-    match tokio::time::timeout(Duration::from_secs(3), asked).await {
-        Ok(Ok(answer)) => answer,
+    match tokio::time::timeout(Duration::from_secs(3), attempt).await {
+        Ok(Ok(response)) => response,
         Ok(Err(error)) => error.to_string(),
         Err(_) => "no answer".to_owned(),
     }
 }
 
 /// Sends five requests a second apart, and injects a fault after the third. Returns the responses.
-fn responses_around_fault(program: &str, harm: InjectFault) -> Vec<String> {
+fn responses_around_fault(program: &str, fault: InjectFault) -> Vec<String> {
     let first = assert_deterministic(|| {
-        let machines = [GuestHost("counter", &["python3", "-u", "-c", program])];
-        let course = RunOptions { fault: Some(harm), ..RunOptions::default() };
-        simulate(course, &machines, |host| {
+        let hosts = [GuestHost("counter", &["python3", "-u", "-c", program])];
+        let options = RunOptions { fault: Some(fault), ..RunOptions::default() };
+        simulate(options, &hosts, |host| {
             Box::pin(async move {
-                let mut answers = Vec::new();
+                let mut responses = Vec::new();
                 for _ in 0..5 {
-                    answers.push(request_count(&host).await);
+                    responses.push(request_count(&host).await);
                     tokio::time::sleep(Duration::from_secs(1)).await;
                 }
-                answers.join("\n")
+                responses.join("\n")
             })
         })
     });
     first.value.lines().map(str::to_owned).collect()
 }
 
-fn numbers(answers: &[String]) -> Vec<&str> {
-    answers.iter().filter_map(|answer| answer.split(' ').next()).collect()
+fn numbers(responses: &[String]) -> Vec<&str> {
+    responses.iter().filter_map(|response| response.split(' ').next()).collect()
 }
 
 #[test]
@@ -71,8 +71,8 @@ fn files_survive_kill_and_restart() {
     if !has("python3") {
         return;
     }
-    let answers = responses_around_fault(COUNTER, RESTART);
-    assert_eq!(numbers(&answers), ["0", "1", "2", "3", "4"], "{answers:?}");
+    let responses = responses_around_fault(COUNTER, RESTART);
+    assert_eq!(numbers(&responses), ["0", "1", "2", "3", "4"], "{responses:?}");
 }
 
 #[test]
@@ -80,15 +80,15 @@ fn clock_skew_is_visible_to_guest() {
     if !has("python3") {
         return;
     }
-    let answers = responses_around_fault(COUNTER, |control, host| {
+    let responses = responses_around_fault(COUNTER, |control, host| {
         let skew = ClockSkew { offset_ns: 3_600_000_000_000, drift_ppm: 0.0 };
         control.set_clock(host, skew);
         false
     });
     let times: Vec<i64> =
-        answers.iter().filter_map(|answer| answer.split(' ').nth(1)?.parse().ok()).collect();
+        responses.iter().filter_map(|response| response.split(' ').nth(1)?.parse().ok()).collect();
     let steps: Vec<i64> = times.windows(2).map(|pair| pair[1] - pair[0]).collect();
-    assert_eq!(steps, [1, 1, 3_601, 1], "{answers:?}");
+    assert_eq!(steps, [1, 1, 3_601, 1], "{responses:?}");
 }
 
 #[test]
@@ -96,12 +96,12 @@ fn paused_guest_does_not_respond() {
     if !has("python3") {
         return;
     }
-    let answers = responses_around_fault(COUNTER, |control, host| {
+    let responses = responses_around_fault(COUNTER, |control, host| {
         control.pause(host);
         false
     });
-    assert_eq!(numbers(&answers)[..3], ["0", "1", "2"], "{answers:?}");
-    assert_eq!(answers[3..], ["no answer", "no answer"], "{answers:?}");
+    assert_eq!(numbers(&responses)[..3], ["0", "1", "2"], "{responses:?}");
+    assert_eq!(responses[3..], ["no answer", "no answer"], "{responses:?}");
 }
 
 /// Writes and reads a file every second, and prints the result and the duration.
@@ -120,11 +120,11 @@ while True:
 
 /// Runs the program with a disk fault. Returns its first log line, from before the fault, and its
 /// last log line.
-fn output_around_fault(harm: InjectFault) -> [String; 2] {
+fn output_around_fault(fault: InjectFault) -> [String; 2] {
     let first = assert_deterministic(|| {
-        let course = RunOptions { fault: Some(harm), ..RunOptions::default() };
-        let machines = [GuestHost("scribe", &["python3", "-u", "-c", DISK_IO])];
-        run_for(6, course, &machines)
+        let options = RunOptions { fault: Some(fault), ..RunOptions::default() };
+        let hosts = [GuestHost("scribe", &["python3", "-u", "-c", DISK_IO])];
+        run_for(6, options, &hosts)
     });
     let output = first.output();
     [output[0], output[output.len() - 1]].map(str::to_owned)
@@ -162,19 +162,19 @@ fn cpu_per_request_adds_latency_and_counts_against_quota() {
         return;
     }
     let answered_after = |cpu| {
-        let course =
+        let options =
             RunOptions { cpu_per_request: Duration::from_millis(50), cpu, ..RunOptions::default() };
-        let machines = [GuestHost("counter", &["python3", "-u", "-c", ECHO])];
-        let test_run = simulate(course, &machines, |host| {
+        let hosts = [GuestHost("counter", &["python3", "-u", "-c", ECHO])];
+        let test_run = simulate(options, &hosts, |host| {
             Box::pin(async move {
                 let server = SocketAddr::new(address(0).into(), 80);
                 let mut stream = host.net.connect(server).await.unwrap();
-                let began = tokio::time::Instant::now();
+                let start = tokio::time::Instant::now();
                 for _ in 0..4 {
                     stream.write_all(b"x").await.unwrap();
                     stream.read_u8().await.unwrap();
                 }
-                began.elapsed().as_millis().to_string()
+                start.elapsed().as_millis().to_string()
             })
         });
         test_run.value.parse::<u64>().unwrap()
@@ -195,12 +195,12 @@ fn guests_share_a_volume() {
     if !has("sh") {
         return;
     }
-    let course = RunOptions { shared: Some("/var/shared"), ..RunOptions::default() };
-    let machines = [
+    let options = RunOptions { shared: Some("/var/shared"), ..RunOptions::default() };
+    let hosts = [
         GuestHost("writer", &["sh", "-c", "sleep 1; echo hello > /var/shared/file"]),
         GuestHost("reader", &["sh", "-c", "ls /var/shared; sleep 2; cat /var/shared/file"]),
     ];
-    let test_run = run_for(1, course, &machines);
+    let test_run = run_for(1, options, &hosts);
     assert_eq!(test_run.lines.len(), 1, "{:#?}", test_run.lines);
     assert!(test_run.lines[0].ends_with("reader: hello"), "{:#?}", test_run.lines);
 }

@@ -8,8 +8,8 @@ const CLIENT: &str = "until curl -s http://10.0.0.2:8000/hello/first; do sleep 0
 for n in $(seq 10); do curl -s http://10.0.0.2:8000/hello/$n & done; wait; echo; curl -s http://10.0.0.2:8000/hello/last";
 
 fn assert_serves(command: &[&str]) {
-    let machines = [GuestHost("web", command), GuestHost("client", &["sh", "-c", CLIENT])];
-    assert_logged(&run_twice(&["curl"], &machines), "hello last");
+    let hosts = [GuestHost("web", command), GuestHost("client", &["sh", "-c", CLIENT])];
+    assert_logged(&run_twice(&["curl"], &hosts), "hello last");
 }
 
 const FLASK: &str = "

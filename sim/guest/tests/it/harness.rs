@@ -76,16 +76,16 @@ pub(crate) fn assert_deterministic(simulate: impl Fn() -> TestRun) -> TestRun {
 
 /// Runs the hosts twice, asserts that the runs are identical, and returns the last host's log
 /// lines.
-pub(crate) fn run_twice(programs: &[&str], machines: &[GuestHost<'_>]) -> Vec<String> {
+pub(crate) fn run_twice(programs: &[&str], hosts: &[GuestHost<'_>]) -> Vec<String> {
     if !programs.iter().all(|program| has(program)) {
         return Vec::new();
     }
-    let last = machines.last().map_or("", |machine| machine.0).to_owned();
-    let first = assert_deterministic(|| run_for(28, RunOptions::with_seed(7), machines));
-    let own = first.lines.iter().filter(|line| line.contains(&format!(" {last}: ")));
-    let own: Vec<String> = own.cloned().collect();
-    assert!(!own.is_empty(), "{:#?}", first.lines);
-    own
+    let last = hosts.last().map_or("", |machine| machine.0).to_owned();
+    let first = assert_deterministic(|| run_for(28, RunOptions::with_seed(7), hosts));
+    let lines = first.lines.iter().filter(|line| line.contains(&format!(" {last}: ")));
+    let lines: Vec<String> = lines.cloned().collect();
+    assert!(!lines.is_empty(), "{:#?}", first.lines);
+    lines
 }
 
 /// Asserts that a line contains `text`, unless [`run_twice`] has skipped the test.
@@ -199,8 +199,8 @@ fn trace(directory: String) -> Box<dyn std::io::Write + Send> {
 }
 
 /// Runs the hosts for two seconds plus `seconds`, without a client.
-pub(crate) fn run_for(seconds: u64, options: RunOptions, machines: &[GuestHost<'_>]) -> TestRun {
-    simulate(options, machines, move |_| {
+pub(crate) fn run_for(seconds: u64, options: RunOptions, hosts: &[GuestHost<'_>]) -> TestRun {
+    simulate(options, hosts, move |_| {
         Box::pin(async move {
             tokio::time::sleep(Duration::from_secs(seconds)).await;
             String::new()
@@ -210,34 +210,34 @@ pub(crate) fn run_for(seconds: u64, options: RunOptions, machines: &[GuestHost<'
 
 /// Starts the hosts, runs `client` after two seconds, and returns the result.
 pub(crate) fn simulate(
-    course: RunOptions,
-    machines: &[GuestHost<'_>],
+    options: RunOptions,
+    hosts: &[GuestHost<'_>],
     client: impl FnOnce(Host) -> BoxFuture<'static, String> + Send + 'static,
 ) -> TestRun {
-    let usual = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/it");
-    let directory = course.directory.clone().unwrap_or(usual);
-    let guests: Vec<(String, Guest)> = machines
+    let default_directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/it");
+    let directory = options.directory.clone().unwrap_or(default_directory);
+    let guests: Vec<(String, Guest)> = hosts
         .iter()
         .map(|GuestHost(name, command)| {
             let command: Vec<String> = command.iter().map(|word| (*word).to_owned()).collect();
-            let mut spec = ProcessSpec { binds: course.binds.clone(), ..ProcessSpec::default() };
-            let tmpfs = course.tmpfs.iter().map(|path| (path.clone(), Default::default()));
+            let mut spec = ProcessSpec { binds: options.binds.clone(), ..ProcessSpec::default() };
+            let tmpfs = options.tmpfs.iter().map(|path| (path.clone(), Default::default()));
             spec.container.tmpfs_mounts.extend(tmpfs);
-            spec.container.has_ipv6 = !course.is_ipv6_disabled;
+            spec.container.has_ipv6 = !options.is_ipv6_disabled;
             let guest = Guest::from_command(&command, &directory, &spec);
             let mut guest = guest.unwrap_or_else(|error| panic!("{error}"));
-            guest.cpu_per_request = course.cpu_per_request;
-            guest.limits = course.limits.unwrap_or_default();
-            guest.user = course.user.unwrap_or(GuestUser::ROOT);
+            guest.cpu_per_request = options.cpu_per_request;
+            guest.limits = options.limits.unwrap_or_default();
+            guest.user = options.user.unwrap_or(GuestUser::ROOT);
             ((*name).to_owned(), guest)
         })
         .collect();
     let lines = Arc::new(Mutex::new(Vec::new()));
-    let seen = lines.clone();
+    let log = lines.clone();
     let config = Config {
-        seed: course.seed,
-        may_lose_power: course.may_lose_power || course.fault.is_some(),
-        preemptions: course.preemptions.clone(),
+        seed: options.seed,
+        may_lose_power: options.may_lose_power || options.fault.is_some(),
+        preemptions: options.preemptions.clone(),
         reader: Box::new(move |host, line| {
             let line = format!(
                 "{}.{:03} {host}: {}",
@@ -245,7 +245,7 @@ pub(crate) fn simulate(
                 line.at_ns / 1_000_000 % 1_000,
                 line.text
             );
-            seen.lock().unwrap().push(line);
+            log.lock().unwrap().push(line);
         }),
         trace: std::env::var("GUEST_TRACES").ok().map(trace),
         ..Config::default()
@@ -254,14 +254,14 @@ pub(crate) fn simulate(
         let spec = |name: &str, index| HostSpec {
             name: name.to_owned(),
             addresses: vec![IpAddr::V4(address(index))],
-            cpu: course.cpu,
+            cpu: options.cpu,
             ..HostSpec::default()
         };
         let count = guests.len();
-        let effort = course.search_effort.unwrap_or(SearchEffort::for_seed(course.seed));
+        let effort = options.search_effort.unwrap_or(SearchEffort::for_seed(options.seed));
         let start = |host, guest: Guest| {
-            let computation = course.computation.clone();
-            let command = course.command.clone();
+            let computation = options.computation.clone();
+            let command = options.command.clone();
             control.start(host, move |host, shutdown| {
                 Box::pin(async move {
                     let out = host.out.clone();
@@ -288,11 +288,11 @@ pub(crate) fn simulate(
         let mut hosts = Vec::new();
         for (index, (name, guest)) in guests.into_iter().enumerate() {
             let host = control.add_host(spec(&name, index));
-            if let Some(directory) = course.shared {
+            if let Some(directory) = options.shared {
                 let mount = HostMount {
                     volume: "shared".to_owned(),
                     directory: directory.to_owned(),
-                    inside: if course.is_shared_remotely { "/" } else { "/_data" }.to_owned(),
+                    inside: if options.is_shared_remotely { "/" } else { "/_data" }.to_owned(),
                     speed: None,
                 };
                 control.mount(host, mount);
@@ -300,19 +300,19 @@ pub(crate) fn simulate(
             start(host, guest);
             hosts.push(host);
         }
-        let asker = control.add_host(spec("asker", count));
+        let client_host = control.add_host(spec("asker", count));
         let (sender, receiver) = tokio::sync::oneshot::channel();
-        control.start(asker, move |host, _| {
+        control.start(client_host, move |host, _| {
             Box::pin(async move {
                 tokio::time::sleep(Duration::from_secs(2)).await;
                 let _ = sender.send(client(host).await);
                 Ok(())
             })
         });
-        if let Some(harm) = course.fault {
-            let after = course.fault_after.unwrap_or(Duration::from_millis(4_500));
+        if let Some(fault) = options.fault {
+            let after = options.fault_after.unwrap_or(Duration::from_millis(4_500));
             tokio::time::sleep(after).await;
-            if harm(&control, hosts[0]) {
+            if fault(&control, hosts[0]) {
                 start(hosts[0], first);
             }
         }

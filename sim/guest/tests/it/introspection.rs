@@ -63,8 +63,8 @@ print('asked', len(answer) > 100, peer, netlink.getsockname()[0] == os.getpid())
 
 #[test]
 fn ss_fuser_and_ip_see_emulated_sockets_and_interfaces() {
-    let machines = [GuestHost("one", &["python3", "-u", "-c", SERVER])];
-    let lines = run_twice(&["python3", "ss", "fuser", "ip"], &machines);
+    let hosts = [GuestHost("one", &["python3", "-u", "-c", SERVER])];
+    let lines = run_twice(&["python3", "ss", "fuser", "ip"], &hosts);
     for output in [
         "links True",
         "number True",
@@ -83,10 +83,10 @@ fn guest_runs_as_configured_user() {
     if !has("sh") {
         return;
     }
-    let course =
+    let options =
         RunOptions { user: Some(GuestUser { uid: 65_534, gid: 65_534 }), ..RunOptions::default() };
-    let description = "id -u; id -g; grep CapEff /proc/self/status; touch /etc/passwd || echo refused; touch /tmp/own && echo own";
-    let test_run = run_for(0, course, &[GuestHost("one", &["sh", "-c", description])]);
+    let script = "id -u; id -g; grep CapEff /proc/self/status; touch /etc/passwd || echo refused; touch /tmp/own && echo own";
+    let test_run = run_for(0, options, &[GuestHost("one", &["sh", "-c", script])]);
     let all = test_run.lines.join("\n");
     for output in ["one: 65534", "CapEff:\t0000000000000000", "refused", "own"] {
         assert!(all.contains(output), "{all}");

@@ -17,14 +17,14 @@ use crate::harness::{
 /// Sends a GET request and returns the whole response or the error.
 async fn get(host: &Host, path: &str) -> String {
     let request = format!("GET {path} HTTP/1.0\r\nHost: web\r\n\r\n");
-    let asked = async {
+    let attempt = async {
         let mut stream = host.net.connect(SocketAddr::new(address(0).into(), 8000)).await?;
         stream.write_all(request.as_bytes()).await?;
-        let mut answer = String::new();
-        stream.read_to_string(&mut answer).await?;
-        std::io::Result::Ok(answer)
+        let mut response = String::new();
+        stream.read_to_string(&mut response).await?;
+        std::io::Result::Ok(response)
     };
-    asked.await.unwrap_or_else(|error| error.to_string())
+    attempt.await.unwrap_or_else(|error| error.to_string())
 }
 
 #[test]
@@ -33,8 +33,8 @@ fn python_http_server_is_deterministic() {
         return;
     }
     let first = assert_deterministic(|| {
-        let machines = [GuestHost("web", &["python3", "-u", "-m", "http.server", "8000"])];
-        simulate(RunOptions::with_seed(7), &machines, |host| {
+        let hosts = [GuestHost("web", &["python3", "-u", "-m", "http.server", "8000"])];
+        simulate(RunOptions::with_seed(7), &hosts, |host| {
             Box::pin(async move { get(&host, "/main.rs").await })
         })
     });
@@ -115,12 +115,12 @@ sleep 1; exec nginx -c /tmp/nginx/conf -g 'daemon off;'";
 #[test]
 fn nginx_guest_proxies_requests_to_nodejs_server() {
     let client = "sleep 3; for n in $(seq 20); do curl -s http://10.0.0.3/$n; echo; done";
-    let machines = [
+    let hosts = [
         GuestHost("web", &["node", "-e", NODE_SERVER]),
         GuestHost("proxy", &["sh", "-c", NGINX]),
         GuestHost("client", &["sh", "-c", client]),
     ];
-    let lines = run_twice(&["node", "nginx", "curl"], &machines);
+    let lines = run_twice(&["node", "nginx", "curl"], &hosts);
     assert_logged(&lines, "hello /20");
 }
 
@@ -138,9 +138,9 @@ fn postgresql_stores_and_returns_rows() {
 until psql -qc 'create table t (n int)'; do sleep 1; done 2>/dev/null
 for n in $(seq 10); do psql -qc \"insert into t values ($n)\" && echo acknowledged $n; done
 psql -Atc \"select 'rows ' || count(*) || ' ' || now() || ' ' || random() from t\"";
-    let machines =
+    let hosts =
         [GuestHost("db", &["sh", "-c", POSTGRES]), GuestHost("client", &["sh", "-c", client])];
-    let lines = run_twice(&["psql"], &machines);
+    let lines = run_twice(&["psql"], &hosts);
     assert_logged(&lines, "rows 10");
 }
 
@@ -167,9 +167,9 @@ class Server {
 END
 exec java Server.java";
     let client = "until curl -s http://10.0.0.2:8000/first; do sleep 1; done; echo; curl -s http://10.0.0.2:8000/last; echo";
-    let machines =
+    let hosts =
         [GuestHost("web", &["sh", "-c", server]), GuestHost("client", &["sh", "-c", client])];
-    let lines = run_twice(&["java", "curl"], &machines);
+    let lines = run_twice(&["java", "curl"], &hosts);
     assert_logged(&lines, "hello /last");
 }
 
@@ -225,9 +225,9 @@ fn go_server_serves_go_client() {
         .status();
     assert!(built.unwrap().success());
     let program = directory.join("program").display().to_string();
-    let machines =
+    let hosts =
         [GuestHost("web", &[&program]), GuestHost("client", &[&program, "http://10.0.0.2:8000/"])];
-    assert_logged(&run_twice(&["go"], &machines), "hello /19");
+    assert_logged(&run_twice(&["go"], &hosts), "hello /19");
 }
 
 #[test]
@@ -246,12 +246,12 @@ listen web
 END
 exec haproxy -db -f /tmp/ha/cfg";
     let client = "sleep 4; for n in $(seq 5); do curl -s http://10.0.0.3/$n; echo; done";
-    let machines = [
+    let hosts = [
         GuestHost("web", &["node", "-e", NODE_SERVER]),
         GuestHost("proxy", &["sh", "-c", proxy]),
         GuestHost("client", &["sh", "-c", client]),
     ];
-    let lines = run_twice(&["node", "haproxy", "curl"], &machines);
+    let lines = run_twice(&["node", "haproxy", "curl"], &hosts);
     assert_logged(&lines, "hello /5");
 }
 
@@ -326,11 +326,11 @@ print(one.recv(15))
 #[test]
 fn connect_failure_and_retry_match_linux() {
     let server = "sleep 1; exec python3 -m http.server 8000";
-    let machines = [
+    let hosts = [
         GuestHost("web", &["sh", "-c", server]),
         GuestHost("client", &["python3", "-u", "-c", RETRYING_CLIENT]),
     ];
-    let lines = run_twice(&["python3"], &machines);
+    let lines = run_twice(&["python3"], &hosts);
     for output in ["True True", "True 111", "timeout", "200 OK"] {
         assert_logged(&lines, output);
     }
@@ -362,11 +362,11 @@ print(sorted({ask('10.0.0.2', 80) for _ in range(20)}), ask('10.0.0.2', 81), ask
 
 #[test]
 fn reuseport_and_dual_stack_listeners_accept_connections() {
-    let machines = [
+    let hosts = [
         GuestHost("server", &["python3", "-u", "-c", LISTENERS]),
         GuestHost("client", &["python3", "-u", "-c", CALLER]),
     ];
-    let lines = run_twice(&["python3"], &machines);
+    let lines = run_twice(&["python3"], &hosts);
     let both = "both ::ffff:10.0.0.3";
     assert_logged(&lines, &format!("['one 10.0.0.3', 'two 10.0.0.3'] {both} {both}"));
 }
@@ -481,9 +481,9 @@ fn inherited() -> BTreeSet<String> {
     let files = std::fs::read_dir("/proc/self/fd").unwrap().flatten();
     let numbers = files.map(|file| file.file_name().into_string().unwrap());
     let is_kept = |number: &String| {
-        let about = std::fs::read_to_string(format!("/proc/self/fdinfo/{number}"));
-        let about = about.unwrap_or_default(); // the directory's own fd, which is closed by now
-        let mut lines = about.lines();
+        let fdinfo = std::fs::read_to_string(format!("/proc/self/fdinfo/{number}"));
+        let fdinfo = fdinfo.unwrap_or_default(); // the directory's own fd, which is closed by now
+        let mut lines = fdinfo.lines();
         let flags = lines.find_map(|line| line.strip_prefix("flags:"));
         let flags = flags.and_then(|flags| i32::from_str_radix(flags.trim(), 8).ok());
         flags.is_some_and(|flags| flags & 0o2_000_000 == 0) // O_CLOEXEC
@@ -498,9 +498,8 @@ fn simulator_fds_are_close_on_exec() {
     }
     let before = inherited();
     let serves = ["python3", "-m", "http.server", "80"];
-    let machines =
-        [GuestHost("server", &serves), GuestHost("client", &["python3", "-c", KEEPS_OPEN])];
-    let test_run = simulate(RunOptions::with_seed(7), &machines, move |_| {
+    let hosts = [GuestHost("server", &serves), GuestHost("client", &["python3", "-c", KEEPS_OPEN])];
+    let test_run = simulate(RunOptions::with_seed(7), &hosts, move |_| {
         Box::pin(async move {
             let new: Vec<_> = inherited().difference(&before).cloned().collect();
             format!("{new:?}")

@@ -196,8 +196,8 @@ fn compiled(file: &str, text: &str) -> PathBuf {
 
 fn simulate_project(directory: &Path, command: &[&str], options: RunOptions) -> TestRun {
     let cpu = Some(cpu_model(1, None));
-    let course = RunOptions { cpu, directory: Some(directory.to_owned()), ..options };
-    run_for(60, course, &[GuestHost("one", command)])
+    let options = RunOptions { cpu, directory: Some(directory.to_owned()), ..options };
+    run_for(60, options, &[GuestHost("one", command)])
 }
 
 /// Returns true if one of 40 seeds causes a lost update. Asserts that the run is identical in
@@ -322,9 +322,9 @@ fn preemption_does_not_disturb_the_sigsegv_handler_of_the_program() {
 fn disk_fault_still_affects_writes_while_a_thread_is_being_preempted() {
     if has("cc") {
         let directory = compiled("writes.c", WRITES);
-        let harm: InjectFault =
+        let fault: InjectFault =
             |control, host| inject_disk_fault(control, host, DiskEffect::Errno(libc::EIO));
-        assert_output_for_all_seeds(&directory, Some(harm), "written 1");
+        assert_output_for_all_seeds(&directory, Some(fault), "written 1");
     }
 }
 
@@ -336,10 +336,10 @@ fn blocking_write_completes_while_a_thread_is_being_preempted() {
     }
 }
 
-fn assert_output_for_all_seeds(directory: &Path, harm: Option<InjectFault>, wanted: &str) {
+fn assert_output_for_all_seeds(directory: &Path, fault: Option<InjectFault>, wanted: &str) {
     for seed in 0..4 {
         let search_effort = Some(if seed == 0 { SearchEffort::Off } else { SearchEffort::High });
-        let options = RunOptions { seed, fault: harm, search_effort, ..RunOptions::default() };
+        let options = RunOptions { seed, fault, search_effort, ..RunOptions::default() };
         let TestRun { lines, .. } = simulate_project(directory, &["./it"], options);
         assert!(matches!(&lines[..], [line] if line.ends_with(wanted)), "seed {seed}: {lines:?}");
     }

@@ -9,7 +9,7 @@ use crate::machine::sysfs::CGROUP_DIRECTORY;
 /// The times in proc_pid_stat(5).
 #[derive(Clone, Copy)]
 pub(crate) struct StatTimes {
-    pub(crate) own: CpuTime,
+    pub(crate) task: CpuTime,
     pub(crate) children: CpuTime,
     pub(crate) started_ns: u64,
 }
@@ -177,7 +177,7 @@ fn limits_line(line: &str) -> String {
 /// Rewrites proc_pid_stat(5).
 fn stat(real: &str, task: TaskState, times: Option<StatTimes>) -> String {
     let Some((name, fields)) = real.rsplit_once(") ") else { return real.to_owned() };
-    let ticks = times.map_or([[0; 2]; 2], |times| [times.own.ticks(), times.children.ticks()]);
+    let ticks = times.map_or([[0; 2]; 2], |times| [times.task.ticks(), times.children.ticks()]);
     let ticks = Vec::from_iter(ticks.as_flattened().iter().map(u64::to_string));
     let start_ticks = times.map_or(100, |times| times.started_ns / TICK_NS).to_string();
     let fields = fields.split_whitespace().zip(3..=52).map(|(field, number)| match number {

@@ -26,7 +26,7 @@ pub(super) struct WritePredictor {
 }
 
 impl WritePredictor {
-    /// Records that the instruction at `at` writes to `page`. Returns true if the thread is
+    /// Records that the instruction at `pc` writes to `page`. Returns true if the thread is
     /// expected to move on to another page.
     pub(super) fn record_write(&mut self, process: ProcessId, pc: u64, page: MemoryRange) -> bool {
         if self.last.is_some_and(|(last, _)| last == page) {

@@ -80,7 +80,7 @@ impl ProtectedMemory {
         Some(Self { mappings, ranges, writable_page: None, accesses: BTreeMap::new() })
     }
 
-    /// Records that the instruction at `at` accesses shared memory. Returns true if it is in a loop.
+    /// Records that the instruction at `pc` accesses shared memory. Returns true if it is in a loop.
     pub(super) fn record_access(&mut self, pc: u64) -> bool {
         let count = self.accesses.entry(pc).or_default();
         *count += 1;
