@@ -75,7 +75,7 @@ impl GuestSocket {
     }
 
     /// Returns true if a read must consume our state along with the kernel's, or return an error
-    /// that the kernel does not know.
+    /// that the kernel has not recorded.
     fn needs_read_emulation(&self) -> bool {
         match &self.state {
             SocketState::Listening { backlog, .. } => !backlog.is_empty(),

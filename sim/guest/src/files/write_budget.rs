@@ -1,6 +1,6 @@
 //! The period in which a thread's writes to files are intercepted.
 //!
-//! A seccomp filter cannot tell a write to a file from one to a socket. After an open that
+//! A seccomp filter cannot distinguish a write to a file from one to a socket. After an open that
 //! usually precedes such writes, a thread therefore stops at every syscall for a while.
 
 use std::collections::BTreeSet;

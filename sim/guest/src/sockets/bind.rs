@@ -138,7 +138,7 @@ impl GuestSockets {
     }
 
     /// Returns true if this socket and another would both receive IPv6 traffic on one port. The
-    /// simulated host cannot tell, because it has a dual-stack socket as an IPv4 one.
+    /// simulated host cannot detect this, because it represents a dual-stack socket as an IPv4 one.
     fn has_ipv6_conflict(&self, id: SocketId, address: SocketAddrV4) -> bool {
         let Some(socket) = self.all.get(&id).filter(|socket| socket.is_ipv6) else { return false };
         let ip = *address.ip();

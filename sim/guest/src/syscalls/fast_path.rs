@@ -1,6 +1,6 @@
 //! Socket reads and `epoll_wait`s that do not block, without a ptrace stop.
 //!
-//! A seccomp filter cannot tell whether a read will block. So once a `syscall` instruction has made
+//! A seccomp filter cannot determine whether a read will block. So once a `syscall` instruction has made
 //! several stops that were unnecessary, we replace the instruction before it with a jump to
 //! `fast_syscall.s` in `squall-tracer`. That code tries the non-blocking form of the syscall, which
 //! the filter allows at its address. If the syscall would block, or the fd is not a socket, it

@@ -5,7 +5,7 @@ use crate::processes::ThreadId;
 use crate::sandbox::{STOP_NS, Sandbox, SyscallResult};
 use crate::tracee::Syscall;
 
-/// Everything that the simulator knows about one syscall.
+/// The properties of one syscall.
 #[derive(Clone, Copy)]
 pub(crate) struct SyscallRow {
     pub(crate) name: &'static str,

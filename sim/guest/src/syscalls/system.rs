@@ -125,7 +125,7 @@ pub(super) fn sched_getaffinity(
     Ok(SyscallResult::Return(8))
 }
 
-/// Fails with ESRCH unless `tid` is 0 or exists in the sandbox. Only the kernel knows the zombies.
+/// Fails with ESRCH unless `tid` is 0 or exists in the sandbox. Only the kernel tracks zombies.
 fn check_tid(sandbox: &Sandbox, thread: ThreadId, tid: i32) -> Result<(), SyscallResult> {
     let exists = tid == 0
         || sandbox.scheduler.task_state(tid).is_some()
