@@ -42,7 +42,6 @@ mod subset;
 mod timing;
 mod truncate;
 
-use std::collections::BTreeMap;
 use std::num::NonZeroUsize;
 use std::rc::Rc;
 
@@ -70,8 +69,6 @@ pub struct ShrinkGoal<'a> {
 pub struct ShrinkStatistics {
     /// Number of runs whose results the search has used.
     pub runs: u64,
-    /// Number of accepted candidates per kind of reduction.
-    pub kept: BTreeMap<&'static str, u64>,
     pub size_before: ScenarioSize,
     pub size: ScenarioSize,
     /// Whether the search ran out of candidates, as opposed to being stopped early.

@@ -7,7 +7,6 @@ use super::{ShrinkSearch, numbers, structure};
 pub(super) fn reduce(search: &mut ShrinkSearch<'_>) {
     for (phase, step) in structure::step_indices(&search.best) {
         search.simplify(
-            "failpoints simplified",
             |scenario| simpler(&scenario.phases[phase].steps[step]),
             |scenario, simpler| scenario.phases[phase].steps[step] = simpler,
         );

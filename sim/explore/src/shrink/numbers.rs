@@ -21,7 +21,6 @@ pub(super) fn reduce_duration(search: &mut ShrinkSearch<'_>) {
     }
     for phase in 0..search.best.phases.len() {
         search.simplify(
-            "phases shortened",
             |scenario| shorter_length(&scenario.phases[phase].length),
             |scenario, length| scenario.phases[phase].length = length,
         );
@@ -31,13 +30,12 @@ pub(super) fn reduce_duration(search: &mut ShrinkSearch<'_>) {
 /// Reduces the load, and the times and strengths of the faults.
 pub(super) fn reduce(search: &mut ShrinkSearch<'_>) {
     for phase in 0..search.best.phases.len() {
-        search.try_change("load as declared", |scenario| scenario.phases[phase].load.clear());
+        search.try_change(|scenario| scenario.phases[phase].load.clear());
     }
     clients(search);
     generated_workload(search);
     for (phase, step) in structure::step_indices(&search.best) {
         search.simplify(
-            "faults shortened",
             |scenario| {
                 let lasts = scenario.phases[phase].steps[step].duration;
                 let shorter = lasts.map(shorter).unwrap_or_default().into_iter();
@@ -46,17 +44,15 @@ pub(super) fn reduce(search: &mut ShrinkSearch<'_>) {
             |scenario, lasts| scenario.phases[phase].steps[step].duration = Some(lasts),
         );
         search.simplify(
-            "steps moved forward",
             |scenario| shorter(scenario.phases[phase].steps[step].at),
             |scenario, at| scenario.phases[phase].steps[step].at = at,
         );
         search.simplify(
-            "faults weakened",
             |scenario| action::weaker(&scenario.phases[phase].steps[step].action),
             |scenario, act| scenario.phases[phase].steps[step].action = act,
         );
     }
-    search.try_change("default network", |scenario| {
+    search.try_change(|scenario| {
         scenario.network = network();
         scenario.links.clear();
     });
@@ -84,7 +80,6 @@ fn shift_steps_earlier(search: &mut ShrinkSearch<'_>, phase: usize) {
         steps.map(|step| step.at).min().unwrap_or_default()
     };
     search.simplify(
-        "steps moved forward",
         |scenario| shorter(first(scenario)),
         |scenario, at| {
             let by = first(scenario) - at;
@@ -98,7 +93,7 @@ fn shift_steps_earlier(search: &mut ShrinkSearch<'_>, phase: usize) {
 fn clients(search: &mut ShrinkSearch<'_>) {
     for at in 0..search.best.clients.len() {
         let mut change = |change: fn(&mut ScenarioClient)| {
-            search.try_change("clients simplified", |scenario| change(&mut scenario.clients[at]));
+            search.try_change(|scenario| change(&mut scenario.clients[at]));
         };
         // A request without its credentials or its element would fail for a different reason.
         fn plain(client: &mut ScenarioClient) -> Option<&mut FlowRequest> {
@@ -124,7 +119,6 @@ fn clients(search: &mut ShrinkSearch<'_>) {
         change(|client| client.users = 1);
         change(|client| client.users = client.users.div_ceil(2));
         search.simplify(
-            "load lowered",
             |scenario| slower(scenario.clients[at].pace),
             |scenario, pace| scenario.clients[at].pace = pace,
         );
@@ -135,7 +129,7 @@ fn clients(search: &mut ShrinkSearch<'_>) {
                 continue;
             };
             let _ = slower(pace).into_iter().any(|pace| {
-                search.try_change("load lowered", |scenario| {
+                search.try_change(|scenario| {
                     scenario.phases[phase].load[at].1 = LoadChange::Pace(pace);
                 })
             });
@@ -160,7 +154,7 @@ fn generated_workload(search: &mut ShrinkSearch<'_>) {
         let slower = slower.map(|it| GeneratedWorkload { rate: Some(it.into()), ..own.clone() });
         without.chain(fewer).chain(slower).collect()
     };
-    search.simplify("load lowered", simpler, |scenario, it| scenario.generated_workload = Some(it));
+    search.simplify(simpler, |scenario, it| scenario.generated_workload = Some(it));
 }
 
 /// Returns shorter candidates for `time`, shortest first: rounded values from 0 to 90% of it, and

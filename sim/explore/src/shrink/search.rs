@@ -31,8 +31,8 @@ pub(super) struct SearchState {
     results: BTreeMap<RunId, Option<CheckFailure>>,
     /// The runs that the sequential search has used, including the original one.
     used: BTreeSet<RunId>,
-    /// The final result of each call of [`ShrinkSearch::try_change`], with the kind of reduction.
-    decisions: Vec<Option<(&'static str, Candidate)>>,
+    /// The final result of each call of [`ShrinkSearch::try_change`].
+    decisions: Vec<Option<Candidate>>,
     /// The candidate of each call after those, or `None` if it is rejected without a run. Valid until
     /// a run fails, because only that changes the sequence of calls.
     candidates: BTreeMap<usize, Option<Candidate>>,
@@ -72,14 +72,9 @@ impl SearchState {
     }
 
     pub(super) fn best(&self) -> ShrunkScenario {
-        let (mut best, mut kept) = (&self.original, BTreeMap::new());
-        for (what, accepted) in self.decisions.iter().flatten() {
-            best = accepted;
-            *kept.entry(*what).or_default() += 1;
-        }
+        let best = self.decisions.iter().flatten().last().unwrap_or(&self.original);
         let statistics = ShrinkStatistics {
             runs: self.used.len() as u64 - 1,
-            kept,
             size_before: self.original.size,
             size: best.size,
             is_finished: self.is_finished,
@@ -194,18 +189,14 @@ impl<'a> ShrinkSearch<'a> {
 
     /// Applies `change` to the smallest failing scenario so far, and accepts the result if it is
     /// smaller and still fails.
-    pub(super) fn try_change(
-        &mut self,
-        what: &'static str,
-        change: impl FnOnce(&mut Scenario),
-    ) -> bool {
+    pub(super) fn try_change(&mut self, change: impl FnOnce(&mut Scenario)) -> bool {
         let decision = match self.state.decisions.get(self.calls) {
             Some(decision) => decision.clone(),
             None if self.is_ended => None,
             None => {
                 let cached = self.state.candidates.remove(&self.calls);
                 let candidate = cached.unwrap_or_else(|| self.candidate(change));
-                let decision = candidate.clone().filter(|it| self.fails(it)).map(|it| (what, it));
+                let decision = candidate.clone().filter(|it| self.fails(it));
                 if self.is_final() {
                     self.state.decisions.push(decision.clone());
                 } else {
@@ -215,7 +206,7 @@ impl<'a> ShrinkSearch<'a> {
             }
         };
         self.calls += 1;
-        let Some((_, Candidate { scenario, size, run })) = decision else {
+        let Some(Candidate { scenario, size, run }) = decision else {
             return false;
         };
         (self.best, self.size, self.run) = (scenario, size, run);
@@ -226,13 +217,12 @@ impl<'a> ShrinkSearch<'a> {
     /// until there is none.
     pub(super) fn simplify<T>(
         &mut self,
-        what: &'static str,
         simpler: impl Fn(&Scenario) -> Vec<T>,
         set: impl Fn(&mut Scenario, T),
     ) {
         let keeps_one = |search: &mut Self| {
             let mut forms = simpler(&search.best).into_iter();
-            forms.any(|form| search.try_change(what, |scenario| set(scenario, form)))
+            forms.any(|form| search.try_change(|scenario| set(scenario, form)))
         };
         while keeps_one(self) {}
     }

@@ -26,7 +26,7 @@ pub(super) fn reduce_system(search: &mut ShrinkSearch<'_>) {
 
 pub(super) fn remove_checks(search: &mut ShrinkSearch<'_>) {
     let check = search.goal.failure.signature.check.clone();
-    search.try_change("checks removed", |scenario| remove_other_checks(scenario, &check));
+    search.try_change(|scenario| remove_other_checks(scenario, &check));
 }
 
 /// Removes all invariants and expectations except `check`. This does not change the run.
@@ -51,7 +51,7 @@ pub(super) fn remove_other_checks(scenario: &mut Scenario, check: &FailedCheck) 
 /// Tries a run without preemptions, which is much cheaper for programs with many threads.
 pub(super) fn disable_preemptions(search: &mut ShrinkSearch<'_>) {
     if search.goal.layout.has_threads {
-        search.try_change("preemptions removed", |scenario| {
+        search.try_change(|scenario| {
             scenario.system.preemptions = Some(Vec::new());
         });
     }
@@ -66,7 +66,7 @@ fn properties(search: &mut ShrinkSearch<'_>) {
         let name = &search.goal.failure.signature.check.what;
         let is_needed = |index: &usize| all[*index].name.value == *name;
         (0..all.len()).filter(is_needed).all(|index| some.contains(&index))
-            && search.try_change("properties removed", |scenario| {
+            && search.try_change(|scenario| {
                 scenario.properties = some.iter().map(|index| all[*index].clone()).collect();
                 if Some(scenario.provides_sdk()) != sdk {
                     scenario.antithesis.sdk = sdk;
@@ -77,10 +77,10 @@ fn properties(search: &mut ShrinkSearch<'_>) {
 
 fn steps(search: &mut ShrinkSearch<'_>) {
     if !search.is_caused_by_faults() {
-        search.try_change("steps removed", |scenario| FailureCause::Faults.remove_from(scenario));
+        search.try_change(|scenario| FailureCause::Faults.remove_from(scenario));
     }
     // If either suffices, keep the faults that have the same effect with every seed.
-    search.try_change("steps removed", |scenario| {
+    search.try_change(|scenario| {
         for phase in &mut scenario.phases {
             phase.steps.retain(|step| !action::depends_on_chance(&step.action));
         }
@@ -88,7 +88,7 @@ fn steps(search: &mut ShrinkSearch<'_>) {
     let all: Vec<Vec<ScenarioStep>> = search.best.phases.iter().map(|p| p.steps.clone()).collect();
     let count = all.iter().map(Vec::len).sum();
     subset::minimize(count, |some| {
-        search.try_change("steps removed", |scenario| {
+        search.try_change(|scenario| {
             let mut number = 0..;
             for (phase, steps) in scenario.phases.iter_mut().zip(&all) {
                 let numbered = steps.iter().zip(number.by_ref());
@@ -118,7 +118,7 @@ fn delaying_faults(search: &mut ShrinkSearch<'_>) {
         }
         all
     };
-    search.simplify("steps removed", candidates, |scenario, (phase, step, shift)| {
+    search.simplify(candidates, |scenario, (phase, step, shift)| {
         let steps = &mut scenario.phases[phase].steps;
         steps.remove(step);
         steps[step..].iter_mut().for_each(|later| later.at = later.at.saturating_sub(shift));
@@ -135,7 +135,7 @@ fn phases(search: &mut ShrinkSearch<'_>) {
     subset::minimize(all.len(), |some| {
         let is_followed = |index: &&usize| some.last().is_some_and(|last| last > *index);
         setup.iter().filter(is_followed).all(|index| some.contains(index))
-            && search.try_change("phases removed", |scenario| {
+            && search.try_change(|scenario| {
                 scenario.phases = some.iter().map(|at| all[*at].clone()).collect();
             })
     });
@@ -145,7 +145,7 @@ fn clients(search: &mut ShrinkSearch<'_>) {
     let all = search.best.clients.clone();
     let phases = search.best.phases.clone();
     subset::minimize(all.len(), |some| {
-        search.try_change("clients removed", |scenario| {
+        search.try_change(|scenario| {
             scenario.clients = some.iter().map(|at| all[*at].clone()).collect();
             scenario.phases.clone_from(&phases);
             let clients = &scenario.clients;
@@ -187,8 +187,8 @@ fn services(search: &mut ShrinkSearch<'_>) {
             scenario.system.exclude.push(service.name.clone().into());
             scenario.system.scale.remove(&service.name);
         };
-        if is_needed || !search.try_change("services removed", without) {
-            search.try_change("services scaled to one container", |scenario| {
+        if is_needed || !search.try_change(without) {
+            search.try_change(|scenario| {
                 let scale = &mut scenario.system.scale;
                 scale.insert(service.name.clone(), 1.into());
             });
@@ -206,7 +206,7 @@ fn reduce_preemptions(search: &mut ShrinkSearch<'_>) {
     let chosen = search.best.system.preemptions.clone();
     let all = chosen.unwrap_or_else(|| (1..=PREEMPTIONS_MAX).collect());
     subset::minimize(all.len(), |some| {
-        search.try_change("preemptions removed", |scenario| {
+        search.try_change(|scenario| {
             scenario.system.preemptions = Some(some.iter().map(|at| all[*at]).collect());
         })
     });
@@ -217,7 +217,7 @@ fn reduce_preemptions(search: &mut ShrinkSearch<'_>) {
         let seeds = [own].into_iter().chain((0..).map(Some).filter(|seed| *seed != own));
         let others = seeds.flat_map(|seed| numbers.clone().map(move |number| (seed, number)));
         others.take(OTHERS_MAX).any(|(seed, number)| {
-            search.try_change("preemptions replaced by one", |scenario| {
+            search.try_change(|scenario| {
                 (scenario.seed, scenario.system.preemptions) = (seed, Some(vec![number]));
             })
         });
@@ -228,7 +228,6 @@ fn reduce_preemptions(search: &mut ShrinkSearch<'_>) {
 fn simplify_steps(search: &mut ShrinkSearch<'_>) {
     for (phase, step) in step_indices(&search.best) {
         search.simplify(
-            "steps simplified",
             |scenario| action::simpler(&scenario.phases[phase].steps[step].action),
             |scenario, act| scenario.phases[phase].steps[step].action = act,
         );

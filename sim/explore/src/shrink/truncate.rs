@@ -69,7 +69,7 @@ pub(super) fn reduce(search: &mut ShrinkSearch<'_>) {
     let late = [LaterPhases::Remove, LaterPhases::Keep].map(|later| (observed, later));
     let check = search.goal.failure.signature.check.clone();
     early.into_iter().chain(late).any(|(end, later)| {
-        search.try_change("truncated", |scenario| {
+        search.try_change(|scenario| {
             let before = scenario.phases.clone();
             truncate(scenario, end, later);
             if scenario.phases != before {

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use proptest::prelude::*;
 use squall_explore::shrink::{
-    CheckFailure, ScenarioSize, ScenarioTime, ShrinkGoal, ShrinkStatistics, Shrinker,
-    ShrunkScenario, ViolationTimes,
+    CheckFailure, RunId, ScenarioSize, ScenarioTime, ShrinkGoal, Shrinker, ShrunkScenario,
+    ViolationTimes,
 };
 use squall_explore::{FailedCheck, SystemLayout};
 use squall_fault::link::PacketLoss;
@@ -22,14 +22,14 @@ pub(crate) fn shrink(
     scenario: &Scenario,
     goal: &ShrinkGoal<'_>,
     run: &mut dyn FnMut(&Scenario) -> Vec<FailedCheck>,
-    mut progress: impl FnMut(&ShrinkStatistics),
+    mut progress: impl FnMut(&ShrunkScenario),
 ) -> ShrunkScenario {
     let mut shrinker = Shrinker::new(scenario, *goal);
     let mut next = shrinker.next_runs(NonZeroUsize::MIN);
     while let Some(request) = next.pop() {
         shrinker.record(request.id, run(&request.scenario).into_iter().map(Into::into));
         next = shrinker.next_runs(NonZeroUsize::MIN);
-        progress(&shrinker.best().statistics);
+        progress(&shrinker.best());
     }
     shrinker.best()
 }
@@ -53,18 +53,14 @@ fn search_in(
     let mut run = |candidate: &Scenario| {
         if fails(candidate) { vec![breach.clone()] } else { vec![] }
     };
-    let (mut runs, mut kept, mut last) = (0, 0, ScenarioSize::new(scenario, facts));
-    let shrunk = shrink(scenario, &goal, &mut run, |statistics| {
+    let (mut runs, mut accepted, mut size) =
+        (0, RunId::ORIGINAL, ScenarioSize::new(scenario, facts));
+    let shrunk = shrink(scenario, &goal, &mut run, |best| {
         runs += 1;
-        assert_eq!(statistics.runs, runs);
-        let kept_now: u64 = statistics.kept.values().sum();
-        let is_smaller = statistics.size < last;
-        assert_eq!(
-            kept_now > kept,
-            is_smaller,
-            "the size shrinks exactly when a candidate is accepted"
-        );
-        (kept, last) = (kept_now, statistics.size);
+        assert_eq!(best.statistics.runs, runs);
+        let is_smaller = best.statistics.size < size;
+        assert_eq!(best.run != accepted, is_smaller, "only an accepted candidate is smaller");
+        (accepted, size) = (best.run, best.statistics.size);
     });
     assert!(shrunk.statistics.runs <= runs_max);
     assert_eq!(shrunk.statistics.size, ScenarioSize::new(&shrunk.scenario, facts));
@@ -157,7 +153,7 @@ proptest! {
             text.bytes().fold(salt, |hash, byte| (hash ^ u64::from(byte)).wrapping_mul(0x100_0000_01b3)) >> 63 == 0
         };
         let found = search(&scenario, runs_max, fails);
-        prop_assert!(found.statistics.kept.is_empty() || fails(&found.scenario));
+        prop_assert!(found.run == RunId::ORIGINAL || fails(&found.scenario));
         prop_assert!(found.statistics.is_finished || found.statistics.runs == runs_max);
     }
 }
