@@ -13,7 +13,7 @@ use squall_explore::{FailedCheck, SystemLayout};
 use squall_fault::link::PacketLoss;
 use squall_fault::{LinkFault, SeededRandom};
 use squall_scenario::Scenario;
-use squall_scenario::file::{Located, PhaseLength, ProcessAction, ScenarioStep, StepAction};
+use squall_scenario::file::{PhaseLength, ProcessAction, ScenarioStep, StepAction, texts};
 
 use crate::arbitrary;
 
@@ -67,35 +67,27 @@ fn search_in(
     shrunk
 }
 
-fn process(process: ProcessAction, name: &str) -> StepAction {
-    let value = name.to_owned();
-    StepAction::on_hosts(process, vec![Located { line: 0, value }])
-}
-
-fn step(at_ms: u64, act: StepAction, lasts_ms: u64) -> ScenarioStep {
+fn step(at_ms: u64, action: ProcessAction, target: &str, duration_ms: u64) -> ScenarioStep {
     ScenarioStep {
-        when: None,
         line: 0,
         at: Duration::from_millis(at_ms),
-        action: act,
-        duration: Some(Duration::from_millis(lasts_ms)),
+        when: None,
+        action: StepAction::on_hosts(action, vec![target.to_owned().into()]),
+        duration: Some(Duration::from_millis(duration_ms)),
     }
 }
 
-/// Returns the start and end of the first step with this action, relative to the start of the first
-/// phase.
-fn when(scenario: &Scenario, act: &StepAction) -> Option<(Duration, Duration)> {
+/// Returns the start and end of the first step with this action and target, relative to the start
+/// of the first phase.
+fn span(scenario: &Scenario, action: ProcessAction, target: &str) -> Option<(Duration, Duration)> {
+    let is_match = |step: &&ScenarioStep| match &step.action {
+        StepAction::Fault(fault, on) => *fault == action.into() && texts(&on.names()) == [target],
+        _ => false,
+    };
     let mut start = Duration::ZERO;
     for (phase, longest) in scenario.phases.iter().zip(scenario.max_phase_durations()) {
-        for step in &phase.steps {
-            let mut this = Scenario::clone(scenario);
-            this.phases.truncate(1);
-            this.phases[0].steps = vec![step.clone()];
-            let this = arbitrary::without_lines(this);
-            if this.phases[0].steps[0].action == *act {
-                let from = start + step.at;
-                return Some((from, from + step.duration?));
-            }
+        if let Some(step) = phase.steps.iter().find(is_match) {
+            return Some((start + step.at, start + step.at + step.duration?));
         }
         start += longest;
     }
@@ -103,8 +95,8 @@ fn when(scenario: &Scenario, act: &StepAction) -> Option<(Duration, Duration)> {
 }
 
 fn overlap_more_than(scenario: &Scenario, least: Duration) -> bool {
-    let kill = when(scenario, &process(ProcessAction::Kill, "x"));
-    let pause = when(scenario, &process(ProcessAction::Pause, "y"));
+    let kill = span(scenario, ProcessAction::Kill, "x");
+    let pause = span(scenario, ProcessAction::Pause, "y");
     match (kill, pause) {
         (Some(a), Some(b)) => a.1.min(b.1).saturating_sub(a.0.max(b.0)) > least,
         _ => false,
@@ -126,8 +118,8 @@ proptest! {
         let phase = &mut scenario.phases[at];
         let lasts = phase.length.fixed().unwrap_or_default();
         phase.length = PhaseLength::For(lasts + Duration::from_secs(90));
-        phase.steps.push(step(kill_ms, process(ProcessAction::Kill, "x"), 30_000));
-        phase.steps.insert(0, step(pause_ms, process(ProcessAction::Pause, "y"), 35_300));
+        phase.steps.push(step(kill_ms, ProcessAction::Kill, "x", 30_000));
+        phase.steps.insert(0, step(pause_ms, ProcessAction::Pause, "y", 35_300));
         let least = Duration::from_secs(2);
         prop_assume!(overlap_more_than(&scenario, least));
         let found = search(&scenario, 5_000, |candidate| overlap_more_than(candidate, least));
@@ -137,7 +129,7 @@ proptest! {
         prop_assert_eq!(left.phases[0].steps.len(), 2);
         prop_assert!(left.clients.is_empty() && left.invariants.len() <= 1);
         prop_assert!(overlap_more_than(left, least));
-        let ends = when(left, &process(ProcessAction::Kill, "x")).unwrap().1;
+        let ends = span(left, ProcessAction::Kill, "x").unwrap().1;
         prop_assert!(ends <= Duration::from_secs(4), "{:?}", ends);
     }
 
@@ -308,8 +300,9 @@ phases:
         let checked = candidate.phases.iter().position(|phase| phase.name.value == "well");
         let Some(checked) = checked else { return vec![] };
         let begins: Duration = candidate.max_phase_durations()[..checked].iter().sum();
-        let faults = [process(ProcessAction::Kill, "x"), process(ProcessAction::Pause, "y")];
-        let ends = faults.map(|act| when(candidate, &act).map(|(_, end)| end));
+        let faults = [(ProcessAction::Kill, "x"), (ProcessAction::Pause, "y")];
+        let ends =
+            faults.map(|(action, target)| span(candidate, action, target).map(|(_, end)| end));
         let is_recent = |end: &Duration| begins < *end + Duration::from_secs(10);
         let fails = ends.iter().all(Option::is_some) || ends.iter().flatten().any(is_recent);
         if fails { vec![breach.clone()] } else { vec![] }

@@ -21,7 +21,7 @@ proptest! {
         let text = write(&scenario, "by hand\n\nsquall run x.yaml");
         prop_assert!(text.starts_with("# by hand\n#\n# squall run x.yaml\n\nscenario:"));
         let again = read(&text);
-        prop_assert_eq!(without_lines(again.clone()), scenario, "{}", text);
+        prop_assert_eq!(without_lines(again.clone()), without_lines(scenario), "{}", text);
         prop_assert_eq!(write(&again, "by hand\n\nsquall run x.yaml"), text);
     }
 }

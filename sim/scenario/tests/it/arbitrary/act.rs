@@ -5,47 +5,11 @@ use proptest::prelude::*;
 use proptest::sample::select;
 use squall_fault::Kind;
 use squall_scenario::file::{
-    DocumentSource, ExecStep, HealScope, Links, Located, ProcessAction, StepAction,
+    ExecStep, Fault, HealScope, KubectlVerb, Links, Located, ProcessAction, StepAction,
 };
-use squall_scenario::file::{Fault, FaultTargets, KubectlVerb};
-use squall_yaml::{YamlNode, YamlValue};
 
 use super::fault::{host_fault, link_fault};
 use super::{loads, name, text};
-
-pub(super) fn without_lines(act: &mut StepAction) {
-    let nowhere = |name: &mut Located<String>| name.line = 0;
-    match act {
-        StepAction::Fault(_, FaultTargets::Hosts(names)) => names.iter_mut().for_each(nowhere),
-        StepAction::Chaos(applied) => {
-            applied.documents = None; // derived from the source
-            match &mut applied.source {
-                DocumentSource::Embedded(node) => without_line(node),
-                DocumentSource::File(name) => nowhere(name),
-            }
-        }
-        StepAction::Fault(_, FaultTargets::Links(links)) => anywhere(links),
-        StepAction::Exec(exec) => nowhere(&mut exec.target),
-        StepAction::Heal(_) | StepAction::Load(_) => {}
-    }
-}
-
-pub(super) fn anywhere(links: &mut Links) {
-    let ends = links.from.iter_mut().chain(&mut links.to);
-    ends.flatten().for_each(|name| name.line = 0);
-}
-
-fn without_line(node: &mut YamlNode) {
-    node.line = 0;
-    match &mut node.value {
-        YamlValue::List(items) => items.iter_mut().for_each(without_line),
-        YamlValue::Map(entries) => entries.iter_mut().for_each(|(key, node)| {
-            key.line = 0;
-            without_line(node);
-        }),
-        _ => {}
-    }
-}
 
 pub(super) fn act(clients: Vec<String>) -> impl Strategy<Value = StepAction> {
     let process = prop_oneof![

@@ -2,7 +2,6 @@
 //! random, so most cannot be planned.
 //!
 //! Shared by the tests of `squall-scenario` and `squall-explore`.
-#![allow(dead_code, reason = "not every test that includes this needs all of it")]
 
 mod act;
 mod fault;
@@ -142,71 +141,13 @@ fn counted(mut phase: ScenarioPhase, clients: &[ScenarioClient]) -> ScenarioPhas
     phase
 }
 
-/// Returns the scenario with every line number set to 0.
-pub(crate) fn without_lines(mut scenario: Scenario) -> Scenario {
-    for normal in &mut scenario.links {
-        normal.line = 0;
-        act::anywhere(&mut normal.links);
-    }
-    let nowhere = |name: &mut Located<String>| name.line = 0;
-    scenario.expected_failures.iter_mut().for_each(nowhere);
-    scenario.allow_failure.iter_mut().flat_map(|known| &mut known.checks.0).for_each(nowhere);
-    let system = &mut scenario.system;
-    system.manifests.paths_mut().into_iter().for_each(nowhere);
-    if let SystemManifests::Kubernetes(kubernetes) = &mut system.manifests {
-        kubernetes.namespace.iter_mut().for_each(nowhere);
-        kubernetes.forward.iter_mut().for_each(|one| nowhere(&mut one.to));
-    }
-    let implementations = system.implementations.values_mut();
-    implementations.for_each(|program| {
-        nowhere(&mut program.name);
-        // Serializing drops the line numbers.
-        program.settings = program.settings.take().map(|own| squall_yaml::tree(&own).unwrap());
-    });
-    system.images.iter_mut().chain(&mut system.exclude).for_each(nowhere);
-    system.scale.values_mut().for_each(|replicas| replicas.line = 0);
-    system.startup.values_mut().for_each(|time| time.line = 0);
-    system.computation.values_mut().for_each(|all| all.line = 0);
-    for client in &mut scenario.clients {
-        client.name.line = 0;
-        client.requests_mut().for_each(|request| request.url.line = 0);
-    }
-    for role in &mut scenario.roles {
-        nowhere(&mut role.name);
-        role.among.iter_mut().for_each(nowhere);
-        if let RoleRule::Not(others) = &mut role.rule {
-            others.0.iter_mut().for_each(nowhere);
-        }
-    }
-    for phase in &mut scenario.phases {
-        phase.name.line = 0;
-        if let PhaseLength::Rollout { of, .. } = &mut phase.length {
-            nowhere(of);
-        }
-        for step in &mut phase.steps {
-            step.line = 0;
-            act::without_lines(&mut step.action);
-        }
-        if let Some(budget) = &mut phase.explore {
-            budget.services.iter_mut().for_each(nowhere);
-            budget.min_healthy.0.iter_mut().for_each(|(name, _)| nowhere(name));
-        }
-        for expectation in &mut phase.expect {
-            expectation.line = 0;
-            match &mut expectation.quantity {
-                ExpectedQuantity::Share(_, name, _) => nowhere(name),
-                ExpectedQuantity::Only(_, all) => all.iter_mut().for_each(nowhere),
-                ExpectedQuantity::Sequence(runs) => {
-                    for run in runs {
-                        run.backend.iter_mut().for_each(nowhere);
-                        run.database.iter_mut().for_each(nowhere);
-                    }
-                }
-                _ => {}
-            }
-        }
-    }
-    scenario
+/// Returns a value that is equal for two scenarios if they differ only in their line numbers.
+pub(crate) fn without_lines(mut scenario: Scenario) -> (String, Vec<Invariant>) {
+    // Their equality ignores line numbers and derived fields, but their `Debug` output does not.
+    let invariants = std::mem::take(&mut scenario.invariants);
+    let text = format!("{scenario:?}");
+    let parts = text.split(" line: ").map(|rest| rest.trim_start_matches(char::is_numeric));
+    (Vec::from_iter(parts).join(" line: "), invariants)
 }
 
 /// Generates a non-blank string.
