@@ -162,3 +162,11 @@ fn reduce(search: &mut ShrinkSearch<'_>) {
         }
     }
 }
+
+/// Parses one step of a scenario file.
+#[cfg(test)]
+fn read_step(step: &str) -> squall_scenario::file::ScenarioStep {
+    let head = "scenario: x\nsystem: {compose: c.yml}\n";
+    let text = format!("{head}phases: [{{phase: a, for: 9s, steps: [{step}]}}]");
+    Scenario::read("x.yaml".into(), &text).unwrap().phases[0].steps[0].clone()
+}

@@ -88,19 +88,14 @@ fn simpler_links(links: &Links) -> Vec<Links> {
 
 #[cfg(test)]
 mod tests {
-    use squall_scenario::Scenario;
-
     use super::*;
+    use crate::shrink::read_step;
 
     #[test]
     fn percentage_is_removed_only_from_an_http_fault_that_selects_by_content() {
         for (filter, expected) in [("path: /pay, ", &[false][..]), ("", &[])] {
             let step = format!("http: {{{filter}port: 80, abort: true, percent: 5%, target: a}}");
-            let text = format!(
-                "scenario: x\nsystem: {{compose: c.yaml}}\nphases: [{{phase: p, for: 1s, steps: [{step}]}}]"
-            );
-            let scenario = Scenario::read("x.yaml".into(), &text).unwrap();
-            let all = simpler(&scenario.phases[0].steps[0].action);
+            let all = simpler(&read_step(&step).action);
             assert_eq!(Vec::from_iter(all.iter().map(depends_on_chance)), expected, "{step}");
         }
     }
@@ -112,11 +107,7 @@ mod tests {
             ("disk: {slow: 200ms, target: a}", "20ms"),
             ("stress: {cpu: 6, target: a}", "1 x 100%"),
         ] {
-            let text = format!(
-                "scenario: x\nsystem: {{compose: c.yaml}}\nphases: [{{phase: p, for: 1s, steps: [{fault}]}}]"
-            );
-            let scenario = Scenario::read("x.yaml".into(), &text).unwrap();
-            let action = &scenario.phases[0].steps[0].action;
+            let action = &read_step(fault).action;
             let all = weaker(action);
             let weakest = all[0].fault().unwrap().to_string();
             assert!(weakest.contains(expected), "{weakest}");

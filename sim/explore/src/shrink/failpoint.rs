@@ -58,22 +58,13 @@ fn without_trigger(step: &ScenarioStep, when: &Failpoint) -> Option<ScenarioStep
 
 #[cfg(test)]
 mod tests {
-    use squall_scenario::Scenario;
-
     use super::*;
-
-    fn candidates(step: &str) -> (ScenarioStep, Vec<ScenarioStep>) {
-        let head = "scenario: x\nsystem: {compose: c.yml}\n";
-        let text = format!("{head}phases: [{{phase: a, for: 9s, steps: [{step}]}}]\n");
-        let step = Scenario::read("x.yaml".into(), &text).unwrap().phases[0].steps[0].clone();
-        let all = simpler(&step);
-        (step, all)
-    }
+    use crate::shrink::read_step;
 
     #[test]
     fn every_candidate_is_smaller_and_the_first_has_no_trigger() {
-        let (step, all) =
-            candidates("{when: {after: sync, nth: 40, in: a, stall: 1s}, kill: self}");
+        let step = read_step("{when: {after: sync, nth: 40, in: a, stall: 1s}, kill: self}");
+        let all = simpler(&step);
         assert_eq!(all[0].to_string(), "kill: a");
         assert!(all.iter().any(|it| it.when.as_ref().is_some_and(|when| when.nth == 1)));
         assert!(all.iter().all(|it| (parts(it), strength(it)) < (parts(&step), strength(&step))));
@@ -86,7 +77,7 @@ mod tests {
             "{when: {log: x, in: a}, stall: 1s}",
             "{when: {before: request, in: a}, kill: peer}",
         ] {
-            assert!(candidates(step).1.iter().all(|it| it.when.is_some()));
+            assert!(simpler(&read_step(step)).iter().all(|it| it.when.is_some()));
         }
     }
 }

@@ -9,22 +9,18 @@ use squall_fault::disk::DiskEffect;
 use squall_fault::failpoint::SyscallClass;
 use squall_fault::{HostFault, LinkFault};
 use squall_runner::event_counts::{EventClass, EventCount, ServiceEvents};
+use squall_scenario::Scenario;
 use squall_scenario::file::{
-    Fault, FaultTargets, LinkEnd, Located, ProcessAction, ScenarioStep, StepAction,
+    Fault, FaultTargets, LinkEnd, ProcessAction, ScenarioStep, StepAction, texts,
 };
-use squall_scenario::{OutlineUnit, Scenario};
+
+use crate::{read, service};
 
 const SEEDS: u64 = 200;
 
 /// Returns replicas without `depends_on`, a client of the first, and a workload's container.
 fn cluster(replicas: usize) -> SystemLayout {
     let names = Vec::from_iter((1..=replicas).map(|number| format!("db{number}")));
-    let service = |name: &str, peers: &[&str]| OutlineUnit {
-        name: name.to_owned(),
-        pods: vec![name.to_owned()],
-        peers: peers.iter().map(|&peer| peer.to_owned()).collect(),
-        ..OutlineUnit::default()
-    };
     let services = names.iter().map(|name| service(name, &["tests"]));
     SystemLayout {
         services: services.chain([service("tests", &[])]).collect(),
@@ -51,8 +47,7 @@ fn scenario(budget: &str) -> Scenario {
 }
 
 fn with_phase(keys: &str) -> Scenario {
-    let text = format!("scenario: x\nsystem: {{compose: c.yml}}\nphases: [{{phase: a, {keys}}}]");
-    Scenario::read("x.yaml".into(), &text).unwrap()
+    read(&format!("phases: [{{phase: a, {keys}}}]"))
 }
 
 fn schedules(layout: &SystemLayout, budget: &str) -> Vec<Vec<ScenarioStep>> {
@@ -71,14 +66,10 @@ fn assert_share(all: &[Vec<ScenarioStep>], percent: usize, test: impl Fn(&[Scena
     assert!(share >= percent, "{share}% of the seeds");
 }
 
-fn names(names: &[Located<String>]) -> Vec<&str> {
-    names.iter().map(|name| name.value.as_str()).collect()
-}
-
 /// Returns the two sides of a partition between replicas that leaves all other links intact.
 fn replica_sides(step: &ScenarioStep) -> Option<[Vec<&str>; 2]> {
     fn side(end: &LinkEnd) -> Option<Vec<&str>> {
-        Some(names(end.as_ref()?)).filter(|side| side.iter().all(|name| name.starts_with("db")))
+        Some(texts(end.as_ref()?)).filter(|side| side.iter().all(|name| name.starts_with("db")))
     }
     let Some((links, LinkFault::Cut)) = step.action.link_fault() else { return None };
     Some([side(&links.from)?, side(&links.to)?])
@@ -94,15 +85,11 @@ fn has_partition(steps: &[ScenarioStep], sizes: [usize; 2], both_ways: bool) -> 
 fn all_lose_power(steps: &[ScenarioStep]) -> bool {
     steps.iter().any(|first| {
         let window = first.at..=first.at + Duration::from_millis(100);
-        let off =
-            steps.iter().filter(|step| window.contains(&step.at)).flat_map(|step| {
-                match &step.action {
-                    StepAction::Fault(Fault::PowerOff, FaultTargets::Hosts(targets)) => {
-                        names(targets)
-                    }
-                    _ => Vec::new(),
-                }
-            });
+        let in_window = steps.iter().filter(|step| window.contains(&step.at));
+        let off = in_window.flat_map(|step| match &step.action {
+            StepAction::Fault(Fault::PowerOff, FaultTargets::Hosts(targets)) => texts(targets),
+            _ => Vec::new(),
+        });
         BTreeSet::from_iter(off).len() == 3
     })
 }
@@ -194,7 +181,7 @@ fn files_are_damaged_while_down_and_only_on_one_minority_per_run() {
                     && step.at < kill.at + kill.duration.unwrap()
             });
             assert!(is_down, "{step}");
-            all.extend(names(targets));
+            all.extend(texts(targets));
         }
         all.len()
     };
@@ -217,7 +204,7 @@ fn rolling_restart_and_crash_loop_count_as_one_fault() {
                 StepAction::Fault(
                     Fault::Process(ProcessAction::Stop),
                     FaultTargets::Hosts(targets),
-                ) => names(targets),
+                ) => texts(targets),
                 _ => panic!("{step}"),
             });
             assert_eq!(BTreeSet::from_iter(targets.flatten()).len(), 3);

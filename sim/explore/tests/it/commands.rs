@@ -9,9 +9,10 @@ use squall_explore::shrink::ShrinkGoal;
 use squall_explore::{FailedCheck, SystemLayout, generate};
 use squall_scenario::file::write::write;
 use squall_scenario::file::{DriverMode, Fault, ProcessAction, StepAction};
-use squall_scenario::{OutlineUnit, Scenario, TestHarness, TestTemplate};
+use squall_scenario::{Scenario, TestHarness, TestTemplate};
 
 use crate::shrink::shrink;
+use crate::{read, service};
 
 const TEMPLATE: &str = "commands:
   - {first: init, service: tests, command: init}
@@ -24,18 +25,9 @@ const TEMPLATE: &str = "commands:
   - {finally: adds up, service: tests, command: sum}
 phases: [{phase: quiet, for: 5s}, {phase: a, for: 10s, explore: {}}, {phase: b, for: 20s, explore: {}}]";
 
-fn read(rest: &str) -> Scenario {
-    let text = format!("scenario: x\nsystem: {{compose: c.yaml}}\n{rest}");
-    Scenario::read("x.yaml".into(), &text).unwrap()
-}
-
 fn layout() -> SystemLayout {
-    let service = |name: &str| OutlineUnit {
-        name: name.to_owned(),
-        pods: vec![name.to_owned()],
-        ..OutlineUnit::default()
-    };
-    SystemLayout { services: ["api", "db", "tests"].map(service).into(), ..SystemLayout::default() }
+    let services = ["api", "db", "tests"].map(|name| service(name, &[]));
+    SystemLayout { services: services.into(), ..SystemLayout::default() }
 }
 
 fn expand(scenario: &Scenario, seed: u64) -> Scenario {
@@ -44,7 +36,7 @@ fn expand(scenario: &Scenario, seed: u64) -> Scenario {
 }
 
 fn kills(scenario: &Scenario, name: &str) -> bool {
-    scenario.phases.iter().flat_map(|phase| &phase.steps).any(|step| {
+    scenario.steps().any(|step| {
         matches!(&step.action, StepAction::Fault(Fault::Process(ProcessAction::Kill), on) if on.names()[0].value == name)
     })
 }
@@ -125,7 +117,7 @@ fn shrinking_keeps_only_the_faults_commands_and_services_needed_to_fail() {
         let text = write(&shrunk, "");
         let labels: Vec<&str> = shrunk.exec_commands().map(|exec| exec.label()).collect();
         assert_eq!(labels, ["init", "write"], "{text}");
-        assert_eq!(shrunk.phases.iter().flat_map(|phase| &phase.steps).count(), steps, "{text}");
+        assert_eq!(shrunk.steps().count(), steps, "{text}");
         assert_eq!(shrunk.system.exclude.len(), excluded, "{text}");
         assert!(shrunk.properties.is_empty(), "{text}");
     }

@@ -6,7 +6,8 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use proptest::prelude::*;
-use squall_explore::generate;
+use proptest::sample::select;
+use squall_explore::generate::{generate, generate_branch};
 use squall_explore::layout::{ClientLayout, RoleLayout, SystemLayout};
 use squall_host::pattern;
 use squall_scenario::file::explore::{ExploreBudget, ExploreFault};
@@ -14,39 +15,26 @@ use squall_scenario::file::write::write;
 use squall_scenario::file::{Fault, FaultTargets, Links, Located, StepAction};
 use squall_scenario::{OutlineUnit, Scenario};
 
-use crate::arbitrary;
+use crate::{arbitrary, read, service};
 
 /// Returns a system with a proxy, two single-container services and one service with three
 /// replicas.
 fn facts() -> SystemLayout {
-    let service = |name: &str, containers: &[&str], peers: &[&str]| OutlineUnit {
-        name: name.to_owned(),
-        programs: vec![],
-        runs_images: false,
-        is_job: false,
-        pods: containers.iter().map(|&c| c.to_owned()).collect(),
-        peers: peers.iter().map(|&p| p.to_owned()).collect(),
-        dependencies: vec![],
-    };
+    let backends = Vec::from(["backend-1", "backend-2", "backend-3"].map(str::to_owned));
     SystemLayout {
         services: vec![
-            service("proxy", &["proxy"], &["backend", "db1", "db2"]),
-            service("backend", &["backend-1", "backend-2", "backend-3"], &["proxy"]),
-            service("db1", &["db1"], &["proxy"]),
-            service("db2", &["db2"], &["proxy"]),
+            service("proxy", &["backend", "db1", "db2"]),
+            OutlineUnit { pods: backends.clone(), ..service("backend", &["proxy"]) },
+            service("db1", &["proxy"]),
+            service("db2", &["proxy"]),
         ],
-        roles: vec![RoleLayout {
-            name: "leader".to_owned(),
-            among: ["backend-1", "backend-2", "backend-3"].map(str::to_owned).into(),
-        }],
+        roles: vec![RoleLayout { name: "leader".to_owned(), among: backends }],
         clients: vec![ClientLayout { name: "load".to_owned(), targets: vec!["proxy".to_owned()] }],
         ..SystemLayout::default()
     }
 }
 
-const FILE: &str = "
-scenario: exploring
-system: {compose: docker-compose.yml}
+const PHASES: &str = "
 phases:
   - {phase: quiet, for: 5s}
   - {phase: faults, for: 60s, explore: {}, steps: [{at: 30s, scale: {db1: 2}}]}
@@ -54,23 +42,14 @@ phases:
 ";
 
 fn exploring(budget: ExploreBudget) -> Scenario {
-    let mut scenario = Scenario::read("x.yaml".into(), FILE).unwrap();
+    let mut scenario = read(PHASES);
     scenario.phases[1].explore = Some(budget);
     scenario
 }
 
 /// Generates `explore` limits that refer only to existing services.
 fn budget() -> impl Strategy<Value = ExploreBudget> {
-    let pattern = || {
-        prop_oneof![
-            Just("*"),
-            Just("db*"),
-            Just("backend"),
-            Just("db1"),
-            Just("proxy"),
-            Just("leader")
-        ]
-    };
+    let pattern = || select(vec!["*", "db*", "backend", "db1", "proxy", "leader"]);
     let located = |value: &str| Located { line: 0, value: value.to_owned() };
     let services = proptest::collection::vec(pattern().prop_map(located), 0..3);
     let alive = pattern().prop_filter("a role", |name| *name != "leader");
@@ -224,8 +203,8 @@ proptest! {
 
 #[test]
 fn seeds_vary_the_fault_kinds() {
-    let text = FILE.replace("explore: {}", "explore: {max_concurrent: 2}");
-    let scenario = Scenario::read("x.yaml".into(), &text).unwrap();
+    let text = PHASES.replace("explore: {}", "explore: {max_concurrent: 2}");
+    let scenario = read(&text);
     let mut sets = BTreeSet::new();
     let mut count = 0;
     for seed in 0..100 {
@@ -250,8 +229,7 @@ fn generated_faults_target_a_job_only_if_named_explicitly() {
     facts.services[3].is_job = true;
     let is_killed = |services: &str| {
         let budget = format!("explore: {{faults: [kill], services: {services}}}");
-        let scenario =
-            Scenario::read("x.yaml".into(), &FILE.replace("explore: {}", &budget)).unwrap();
+        let scenario = read(&PHASES.replace("explore: {}", &budget));
         (0..50).any(|seed| write(&generate(&scenario, &facts, seed), "").contains("kill: db2"))
     };
     assert!(!is_killed("['*']"));
@@ -263,10 +241,8 @@ fn power_off_is_not_generated_for_shared_hosts() {
     let powerless = |shares_nodes| {
         let facts = SystemLayout { shares_nodes, ..facts() };
         (0..50).all(|seed| {
-            let scenario = Scenario::read("x.yaml".into(), FILE).unwrap();
-            let drawn = generate(&scenario, &facts, seed);
-            let mut steps = drawn.phases.iter().flat_map(|phase| &phase.steps);
-            !steps.any(|step| step.action.fault() == Some(&Fault::PowerOff))
+            let drawn = generate(&read(PHASES), &facts, seed);
+            !drawn.steps().any(|step| step.action.fault() == Some(&Fault::PowerOff))
         })
     };
     assert!(powerless(true));
@@ -276,28 +252,23 @@ fn power_off_is_not_generated_for_shared_hosts() {
 #[test]
 fn branch_keeps_the_faults_that_have_started_and_respects_the_limits() {
     let text = "
-scenario: x
-system: {compose: c.yml}
 phases: [{phase: a, for: 60s, explore: {faults: [pause, power_off], max_concurrent: 1, services: [db*]}}]
 ";
-    let (scenario, layout) = (Scenario::read("x.yaml".into(), text).unwrap(), facts());
+    let (scenario, layout) = (read(text), facts());
     let time = Duration::from_secs(25);
     let split = |scenario: &Scenario| -> (Vec<_>, Vec<_>) {
         scenario.steps().cloned().partition(|step| step.at < time)
     };
     let mut changed = 0;
     for seed in 0..20 {
-        let original = squall_explore::generate(&scenario, &layout, seed);
-        let branch =
-            squall_explore::generate::generate_branch(&scenario, &layout, seed, seed, &[time]);
+        let original = generate(&scenario, &layout, seed);
+        let branch = generate_branch(&scenario, &layout, seed, seed, &[time]);
         let ((before, after), (kept, new)) = (split(&original), split(&branch));
         assert_eq!(before, kept);
         changed += usize::from(after != new);
         assert!(original.may_lose_power() || !branch.may_lose_power());
-        let pauses = |step: &&squall_scenario::file::ScenarioStep| {
-            step.action.fault() != Some(&Fault::PowerOff)
-        };
-        let pauses = Vec::from_iter(branch.steps().filter(pauses));
+        let pauses = branch.steps().filter(|step| step.action.fault() != Some(&Fault::PowerOff));
+        let pauses = Vec::from_iter(pauses);
         for pair in pauses.windows(2).filter(|pair| pair[0].at != pair[1].at) {
             assert!(pair[0].at + pair[0].duration.unwrap() <= pair[1].at, "{pair:?}");
         }

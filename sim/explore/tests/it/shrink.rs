@@ -13,9 +13,10 @@ use squall_explore::{FailedCheck, SystemLayout};
 use squall_fault::link::PacketLoss;
 use squall_fault::{LinkFault, SeededRandom};
 use squall_scenario::Scenario;
+use squall_scenario::file::write::write;
 use squall_scenario::file::{PhaseLength, ProcessAction, ScenarioStep, StepAction, texts};
 
-use crate::arbitrary;
+use crate::{arbitrary, read};
 
 /// Shrinks `scenario` with one run at a time, and calls `progress` after each.
 pub(crate) fn shrink(
@@ -141,7 +142,7 @@ proptest! {
     ) {
         // A worst-case failure that depends on a hash of the whole candidate.
         let fails = |candidate: &Scenario| {
-            let text = squall_scenario::file::write::write(candidate, "");
+            let text = write(candidate, "");
             text.bytes().fold(salt, |hash, byte| (hash ^ u64::from(byte)).wrapping_mul(0x100_0000_01b3)) >> 63 == 0
         };
         let found = search(&scenario, runs_max, fails);
@@ -174,8 +175,7 @@ invariants: [no-failed-request, no-server-error]
     // Fails if a client sends and at least 20% of the packets to `a` are lost for 3 s.
     let found = search(&scenario, 1_000, |candidate| {
         let sends = candidate.clients.iter().any(|client| client.name.value == "load");
-        let steps = candidate.phases.iter().flat_map(|phase| &phase.steps);
-        let mut steps = steps.filter(|step| match step.action.link_fault() {
+        let mut steps = candidate.steps().filter(|step| match step.action.link_fault() {
             Some((links, LinkFault::Loss(PacketLoss::Random(loss)))) => {
                 let mut names = links.to.iter().flatten();
                 loss.probability >= 0.2 && names.any(|name| name.value == "a")
@@ -184,7 +184,7 @@ invariants: [no-failed-request, no-server-error]
         });
         sends && steps.any(|step| step.duration >= Some(Duration::from_secs(3)))
     });
-    let text = squall_scenario::file::write::write(&found.scenario, "");
+    let text = write(&found.scenario, "");
     let wanted = "\
 scenario: x
 
@@ -209,9 +209,7 @@ invariants: [no-failed-request]
 
 #[test]
 fn shrinking_keeps_only_the_thread_preemption_that_causes_the_failure() {
-    let text =
-        "scenario: race\nsystem: {compose: docker-compose.yml}\nphases: [{phase: one, for: 1s}]";
-    let scenario = Scenario::read("race.yaml".into(), text).unwrap();
+    let scenario = read("phases: [{phase: one, for: 1s}]");
     let facts = SystemLayout { has_threads: true, ..SystemLayout::default() };
     let found = search_in(&facts, &scenario, 100, |candidate| {
         candidate.system.preemptions.as_ref().is_none_or(|switches| switches.contains(&321))
@@ -221,8 +219,7 @@ fn shrinking_keeps_only_the_thread_preemption_that_causes_the_failure() {
 
 #[test]
 fn shrinking_switches_to_a_seed_that_fails_with_fewer_preemptions() {
-    let text = "scenario: race\nseed: 4\nsystem: {compose: c.yml}\nphases: [{phase: one, for: 1s}]";
-    let scenario = Scenario::read("race.yaml".into(), text).unwrap();
+    let scenario = read("seed: 4\nphases: [{phase: one, for: 1s}]");
     let facts = SystemLayout { has_threads: true, ..SystemLayout::default() };
     let found = search_in(&facts, &scenario, 300, |candidate| {
         let has =
@@ -235,14 +232,12 @@ fn shrinking_switches_to_a_seed_that_fails_with_fewer_preemptions() {
 #[test]
 fn shrinking_rejects_candidates_that_fail_without_faults() {
     let text = "
-scenario: x
-system: {compose: c.yml}
 clients: [{name: load, get: 'http://x/', rate: 1/s}]
 phases:
   - {phase: p, for: 10s, steps: [{kill: a, for: 1s}]}
 invariants: [no-failed-request]
 ";
-    let scenario = Scenario::read("x.yaml".into(), text).unwrap();
+    let scenario = read(text);
     // Without load, or in under 5 s, the scenario fails even without faults, which is a different
     // failure.
     let found = search(&scenario, 1_000, |candidate| {
@@ -259,13 +254,11 @@ invariants: [no-failed-request]
 #[test]
 fn faults_that_did_not_overlap_still_do_not_overlap_after_shrinking() {
     let text = "
-scenario: x
-system: {compose: c.yml}
 phases:
   - {phase: p, for: 20s, steps: [{at: 2s, kill: a, for: 3s}, {at: 9s, kill: b, for: 3s}]}
 invariants: [no-failed-request]
 ";
-    let scenario = Scenario::read("x.yaml".into(), text).unwrap();
+    let scenario = read(text);
     let found = search(&scenario, 1_000, |candidate| {
         let steps = &candidate.phases[0].steps;
         let a_second = Duration::from_secs(1);
@@ -280,15 +273,13 @@ invariants: [no-failed-request]
 #[test]
 fn shrinking_leaves_time_to_recover_between_a_fault_and_the_failing_check() {
     let text = "
-scenario: x
-system: {compose: c.yml}
 clients: [{name: load, get: 'http://x/', rate: 1/s}]
 phases:
   - {phase: faults, for: 20s, steps: [{at: 2s, kill: x, for: 3s}, {at: 12s, pause: y, for: 3s}]}
   - {phase: healed, for: 15s}
   - {phase: well, for: 10s, expect: {success: 100%}}
 ";
-    let scenario = Scenario::read("x.yaml".into(), text).unwrap();
+    let scenario = read(text);
     let breach = FailedCheck { what: "success".to_owned(), phase: Some("well".to_owned()) };
     let goal = ShrinkGoal {
         failure: &breach.clone().into(),
@@ -314,8 +305,6 @@ phases:
 }
 
 const LONG: &str = "
-scenario: x
-system: {compose: c.yml}
 clients: [{name: load, get: 'http://x/', rate: 9/s}]
 phases:
   - phase: faults
@@ -331,9 +320,9 @@ invariants: [no-failed-request, no-server-error]
 
 #[test]
 fn result_does_not_depend_on_the_number_of_jobs_or_the_completion_order() {
-    let scenario = Scenario::read("x.yaml".into(), LONG).unwrap();
+    let scenario = read(LONG);
     let fails = |candidate: &Scenario| {
-        let text = squall_scenario::file::write::write(candidate, "");
+        let text = write(candidate, "");
         text.contains("kill: x") && SeededRandom::new(0, &text).chance(0.6)
     };
     let (failure, layout) = (breach().into(), SystemLayout::default());
@@ -356,7 +345,7 @@ fn result_does_not_depend_on_the_number_of_jobs_or_the_completion_order() {
 
 #[test]
 fn first_candidate_ends_after_the_violation_and_keeps_final_reads() {
-    let scenario = Scenario::read("x.yaml".into(), LONG).unwrap();
+    let scenario = read(LONG);
     let time = |phase, ms| ScenarioTime { phase, offset: Duration::from_millis(ms) };
     // A failed request during the kill, and a write before the kill that a final read misses.
     for (first, observed, lengths_s, kill_s) in [
