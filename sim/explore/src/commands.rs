@@ -126,7 +126,8 @@ fn add_first(scenario: &mut Scenario, template: &TestTemplate, random: &mut Seed
     let workload = PhaseLength::Workload(ExecStep { within: Some(TIMEOUT), ..exec(first) });
     let mut phase = ScenarioPhase::new(&format!("setup: {}", first.name.value), workload);
     // Nothing runs concurrently with a `first` command.
-    for name in scenario.clients.iter().map(|client| &client.name.value) {
+    let active = scenario.clients.iter().filter(|client| !client.idle);
+    for name in active.map(|client| &client.name.value) {
         phase.load.push((name.clone(), LoadChange::Off));
         if let Some(next) = scenario.phases.first_mut()
             && next.load.iter().all(|(client, _)| client != name)

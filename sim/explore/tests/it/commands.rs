@@ -8,7 +8,7 @@ use squall_explore::commands::generate_commands;
 use squall_explore::shrink::ShrinkGoal;
 use squall_explore::{FailedCheck, SystemLayout, generate};
 use squall_scenario::file::write::write;
-use squall_scenario::file::{DriverMode, Fault, ProcessAction, StepAction};
+use squall_scenario::file::{DriverMode, Fault, LoadChange, ProcessAction, StepAction};
 use squall_scenario::{Scenario, TestHarness, TestTemplate};
 
 use crate::shrink::shrink;
@@ -67,6 +67,16 @@ fn test_template_expands_to_a_valid_command_schedule_that_depends_on_the_seed() 
     assert_eq!(names.len(), template.commands.len(), "{names:?}");
     assert!(names.contains("adds up exits with 0"));
     assert!(concurrencies.contains(&1) && concurrencies.last() >= Some(&16), "{concurrencies:?}");
+}
+
+#[test]
+fn first_command_suspends_active_clients_and_does_not_start_idle_ones() {
+    let clients = "clients:
+  - {name: load, get: 'http://x/', rate: 1/s}
+  - {name: reader, get: 'http://x/', think_time: 1s, idle: true}";
+    let scenario = expand(&read(&format!("{TEMPLATE}\n{clients}")), 0);
+    assert_eq!(scenario.phases[0].load, [("load".to_owned(), LoadChange::Off)]);
+    assert_eq!(scenario.phases[1].load, [("load".to_owned(), LoadChange::On)]);
 }
 
 #[test]
