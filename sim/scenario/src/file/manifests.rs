@@ -219,6 +219,9 @@ impl Cluster {
                 parameters.nodes = nodes(count as usize)
             }
             Some((line, Either::Right(names))) => {
+                if names.is_empty() {
+                    problems.add_with_help(line, "the cluster has no nodes", "write at least one");
+                }
                 let mut others = names.iter().enumerate();
                 if let Some((_, second)) = others.find(|(at, name)| names[..*at].contains(name)) {
                     let help = "give each node a unique name";

@@ -427,6 +427,7 @@ fn invalid_scenarios_are_reported_with_a_line_number_and_a_hint() {
                 "2: system.cluster.sandbox: `1` is not a duration: the unit is missing / write a number with its unit, as in 200us, 500ms, 1.5s, 2m or 1m30s",
             ],
         ),
+        (kubernetes("k8s", "cluster: {nodes: []}"), &["2: the cluster has no nodes"]),
         (kubernetes("k8s", "cluster: {nodes: [a, b, a]}"), &["2: duplicate node `a`"]),
         (
             client(
