@@ -33,26 +33,26 @@ const STALLS_MS: [u64; 8] = [5, 5, 20, 20, 20, 100, 500, 2_000];
 
 /// The target and the time span of a generated failpoint. The target may be down at any time in it.
 #[derive(Clone, Copy, Debug)]
-pub struct FailpointSlot<'a> {
+pub(crate) struct FailpointSlot<'a> {
     /// The container or role that is observed and that the action targets.
-    pub target: &'a str,
+    pub(crate) target: &'a str,
     /// The start of the slot, from the start of the phase.
-    pub at: Duration,
+    pub(crate) at: Duration,
     /// The length of the slot. All generated steps are undone within it.
-    pub duration: Duration,
+    pub(crate) duration: Duration,
     /// The maximum duration of each fault in the slot.
-    pub action_duration_max: Duration,
+    pub(crate) action_duration_max: Duration,
     /// The crashes that the budget allows: a kill, a power loss, both in this order, or none.
-    pub crashes: &'a [Fault],
+    pub(crate) crashes: &'a [Fault],
     /// Another action that the budget allows.
-    pub other: Option<&'a StepAction>,
+    pub(crate) other: Option<&'a StepAction>,
     /// Another container that may be down during the slot too. Its restart can cause an election.
-    pub peer: Option<&'a str>,
+    pub(crate) peer: Option<&'a str>,
 }
 
 /// Returns a step with a failpoint, possibly preceded by a crash. `events` are those of the target's
 /// service. Returns no steps if it had no events or if the slot is too short.
-pub fn generate_failpoint(
+pub(crate) fn generate_failpoint(
     events: &ServiceEvents,
     slot: &FailpointSlot<'_>,
     random: &mut SeededRandom,

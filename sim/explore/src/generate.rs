@@ -40,7 +40,6 @@ use squall_scenario::file::{PhaseLength, Scenario, ScenarioPhase, ScenarioStep};
 use squall_scenario::units::Time;
 
 use crate::layout::SystemLayout;
-use density::Density;
 use sample::round_duration;
 use schedule::Scheduler;
 use space::{FaultSpace, Window};
@@ -170,12 +169,9 @@ pub(crate) fn can_crash(
     kind: &ExploreFault,
     containers: &[String],
 ) -> bool {
-    phase.explore.as_ref().is_some_and(|budget| {
-        let window = Window { start_before: Duration::MAX, end_by: Duration::MAX };
-        let space =
-            FaultSpace::new(budget, Density::select(scenario, phase, budget, 0), layout, window, 0);
-        containers.iter().all(|container| space.can_crash(kind, container))
-    })
+    let window = Window { start_before: Duration::MAX, end_by: Duration::MAX };
+    FaultSpace::new(scenario, phase, layout, window, 0)
+        .is_some_and(|space| containers.iter().all(|container| space.can_crash(kind, container)))
 }
 
 /// Returns `None` if the phase has no budget, or a workload that the run without faults did not
@@ -194,14 +190,7 @@ fn fault_space<'a>(
         }
         length => length.fixed().map(|end| Window { start_before: end, end_by: end })?,
     };
-    let budget = phase.explore.as_ref()?;
-    Some(FaultSpace::new(
-        budget,
-        Density::select(scenario, phase, budget, seed),
-        layout,
-        window,
-        seed,
-    ))
+    FaultSpace::new(scenario, phase, layout, window, seed)
 }
 
 fn workload_timeout(baseline: Duration) -> Duration {

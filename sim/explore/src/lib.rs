@@ -4,7 +4,7 @@
 //! |---|---|
 //! | [`isolated`] | runs work in a forked child with time and memory limits |
 //! | [`mod@generate`] | generates fault schedules from seeds, within a budget |
-//! | [`failpoints`] | generates failpoints from the events that a run had |
+//! | `failpoints` | generates failpoints from the events that a run had |
 //! | [`commands`] | generates schedules of test commands from seeds |
 //! | `calls` | replaces the faults of a scenario with one at a call |
 //! | `shift` | shifts the written steps by amounts that the seed selects |
@@ -19,7 +19,7 @@
 mod calls;
 pub mod causality;
 pub mod commands;
-pub mod failpoints;
+mod failpoints;
 pub mod generate;
 pub mod isolated;
 pub mod layout;

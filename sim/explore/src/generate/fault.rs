@@ -102,10 +102,8 @@ impl<'a> FaultBuilder<'a> {
         let duration = action.can_be_undone().then_some(self.length);
         let end = self.at + duration.unwrap_or_default();
         self.add_impact(self.at, end, aspect, unhealthy);
-        self.add_steps(
-            vec![ScenarioStep { line: 0, at: self.at, when: None, action, duration }],
-            end,
-        );
+        let step = ScenarioStep { line: 0, at: self.at, when: None, action, duration };
+        self.add_steps(vec![step], end);
     }
 
     /// Adds steps that are undone by `end`, without an impact.
@@ -139,14 +137,14 @@ impl<'a> FaultBuilder<'a> {
 
     fn add_kind(&mut self, kind: &ExploreFault) -> Option<()> {
         match kind {
-            ExploreFault::Kill | ExploreFault::Stop => {
+            ExploreFault::Kill => {
                 let targets = self.select(&self.group.killable, CRASH_SIZES)?;
-                let is_kill = *kind == ExploreFault::Kill;
-                if is_kill {
-                    self.stall_before_crash(&targets);
-                }
-                let action = if is_kill { ProcessAction::Kill } else { ProcessAction::Stop };
-                self.add_process(action, targets);
+                self.stall_before_crash(&targets);
+                self.add_process(ProcessAction::Kill, targets);
+            }
+            ExploreFault::Stop => {
+                let targets = self.select(&self.group.killable, CRASH_SIZES)?;
+                self.add_process(ProcessAction::Stop, targets);
             }
             ExploreFault::PowerOff => self.power_off()?,
             ExploreFault::RollingRestart => self.rolling_restart()?,
@@ -162,13 +160,13 @@ impl<'a> FaultBuilder<'a> {
             ExploreFault::Command(command) => self.command(command)?,
             _ => {
                 let targets = self.select(&self.group.eligible, ANY_SIZE)?;
-                self.add_single_step(kind, targets)?;
+                self.add_single_step(kind, targets);
             }
         }
         Some(())
     }
 
-    fn add_single_step(&mut self, kind: &ExploreFault, targets: Targets) -> Option<()> {
+    fn add_single_step(&mut self, kind: &ExploreFault, targets: Targets) {
         match *kind {
             ExploreFault::Pause => self.add_process(ProcessAction::Pause, targets),
             ExploreFault::Isolate => self.cut_sides(LinkSides::all_links(targets), false),
@@ -178,11 +176,8 @@ impl<'a> FaultBuilder<'a> {
             }
             ExploreFault::Reset => {
                 let LinkSides { near, far, unhealthy } = self.any_links(targets);
-                self.add(
-                    StepAction::on_links(Fault::Reset, Links::between(far, near)),
-                    Aspect::Connections,
-                    unhealthy,
-                );
+                let action = StepAction::on_links(Fault::Reset, Links::between(far, near));
+                self.add(action, Aspect::Connections, unhealthy);
             }
             ExploreFault::Loss(low, high) => {
                 let loss = PacketLoss::independent(loss_rate(low, high, self.random));
@@ -211,7 +206,6 @@ impl<'a> FaultBuilder<'a> {
             }
             _ => unreachable!("`add_kind` handles `{}`", kind.name()),
         }
-        Some(())
     }
 
     /// Applies a fault to the targets' inbound or outbound packets.

@@ -149,8 +149,8 @@ impl FaultBuilder<'_> {
     fn bridge(&mut self, targets: &Targets) -> Option<LinkSides> {
         let mut replicas = sample::shuffled(&self.group.set.members, self.random);
         replicas.remove(replicas.iter().position(|name| !targets.containers.contains(name))?);
-        let (mut near, mut far) = (replicas.clone(), Vec::new());
-        far.extend(near.drain(replicas.len() / 2..));
+        let mut near = replicas.clone();
+        let mut far = near.split_off(replicas.len() / 2);
         near.sort();
         far.sort();
         let unhealthy = Targets::new(&replicas);

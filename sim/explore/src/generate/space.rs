@@ -6,6 +6,7 @@ use squall_fault::SeededRandom;
 use squall_host::pattern;
 use squall_scenario::OutlineUnit;
 use squall_scenario::file::explore::{ExploreBudget, ExploreFault, TargetSet};
+use squall_scenario::file::{Scenario, ScenarioPhase};
 
 use super::density::Density;
 use super::fault::FaultBuilder;
@@ -54,20 +55,23 @@ pub(super) struct TargetGroup<'a> {
 }
 
 impl<'a> FaultSpace<'a> {
+    /// Returns `None` if the phase has no budget.
     pub(super) fn new(
-        budget: &'a ExploreBudget,
-        density: Density,
+        scenario: &Scenario,
+        phase: &'a ScenarioPhase,
         layout: &'a SystemLayout,
         window: Window,
         seed: u64,
-    ) -> Self {
+    ) -> Option<Self> {
+        let budget = phase.explore.as_ref()?;
+        let density = Density::select(scenario, phase, budget, seed);
         let sets = layout.replica_sets();
         let roles = layout.roles.iter().filter(|role| is_named(budget, &role.name));
         let roles = roles.map(|role| TargetGroup::for_role(role, &sets));
         let groups = sets.iter().map(|set| TargetGroup::for_set(set, budget, layout, seed));
         let groups = groups.filter(|group| !group.eligible.is_empty()).chain(roles).collect();
         let limits = Limits::new(budget, density.max_concurrent, layout);
-        Self { budget, kinds: budget.kinds(), density, layout, window, limits, groups }
+        Some(Self { budget, kinds: budget.kinds(), density, layout, window, limits, groups })
     }
 
     /// Returns the indices of the groups on which a fault of this kind is possible.

@@ -111,18 +111,14 @@ impl<K, T: Serialize + DeserializeOwned> ChildPool<K, T> {
         let pid = sys::fork(output_fd, self.limits.memory_bytes, || {
             let value = work();
             let mut out = io::BufWriter::new(File::from(value_in));
-            let passed_on = serde_json::to_writer(&mut out, &value)
+            let sent = serde_json::to_writer(&mut out, &value)
                 .map_err(io::Error::from)
                 .and_then(|()| out.flush());
             // Keep the pipe open until exit, because the parent treats EOF as the child's exit.
             std::mem::forget(out);
-            passed_on.map_or_else(
-                |error| {
-                    eprintln!("cannot send the result to the parent: {error}");
-                    EXIT_NO_RESULT
-                },
-                |()| 0,
-            )
+            let Err(error) = sent else { return 0 };
+            eprintln!("cannot send the result to the parent: {error}");
+            EXIT_NO_RESULT
         });
         let pid = pid.map_err(system("fork"))?;
         self.children.push(Child {
@@ -226,26 +222,23 @@ impl<K, T: Serialize + DeserializeOwned> ChildPool<K, T> {
     fn collect_exited(&self, mut child: Child<K>) -> Result<PoolEvent<K, T>, ForkError> {
         let status = reap(child.pid).map_err(system("wait for a child"))?;
         child.output.read().map_err(system("read from a child"))?;
-        let message = child.output.text();
+        let mut message = child.output.text();
         let bytes: Vec<u8> = child.value.kept.into();
-        let ended = match (status.exit_status(), status.terminating_signal()) {
+        let failure = match (status.exit_status(), status.terminating_signal()) {
             (Some(0), _) => match serde_json::from_slice(&bytes) {
-                Ok(value) => ChildOutcome::Value(value),
+                Ok(value) => return Ok(PoolEvent::Ended(child.key, ChildOutcome::Value(value))),
                 Err(error) => {
-                    let message = format!("{message}cannot parse the child's result: {error}");
-                    ChildOutcome::Failed(ChildFailure::Exited(EXIT_NO_RESULT), message)
+                    message += &format!("cannot parse the child's result: {error}");
+                    ChildFailure::Exited(EXIT_NO_RESULT)
                 }
             },
             (_, Some(libc::SIGABRT)) if message.contains(NO_MEMORY) => {
-                ChildOutcome::Failed(ChildFailure::Memory(self.limits.memory_bytes), message)
+                ChildFailure::Memory(self.limits.memory_bytes)
             }
-            (_, Some(signal)) => ChildOutcome::Failed(ChildFailure::Aborted(signal), message),
-            (status, None) => ChildOutcome::Failed(
-                ChildFailure::Exited(status.unwrap_or(EXIT_NO_RESULT)),
-                message,
-            ),
+            (_, Some(signal)) => ChildFailure::Aborted(signal),
+            (status, None) => ChildFailure::Exited(status.unwrap_or(EXIT_NO_RESULT)),
         };
-        Ok(PoolEvent::Ended(child.key, ended))
+        Ok(PoolEvent::Ended(child.key, ChildOutcome::Failed(failure, message)))
     }
 }
 

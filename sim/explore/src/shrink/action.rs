@@ -71,17 +71,14 @@ fn one_less<T: Clone>(names: &[T]) -> impl Iterator<Item = Vec<T>> {
 fn simpler_links(links: &Links) -> Vec<Links> {
     let mut all = Vec::new();
     if links.both_ways {
-        let (from, towards) = (links.from.clone(), links.to.clone());
-        all.push(Links::one_way(from.clone(), towards.clone()));
-        all.push(Links::one_way(towards, from));
+        all.push(Links::one_way(links.from.clone(), links.to.clone()));
+        all.push(Links::one_way(links.to.clone(), links.from.clone()));
     }
     for fewer in links.from.iter().flat_map(|names| one_less(names)) {
-        let from = Some(fewer);
-        all.push(Links { from, ..links.clone() });
+        all.push(Links { from: Some(fewer), ..links.clone() });
     }
     for fewer in links.to.iter().flat_map(|names| one_less(names)) {
-        let towards = Some(fewer);
-        all.push(Links { to: towards, ..links.clone() });
+        all.push(Links { to: Some(fewer), ..links.clone() });
     }
     all
 }
