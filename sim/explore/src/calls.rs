@@ -70,7 +70,7 @@ pub(crate) fn permitted_crashes(
     let runs_workload = top_level
         .chain(phase.length.workload())
         .any(|ExecStep { target, .. }| target.value == service || unit.pods.contains(target));
-    let has_budget = scenario.phases.iter().any(|it| it.explore.is_some());
+    let has_budget = scenario.budgets().next().is_some();
     let [kills, loses_power] = [ExploreFault::Kill, ExploreFault::PowerOff].map(|kind| {
         if has_budget {
             can_crash(scenario, phase, layout, &kind, &unit.pods)
@@ -93,8 +93,7 @@ pub(crate) fn remove_forbidden_kills(
     layout: &SystemLayout,
     rows: &mut [CallRow],
 ) {
-    let mut budgets = scenario.phases.iter().filter_map(|phase| phase.explore.as_ref());
-    if budgets.all(|budget| budget.model.is_empty() && budget.faults.is_empty()) {
+    if scenario.budgets().all(|budget| budget.model.is_empty() && budget.faults.is_empty()) {
         return;
     }
     for CallRow { call: DistinctCall { caller, target, phase }, verdicts } in rows {

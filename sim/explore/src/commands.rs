@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use squall_fault::SeededRandom;
 use squall_record::PropertyKind;
+use squall_scenario::file::test_template::SETUP_PHASE_PREFIX;
 use squall_scenario::file::{
     DriverMode, ExecStep, LoadChange, PhaseLength, PropertyCondition, PropertySchedule,
     ScenarioPhase, ScenarioProperty, ScenarioStep, StepAction, TestCommand, TestCommandKind,
@@ -124,7 +125,8 @@ fn add_first(scenario: &mut Scenario, template: &TestTemplate, random: &mut Seed
         return;
     };
     let workload = PhaseLength::Workload(ExecStep { within: Some(TIMEOUT), ..exec(first) });
-    let mut phase = ScenarioPhase::new(&format!("setup: {}", first.name.value), workload);
+    let mut phase =
+        ScenarioPhase::new(&format!("{SETUP_PHASE_PREFIX}{}", first.name.value), workload);
     // Nothing runs concurrently with a `first` command.
     let active = scenario.clients.iter().filter(|client| !client.idle);
     for name in active.map(|client| &client.name.value) {

@@ -135,10 +135,8 @@ impl SystemLayout {
             let unit = units.find(|unit| unit.name == target.value || unit.pods.contains(target));
             unit.map(|unit| unit.name.clone())
         };
-        let workloads = scenario.phases.iter().filter_map(|phase| phase.length.workload());
-        let steps = scenario.exec_commands().filter(|exec| exec.is_top_level_workload());
         self.workload_hosts =
-            workloads.chain(steps).filter_map(|exec| service(&exec.target)).collect();
+            scenario.workloads().filter_map(|exec| service(&exec.target)).collect();
         let drivers = scenario.exec_commands().filter(|exec| exec.driver.is_some());
         let targets = drivers.chain(scenario.property_commands()).map(|exec| &exec.target);
         let targets = targets.chain(scenario.commands.iter().map(|command| &command.service));

@@ -96,7 +96,7 @@ impl RunGenerator {
 
     /// Returns true if any phase has an `explore` budget.
     pub fn has_budget(&self) -> bool {
-        self.plan.scenario.phases.iter().any(|phase| phase.explore.is_some())
+        self.plan.scenario.budgets().next().is_some()
     }
 
     /// Returns true if [`Selection::shift_steps`] has an effect.
@@ -115,7 +115,7 @@ impl RunGenerator {
     }
 
     fn faults_need_baseline(&self) -> bool {
-        let mut budgets = self.plan.scenario.phases.iter().filter_map(|it| it.explore.as_ref());
+        let mut budgets = self.plan.scenario.budgets();
         let uses_peers = |kind: &ExploreFault| {
             matches!(kind, ExploreFault::Partition | ExploreFault::OneWay | ExploreFault::Reset)
         };
@@ -128,7 +128,7 @@ impl RunGenerator {
 
     /// Returns true if the run without faults must count the events of guests.
     pub fn has_failpoints(&self) -> bool {
-        let mut budgets = self.plan.scenario.phases.iter().filter_map(|it| it.explore.as_ref());
+        let mut budgets = self.plan.scenario.budgets();
         self.layout.has_threads
             && budgets.any(|budget| budget.kinds().contains(&ExploreFault::Failpoint))
     }
@@ -148,7 +148,7 @@ impl RunGenerator {
     /// Describes the fault kinds and services that are never part of a generated fault.
     pub fn notes(&self) -> Vec<String> {
         let mut notes = impossible_faults(&self.plan.scenario, &self.layout);
-        let mut budgets = self.plan.scenario.phases.iter().filter_map(|it| it.explore.as_ref());
+        let mut budgets = self.plan.scenario.budgets();
         let client = self.plan.scenario.generated_workload.as_ref().and_then(|it| it.client_only());
         let names = self.layout.untargeted.iter().map(String::as_str);
         let names = Vec::from_iter(names.filter(|name| Some(*name) != client)).join(", ");

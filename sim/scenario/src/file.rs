@@ -229,14 +229,27 @@ impl Scenario {
         })
     }
 
+    /// Returns the workloads of the phases, and then the top-level workload.
+    pub fn workloads(&self) -> impl Iterator<Item = &ExecStep> {
+        let phases = self.phases.iter().filter_map(|phase| phase.length.workload());
+        phases.chain(self.exec_commands().filter(|exec| exec.is_top_level_workload()))
+    }
+
+    /// Returns true if the scenario has a workload of any kind.
+    pub fn has_workload(&self) -> bool {
+        self.workloads().next().is_some() || self.generated_workload.is_some()
+    }
+
+    /// Returns the `explore` budgets of the phases.
+    pub fn budgets(&self) -> impl Iterator<Item = &ExploreBudget> {
+        self.phases.iter().filter_map(|phase| phase.explore.as_ref())
+    }
+
     /// Returns true if containers get the library, files and variables of the Antithesis SDKs.
     pub fn provides_sdk(&self) -> bool {
-        // A top-level workload is an `exec` step with `within`.
-        let is_workload = |exec: &ExecStep| exec.driver.is_some() || exec.within.is_some();
         self.antithesis.sdk.unwrap_or_else(|| {
-            self.phases.iter().any(|phase| phase.length.workload().is_some())
-                || self.exec_commands().any(is_workload)
-                || self.generated_workload.is_some()
+            self.has_workload()
+                || self.exec_commands().any(|exec| exec.driver.is_some())
                 || !self.properties.is_empty()
                 || !self.commands.is_empty()
                 || self.clients.is_empty() && self.invariants.iter().any(Invariant::checks_history)
@@ -246,12 +259,8 @@ impl Scenario {
 
     /// Returns true if this scenario was generated from a Compose file or Kubernetes manifests.
     pub fn is_generated(&self) -> bool {
-        let paths = match &self.system.manifests {
-            SystemManifests::Compose(files) => files,
-            SystemManifests::Kubernetes(manifests) => &manifests.paths,
-        };
-        let own = starter::last_component(Path::new(&*self.file));
-        paths.iter().any(|path| path.value == own)
+        let name = starter::last_component(Path::new(&*self.file));
+        self.system.manifests.paths().iter().any(|path| path.value == name)
     }
 
     /// Reads the scenario file at `path` without applying a variant. If `path` is a Compose file or

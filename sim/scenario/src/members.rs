@@ -9,8 +9,7 @@ use squall_compose::daemon::ContainerPhase;
 use squall_compose::plan::{ComposePlan, ContainerPlan};
 use squall_kubernetes::{self as kubernetes, PodStatus};
 
-/// The default Kubernetes namespace.
-const NAMESPACE: &str = "default";
+use crate::file::manifests::NAMESPACE;
 
 /// Returns the pods of a Kubernetes plan. Each is named as in scenario steps, because actual pod
 /// names are not generated until the pod is created.

@@ -1,6 +1,7 @@
 //! The manifests of the system: `compose`, or `kubernetes` and its related keys.
 
 use std::collections::BTreeMap;
+use std::path::Path;
 use std::time::Duration;
 
 use schemars::JsonSchema;
@@ -66,13 +67,27 @@ pub struct PortForward {
 }
 
 impl SystemManifests {
-    /// Returns the line of the scenario file that names the first manifest.
-    pub fn line(&self) -> u32 {
-        let paths = match self {
+    /// Returns the paths in `compose` or `kubernetes`.
+    pub(crate) fn paths(&self) -> &[Located<String>] {
+        match self {
             Self::Compose(paths) => paths,
             Self::Kubernetes(kubernetes) => &kubernetes.paths,
+        }
+    }
+
+    /// Returns the line of the scenario file that names the first manifest.
+    pub fn line(&self) -> u32 {
+        self.paths().first().map_or(0, |path| path.line)
+    }
+
+    /// Returns the directory of the first Compose file relative to the scenario file, or an empty
+    /// path for Kubernetes. It contains `.env`, and the paths in Compose files are relative to it.
+    pub(crate) fn project_directory(&self) -> &Path {
+        let directory = match self {
+            Self::Compose(files) => files.first().and_then(|file| Path::new(&file.value).parent()),
+            Self::Kubernetes(_) => None,
         };
-        paths.first().map_or(0, |path| path.line)
+        directory.unwrap_or(Path::new(""))
     }
 
     /// Returns the namespace for chaos documents that do not specify one.
@@ -93,7 +108,7 @@ impl SystemManifests {
 }
 
 /// The default Kubernetes namespace. Compose containers are treated as being in it too.
-const NAMESPACE: &str = "default";
+pub(crate) const NAMESPACE: &str = "default";
 
 impl KubernetesManifests {
     /// Returns the namespace for commands that do not specify one.

@@ -100,17 +100,10 @@ pub(super) fn default_phases(
 }
 
 /// Returns the step that starts a top-level workload alongside the scenario's own phases.
-pub(super) fn workload_step(workload: RawWorkload) -> ScenarioStep {
-    let mut exec = ExecStep::from(workload);
+pub(super) fn workload_step(mut exec: ExecStep) -> ScenarioStep {
     exec.within.get_or_insert(Time(WORKLOAD_TIMEOUT));
-    let line = exec.target.line;
-    ScenarioStep {
-        line,
-        at: Duration::ZERO,
-        when: None,
-        action: StepAction::Exec(exec),
-        duration: None,
-    }
+    let (line, action) = (exec.target.line, StepAction::Exec(exec));
+    ScenarioStep { line, at: Duration::ZERO, when: None, action, duration: None }
 }
 
 /// Maximum number of phases in a scenario.

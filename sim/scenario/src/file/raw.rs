@@ -204,7 +204,7 @@ pub(super) fn read(
     };
     let mut phases = phase::read_all(phases, &clients, problems);
     if let (Some(first), Some(workload)) = (phases.first_mut(), workload) {
-        first.steps.insert(0, phase::workload_step(workload));
+        first.steps.insert(0, phase::workload_step(workload.into()));
     }
     let invariants =
         invariants(parsed_invariants, &clients, &phases, generated_workload.as_ref(), problems);

@@ -6,17 +6,16 @@
 
 use std::path::Path;
 use std::sync::Arc;
-use std::time::Duration;
 
 use squall_compose::{self as compose, ComposeOptions, ComposeProject};
 use squall_host::Diagnostics;
 use squall_yaml::{YamlValue, nearest};
 
+use super::phase::workload_step;
 use super::{
-    ExecStep, ExploreBudget, FIRST_KEY, PhaseLength, Scenario, ScenarioPhase, ScenarioStep,
-    StepAction, WORKLOAD_TIMEOUT, is_scenario,
+    ExecStep, ExploreBudget, FIRST_KEY, PhaseLength, Scenario, ScenarioPhase, StepAction,
+    is_scenario,
 };
-use crate::units::Time;
 
 impl Scenario {
     /// Replaces the clients, phases and invariants of a default scenario with one phase in which
@@ -27,13 +26,6 @@ impl Scenario {
         self.description = Some(description.to_owned());
         self.clients.clear();
         self.invariants.clear();
-    }
-
-    /// Returns true if a phase has a workload, or a top-level workload runs alongside the phases.
-    pub fn has_workload(&self) -> bool {
-        self.phases.iter().any(|phase| phase.length.workload().is_some())
-            || self.exec_commands().any(ExecStep::is_top_level_workload)
-            || self.generated_workload.is_some()
     }
 
     /// Has the effect of a top-level `workload`, and replaces the scenario's first workload, if any.
@@ -50,12 +42,7 @@ impl Scenario {
             first.steps.retain(
                 |step| !matches!(&step.action, StepAction::Exec(exec) if exec.is_top_level_workload()),
             );
-            let exec = ExecStep { within: Some(Time(WORKLOAD_TIMEOUT)), ..workload };
-            let action = StepAction::Exec(exec);
-            first.steps.insert(
-                0,
-                ScenarioStep { line: 0, at: Duration::ZERO, when: None, action, duration: None },
-            );
+            first.steps.insert(0, workload_step(workload));
         }
     }
 }
@@ -94,7 +81,7 @@ pub(super) fn default_scenario(
 }
 
 /// Returns the default scenario text for the manifests in a file or directory.
-pub(super) fn kubernetes_scenario(path: &Path) -> String {
+fn kubernetes_scenario(path: &Path) -> String {
     let absolute = std::path::absolute(path).unwrap_or_default();
     let directory = absolute.parent().filter(|_| squall_kubernetes::represents_directory(path));
     let name = directory.map_or(absolute.file_stem(), Path::file_name);

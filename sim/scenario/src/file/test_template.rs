@@ -10,6 +10,9 @@ use squall_yaml::MergedFields;
 use super::Located;
 use super::values::{As, CommandLine};
 
+/// The start of the name of the generated phase in which a `first` command runs.
+pub const SETUP_PHASE_PREFIX: &str = "setup: ";
+
 /// Settings for harnesses that follow the Antithesis conventions.
 #[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize, JsonSchema)]
 #[serde(default)]

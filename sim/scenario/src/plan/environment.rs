@@ -14,8 +14,8 @@ use squall_host::{Diagnostic, Origin};
 use squall_yaml::FileProblems;
 
 use super::{PlannedSystem, ScenarioPlan};
+use crate::file::Scenario;
 use crate::file::client::ClientEnvironment;
-use crate::file::{Scenario, SystemManifests};
 
 pub(super) fn resolve(
     scenario: &mut Scenario,
@@ -101,12 +101,7 @@ fn find_use(file: &str, source: &FileSource, first_line: u32, name: &str) -> Opt
 
 /// Returns the path of `.env`: next to the first Compose file, or else next to the scenario.
 pub(super) fn dotenv_path(scenario: &Scenario, directory: &Path) -> PathBuf {
-    let compose = match &scenario.system.manifests {
-        SystemManifests::Compose(files) => files.first(),
-        SystemManifests::Kubernetes(_) => None,
-    };
-    let project = compose.and_then(|file| Path::new(&file.value).parent());
-    directory.join(project.unwrap_or(Path::new(""))).join(".env")
+    directory.join(scenario.system.manifests.project_directory()).join(".env")
 }
 
 fn read_dotenv(

@@ -16,7 +16,7 @@ use squall_kubernetes::plan::PodContainer;
 use squall_yaml::suggestion;
 
 use super::{OutlineUnit, PlannedSystem, ScenarioPlan};
-use crate::file::{ExecStep, Located, Scenario, SystemManifests, TestCommand, TestCommandKind};
+use crate::file::{ExecStep, Located, Scenario, TestCommand, TestCommandKind};
 use container_files::{ContainerFiles, FileKind};
 
 /// The directory that contains the test templates.
@@ -130,7 +130,8 @@ fn inspect(
     let mut containers = Vec::new();
     match system {
         PlannedSystem::Compose(system) => {
-            let directory = compose_directory(scenario);
+            let directory = Path::new(&*scenario.file)
+                .with_file_name(scenario.system.manifests.project_directory());
             for (service, unit) in system.services.iter().zip(&outline.units) {
                 containers.push(InspectedContainer::from_service(service, unit, &directory));
             }
@@ -145,19 +146,6 @@ fn inspect(
         }
     }
     containers
-}
-
-/// Returns the directory against which the paths in the Compose files are resolved.
-fn compose_directory(scenario: &Scenario) -> PathBuf {
-    let mut path = PathBuf::from(&*scenario.file);
-    if let SystemManifests::Compose(files) = &scenario.system.manifests
-        && let Some(first) = files.first()
-    {
-        path.pop();
-        path.push(&first.value);
-    }
-    path.pop();
-    path
 }
 
 impl InspectedContainer {

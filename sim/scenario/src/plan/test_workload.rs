@@ -8,6 +8,7 @@ use squall_host::{Diagnostic, Diagnostics, Origin};
 use squall_yaml::{YamlKey, YamlNode, YamlValue};
 
 use super::cluster;
+use crate::file::test_template::SETUP_PHASE_PREFIX;
 use crate::file::{ExecStep, Scenario, ScenarioProgram, SystemManifests};
 use crate::servers::{command_line, has_test_name, is_idle, may_be_one_shot};
 
@@ -84,9 +85,7 @@ impl Scenario {
         directory: &Path,
         source: &FileSource,
     ) -> Vec<Diagnostic> {
-        let phases = self.phases.iter().filter_map(|phase| phase.length.workload());
-        let top_level = self.exec_commands().filter(|exec| exec.is_top_level_workload());
-        let workloads: Vec<ExecStep> = phases.chain(top_level).cloned().collect();
+        let workloads: Vec<ExecStep> = self.workloads().cloned().collect();
         if let Some(workload) =
             self.generated_workload.as_ref().filter(|it| !it.is_node(&it.service))
         {
@@ -100,7 +99,8 @@ impl Scenario {
         for ExecStep { target, command, .. } in workloads {
             // A generated `first` command relies on the service's own command, as does the signal
             // that setup is complete.
-            let setup = self.phases.iter().filter(|phase| phase.name.value.starts_with("setup: "));
+            let setup =
+                self.phases.iter().filter(|phase| phase.name.value.starts_with(SETUP_PHASE_PREFIX));
             let mut first = setup.filter_map(|phase| phase.length.workload());
             let program = self.system.implementations.get(&target.value);
             let is_needed = first.any(|exec| exec.command == command)
