@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use squall_host::{Diagnostic, Origin};
+use squall_host::Diagnostic;
 use squall_record::Verdict;
 use squall_record::calls::{CallFault, CallFaultKind, CallRow, CallTarget, DistinctCall};
 use squall_runner::call_inventory::fault_step;
@@ -38,7 +38,7 @@ pub(crate) fn add_fault(scenario: &mut Scenario, fault: &CallFault) -> Result<()
     let (index, count) = (fault.call.phase, scenario.phases.len());
     let Some(phase) = scenario.phases.get_mut(index) else {
         let message = format!("invalid value `{fault}` for `--call-fault`: there is no such phase");
-        return Err(Diagnostic::at(Origin::new(scenario.file.clone(), 0), message));
+        return Err(scenario.diagnostic(0, message));
     };
     phase.steps.insert(0, fault_step(fault));
     if let CallFaultKind::PowerLoss(_, discard) = fault.kind {

@@ -257,6 +257,11 @@ impl Scenario {
         })
     }
 
+    /// Creates an error or a warning at a line of the scenario file, or for the whole file with 0.
+    pub fn diagnostic(&self, line: u32, message: impl Into<String>) -> Diagnostic {
+        Diagnostic::at(Origin::new(self.file.clone(), line), message)
+    }
+
     /// Returns true if this scenario was generated from a Compose file or Kubernetes manifests.
     pub fn is_generated(&self) -> bool {
         let name = starter::last_component(Path::new(&*self.file));

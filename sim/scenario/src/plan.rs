@@ -263,6 +263,23 @@ pub enum ManifestSource<'a> {
     Read(&'a ComposeProject),
 }
 
+impl<'a> ManifestSource<'a> {
+    /// Returns the directory that the scenario's paths are relative to.
+    fn directory(self) -> &'a Path {
+        match self {
+            Self::In(directory, _) => directory,
+            Self::Read(_) => Path::new(""),
+        }
+    }
+
+    pub(crate) fn source(self) -> &'a FileSource {
+        match self {
+            Self::In(_, source) => source,
+            Self::Read(project) => &project.source,
+        }
+    }
+}
+
 /// Maximum number of requests per run. Their records are held in memory, at about 100 bytes each.
 const REQUESTS_MAX: u128 = 5_000_000;
 
@@ -304,15 +321,12 @@ impl ScenarioPlan {
         programs: &ProgramRegistry,
     ) -> Result<Self, Diagnostics> {
         let mut problems = FileProblems::new(scenario.file.clone());
-        let (directory, source) = match manifest {
-            ManifestSource::In(directory, source) => (directory, source),
-            ManifestSource::Read(project) => (Path::new(""), &project.source),
-        };
+        let (directory, source) = (manifest.directory(), manifest.source());
         permissions::check_archives(&scenario, directory, source)?;
         let (recorder, programs) = inputs::InputRecorder::new(&programs.confined_to(source));
         let programs = &programs;
         let mut warnings = documents(&mut scenario, directory, source, &mut problems);
-        if let ManifestSource::In(directory, source) = manifest {
+        if let ManifestSource::In(..) = manifest {
             warnings.extend(scenario.prepare_workloads(directory, source));
         }
         let timeline = Timeline::new(&scenario);
@@ -416,8 +430,7 @@ impl ScenarioPlan {
         known.extend(members.chain(clients));
         known.sort_unstable();
         known.dedup();
-        let problem =
-            Diagnostic::at(Origin::new(self.scenario.file.clone(), 0), format!("no host `{name}`"));
+        let problem = self.scenario.diagnostic(0, format!("no host `{name}`"));
         Err(problem.help(suggestion(name, &known)).into())
     }
 }

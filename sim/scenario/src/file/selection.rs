@@ -47,8 +47,7 @@ impl ComposeSelection {
             SystemManifests::Kubernetes(kubernetes) => (&mut kubernetes.paths, false),
         };
         if !is_compose && !self.profiles.is_empty() {
-            let origin = Origin::new(scenario.file, 0);
-            return Err(Diagnostic::at(origin, "`--profile` requires a Compose system").into());
+            return Err(scenario.diagnostic(0, "`--profile` requires a Compose system").into());
         }
         let absolute = |file: &str| std::path::absolute(directory(path).join(file)).ok();
         let mut names_own_file = false;

@@ -11,6 +11,7 @@ use squall_host::{Diagnostic, Diagnostics, Origin};
 use squall_kubernetes as kubernetes;
 use squall_kubernetes::plan::WorkloadKind;
 
+use super::outline::{COMPOSE, KUBERNETES, ManifestTerms};
 use super::{ManifestSource, ProgramRegistry, SystemOutline, stubs};
 use crate::file::{Fault, KubectlVerb};
 use crate::file::{KubernetesManifests, Located, Scenario, StepAction, SystemManifests};
@@ -70,12 +71,8 @@ pub(super) fn plan(
         };
         assigned.insert(what.clone(), named);
     }
-    let directory = match &manifest {
-        ManifestSource::In(directory, _) => directory,
-        ManifestSource::Read(_) => Path::new(""),
-    };
     let archives = scenario.system.images.iter().filter_map(|named| {
-        let path = directory.join(&named.value);
+        let path = manifest.directory().join(&named.value);
         if !path.exists() {
             problems.extend(missing(scenario, named.line, "image archive", &path));
             return None;
@@ -110,7 +107,7 @@ fn plan_compose(
 ) -> Result<Option<PlannedSystem>, Diagnostics> {
     let names: Vec<String> = project.services.iter().map(|s| s.name.clone()).collect();
     let system = &scenario.system;
-    Diagnostics::check(unknown(scenario, &names, "service", "the Compose file"))?;
+    Diagnostics::check(unknown(scenario, &names, COMPOSE))?;
     for (name, replicas) in &system.scale {
         let mut services = project.services.iter_mut();
         if let Some(service) = services.find(|service| service.name == *name) {
@@ -180,22 +177,19 @@ fn plan_kubernetes(
     around: Option<&PlanningContext<'_>>,
 ) -> Result<Option<PlannedSystem>, Diagnostics> {
     let mut problems = Vec::new();
-    let mut paths = Vec::new();
-    for path in &of.paths {
-        let full = directory.join(&path.value);
-        if !full.exists() && !kubernetes::represents_directory(&full) {
-            problems.push(missing(scenario, path.line, "manifest", &full));
-        }
-        paths.push(full.display().to_string());
-    }
-    let mut values = Vec::new();
-    for path in &of.helm.values {
-        let full = directory.join(&path.value);
-        if !full.exists() {
-            problems.push(missing(scenario, path.line, "values file", &full));
-        }
-        values.push(full.display().to_string());
-    }
+    let mut resolve = |named: &[Located<String>], what, exists: fn(&Path) -> bool| {
+        let paths = named.iter().map(|name| {
+            let path = directory.join(&name.value);
+            if !exists(&path) {
+                problems.push(missing(scenario, name.line, what, &path));
+            }
+            path.display().to_string()
+        });
+        Vec::from_iter(paths)
+    };
+    let is_manifest = |path: &Path| path.exists() || kubernetes::represents_directory(path);
+    let paths = resolve(&of.paths, "manifest", is_manifest);
+    let values = resolve(&of.helm.values, "values file", Path::exists);
     Diagnostics::check(problems)?;
     let options = kubernetes::ManifestOptions {
         chart: kubernetes::ChartOptions {
@@ -223,15 +217,14 @@ fn plan_kubernetes(
     let is_known = |name: &String| name.contains('/') || workloads.contains(&name.as_str());
     names.extend(options.exclude.into_iter().filter(is_known));
     let system = &scenario.system;
-    Diagnostics::check(unknown(scenario, &names, "workload", "the manifests"))?;
+    Diagnostics::check(unknown(scenario, &names, KUBERNETES))?;
     plan.count_daemon_pods(&of.parameters.nodes);
     for workload in &mut plan.workloads {
         if let Some(replicas) = system.scale.get(&workload.name) {
             if matches!(workload.kind, WorkloadKind::DaemonSet(_) | WorkloadKind::CronJob(_)) {
-                let origin = Origin::new(scenario.file.clone(), replicas.line);
                 let (name, kind) = (&workload.name, workload.kind.name());
-                let error =
-                    Diagnostic::at(origin, format!("{name} is a {kind}: it cannot be scaled"));
+                let error = scenario
+                    .diagnostic(replicas.line, format!("{name} is a {kind}: it cannot be scaled"));
                 return Err(error
                     .help("use `exclude`, or `cluster: {nodes: N}` for a DaemonSet")
                     .into());
@@ -243,9 +236,11 @@ fn plan_kubernetes(
     plan.workloads.retain(|workload| !is_without(&workload.name));
     let pods: u64 = plan.workloads.iter().map(|workload| u64::from(workload.replicas)).sum();
     if pods > CONTAINERS_MAX {
-        let origin = Origin::new(scenario.file.clone(), system.manifests.line());
         let message = format!("{pods} pods exceed the limit of {CONTAINERS_MAX}");
-        return Err(Diagnostic::at(origin, message).help("reduce them with `scale`").into());
+        return Err(scenario
+            .diagnostic(system.manifests.line(), message)
+            .help("reduce them with `scale`")
+            .into());
     }
     Ok(Some(PlannedSystem::Kubernetes(plan, of.clone())))
 }
@@ -263,7 +258,8 @@ fn images(scenario: &Scenario) -> Vec<(String, String)> {
 
 /// Returns an error for each name in `scale`, `startup`, `computation` or `exclude` that is not in
 /// the manifests.
-fn unknown(scenario: &Scenario, names: &[String], unit: &str, manifests: &str) -> Vec<Diagnostic> {
+fn unknown(scenario: &Scenario, names: &[String], terms: ManifestTerms) -> Vec<Diagnostic> {
+    let ManifestTerms { unit, manifests, .. } = terms;
     let system = &scenario.system;
     let scaled = system.scale.iter().map(|(name, of)| (of.line, name));
     let without = system.exclude.iter().map(|name| (name.line, &name.value));
@@ -273,9 +269,8 @@ fn unknown(scenario: &Scenario, names: &[String], unit: &str, manifests: &str) -
     let unknown = named.filter(|(_, name)| !names.contains(name));
     unknown
         .map(|(line, name)| {
-            let origin = Origin::new(scenario.file.clone(), line);
             let message = format!("no {unit} `{name}` is defined in {manifests}");
-            Diagnostic::at(origin, message).help(squall_yaml::suggestion(name, names))
+            scenario.diagnostic(line, message).help(squall_yaml::suggestion(name, names))
         })
         .collect()
 }
@@ -286,15 +281,15 @@ fn unknown_objects(scenario: &Scenario, references: &[String]) -> Vec<Diagnostic
     patterns
         .filter(|pattern| !references.iter().any(|it| kubernetes::matches_object(pattern, it)))
         .map(|pattern| {
-            let origin = Origin::new(scenario.file.clone(), pattern.line);
             let message = format!("no object `{}` is defined in the manifests", pattern.value);
-            Diagnostic::at(origin, message).help(squall_yaml::suggestion(pattern, references))
+            scenario
+                .diagnostic(pattern.line, message)
+                .help(squall_yaml::suggestion(pattern, references))
         })
         .collect()
 }
 
 fn missing(scenario: &Scenario, line: u32, what: &str, path: &Path) -> Diagnostic {
-    let origin = Origin::new(scenario.file.clone(), line);
     let message = format!("no {what} `{}`", path.display());
-    Diagnostic::at(origin, message).help("the path is relative to the scenario file")
+    scenario.diagnostic(line, message).help("the path is relative to the scenario file")
 }

@@ -100,10 +100,9 @@ impl TestTemplate {
             None => "`commands`".to_owned(),
         };
         let line = self.commands.first().map_or(0, |command| command.name.line);
-        let origin = Origin::new(scenario.file.clone(), line);
         let help =
             "add a `parallel_driver`, `serial_driver`, `singleton_driver` or `anytime` command";
-        Some(Diagnostic::at(origin, format!("{template} has no driver")).help(help))
+        Some(scenario.diagnostic(line, format!("{template} has no driver")).help(help))
     }
 }
 
@@ -274,8 +273,7 @@ fn templates(
             [] => "check that its image is available on this machine".to_owned(),
             known => suggestion(name, known),
         };
-        let origin = Origin::new(scenario.file.clone(), name.line);
-        problems.push(Diagnostic::at(origin, message).help(help));
+        problems.push(scenario.diagnostic(name.line, message).help(help));
     }
     let templates = templates.into_iter();
     templates.map(|(name, commands)| TestTemplate { name: Some(name), commands }).collect()

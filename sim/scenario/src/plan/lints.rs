@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use squall_container::FileSource;
-use squall_host::{Diagnostic, Origin};
+use squall_host::Diagnostic;
 use squall_record::{Failure, Outcome};
 use squall_yaml::{FileProblems, YamlNode, YamlValue, suggestion};
 
@@ -42,7 +42,8 @@ pub(super) fn expectations(scenario: &Scenario, problems: &mut FileProblems) -> 
         };
         warnings.extend(exact.map(|value| {
             let message = format!("`{}` must be exactly {value}", expectation.quantity.name());
-            Diagnostic::at(Origin::new(scenario.file.clone(), expectation.line), message)
+            scenario
+                .diagnostic(expectation.line, message)
                 .help(format!("write `'<= {value}'` or `'>= {value}'` for a bound, or `= {value}`"))
         }));
     }
@@ -67,8 +68,8 @@ pub(super) fn profiles(scenario: &Scenario, source: &FileSource) -> Vec<Diagnost
     let active = scenario.system.profiles.iter();
     let unknown = active.filter(|name| *name != "*" && !known.contains(name));
     let warnings = unknown.map(|name| {
-        let origin = Origin::new(scenario.file.clone(), 0);
-        Diagnostic::at(origin, format!("no service has the profile `{name}`"))
+        scenario
+            .diagnostic(0, format!("no service has the profile `{name}`"))
             .help(suggestion(name, &known))
     });
     warnings.collect()

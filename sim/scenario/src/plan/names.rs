@@ -38,15 +38,12 @@ pub(super) fn check(
     let names = names.chain(workloads.iter().map(|workload| &workload.name));
     let mut clients: Vec<String> = Vec::new();
     for name in names {
-        let whose = if outline.unit(&name.value).is_some() {
-            Some(format!("a {}", outline.terms.unit))
-        } else if clients.contains(&name.value) {
-            Some("another client".to_owned())
-        } else {
-            None
+        let owner = match outline.unit(name) {
+            Some(_) => Some(format!("a {}", outline.terms.unit)),
+            None => clients.contains(&name.value).then(|| "another client".to_owned()),
         };
-        if let Some(whose) = whose {
-            let message = format!("the client `{}` has the same name as {whose}", name.value);
+        if let Some(owner) = owner {
+            let message = format!("the client `{}` has the same name as {owner}", name.value);
             problems.add_with_help(name.line, message, "give it another name");
         }
         clients.push(name.value.clone());
@@ -192,8 +189,7 @@ impl TargetLookup<'_> {
 
     fn command(&mut self, target: &Located<String>, command: &[String]) {
         self.target(target);
-        let is_known = self.is_role(target) || self.outline.is_target(&target.value);
-        if is_known
+        if self.is_known(target)
             && !self.runs_guest(&target.value)
             && let Err(reason) = (self.knows)(command)
         {
@@ -201,10 +197,7 @@ impl TargetLookup<'_> {
                 "the command `{command}` is not supported in an emulated container",
                 command = command.join(" ")
             );
-            let help = format!(
-                "{reason}; `{name}` is not a real container in this run: set `use: {{{name}: real}}` under `system`",
-                name = target.value
-            );
+            let help = format!("{reason}; {}", use_real_help(target));
             self.problems.add_with_help(target.line, message, help);
         }
     }
@@ -272,9 +265,13 @@ impl TargetLookup<'_> {
     }
 
     fn target(&mut self, name: &Located<String>) {
-        if !self.is_role(name) && !self.outline.is_target(&name.value) {
+        if !self.is_known(name) {
             self.unknown(name);
         }
+    }
+
+    fn is_known(&self, name: &Located<String>) -> bool {
+        self.is_role(name) || self.outline.is_target(name)
     }
 
     fn is_role(&self, name: &Located<String>) -> bool {
@@ -304,7 +301,7 @@ impl TargetLookup<'_> {
     /// Checks the target of a power step. In Kubernetes, the help also lists the nodes.
     fn powered(&mut self, name: &Located<String>) {
         let nodes = &self.outline.nodes;
-        if nodes.is_empty() || self.is_role(name) || self.outline.is_target(&name.value) {
+        if nodes.is_empty() || self.is_known(name) {
             return self.target(name);
         }
         let mut known = self.outline.unit_names();
@@ -360,6 +357,12 @@ impl TargetLookup<'_> {
         }
         self.problems.add_with_help(name.line, message, help);
     }
+}
+
+fn use_real_help(name: &str) -> String {
+    format!(
+        "`{name}` is not a real container in this run: set `use: {{{name}: real}}` under `system`"
+    )
 }
 
 /// Checks that every name in `expected.failures` and `allow_failure.checks` is a check of this
@@ -448,12 +451,8 @@ fn check_url(url: &Located<HttpUrl>, outline: &SystemOutline, problems: &mut Fil
         }
         return;
     }
-    let names: Vec<&str> = outline.names.iter().map(String::as_str).collect();
-    if ip.is_none() && !names.contains(&url.host.as_str()) {
-        problems.add_with_help(
-            url.line,
-            format!("the name `{}` does not resolve", url.host),
-            suggestion(&url.host, &names),
-        );
+    if ip.is_none() && !outline.names.contains(&url.host) {
+        let message = format!("the name `{}` does not resolve", url.host);
+        problems.add_with_help(url.line, message, suggestion(&url.host, &outline.names));
     }
 }

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use squall_container::{FileSource, ProjectBoundary, PullPolicy, RUN};
-use squall_host::{Diagnostic, Diagnostics, Origin};
+use squall_host::Diagnostics;
 
 use super::ProgramRegistry;
 use crate::file::{ComposeSelection, Scenario};
@@ -85,8 +85,7 @@ pub(super) fn check_archives(
 ) -> Result<(), Diagnostics> {
     let errors = scenario.system.images.iter().filter_map(|archive| {
         let error = source.check(&directory.join(&archive.value)).err()?;
-        let origin = Origin::new(scenario.file.clone(), archive.line);
-        Some(Diagnostic::at(origin, format!("{}: {error}", archive.value)))
+        Some(scenario.diagnostic(archive.line, format!("{}: {error}", archive.value)))
     });
     Diagnostics::check(errors.collect())
 }

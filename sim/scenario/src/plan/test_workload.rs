@@ -4,7 +4,7 @@ use std::path::Path;
 
 use squall_compose::{ComposeProject, ComposeService};
 use squall_container::{ContainerImplementation, FileSource, REAL};
-use squall_host::{Diagnostic, Diagnostics, Origin};
+use squall_host::{Diagnostic, Diagnostics};
 use squall_yaml::{YamlKey, YamlNode, YamlValue};
 
 use super::cluster;
@@ -44,7 +44,7 @@ impl Scenario {
                 || self.roles.iter().any(|role| role.name.value == name);
             if !is_known {
                 let message = format!("no service `{name}` exists in the system under test");
-                let error = Diagnostic::at(Origin::new(self.file.clone(), 0), message);
+                let error = self.diagnostic(0, message);
                 return Err(error.help(squall_yaml::suggestion(&name, &names)).into());
             }
         }
@@ -126,7 +126,7 @@ impl Scenario {
                 let name = &target.value;
                 let message =
                     format!("service `{name}` runs only the workload, not its own command");
-                warnings.push(Diagnostic::at(Origin::new(self.file.clone(), target.line), message));
+                warnings.push(self.diagnostic(target.line, message));
             }
         }
         warnings

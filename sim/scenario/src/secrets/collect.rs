@@ -42,13 +42,10 @@ impl Secrets {
         for (name, value) in scenario.clients.iter().flat_map(|client| client.environment.iter()) {
             collector.add_named(name, value);
         }
-        let source = match manifest {
-            ManifestSource::In(_, source) => source,
-            ManifestSource::Read(project) => {
-                project.services.iter().for_each(|service| collector.scan_service(service));
-                &project.source
-            }
-        };
+        if let ManifestSource::Read(project) = manifest {
+            project.services.iter().for_each(|service| collector.scan_service(service));
+        }
+        let source = manifest.source();
         collector.scan_files(source, &scenario.system.environment);
         // The paths of an override are relative to the first Compose file.
         if let (Some(over), SystemManifests::Compose(files), ManifestSource::In(directory, _)) =

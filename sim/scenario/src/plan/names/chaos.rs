@@ -48,8 +48,7 @@ impl TargetLookup<'_> {
         let full = format!("{name}.{namespace}.svc.cluster.local");
         let names = &self.outline.names;
         if !names.contains(name) && !names.contains(&full) {
-            let known: Vec<&str> = names.iter().map(String::as_str).collect();
-            let help = suggestion(&full, &known);
+            let help = suggestion(&full, names);
             let message = format!("no service `{name}` exists in the namespace {namespace}");
             self.problems.add_with_help(service.line, message, help);
         }
@@ -59,16 +58,8 @@ impl TargetLookup<'_> {
         if !self.clients.contains(&name.value) && !self.is_there(&name.value) {
             let mut known = self.outline.unit_names();
             known.extend(self.clients.iter().map(String::as_str));
-            let help = suggestion(&name.value, &known);
-            self.problems.add_with_help(
-                name.line,
-                format!(
-                    "no service, container or client is \
-                named `{}`",
-                    name.value
-                ),
-                help,
-            );
+            let message = format!("no service, container or client is named `{}`", name.value);
+            self.problems.add_with_help(name.line, message, suggestion(name, &known));
         }
     }
 
@@ -112,8 +103,7 @@ impl TargetLookup<'_> {
             return;
         }
         for container in &selection.containers {
-            let has = |member: &&&SelectablePod| member.containers.contains(&container.value);
-            if chosen.iter().any(|member| has(&member)) {
+            if chosen.iter().any(|member| member.containers.contains(&container.value)) {
                 continue;
             }
             let mut known: Vec<&str> = Vec::new();

@@ -2,7 +2,7 @@
 
 use squall_host::{Diagnostic, Origin, pattern};
 
-use super::TargetLookup;
+use super::{TargetLookup, use_real_help};
 use crate::file::{EVENT_CONTAINER, EVENT_PEER, FailpointEvent, Located, ScenarioStep};
 
 impl TargetLookup<'_> {
@@ -50,16 +50,9 @@ impl TargetLookup<'_> {
             self.runs_guest(&name.value) || service.is_some_and(|it| self.runs_guest(it));
         if self.is_known(name) && !is_guest {
             let message = format!("{feature} is not supported in an emulated container");
-            let help = format!(
-                "`{name}` is not a real container in this run: set `use: {{{name}: real}}` under `system`",
-                name = name.value
-            );
             let origin = Origin::new(self.problems.file().clone(), name.line);
-            self.problems.extend(Diagnostic::at(origin, message).help(help).unsupported());
+            self.problems
+                .extend(Diagnostic::at(origin, message).help(use_real_help(name)).unsupported());
         }
-    }
-
-    fn is_known(&self, name: &Located<String>) -> bool {
-        self.is_role(name) || self.outline.is_target(&name.value)
     }
 }
