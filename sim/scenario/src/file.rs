@@ -268,13 +268,8 @@ impl Scenario {
         self.system.manifests.paths().iter().any(|path| path.value == name)
     }
 
-    /// Reads the scenario file at `path` without applying a variant. If `path` is a Compose file or
-    /// a manifest, generates a scenario that only starts it. Accepts only the generic invariants.
-    pub fn open(path: &Path) -> Result<Self, Diagnostics> {
-        Self::open_as(path, None, &InvariantRegistry::default())
-    }
-
-    /// Reads the scenario file at `path` and applies `variant`, if any.
+    /// Reads the scenario file at `path` and applies `variant`, if any. If `path` is a Compose file
+    /// or a manifest, generates a scenario that only starts it.
     pub fn open_as(
         path: &Path,
         variant: Option<&str>,
@@ -285,7 +280,7 @@ impl Scenario {
     }
 
     /// Like [`Self::open_as`], for the project that `source` is confined to.
-    pub fn open_from(
+    pub(crate) fn open_from(
         source: &FileSource,
         path: &Path,
         variant: Option<&str>,
@@ -296,23 +291,17 @@ impl Scenario {
         source
             .check_named(path)
             .map_err(|error| Diagnostic::at(Origin::new(shown.clone(), 0), error))?;
-        match read_named_input(path) {
-            Ok(text) => {
-                let options = selection.options(path, source)?;
-                let text = starter::default_scenario(&options, path, &text).unwrap_or(Ok(text));
-                text.and_then(|text| {
-                    Self::read_as(shown, &text, variant, invariants).map_err(hints::add)
-                })
-                .and_then(|scenario| selection.apply(scenario, path))
-                .map_err(|errors| crate::Secrets::of_file(path, source).masked_errors(errors))
-            }
-            Err(error) => {
-                let message = format!("cannot read the scenario: {error}");
-                Err(Diagnostic::at(Origin::new(shown, 0), message)
-                    .help("`squall list` shows the scenarios in a directory")
-                    .into())
-            }
-        }
+        let text = read_named_input(path).map_err(|error| {
+            let message = format!("cannot read the scenario: {error}");
+            Diagnostic::at(Origin::new(shown.clone(), 0), message)
+                .help("`squall list` shows the scenarios in a directory")
+        })?;
+        let options = selection.options(path, source)?;
+        starter::default_scenario(&options, path, &text)
+            .unwrap_or(Ok(text))
+            .and_then(|text| Self::read_as(shown, &text, variant, invariants).map_err(hints::add))
+            .and_then(|scenario| selection.apply(scenario, path))
+            .map_err(|errors| crate::Secrets::of_file(path, source).masked_errors(errors))
     }
 
     /// Parses the text of a scenario file. Reports all errors, not only the first. Accepts only

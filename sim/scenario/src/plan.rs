@@ -150,14 +150,8 @@ impl ProgramRegistry {
         Self {
             loaders: BTreeMap::new(),
             others: Some(load.into()),
-            own: BTreeMap::new(),
             default_program: Some("stub"),
-            check_command: |_| Ok(()),
-            permissions: ProjectPermissions::default(),
-            view: None,
-            confined_guest_loader: None,
-            images: None,
-            invariants: InvariantRegistry::default(),
+            ..Self::new::<String, ProgramLoader>([], |_| Ok(()))
         }
     }
 
@@ -289,17 +283,7 @@ const CLIENTS_MAX: usize = 1_000;
 impl ScenarioPlan {
     /// Reads the scenario at `path` and all files that it references, without applying a variant.
     pub fn open(path: &Path, programs: &ProgramRegistry) -> Result<Self, Diagnostics> {
-        Self::open_as(path, None, programs)
-    }
-
-    /// Reads the scenario at `path` and all files that it references, and applies `variant`, if
-    /// any.
-    pub fn open_as(
-        path: &Path,
-        variant: Option<&str>,
-        programs: &ProgramRegistry,
-    ) -> Result<Self, Diagnostics> {
-        let scenario = programs.open_scenario(path, variant)?;
+        let scenario = programs.open_scenario(path, None)?;
         Self::new(scenario, path.parent().unwrap_or(Path::new("")), programs)
     }
 

@@ -92,16 +92,13 @@ mod tests {
 
     #[test]
     fn role_that_excludes_nothing_or_itself_is_rejected() {
-        let directory = tempfile::tempdir().unwrap();
-        let path = directory.path().join("x.yaml");
         for (roles, diagnostic) in [
             ("{a: {among: x, not: []}}", "`not` names no role"),
             ("{a: {among: x, not: a}}", "invalid role `a`"),
             ("{a: {among: x, not: b}, b: {among: x, not: a}}", "invalid role `b`"),
         ] {
             let text = format!("scenario: x\nsystem: {{compose: c.yml}}\nroles: {roles}\n");
-            std::fs::write(&path, text).unwrap();
-            let errors = Scenario::open(&path).unwrap_err().to_string();
+            let errors = Scenario::read("x.yaml".into(), &text).unwrap_err().to_string();
             assert!(errors.contains(diagnostic), "{errors}");
         }
     }

@@ -123,7 +123,7 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join(name);
         std::fs::write(&path, text).unwrap();
-        Scenario::open(&path)
+        Scenario::open_as(&path, None, &Default::default())
     }
 
     #[test]

@@ -244,7 +244,7 @@ mod tests {
   tests: {image: shop, command: pytest, profiles: [ci], depends_on: [mock]}";
         std::fs::write(&path, compose).unwrap();
         let commands = |target: &str| {
-            let mut scenario = Scenario::open(&path).unwrap();
+            let mut scenario = Scenario::open_as(&path, None, &Default::default()).unwrap();
             let workload = ExecStep::new(target.to_owned().into(), vec!["true".to_owned()]);
             scenario.use_test(workload, directory.path(), &FileSource::default()).unwrap();
             assert!(scenario.clients.is_empty() && scenario.phases[0].length.workload().is_some());
