@@ -23,13 +23,13 @@ use flow::{RawFlowStep, RawRequest, RawTexts};
 use operation::RawOperation;
 use response::RawResponseCheck;
 
-pub use environment::{ClientEnvironment, encode_form_value, encode_url, is_environment_name};
+pub use environment::{ClientEnvironment, is_environment_name};
 pub use extract::ResponseExtractor;
 pub use flow::{BodyTemplate, FlowRequest, FlowStep};
 pub use operation::{OperationTemplate, OperationValue};
 pub use pagination::{PAGES_MAX, Pagination};
 pub use response::{CaptureSource, ResponseCapture, ResponseCheck, StatusRange};
-pub use url::HttpUrl;
+pub use url::{HttpUrl, encode_form_value, encode_url};
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct ScenarioClient {

@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use percent_encoding::percent_decode_str;
 use squall_compose::{ComposeOptions, ComposeService};
 use squall_container::images::file_name;
 use squall_container::values::{env_entries, env_file};
@@ -416,7 +417,7 @@ impl SecretCollector {
                     self.add_public(host);
                     self.public_names.insert(user.to_owned());
                     self.add(password, UNNAMED);
-                    self.add(&percent_decode(password), UNNAMED);
+                    self.add(&percent_decode_str(password).decode_utf8_lossy(), UNNAMED);
                 }
                 None if userinfo.len() >= TOKEN_BYTES_MIN => self.add(userinfo, UNNAMED),
                 None => {}
@@ -512,16 +513,4 @@ fn items(node: Option<&YamlNode>) -> &[YamlNode] {
         Some(YamlValue::List(items)) => items,
         _ => &[],
     }
-}
-
-fn percent_decode(text: &str) -> String {
-    let mut parts = text.split('%');
-    let mut bytes = parts.next().unwrap_or_default().as_bytes().to_vec();
-    for part in parts {
-        match part.get(..2).and_then(|digits| u8::from_str_radix(digits, 16).ok()) {
-            Some(byte) => bytes.extend([byte].into_iter().chain(part[2..].bytes())),
-            None => bytes.extend([b'%'].into_iter().chain(part.bytes())),
-        }
-    }
-    String::from_utf8_lossy(&bytes).into_owned()
 }

@@ -38,25 +38,3 @@ impl fmt::Debug for ClientEnvironment {
 pub fn is_environment_name(name: &str) -> bool {
     !name.contains(|c: char| c.is_ascii_lowercase())
 }
-
-/// Percent-encodes everything except unreserved characters (RFC 3986, 2.3).
-pub fn encode_form_value(text: &str) -> String {
-    encode(text, |byte| byte.is_ascii_alphanumeric() || b"-._~".contains(&byte))
-}
-
-/// Percent-encodes the bytes that are not valid in a path or query.
-pub fn encode_url(text: &str) -> String {
-    encode(text, |byte| byte.is_ascii_graphic() && !b"\"#<>`".contains(&byte))
-}
-
-fn encode(text: &str, is_literal: impl Fn(u8) -> bool) -> String {
-    let mut encoded = String::with_capacity(text.len());
-    for byte in text.bytes() {
-        if is_literal(byte) {
-            encoded.push(byte.into());
-        } else {
-            encoded.push_str(&format!("%{byte:02X}"));
-        }
-    }
-    encoded
-}

@@ -1,5 +1,6 @@
-//! Client URLs.
+//! Client URLs, and percent-encoding.
 
+use percent_encoding::{AsciiSet, CONTROLS, NON_ALPHANUMERIC, utf8_percent_encode};
 use squall_yaml::{InvalidValue, scalar};
 
 /// An `http://` or `https://` URL.
@@ -65,6 +66,18 @@ impl HttpUrl {
     pub fn origin(&self) -> String {
         format!("{}://{}", if self.is_https { "https" } else { "http" }, self.authority())
     }
+}
+
+/// Percent-encodes everything except unreserved characters (RFC 3986, 2.3).
+pub fn encode_form_value(text: &str) -> String {
+    const SET: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
+    utf8_percent_encode(text, SET).to_string()
+}
+
+/// Percent-encodes the bytes that are not valid in a path or query.
+pub fn encode_url(text: &str) -> String {
+    const SET: &AsciiSet = &CONTROLS.add(b' ').add(b'"').add(b'#').add(b'<').add(b'>').add(b'`');
+    utf8_percent_encode(text, SET).to_string()
 }
 
 fn default_port(is_https: bool) -> u16 {
