@@ -116,9 +116,9 @@ macro_rules! keys {
                     $(if key == stringify!($key) {
                         let read: fn($form) -> Vec<(u32, ExpectedQuantity)> = $read;
                         let Located { line, value } = map.next_value::<Located<$form>>()?;
-                        self.0.extend(read(value).into_iter().map(|(own, of)| PhaseExpectation {
-                            line: own.max(line),
-                            quantity: of,
+                        self.0.extend(read(value).into_iter().map(|(entry_line, quantity)| PhaseExpectation {
+                            line: entry_line.max(line),
+                            quantity,
                         }));
                         continue;
                     })+

@@ -78,7 +78,7 @@ impl RequestVariables {
 
     /// Removes variables that none of `texts` uses, for example after shrinking has simplified the
     /// body.
-    pub fn retain_used_by(&mut self, texts: &[&str]) {
+    fn retain_used_by(&mut self, texts: &[&str]) {
         self.variables.retain(|variable| texts.iter().any(|text| uses(text, &variable.name)));
         let variables = &self.variables;
         self.distinct.retain(|name| variables.iter().any(|variable| variable.name == *name));
@@ -126,6 +126,11 @@ pub(super) fn is_name(text: &str) -> bool {
     text.starts_with(is_letter) && text.chars().all(|c| is_letter(c) || c.is_ascii_digit())
 }
 
+pub(super) fn invalid_name(name: &str) -> InvalidValue {
+    let help = "use letters, digits and `_`, and do not start with a digit";
+    InvalidValue::new(format!("`{name}` is not a valid variable name"), help)
+}
+
 fn uses(text: &str, name: &str) -> bool {
     template::pieces(text).is_ok_and(|pieces| pieces.contains(&TemplatePiece::Name(name)))
 }
@@ -139,9 +144,7 @@ pub(super) fn read(
     let draw = &form.generate.0;
     if let Some((name, _)) = draw.iter().find(|(name, _)| !is_name(name)) {
         // Stop here, or every use of the invalid name would be reported again.
-        let message = format!("`{}` is not a valid variable name", name.value);
-        let help = "use letters, digits and `_`, and do not start with a digit";
-        problems.add_with_help(name.line, message, help);
+        problems.add(name.line, invalid_name(name));
         return RequestVariables::default();
     }
     let variables = draw.iter().map(|(name, values)| GeneratedVariable {
@@ -315,11 +318,8 @@ fn read_distinct(
         };
         chosen.push(variable);
     }
-    let count = match chosen.len() {
-        1 => "one".to_owned(),
-        many => many.to_string(),
-    };
-    if !(2..=DISTINCT_MAX).contains(&chosen.len()) {
+    let count = chosen.len();
+    if !(2..=DISTINCT_MAX).contains(&count) {
         let message = format!("invalid number of variables in `distinct`: {count}");
         let help =
             format!("name from 2 to {DISTINCT_MAX} generated variables, as in `distinct: [a, b]`");

@@ -159,8 +159,7 @@ pub(super) struct RawProbability {
 
 impl From<Share> for RawProbability {
     fn from(percent: Share) -> Self {
-        let correlation = Share::default();
-        Self { percent, correlation }
+        Self { percent, correlation: Share::default() }
     }
 }
 
@@ -268,8 +267,7 @@ pub(super) struct RawReorder {
 
 impl From<Share> for RawReorder {
     fn from(percent: Share) -> Self {
-        let (correlation, gap) = (Share::default(), 0);
-        Self { percent, correlation, gap }
+        Self { percent, correlation: Share::default(), gap: 0 }
     }
 }
 
@@ -309,8 +307,7 @@ pub(super) struct RawRate {
 
 impl From<Bandwidth> for RawRate {
     fn from(rate: Bandwidth) -> Self {
-        let (burst, queue) = (None, None);
-        Self { rate, burst, queue }
+        Self { rate, burst: None, queue: None }
     }
 }
 

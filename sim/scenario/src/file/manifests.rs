@@ -258,10 +258,9 @@ impl Cluster {
                 }
             }
         }
-        let amount =
-            |own: Option<BoundedInteger<1, 100_000>>, usual| own.map_or(usual, |own| own.0);
-        parameters.node_cores = amount(self.node_cores, parameters.node_cores);
-        parameters.node_memory_gib = amount(self.node_memory_gib, parameters.node_memory_gib);
+        parameters.node_cores = self.node_cores.map_or(parameters.node_cores, u32::from);
+        parameters.node_memory_gib =
+            self.node_memory_gib.map_or(parameters.node_memory_gib, u32::from);
         if let Some(Share(share)) = self.spread {
             // Round to whole percents; the delays are not known more precisely.
             parameters.spread_percent = (share * 100.0).round() as u8;

@@ -24,8 +24,8 @@ use super::test_template::{AntithesisSettings, RawTestCommand};
 use super::values::{changes, non_default, usual};
 use super::workload::{BALANCES, Generator};
 use super::{
-    CpuSettings, GeneratedWorkload, SavedFinding, Scenario, ToleranceSettings, program, role,
-    system,
+    CpuSettings, GeneratedWorkload, SavedFinding, Scenario, StepAction, ToleranceSettings, program,
+    role, system,
 };
 
 /// A scenario: a system under test, its clients, and the faults to inject in each phase.
@@ -240,7 +240,11 @@ pub(super) fn read(
         antithesis: form.antithesis,
         file,
     };
-    documents(&mut scenario, problems);
+    for step in scenario.phases.iter_mut().flat_map(|phase| &mut phase.steps) {
+        if let StepAction::Chaos(applied) = &mut step.action {
+            applied.read(problems);
+        }
+    }
     Some(scenario)
 }
 
@@ -273,16 +277,6 @@ fn invariants(
         value
     });
     fitted.collect()
-}
-
-/// Parses the chaos documents embedded in steps.
-fn documents(scenario: &mut Scenario, problems: &mut FileProblems) {
-    let phases = scenario.phases.iter_mut();
-    for step in phases.flat_map(|phase| &mut phase.steps) {
-        if let super::StepAction::Chaos(applied) = &mut step.action {
-            applied.read(problems);
-        }
-    }
 }
 
 pub(super) fn to_raw(scenario: &Scenario) -> RawScenario {

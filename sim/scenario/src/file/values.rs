@@ -55,9 +55,7 @@ pub fn texts(names: &[Located<String>]) -> Vec<&str> {
 
 /// Wraps strings in [`Located`] with line 0 (no source location).
 pub(super) fn located(texts: &[String]) -> impl Iterator<Item = Located<String>> {
-    let line = 0;
-    let texts = texts.iter().cloned();
-    texts.map(move |value| Located { line, value })
+    texts.iter().cloned().map(Located::from)
 }
 
 impl<'de, T: Deserialize<'de>> Deserialize<'de> for NonEmptyList<T> {

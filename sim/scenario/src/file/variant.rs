@@ -24,11 +24,7 @@ const NAMES: [&str; 2] = ["phase", "name"];
 
 /// Returns the variant names in file order, or nothing if `variants` is not a mapping.
 pub(super) fn names(root: &YamlNode) -> Vec<String> {
-    let variants = root.get(KEY).map(|node| &node.value);
-    match variants {
-        Some(YamlValue::Map(entries)) => entries.iter().map(|(key, _)| key.text.clone()).collect(),
-        _ => Vec::new(),
-    }
+    root.get(KEY).into_iter().flat_map(entries).map(|(key, _)| key.text.clone()).collect()
 }
 
 /// Merges the variant `wanted` into `root`. Reports merge errors in all variants, selected or not.
@@ -81,29 +77,23 @@ fn merged(
         let help = "use letters, digits, `-`, `_` and `.`";
         problems.add_with_help(name.line, message, help);
     }
-    let mut wrong = Vec::new();
-    for (key, _) in entries(overlay) {
-        if FIXED.contains(&key.text.as_str()) {
-            let message = format!(
-                "the key `{key}` is not allowed in the variant `{variant}`",
-                key = key.text,
-                variant = name.text
-            );
-            let help = "a variant overrides parts of the scenario, and its key is its name";
-            wrong.push((key.line, InvalidValue::new(message, help)));
-        }
+    let mut errors = Vec::new();
+    for (key, _) in entries(overlay).iter().filter(|(key, _)| FIXED.contains(&key.text.as_str())) {
+        let message =
+            format!("the key `{}` is not allowed in the variant `{}`", key.text, name.text);
+        let help = "a variant overrides parts of the scenario, and its key is its name";
+        errors.push((key.line, InvalidValue::new(message, help)));
     }
     let mut changed = root.clone();
-    merge(&mut changed, overlay, &mut wrong);
+    merge(&mut changed, overlay, &mut errors);
     // An empty variant is allowed: it gives a name to the base scenario.
     let is_empty = matches!(&overlay.value, YamlValue::Map(entries) if entries.is_empty());
-    if wrong.is_empty() && !is_empty && is_same(root, &changed) {
-        let message =
-            format!("the variant `{variant}` changes nothing in the scenario", variant = name.text);
+    if errors.is_empty() && !is_empty && is_same(root, &changed) {
+        let message = format!("the variant `{}` changes nothing in the scenario", name.text);
         let help = "override at least one value, or write `{}` to name the base scenario";
-        wrong.push((name.line, InvalidValue::new(message, help)));
+        problems.add_with_help(name.line, message, help);
     }
-    for (line, error) in wrong {
+    for (line, error) in errors {
         problems.add(line, error);
     }
     changed
@@ -129,10 +119,7 @@ fn merge(under: &mut YamlNode, over: &YamlNode, wrong: &mut Vec<(u32, InvalidVal
                     continue;
                 }
                 let names: Vec<&str> = items.iter().filter_map(name).collect();
-                let message = format!(
-                    "the scenario has no `{entry}` for a variant to change",
-                    entry = key.text
-                );
+                let message = format!("the scenario has no `{}` for a variant to change", key.text);
                 wrong.push((key.line, InvalidValue::new(message, suggestion(&key.text, &names))));
             }
         }

@@ -222,7 +222,7 @@ fn invalid_scenarios_are_reported_with_a_line_number_and_a_hint() {
             client(
                 "post: http://x/\n    rate: 1/s\n    body: ${a}${b}\n    generate: {a: 1..2, b: 1..2}\n    distinct: a",
             ),
-            &["9: invalid number of variables in `distinct`: one / name from 2 to 8"],
+            &["9: invalid number of variables in `distinct`: 1 / name from 2 to 8"],
         ),
         (
             client("get: http://x/\n    rate: 1/s\n    value: {metric: 'a{b=\"c\"}'}"),

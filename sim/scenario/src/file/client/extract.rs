@@ -106,35 +106,24 @@ impl TryFrom<Either<JsonPath, RawExtractor>> for ResponseExtractor {
     type Error = String;
 
     fn try_from(form: Either<JsonPath, RawExtractor>) -> Result<Self, String> {
-        let output = |error: InvalidValue| format!("{}\n{}", error.message, error.help);
-        let place = match form {
+        let raw = match form {
             Either::Left(JsonPath(steps)) => return Ok(Self::Json(steps)),
-            Either::Right(RawExtractor {
-                header: None,
-                metric: None,
-                log: None,
-                matches: None,
-                all_matches: Some(text),
-            }) => {
-                return pattern(text).map(Self::AllMatches).map_err(output);
-            }
-            // Any other combination with `all_matches` is an error.
-            Either::Right(RawExtractor { all_matches: Some(_), .. }) => RawExtractor::default(),
-            Either::Right(place) => place,
+            Either::Right(raw) => raw,
         };
-        match (place.header, place.metric, place.log, place.matches) {
-            (Some(name), None, None, None) => header_name(&name).map(Self::Header).map_err(output),
-            (None, Some(name), None, None) => metric(name).map(Self::Metric).map_err(output),
-            (None, None, None, Some(matches)) => pattern(matches).map(Self::Text).map_err(output),
-            (None, None, Some(of), Some(matches)) => {
-                let matches = pattern(matches).map_err(output)?;
-                Ok(Self::Log { of, matches })
+        let extractor = match (raw.header, raw.metric, raw.log, raw.matches, raw.all_matches) {
+            (Some(name), None, None, None, None) => header_name(&name).map(Self::Header),
+            (None, Some(name), None, None, None) => metric(name).map(Self::Metric),
+            (None, None, None, Some(text), None) => pattern(text).map(Self::Text),
+            (None, None, None, None, Some(text)) => pattern(text).map(Self::AllMatches),
+            (None, None, Some(of), Some(text), None) => {
+                pattern(text).map(|matches| Self::Log { of, matches })
             }
-            _ => Err(output(InvalidValue::new(
+            _ => Err(InvalidValue::new(
                 "expected exactly one key that selects where in the response the value is read",
                 "write `header: X-Upstream-Addr`, `metric: NAME`, `matches: PATTERN`, or `log: PROXY` with `matches`",
-            ))),
-        }
+            )),
+        };
+        extractor.map_err(|error| format!("{}\n{}", error.message, error.help))
     }
 }
 

@@ -9,7 +9,7 @@ use squall_yaml::{FileProblems, InvalidValue, Located, OrderedMap, YamlNode, sca
 use super::extract::{JsonPath, pattern};
 use super::flow::to_yaml;
 use super::{ResponseExtractor, header_name};
-use crate::file::generate::is_name;
+use crate::file::generate::{invalid_name, is_name};
 use crate::file::values::{self, NonEmptyList, usual};
 
 /// The conditions that a response must satisfy. Strings may contain `${NAME}`.
@@ -150,10 +150,7 @@ pub(super) struct RawCapture {
 impl RawCapture {
     pub(super) fn read(self, problems: &mut FileProblems) -> Option<ResponseCapture> {
         let from = match (self.json, self.header, self.regexp, self.cookie, self.value) {
-            _ if !is_name(&self.name) => Err(InvalidValue::new(
-                format!("`{}` is not a valid variable name", self.name.value),
-                "use letters, digits and `_`, and do not start with a digit",
-            )),
+            _ if !is_name(&self.name) => Err(invalid_name(&self.name)),
             (Some(JsonPath(steps)), None, None, None, None) => {
                 Ok(CaptureSource::Response(ResponseExtractor::Json(steps)))
             }

@@ -109,8 +109,6 @@ pub(super) fn into_action(RawDiskFault { common, own }: RawDiskFault) -> StepAct
     if matches!(own, Effect::Full(_)) && operations.is_empty() {
         operations.push(DiskOperation::Append);
     }
-    let or_1 =
-        |number: Option<BoundedInteger<1, { u32::MAX }>>| number.map_or(1, |number| number.0);
     let rule = disk::DiskRule {
         path: common.path,
         operations,
@@ -121,8 +119,8 @@ pub(super) fn into_action(RawDiskFault { common, own }: RawDiskFault) -> StepAct
             Effect::Full(_) => disk::DiskEffect::Errno(ENOSPC),
             Effect::Corrupt(wrong) => disk::DiskEffect::Corrupt {
                 filling: wrong.filling.unwrap_or(ByteFilling::Random),
-                occurrences_max: or_1(wrong.occurrences),
-                length_max: or_1(wrong.length),
+                occurrences_max: wrong.occurrences.map_or(1, u32::from),
+                length_max: wrong.length.map_or(1, u32::from),
             },
         },
         hit: Default::default(),

@@ -102,14 +102,9 @@ impl ExecStep {
 
     /// Returns the name of the property that checks the exit status, unless any status is accepted.
     pub fn property_name(&self) -> Option<String> {
-        let line = || {
-            self.script()
-                .map_or_else(|| self.command_line(), str::to_owned)
-                .split_whitespace()
-                .collect::<Vec<_>>()
-                .join(" ")
-        };
-        let name = self.name.clone().unwrap_or_else(line);
+        let line = self.script().map_or_else(|| self.command_line(), str::to_owned);
+        let line = Vec::from_iter(line.split_whitespace()).join(" ");
+        let name = self.name.as_ref().unwrap_or(&line);
         let status = self.status.filter(|_| self.affects.is_none())?;
         Some(format!("{name} exits with {status}"))
     }

@@ -37,7 +37,7 @@ pub(super) fn into_action(OrderedMap(entries): RawSignal) -> Result<StepAction, 
 }
 
 pub(super) fn to_raw(targets: RawNames, signal: ProcessSignal) -> RawAction {
-    let text = |value: &str| Located { line: 0, value: value.to_owned() };
+    let text = |value: &str| Located::from(value.to_owned());
     let signal = NonEmptyList(vec![text(&signal.to_string())]);
     RawAction::Signal(OrderedMap(vec![(text("target"), targets), (text("signal"), signal)]))
 }
