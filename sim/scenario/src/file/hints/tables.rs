@@ -16,8 +16,8 @@ pub(super) const SECTIONS: [(&str, &str); 6] = [
 pub(super) const ERROR_RATE: &str =
     "write `success: 99%` for at most 1% failures, or `failed: < 5` for a count";
 
-/// The terms of Compose, Kubernetes, k6 and Toxiproxy, and removed keys: (mappings, unknown keys,
-/// help).
+/// The terms of Compose, Kubernetes, k6 and Toxiproxy, and other likely mistakes: (mappings,
+/// unknown keys, help).
 pub(super) const SYNONYMS: &[(&str, &str, &str)] = &[
     (".", "name title", "write `scenario: NAME` as the first key"),
     (".", "version apiVersion kind", "remove it; a scenario file has no version or kind"),
@@ -60,7 +60,7 @@ pub(super) const SYNONYMS: &[(&str, &str, &str)] = &[
     ("system", "k8s manifests chart kustomize", "write `kubernetes: PATH`"),
     (
         "system",
-        "real emulate stub programs",
+        "real stub",
         "write `use: {SERVICE: VALUE}`, where the value is `real`, `emulator`, `stub`, `skipped` or a program",
     ),
     ("system", "replicas", "write `scale: {SERVICE: 3}`"),
