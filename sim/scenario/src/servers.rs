@@ -35,11 +35,9 @@ impl ScenarioPlan {
                     system.workloads.iter().filter(|workload| workload.name == name);
                 workloads.any(|workload| {
                     let template = &workload.template;
-                    let is_selected = system.services.iter().any(|service| {
-                        let mut selector = service.selector.iter();
-                        !service.selector.is_empty()
-                            && selector.all(|(key, value)| template.labels.get(key) == Some(value))
-                    });
+                    let mut services = system.services.iter();
+                    let is_selected =
+                        services.any(|it| it.selects_pod(&workload.namespace, &template.labels));
                     let mut active = template.containers.iter().filter(|one| !is_idle(&one.args));
                     active.any(|container| is_selected || !container.ports.is_empty())
                 })
@@ -182,5 +180,32 @@ pub(crate) fn is_idle(args: &[String]) -> bool {
         [program, _] => images::file_name(program) == "sleep",
         [program, "-f", "/dev/null"] => images::file_name(program) == "tail",
         _ => false,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::{ProgramRegistry, ScenarioPlan};
+
+    #[test]
+    fn workload_is_a_server_only_if_a_service_in_its_namespace_selects_it() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("app.yaml");
+        for (namespace, is_server) in [("default", true), ("other", false)] {
+            let manifests = format!(
+                "apiVersion: v1
+kind: Pod
+metadata: {{name: worker, labels: {{app: worker}}}}
+spec: {{containers: [{{name: worker, image: acme/worker, command: [work]}}]}}
+---
+apiVersion: v1
+kind: Service
+metadata: {{name: api, namespace: {namespace}}}
+spec: {{selector: {{app: worker}}, ports: [{{port: 80}}]}}"
+            );
+            std::fs::write(&path, manifests).unwrap();
+            let plan = ScenarioPlan::open(&path, &ProgramRegistry::for_real_platform()).unwrap();
+            assert_eq!(plan.is_server("worker"), is_server, "{namespace}");
+        }
     }
 }
