@@ -13,8 +13,9 @@ use std::fmt;
 use std::ops::{Bound, RangeBounds};
 use std::time::Duration;
 
+use squall_yaml::InvalidValue;
+
 pub use scalars::{Bandwidth, Bytes, CountIs, Drift, Every, Offset, Share, ShareIs, Time, TimeIs};
-pub use squall_yaml::InvalidValue as BadQuantity;
 
 /// Time units in nanoseconds.
 const UNITS_NS: [(&str, f64); 8] = [
@@ -32,10 +33,10 @@ const UNITS_NS: [(&str, f64); 8] = [
 const DURATION_NS_MAX: f64 = 1000.0 * 24.0 * 3600e9;
 
 /// Parses a duration such as `200us`, `1.5s` or `1m30s`. `0` needs no unit.
-pub fn duration(text: &str) -> Result<Duration, BadQuantity> {
+pub fn duration(text: &str) -> Result<Duration, InvalidValue> {
     const HELP: &str = "write a number with its unit, as in 200us, 500ms, 1.5s, 2m or 1m30s";
     let text = text.trim();
-    let bad = |why: &str| BadQuantity::new(format!("`{text}` is not a duration: {why}"), HELP);
+    let bad = |why: &str| InvalidValue::new(format!("`{text}` is not a duration: {why}"), HELP);
     if text == "0" {
         return Ok(Duration::ZERO);
     }
@@ -44,15 +45,10 @@ pub fn duration(text: &str) -> Result<Duration, BadQuantity> {
         return Err(bad("it is empty"));
     }
     while !rest.is_empty() {
-        let wrong = || {
-            let is_first = rest == text;
-            bad(&if is_first {
-                "a number is missing".to_owned()
-            } else {
-                format!("unexpected trailing `{rest}`")
-            })
-        };
-        let (number, after) = leading_number(rest).ok_or_else(wrong)?;
+        let (number, after) = leading_number(rest).ok_or_else(|| match rest {
+            _ if rest == text => bad("a number is missing"),
+            _ => bad(&format!("unexpected trailing `{rest}`")),
+        })?;
         let (name, after) =
             after.split_at(after.find(|c: char| !c.is_alphabetic()).unwrap_or(after.len()));
         let unit = UNITS_NS.iter().find(|(unit, _)| *unit == name);
@@ -74,13 +70,13 @@ pub fn duration(text: &str) -> Result<Duration, BadQuantity> {
 }
 
 /// Parses a percentage such as `25%` or `12.5%` as a fraction from 0 to 1.
-pub fn percent(text: &str) -> Result<f64, BadQuantity> {
+pub fn percent(text: &str) -> Result<f64, InvalidValue> {
     const HELP: &str = "write a percentage from 0% to 100%, as in 25%";
     let text = text.trim();
-    let bad = |why: &str| BadQuantity::new(format!("`{text}` is not a percentage: {why}"), HELP);
+    let bad = |why: &str| InvalidValue::new(format!("`{text}` is not a percentage: {why}"), HELP);
     let number = text.strip_suffix('%');
     let number = number.ok_or_else(|| match leading_number(text) {
-        Some((fraction, "")) if text.starts_with("0.") => BadQuantity {
+        Some((fraction, "")) if text.starts_with("0.") => InvalidValue {
             help: format!("write `{}%` if it is a fraction", (fraction * 1e12).round() / 1e10),
             ..bad("the % is missing")
         },
@@ -93,45 +89,40 @@ pub fn percent(text: &str) -> Result<f64, BadQuantity> {
     }
 }
 
-/// Parses a signed duration such as `-5m`. Returns whether it is negative, and its magnitude.
-pub fn signed_duration(text: &str) -> Result<(bool, Duration), BadQuantity> {
-    let text = text.trim();
-    match text.strip_prefix('-') {
-        Some(rest) => duration(rest).map(|duration| (true, duration)),
-        None => duration(text.strip_prefix('+').unwrap_or(text)).map(|duration| (false, duration)),
-    }
+/// Parses a signed duration such as `-5m` into nanoseconds.
+fn offset_ns(text: &str) -> Result<i64, InvalidValue> {
+    let (sign, magnitude) = split_sign(text.trim());
+    // A duration is at most `DURATION_NS_MAX`, so the cast is safe.
+    Ok(i64::from(sign) * duration(magnitude)?.as_nanos() as i64)
 }
 
 /// Parses a clock drift such as `100ppm` or `-20.5ppm`.
-pub fn drift_ppm(text: &str) -> Result<f64, BadQuantity> {
+fn drift_ppm(text: &str) -> Result<f64, InvalidValue> {
     const HELP: &str = "write parts per million, as in 100ppm or -50ppm; at most 100000ppm";
     const MAX: f64 = 100_000.0;
     let text = text.trim();
-    let bad = |why: &str| BadQuantity::new(format!("`{text}` is not a drift: {why}"), HELP);
+    let bad = |why: &str| InvalidValue::new(format!("`{text}` is not a drift: {why}"), HELP);
     let number = text.strip_suffix("ppm");
     let number = number.ok_or_else(|| bad("it does not end in ppm"))?;
-    let (sign, number) = match number.strip_prefix('-') {
-        Some(number) => (-1.0, number),
-        None => (1.0, number.strip_prefix('+').unwrap_or(number)),
-    };
+    let (sign, number) = split_sign(number);
     match leading_number(number.trim_end()) {
-        Some((number, "")) if number <= MAX => Ok(sign * number),
+        Some((number, "")) if number <= MAX => Ok(f64::from(sign) * number),
         Some((_, "")) => Err(bad("it is too large")),
         _ => Err(bad("expected a number before ppm")),
     }
 }
 
 /// Parses a size in bytes, such as `1500B`, `64kB`, `1MB` or `1MiB`.
-pub fn bytes(text: &str) -> Result<u64, BadQuantity> {
+fn bytes(text: &str) -> Result<u64, InvalidValue> {
     const HELP: &str = "write a number with its unit, as in 1500B, 64kB, 1MB or 1MiB";
     amount(text, &SIZES, 1e15, "size", HELP)
 }
 
-pub const SIZES: [(&str, f64); 6] =
+const SIZES: [(&str, f64); 6] =
     [("KiB", 1024.0), ("MiB", 1_048_576.0), ("kB", 1e3), ("MB", 1e6), ("GB", 1e9), ("B", 1.0)];
 
 /// Bandwidth units, in bytes per second.
-pub const BANDWIDTHS: [(&str, f64); 7] = [
+const BANDWIDTHS: [(&str, f64); 7] = [
     ("kbit", 125.0),
     ("mbit", 125e3),
     ("gbit", 125e6),
@@ -143,11 +134,11 @@ pub const BANDWIDTHS: [(&str, f64); 7] = [
 
 /// Parses a bandwidth such as `10mbit` (decimal, as in tc(8)) into bytes per second. Rejects tc's
 /// `mbps`, which means megabytes per second but is usually misread as megabits.
-pub fn bandwidth(text: &str) -> Result<u64, BadQuantity> {
+fn bandwidth(text: &str) -> Result<u64, InvalidValue> {
     const HELP: &str = "write bits or bytes per second, as in 10mbit, 512kbit, 1gbit or 2MB/s";
     let bytes = amount(text, &BANDWIDTHS, 1e12, "bandwidth", HELP)?;
     match bytes {
-        0 => Err(BadQuantity::new(
+        0 => Err(InvalidValue::new(
             format!("`{}` is a bandwidth of zero", text.trim()),
             "use `partition` to drop all packets",
         )),
@@ -161,9 +152,9 @@ fn amount(
     max: f64,
     what: &str,
     help: &str,
-) -> Result<u64, BadQuantity> {
+) -> Result<u64, InvalidValue> {
     let text = text.trim();
-    let bad = |why: &str| BadQuantity::new(format!("`{text}` is not a {what}: {why}"), help);
+    let bad = |why: &str| InvalidValue::new(format!("`{text}` is not a {what}: {why}"), help);
     let (number, unit) = leading_number(text).ok_or_else(|| bad("a number is missing"))?;
     let unit = units.iter().find(|(name, _)| *name == unit.trim());
     let (_, factor) = unit.ok_or_else(|| bad("the unit is missing or unknown"))?;
@@ -180,10 +171,10 @@ fn amount(
 const PERIOD_MIN: Duration = Duration::from_micros(1);
 
 /// Parses a rate such as `50/s`, `600/m` or `0.5/s` as the interval between requests.
-pub fn rate(text: &str) -> Result<Duration, BadQuantity> {
+pub fn rate(text: &str) -> Result<Duration, InvalidValue> {
     const HELP: &str = "write requests per unit of time, as in 50/s or 600/m";
     let text = text.trim();
-    let bad = |why: &str| BadQuantity::new(format!("`{text}` is not a rate: {why}"), HELP);
+    let bad = |why: &str| InvalidValue::new(format!("`{text}` is not a rate: {why}"), HELP);
     let (count, unit) = text.split_once('/').ok_or_else(|| bad("the / is missing"))?;
     let unit = UNITS_NS.iter().find(|(name, _)| *name == unit.trim());
     let (_, unit_ns) = unit.ok_or_else(|| bad("expected a time unit after the /"))?;
@@ -199,9 +190,17 @@ pub fn rate(text: &str) -> Result<Duration, BadQuantity> {
             Ok(Duration::from_nanos(period_ns as u64))
         }
         Some((_, "")) => {
-            Err(BadQuantity::new(format!("`{text}` is a rate of zero"), "write `off` for no load"))
+            Err(InvalidValue::new(format!("`{text}` is a rate of zero"), "write `off` for no load"))
         }
         _ => Err(bad("expected a number before the /")),
+    }
+}
+
+/// Splits `text` into its sign, -1 or 1, and the remainder.
+fn split_sign(text: &str) -> (i8, &str) {
+    match text.strip_prefix('-') {
+        Some(rest) => (-1, rest),
+        None => (1, text.strip_prefix('+').unwrap_or(text)),
     }
 }
 
@@ -225,13 +224,13 @@ pub enum QuantityKind {
 }
 
 impl QuantityKind {
-    fn read(self, text: &str) -> Result<f64, BadQuantity> {
+    fn read(self, text: &str) -> Result<f64, InvalidValue> {
         match self {
             // Round, because 99.9 / 100 is greater than 999 / 1000 in floating point.
             Self::Share => percent(text).map(|share| (share * 1e12).round() / 1e12),
             Self::Time => duration(text).map(|duration| duration.as_nanos() as f64),
             Self::Count => text.trim().parse::<u32>().map(f64::from).map_err(|_| {
-                BadQuantity::new(
+                InvalidValue::new(
                     format!("`{}` is not a count", text.trim()),
                     "write a whole number, as in 100",
                 )
@@ -250,14 +249,14 @@ pub struct Comparison {
 impl Comparison {
     /// Parses a condition on a quantity of the given kind. A bare value means equality, except that
     /// a bare duration is an upper bound, because a measured duration is never exact.
-    pub fn read(text: &str, kind: QuantityKind) -> Result<Self, BadQuantity> {
+    pub fn read(text: &str, kind: QuantityKind) -> Result<Self, InvalidValue> {
         use Bound::{Excluded, Included, Unbounded};
         let text = text.trim();
         let range = if let Some((low, high)) = text.split_once("..") {
             let (low, high) = (kind.read(low)?, kind.read(high)?);
             if low > high {
                 let message = format!("invalid range `{text}`: the range is empty");
-                return Err(BadQuantity::new(message, "write the smaller one first"));
+                return Err(InvalidValue::new(message, "write the smaller one first"));
             }
             (Included(low), Included(high))
         } else if let Some(rest) = text.strip_prefix(">=") {
@@ -388,7 +387,7 @@ mod tests {
         assert_eq!(bandwidth("10mbit").unwrap(), 1_250_000);
         assert_eq!(bandwidth("2MB/s").unwrap(), 2_000_000);
         assert_eq!(drift_ppm("-20.5ppm").unwrap(), -20.5);
-        assert_eq!(signed_duration("-5m").unwrap(), (true, Duration::from_secs(300)));
+        assert_eq!(offset_ns("-5m").unwrap(), -300_000_000_000);
         for text in ["1mbps", "10", "0bit", "fast", "9e9gbit"] {
             assert!(bandwidth(text).is_err(), "{text}");
         }
@@ -438,7 +437,7 @@ mod tests {
         #[test]
         fn parsers_do_not_panic_on_arbitrary_text(text in "\\PC*") {
             let _ = (duration(&text), percent(&text), rate(&text));
-            let _ = (signed_duration(&text), drift_ppm(&text), bytes(&text), bandwidth(&text));
+            let _ = (offset_ns(&text), drift_ppm(&text), bytes(&text), bandwidth(&text));
             for kind in [QuantityKind::Share, QuantityKind::Time, QuantityKind::Count] {
                 let _ = Comparison::read(&text, kind);
             }

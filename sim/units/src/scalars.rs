@@ -74,7 +74,7 @@ quantities! {
         "a rate", ["50/s", "600/m"];
 
     /// A signed duration such as `-5m`, stored in nanoseconds.
-    Offset(i64) = offset_ns, |ns| text::signed(*ns),
+    Offset(i64) = crate::offset_ns, |ns| text::signed(*ns),
         "a clock offset", ["-5m", "200ms"];
 
     /// A clock drift in parts per million: `100ppm`.
@@ -96,12 +96,6 @@ quantities! {
     /// A condition on a count: `>= 100`.
     CountIs(Comparison) = condition(QuantityKind::Count), |is| is.to_string(),
         "a comparison with a number", ["0", ">= 100", "5..9"];
-}
-
-fn offset_ns(text: &str) -> Result<i64, InvalidValue> {
-    let (is_negative, time) = crate::signed_duration(text)?;
-    let ns = i64::try_from(time.as_nanos()).unwrap_or(i64::MAX);
-    Ok(if is_negative { -ns } else { ns })
 }
 
 fn condition(kind: QuantityKind) -> impl Fn(&str) -> Result<Comparison, InvalidValue> {

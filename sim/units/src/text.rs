@@ -80,8 +80,7 @@ pub fn rate(period: Duration) -> String {
     let whole = UNITS.map(|(unit, ns)| format!("{}/{unit}", count(ns).round()));
     let decimal = (1..=3).map(|decimals| format!("{:.decimals$}/s", count(1e9)));
     let exact = UNITS.map(|(unit, ns)| format!("{}/{unit}", count(ns)));
-    let all = whole.into_iter().chain(decimal).chain(exact);
-    let found = all.into_iter().find(reads);
+    let found = whole.into_iter().chain(decimal).chain(exact).find(reads);
     found.unwrap_or_else(|| format!("{}/h", count(3600e9)))
 }
 
