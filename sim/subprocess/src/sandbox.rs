@@ -199,7 +199,7 @@ fn user_namespace() -> io::Result<OwnedFd> {
         .map_err(|error| io::Error::other(error.reason))?;
     let process = PathBuf::from(format!("/proc/{}", helper.child.id()));
     fs::write(process.join("setgroups"), "deny")?;
-    for (name, own) in [("uid_map", geteuid().as_raw()), ("gid_map", getegid().as_raw())] {
+    for (name, id) in [("uid_map", geteuid().as_raw()), ("gid_map", getegid().as_raw())] {
         let identity = |range: &str| {
             let mut fields = range.split_whitespace();
             let (first, count) = (fields.next()?, fields.nth(1)?);
@@ -209,7 +209,7 @@ fn user_namespace() -> io::Result<OwnedFd> {
         let all: String = ranges.lines().filter_map(identity).collect();
         // An unprivileged user can map only their own ID.
         let map = process.join(name);
-        fs::write(&map, all).or_else(|_| fs::write(&map, format!("{own} {own} 1")))?;
+        fs::write(&map, all).or_else(|_| fs::write(&map, format!("{id} {id} 1")))?;
     }
     Ok(File::open(process.join("ns/user"))?.into())
 }
@@ -236,7 +236,8 @@ mod tests {
 
     #[test]
     fn temporary_directory_can_be_a_symlink() {
-        let directory = std::env::temp_dir().join(format!("squall-sandbox-{}", std::process::id()));
+        let temporary = tempfile::tempdir().unwrap();
+        let directory = temporary.path();
         let link = directory.join("tmp");
         fs::create_dir_all(directory.join("real/chart")).unwrap();
         std::os::unix::fs::symlink(directory.join("real"), &link).unwrap();
@@ -244,7 +245,6 @@ mod tests {
         sandbox.expose(&link.join("chart"));
         assert!(succeeds(&sandbox, &format!("cd '{}' && touch new && cd chart", link.display())));
         assert!(!link.join("new").exists());
-        fs::remove_dir_all(directory).unwrap();
     }
 
     #[test]
