@@ -151,20 +151,8 @@ fn client(fields: &str) -> String {
     )
 }
 
-/// Returns the errors for `text`, each as `line: message / help`.
 fn parse_errors(text: &str) -> Vec<String> {
-    let Err(diagnostics) = Scenario::read("x.yaml".into(), text) else {
-        return vec![];
-    };
-    diagnostics
-        .0
-        .iter()
-        .map(|one| {
-            let origin = one.origin.as_ref().expect("a parse error has a location");
-            assert_eq!(&*origin.file, "x.yaml");
-            format!("{}: {} / {}", origin.line, one.message, one.help.as_deref().unwrap_or(""))
-        })
-        .collect()
+    crate::parse_errors(text, None)
 }
 
 #[test]
@@ -756,17 +744,8 @@ fn every_fault_kind_parses_as_a_step() {
         ]
     );
     // `bandwidth` is an alias of `rate`.
-    assert_eq!(
-        scenario.phases[0].steps[3].action.to_owned(),
-        match &scenario.phases[0].steps[4].action {
-            StepAction::Fault(fault, FaultTargets::Links(links)) => {
-                let mut links = links.clone();
-                links.to.as_mut().unwrap()[0].line -= 1;
-                StepAction::on_links(fault.clone(), links)
-            }
-            other => panic!("{other:?}"),
-        }
-    );
+    let [rate, bandwidth] = [3, 4].map(|index| scenario.phases[0].steps[index].to_string());
+    assert_eq!(rate, bandwidth);
 }
 
 #[test]

@@ -6,7 +6,9 @@ use squall_host::Diagnostics;
 use squall_record::Verdict;
 use squall_scenario::Scenario;
 use squall_scenario::file::write::write;
-use squall_scenario::file::{Located, PhaseLength, title};
+use squall_scenario::file::{Located, PhaseLength, texts, title};
+
+use crate::parse_errors;
 
 const FILE: &str = "scenario: store-killed
 description: The store dies.
@@ -40,19 +42,8 @@ fn variant(name: &str) -> Scenario {
     read(FILE, Some(name)).unwrap()
 }
 
-fn parse_errors(text: &str, variant: Option<&str>) -> Vec<String> {
-    let Err(Diagnostics(list)) = read(text, variant) else {
-        return Vec::new();
-    };
-    let shown = list.iter().map(|one| {
-        let line = one.origin.as_ref().unwrap().line;
-        format!("{line}: {} / {}", one.message, one.help.as_deref().unwrap_or(""))
-    });
-    shown.collect()
-}
-
 fn fails(scenario: &Scenario) -> Vec<&str> {
-    scenario.expected_failures.iter().map(|name| &*name.value).collect()
+    texts(&scenario.expected_failures)
 }
 
 #[test]

@@ -12,14 +12,8 @@ use super::fault::{host_fault, link_fault};
 use super::{loads, name, text};
 
 pub(super) fn act(clients: Vec<String>) -> impl Strategy<Value = StepAction> {
-    let process = prop_oneof![
-        Just(ProcessAction::Kill),
-        Just(ProcessAction::Stop),
-        Just(ProcessAction::Start),
-        Just(ProcessAction::Restart),
-        Just(ProcessAction::Pause),
-        Just(ProcessAction::Unpause),
-    ];
+    use ProcessAction::{Kill, Pause, Restart, Start, Stop, Unpause};
+    let process = select(vec![Kill, Stop, Start, Restart, Pause, Unpause]);
     let healed =
         prop_oneof![Just(HealScope::All), select(Kind::ALL.to_vec()).prop_map(HealScope::Kind),];
     prop_oneof![
@@ -45,8 +39,7 @@ pub(super) fn act(clients: Vec<String>) -> impl Strategy<Value = StepAction> {
 
 /// Generates a `kubectl` command.
 fn kubectl() -> impl Strategy<Value = StepAction> {
-    let image =
-        (text(), text()).prop_map(|(target, image)| (vec![target], KubectlVerb::SetImage(image)));
+    let image = (vec(name(), 1), text().prop_map(KubectlVerb::SetImage));
     let verbs = vec![
         KubectlVerb::DeletePod,
         KubectlVerb::RolloutRestart,
@@ -54,12 +47,8 @@ fn kubectl() -> impl Strategy<Value = StepAction> {
         KubectlVerb::Cordon,
         KubectlVerb::Uncordon,
     ];
-    prop_oneof![image, (vec(text(), 1..3), select(verbs))].prop_map(|(targets, verb)| {
-        StepAction::on_hosts(
-            verb,
-            targets.into_iter().map(|value| Located { line: 0, value }).collect(),
-        )
-    })
+    prop_oneof![image, (names(), select(verbs))]
+        .prop_map(|(names, verb)| StepAction::on_hosts(verb, names))
 }
 
 fn names() -> impl Strategy<Value = Vec<Located<String>>> {
@@ -67,14 +56,11 @@ fn names() -> impl Strategy<Value = Vec<Located<String>>> {
 }
 
 pub(super) fn links() -> impl Strategy<Value = Links> {
-    (names(), names(), 0..5_u8).prop_map(|(a, b, form)| {
-        let (from, towards, both_ways) = match form {
-            0 => (None, Some(b), true),
-            1 => (Some(a), Some(b), true),
-            2 => (Some(a), Some(b), false),
-            3 => (Some(a), None, false),
-            _ => (None, Some(b), false),
-        };
-        Links { from, to: towards, both_ways }
+    (names(), names(), 0..5_u8).prop_map(|(a, b, form)| match form {
+        0 => Links::between(None, Some(b)),
+        1 => Links::between(Some(a), Some(b)),
+        2 => Links::one_way(Some(a), Some(b)),
+        3 => Links::one_way(Some(a), None),
+        _ => Links::one_way(None, Some(b)),
     })
 }

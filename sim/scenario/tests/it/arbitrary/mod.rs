@@ -26,10 +26,10 @@ use squall_scenario::file::{
     ScenarioRole, ScenarioStep, ServingLayer, StartMode, StepAction, SystemManifests, SystemSpec,
     ToleranceSettings, VariableValues,
 };
-use squall_scenario::units::{self, Comparison, Share};
-use squall_yaml::{SingleOrMany, YamlKey, YamlNode, YamlValue};
+use squall_scenario::units::{self, Comparison, QuantityKind, Share};
+use squall_yaml::SingleOrMany;
 
-/// Generates a scenario in which every line number is 0.
+/// Generates a scenario that passes file validation.
 pub(crate) fn scenario() -> impl Strategy<Value = Scenario> {
     vec(client().boxed(), 0..3).prop_flat_map(|mut clients| {
         for (number, client) in clients.iter_mut().enumerate() {
@@ -42,42 +42,23 @@ pub(crate) fn scenario() -> impl Strategy<Value = Scenario> {
             "\\PC{1,40}",
             "[a-z \\n]{1,40}",
         ]);
-        let head = (
-            text(),
-            about,
-            option::of(any::<u64>()),
-            (0..3_usize, vec(name(), 0..3), option::of(known_failure())),
-            system(),
-            (fault::network_link(), vec(fault::normal(), 0..2), (cpu(), tolerance()), roles()),
-        );
+        let result = (0..3_usize, vec(name(), 0..3), option::of(known_failure()));
+        let head = (text(), about, option::of(any::<u64>()), result, system());
+        let settings =
+            (fault::network_link(), vec(fault::normal(), 0..2), cpu(), tolerance(), roles());
         let invariants = vec(invariant(&clients), 0..3);
-        (head, Just(clients), phases, invariants).prop_map(
-            |(
-                (
-                    name,
-                    about,
-                    seed,
-                    (verdict, fails, allow_failure),
-                    system,
-                    (network, links, (cpu, tolerance), roles),
-                ),
-                clients,
-                phases,
-                invariants,
-            )| {
-                let about = about.map(|about| about.trim().to_owned());
+        (head, settings, phases, invariants).prop_map(
+            move |(head, settings, phases, invariants)| {
+                let (name, about, seed, (verdict, fails, allow_failure), system) = head;
+                let (network, mut links, cpu, tolerance, roles) = settings;
                 // A `links` entry can add a rate limit, but cannot remove the one from `network`.
-                let links = links.into_iter().map(|mut normal| {
-                    normal.link.rate = normal.link.rate.or(network.rate);
-                    normal
-                });
-                let links = links.collect();
-                let phases = phases.into_iter().map(|one| counted(one, &clients));
-                let phases: Vec<ScenarioPhase> = phases.collect();
+                links
+                    .iter_mut()
+                    .for_each(|entry| entry.link.rate = entry.link.rate.or(network.rate));
                 Scenario {
                     file: "x.yaml".into(),
                     name: name.trim().to_owned(),
-                    description: about.filter(|about| !about.is_empty()),
+                    description: about.map(|it| it.trim().to_owned()).filter(|it| !it.is_empty()),
                     seed,
                     verdict: if fails.is_empty() {
                         [Verdict::Passed, Verdict::Failed, Verdict::Inconclusive][verdict]
@@ -93,10 +74,10 @@ pub(crate) fn scenario() -> impl Strategy<Value = Scenario> {
                     links,
                     cpu,
                     tolerance,
-                    clients,
+                    clients: clients.clone(),
                     generated_workload: None,
                     roles,
-                    phases,
+                    phases: phases.into_iter().map(|phase| counted(phase, &clients)).collect(),
                     invariants,
                     properties: Vec::new(),
                     default_properties: Default::default(),
@@ -222,14 +203,7 @@ fn system() -> impl Strategy<Value = SystemSpec> {
 fn program() -> impl Strategy<Value = ScenarioProgram> {
     let port = option::of(1..9_u32);
     (name(), port).prop_map(|(name, port)| {
-        let text = "port".to_owned();
-        let settings = port.map(|port| YamlNode {
-            line: 0,
-            value: YamlValue::Map(vec![(
-                YamlKey { line: 0, text },
-                YamlNode { line: 0, value: YamlValue::Number(port.to_string()) },
-            )]),
-        });
+        let settings = port.map(|port| squall_yaml::parse("", &format!("port: {port}")).unwrap());
         ScenarioProgram { name, settings }
     })
 }
@@ -526,18 +500,12 @@ pub(crate) fn budget() -> impl Strategy<Value = ExploreBudget> {
 
 /// Generates at most one group of expectations per key, in random order.
 fn expectations() -> impl Strategy<Value = Vec<PhaseExpectation>> {
-    let share = || {
-        prop_oneof![Just("100%"), Just(">= 99%"), Just("< 1%"), Just("40%..60%"), Just("> 0%")]
-            .prop_map(|text| Comparison::read(text, units::QuantityKind::Share).unwrap())
+    let comparison = |texts: &'static [&'static str], kind| {
+        select(texts).prop_map(move |text| Comparison::read(text, kind).unwrap())
     };
-    let time = || {
-        prop_oneof![Just("< 1s"), Just("> 2.5s"), Just("10s..11s")]
-            .prop_map(|text| Comparison::read(text, units::QuantityKind::Time).unwrap())
-    };
-    let count = || {
-        prop_oneof![Just("0"), Just(">= 10"), Just("5..9")]
-            .prop_map(|text| Comparison::read(text, units::QuantityKind::Count).unwrap())
-    };
+    let share = || comparison(&["100%", ">= 99%", "< 1%", "40%..60%", "> 0%"], QuantityKind::Share);
+    let time = || comparison(&["< 1s", "> 2.5s", "10s..11s"], QuantityKind::Time);
+    let count = || comparison(&["0", ">= 10", "5..9"], QuantityKind::Count);
     let one = |of: BoxedStrategy<ExpectedQuantity>| of.prop_map(|of| vec![of]).boxed();
     let shares = move |served| {
         let shares = btree_map(text(), share(), 1..3);
