@@ -22,7 +22,7 @@ use super::step::exec::RawWorkload;
 use super::step::links::RawLinkEnds;
 use super::test_template::{AntithesisSettings, RawTestCommand};
 use super::values::{changes, non_default, usual};
-use super::workload::{BALANCES, Generator};
+use super::workload::{BALANCES, Function, Generator};
 use super::{
     CpuSettings, GeneratedWorkload, SavedFinding, Scenario, StepAction, ToleranceSettings, program,
     role, system,
@@ -192,8 +192,7 @@ pub(super) fn read(
         problems.add_with_help(workload.service.line, message, "write for example `timeout: 5s`");
     }
     if let Some(workload) = &generated_workload
-        && let Some(name) =
-            workload.maintenance.iter().find(|it| super::workload::FUNCTIONS.contains(&it.as_str()))
+        && let Some(name) = workload.maintenance.iter().find(|it| Function::from_name(it).is_some())
     {
         let message = format!("`{name}` in `maintenance` is a function of the protocol");
         problems.add_with_help(workload.service.line, message, "give your function another name");

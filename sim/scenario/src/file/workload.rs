@@ -1,5 +1,6 @@
 //! A `workload` with `generate`: the runner generates operations, and the user's client performs them.
 
+use std::fmt;
 use std::time::Duration;
 
 use schemars::JsonSchema;
@@ -17,11 +18,37 @@ use crate::units::{Every, Time};
 /// The initial balances of [`Generator::Bank`], by account.
 pub const BALANCES: [i64; 5] = [100; 5];
 
-/// The functions that the runner sends to clients, other than those in `maintenance`.
-pub(super) const FUNCTIONS: [&str; 14] = [
-    "open", "setup", "add", "read", "enqueue", "dequeue", "drain", "transfer", "write", "cas",
-    "txn", "acquire", "renew", "release",
-];
+/// A function that the runner sends to clients, other than those in `maintenance`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Function {
+    Open,
+    Setup,
+    Add,
+    Read,
+    Enqueue,
+    Dequeue,
+    Drain,
+    Transfer,
+    Write,
+    Cas,
+    Txn,
+    Acquire,
+    Renew,
+    Release,
+}
+
+impl Function {
+    pub fn from_name(name: &str) -> Option<Self> {
+        serde_json::from_value(name.into()).ok()
+    }
+}
+
+impl fmt::Display for Function {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.serialize(f)
+    }
+}
 
 /// Operations that are generated from the seed, and the client program that performs them.
 #[derive(Clone, Debug, PartialEq, Deserialize, Serialize, JsonSchema)]

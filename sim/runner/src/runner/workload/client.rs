@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 use squall_record::{Name, Outcome};
+use squall_scenario::file::workload::Function;
 use tokio::time::{Instant, sleep_until};
 
 use super::generator::Request;
@@ -93,7 +94,8 @@ impl Client {
             };
             let container = self.process.insert(process).container.clone();
             let (node, nodes, generate) = (&self.node, &workload.nodes, workload.config.generate);
-            let request = json!({"f": "open", "node": node, "nodes": nodes, "generate": generate});
+            let request =
+                json!({"f": Function::Open, "node": node, "nodes": nodes, "generate": generate});
             self.exchange(workload, "open", &request, TimeLimit::Slow).await?;
             self.session = Some((container, workload.new_session()));
             Ok(())
@@ -116,7 +118,7 @@ impl Client {
         if let Some(hold) = request.hold {
             self.hold_lock(workload, request.key, hold, Lease::new(invoked, &output)).await;
             // The hold ends with this invocation, even if the process is gone.
-            let release = Request::new("release", request.key, Value::Null);
+            let release = Request::new(Function::Release, request.key, Value::Null);
             let _ = self.send_and_record(workload, &session, &release, limit).await;
         }
         Ok(output)
@@ -146,7 +148,7 @@ impl Client {
         hold: Duration,
         mut lease: Option<Lease>,
     ) {
-        let (end, renew) = (Instant::now() + hold, Request::new("renew", key, Value::Null));
+        let (end, renew) = (Instant::now() + hold, Request::new(Function::Renew, key, Value::Null));
         while Instant::now() < end {
             let renewal = lease.map(|it| Instant::now() + it.duration / RENEWALS_PER_LEASE);
             let end = lease.map_or(end, |it| it.end().min(end));

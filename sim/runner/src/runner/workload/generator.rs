@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 use squall_fault::SeededRandom;
-use squall_scenario::file::workload::{BALANCES, Generator};
+use squall_scenario::file::workload::{BALANCES, Function, Generator};
 
 /// The number of keys that operations use at the same time.
 const ACTIVE_KEYS: u64 = 3;
@@ -33,15 +33,15 @@ pub(super) struct Request {
 }
 
 impl Request {
-    pub(super) fn new(f: &str, key: Option<u64>, value: Value) -> Self {
-        Self { f: f.to_owned(), key, value, is_write: false, hold: None }
+    pub(super) fn new(f: impl ToString, key: Option<u64>, value: Value) -> Self {
+        Self { f: f.to_string(), key, value, is_write: false, hold: None }
     }
 
-    fn read(f: &str, key: Option<u64>) -> Self {
+    fn read(f: Function, key: Option<u64>) -> Self {
         Self::new(f, key, Value::Null)
     }
 
-    fn write(f: &str, key: Option<u64>, value: impl Into<Value>) -> Self {
+    fn write(f: Function, key: Option<u64>, value: impl Into<Value>) -> Self {
         Self { is_write: true, ..Self::new(f, key, value.into()) }
     }
 }
@@ -84,17 +84,19 @@ impl OperationGenerator {
     pub(super) fn setup(&self) -> Request {
         let balances = BALANCES.iter().enumerate().map(|(at, it)| (at.to_string(), json!(it)));
         let value = (self.kind == Generator::Bank).then(|| Value::Object(balances.collect()));
-        Request::new("setup", None, value.into())
+        Request::new(Function::Setup, None, value.into())
     }
 
     /// Checks that the `value` of a successful response to `f` is present and is not nested more deeply
     /// than the generated data. A checker would report rows such as `[[1], [2]]` as other elements.
     pub(super) fn check_result(&self, f: &str, value: Option<&Value>) -> Result<(), String> {
-        let (depth_max, expected) = match (f, self.kind) {
-            ("txn", _) => (3, "the micro-operations, with an array of integers for each read"),
-            ("drain", _) | ("read", Generator::Set) => (1, "an array of integers"),
-            ("read", Generator::Bank) => (1, "a map or an array of integers"),
-            ("read" | "dequeue", _) => (0, "one integer"),
+        use Function::{Dequeue, Drain, Read, Txn};
+        let Some(function) = Function::from_name(f) else { return Ok(()) };
+        let (depth_max, expected) = match (function, self.kind) {
+            (Txn, _) => (3, "the micro-operations, with an array of integers for each read"),
+            (Drain, _) | (Read, Generator::Set) => (1, "an array of integers"),
+            (Read, Generator::Bank) => (1, "a map or an array of integers"),
+            (Read | Dequeue, _) => (0, "one integer"),
             _ => return Ok(()),
         };
         match value {
@@ -112,18 +114,18 @@ impl OperationGenerator {
     pub(super) fn next(&mut self) -> Request {
         match self.kind {
             Generator::Counter | Generator::Bank if self.random.chance(0.25) => {
-                Request::read("read", None)
+                Request::read(Function::Read, None)
             }
             // The queue grows, so that a fault has elements to lose.
-            Generator::Queue if self.random.chance(0.4) => Request::read("dequeue", None),
+            Generator::Queue if self.random.chance(0.4) => Request::read(Function::Dequeue, None),
             Generator::Linearizable if self.random.coin() => {
-                Request::read("read", Some(self.active_key()))
+                Request::read(Function::Read, Some(self.active_key()))
             }
             Generator::Linearizable => match self.update() {
                 (key, Some(old), new) if self.random.coin() => {
-                    Request::write("cas", Some(key), [old, new])
+                    Request::write(Function::Cas, Some(key), [old, new])
                 }
-                (key, _, new) => Request::write("write", Some(key), new),
+                (key, _, new) => Request::write(Function::Write, Some(key), new),
             },
             Generator::ListAppend => {
                 let reads =
@@ -133,7 +135,7 @@ impl OperationGenerator {
                 }));
                 Request {
                     is_write: reads.contains(&false),
-                    ..Request::new("txn", None, transaction)
+                    ..Request::new(Function::Txn, None, transaction)
                 }
             }
             Generator::Lock => {
@@ -150,20 +152,24 @@ impl OperationGenerator {
     /// Returns a write that does not depend on the current data.
     pub(super) fn write(&mut self) -> Request {
         match self.kind {
-            Generator::Set => Request::write("add", None, self.new_value()),
-            Generator::Counter => Request::write("add", None, self.random.between(1, 5)),
-            Generator::Queue => Request::write("enqueue", None, self.new_value()),
+            Generator::Set => Request::write(Function::Add, None, self.new_value()),
+            Generator::Counter => Request::write(Function::Add, None, self.random.between(1, 5)),
+            Generator::Queue => Request::write(Function::Enqueue, None, self.new_value()),
             Generator::Bank => {
                 let count = BALANCES.len() as u64;
                 let (from, amount) = (self.random.below(count), self.random.between(1, 5));
                 let to = (from + self.random.between(1, count - 1)) % count;
-                Request::write("transfer", None, json!({"from": from, "to": to, "amount": amount}))
+                Request::write(
+                    Function::Transfer,
+                    None,
+                    json!({"from": from, "to": to, "amount": amount}),
+                )
             }
             // An existing key would no longer show whether its last write was lost.
             Generator::Linearizable => {
-                Request::write("write", Some(self.new_key()), self.new_value())
+                Request::write(Function::Write, Some(self.new_key()), self.new_value())
             }
-            Generator::ListAppend => Request::write("txn", None, [self.append()]),
+            Generator::ListAppend => Request::write(Function::Txn, None, [self.append()]),
             Generator::Lock => acquire(self.new_key(), Duration::ZERO),
         }
     }
@@ -172,15 +178,18 @@ impl OperationGenerator {
     pub(super) fn read_all(&mut self) -> Vec<Request> {
         match self.kind {
             Generator::Set | Generator::Counter | Generator::Bank => {
-                vec![Request::read("read", None)]
+                vec![Request::read(Function::Read, None)]
             }
-            Generator::Queue => vec![Request::read("drain", None)],
+            Generator::Queue => vec![Request::read(Function::Drain, None)],
             Generator::Linearizable => {
-                (0..self.next_key).map(|key| Request::read("read", Some(key))).collect()
+                (0..self.next_key).map(|key| Request::read(Function::Read, Some(key))).collect()
             }
             Generator::ListAppend => {
                 let reads = Vec::from_iter((0..self.next_key).map(|key| json!(["r", key, null])));
-                reads.chunks(KEYS_PER_READ).map(|it| Request::new("txn", None, it.into())).collect()
+                reads
+                    .chunks(KEYS_PER_READ)
+                    .map(|it| Request::new(Function::Txn, None, it.into()))
+                    .collect()
             }
             Generator::Lock => vec![self.write()],
         }
@@ -219,7 +228,7 @@ impl OperationGenerator {
 }
 
 fn acquire(key: u64, hold: Duration) -> Request {
-    Request { hold: Some(hold), ..Request::write("acquire", Some(key), Value::Null) }
+    Request { hold: Some(hold), ..Request::write(Function::Acquire, Some(key), Value::Null) }
 }
 
 /// Returns the number of nested arrays and maps.
