@@ -21,21 +21,21 @@ impl Scenario {
                 verdict.as_str()
             ));
         }
-        let fails = Signature::all(summary);
+        let failures = Signature::all(summary);
         let declared: BTreeSet<&str> =
             self.expected_failures.iter().map(|one| one.value.as_str()).collect();
-        let is_silent = declared.is_empty() || verdict != Verdict::Failed;
-        let is_exact = declared.iter().all(|name| fails.iter().any(|one| one.is_named(name)))
-            && fails.iter().all(|one| declared.iter().any(|name| one.is_named(name)));
-        if is_silent || is_exact {
+        let is_unspecified = declared.is_empty() || verdict != Verdict::Failed;
+        let is_exact = declared.iter().all(|name| failures.iter().any(|one| one.is_named(name)))
+            && failures.iter().all(|one| declared.iter().any(|name| one.is_named(name)));
+        if is_unspecified || is_exact {
             return None;
         }
-        let fails: Vec<String> = fails.iter().map(Signature::to_string).collect();
+        let failures: Vec<String> = failures.iter().map(Signature::to_string).collect();
         let declared: Vec<&str> = declared.into_iter().collect();
         Some(format!(
             "`expected.failures` is [{}], but these checks failed: {}",
             declared.join(", "),
-            fails.join(", ")
+            failures.join(", ")
         ))
     }
 }

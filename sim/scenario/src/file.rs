@@ -178,7 +178,7 @@ pub fn title(file: &Arc<str>, text: &str) -> Result<Title, Diagnostics> {
     let text_of = |key: &str| Some(root.get(key)?.text()?.trim().to_owned());
     Ok(Title {
         name: text_of(FIRST_KEY).unwrap_or_default(),
-        description: text_of("description").filter(|about| !about.is_empty()),
+        description: text_of("description").filter(|text| !text.is_empty()),
         variants: variant::names(&root),
     })
 }

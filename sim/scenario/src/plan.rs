@@ -52,7 +52,7 @@ pub struct ProgramRegistry {
     loaders: BTreeMap<String, ProgramLoader>,
     /// Loader for programs that are not in `loaders`.
     others: Option<ProgramLoader>,
-    own: BTreeMap<String, ChosenProgram>,
+    user_defined: BTreeMap<String, ChosenProgram>,
     /// The program for images that have no other implementation. If `None`, such images are an
     /// error.
     pub default_program: Option<&'static str>,
@@ -118,10 +118,10 @@ impl fmt::Debug for ImageLookup {
 
 impl ProgramRegistry {
     /// Creates a registry with these programs and their loaders, plus the no-op program for skipped
-    /// containers. `knows` checks whether a command is supported.
+    /// containers. `check_command` checks whether a command is supported.
     pub fn new<N: Into<String>, L: Into<ProgramLoader>>(
         programs: impl IntoIterator<Item = (N, L)>,
-        knows: fn(&[String]) -> Result<(), String>,
+        check_command: fn(&[String]) -> Result<(), String>,
     ) -> Self {
         let programs = programs.into_iter();
         let programs = programs.map(|(name, load)| (name.into(), load.into()));
@@ -129,9 +129,9 @@ impl ProgramRegistry {
         Self {
             loaders: programs.chain([skipped]).collect(),
             others: None,
-            own: BTreeMap::new(),
+            user_defined: BTreeMap::new(),
             default_program: None,
-            check_command: knows,
+            check_command,
             permissions: ProjectPermissions::default(),
             view: None,
             confined_guest_loader: None,
@@ -163,12 +163,12 @@ impl ProgramRegistry {
     /// services and images with that name.
     pub fn add(&mut self, name: &str, load: impl Into<ProgramLoader>) {
         self.loaders.insert(name.to_owned(), load.into());
-        self.own.insert(name.to_owned(), name.into());
+        self.user_defined.insert(name.to_owned(), name.into());
     }
 
     /// Returns the user-defined programs, keyed by service or image name as in `use`.
     pub fn own(&self) -> &BTreeMap<String, ChosenProgram> {
-        &self.own
+        &self.user_defined
     }
 
     /// Returns the loader for the named program.
@@ -206,9 +206,9 @@ impl ProgramRegistry {
 
 /// Loads the no-op program that replaces a skipped container, such as an auxiliary tool.
 fn load_skipped(_: &ProcessSpec) -> Result<Program, Diagnostics> {
-    let output = "it handles no requests; its ports refuse connections";
-    let facts = ProgramInfo { assumptions: vec![output.to_owned()], ..ProgramInfo::default() };
-    Ok(Program::new(facts, |_, shutdown| async move {
+    let assumption = "it handles no requests; its ports refuse connections";
+    let info = ProgramInfo { assumptions: vec![assumption.to_owned()], ..ProgramInfo::default() };
+    Ok(Program::new(info, |_, shutdown| async move {
         shutdown.requested().await;
         Ok::<_, Infallible>(())
     }))
@@ -324,8 +324,8 @@ impl ScenarioPlan {
         let mut outline = cluster.as_ref().map(PlannedSystem::outline).unwrap_or_default();
         let secrets = Secrets::collect(&scenario, manifest, cluster.as_ref());
         if cluster.is_some() {
-            let knows = &programs.check_command;
-            names::check(&scenario, &workloads, &outline, knows, &secrets, &mut problems);
+            let check_command = &programs.check_command;
+            names::check(&scenario, &workloads, &outline, check_command, &secrets, &mut problems);
         }
         warnings.extend(lints::expectations(&scenario, &mut problems));
         warnings.extend(lints::profiles(&scenario, source));
@@ -431,21 +431,21 @@ fn documents(
     let end = lengths.iter().sum();
     let mut warnings = Vec::new();
     let mut start = Duration::ZERO;
-    for (phase, lasts) in scenario.phases.iter_mut().zip(lengths) {
+    for (phase, duration) in scenario.phases.iter_mut().zip(lengths) {
         for step in &mut phase.steps {
             let StepAction::Chaos(applied) = &mut step.action else {
                 continue;
             };
             applied.load(directory, source, problems);
             let at = start + step.at;
-            let deleted = step.duration.map(|lasts| at + lasts);
+            let deleted = step.duration.map(|duration| at + duration);
             for document in applied.documents.iter().flatten() {
                 warnings.extend(document.warnings.iter().cloned());
-                if let Err(many) = squall_chaos::expand(document, at, deleted, end) {
+                if let Err(excess) = squall_chaos::expand(document, at, deleted, end) {
                     let message = format!(
                         "the Chaos Mesh resource `{resource}` expands to more than {limit} faults in this scenario",
-                        resource = many.name,
-                        limit = many.max
+                        resource = excess.name,
+                        limit = excess.max
                     );
                     let help = "increase the schedule interval, or shorten the phases";
                     let origin = Origin::new(document.file.clone(), document.line);
@@ -453,7 +453,7 @@ fn documents(
                 }
             }
         }
-        start += lasts;
+        start += duration;
     }
     warnings
 }

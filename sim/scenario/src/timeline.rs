@@ -109,43 +109,44 @@ impl Timeline {
             let mut start = Duration::ZERO;
             let mut events = Vec::new();
             let mut bounds = Vec::new();
-            for (phase, lasts) in part_phases.iter().zip(&lengths[phases.clone()]) {
+            for (phase, duration) in part_phases.iter().zip(&lengths[phases.clone()]) {
                 for step in &phase.steps {
-                    events.extend(step_events(step, start..start + *lasts, left, &mut id));
+                    events.extend(step_events(step, start..start + *duration, left, &mut id));
                 }
-                bounds.push((start, start + *lasts));
-                start += *lasts;
+                bounds.push((start, start + *duration));
+                start += *duration;
             }
             // The sort is stable, so simultaneous events keep their file order.
             events.sort_by_key(|event| event.at);
-            let turns = turns(scenario, part_phases, &bounds, &mut paces);
+            let schedules = schedules(scenario, part_phases, &bounds, &mut paces);
             let ends = match &part_phases[0].length {
                 PhaseLength::For(_) => PartEnd::On(bounds),
                 PhaseLength::Requests(_) => PartEnd::Sent(start),
                 PhaseLength::Workload(exec) => {
                     PartEnd::Workload(ExecStep { within: Some(Time(start)), ..exec.clone() })
                 }
-                PhaseLength::Rollout { of, within } => {
-                    PartEnd::RolledOut { of: of.clone(), within: *within }
+                PhaseLength::Rollout { target, within } => {
+                    PartEnd::RolledOut { of: target.clone(), within: *within }
                 }
             };
             left -= start;
-            parts.push(TimelinePart { phases, ends, events, schedules: turns });
+            parts.push(TimelinePart { phases, ends, events, schedules });
         }
         Self { parts, end, overtime: overtime(scenario) }
     }
 
     /// Returns an upper bound on the number of requests from all clients.
     pub fn requests_max(&self, scenario: &Scenario) -> u128 {
-        let turns = self.parts.iter().flat_map(|part| scenario.clients.iter().zip(&part.schedules));
-        turns
-            .map(|(client, turn)| {
+        let schedules =
+            self.parts.iter().flat_map(|part| scenario.clients.iter().zip(&part.schedules));
+        schedules
+            .map(|(client, schedule)| {
                 let attempts = client.requests().map(|request| match request.paginate {
                     Some(_) => PAGES_MAX as u128,
                     None => u128::from(1 + client.retries),
                 });
                 let attempts: u128 = attempts.sum();
-                turn.requests_max(client.users) * attempts
+                schedule.requests_max(client.users) * attempts
             })
             .sum()
     }
@@ -208,7 +209,7 @@ pub fn step_events(
     last_id: &mut usize,
 ) -> Vec<TimelineEvent> {
     let due = phase.start + step.at;
-    let undone = step.duration.map(|lasts| due + lasts);
+    let undone = step.duration.map(|duration| due + duration);
     let intervals = match (&step.when, &step.action) {
         (Some(failpoint), _) => {
             // Disarm it before the phase is checked, so that the phase reports a miss.
@@ -238,7 +239,7 @@ pub fn step_events(
 }
 
 /// Returns each client's request schedule for a timeline segment with these phases.
-fn turns(
+fn schedules(
     scenario: &Scenario,
     phases: &[ScenarioPhase],
     bounds: &[(Duration, Duration)],
@@ -259,19 +260,20 @@ fn turns(
         paces.leave(phase);
     }
     let end = bounds.last().map_or(Duration::ZERO, |(_, end)| *end);
-    let turn = |(at, client): (usize, &ScenarioClient)| match (&phases[0].length, at_start[at]) {
+    let schedule = |(at, client): (usize, &ScenarioClient)| match (&phases[0].length, at_start[at])
+    {
         (PhaseLength::Requests(count), Some(RequestPace::Closed { pause })) => {
             ClientSchedule::Requests { count: *count, pause }
         }
         // The parser has verified that no open-loop client is active in this phase.
         (PhaseLength::Requests(_), _) => ClientSchedule::Stretches(Vec::new()),
         _ => {
-            let own = changes.iter().filter(|(_, (name, _))| *name == client.name.value);
-            let changes = own.map(|(at, (_, load))| (*at, *load)).collect();
+            let matching = changes.iter().filter(|(_, (name, _))| *name == client.name.value);
+            let changes = matching.map(|(at, (_, load))| (*at, *load)).collect();
             ClientSchedule::Stretches(stretches(client.pace, before[at], changes, end))
         }
     };
-    scenario.clients.iter().enumerate().map(turn).collect()
+    scenario.clients.iter().enumerate().map(schedule).collect()
 }
 
 fn stretches(
@@ -382,9 +384,9 @@ phases:
         let (slow, open) =
             (RequestPace::Closed { pause: s(2) }, RequestPace::Open { period: s(1) / 10 });
         for (part, to) in [(2, 20), (3, 10)] {
-            let turns = &timeline.parts[part].schedules;
-            assert_eq!(turns[0], ClientSchedule::Stretches(vec![stretch(to, slow)]));
-            assert_eq!(turns[1], ClientSchedule::Stretches(vec![stretch(to, open)]));
+            let schedules = &timeline.parts[part].schedules;
+            assert_eq!(schedules[0], ClientSchedule::Stretches(vec![stretch(to, slow)]));
+            assert_eq!(schedules[1], ClientSchedule::Stretches(vec![stretch(to, open)]));
         }
         // The undo event falls into a later part.
         let events = &timeline.parts[0].events;

@@ -48,10 +48,10 @@ pub(super) fn read(
         let help = "list invariants or expectations under `checks`";
         problems.add_with_help(line, "`allow_failure.checks` is empty", help);
     }
-    let because = value.reason.trim().to_owned();
-    if because.is_empty() {
+    let reason = value.reason.trim().to_owned();
+    if reason.is_empty() {
         let help = "explain under `reason` why these runs fail";
         problems.add_with_help(line, "`allow_failure.reason` is empty", help);
     }
-    Some(KnownFailure { reason: because, ..value })
+    Some(KnownFailure { reason, ..value })
 }

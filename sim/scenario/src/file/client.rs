@@ -17,7 +17,7 @@ use squall_yaml::{Either, FileProblems, InvalidValue, OrderedMap, SingleOrMany, 
 
 use super::Located;
 use super::generate::{self, RequestVariables, TemplateSource, VariableValues};
-use super::values::{self, BoundedInteger, NonEmptyList, RawNames, non_default, usual};
+use super::values::{self, BoundedInteger, NonEmptyList, RawNames, is_default, non_default};
 use crate::units::{Every, Time};
 use flow::{RawFlowStep, RawRequest, RawTexts};
 use operation::RawOperation;
@@ -191,7 +191,7 @@ pub(super) struct RawClient {
     host: Option<Located<String>>,
     /// Additional headers for all requests except those of `login`. Values may contain `${NAME}`
     /// (see `generate`). Default: none.
-    #[serde(default, skip_serializing_if = "usual")]
+    #[serde(default, skip_serializing_if = "is_default")]
     headers: RawTexts,
     /// Request body. May contain `${NAME}` (see `generate`). Default: empty.
     body: Option<Located<String>>,
@@ -208,7 +208,7 @@ pub(super) struct RawClient {
     /// Variables that get a random value for each iteration, from an integer range or a list: `{a:
     /// 1..20, b: [x, y]}`. Use them as `${NAME}` in the path, headers or body. `${id}`, `${user}`
     /// and upper-case environment variables need no definition. Default: none.
-    #[serde(default, skip_serializing_if = "usual")]
+    #[serde(default, skip_serializing_if = "is_default")]
     pub(super) generate: OrderedMap<Located<String>, VariableValues>,
     /// Variables from `generate` that must have different values within a request: `[a, b]`.
     /// Default: none.
@@ -237,17 +237,17 @@ pub(super) struct RawClient {
     /// phase's `expect` and the `recovers` invariant disregard them. Default: none.
     ignore_status: Option<SingleOrMany<StatusRange>>,
     /// Send nothing until a `load` turns the client on. Default: false.
-    #[serde(default, skip_serializing_if = "usual")]
+    #[serde(default, skip_serializing_if = "is_default")]
     idle: bool,
     /// Run `login` once, and give all users its cookies and captures. Default: false.
-    #[serde(default, skip_serializing_if = "usual")]
+    #[serde(default, skip_serializing_if = "is_default")]
     share_login: bool,
     /// Reuse connections across requests. Default: false.
-    #[serde(default, skip_serializing_if = "usual")]
+    #[serde(default, skip_serializing_if = "is_default")]
     keep_alive: bool,
     /// Store each response body up to 64 KiB, for invariants and `squall-load --record`. Default:
     /// false.
-    #[serde(default, skip_serializing_if = "usual")]
+    #[serde(default, skip_serializing_if = "is_default")]
     keep_body: bool,
     /// How to identify the backend that served a response: a JSON path (`$.backend_id`), a header
     /// (`{header: X-Upstream-Addr}`), or the first capture group of a regular expression on the
@@ -335,12 +335,12 @@ impl RawClient {
             let message = "`timeout` must be greater than 0 and at most 1h";
             problems.add_with_help(timeout.line, message, "write for example `timeout: 30s`");
         }
-        for (key, place, log, metric) in [
+        for (key, extractor, log, metric) in [
             ("backend", &self.backend, false, false),
             ("database", &self.database, true, false),
             ("value", &self.value, false, true),
         ] {
-            let message = match place {
+            let message = match extractor {
                 Some(ResponseExtractor::Log { .. }) if !log => "`log` is only valid in `database`",
                 Some(ResponseExtractor::Metric(_)) if !metric => {
                     "`metric` is only valid in `value`"
@@ -384,14 +384,14 @@ impl RawClient {
     }
 
     fn pace(&self) -> Result<RequestPace, InvalidValue> {
-        let have = match (self.rate, self.think_time) {
+        let found = match (self.rate, self.think_time) {
             (Some(Every(period)), None) => return Ok(RequestPace::Open { period }),
             (None, Some(pause)) => return closed_loop(pause.value.0),
             (None, None) => "neither",
             _ => "both",
         };
         Err(InvalidValue::new(
-            format!("a client needs either `rate` or `think_time`, found {have}"),
+            format!("a client needs either `rate` or `think_time`, found {found}"),
             "write `rate: 50/s` for a fixed rate, or `think_time: 500ms` to pause after each response",
         ))
     }
@@ -450,12 +450,14 @@ impl RawClient {
             return Err(InvalidValue::new("`flow` contains no request", help));
         }
         for step in &mut steps {
-            let Either::Left((_, RawRequest { headers: OrderedMap(own), .. })) = step else {
+            let Either::Left((_, RawRequest { headers: OrderedMap(headers), .. })) = step else {
                 continue;
             };
             let mut shared = self.headers.0.clone();
-            shared.retain(|(name, _)| !own.iter().any(|(own, _)| own.eq_ignore_ascii_case(name)));
-            own.splice(0..0, shared);
+            shared.retain(|(name, _)| {
+                !headers.iter().any(|(other, _)| other.eq_ignore_ascii_case(name))
+            });
+            headers.splice(0..0, shared);
         }
         Ok(steps)
     }
@@ -504,9 +506,9 @@ pub(super) fn to_raw(client: &ScenarioClient) -> RawClient {
     };
     let url = |method| single.filter(|one| one.method == method).map(|one| one.url.clone());
     let request = single.map(RawRequest::from).unwrap_or_default();
-    let draw = client.generated.variables.iter();
-    let draw = draw.map(|one| (one.name.clone().into(), one.values.clone()));
-    let (rate, every) = match client.pace {
+    let generate = client.generated.variables.iter();
+    let generate = generate.map(|one| (one.name.clone().into(), one.values.clone()));
+    let (rate, think_time) = match client.pace {
         RequestPace::Open { period } => (Some(Every(period)), None),
         RequestPace::Closed { pause } => (None, Some(Time(pause).into())),
     };
@@ -528,10 +530,10 @@ pub(super) fn to_raw(client: &ScenarioClient) -> RawClient {
         form: request.form,
         expect: request.expect,
         operation: request.operation,
-        generate: OrderedMap(draw.collect()),
+        generate: OrderedMap(generate.collect()),
         distinct: NonEmptyList::new(values::located(&client.generated.distinct)).map(Into::into),
         rate,
-        think_time: every,
+        think_time,
         users: non_default(1, client.users, |users| BoundedInteger(users).into()),
         timeout: non_default(TIMEOUT, client.timeout, |time| Time(time).into()),
         retries: non_default(0, client.retries, BoundedInteger),

@@ -62,9 +62,9 @@ impl ExpectedQuantity {
     pub fn name(&self) -> String {
         match self {
             Self::StatusShare(status, _) => format!("status {status}"),
-            Self::Share(served, name, _) => format!("{} {}", served.label(), name.value),
-            Self::Only(served, _) => format!("{}s", served.label()),
-            Self::Latency(which, _) => format!("latency {which}"),
+            Self::Share(layer, name, _) => format!("{} {}", layer.label(), name.value),
+            Self::Only(layer, _) => format!("{}s", layer.label()),
+            Self::Latency(percentile, _) => format!("latency {percentile}"),
             _ => self.key().replace('_', " "),
         }
     }
@@ -174,7 +174,7 @@ keys! {
     latency: Either<TimeIs, OrderedMap<Located<LatencyPercentile>, TimeIs>>, |latency| match latency {
         Either::Left(time) => vec![(0, ExpectedQuantity::Latency(LatencyPercentile::MAX, time.0))],
         Either::Right(OrderedMap(all)) => {
-            all.into_iter().map(|(which, time)| (which.line, ExpectedQuantity::Latency(which.value, time.0))).collect()
+            all.into_iter().map(|(percentile, time)| (percentile.line, ExpectedQuantity::Latency(percentile.value, time.0))).collect()
         }
     };
     /// Number of requests sent: `>= 100`.
@@ -204,10 +204,10 @@ impl JsonSchema for RawExpect {
 impl Serialize for RawExpect {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let mut keys: Vec<(&str, YamlNode)> = Vec::new();
-        for PhaseExpectation { quantity: of, .. } in &self.0 {
-            let (key, form) = (of.key(), of.to_yaml().map_err(S::Error::custom)?);
-            let there = keys.iter_mut().find(|(other, _)| *other == key);
-            match (there.map(|(_, node)| &mut node.value), form.value) {
+        for PhaseExpectation { quantity, .. } in &self.0 {
+            let (key, form) = (quantity.key(), quantity.to_yaml().map_err(S::Error::custom)?);
+            let existing = keys.iter_mut().find(|(other, _)| *other == key);
+            match (existing.map(|(_, node)| &mut node.value), form.value) {
                 (Some(YamlValue::Map(all)), YamlValue::Map(one)) => all.extend(one),
                 (_, value) => keys.push((key, YamlNode { line: 0, value })),
             }
@@ -248,7 +248,7 @@ impl ExpectedQuantity {
             Self::Sequence(runs) => tree(runs),
             Self::StatusShare(name, is) => entry(name, is),
             Self::Share(_, name, is) => entry(name, is),
-            Self::Latency(which, is) => entry(&which.to_string(), is),
+            Self::Latency(percentile, is) => entry(&percentile.to_string(), is),
             Self::Success(is)
             | Self::Distinct(_, is)
             | Self::MaxLatency(is)

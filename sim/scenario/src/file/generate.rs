@@ -138,37 +138,36 @@ fn uses(text: &str, name: &str) -> bool {
 /// Parses `generate` and `distinct`, and validates them against the request's templates.
 pub(super) fn read(
     form: &RawClient,
-    places: &[TemplateSource],
+    sources: &[TemplateSource],
     problems: &mut FileProblems,
 ) -> RequestVariables {
-    let draw = &form.generate.0;
-    if let Some((name, _)) = draw.iter().find(|(name, _)| !is_name(name)) {
+    let declared = &form.generate.0;
+    if let Some((name, _)) = declared.iter().find(|(name, _)| !is_name(name)) {
         // Stop here, or every use of the invalid name would be reported again.
         problems.add(name.line, invalid_name(name));
         return RequestVariables::default();
     }
-    let variables = draw.iter().map(|(name, values)| GeneratedVariable {
+    let variables = declared.iter().map(|(name, values)| GeneratedVariable {
         name: name.value.clone(),
         values: values.clone(),
     });
     let variables: Vec<GeneratedVariable> = variables.collect();
-    for place in places {
-        check_template(place, &variables, problems);
+    for source in sources {
+        check_template(source, &variables, problems);
     }
-    for (name, _) in draw {
-        if !places.iter().any(|place| uses(&place.text, name)) {
-            let name_of = &name.value;
-            let message =
-                format!("the variable `{name_of}` is generated but not used in the request");
+    for (name, _) in declared {
+        if !sources.iter().any(|source| uses(&source.text, name)) {
+            let (line, name) = (name.line, &name.value);
+            let message = format!("the variable `{name}` is generated but not used in the request");
             let help = format!(
-                "write `${{{name_of}}}` in the body, the path or a header, or remove the variable"
+                "write `${{{name}}}` in the body, the path or a header, or remove the variable"
             );
-            problems.add_with_help(name.line, message, help);
+            problems.add_with_help(line, message, help);
         }
     }
-    let differ = form.distinct.as_ref();
-    let differ = differ.map(|names| read_distinct(names, &variables, problems));
-    RequestVariables { variables, distinct: differ.unwrap_or_default() }
+    let distinct = form.distinct.as_ref();
+    let distinct = distinct.map(|names| read_distinct(names, &variables, problems));
+    RequestVariables { variables, distinct: distinct.unwrap_or_default() }
 }
 
 /// An inclusive integer range, `LOW..HIGH`.
@@ -218,11 +217,11 @@ fn range(text: &str) -> Option<(i64, i64)> {
 }
 
 fn check_template(
-    place: &TemplateSource,
+    source: &TemplateSource,
     variables: &[GeneratedVariable],
     problems: &mut FileProblems,
 ) {
-    let pieces = match template::pieces(&place.text) {
+    let pieces = match template::pieces(&source.text) {
         Ok(pieces) => pieces,
         Err(reference) => {
             let message = format!("`{reference}` is not a valid placeholder");
@@ -232,7 +231,7 @@ fn check_template(
                 "write `${NAME}` with a name of letters, digits and `_`; for a literal dollar \
                  sign, use `generate: {dollar: ['$']}`"
             };
-            problems.add_with_help(place.line, message, help);
+            problems.add_with_help(source.line, message, help);
             return;
         }
     };
@@ -243,7 +242,7 @@ fn check_template(
         };
         let Some(variable) = variables.iter().find(|variable| variable.name == name) else {
             let mut known = variable_names(variables);
-            known.extend(place.captured.iter().map(String::as_str));
+            known.extend(source.captured.iter().map(String::as_str));
             let is_built_in = [ID_VARIABLE, USER_VARIABLE].contains(&name);
             if is_built_in || is_environment_name(name) || known.contains(&name) {
                 continue;
@@ -261,7 +260,7 @@ fn check_template(
             };
             let message =
                 format!("`${{{name}}}` is not defined in `generate` or by an earlier `capture`");
-            problems.add_with_help(place.line, message, help);
+            problems.add_with_help(source.line, message, help);
             continue;
         };
         let VariableValues::Texts(texts) = &variable.values else {
@@ -271,10 +270,10 @@ fn check_template(
         if generated_bytes > GENERATED_MAX_BYTES {
             let message =
                 format!("the generated values exceed the limit of {GENERATED_MAX_BYTES} bytes");
-            return problems.add_with_help(place.line, message, "use shorter or fewer values");
+            return problems.add_with_help(source.line, message, "use shorter or fewer values");
         }
-        if let Some(bad) = texts.iter().find(|text| !place.part.accepts(text)) {
-            let (what, help) = match place.part {
+        if let Some(bad) = texts.iter().find(|text| !source.part.accepts(text)) {
+            let (what, help) = match source.part {
                 TemplateScope::Path => ("a URL path", "encode it, as in %20 for a space"),
                 TemplateScope::Header | TemplateScope::Body => {
                     ("a header", "one line of visible characters")
@@ -282,7 +281,7 @@ fn check_template(
             };
             let message =
                 format!("generated value `{bad}` for `${{{name}}}` is not valid in {what}");
-            problems.add_with_help(place.line, message, help);
+            problems.add_with_help(source.line, message, help);
         }
     }
 }
@@ -422,14 +421,14 @@ mod tests {
 
     #[test]
     fn unused_variables_are_removed() {
-        let mut draws = RequestVariables {
+        let mut generated = RequestVariables {
             variables: vec![numbers("a", 1, 2), numbers("b", 1, 2), numbers("c", 1, 2)],
             distinct: vec!["a".to_owned(), "c".to_owned()],
         };
-        draws.retain_used_by(&["/${c}", "${a} b"]);
-        let names: Vec<&str> = draws.variables.iter().map(|one| one.name.as_str()).collect();
-        assert_eq!((names, draws.distinct.len()), (vec!["a", "c"], 2));
-        draws.retain_used_by(&["/${c}"]);
-        assert_eq!((draws.variables.len(), draws.distinct.len()), (1, 0));
+        generated.retain_used_by(&["/${c}", "${a} b"]);
+        let names: Vec<&str> = generated.variables.iter().map(|one| one.name.as_str()).collect();
+        assert_eq!((names, generated.distinct.len()), (vec!["a", "c"], 2));
+        generated.retain_used_by(&["/${c}"]);
+        assert_eq!((generated.variables.len(), generated.distinct.len()), (1, 0));
     }
 }

@@ -86,13 +86,15 @@ impl SchemaKeys {
             return Some(format!("did you mean `{similar}`?"));
         }
         let sections = SECTIONS.iter().filter(|(other, _)| self.0.contains_key(&join(other, key)));
-        let places = Vec::from_iter(sections.map(|(_, place)| *place));
+        let locations = Vec::from_iter(sections.map(|(_, location)| *location));
         // In a small mapping, the list of valid keys is more useful.
         let is_section = SECTIONS.iter().any(|(other, _)| *other == section);
         let is_timing = section.starts_with("phases.steps.") && ["at", "for"].contains(&key);
-        match (&places[..], is_timing) {
+        match (&locations[..], is_timing) {
             (_, true) => Some(format!("write `{key}` next to the step's action, not inside it")),
-            ([_, ..], _) if is_section => Some(format!("`{key}` belongs {}", places.join(", or "))),
+            ([_, ..], _) if is_section => {
+                Some(format!("`{key}` belongs {}", locations.join(", or ")))
+            }
             _ => None,
         }
     }

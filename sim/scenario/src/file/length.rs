@@ -21,7 +21,7 @@ pub enum PhaseLength {
     Requests(u32),
     /// The phase lasts until a rollout completes, like `kubectl rollout status`.
     Rollout {
-        of: Located<String>,
+        target: Located<String>,
         within: Duration,
     },
     /// The phase lasts until this command exits.
@@ -40,7 +40,7 @@ impl PhaseLength {
     /// Returns the duration of the phase, if it is fixed.
     pub fn fixed(&self) -> Option<Duration> {
         match self {
-            Self::For(lasts) => Some(*lasts),
+            Self::For(duration) => Some(*duration),
             Self::Requests(_) | Self::Rollout { .. } | Self::Workload(_) => None,
         }
     }
@@ -65,7 +65,7 @@ impl PhaseLength {
         paces: &[Option<RequestPace>],
     ) -> Duration {
         match self {
-            Self::For(lasts) => *lasts,
+            Self::For(duration) => *duration,
             Self::Rollout { within, .. } => *within,
             Self::Workload(exec) => exec.within.map_or(WORKLOAD_TIMEOUT, |time| time.0),
             Self::Requests(count) => {
@@ -111,12 +111,12 @@ pub(super) type Lengths =
     (Option<Time>, Option<BoundedInteger<1, 100_000>>, Option<RawWait>, Option<RawWorkload>);
 
 pub(super) fn one_of(lengths: Lengths) -> Result<PhaseLength, InvalidValue> {
-    let (length, lasts) = match lengths {
-        (Some(Time(lasts)), None, None, None) => (PhaseLength::For(lasts), lasts),
+    let (length, duration) = match lengths {
+        (Some(Time(duration)), None, None, None) => (PhaseLength::For(duration), duration),
         (None, Some(BoundedInteger(count)), None, None) => return Ok(PhaseLength::Requests(count)),
         (None, None, Some(wait), None) => {
-            let (of, within) = (wait.rollout, wait.within.0);
-            (PhaseLength::Rollout { of, within }, within)
+            let (target, within) = (wait.rollout, wait.within.0);
+            (PhaseLength::Rollout { target, within }, within)
         }
         (None, None, None, Some(workload)) => {
             let length = PhaseLength::Workload(workload.into());
@@ -139,7 +139,7 @@ pub(super) fn one_of(lengths: Lengths) -> Result<PhaseLength, InvalidValue> {
             return Err(InvalidValue::new(message, "remove the others"));
         }
     };
-    if !(DURATION_MIN..=DURATION_MAX).contains(&lasts) {
+    if !(DURATION_MIN..=DURATION_MAX).contains(&duration) {
         let message = "a phase must last at least 1 ms and at most 30 days";
         return Err(InvalidValue::new(message, "write for example `for: 20s`"));
     }
@@ -148,11 +148,11 @@ pub(super) fn one_of(lengths: Lengths) -> Result<PhaseLength, InvalidValue> {
 
 pub(super) fn to_raw(length: &PhaseLength) -> Lengths {
     match length {
-        PhaseLength::For(lasts) => (Some(Time(*lasts)), None, None, None),
+        PhaseLength::For(duration) => (Some(Time(*duration)), None, None, None),
         PhaseLength::Requests(count) => (None, Some(BoundedInteger(*count)), None, None),
         PhaseLength::Workload(exec) => (None, None, None, Some(exec.clone().into())),
-        PhaseLength::Rollout { of, within } => {
-            let (rollout, within) = (of.clone(), Time(*within));
+        PhaseLength::Rollout { target, within } => {
+            let (rollout, within) = (target.clone(), Time(*within));
             (None, None, Some(RawWait { rollout, within }), None)
         }
     }

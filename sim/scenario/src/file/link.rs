@@ -12,7 +12,7 @@ use squall_fault::link::{
 use squall_yaml::{Either, InvalidValue};
 
 use super::step::Links;
-use super::values::{BoundedInteger, long, non_default, usual};
+use super::values::{BoundedInteger, is_default, long, non_default};
 use crate::units::{Bandwidth, Bytes, Share, Time};
 
 /// Default link latency, typical of a switch with a few metres of cable or of a bridge on one host.
@@ -69,7 +69,7 @@ impl RawLink {
             latency: self.latency.map_or(base.latency, |time| time.0),
             jitter: self.jitter.map_or(base.jitter, |time| time.0),
             distribution: self.distribution.unwrap_or(base.distribution),
-            jitter_correlation: self.correlation.map_or(base.jitter_correlation, |own| own.0),
+            jitter_correlation: self.correlation.map_or(base.jitter_correlation, |value| value.0),
             loss: match self.loss {
                 Some(loss) => long::<_, _, RawLoss>(loss).try_into()?,
                 None => base.loss,
@@ -110,12 +110,12 @@ pub(super) struct RawLatency {
     /// One-way packet latency while the fault is active.
     delay: Time,
     /// Random variation of the delay. Default: 0.
-    #[serde(default, skip_serializing_if = "usual")]
+    #[serde(default, skip_serializing_if = "is_default")]
     jitter: Time,
     /// Distribution of the jitter. Default: `above`.
     distribution: Option<JitterDistribution>,
     /// Correlation between the jitter of consecutive packets. Default: 0%.
-    #[serde(default, skip_serializing_if = "usual")]
+    #[serde(default, skip_serializing_if = "is_default")]
     correlation: Share,
 }
 
@@ -153,7 +153,7 @@ pub(super) struct RawProbability {
     /// Percentage of packets that are affected.
     percent: Share,
     /// Correlation with the outcome for the previous packet. Default: 0%.
-    #[serde(default, skip_serializing_if = "usual")]
+    #[serde(default, skip_serializing_if = "is_default")]
     correlation: Share,
 }
 
@@ -182,7 +182,7 @@ pub(super) struct RawLoss {
     /// Percentage of packets that are lost. Set either `percent` or `bursts`.
     percent: Option<Share>,
     /// Correlation with the outcome for the previous packet. Default: 0%.
-    #[serde(skip_serializing_if = "usual")]
+    #[serde(skip_serializing_if = "is_default")]
     correlation: Share,
     /// Bursty loss (Gilbert-Elliott model). Alternative to `percent` and `correlation`.
     bursts: Option<Bursts>,
@@ -258,10 +258,10 @@ pub(super) struct RawReorder {
     /// Percentage of packets that are reordered.
     percent: Share,
     /// Correlation with the outcome for the previous packet. Default: 0%.
-    #[serde(default, skip_serializing_if = "usual")]
+    #[serde(default, skip_serializing_if = "is_default")]
     correlation: Share,
     /// Reorder at most one in N packets. Default: no limit.
-    #[serde(default, skip_serializing_if = "usual")]
+    #[serde(default, skip_serializing_if = "is_default")]
     gap: u32,
 }
 
@@ -314,7 +314,7 @@ impl From<Bandwidth> for RawRate {
 impl From<RawRate> for LinkRate {
     fn from(form: RawRate) -> Self {
         let bytes_per_second = form.rate.0;
-        let or = |own: Option<Bytes>, usual| own.map_or(usual, |own| own.0);
+        let or = |value: Option<Bytes>, default| value.map_or(default, |value| value.0);
         Self {
             bytes_per_second,
             burst_bytes: or(form.burst, (bytes_per_second / 250).max(15_000)),
@@ -325,11 +325,11 @@ impl From<RawRate> for LinkRate {
 
 impl From<LinkRate> for RawRate {
     fn from(rate: LinkRate) -> Self {
-        let usual = LinkRate::from(Self::from(Bandwidth(rate.bytes_per_second)));
+        let default = LinkRate::from(Self::from(Bandwidth(rate.bytes_per_second)));
         Self {
             rate: Bandwidth(rate.bytes_per_second),
-            burst: non_default(usual.burst_bytes, rate.burst_bytes, Bytes),
-            queue: non_default(usual.queue_bytes, rate.queue_bytes, Bytes),
+            burst: non_default(default.burst_bytes, rate.burst_bytes, Bytes),
+            queue: non_default(default.queue_bytes, rate.queue_bytes, Bytes),
         }
     }
 }

@@ -168,9 +168,9 @@ macro_rules! cluster {
             }
 
             fn from_parameters(parameters: &ClusterParameters) -> Self {
-                let usual = ClusterParameters::default();
+                let default = ClusterParameters::default();
                 Self {
-                    nodes: non_default(&usual.nodes, &parameters.nodes, |names| {
+                    nodes: non_default(&default.nodes, &parameters.nodes, |names| {
                         let value = if *names == nodes(names.len()) {
                             Either::Left(BoundedInteger(names.len() as u32))
                         } else {
@@ -178,20 +178,20 @@ macro_rules! cluster {
                         };
                         value.into()
                     }),
-                    node_cores: non_default(usual.node_cores, parameters.node_cores, BoundedInteger),
+                    node_cores: non_default(default.node_cores, parameters.node_cores, BoundedInteger),
                     node_memory_gib: non_default(
-                        usual.node_memory_gib,
+                        default.node_memory_gib,
                         parameters.node_memory_gib,
                         BoundedInteger,
                     ),
-                    dns_ttl: non_default(usual.dns_ttl_s, parameters.dns_ttl_s, |seconds| {
+                    dns_ttl: non_default(default.dns_ttl_s, parameters.dns_ttl_s, |seconds| {
                         Time(Duration::from_secs(seconds.into())).into()
                     }),
-                    dns_cache: non_default(usual.dns_cache, parameters.dns_cache, |is| is),
-                    spread: non_default(usual.spread_percent, parameters.spread_percent, |percent| {
+                    dns_cache: non_default(default.dns_cache, parameters.dns_cache, |is| is),
+                    spread: non_default(default.spread_percent, parameters.spread_percent, |percent| {
                         Share(f64::from(percent) / 100.0)
                     }),
-                    $($delay: non_default(usual.$delay, parameters.$delay, Time),)+
+                    $($delay: non_default(default.$delay, parameters.$delay, Time),)+
                 }
             }
         }
@@ -238,9 +238,10 @@ impl Cluster {
                     problems.add_with_help(line, "the cluster has no nodes", "write at least one");
                 }
                 let mut others = names.iter().enumerate();
-                if let Some((_, second)) = others.find(|(at, name)| names[..*at].contains(name)) {
+                if let Some((_, duplicate)) = others.find(|(at, name)| names[..*at].contains(name))
+                {
                     let help = "give each node a unique name";
-                    problems.add_with_help(line, format!("duplicate node `{second}`"), help);
+                    problems.add_with_help(line, format!("duplicate node `{duplicate}`"), help);
                 }
                 parameters.nodes = names;
             }
@@ -298,14 +299,14 @@ pub(super) fn read(
     forms: RawManifests,
     problems: &mut FileProblems,
 ) -> Result<SystemManifests, InvalidValue> {
-    let of_kubernetes = [
+    let kubernetes_keys = [
         ("namespace", forms.namespace.is_some()),
         ("forward", forms.forward.is_some()),
         ("cluster", forms.cluster.is_some()),
         ("helm", forms.helm.is_some()),
     ];
     match (forms.compose, forms.kubernetes) {
-        (Some(file), None) => match of_kubernetes.into_iter().find(|(_, is_there)| *is_there) {
+        (Some(file), None) => match kubernetes_keys.into_iter().find(|(_, is_set)| *is_set) {
             None => Ok(SystemManifests::Compose(file.0)),
             Some((key, _)) => Err(InvalidValue::new(
                 format!(
@@ -331,9 +332,9 @@ pub(super) fn read(
             })))
         }
         (compose, _) => {
-            let have = if compose.is_some() { "both" } else { "neither" };
+            let found = if compose.is_some() { "both" } else { "neither" };
             Err(InvalidValue::new(
-                format!("a system needs either `compose` or `kubernetes`, found {have}"),
+                format!("a system needs either `compose` or `kubernetes`, found {found}"),
                 "name the manifests: `compose: docker-compose.yml`, or `kubernetes: k8s/`",
             ))
         }
@@ -344,22 +345,22 @@ pub(super) fn to_raw(manifests: &SystemManifests) -> RawManifests {
     let mut form = RawManifests::default();
     match manifests {
         SystemManifests::Compose(paths) => form.compose = NonEmptyList::new(paths.clone()),
-        SystemManifests::Kubernetes(of) => {
-            let forward = of.forward.iter().map(|one| {
+        SystemManifests::Kubernetes(kubernetes) => {
+            let forward = kubernetes.forward.iter().map(|one| {
                 let (to, port) = (one.to.value.clone(), one.to_port);
                 (BoundedInteger(one.port.into()), Target { to, port }.into())
             });
-            form.kubernetes = NonEmptyList::new(of.paths.clone());
-            form.namespace.clone_from(&of.namespace);
-            form.helm = non_default(&HelmSettings::default(), &of.helm, |helm| RawHelm {
+            form.kubernetes = NonEmptyList::new(kubernetes.paths.clone());
+            form.namespace.clone_from(&kubernetes.namespace);
+            form.helm = non_default(&HelmSettings::default(), &kubernetes.helm, |helm| RawHelm {
                 release: helm.release.clone(),
                 values: NonEmptyList::new(helm.values.clone()),
                 set: helm.set.clone(),
             });
-            form.forward = (!of.forward.is_empty()).then(|| OrderedMap(forward.collect()));
+            form.forward = (!kubernetes.forward.is_empty()).then(|| OrderedMap(forward.collect()));
             form.cluster = non_default(
                 &ClusterParameters::default(),
-                &of.parameters,
+                &kubernetes.parameters,
                 Cluster::from_parameters,
             );
         }

@@ -14,7 +14,7 @@ use super::length::{self, PhaseLength, RawWait};
 use super::load::{self, LoadChange, RawLoad};
 use super::step::exec::RawWorkload;
 use super::step::{self, ExecStep, ScenarioStep, StepAction, WORKLOAD_TIMEOUT};
-use super::values::{BoundedInteger, changes, usual};
+use super::values::{BoundedInteger, changes, is_default};
 use crate::units::Time;
 
 #[derive(Clone, Debug, PartialEq)]
@@ -64,7 +64,7 @@ pub(super) struct RawPhase {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     steps: Vec<Located<step::RawStep>>,
     /// Assertions on the requests of the phase. Default: none.
-    #[serde(default, skip_serializing_if = "usual")]
+    #[serde(default, skip_serializing_if = "is_default")]
     expect: RawExpect,
 }
 
@@ -75,9 +75,9 @@ pub(super) fn default_phases(
     has_generated_workload: bool,
     explore: Option<Located<ExploreBudget>>,
 ) -> Located<Vec<RawPhase>> {
-    let phase = |name: &str, lasts_s, explore| RawPhase {
+    let phase = |name: &str, duration_s, explore| RawPhase {
         phase: name.to_owned().into(),
-        r#for: Some(Time(Duration::from_secs(lasts_s))),
+        r#for: Some(Time(Duration::from_secs(duration_s))),
         requests: None,
         wait: None,
         workload: None,
@@ -86,13 +86,13 @@ pub(super) fn default_phases(
         steps: Vec::new(),
         expect: RawExpect::default(),
     };
-    let anything = Some(explore.unwrap_or_default());
+    let budget = Some(explore.unwrap_or_default());
     let phases = match workload {
-        Some(_) => vec![RawPhase { r#for: None, workload, ..phase("workload", 0, anything) }],
-        None if has_generated_workload => vec![phase("workload", 20, anything)],
+        Some(_) => vec![RawPhase { r#for: None, workload, ..phase("workload", 0, budget) }],
+        None if has_generated_workload => vec![phase("workload", 20, budget)],
         None => vec![
             phase("baseline", 10, None),
-            phase("random faults", 60, anything),
+            phase("random faults", 60, budget),
             phase("recovery", 30, None),
         ],
     };
@@ -132,18 +132,18 @@ pub(super) fn read_all(
     let total: Duration = lengths.iter().sum();
     let mut start = Duration::ZERO;
     for (phase, length) in phases.iter().zip(lengths) {
-        let is_counted = matches!(phase.length, PhaseLength::Requests(_));
+        let ends_after_requests = matches!(phase.length, PhaseLength::Requests(_));
         let has_workload = phase.length.workload().is_some();
         for step in &phase.steps {
-            let (at, lasts) = (step.at, step.duration.unwrap_or_default());
-            if !is_counted && at >= length {
+            let (at, duration) = (step.at, step.duration.unwrap_or_default());
+            if !ends_after_requests && at >= length {
                 let message =
                     format!("the step starts at {at:?}, but the phase ends at {length:?}");
                 let help = "move the step to a later phase, or extend this phase";
                 problems.add_with_help(step.line, message, help);
-            } else if step.duration.is_some() && !has_workload && start + at + lasts > total {
+            } else if step.duration.is_some() && !has_workload && start + at + duration > total {
                 let message = format!(
-                    "the step lasts {lasts:?}, which extends past the end of the scenario at {total:?}"
+                    "the step lasts {duration:?}, which extends past the end of the scenario at {total:?}"
                 );
                 let help = "shorten it, or extend the last phase";
                 problems.add_with_help(step.line, message, help);

@@ -76,19 +76,20 @@ impl JsonSchema for ScenarioProgram {
 
 /// Adds each program's settings schema to the schema of a scenario file.
 pub(super) fn add_settings(schema: &mut Json, settings: &BTreeMap<&str, Json>) {
-    for (program, own) in settings {
-        let mut own = own.clone();
+    for (program, program_schema) in settings {
+        let mut program_schema = program_schema.clone();
         // `$ref`s are relative to the schema root, so definitions must move there.
-        let definitions = own["definitions"].take();
+        let definitions = program_schema["definitions"].take();
         for (name, definition) in definitions.as_object().into_iter().flatten() {
             let known = &mut schema["definitions"][name];
             if known.is_null() {
                 *known = definition.clone();
             }
         }
-        if let Some(own) = own.as_object_mut() {
-            own.retain(|key, _| !["definitions", "$schema", "title"].contains(&key.as_str()));
+        if let Some(program_schema) = program_schema.as_object_mut() {
+            program_schema
+                .retain(|key, _| !["definitions", "$schema", "title"].contains(&key.as_str()));
         }
-        schema["definitions"]["Program"]["anyOf"][1]["properties"][*program] = own;
+        schema["definitions"]["Program"]["anyOf"][1]["properties"][*program] = program_schema;
     }
 }

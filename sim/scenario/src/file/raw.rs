@@ -21,7 +21,7 @@ use super::property::{self, DefaultProperties, RawProperty};
 use super::step::exec::RawWorkload;
 use super::step::links::RawLinkEnds;
 use super::test_template::{AntithesisSettings, RawTestCommand};
-use super::values::{changes, non_default, usual};
+use super::values::{changes, is_default, non_default};
 use super::workload::{BALANCES, Function, Generator};
 use super::{
     CpuSettings, GeneratedWorkload, SavedFinding, Scenario, StepAction, ToleranceSettings, program,
@@ -47,29 +47,29 @@ pub(super) struct RawScenario {
     finding: Option<SavedFinding>,
     /// Allows the run to pass if faults have no effect, a target is not running, or a failpoint
     /// never fires. `--explore` sets this. Default: `false`, so such a run is inconclusive.
-    #[serde(default, skip_serializing_if = "usual")]
+    #[serde(default, skip_serializing_if = "is_default")]
     allow_ineffective_faults: bool,
     /// The system under test.
     system: Located<system::RawSystem>,
     /// Named variants of this scenario, selected with `--variant`. Each is merged over the file:
     /// mappings by key, phases and clients if keyed by name. Other values are replaced. Default:
     /// none.
-    #[serde(default, skip_serializing_if = "usual")]
+    #[serde(default, skip_serializing_if = "is_default")]
     variants: OrderedMap<String, OrderedMap<String, YamlNode>>,
     /// Properties of every network link in the absence of faults. Default: 200us latency and no
     /// loss.
-    #[serde(default, skip_serializing_if = "usual")]
+    #[serde(default, skip_serializing_if = "is_default")]
     network: Located<RawLink>,
     /// Overrides of `network` for specific links. Omitted keys have their value from `network`. If
     /// several entries match a link, the last one wins. Default: none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     links: Vec<Located<MergedFields<RawLinkEnds, RawLink>>>,
     /// CPU model of each container. Default: 2 cores and 10us per task poll.
-    #[serde(default, skip_serializing_if = "usual")]
+    #[serde(default, skip_serializing_if = "is_default")]
     cpu: CpuSettings,
     /// Allowed difference between simulated and real metrics in `squall compare`. Default: 15% or
     /// 100ms, whichever is larger.
-    #[serde(default, skip_serializing_if = "usual")]
+    #[serde(default, skip_serializing_if = "is_default")]
     tolerance: ToleranceSettings,
     /// HTTP clients that send requests to the system. Default: none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -83,7 +83,7 @@ pub(super) struct RawScenario {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     commands: Vec<RawTestCommand>,
     /// Settings for Antithesis SDKs and for test templates in images. Default: detected.
-    #[serde(default, skip_serializing_if = "usual")]
+    #[serde(default, skip_serializing_if = "is_default")]
     antithesis: AntithesisSettings,
     /// Named roles, such as the current leader. Steps can target a role, which resolves to a
     /// container or pod when the step runs. Default: none.
@@ -152,13 +152,13 @@ pub(super) fn read(
     problems: &mut FileProblems,
 ) -> Option<Scenario> {
     let expected = form.expected.unwrap_or_default();
-    let fails = expected.failures.unwrap_or_default();
+    let failures = expected.failures.unwrap_or_default();
     if let Some(verdict) = expected.verdict.filter(|verdict| *verdict != Verdict::Failed)
-        && !fails.0.is_empty()
+        && !failures.0.is_empty()
     {
         let message = format!("`expected.failures` conflicts with `verdict: {}`", verdict.as_str());
         let help = "`failures` implies `verdict: failed`; remove one of the two keys";
-        problems.add_with_help(fails.line, message, help);
+        problems.add_with_help(failures.line, message, help);
     }
     let allow_failure = form.allow_failure.and_then(|known| allow_failure::read(known, problems));
     let system = system::read(form.system, problems);
@@ -211,16 +211,16 @@ pub(super) fn read(
         name: form.scenario.trim().to_owned(),
         description: form
             .description
-            .map(|about| about.trim().to_owned())
-            .filter(|about| !about.is_empty()),
+            .map(|text| text.trim().to_owned())
+            .filter(|text| !text.is_empty()),
         system: system?,
         seed: form.seed,
-        verdict: if fails.0.is_empty() {
+        verdict: if failures.0.is_empty() {
             expected.verdict.unwrap_or(Verdict::Passed)
         } else {
             Verdict::Failed
         },
-        expected_failures: fails.value.0,
+        expected_failures: failures.value.0,
         allow_failure,
         finding: form.finding,
         allow_ineffective_faults: form.allow_ineffective_faults,
@@ -271,28 +271,28 @@ fn invariants(
             bank_total: (workload.generate == Generator::Bank).then(|| BALANCES.iter().sum()),
         }),
     };
-    let fitted = all.into_iter().map(|Located { line, mut value }| {
+    let bound = all.into_iter().map(|Located { line, mut value }| {
         value.bind(line, &info, problems);
         value
     });
-    fitted.collect()
+    bound.collect()
 }
 
 pub(super) fn to_raw(scenario: &Scenario) -> RawScenario {
     let network = scenario.network;
-    let links = scenario.links.iter().map(|normal| MergedFields {
-        common: RawLinkEnds::from(&normal.links),
-        own: RawLink::from_diff(&normal.link, &network),
+    let links = scenario.links.iter().map(|baseline| MergedFields {
+        common: RawLinkEnds::from(&baseline.links),
+        own: RawLink::from_diff(&baseline.link, &network),
     });
     let (clients, invariants) = (scenario.clients.iter(), scenario.invariants.iter());
     let phases = scenario.phases.iter();
     let phases: Vec<_> = phases.map(|one| phase::to_raw(one, &scenario.clients)).collect();
-    let fails = (!scenario.expected_failures.is_empty())
+    let failures = (!scenario.expected_failures.is_empty())
         .then(|| SingleOrMany(scenario.expected_failures.clone()));
     let expected = ExpectedResult {
         verdict: non_default(Verdict::Passed, scenario.verdict, |is| is)
-            .filter(|_| fails.is_none()),
-        failures: fails.map(Into::into),
+            .filter(|_| failures.is_none()),
+        failures: failures.map(Into::into),
     };
     let has_expected = expected.verdict.is_some() || expected.failures.is_some();
     RawScenario {

@@ -60,8 +60,9 @@ pub fn rebase_path(named: &str, from: &Path, to: &Path) -> String {
 
 /// Returns the root of the project of `from`, if a scenario at `to` needs `--allow-path` for it.
 pub fn required_permission(from: &Path, to: &Path) -> Option<PathBuf> {
-    let [original, own] = [from, to].map(|file| ProjectBoundary::new(directory(file), &[]));
-    let is_allowed = own.root() == original.root() || own.check(original.root()).is_ok();
+    let [original, relocated] = [from, to].map(|file| ProjectBoundary::new(directory(file), &[]));
+    let is_allowed =
+        relocated.root() == original.root() || relocated.check(original.root()).is_ok();
     (!is_allowed).then(|| original.root().to_owned())
 }
 

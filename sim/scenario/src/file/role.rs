@@ -49,11 +49,11 @@ pub(super) fn read_all(
     });
     let roles: Vec<ScenarioRole> = roles.collect();
     let help = "`not` names other roles of this scenario: `not: etcd-leader`";
-    for (place, role) in roles.iter().enumerate() {
+    for (index, role) in roles.iter().enumerate() {
         // This rules out cyclic definitions.
         let is_usable = |name: &str| {
             let mut named = roles.iter().enumerate().filter(|(_, one)| one.name.value == name);
-            named.any(|(at, one)| at < place || matches!(one.rule, RoleRule::LastLogged(_)))
+            named.any(|(at, one)| at < index || matches!(one.rule, RoleRule::LastLogged(_)))
         };
         match &role.rule {
             RoleRule::Not(SingleOrMany(others)) if others.is_empty() => {

@@ -27,7 +27,7 @@ use super::Located;
 use super::client::ScenarioClient;
 use super::link::{RawLatency, RawLoss, RawProbability, RawRate, RawReorder};
 use super::load::{self, LoadChange, RawLoad};
-use super::values::{NonEmptyList, RawNames, usual};
+use super::values::{NonEmptyList, RawNames, is_default};
 
 use crate::units::Time;
 
@@ -187,7 +187,7 @@ impl fmt::Display for ScenarioStep {
 #[serde(default)]
 pub(super) struct StepTiming {
     /// Time of the step, from the start of the phase. Default: 0.
-    #[serde(skip_serializing_if = "usual")]
+    #[serde(skip_serializing_if = "is_default")]
     at: Time,
     /// A failpoint: the step fires at this event, at or after `at`. Default: the step fires at `at`.
     when: Option<RawFailpoint>,
@@ -300,14 +300,14 @@ pub(super) fn read(
 ) -> Option<Vec<ScenarioStep>> {
     let actions = form.own.into_actions(clients, problems);
     let actions = problems.check(line, actions)?;
-    let act = actions.first()?;
+    let action = actions.first()?;
     let duration = form.common.r#for.map(|time| time.0);
-    if duration.is_some() && !act.can_be_undone() {
+    if duration.is_some() && !action.can_be_undone() {
         let message = "this step cannot be undone, so it does not accept `for`";
         problems.add_with_help(line, message, "remove `for`");
     }
-    let when = problems.check(line, form.common.when.map(|when| when.read(act)).transpose())?;
-    if when.is_none() && matches!(act.fault(), Some(Fault::Stall(_))) {
+    let when = problems.check(line, form.common.when.map(|when| when.read(action)).transpose())?;
+    if when.is_none() && matches!(action.fault(), Some(Fault::Stall(_))) {
         let help = "write `when: {before: sync, in: SERVICE}`, or `pause` the whole container";
         problems.add_with_help(line, "`stall` needs `when`", help);
     }
@@ -362,9 +362,9 @@ impl RawAction {
             Self::Latency(Either::Right(delay)) => {
                 link(delay.own, LinkFault::Latency(delay.common.into()))?
             }
-            Self::Duplicate(some) => link(some.own, LinkFault::Duplicate(some.common.into()))?,
-            Self::Corrupt(some) => link(some.own, LinkFault::Corrupt(some.common.into()))?,
-            Self::Reorder(some) => link(some.own, LinkFault::Reorder(some.common.into()))?,
+            Self::Duplicate(raw) => link(raw.own, LinkFault::Duplicate(raw.common.into()))?,
+            Self::Corrupt(raw) => link(raw.own, LinkFault::Corrupt(raw.common.into()))?,
+            Self::Reorder(raw) => link(raw.own, LinkFault::Reorder(raw.common.into()))?,
             Self::Rate(rate) => link(rate.own, LinkFault::Rate(rate.common.into()))?,
             Self::Stress(stress) => stress.into_action(),
             Self::Disk(disk) => disk::into_action(disk),
@@ -378,8 +378,8 @@ impl RawAction {
                 },
                 documents: None,
             }),
-            Self::Heal(healed) => StepAction::Heal(healed.unwrap_or(HealScope::All)),
-            Self::Reset(reach) => StepAction::on_links(Fault::Reset, selected_links(reach)?),
+            Self::Heal(scope) => StepAction::Heal(scope.unwrap_or(HealScope::All)),
+            Self::Reset(links) => StepAction::on_links(Fault::Reset, selected_links(links)?),
             Self::PowerOff(names) => StepAction::on_hosts(Fault::PowerOff, names.0),
             Self::PowerOn(names) => StepAction::on_hosts(Fault::PowerOn, names.0),
             Self::Wipe(names) => StepAction::on_hosts(Fault::Damage(FileDamage::Wipe), names.0),
@@ -396,15 +396,15 @@ impl RawAction {
         }])
     }
 
-    fn from_action(act: &StepAction, clients: &[ScenarioClient]) -> Self {
-        match act {
+    fn from_action(action: &StepAction, clients: &[ScenarioClient]) -> Self {
+        match action {
             StepAction::Fault(fault, targets) => Self::from_fault(fault, targets),
             StepAction::Exec(exec) => Self::Exec(exec.clone()),
             StepAction::Chaos(applied) => Self::Chaos(match &applied.source {
                 DocumentSource::File(name) => Either::Left(name.clone()),
                 DocumentSource::Embedded(document) => Either::Right(document.clone()),
             }),
-            StepAction::Heal(healed) => Self::Heal(Some(*healed)),
+            StepAction::Heal(scope) => Self::Heal(Some(*scope)),
             StepAction::Load(changes) => Self::Load(load::to_raw(changes, clients)),
         }
     }
@@ -456,8 +456,8 @@ impl RawAction {
                 Self::Latency(Either::Right(on(links, delay)))
             }
             LinkFault::Loss(loss) => Self::Loss(on(links, loss)),
-            LinkFault::Duplicate(chance) => Self::Duplicate(on(links, chance)),
-            LinkFault::Corrupt(chance) => Self::Corrupt(on(links, chance)),
+            LinkFault::Duplicate(probability) => Self::Duplicate(on(links, probability)),
+            LinkFault::Corrupt(probability) => Self::Corrupt(on(links, probability)),
             LinkFault::Reorder(reorder) => Self::Reorder(on(links, reorder)),
             LinkFault::Rate(rate) => Self::Rate(on(links, rate)),
         }
@@ -465,13 +465,13 @@ impl RawAction {
 
     /// Converts a host fault to a step action, using only the fault's first rule. Only chaos
     /// documents produce faults with several rules.
-    fn from_host_fault(of: RawNames, fault: &HostFault) -> Self {
+    fn from_host_fault(targets: RawNames, fault: &HostFault) -> Self {
         match fault {
-            HostFault::Stress(all) => Self::Stress(RawStressFault::new(of, &all[0])),
-            HostFault::Disk(all) => Self::Disk(disk::to_raw(of, &all[0])),
-            HostFault::Clock(skew) => Self::Clock(RawClockFault::new(of, *skew)),
-            HostFault::Http(all) => Self::Http(http::RawHttpFault::new(of, &all[0])),
-            HostFault::Dns(all) => Self::Dns(RawDnsFault::new(of, &all[0])),
+            HostFault::Stress(all) => Self::Stress(RawStressFault::new(targets, &all[0])),
+            HostFault::Disk(all) => Self::Disk(disk::to_raw(targets, &all[0])),
+            HostFault::Clock(skew) => Self::Clock(RawClockFault::new(targets, *skew)),
+            HostFault::Http(all) => Self::Http(http::RawHttpFault::new(targets, &all[0])),
+            HostFault::Dns(all) => Self::Dns(RawDnsFault::new(targets, &all[0])),
         }
     }
 }
@@ -504,7 +504,7 @@ scalar!(
             InvalidValue::new(format!("`{text}` is not a fault that can be healed"), help)
         })
     },
-    |healed| match healed {
+    |scope| match scope {
         Self::All => "all",
         Self::Kind(kind) => kind.name(),
     }

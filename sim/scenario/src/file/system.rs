@@ -12,7 +12,9 @@ use squall_yaml::{FileProblems, MergedFields, YamlNode};
 use super::Located;
 use super::manifests::{self, SystemManifests};
 use super::program::ScenarioProgram;
-use super::values::{BoundedInteger, NonEmptyList, RawNames, all, located, non_default, usual};
+use super::values::{
+    BoundedInteger, NonEmptyList, RawNames, all, is_default, located, non_default,
+};
 use crate::units::Time;
 
 #[derive(Clone, Debug, PartialEq)]
@@ -112,7 +114,7 @@ pub(super) struct SystemOptions {
     preemptions: Option<Vec<u32>>,
     /// `cold` for a first start, or `warm` to start with the data from a run one day earlier, so
     /// that databases are initialized and runs start faster. Compose only. Default: `cold`.
-    #[serde(skip_serializing_if = "usual")]
+    #[serde(skip_serializing_if = "is_default")]
     start: StartMode,
     /// Time that a service or workload needs to load its program at each start: `{SERVICE: 3s}`. In
     /// a pod, it applies to the first main container. Simulation only. Default: estimated for an
@@ -125,11 +127,11 @@ pub(super) struct SystemOptions {
     computation: BTreeMap<String, Located<Vec<DeclaredComputation>>>,
     /// Track unsynced writes, so that `$SQUALL step` accepts `power_off`. This makes runs slower.
     /// Simulation only. Default: only if a step has `power_off`.
-    #[serde(skip_serializing_if = "usual")]
+    #[serde(skip_serializing_if = "is_default")]
     track_writes: bool,
     /// The unsynced changes of an unmodified program that a power loss discards: `all`, only file
     /// `data`, or a `random` subset. Simulation only. Default: `random`.
-    #[serde(skip_serializing_if = "usual")]
+    #[serde(skip_serializing_if = "is_default")]
     discard_unsynced: UnsyncedDiscard,
     /// Maximum time for the whole system to start. Default: 120s.
     startup_timeout: Option<Time>,
@@ -141,37 +143,37 @@ pub(super) fn read(
 ) -> Option<SystemSpec> {
     let manifests = manifests::read(form.common, problems);
     let manifests = problems.check(line, manifests)?;
-    let more = form.own;
+    let options = form.own;
     if let SystemManifests::Kubernetes(_) = manifests
-        && (!more.environment.is_empty()
-            || more.profiles.is_some()
-            || more.over.is_some()
-            || !usual(&more.start))
+        && (!options.environment.is_empty()
+            || options.profiles.is_some()
+            || options.over.is_some()
+            || !is_default(&options.start))
     {
         let message = "`environment`, `profiles`, `override` and `start` require `compose`";
         problems.add_with_help(line, message, "remove them");
     }
-    let scale = more.scale.into_iter().map(|(name, replicas)| {
+    let scale = options.scale.into_iter().map(|(name, replicas)| {
         let (line, value) = (replicas.line, replicas.0);
         (name, Located { line, value })
     });
-    let startup = more.startup.into_iter();
+    let startup = options.startup.into_iter();
     let startup = startup.map(|(name, time)| (name, Located { line: time.line, value: time.0 }));
     Some(SystemSpec {
         manifests,
-        over: more.over,
-        environment: more.environment,
-        profiles: more.profiles.map(RawNames::texts).unwrap_or_default(),
-        implementations: more.implementations,
-        images: all(more.images),
-        start: more.start,
-        startup_timeout: more.startup_timeout.map_or(DEFAULT_STARTUP_TIMEOUT, |time| time.0),
+        over: options.over,
+        environment: options.environment,
+        profiles: options.profiles.map(RawNames::texts).unwrap_or_default(),
+        implementations: options.implementations,
+        images: all(options.images),
+        start: options.start,
+        startup_timeout: options.startup_timeout.map_or(DEFAULT_STARTUP_TIMEOUT, |time| time.0),
         startup: startup.collect(),
-        computation: more.computation,
-        exclude: all(more.exclude),
-        preemptions: more.preemptions,
-        tracks_writes: more.track_writes,
-        discard_unsynced: more.discard_unsynced,
+        computation: options.computation,
+        exclude: all(options.exclude),
+        preemptions: options.preemptions,
+        tracks_writes: options.track_writes,
+        discard_unsynced: options.discard_unsynced,
         scale: scale.collect(),
     })
 }

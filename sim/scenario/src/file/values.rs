@@ -33,8 +33,8 @@ impl RawNames {
 }
 
 impl<T> From<NonEmptyList<T>> for Vec<T> {
-    fn from(several: NonEmptyList<T>) -> Self {
-        several.0
+    fn from(list: NonEmptyList<T>) -> Self {
+        list.0
     }
 }
 
@@ -45,8 +45,8 @@ impl<T> From<Vec<T>> for NonEmptyList<T> {
 }
 
 /// Returns the values of an optional list, or an empty vector if the key is absent.
-pub(super) fn all<T>(several: Option<NonEmptyList<T>>) -> Vec<T> {
-    several.map(|several| several.0).unwrap_or_default()
+pub(super) fn all<T>(list: Option<NonEmptyList<T>>) -> Vec<T> {
+    list.map(|list| list.0).unwrap_or_default()
 }
 
 pub fn texts(names: &[Located<String>]) -> Vec<&str> {
@@ -193,11 +193,11 @@ pub(super) fn long<S, L: From<S> + Into<T>, T>(form: Either<S, L>) -> T {
 
 /// Returns the YAML representation of `value`, or `None` if it equals the default.
 pub(super) fn non_default<T: PartialEq, F>(
-    usual: T,
+    default: T,
     value: T,
     form: impl FnOnce(T) -> F,
 ) -> Option<F> {
-    (value != usual).then(|| form(value))
+    (value != default).then(|| form(value))
 }
 
 /// Serializes only the entries of a field that differ from their defaults.
@@ -211,6 +211,6 @@ pub(super) fn changes<T: Serialize + Default, S: Serializer>(
 }
 
 /// Returns true if `value` is the default, so that it need not be serialized.
-pub(super) fn usual<T: Default + PartialEq>(value: &T) -> bool {
+pub(super) fn is_default<T: Default + PartialEq>(value: &T) -> bool {
     *value == T::default()
 }

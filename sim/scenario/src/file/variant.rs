@@ -99,12 +99,12 @@ fn merged(
     changed
 }
 
-fn merge(under: &mut YamlNode, over: &YamlNode, wrong: &mut Vec<(u32, InvalidValue)>) {
+fn merge(under: &mut YamlNode, over: &YamlNode, errors: &mut Vec<(u32, InvalidValue)>) {
     match (&mut under.value, &over.value) {
         (YamlValue::Map(entries), YamlValue::Map(overlay)) => {
             for (key, node) in overlay {
                 match entries.iter_mut().find(|(under, _)| under.text == key.text) {
-                    Some((_, under)) => merge(under, node, wrong),
+                    Some((_, under)) => merge(under, node, errors),
                     None => entries.push((key.clone(), node.clone())),
                 }
             }
@@ -115,12 +115,12 @@ fn merge(under: &mut YamlNode, over: &YamlNode, wrong: &mut Vec<(u32, InvalidVal
             for (key, node) in overlay {
                 let named = |one: &&mut YamlNode| name(one) == Some(key.text.as_str());
                 if let Some(under) = items.iter_mut().find(named) {
-                    merge(under, node, wrong);
+                    merge(under, node, errors);
                     continue;
                 }
                 let names: Vec<&str> = items.iter().filter_map(name).collect();
                 let message = format!("the scenario has no `{}` for a variant to change", key.text);
-                wrong.push((key.line, InvalidValue::new(message, suggestion(&key.text, &names))));
+                errors.push((key.line, InvalidValue::new(message, suggestion(&key.text, &names))));
             }
         }
         _ => *under = over.clone(),

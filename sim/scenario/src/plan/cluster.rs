@@ -29,9 +29,10 @@ impl PlannedSystem {
     pub fn outline(&self) -> SystemOutline {
         match self {
             Self::Compose(plan) => SystemOutline::from_compose(plan),
-            Self::Kubernetes(plan, of) => {
-                let forwarded: Vec<u16> = of.forward.iter().map(|forward| forward.port).collect();
-                SystemOutline::from_kubernetes(plan, &of.parameters.nodes, &forwarded)
+            Self::Kubernetes(plan, settings) => {
+                let forwarded: Vec<u16> =
+                    settings.forward.iter().map(|forward| forward.port).collect();
+                SystemOutline::from_kubernetes(plan, &settings.parameters.nodes, &forwarded)
             }
         }
     }
@@ -80,19 +81,19 @@ pub(super) fn plan(
         Some(path)
     });
     let archives: Vec<PathBuf> = archives.collect();
-    let cluster = programs.with_context(&assigned, &archives, |around| {
+    let cluster = programs.with_context(&assigned, &archives, |context| {
         // Skip planning if a program is unknown, because it would repeat that error.
-        let stubs = if around.is_real_platform { around.stubs } else { stubs::policy(scenario) };
-        let around = PlanningContext { stubs, ..*around };
-        let around = all_known.then_some(&around);
+        let stubs = if context.is_real_platform { context.stubs } else { stubs::policy(scenario) };
+        let context = PlanningContext { stubs, ..*context };
+        let context = all_known.then_some(&context);
         match (manifest, &scenario.system.manifests) {
-            (ManifestSource::Read(project), _) => plan_compose(project.clone(), scenario, around),
+            (ManifestSource::Read(project), _) => plan_compose(project.clone(), scenario, context),
             (ManifestSource::In(directory, source), SystemManifests::Compose(files)) => {
                 let project = project(files, scenario, directory, source);
-                project.and_then(|project| plan_compose(project, scenario, around))
+                project.and_then(|project| plan_compose(project, scenario, context))
             }
-            (ManifestSource::In(directory, source), SystemManifests::Kubernetes(of)) => {
-                plan_kubernetes(of, scenario, directory, source, around)
+            (ManifestSource::In(directory, source), SystemManifests::Kubernetes(settings)) => {
+                plan_kubernetes(settings, scenario, directory, source, context)
             }
         }
     });
@@ -103,7 +104,7 @@ pub(super) fn plan(
 fn plan_compose(
     mut project: ComposeProject,
     scenario: &Scenario,
-    around: Option<&PlanningContext<'_>>,
+    context: Option<&PlanningContext<'_>>,
 ) -> Result<Option<PlannedSystem>, Diagnostics> {
     let names: Vec<String> = project.services.iter().map(|s| s.name.clone()).collect();
     let system = &scenario.system;
@@ -115,17 +116,17 @@ fn plan_compose(
         }
     }
     for name in &system.exclude {
-        let left_out = project.services.extract_if(.., |service| service.name == name.value);
-        project.inactive.extend(left_out);
+        let excluded = project.services.extract_if(.., |service| service.name == name.value);
+        project.inactive.extend(excluded);
         for service in &mut project.services {
             service.depends_on.retain(|dependency| dependency.value.service != name.value);
         }
     }
     project.check_size()?;
     let possible_tests = &stubs::possible_tests(&project);
-    let plan = around.map(|around| {
-        let stubs = StubPolicy { possible_tests, ..around.stubs };
-        plan::plan(&project, &PlanningContext { stubs, ..*around })
+    let plan = context.map(|context| {
+        let stubs = StubPolicy { possible_tests, ..context.stubs };
+        plan::plan(&project, &PlanningContext { stubs, ..*context })
     });
     Ok(plan.transpose()?.map(PlannedSystem::Compose))
 }
@@ -150,14 +151,14 @@ pub(super) fn project(
         }
         paths.push(path.display().to_string());
     }
-    let further = paths.split_off(paths.len().min(1));
+    let override_files = paths.split_off(paths.len().min(1));
     let over = scenario.system.over.clone();
     // Compose interpolates the variables that it inherits, which can change a path.
     let inherited = compose::inherited_environment().filter(|_| source.is_for_real_platform());
     let inherited =
         inherited.filter_map(|(name, value)| name.into_string().ok().zip(value.into_string().ok()));
     let options = compose::ComposeOptions {
-        override_files: further,
+        override_files,
         inline_override: over.map(|over| (scenario.file.clone(), over)),
         variables: inherited.chain(scenario.system.environment.clone()).collect(),
         profiles: scenario.system.profiles.clone(),
@@ -170,11 +171,11 @@ pub(super) fn project(
 /// Plans a Kubernetes system. Without a planning context, only parses the manifests and returns
 /// `None`.
 fn plan_kubernetes(
-    of: &KubernetesManifests,
+    settings: &KubernetesManifests,
     scenario: &Scenario,
     directory: &Path,
     source: &FileSource,
-    around: Option<&PlanningContext<'_>>,
+    context: Option<&PlanningContext<'_>>,
 ) -> Result<Option<PlannedSystem>, Diagnostics> {
     let mut problems = Vec::new();
     let mut resolve = |named: &[Located<String>], what, exists: fn(&Path) -> bool| {
@@ -188,24 +189,24 @@ fn plan_kubernetes(
         Vec::from_iter(paths)
     };
     let is_manifest = |path: &Path| path.exists() || kubernetes::represents_directory(path);
-    let paths = resolve(&of.paths, "manifest", is_manifest);
-    let values = resolve(&of.helm.values, "values file", Path::exists);
+    let paths = resolve(&settings.paths, "manifest", is_manifest);
+    let values = resolve(&settings.helm.values, "values file", Path::exists);
     Diagnostics::check(problems)?;
     let options = kubernetes::ManifestOptions {
         chart: kubernetes::ChartOptions {
-            release: of.helm.release.clone(),
-            namespace: of.namespace.as_ref().map(|namespace| namespace.value.clone()),
+            release: settings.helm.release.clone(),
+            namespace: settings.namespace.as_ref().map(|namespace| namespace.value.clone()),
             values,
-            set: of.helm.set.clone(),
+            set: settings.helm.set.clone(),
         },
         exclude: scenario.system.exclude.iter().map(|name| name.value.clone()).collect(),
     };
     let manifests = kubernetes::read_with(&paths, source, &options)?;
     Diagnostics::check(unknown_objects(scenario, &manifests.references))?;
-    let Some(around) = around else {
+    let Some(context) = context else {
         return Ok(None);
     };
-    let mut plan = kubernetes::plan::plan(&manifests, around, &images(scenario))?;
+    let mut plan = kubernetes::plan::plan(&manifests, context, &images(scenario))?;
     let mut names: Vec<String> = plan.workloads.iter().map(|w| w.name.clone()).collect();
     // Excluded objects, and excluded workloads that have errors, are not in the plan.
     let references = manifests.references.iter().filter_map(|it| it.split_once('/'));
@@ -218,7 +219,7 @@ fn plan_kubernetes(
     names.extend(options.exclude.into_iter().filter(is_known));
     let system = &scenario.system;
     Diagnostics::check(unknown(scenario, &names, KUBERNETES))?;
-    plan.count_daemon_pods(&of.parameters.nodes);
+    plan.count_daemon_pods(&settings.parameters.nodes);
     for workload in &mut plan.workloads {
         if let Some(replicas) = system.scale.get(&workload.name) {
             if matches!(workload.kind, WorkloadKind::DaemonSet(_) | WorkloadKind::CronJob(_)) {
@@ -232,8 +233,8 @@ fn plan_kubernetes(
             Arc::make_mut(workload).replicas = replicas.value;
         }
     }
-    let is_without = |name: &str| system.exclude.iter().any(|without| without.value == name);
-    plan.workloads.retain(|workload| !is_without(&workload.name));
+    let is_excluded = |name: &str| system.exclude.iter().any(|excluded| excluded.value == name);
+    plan.workloads.retain(|workload| !is_excluded(&workload.name));
     let pods: u64 = plan.workloads.iter().map(|workload| u64::from(workload.replicas)).sum();
     if pods > CONTAINERS_MAX {
         let message = format!("{pods} pods exceed the limit of {CONTAINERS_MAX}");
@@ -242,7 +243,7 @@ fn plan_kubernetes(
             .help("reduce them with `scale`")
             .into());
     }
-    Ok(Some(PlannedSystem::Kubernetes(plan, of.clone())))
+    Ok(Some(PlannedSystem::Kubernetes(plan, settings.clone())))
 }
 
 /// Returns the workload and image of every `set_image` step.
@@ -261,11 +262,11 @@ fn images(scenario: &Scenario) -> Vec<(String, String)> {
 fn unknown(scenario: &Scenario, names: &[String], terms: ManifestTerms) -> Vec<Diagnostic> {
     let ManifestTerms { unit, manifests, .. } = terms;
     let system = &scenario.system;
-    let scaled = system.scale.iter().map(|(name, of)| (of.line, name));
-    let without = system.exclude.iter().map(|name| (name.line, &name.value));
+    let scaled = system.scale.iter().map(|(name, count)| (count.line, name));
+    let excluded = system.exclude.iter().map(|name| (name.line, &name.value));
     let timed = system.startup.iter().map(|(name, time)| (time.line, name));
     let computing = system.computation.iter().map(|(name, all)| (all.line, name));
-    let named = scaled.chain(timed).chain(computing).chain(without);
+    let named = scaled.chain(timed).chain(computing).chain(excluded);
     let unknown = named.filter(|(_, name)| !names.contains(name));
     unknown
         .map(|(line, name)| {

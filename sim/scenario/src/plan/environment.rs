@@ -61,14 +61,14 @@ pub(super) fn resolve(
 impl ScenarioPlan {
     /// Returns the variables of the project in `directory` that a client can use.
     pub fn client_variables(&self, directory: &Path) -> BTreeMap<String, String> {
-        let (path, own) =
+        let (path, overrides) =
             (dotenv_path(&self.scenario, directory), &self.scenario.system.environment);
         let mut variables = self.cluster.variables();
         let allowed = self.permissions.variables.iter();
         variables
             .extend(allowed.filter_map(|name| Some((name.clone(), std::env::var(name).ok()?))));
-        let dotenv = read_dotenv(&path, &self.permissions.source(directory), own);
-        variables.extend(dotenv.unwrap_or_default().into_iter().chain(own.clone()));
+        let dotenv = read_dotenv(&path, &self.permissions.source(directory), overrides);
+        variables.extend(dotenv.unwrap_or_default().into_iter().chain(overrides.clone()));
         variables
     }
 }

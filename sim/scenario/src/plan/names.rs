@@ -30,7 +30,7 @@ pub(super) fn check(
     scenario: &Scenario,
     workloads: &[WorkloadClient],
     outline: &SystemOutline,
-    knows: &dyn Fn(&[String]) -> Result<(), String>,
+    check_command: &dyn Fn(&[String]) -> Result<(), String>,
     secrets: &Secrets,
     problems: &mut FileProblems,
 ) {
@@ -62,14 +62,14 @@ pub(super) fn check(
     }
     let mut lookup = TargetLookup {
         outline,
-        home: scenario.system.manifests.namespace(),
+        namespace: scenario.system.manifests.namespace(),
         roles: &scenario.roles,
         clients: &clients,
-        knows,
+        check_command,
         problems,
     };
-    for normal in &scenario.links {
-        lookup.links(&normal.links);
+    for baseline in &scenario.links {
+        lookup.links(&baseline.links);
     }
     for pattern in scenario.roles.iter().flat_map(|role| &role.among) {
         lookup.pattern(pattern);
@@ -95,8 +95,8 @@ pub(super) fn check(
         if let Some(exec) = phase.length.workload() {
             lookup.command(&exec.target, &exec.command);
         }
-        if let PhaseLength::Rollout { of, .. } = &phase.length {
-            lookup.rollout(of);
+        if let PhaseLength::Rollout { target, .. } = &phase.length {
+            lookup.rollout(target);
         }
         for step in &phase.steps {
             lookup.step(step);
@@ -118,10 +118,10 @@ impl SystemOutline {
         let mut problems = FileProblems::new(requested_step::FILE);
         let mut lookup = TargetLookup {
             outline: self,
-            home: scenario.system.manifests.namespace(),
+            namespace: scenario.system.manifests.namespace(),
             roles: &scenario.roles,
             clients,
-            knows: &|_| Ok(()), // these steps have no commands
+            check_command: &|_| Ok(()), // these steps have no commands
             problems: &mut problems,
         };
         steps.iter().for_each(|step| lookup.step(step));
@@ -131,16 +131,16 @@ impl SystemOutline {
 
 struct TargetLookup<'a> {
     outline: &'a SystemOutline,
-    home: &'a str,
+    namespace: &'a str,
     roles: &'a [ScenarioRole],
     clients: &'a [String],
-    knows: &'a dyn Fn(&[String]) -> Result<(), String>,
+    check_command: &'a dyn Fn(&[String]) -> Result<(), String>,
     problems: &'a mut FileProblems,
 }
 
 impl TargetLookup<'_> {
-    fn act(&mut self, act: &StepAction) {
-        match act {
+    fn action(&mut self, action: &StepAction) {
+        match action {
             StepAction::Fault(fault, targets) => {
                 targets.names().iter().for_each(|name| self.fault_target(fault, name));
             }
@@ -191,7 +191,7 @@ impl TargetLookup<'_> {
         self.target(target);
         if self.is_known(target)
             && !self.runs_guest(&target.value)
-            && let Err(reason) = (self.knows)(command)
+            && let Err(reason) = (self.check_command)(command)
         {
             let message = format!(
                 "the command `{command}` is not supported in an emulated container",
@@ -223,13 +223,13 @@ impl TargetLookup<'_> {
         }
         for (pattern, count) in &budget.min_healthy.0 {
             let units = self.outline.units.iter();
-            let there = units.filter(|unit| pattern::text(&pattern.value, &unit.name));
-            let there: usize = there.map(|unit| unit.pods.len()).sum();
-            if there == 0 {
+            let matching = units.filter(|unit| pattern::text(&pattern.value, &unit.name));
+            let matching: usize = matching.map(|unit| unit.pods.len()).sum();
+            if matching == 0 {
                 self.unknown(pattern);
-            } else if (*count as usize) > there {
+            } else if (*count as usize) > matching {
                 let message = format!(
-                    "`min_healthy` is {count}, but only {there} containers \
+                    "`min_healthy` is {count}, but only {matching} containers \
                     match `{}`",
                     pattern.value
                 );
@@ -283,7 +283,7 @@ impl TargetLookup<'_> {
     fn runs_guest(&self, name: &str) -> bool {
         let role = self.roles.iter().find(|role| role.name.value == name);
         let patterns: Vec<&String> =
-            role.iter().flat_map(|role| &role.among).map(|of| &of.value).collect();
+            role.iter().flat_map(|role| &role.among).map(|name| &name.value).collect();
         let is_guest = |unit: &&OutlineUnit| {
             let mut containers = self.outline.containers.iter();
             unit.runs_images
@@ -327,12 +327,12 @@ impl TargetLookup<'_> {
         }
     }
 
-    fn rollout(&mut self, of: &Located<String>) {
+    fn rollout(&mut self, target: &Located<String>) {
         if self.outline.nodes.is_empty() {
             let message = "`wait: {rollout: …}` is not available in a Compose system";
-            self.problems.add_with_help(of.line, message, "write `for: 20s`");
+            self.problems.add_with_help(target.line, message, "write `for: 20s`");
         } else {
-            self.unit(of);
+            self.unit(target);
         }
     }
 
@@ -388,7 +388,9 @@ fn check_failure_names(scenario: &Scenario, secrets: &Secrets, problems: &mut Fi
         names.map(str::to_owned).chain(commands).map(|what| FailedCheck { what, phase: None });
     let expectations = scenario.phases.iter().flat_map(|phase| {
         let rollout = match &phase.length {
-            PhaseLength::Rollout { of, .. } => Some(PhaseLength::rollout_check_name(&of.value)),
+            PhaseLength::Rollout { target, .. } => {
+                Some(PhaseLength::rollout_check_name(&target.value))
+            }
             _ => None,
         };
         let expected = phase.expect.iter().map(|one| one.quantity.name());
@@ -398,7 +400,7 @@ fn check_failure_names(scenario: &Scenario, secrets: &Secrets, problems: &mut Fi
             .map(|what| FailedCheck { what, phase: Some(phase.name.value.clone()) })
     });
     let known = invariants.chain(expectations);
-    let known: Vec<String> = known.map(|breach| breach.to_string()).collect();
+    let known: Vec<String> = known.map(|check| check.to_string()).collect();
     // The names of tests are known only at run time.
     for name in listed_failures(scenario).filter(|name| !name.value.starts_with(TEST_PREFIX)) {
         if !known.iter().any(|check| Signature::is_name_of_check(&name.value, check)) {

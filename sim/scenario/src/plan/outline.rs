@@ -125,8 +125,8 @@ impl SystemOutline {
             }
         }
         let units = plan.services.iter().map(|service| {
-            let of = containers.iter().filter(|c| c.service.name == service.name);
-            let numbers: Vec<u32> = of.map(|container| container.number).collect();
+            let replicas = containers.iter().filter(|c| c.service.name == service.name);
+            let numbers: Vec<u32> = replicas.map(|container| container.number).collect();
             let programs = vec![service.implementation.program().to_owned()];
             let runs_images = service.launch.image.is_some();
             let is_job = service.is_job_among(plan.services.iter().map(|other| other.as_written()));
@@ -204,7 +204,7 @@ impl OutlineUnit {
         // Steps refer to a single replica by the name of its unit.
         let pods = match numbers {
             [_] => vec![name.to_owned()],
-            several => several.iter().map(|number| format!("{name}-{number}")).collect(),
+            numbers => numbers.iter().map(|number| format!("{name}-{number}")).collect(),
         };
         Self { name: name.to_owned(), programs, pods, ..Self::default() }
     }
@@ -235,8 +235,8 @@ fn with_peers(
 /// mention a service that selects B.
 fn dependencies(plan: &kubernetes::KubePlan) -> Vec<(&str, &str)> {
     let mut pairs = Vec::new();
-    for asker in &plan.workloads {
-        let containers = &asker.template.containers;
+    for client in &plan.workloads {
+        let containers = &client.template.containers;
         let texts: Vec<&str> = containers
             .iter()
             .flat_map(|container| {
@@ -254,7 +254,7 @@ fn dependencies(plan: &kubernetes::KubePlan) -> Vec<(&str, &str)> {
             let selected = plan.workloads.iter().filter(|workload| {
                 service.selects_pod(&workload.namespace, &workload.template.labels)
             });
-            pairs.extend(selected.map(|asked| (asker.name.as_str(), asked.name.as_str())));
+            pairs.extend(selected.map(|server| (client.name.as_str(), server.name.as_str())));
         }
     }
     pairs

@@ -128,19 +128,19 @@ impl TryFrom<Either<JsonPath, RawExtractor>> for ResponseExtractor {
 }
 
 impl From<ResponseExtractor> for Either<JsonPath, RawExtractor> {
-    fn from(place: ResponseExtractor) -> Self {
-        let mut elsewhere = RawExtractor::default();
-        match place {
+    fn from(extractor: ResponseExtractor) -> Self {
+        let mut raw = RawExtractor::default();
+        match extractor {
             ResponseExtractor::Json(steps) => return Self::Left(JsonPath(steps)),
-            ResponseExtractor::Header(name) => elsewhere.header = Some(name.to_string()),
-            ResponseExtractor::Metric(name) => elsewhere.metric = Some(name),
-            ResponseExtractor::Text(matches) => elsewhere.matches = Some(matches),
-            ResponseExtractor::AllMatches(text) => elsewhere.all_matches = Some(text),
+            ResponseExtractor::Header(name) => raw.header = Some(name.to_string()),
+            ResponseExtractor::Metric(name) => raw.metric = Some(name),
+            ResponseExtractor::Text(matches) => raw.matches = Some(matches),
+            ResponseExtractor::AllMatches(text) => raw.all_matches = Some(text),
             ResponseExtractor::Log { of, matches } => {
-                (elsewhere.log, elsewhere.matches) = (Some(of), Some(matches));
+                (raw.log, raw.matches) = (Some(of), Some(matches));
             }
         }
-        Self::Right(elsewhere)
+        Self::Right(raw)
     }
 }
 

@@ -13,7 +13,7 @@ use super::pagination::{Pagination, RawPagination};
 use super::response::{RawCapture, RawResponseCheck, ResponseCapture, ResponseCheck};
 use super::{HttpUrl, ResponseExtractor, header_name};
 use crate::file::generate::{TemplateScope, TemplateSource};
-use crate::file::values::{self, NonEmptyList, non_default, usual};
+use crate::file::values::{self, NonEmptyList, is_default, non_default};
 use crate::units::Time;
 
 /// One step of a flow.
@@ -98,7 +98,7 @@ pub(super) struct RawRequest {
     /// An absolute URL, or a path that is appended to the client's `base_url`.
     pub(super) url: Located<String>,
     /// Request headers. They override the client's `headers`. Default: none.
-    #[serde(default, skip_serializing_if = "usual")]
+    #[serde(default, skip_serializing_if = "is_default")]
     pub(super) headers: RawTexts,
     /// Request body, sent without encoding. Default: empty.
     pub(super) body: Option<Located<String>>,

@@ -10,7 +10,7 @@ use super::extract::{JsonPath, pattern};
 use super::flow::to_yaml;
 use super::{ResponseExtractor, header_name};
 use crate::file::generate::{invalid_name, is_name};
-use crate::file::values::{self, NonEmptyList, usual};
+use crate::file::values::{self, NonEmptyList, is_default};
 
 /// The conditions that a response must satisfy. Strings may contain `${NAME}`.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -88,7 +88,7 @@ pub(super) struct RawResponseCheck {
     /// Text that the body must contain. Default: any body.
     pub(super) body: Option<Located<String>>,
     /// Required values in a JSON body, by path: `{$.state: paid}`. Default: none.
-    #[serde(default, skip_serializing_if = "usual")]
+    #[serde(default, skip_serializing_if = "is_default")]
     pub(super) json: OrderedMap<Located<String>, YamlNode>,
 }
 
@@ -143,7 +143,7 @@ pub(super) struct RawCapture {
     #[serde(rename = "as")]
     pub(super) name: Located<String>,
     /// Retain all values, for `paginate.each`. Default: false.
-    #[serde(default, skip_serializing_if = "usual")]
+    #[serde(default, skip_serializing_if = "is_default")]
     collect: bool,
 }
 

@@ -6,7 +6,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::file::Located;
-use crate::file::values::{As, NonEmptyList, RawNames, texts, usual};
+use crate::file::values::{As, NonEmptyList, RawNames, is_default, texts};
 use crate::units::{Comparison, CountIs, TimeIs};
 
 /// A group of consecutive requests that meet the same conditions.
@@ -16,13 +16,13 @@ pub struct RequestRun {
     #[serde(with = "As::<CountIs>")]
     pub requests: Comparison,
     /// Allowed statuses or failures, such as `200` or `timeout`. Default: any.
-    #[serde(default, skip_serializing_if = "usual", with = "As::<NonEmptyList<String>>")]
+    #[serde(default, skip_serializing_if = "is_default", with = "As::<NonEmptyList<String>>")]
     pub status: Vec<String>,
     /// Backends that may serve the requests. Default: any.
-    #[serde(default, skip_serializing_if = "usual", with = "As::<RawNames>")]
+    #[serde(default, skip_serializing_if = "is_default", with = "As::<RawNames>")]
     pub backend: Vec<Located<String>>,
     /// Databases that may serve the requests. Default: any.
-    #[serde(default, skip_serializing_if = "usual", with = "As::<RawNames>")]
+    #[serde(default, skip_serializing_if = "is_default", with = "As::<RawNames>")]
     pub database: Vec<Located<String>>,
     /// Condition on each request's time to its response or failure: `< 1s`. Default: any.
     pub latency: Option<TimeIs>,
@@ -42,7 +42,7 @@ impl fmt::Display for RequestRun {
                 with.push(format!("{key} {list}"));
             }
         }
-        with.extend(self.latency.iter().map(|stall| format!("latency {stall}")));
+        with.extend(self.latency.iter().map(|latency| format!("latency {latency}")));
         let what = if with.is_empty() {
             "of any kind".to_owned()
         } else {

@@ -117,10 +117,10 @@ pub(super) fn into_action(RawDiskFault { common, own }: RawDiskFault) -> StepAct
             Effect::Slow(time) => disk::DiskEffect::Delay(time.0),
             Effect::Errors(errno) => disk::DiskEffect::Errno(errno.0),
             Effect::Full(_) => disk::DiskEffect::Errno(ENOSPC),
-            Effect::Corrupt(wrong) => disk::DiskEffect::Corrupt {
-                filling: wrong.filling.unwrap_or(ByteFilling::Random),
-                occurrences_max: wrong.occurrences.map_or(1, u32::from),
-                length_max: wrong.length.map_or(1, u32::from),
+            Effect::Corrupt(corruption) => disk::DiskEffect::Corrupt {
+                filling: corruption.filling.unwrap_or(ByteFilling::Random),
+                occurrences_max: corruption.occurrences.map_or(1, u32::from),
+                length_max: corruption.length.map_or(1, u32::from),
             },
         },
         hit: Default::default(),
@@ -128,13 +128,13 @@ pub(super) fn into_action(RawDiskFault { common, own }: RawDiskFault) -> StepAct
     StepAction::on_hosts(HostFault::Disk(vec![rule]), common.target.0)
 }
 
-pub(super) fn to_raw(of: RawNames, rule: &disk::DiskRule) -> RawDiskFault {
+pub(super) fn to_raw(target: RawNames, rule: &disk::DiskRule) -> RawDiskFault {
     MergedFields {
         common: DiskSelector {
             percent: non_default(1.0, rule.probability, Share),
             path: rule.path.clone(),
             operations: NonEmptyList::new(rule.operations.clone()),
-            target: of,
+            target,
         },
         own: match rule.effect {
             disk::DiskEffect::Delay(time) => Effect::Slow(Time(time)),

@@ -49,11 +49,11 @@ impl RawStressFault {
         StepAction::on_hosts(HostFault::Stress(vec![stressor]), self.target.0)
     }
 
-    pub(super) fn new(of: RawNames, stressor: &CpuLoad) -> Self {
+    pub(super) fn new(target: RawNames, stressor: &CpuLoad) -> Self {
         Self {
             cpu: BusyLoops(stressor.workers),
             load: non_default(1.0, stressor.load, Share),
-            target: of,
+            target,
         }
     }
 }
@@ -82,11 +82,11 @@ impl RawClockFault {
         Ok(StepAction::on_hosts(HostFault::Clock(skew), self.target.0))
     }
 
-    pub(super) fn new(of: RawNames, skew: ClockSkew) -> Self {
+    pub(super) fn new(target: RawNames, skew: ClockSkew) -> Self {
         Self {
             offset: Some(Offset(skew.offset_ns)),
             drift: non_default(0.0, skew.drift_ppm, Drift),
-            target: of,
+            target,
         }
     }
 }
@@ -105,8 +105,8 @@ pub(in crate::file) struct RawDnsFault {
 impl RawDnsFault {
     pub(super) fn into_action(self) -> Result<StepAction, InvalidValue> {
         let patterns = self.names.map(RawNames::texts).unwrap_or_default();
-        let is_good = |one: &&String| one.find('*').is_none_or(|at| at + 1 == one.len());
-        if let Some(bad) = patterns.iter().find(|one| !is_good(one)) {
+        let is_valid = |one: &&String| one.find('*').is_none_or(|at| at + 1 == one.len());
+        if let Some(bad) = patterns.iter().find(|one| !is_valid(one)) {
             let message = format!("invalid pattern `{bad}`: * must be the last character");
             return Err(InvalidValue::new(message, "write for example `postgres*`"));
         }
@@ -114,7 +114,7 @@ impl RawDnsFault {
         Ok(StepAction::on_hosts(HostFault::Dns(vec![rule]), self.target.0))
     }
 
-    pub(super) fn new(of: RawNames, rule: &dns::DnsRule) -> Self {
-        Self { respond: rule.effect, names: NonEmptyList::new(located(&rule.patterns)), target: of }
+    pub(super) fn new(target: RawNames, rule: &dns::DnsRule) -> Self {
+        Self { respond: rule.effect, names: NonEmptyList::new(located(&rule.patterns)), target }
     }
 }

@@ -8,7 +8,7 @@ use squall_fault::http::{self, HttpMatch, HttpRule, MessageSide};
 use squall_yaml::{InvalidValue, OrderedMap};
 
 use super::StepAction;
-use crate::file::values::{BoundedInteger, RawNames, non_default, usual};
+use crate::file::values::{BoundedInteger, RawNames, is_default, non_default};
 use crate::units::{Share, Time};
 
 type Status = BoundedInteger<100, 599>;
@@ -28,16 +28,16 @@ pub(in crate::file) struct RawHttpFault {
     /// Match only responses with this status. Requires `side: response`. Default: any status.
     status: Option<Status>,
     /// Match only requests with these header values. Default: any headers.
-    #[serde(default, skip_serializing_if = "usual")]
+    #[serde(default, skip_serializing_if = "is_default")]
     request_headers: Pairs,
     /// Match only responses with these header values. Requires `side: response`. Default: any
     /// headers.
-    #[serde(default, skip_serializing_if = "usual")]
+    #[serde(default, skip_serializing_if = "is_default")]
     response_headers: Pairs,
     /// Percentage of matching messages that are affected. Default: 100%.
     percent: Option<Share>,
     /// Close the connection instead of delivering the message. Default: false.
-    #[serde(default, skip_serializing_if = "usual")]
+    #[serde(default, skip_serializing_if = "is_default")]
     abort: bool,
     /// Delay the message by this duration. Default: no delay.
     delay: Option<Time>,
@@ -45,10 +45,10 @@ pub(in crate::file) struct RawHttpFault {
     /// Default: none.
     respond: Option<Status>,
     /// Parts of the message to replace. Default: none.
-    #[serde(default, skip_serializing_if = "usual")]
+    #[serde(default, skip_serializing_if = "is_default")]
     replace: Parts,
     /// Parts to add to the message. A JSON `body` is merged into the existing body. Default: none.
-    #[serde(default, skip_serializing_if = "usual")]
+    #[serde(default, skip_serializing_if = "is_default")]
     patch: Parts,
     /// Services, containers, pods or roles that receive the affected requests.
     target: RawNames,
@@ -67,10 +67,10 @@ struct Parts {
     /// Message body.
     body: Option<String>,
     /// Query parameters of the request, by name.
-    #[serde(skip_serializing_if = "usual")]
+    #[serde(skip_serializing_if = "is_default")]
     queries: Pairs,
     /// Message headers, by name.
-    #[serde(skip_serializing_if = "usual")]
+    #[serde(skip_serializing_if = "is_default")]
     headers: Pairs,
 }
 
@@ -112,8 +112,8 @@ impl From<http::MessageParts> for Parts {
 impl RawHttpFault {
     pub(super) fn into_action(self) -> Result<StepAction, InvalidValue> {
         let side = self.side.unwrap_or(MessageSide::Request);
-        let shows_responses = self.status.is_some() || !self.response_headers.0.is_empty();
-        if side == MessageSide::Request && shows_responses {
+        let matches_responses = self.status.is_some() || !self.response_headers.0.is_empty();
+        if side == MessageSide::Request && matches_responses {
             let message = "`status` and `response_headers` only match responses";
             return Err(InvalidValue::new(message, "write `side: response`"));
         }
@@ -150,7 +150,7 @@ impl RawHttpFault {
         Ok(StepAction::on_hosts(HostFault::Http(vec![rule]), self.target.0))
     }
 
-    pub(super) fn new(of: RawNames, rule: &HttpRule) -> Self {
+    pub(super) fn new(target: RawNames, rule: &HttpRule) -> Self {
         let HttpRule { matches, effect, .. } = rule.clone();
         Self {
             // Only Istio documents omit the port, and those are serialized from their source.
@@ -167,7 +167,7 @@ impl RawHttpFault {
             respond: status(effect.respond),
             replace: effect.replace.into(),
             patch: effect.patch.into(),
-            target: of,
+            target,
         }
     }
 

@@ -23,8 +23,8 @@ pub type LinkEnd = Option<Vec<Located<String>>>;
 
 impl Links {
     /// Selects the links from one end to the other, in that direction only.
-    pub fn one_way(from: LinkEnd, towards: LinkEnd) -> Self {
-        Self { from, to: towards, both_ways: false }
+    pub fn one_way(from: LinkEnd, to: LinkEnd) -> Self {
+        Self { from, to, both_ways: false }
     }
 
     pub fn between(one: LinkEnd, other: LinkEnd) -> Self {
@@ -58,8 +58,8 @@ pub(super) fn all_links(names: RawNames) -> Links {
     Links::between(None, Some(names.0))
 }
 
-pub(super) fn selected_links(reach: RawLinks) -> Result<Links, InvalidValue> {
-    match reach {
+pub(super) fn selected_links(links: RawLinks) -> Result<Links, InvalidValue> {
+    match links {
         Either::Left(names) => Ok(all_links(names)),
         Either::Right(ends) => ends.try_into(),
     }
@@ -90,13 +90,13 @@ impl TryFrom<RawLinkEnds> for Links {
     fn try_from(ends: RawLinkEnds) -> Result<Self, InvalidValue> {
         let names = |names: RawNames| names.0;
         match (ends.target, ends.from, ends.to, ends.between, ends.and) {
-            (Some(of), None, None, None, None) => Ok(all_links(of)),
+            (Some(target), None, None, None, None) => Ok(all_links(target)),
             (None, None, None, Some(between), Some(and)) => {
                 Ok(Self::between(Some(between.0), Some(and.0)))
             }
             (None, None, None, Some(pair), None) if pair.0.len() > 1 => between_pair(pair),
-            (None, from, towards, None, None) if from.is_some() || towards.is_some() => {
-                Ok(Self::one_way(from.map(names), towards.map(names)))
+            (None, from, to, None, None) if from.is_some() || to.is_some() => {
+                Ok(Self::one_way(from.map(names), to.map(names)))
             }
             _ => Err(InvalidValue::new(
                 "the keys that select the network links are missing or conflict",
@@ -109,12 +109,12 @@ impl TryFrom<RawLinkEnds> for Links {
 impl From<&Links> for RawLinkEnds {
     fn from(links: &Links) -> Self {
         let names = |names: &LinkEnd| names.clone().map(NonEmptyList);
-        let (from, towards) = (names(&links.from), names(&links.to));
+        let (from, to) = (names(&links.from), names(&links.to));
         let mut ends = Self::default();
-        match (from, towards, links.both_ways) {
-            (None, of, true) | (of, None, true) => ends.target = of,
+        match (from, to, links.both_ways) {
+            (None, target, true) | (target, None, true) => ends.target = target,
             (between, and, true) => (ends.between, ends.and) = (between, and),
-            (from, towards, false) => (ends.from, ends.to) = (from, towards),
+            (from, to, false) => (ends.from, ends.to) = (from, to),
         }
         ends
     }
@@ -124,7 +124,7 @@ impl From<&Links> for RawLinks {
     fn from(links: &Links) -> Self {
         let ends = RawLinkEnds::from(links);
         match ends.target {
-            Some(of) => Self::Left(of),
+            Some(target) => Self::Left(target),
             None => Self::Right(ends),
         }
     }

@@ -44,7 +44,7 @@ impl TargetLookup<'_> {
     /// Checks that the service exists.
     fn service(&mut self, service: &Located<ServiceRef>) {
         let ServiceRef { name, namespace } = &service.value;
-        let namespace = namespace.as_deref().unwrap_or(self.home);
+        let namespace = namespace.as_deref().unwrap_or(self.namespace);
         let full = format!("{name}.{namespace}.svc.cluster.local");
         let names = &self.outline.names;
         if !names.contains(name) && !names.contains(&full) {
@@ -55,7 +55,7 @@ impl TargetLookup<'_> {
     }
 
     fn name(&mut self, name: &Located<String>) {
-        if !self.clients.contains(&name.value) && !self.is_there(&name.value) {
+        if !self.clients.contains(&name.value) && !self.is_host(&name.value) {
             let mut known = self.outline.unit_names();
             known.extend(self.clients.iter().map(String::as_str));
             let message = format!("no service, container or client is named `{}`", name.value);
@@ -64,7 +64,7 @@ impl TargetLookup<'_> {
     }
 
     /// Returns true if `name` is a service, a container or a container's address.
-    fn is_there(&self, name: &str) -> bool {
+    fn is_host(&self, name: &str) -> bool {
         let is_address = self.outline.addresses.iter().any(|address| address == name);
         self.outline.is_target(name) || is_address
     }
@@ -72,9 +72,9 @@ impl TargetLookup<'_> {
     fn selection(&mut self, selection: &PodSelection) {
         let (selector, members) = (&selection.selector, &self.outline.members);
         let known: BTreeSet<&String> = members.iter().flat_map(|m| &m.namespaces).collect();
-        let of_pods = selector.pods.0.iter().map(|(namespace, _)| namespace);
-        let mut named = selector.namespaces.iter().chain(of_pods);
-        let matches = |member: &SelectablePod| selector.matches(member, self.home);
+        let pod_namespaces = selector.pods.0.iter().map(|(namespace, _)| namespace);
+        let mut named = selector.namespaces.iter().chain(pod_namespaces);
+        let matches = |member: &SelectablePod| selector.matches(member, self.namespace);
         if let Some(namespace) = named.find(|namespace| !known.contains(&namespace.value))
             && !members.iter().any(matches)
         {
@@ -88,7 +88,7 @@ impl TargetLookup<'_> {
         let mut selector = selector.clone();
         selector.pod_phase_selectors.clear();
         let members = members.iter();
-        let chosen = members.filter(|member| selector.matches(member, self.home));
+        let chosen = members.filter(|member| selector.matches(member, self.namespace));
         let chosen: Vec<&SelectablePod> = chosen.collect();
         if chosen.is_empty() {
             let members = self.outline.members.iter();
@@ -96,8 +96,9 @@ impl TargetLookup<'_> {
             let labels = self.outline.terms.labels;
             let mut help = format!("there are {}; {labels}", names.join(", "));
             if selector.namespaces.is_empty() && selector.pods.0.is_empty() {
-                let home = self.home;
-                help = format!("without `namespaces`, it searches the namespace {home}; {help}");
+                let namespace = self.namespace;
+                help =
+                    format!("without `namespaces`, it searches the namespace {namespace}; {help}");
             }
             self.problems.add_with_help(selector.line, "the selector matches no pods", help);
             return;

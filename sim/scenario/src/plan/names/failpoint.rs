@@ -7,7 +7,7 @@ use crate::file::{EVENT_CONTAINER, EVENT_PEER, FailpointEvent, Located, Scenario
 
 impl TargetLookup<'_> {
     pub(super) fn step(&mut self, step: &ScenarioStep) {
-        let Some(failpoint) = &step.when else { return self.act(&step.action) };
+        let Some(failpoint) = &step.when else { return self.action(&step.action) };
         let target = &failpoint.target;
         let observed: Vec<Located<String>> = if target.value.contains('*') {
             self.pattern(target);
@@ -39,7 +39,7 @@ impl TargetLookup<'_> {
                 name.clone_from(&failpoint.peer().unwrap_or(first).value);
             }
         }
-        self.act(&action);
+        self.action(&action);
     }
 
     /// Reports a target that is emulated, although `feature` works only in guests.
