@@ -113,8 +113,8 @@ fn add_drivers(scenario: &mut Scenario, template: &TestTemplate, random: &mut Se
     }
     let mut start = Duration::ZERO;
     for (length, phase) in &mut phases {
-        let own = steps.extract_if(.., |step| step.at < start + *length);
-        phase.steps.extend(own.map(|step| ScenarioStep { at: step.at - start, ..step }));
+        let in_phase = steps.extract_if(.., |step| step.at < start + *length);
+        phase.steps.extend(in_phase.map(|step| ScenarioStep { at: step.at - start, ..step }));
         phase.steps.sort_by_key(|step| step.at);
         start += *length;
     }

@@ -62,7 +62,7 @@ pub(crate) fn generate_failpoint(
         && slot.duration >= RESTART_SLOT_MIN
         && (!has_steady || random.chance(RESTART_PROBABILITY));
     let count = |count: &EventCount| if restarts { count.startup } else { count.steady };
-    let classes = events.classes.iter().map(|(class, own)| (class, count(own)));
+    let classes = events.classes.iter().map(|(class, counts)| (class, count(counts)));
     let classes: Vec<_> = classes.filter(|(_, count)| *count > 0).collect();
     let Some((class, count)) = choose_class(&classes, random) else { return Vec::new() };
     let (action, stall, duration) = choose_action(class, slot, random);
@@ -72,14 +72,14 @@ pub(crate) fn generate_failpoint(
         step.at += DOWNTIME / 10;
     }
     let busy = latest_end(&step) + stall.unwrap_or_default() - slot.at;
-    let room = slot.duration.checked_sub(busy).filter(|room| *room >= WINDOW_MIN);
-    let Some(room) = room else { return Vec::new() };
+    let available = slot.duration.checked_sub(busy).filter(|available| *available >= WINDOW_MIN);
+    let Some(available) = available else { return Vec::new() };
     let (within, expected) = if restarts {
-        (room.min(DOWNTIME + STARTUP_WINDOW), count)
+        (available.min(DOWNTIME + STARTUP_WINDOW), count)
     } else {
         let rate = count as f64 / events.steady_time.as_secs_f64().max(1.0);
         let needed = Duration::from_millis((1_000.0 * WINDOW_EVENTS / rate) as u64);
-        let within = needed.max(STEADY_WINDOW_MIN).min(room);
+        let within = needed.max(STEADY_WINDOW_MIN).min(available);
         (within, (rate * within.as_secs_f64() / 2.0) as u64)
     };
     // Recovery uses files that the first startup does not.
@@ -134,14 +134,15 @@ fn choose_class<'a>(
         _ => 1.0,
     };
     let chosen = choose_weighted(&kinds, kind_weight, random)?;
-    let own: Vec<_> = classes.iter().copied().filter(|(class, _)| kind(class) == chosen).collect();
+    let counts: Vec<_> =
+        classes.iter().copied().filter(|(class, _)| kind(class) == chosen).collect();
     let is_commit =
         matches!(chosen, Some(SyscallClass::Sync | SyscallClass::Write)) && random.coin();
     let weight = |&(_, count): &(_, u64)| {
         let root = (count as f64).sqrt();
         if is_commit { root } else { root.recip() }
     };
-    choose_weighted(&own, weight, random)
+    choose_weighted(&counts, weight, random)
 }
 
 fn choose_weighted<T: Copy>(

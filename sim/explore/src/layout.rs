@@ -72,11 +72,11 @@ impl SystemLayout {
 
     /// Returns a link end with these containers, plus the clients that send requests only to them.
     pub fn with_clients(&self, containers: Vec<String>) -> LinkEnd {
-        let is_here = |client: &&ClientLayout| {
-            let mut asked = client.targets.iter();
-            !client.targets.is_empty() && asked.all(|container| containers.contains(container))
+        let is_included = |client: &&ClientLayout| {
+            let mut targets = client.targets.iter();
+            !client.targets.is_empty() && targets.all(|container| containers.contains(container))
         };
-        let clients = self.clients.iter().filter(is_here).map(|client| client.name.clone());
+        let clients = self.clients.iter().filter(is_included).map(|client| client.name.clone());
         let names: Vec<String> = clients.collect();
         let names = containers.into_iter().chain(names);
         Some(names.map(Located::from).collect())
@@ -184,14 +184,14 @@ fn containers_on_port(plan: &ScenarioPlan, port: u16) -> Vec<String> {
     let PlannedSystem::Compose(system) = &plan.cluster else {
         return Vec::new(); // pods change at run time
     };
-    let mut asked = Vec::new();
+    let mut targets = Vec::new();
     for container in &system.containers {
         let mut published = container.published.iter();
         let unit = plan.outline.unit(&container.service.name);
-        if published.any(|own| own.host.port() == port) {
+        if published.any(|it| it.host.port() == port) {
             let pods = unit.into_iter().flat_map(|unit| &unit.pods);
-            asked.extend(pods.skip(container.number as usize - 1).take(1).cloned());
+            targets.extend(pods.skip(container.number as usize - 1).take(1).cloned());
         }
     }
-    asked
+    targets
 }

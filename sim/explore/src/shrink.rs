@@ -126,8 +126,8 @@ impl<'a> Shrinker<'a> {
     /// Records the failed checks of a run.
     pub fn record(&mut self, id: RunId, failures: impl IntoIterator<Item = CheckFailure>) {
         let goal = &self.goal.failure.signature;
-        let own = failures.into_iter().filter(|one| one.signature.check == goal.check);
-        self.state.record(id, own.min_by_key(|one| !one.signature.preserves(goal)));
+        let matching = failures.into_iter().filter(|one| one.signature.check == goal.check);
+        self.state.record(id, matching.min_by_key(|one| !one.signature.preserves(goal)));
     }
 
     /// Returns the result as of the last call of [`Self::next_runs`].

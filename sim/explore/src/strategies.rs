@@ -124,8 +124,8 @@ pub fn load(
     let parse = |url: &&str| HttpUrl::parse(url).unwrap_or_else(|why| panic!("`{url}`: {why}"));
     let urls: Vec<HttpUrl> = urls.iter().map(parse).collect();
     let client = (select(urls), select(methods.to_vec()), pace(), 1..=4_u32);
-    vec(client, clients).prop_map(|drawn| {
-        let numbered = drawn.into_iter().zip(1..);
+    vec(client, clients).prop_map(|values| {
+        let numbered = values.into_iter().zip(1..);
         let client = |((url, method, pace, users), number)| ScenarioClient {
             users: match pace {
                 RequestPace::Open { .. } => 1,

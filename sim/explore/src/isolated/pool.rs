@@ -61,8 +61,8 @@ struct Child<K> {
     deadline: Instant,
     /// The pipe that carries the result. Only the child holds the write end, so EOF means that the
     /// child has exited.
-    value: Source,
-    output: Source,
+    value: PipeReader,
+    output: PipeReader,
 }
 
 impl<K, T> ChildPool<K, T> {
@@ -102,15 +102,15 @@ impl<K, T: Serialize + DeserializeOwned> ChildPool<K, T> {
     pub(super) fn spawn(&mut self, key: K, work: impl FnOnce() -> T) -> Result<Pid, ForkError> {
         // The child would inherit unflushed output and write it again.
         io::stdout().flush().map_err(system("write"))?;
-        let _alone =
+        let _guard =
             if self.is_in_test { Some(FORKING.lock()) } else { check_threads().map(|()| None)? };
-        let (value, value_in) = pipe()?;
-        let (message, output_writer) = pipe()?;
+        let (value, value_writer) = pipe()?;
+        let (output, output_writer) = pipe()?;
         let deadline = Instant::now() + self.limits.real_time;
         let output_fd = (!self.is_in_test).then_some(output_writer.as_fd());
         let pid = sys::fork(output_fd, self.limits.memory_bytes, || {
             let value = work();
-            let mut out = io::BufWriter::new(File::from(value_in));
+            let mut out = io::BufWriter::new(File::from(value_writer));
             let sent = serde_json::to_writer(&mut out, &value)
                 .map_err(io::Error::from)
                 .and_then(|()| out.flush());
@@ -125,8 +125,8 @@ impl<K, T: Serialize + DeserializeOwned> ChildPool<K, T> {
             key,
             pid,
             deadline,
-            value: Source::new(value, usize::MAX),
-            output: Source::new(message, OUTPUT_BYTES_MAX),
+            value: PipeReader::new(value, usize::MAX),
+            output: PipeReader::new(output, OUTPUT_BYTES_MAX),
         });
         Ok(pid)
     }
@@ -223,7 +223,7 @@ impl<K, T: Serialize + DeserializeOwned> ChildPool<K, T> {
         let status = reap(child.pid).map_err(system("wait for a child"))?;
         child.output.read().map_err(system("read from a child"))?;
         let mut message = child.output.text();
-        let bytes: Vec<u8> = child.value.kept.into();
+        let bytes: Vec<u8> = child.value.buffer.into();
         let failure = match (status.exit_status(), status.terminating_signal()) {
             (Some(0), _) => match serde_json::from_slice(&bytes) {
                 Ok(value) => return Ok(PoolEvent::Ended(child.key, ChildOutcome::Value(value))),
@@ -276,16 +276,16 @@ fn reap(pid: Pid) -> io::Result<WaitStatus> {
 
 /// The non-blocking read end of a pipe from a child, with its buffered data.
 #[derive(Debug)]
-struct Source {
+struct PipeReader {
     file: File,
-    kept: VecDeque<u8>,
-    kept_max: usize,
+    buffer: VecDeque<u8>,
+    capacity: usize,
     has_ended: bool,
 }
 
-impl Source {
-    fn new(fd: OwnedFd, kept_max: usize) -> Self {
-        Self { file: fd.into(), kept: VecDeque::new(), kept_max, has_ended: false }
+impl PipeReader {
+    fn new(fd: OwnedFd, capacity: usize) -> Self {
+        Self { file: fd.into(), buffer: VecDeque::new(), capacity, has_ended: false }
     }
 
     fn poll_fd(&self) -> PollFd<'_> {
@@ -293,17 +293,17 @@ impl Source {
     }
 
     fn read(&mut self) -> io::Result<()> {
-        let mut buffer = [0; 16 * 1024];
+        let mut chunk = [0; 16 * 1024];
         loop {
-            match self.file.read(&mut buffer) {
+            match self.file.read(&mut chunk) {
                 Ok(0) => {
                     self.has_ended = true;
                     return Ok(());
                 }
                 Ok(length) => {
-                    self.kept.extend(&buffer[..length]);
-                    let surplus = self.kept.len().saturating_sub(self.kept_max);
-                    self.kept.drain(..surplus);
+                    self.buffer.extend(&chunk[..length]);
+                    let surplus = self.buffer.len().saturating_sub(self.capacity);
+                    self.buffer.drain(..surplus);
                 }
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => return Ok(()),
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
@@ -313,7 +313,7 @@ impl Source {
     }
 
     fn text(mut self) -> String {
-        String::from_utf8_lossy(self.kept.make_contiguous()).into_owned()
+        String::from_utf8_lossy(self.buffer.make_contiguous()).into_owned()
     }
 }
 
@@ -328,7 +328,7 @@ fn pipe() -> Result<(OwnedFd, OwnedFd), ForkError> {
 }
 
 /// How long to wait for an exited thread to disappear from `/proc/self/task`.
-const ENDING_MAX: Duration = Duration::from_millis(200);
+const THREAD_EXIT_TIMEOUT: Duration = Duration::from_millis(200);
 
 /// Returns an error if the process has more than one thread.
 fn check_threads() -> Result<(), ForkError> {
@@ -337,7 +337,9 @@ fn check_threads() -> Result<(), ForkError> {
         let tasks = std::fs::read_dir("/proc/self/task").map_err(system("read /proc/self/task"))?;
         match tasks.count() {
             1 => return Ok(()),
-            count if started.elapsed() >= ENDING_MAX => return Err(ForkError::Threads { count }),
+            count if started.elapsed() >= THREAD_EXIT_TIMEOUT => {
+                return Err(ForkError::Threads { count });
+            }
             _ => {
                 let millisecond = Timespec { tv_sec: 0, tv_nsec: 1_000_000 };
                 let _ = poll(&mut [], Some(&millisecond));

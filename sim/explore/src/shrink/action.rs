@@ -4,8 +4,8 @@ use squall_fault::http::HttpMatch;
 use squall_fault::{Fault, HostFault};
 use squall_scenario::file::{FaultTargets, Links, StepAction};
 
-pub(super) fn parts(act: &StepAction) -> usize {
-    match act {
+pub(super) fn parts(action: &StepAction) -> usize {
+    match action {
         StepAction::Fault(_, FaultTargets::Hosts(names)) => names.len().max(1),
         StepAction::Fault(_, FaultTargets::Links(links)) => {
             let ends = [&links.from, &links.to];
@@ -20,19 +20,19 @@ pub(super) fn parts(act: &StepAction) -> usize {
     }
 }
 
-pub(super) fn strength(act: &StepAction) -> u128 {
-    act.fault().map_or(0, Fault::strength)
+pub(super) fn strength(action: &StepAction) -> u128 {
+    action.fault().map_or(0, Fault::strength)
 }
 
-pub(super) fn depends_on_chance(act: &StepAction) -> bool {
-    act.fault().is_some_and(Fault::depends_on_chance)
+pub(super) fn depends_on_chance(action: &StepAction) -> bool {
+    action.fault().is_some_and(Fault::depends_on_chance)
 }
 
 /// Returns the same fault with fewer targets, or without a percentage.
-pub(super) fn simpler(act: &StepAction) -> Vec<StepAction> {
-    let StepAction::Fault(fault, targets) = act else { return Vec::new() };
+pub(super) fn simpler(action: &StepAction) -> Vec<StepAction> {
+    let StepAction::Fault(fault, targets) = action else { return Vec::new() };
     let fewer: Vec<_> = match targets {
-        _ if act.resets_call() => Vec::new(),
+        _ if action.resets_call() => Vec::new(),
         FaultTargets::Hosts(names) => one_less(names).map(FaultTargets::Hosts).collect(),
         FaultTargets::Links(links) => {
             simpler_links(links).into_iter().map(FaultTargets::Links).collect()
@@ -53,15 +53,15 @@ fn without_percentage(fault: &Fault) -> Option<Fault> {
 }
 
 /// Returns weaker versions of a fault, weakest first.
-pub(super) fn weaker(act: &StepAction) -> Vec<StepAction> {
-    let StepAction::Fault(fault, targets) = act else { return Vec::new() };
+pub(super) fn weaker(action: &StepAction) -> Vec<StepAction> {
+    let StepAction::Fault(fault, targets) = action else { return Vec::new() };
     let weaker = fault.weaker(super::numbers::shorter).into_iter();
     weaker.map(|fault| StepAction::Fault(fault, targets.clone())).collect()
 }
 
 fn one_less<T: Clone>(names: &[T]) -> impl Iterator<Item = Vec<T>> {
-    let several = if names.len() > 1 { names.len() } else { 0 };
-    (0..several).rev().map(|at| {
+    let count = if names.len() > 1 { names.len() } else { 0 };
+    (0..count).rev().map(|at| {
         let mut fewer = names.to_vec();
         fewer.remove(at);
         fewer

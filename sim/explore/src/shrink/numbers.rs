@@ -37,11 +37,11 @@ pub(super) fn reduce(search: &mut ShrinkSearch<'_>) {
     for (phase, step) in structure::step_indices(&search.best) {
         search.simplify(
             |scenario| {
-                let lasts = scenario.phases[phase].steps[step].duration;
-                let shorter = lasts.map(shorter).unwrap_or_default().into_iter();
-                shorter.filter(|lasts| *lasts >= FAULT_MIN).collect()
+                let duration = scenario.phases[phase].steps[step].duration;
+                let shorter = duration.map(shorter).unwrap_or_default().into_iter();
+                shorter.filter(|duration| *duration >= FAULT_MIN).collect()
             },
-            |scenario, lasts| scenario.phases[phase].steps[step].duration = Some(lasts),
+            |scenario, duration| scenario.phases[phase].steps[step].duration = Some(duration),
         );
         search.simplify(
             |scenario| shorter(scenario.phases[phase].steps[step].at),
@@ -49,7 +49,7 @@ pub(super) fn reduce(search: &mut ShrinkSearch<'_>) {
         );
         search.simplify(
             |scenario| action::weaker(&scenario.phases[phase].steps[step].action),
-            |scenario, act| scenario.phases[phase].steps[step].action = act,
+            |scenario, action| scenario.phases[phase].steps[step].action = action,
         );
     }
     search.try_change(|scenario| {
@@ -61,7 +61,7 @@ pub(super) fn reduce(search: &mut ShrinkSearch<'_>) {
 /// Returns shorter phase lengths, in time or in requests.
 fn shorter_length(length: &PhaseLength) -> Vec<PhaseLength> {
     match *length {
-        PhaseLength::For(lasts) => shorter(lasts).into_iter().map(PhaseLength::For).collect(),
+        PhaseLength::For(duration) => shorter(duration).into_iter().map(PhaseLength::For).collect(),
         PhaseLength::Requests(count) => {
             [count / 10, count / 4, count / 2, count * 3 / 4, count - 1]
                 .into_iter()
@@ -141,17 +141,18 @@ fn clients(search: &mut ShrinkSearch<'_>) {
 fn generated_workload(search: &mut ShrinkSearch<'_>) {
     let layout = search.goal.layout;
     let simpler = |scenario: &Scenario| {
-        let Some(own) = &scenario.generated_workload else { return Vec::new() };
-        let without = (0..own.maintenance.len()).map(|index| {
-            let mut workload = own.clone();
+        let Some(current) = &scenario.generated_workload else { return Vec::new() };
+        let without = (0..current.maintenance.len()).map(|index| {
+            let mut workload = current.clone();
             workload.maintenance.remove(index);
             workload
         });
-        let count = layout.concurrency(own) as u32;
+        let count = layout.concurrency(current) as u32;
         let fewer = [1, count.div_ceil(2), count - 1].into_iter().filter(|it| *it > 0);
-        let fewer = fewer.map(|count| own.with_concurrency(count));
-        let slower = longer_periods(own.interval()).into_iter();
-        let slower = slower.map(|it| GeneratedWorkload { rate: Some(it.into()), ..own.clone() });
+        let fewer = fewer.map(|count| current.with_concurrency(count));
+        let slower = longer_periods(current.interval()).into_iter();
+        let slower =
+            slower.map(|it| GeneratedWorkload { rate: Some(it.into()), ..current.clone() });
         without.chain(fewer).chain(slower).collect()
     };
     search.simplify(simpler, |scenario, it| scenario.generated_workload = Some(it));

@@ -230,7 +230,7 @@ impl<'a> ShrinkSearch<'a> {
     fn is_harsher(&self, candidate: &Scenario) -> bool {
         let left = timing::time_to_recover(candidate, &self.goal.failure.signature.check);
         timing::max_concurrent(candidate) > timing::max_concurrent(&self.best)
-            || left.zip(self.state.time_to_recover).is_some_and(|(left, had)| left < had)
+            || left.zip(self.state.time_to_recover).is_some_and(|(left, original)| left < original)
     }
 
     /// Returns true if the candidate lacks a command on which the failing property may depend: an
@@ -254,7 +254,7 @@ impl<'a> ShrinkSearch<'a> {
         let mut setup = all[..failing.unwrap_or(all.len())].iter().copied().filter(is_setup);
         setup.any(|exec| {
             let mut kept = candidate.exec_commands();
-            !kept.any(|own| own.target.value == exec.target.value && own.command == exec.command)
+            !kept.any(|it| it.target.value == exec.target.value && it.command == exec.command)
         })
     }
 

@@ -41,11 +41,11 @@ pub struct ScenarioSize {
 
 impl ScenarioSize {
     /// Measures a scenario.
-    pub fn new(scenario: &Scenario, facts: &SystemLayout) -> Self {
+    pub fn new(scenario: &Scenario, layout: &SystemLayout) -> Self {
         let phases = &scenario.phases;
         let steps = || scenario.steps();
         let timeline = Timeline::new(scenario);
-        let containers = facts.services.iter().map(|service| {
+        let containers = layout.services.iter().map(|service| {
             let system = &scenario.system;
             if system.exclude.iter().any(|name| name.value == service.name) {
                 return 0;
@@ -60,7 +60,7 @@ impl ScenarioSize {
             phases: phases.len(),
             containers: containers.sum(),
             clients: scenario.clients.len()
-                + generated.map_or(0, |it| facts.concurrency(it) + it.maintenance.len()),
+                + generated.map_or(0, |it| layout.concurrency(it) + it.maintenance.len()),
             checks: expectations + scenario.invariants.len() + scenario.properties.len(),
             preemptions: scenario.system.preemptions.as_ref().map_or(usize::MAX, Vec::len),
             random_faults: steps().filter(|step| action::depends_on_chance(&step.action)).count(),
@@ -97,7 +97,7 @@ impl fmt::Display for ScenarioSize {
     }
 }
 
-fn count(number: u128, of: &str) -> String {
+fn count(number: u128, noun: &str) -> String {
     let plural = if number == 1 { "" } else { "s" };
-    format!("{number} {of}{plural}")
+    format!("{number} {noun}{plural}")
 }

@@ -105,13 +105,13 @@ fn delaying_faults(search: &mut ShrinkSearch<'_>) {
     let candidates = |scenario: &Scenario| {
         let mut all = Vec::new();
         let phases = scenario.phases.iter().enumerate();
-        for (phase, own) in phases.filter(|(_, own)| own.length.workload().is_some()) {
-            for (step, pair) in own.steps.windows(2).enumerate() {
+        for (index, phase) in phases.filter(|(_, phase)| phase.length.workload().is_some()) {
+            for (step, pair) in phase.steps.windows(2).enumerate() {
                 let gap = pair[1].at.saturating_sub(pair[0].at);
                 if pair[0].action.is_fault() && !gap.is_zero() {
                     let shifts = [2, 3, 4, 1].map(|quarters| gap.as_millis() as u64 * quarters / 4);
                     all.extend(
-                        shifts.map(|shift_ms| (phase, step, Duration::from_millis(shift_ms))),
+                        shifts.map(|shift_ms| (index, step, Duration::from_millis(shift_ms))),
                     );
                 }
             }
@@ -150,11 +150,11 @@ fn clients(search: &mut ShrinkSearch<'_>) {
             scenario.phases.clone_from(&phases);
             let clients = &scenario.clients;
             for phase in &mut scenario.phases {
-                let is_there = |name: &String| clients.iter().any(|c| c.name.value == *name);
-                phase.load.retain(|(name, _)| is_there(name));
+                let exists = |name: &String| clients.iter().any(|c| c.name.value == *name);
+                phase.load.retain(|(name, _)| exists(name));
                 for step in &mut phase.steps {
                     if let StepAction::Load(loads) = &mut step.action {
-                        loads.retain(|(name, _)| is_there(name));
+                        loads.retain(|(name, _)| exists(name));
                     }
                 }
             }
@@ -171,10 +171,10 @@ fn services(search: &mut ShrinkSearch<'_>) {
     // Assertions come from workloads in any container.
     let has_commands = !hosts.is_empty() || search.best.provides_sdk();
     for service in &search.goal.layout.services {
-        let left_out = &search.best.system.exclude;
-        let is_left_out = |name: &String| left_out.iter().any(|one| one.value == *name);
-        let is_asked = !service.peers.iter().all(is_left_out);
-        if is_left_out(&service.name) {
+        let excluded = &search.best.system.exclude;
+        let is_excluded = |name: &String| excluded.iter().any(|one| one.value == *name);
+        let has_peers = !service.peers.iter().all(is_excluded);
+        if is_excluded(&service.name) {
             continue;
         }
         let is_host = hosts.iter().any(|host| *host == service.name || service.pods.contains(host));
@@ -182,12 +182,12 @@ fn services(search: &mut ShrinkSearch<'_>) {
         if generated.any(|it| it.service.value == service.name || it.is_node(&service.name)) {
             continue;
         }
-        let is_needed = is_host || ((is_asked || has_commands) && !search.is_caused_by_faults());
-        let without = |scenario: &mut Scenario| {
+        let is_needed = is_host || ((has_peers || has_commands) && !search.is_caused_by_faults());
+        let exclude = |scenario: &mut Scenario| {
             scenario.system.exclude.push(service.name.clone().into());
             scenario.system.scale.remove(&service.name);
         };
-        if is_needed || !search.try_change(without) {
+        if is_needed || !search.try_change(exclude) {
             search.try_change(|scenario| {
                 let scale = &mut scenario.system.scale;
                 scale.insert(service.name.clone(), 1.into());
@@ -213,8 +213,8 @@ fn reduce_preemptions(search: &mut ShrinkSearch<'_>) {
     if let Some([_, .., last]) = search.best.system.preemptions.as_deref() {
         // A single preemption at another point may suffice. Numbers refer to different points once
         // earlier preemptions are removed or the seed changes, so try both.
-        let (numbers, own) = (1..=*last, search.best.seed);
-        let seeds = [own].into_iter().chain((0..).map(Some).filter(|seed| *seed != own));
+        let (numbers, current) = (1..=*last, search.best.seed);
+        let seeds = [current].into_iter().chain((0..).map(Some).filter(|seed| *seed != current));
         let others = seeds.flat_map(|seed| numbers.clone().map(move |number| (seed, number)));
         others.take(OTHERS_MAX).any(|(seed, number)| {
             search.try_change(|scenario| {
@@ -229,7 +229,7 @@ fn simplify_steps(search: &mut ShrinkSearch<'_>) {
     for (phase, step) in step_indices(&search.best) {
         search.simplify(
             |scenario| action::simpler(&scenario.phases[phase].steps[step].action),
-            |scenario, act| scenario.phases[phase].steps[step].action = act,
+            |scenario, action| scenario.phases[phase].steps[step].action = action,
         );
     }
 }

@@ -13,21 +13,21 @@ const RECOVERY: Duration = Duration::from_secs(1);
 pub(super) fn max_concurrent(scenario: &Scenario) -> usize {
     let faults: Vec<(Duration, Duration)> =
         spans(scenario).filter_map(|span| Some((span.from, span.to?))).collect();
-    let there = |(at, _): &(Duration, Duration)| {
-        let now = |(from, to): &&(Duration, Duration)| from <= at && *at < *to + RECOVERY;
-        faults.iter().filter(now).count()
+    let active_at_start = |(at, _): &(Duration, Duration)| {
+        let is_active = |(from, to): &&(Duration, Duration)| from <= at && *at < *to + RECOVERY;
+        faults.iter().filter(is_active).count()
     };
-    faults.iter().map(there).max().unwrap_or(0)
+    faults.iter().map(active_at_start).max().unwrap_or(0)
 }
 
 /// Returns the time between the last step of earlier phases and the start of the failed
 /// expectation's phase. Returns `None` for an invariant, or if there are no such steps.
-pub(super) fn time_to_recover(scenario: &Scenario, breach: &FailedCheck) -> Option<Duration> {
-    let name = breach.phase.as_ref()?;
+pub(super) fn time_to_recover(scenario: &Scenario, check: &FailedCheck) -> Option<Duration> {
+    let name = check.phase.as_ref()?;
     let checked = scenario.phases.iter().position(|phase| phase.name.value == *name)?;
-    let begins: Duration = scenario.max_phase_durations()[..checked].iter().sum();
+    let phase_start: Duration = scenario.max_phase_durations()[..checked].iter().sum();
     let earlier = spans(scenario).filter(|span| span.phase < checked);
-    earlier.map(|span| begins.saturating_sub(span.to.unwrap_or(span.from))).min()
+    earlier.map(|span| phase_start.saturating_sub(span.to.unwrap_or(span.from))).min()
 }
 
 /// The time span of a step, relative to the start of the first phase.
@@ -42,11 +42,11 @@ fn spans(scenario: &Scenario) -> impl Iterator<Item = StepSpan> {
     let mut start = Duration::ZERO;
     let phases = scenario.phases.iter().zip(scenario.max_phase_durations()).enumerate();
     phases.flat_map(move |(number, (phase, longest))| {
-        let begins = start;
+        let phase_start = start;
         start += longest;
         phase.steps.iter().map(move |step| {
-            let from = begins + step.at;
-            StepSpan { phase: number, from, to: step.duration.map(|lasts| from + lasts) }
+            let from = phase_start + step.at;
+            StepSpan { phase: number, from, to: step.duration.map(|duration| from + duration) }
         })
     })
 }

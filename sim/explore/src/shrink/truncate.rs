@@ -127,8 +127,8 @@ fn truncate(scenario: &mut Scenario, end: ScenarioTime, later: LaterPhases) {
 
 /// Returns the end of the first fault that starts at or after `time`.
 fn end_of_next_fault(scenario: &Scenario, time: ScenarioTime) -> Option<ScenarioTime> {
-    let faults = scenario.phases.iter().enumerate().flat_map(|(phase, own)| {
-        let faults = own.steps.iter().filter(|step| step.action.is_fault());
+    let faults = scenario.phases.iter().enumerate().flat_map(|(phase, it)| {
+        let faults = it.steps.iter().filter(|step| step.action.is_fault());
         faults.map(move |step| (ScenarioTime { phase, offset: step.at }, step.duration))
     });
     let (start, duration) = faults.filter(|(start, _)| *start >= time).min()?;

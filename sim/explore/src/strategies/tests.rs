@@ -31,16 +31,16 @@ fn generated_fault_schedule_respects_configured_limits() {
         let down: Vec<_> = steps.iter().flat_map(down).collect();
         // At each fault start, at most two services are down, and none twice.
         for (_, from, _) in &down {
-            let at_once = down.iter().filter(|(_, at, end)| at <= from && from < end);
-            let mut names: Vec<&str> = at_once.map(|(name, ..)| name.as_str()).collect();
+            let concurrent = down.iter().filter(|(_, at, end)| at <= from && from < end);
+            let mut names: Vec<&str> = concurrent.map(|(name, ..)| name.as_str()).collect();
             names.sort_unstable();
             prop_assert!(names.len() <= 2, "{down:?}");
             prop_assert!(names.is_sorted_by(|one, other| one < other), "{down:?}");
         }
         for step in &steps {
-            let lasts = step.duration.unwrap();
-            prop_assert!(step.at + lasts <= Duration::from_secs(20), "{step:?}");
-            prop_assert!(lasts >= ms(LASTS_MIN_MS) && lasts <= Duration::from_secs(20) / 3);
+            let duration = step.duration.unwrap();
+            prop_assert!(step.at + duration <= Duration::from_secs(20), "{step:?}");
+            prop_assert!(duration >= ms(LASTS_MIN_MS) && duration <= Duration::from_secs(20) / 3);
             prop_assert!(step.action.can_be_undone());
         }
         Ok(())
@@ -98,13 +98,13 @@ fn failing_fault_schedule_shrinks_to_the_one_fault_that_causes_the_failure() {
 
 #[test]
 fn same_seed_generates_same_cases() {
-    let draw = |seed| {
+    let generate = |seed| {
         let mut runner = TestRunner::new(config(1, seed));
         let strategy = (faults(budget()), load(&["http://a/"], &[Method::GET], 1..=3));
         format!("{:?}", strategy.new_tree(&mut runner).unwrap().current())
     };
-    assert_eq!(draw(1), draw(1));
-    assert_ne!(draw(1), draw(2));
+    assert_eq!(generate(1), generate(1));
+    assert_ne!(generate(1), generate(2));
 }
 
 #[test]

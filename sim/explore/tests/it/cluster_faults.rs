@@ -307,12 +307,12 @@ fn is_kill(step: &ScenarioStep) -> bool {
     step.action.fault() == Some(&ProcessAction::Kill.into())
 }
 
-fn lasts(step: &ScenarioStep) -> Duration {
+fn duration(step: &ScenarioStep) -> Duration {
     step.duration.unwrap_or_default()
 }
 
 fn has_overlap(steps: &[ScenarioStep]) -> bool {
-    steps.windows(2).any(|pair| pair[1].at < pair[0].at + lasts(&pair[0]))
+    steps.windows(2).any(|pair| pair[1].at < pair[0].at + duration(&pair[0]))
 }
 
 #[test]
@@ -321,7 +321,7 @@ fn whole_model_often_has_each_kind_and_pair_that_a_published_bug_needs() {
     let is_stall = |effect| matches!(effect, DiskEffect::Delay(time) if time.as_secs() >= 3);
     assert_share(&all, 15, |steps| steps.iter().filter_map(disk_effect).any(is_stall));
     let is_long_partition =
-        |it: &ScenarioStep| replica_sides(it).is_some() && lasts(it).as_secs() >= 3;
+        |it: &ScenarioStep| replica_sides(it).is_some() && duration(it).as_secs() >= 3;
     assert_share(&all, 12, |steps| steps.iter().any(is_long_partition));
     assert_share(&all, 10, |steps| has_partition(steps, [1, 2], true) && steps.iter().any(is_kill));
     let has = |steps: &[ScenarioStep], fault: Fault| {
@@ -331,17 +331,17 @@ fn whole_model_often_has_each_kind_and_pair_that_a_published_bug_needs() {
     assert_share(&all, 15, |steps| steps.iter().any(|it| it.when.is_some() && is_kill(it)));
     assert_share(&all, 5, |steps| {
         let mut stalls =
-            steps.iter().filter(|it| disk_effect(it).is_some() && lasts(it).as_millis() == 250);
-        stalls.any(|it| steps.iter().any(|next| is_kill(next) && next.at == it.at + lasts(it)))
+            steps.iter().filter(|it| disk_effect(it).is_some() && duration(it).as_millis() == 250);
+        stalls.any(|it| steps.iter().any(|next| is_kill(next) && next.at == it.at + duration(it)))
     });
 }
 
 #[test]
 fn background_fault_spans_other_faults_unless_the_budget_limits_their_number() {
     let spans_kill = |steps: &[ScenarioStep], test: fn(&ScenarioStep) -> bool| {
-        let mut long = steps.iter().filter(|it| test(it) && lasts(it).as_secs() > 10);
+        let mut long = steps.iter().filter(|it| test(it) && duration(it).as_secs() > 10);
         long.any(|it| {
-            steps.iter().any(|one| is_kill(one) && (it.at..it.at + lasts(it)).contains(&one.at))
+            steps.iter().any(|one| is_kill(one) && (it.at..it.at + duration(it)).contains(&one.at))
         })
     };
     let is_stress =
@@ -363,9 +363,9 @@ fn background_fault_spans_other_faults_unless_the_budget_limits_their_number() {
 #[test]
 fn seed_selects_the_density_unless_the_phase_tests_availability() {
     let all = schedules(&cluster(3), "faults: kill");
-    assert_share(&all, 45, |steps| steps.iter().all(|step| lasts(step).as_secs() <= 3));
-    assert_share(&all, 5, |steps| steps.iter().all(|step| lasts(step).as_millis() <= 1_000));
-    assert_share(&all, 3, |steps| steps.iter().any(|step| lasts(step).as_secs() >= 10));
+    assert_share(&all, 45, |steps| steps.iter().all(|step| duration(step).as_secs() <= 3));
+    assert_share(&all, 5, |steps| steps.iter().all(|step| duration(step).as_millis() <= 1_000));
+    assert_share(&all, 3, |steps| steps.iter().any(|step| duration(step).as_secs() >= 10));
     assert_share(&all, 60, has_overlap);
     for keys in [
         "explore: {faults: pause}, expect: {success: 100%}",
@@ -373,7 +373,7 @@ fn seed_selects_the_density_unless_the_phase_tests_availability() {
     ] {
         let all = schedules_of(&cluster(3), &with_phase(&format!("for: 20s, {keys}")));
         assert!(!all.iter().any(|steps| has_overlap(steps)));
-        assert!(all.iter().flatten().all(|step| lasts(step).as_secs() >= 1));
+        assert!(all.iter().flatten().all(|step| duration(step).as_secs() >= 1));
     }
     let all = schedules_of(&cluster(3), &with_phase("for: 1s, explore: {faults: pause}"));
     assert_share(&all, 100, |steps| !steps.is_empty());
@@ -390,7 +390,7 @@ fn failpoints_follow_restarts_and_respect_the_budget_in_a_short_phase() {
     };
     assert_share(&all, 8, |steps| steps.windows(2).any(is_recovery));
     for step in all.iter().flatten() {
-        assert!(lasts(step).as_millis() <= 300, "{step}");
+        assert!(duration(step).as_millis() <= 300, "{step}");
         assert_ne!(step.action.fault(), Some(&Fault::PowerOff));
     }
     let all = schedules(&cluster_with_events(), "except: failpoint");

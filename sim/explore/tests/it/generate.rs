@@ -19,7 +19,7 @@ use crate::{arbitrary, read, service};
 
 /// Returns a system with a proxy, two single-container services and one service with three
 /// replicas.
-fn facts() -> SystemLayout {
+fn layout() -> SystemLayout {
     let backends = Vec::from(["backend-1", "backend-2", "backend-3"].map(str::to_owned));
     SystemLayout {
         services: vec![
@@ -52,12 +52,10 @@ fn budget() -> impl Strategy<Value = ExploreBudget> {
     let pattern = || select(vec!["*", "db*", "backend", "db1", "proxy", "leader"]);
     let located = |value: &str| Located { line: 0, value: value.to_owned() };
     let services = proptest::collection::vec(pattern().prop_map(located), 0..3);
-    let alive = pattern().prop_filter("a role", |name| *name != "leader");
-    let alive = proptest::collection::vec((alive.prop_map(located), 0..3_u32), 0..3);
-    (arbitrary::budget(), services, alive).prop_map(|(budget, services, alive)| ExploreBudget {
-        services,
-        min_healthy: squall_yaml::OrderedMap(alive),
-        ..budget
+    let min_healthy = pattern().prop_filter("a role", |name| *name != "leader");
+    let min_healthy = proptest::collection::vec((min_healthy.prop_map(located), 0..3_u32), 0..3);
+    (arbitrary::budget(), services, min_healthy).prop_map(|(budget, services, min_healthy)| {
+        ExploreBudget { services, min_healthy: squall_yaml::OrderedMap(min_healthy), ..budget }
     })
 }
 
@@ -114,9 +112,9 @@ fn faults(scenario: &Scenario) -> Vec<ObservedFault> {
                 StepAction::Fault(_, FaultTargets::Links(links)) => unhealthy_ends(links),
                 other => panic!("no fault: {other:?}"),
             };
-            let facts = facts();
-            let of = |name: &str| -> Vec<String> {
-                let service = facts.services.iter().find(|service| service.name == name);
+            let layout = layout();
+            let containers = |name: &str| -> Vec<String> {
+                let service = layout.services.iter().find(|service| service.name == name);
                 service.map_or(vec![name.to_owned()], |service| service.pods.clone())
             };
             let (leaders, names): (Vec<&Located<String>>, Vec<&Located<String>>) =
@@ -124,7 +122,7 @@ fn faults(scenario: &Scenario) -> Vec<ObservedFault> {
             ObservedFault {
                 from: step.at,
                 to: step.at + step.duration.unwrap_or_default(),
-                targets: names.iter().flat_map(|name| of(&name.value)).collect(),
+                targets: names.iter().flat_map(|name| containers(&name.value)).collect(),
                 names: step.action.clone().names_mut().into_iter().map(|it| it.clone()).collect(),
                 leader: !leaders.is_empty(),
             }
@@ -135,13 +133,13 @@ fn faults(scenario: &Scenario) -> Vec<ObservedFault> {
 proptest! {
     #[test]
     fn generated_fault_schedule_respects_configured_limits(budget in budget(), seed: u64) {
-        let drawn = generate(&exploring(budget.clone()), &facts(), seed);
-        let faults = faults(&drawn);
-        let lasts = drawn.phases[1].length.fixed().unwrap();
+        let generated = generate(&exploring(budget.clone()), &layout(), seed);
+        let faults = faults(&generated);
+        let phase_length = generated.phases[1].length.fixed().unwrap();
         let may_have_background =
             budget.duration.is_none() && budget.max_concurrent.is_none() && budget.min_healthy.0.is_empty();
         let background = usize::from(may_have_background);
-        let containers = facts().services.into_iter().flat_map(|service| {
+        let containers = layout().services.into_iter().flat_map(|service| {
             service.pods.into_iter().map(move |container| (service.name.clone(), container))
         });
         let containers: Vec<(String, String)> = containers.collect();
@@ -151,9 +149,9 @@ proptest! {
         let max_concurrent = budget.max_concurrent.map_or(default, |count| count.0);
         prop_assert!(faults.iter().filter(|fault| fault.to - fault.from > longest).count() <= background);
         for fault in &faults {
-            prop_assert!(fault.to <= lasts, "the fault outlasts its phase");
+            prop_assert!(fault.to <= phase_length, "the fault outlasts its phase");
             let length = fault.to - fault.from;
-            let is_cut_short = fault.to == lasts;
+            let is_cut_short = fault.to == phase_length;
             prop_assert!(length.is_zero() || is_cut_short || length >= shortest);
             let wanted = |name: &str| {
                 budget.services.is_empty() || budget.services.iter().any(|p| pattern::text(&p.value, name))
@@ -167,21 +165,21 @@ proptest! {
         }
         // The limits can only be exceeded at the start of a fault.
         for now in faults.iter().map(|fault| fault.from) {
-            let there = faults.iter().filter(|f| f.from == now || (f.from..f.to).contains(&now)).count();
+            let active = faults.iter().filter(|f| f.from == now || (f.from..f.to).contains(&now)).count();
             // A power loss may have one step for each container.
-            let there = there.div_ceil(if budget.kinds().contains(&ExploreFault::PowerOff) { 6 } else { 1 });
-            prop_assert!(there <= max_concurrent as usize + background, "{} at once", there);
-            let felt = |f: &&ObservedFault| f.from <= now && now <= f.to + budget.cooldown;
+            let active = active.div_ceil(if budget.kinds().contains(&ExploreFault::PowerOff) { 6 } else { 1 });
+            prop_assert!(active <= max_concurrent as usize + background, "{} at once", active);
+            let is_active = |f: &&ObservedFault| f.from <= now && now <= f.to + budget.cooldown;
             // The leader could be any of the backends.
-            let leader = faults.iter().filter(felt).any(|f| f.leader);
-            let felt: Vec<&String> = faults.iter().filter(felt).flat_map(|f| &f.targets).collect();
+            let leader = faults.iter().filter(is_active).any(|f| f.leader);
+            let unhealthy: Vec<&String> = faults.iter().filter(is_active).flat_map(|f| &f.targets).collect();
             for (pattern, wanted) in &budget.min_healthy.0 {
                 let leads = leader && pattern::text(&pattern.value, "backend");
-                let well = containers.iter().filter(|(service, container)| {
-                    pattern::text(&pattern.value, service) && !felt.contains(&container)
+                let healthy = containers.iter().filter(|(service, container)| {
+                    pattern::text(&pattern.value, service) && !unhealthy.contains(&container)
                 });
-                let well = well.count().saturating_sub(usize::from(leads));
-                prop_assert!(well >= *wanted as usize, "{} of {}", wanted, pattern.value);
+                let healthy = healthy.count().saturating_sub(usize::from(leads));
+                prop_assert!(healthy >= *wanted as usize, "{} of {}", wanted, pattern.value);
             }
         }
     }
@@ -193,11 +191,11 @@ proptest! {
     #[test]
     fn generated_scenario_is_deterministic_and_unchanged_after_writing_and_parsing(budget in budget(), seed: u64) {
         let scenario = exploring(budget);
-        let drawn = generate(&scenario, &facts(), seed);
-        prop_assert_eq!(&drawn, &generate(&scenario, &facts(), seed));
-        prop_assert!(drawn.phases.iter().all(|phase| phase.explore.is_none()));
-        let again = Scenario::read("x.yaml".into(), &write(&drawn, "")).unwrap();
-        prop_assert_eq!(arbitrary::without_lines(again), arbitrary::without_lines(drawn));
+        let generated = generate(&scenario, &layout(), seed);
+        prop_assert_eq!(&generated, &generate(&scenario, &layout(), seed));
+        prop_assert!(generated.phases.iter().all(|phase| phase.explore.is_none()));
+        let again = Scenario::read("x.yaml".into(), &write(&generated, "")).unwrap();
+        prop_assert_eq!(arbitrary::without_lines(again), arbitrary::without_lines(generated));
     }
 }
 
@@ -208,15 +206,16 @@ fn seeds_vary_the_fault_kinds() {
     let mut sets = BTreeSet::new();
     let mut count = 0;
     for seed in 0..100 {
-        let drawn = generate(&scenario, &facts(), seed);
-        let words = drawn.phases[1].steps.iter().map(|step| match step.action.fault().unwrap() {
-            Fault::Process(process) => format!("{process:?}"),
-            Fault::Link(faults) => faults[0].kind().name().to_owned(),
-            Fault::Host(fault) => fault.kind().name().to_owned(),
-            other => format!("{other:?}").split('(').next().unwrap().to_owned(),
-        });
+        let generated = generate(&scenario, &layout(), seed);
+        let words =
+            generated.phases[1].steps.iter().map(|step| match step.action.fault().unwrap() {
+                Fault::Process(process) => format!("{process:?}"),
+                Fault::Link(faults) => faults[0].kind().name().to_owned(),
+                Fault::Host(fault) => fault.kind().name().to_owned(),
+                other => format!("{other:?}").split('(').next().unwrap().to_owned(),
+            });
         let words: BTreeSet<String> = words.filter(|word| word != "Scale").collect();
-        count += faults(&drawn).len();
+        count += faults(&generated).len();
         sets.insert(words);
     }
     assert!(sets.len() > 40, "{} sets of kinds", sets.len());
@@ -225,12 +224,12 @@ fn seeds_vary_the_fault_kinds() {
 
 #[test]
 fn generated_faults_target_a_job_only_if_named_explicitly() {
-    let mut facts = facts();
-    facts.services[3].is_job = true;
+    let mut layout = layout();
+    layout.services[3].is_job = true;
     let is_killed = |services: &str| {
         let budget = format!("explore: {{faults: [kill], services: {services}}}");
         let scenario = read(&PHASES.replace("explore: {}", &budget));
-        (0..50).any(|seed| write(&generate(&scenario, &facts, seed), "").contains("kill: db2"))
+        (0..50).any(|seed| write(&generate(&scenario, &layout, seed), "").contains("kill: db2"))
     };
     assert!(!is_killed("['*']"));
     assert!(is_killed("[db2]"));
@@ -238,15 +237,15 @@ fn generated_faults_target_a_job_only_if_named_explicitly() {
 
 #[test]
 fn power_off_is_not_generated_for_shared_hosts() {
-    let powerless = |shares_nodes| {
-        let facts = SystemLayout { shares_nodes, ..facts() };
+    let has_no_power_loss = |shares_nodes| {
+        let layout = SystemLayout { shares_nodes, ..layout() };
         (0..50).all(|seed| {
-            let drawn = generate(&read(PHASES), &facts, seed);
-            !drawn.steps().any(|step| step.action.fault() == Some(&Fault::PowerOff))
+            let generated = generate(&read(PHASES), &layout, seed);
+            !generated.steps().any(|step| step.action.fault() == Some(&Fault::PowerOff))
         })
     };
-    assert!(powerless(true));
-    assert!(!powerless(false));
+    assert!(has_no_power_loss(true));
+    assert!(!has_no_power_loss(false));
 }
 
 #[test]
@@ -254,7 +253,7 @@ fn branch_keeps_the_faults_that_have_started_and_respects_the_limits() {
     let text = "
 phases: [{phase: a, for: 60s, explore: {faults: [pause, power_off], max_concurrent: 1, services: [db*]}}]
 ";
-    let (scenario, layout) = (read(text), facts());
+    let (scenario, layout) = (read(text), layout());
     let time = Duration::from_secs(25);
     let split = |scenario: &Scenario| -> (Vec<_>, Vec<_>) {
         scenario.steps().cloned().partition(|step| step.at < time)

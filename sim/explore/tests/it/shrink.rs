@@ -35,7 +35,7 @@ pub(crate) fn shrink(
     shrinker.best()
 }
 
-fn breach() -> FailedCheck {
+fn failed_check() -> FailedCheck {
     FailedCheck { what: "no-failed-request".to_owned(), phase: None }
 }
 
@@ -44,18 +44,18 @@ fn search(scenario: &Scenario, runs_max: u64, fails: impl Fn(&Scenario) -> bool)
 }
 
 fn search_in(
-    facts: &SystemLayout,
+    layout: &SystemLayout,
     scenario: &Scenario,
     runs_max: u64,
     fails: impl Fn(&Scenario) -> bool,
 ) -> ShrunkScenario {
-    let breach = breach();
-    let goal = ShrinkGoal { failure: &breach.clone().into(), layout: facts, runs_max };
+    let failed_check = failed_check();
+    let goal = ShrinkGoal { failure: &failed_check.clone().into(), layout, runs_max };
     let mut run = |candidate: &Scenario| {
-        if fails(candidate) { vec![breach.clone()] } else { vec![] }
+        if fails(candidate) { vec![failed_check.clone()] } else { vec![] }
     };
     let (mut runs, mut accepted, mut size) =
-        (0, RunId::ORIGINAL, ScenarioSize::new(scenario, facts));
+        (0, RunId::ORIGINAL, ScenarioSize::new(scenario, layout));
     let shrunk = shrink(scenario, &goal, &mut run, |best| {
         runs += 1;
         assert_eq!(best.statistics.runs, runs);
@@ -64,7 +64,7 @@ fn search_in(
         (accepted, size) = (best.run, best.statistics.size);
     });
     assert!(shrunk.statistics.runs <= runs_max);
-    assert_eq!(shrunk.statistics.size, ScenarioSize::new(&shrunk.scenario, facts));
+    assert_eq!(shrunk.statistics.size, ScenarioSize::new(&shrunk.scenario, layout));
     shrunk
 }
 
@@ -117,8 +117,8 @@ proptest! {
         let mut scenario = scenario;
         let at = which.index(scenario.phases.len());
         let phase = &mut scenario.phases[at];
-        let lasts = phase.length.fixed().unwrap_or_default();
-        phase.length = PhaseLength::For(lasts + Duration::from_secs(90));
+        let length = phase.length.fixed().unwrap_or_default();
+        phase.length = PhaseLength::For(length + Duration::from_secs(90));
         phase.steps.push(step(kill_ms, ProcessAction::Kill, "x", 30_000));
         phase.steps.insert(0, step(pause_ms, ProcessAction::Pause, "y", 35_300));
         let least = Duration::from_secs(2);
@@ -210,9 +210,9 @@ invariants: [no-failed-request]
 #[test]
 fn shrinking_keeps_only_the_thread_preemption_that_causes_the_failure() {
     let scenario = read("phases: [{phase: one, for: 1s}]");
-    let facts = SystemLayout { has_threads: true, ..SystemLayout::default() };
-    let found = search_in(&facts, &scenario, 100, |candidate| {
-        candidate.system.preemptions.as_ref().is_none_or(|switches| switches.contains(&321))
+    let layout = SystemLayout { has_threads: true, ..SystemLayout::default() };
+    let found = search_in(&layout, &scenario, 100, |candidate| {
+        candidate.system.preemptions.as_ref().is_none_or(|indexes| indexes.contains(&321))
     });
     assert_eq!(found.scenario.system.preemptions, Some(vec![321]));
 }
@@ -220,8 +220,8 @@ fn shrinking_keeps_only_the_thread_preemption_that_causes_the_failure() {
 #[test]
 fn shrinking_switches_to_a_seed_that_fails_with_fewer_preemptions() {
     let scenario = read("seed: 4\nphases: [{phase: one, for: 1s}]");
-    let facts = SystemLayout { has_threads: true, ..SystemLayout::default() };
-    let found = search_in(&facts, &scenario, 300, |candidate| {
+    let layout = SystemLayout { has_threads: true, ..SystemLayout::default() };
+    let found = search_in(&layout, &scenario, 300, |candidate| {
         let has =
             |number| candidate.system.preemptions.as_ref().is_none_or(|it| it.contains(&number));
         has(2) && (candidate.seed == Some(9) || has(3))
@@ -280,9 +280,9 @@ phases:
   - {phase: well, for: 10s, expect: {success: 100%}}
 ";
     let scenario = read(text);
-    let breach = FailedCheck { what: "success".to_owned(), phase: Some("well".to_owned()) };
+    let failed_check = FailedCheck { what: "success".to_owned(), phase: Some("well".to_owned()) };
     let goal = ShrinkGoal {
-        failure: &breach.clone().into(),
+        failure: &failed_check.clone().into(),
         layout: &SystemLayout::default(),
         runs_max: 1_000,
     };
@@ -290,13 +290,13 @@ phases:
     let mut run = |candidate: &Scenario| {
         let checked = candidate.phases.iter().position(|phase| phase.name.value == "well");
         let Some(checked) = checked else { return vec![] };
-        let begins: Duration = candidate.max_phase_durations()[..checked].iter().sum();
+        let start: Duration = candidate.max_phase_durations()[..checked].iter().sum();
         let faults = [(ProcessAction::Kill, "x"), (ProcessAction::Pause, "y")];
         let ends =
             faults.map(|(action, target)| span(candidate, action, target).map(|(_, end)| end));
-        let is_recent = |end: &Duration| begins < *end + Duration::from_secs(10);
+        let is_recent = |end: &Duration| start < *end + Duration::from_secs(10);
         let fails = ends.iter().all(Option::is_some) || ends.iter().flatten().any(is_recent);
-        if fails { vec![breach.clone()] } else { vec![] }
+        if fails { vec![failed_check.clone()] } else { vec![] }
     };
     let found = shrink(&scenario, &goal, &mut run, |_| {});
     let size = found.statistics.size;
@@ -325,7 +325,7 @@ fn result_does_not_depend_on_the_number_of_jobs_or_the_completion_order() {
         let text = write(candidate, "");
         text.contains("kill: x") && SeededRandom::new(0, &text).chance(0.6)
     };
-    let (failure, layout) = (breach().into(), SystemLayout::default());
+    let (failure, layout) = (failed_check().into(), SystemLayout::default());
     for (jobs, runs_max) in [(2, 12), (7, 60)] {
         let goal = ShrinkGoal { failure: &failure, layout: &layout, runs_max };
         let mut shrinker = Shrinker::new(&scenario, goal);
@@ -354,10 +354,10 @@ fn first_candidate_ends_after_the_violation_and_keeps_final_reads() {
     ] {
         // The three runs are the candidate and the control runs before and after it.
         let times = Some(ViolationTimes { first, observed });
-        let failure = CheckFailure { times, ..breach().into() };
+        let failure = CheckFailure { times, ..failed_check().into() };
         let goal = ShrinkGoal { failure: &failure, layout: &SystemLayout::default(), runs_max: 3 };
         let mut run = |candidate: &Scenario| {
-            Vec::from_iter((candidate.phases[0].steps.len() > 1).then(breach))
+            Vec::from_iter((candidate.phases[0].steps.len() > 1).then(failed_check))
         };
         let left = shrink(&scenario, &goal, &mut run, |_| {}).scenario;
         let lengths = left.max_phase_durations();

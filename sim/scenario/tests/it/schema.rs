@@ -683,15 +683,15 @@ fn invalid_scenarios_are_reported_with_a_line_number_and_a_hint() {
             &["7: `a b` is not a valid header name / use letters, digits and `-`"],
         ),
     ];
-    let mut wrong = String::new();
+    let mut mismatches = String::new();
     for (text, expected) in cases {
         let found = parse_errors(text);
         let is_reported = |wanted: &&str| found.iter().any(|one| one.contains(wanted));
         if found.len() != expected.len() || !expected.iter().all(is_reported) {
-            wrong.push_str(&format!("{text}\nwanted: {expected:#?}\nfound: {found:#?}\n\n"));
+            mismatches.push_str(&format!("{text}\nwanted: {expected:#?}\nfound: {found:#?}\n\n"));
         }
     }
-    assert!(wrong.is_empty(), "{wrong}");
+    assert!(mismatches.is_empty(), "{mismatches}");
 }
 
 #[test]
@@ -713,7 +713,7 @@ fn every_fault_kind_parses_as_a_step() {
       - {chaos: chaos/file.yaml}",
     );
     let scenario = Scenario::read("x.yaml".into(), &text).unwrap();
-    let acts: Vec<String> = scenario.phases[0]
+    let actions: Vec<String> = scenario.phases[0]
         .steps
         .iter()
         .map(|step| match &step.action {
@@ -726,7 +726,7 @@ fn every_fault_kind_parses_as_a_step() {
         })
         .collect();
     assert_eq!(
-        acts,
+        actions,
         [
             "1% duplicates",
             "2% corruption",
@@ -793,13 +793,15 @@ fn reference_example_in_the_docs_parses() {
     assert_eq!(scenario.phases[0].steps.len(), 24);
     assert_eq!(scenario.phases[0].expect.len(), 15);
     // Parse the Kubernetes version of the same example.
-    let of_compose = ["  compose:", "  override:", "  environment:", "  profiles:", "  start:"];
+    let compose_keys = ["  compose:", "  override:", "  environment:", "  profiles:", "  start:"];
     let text = text
         .iter()
-        .filter(|line| !of_compose.iter().any(|key| line.starts_with(key)))
+        .filter(|line| !compose_keys.iter().any(|key| line.starts_with(key)))
         .filter(|line| !line.starts_with("  # In place"));
     let text: Vec<String> = text
-        .map(|line| line.strip_prefix("  # ").map_or((*line).to_owned(), |of| format!("  {of}")))
+        .map(|line| {
+            line.strip_prefix("  # ").map_or((*line).to_owned(), |rest| format!("  {rest}"))
+        })
         .collect();
     let scenario = Scenario::read("scenarios.md".into(), &text.join("\n")).unwrap();
     let SystemManifests::Kubernetes(kubernetes) = &scenario.system.manifests else {

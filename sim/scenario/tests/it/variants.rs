@@ -99,9 +99,9 @@ fn variant_merges_phases_by_name() {
     assert_eq!(phase.steps.len(), 1);
     assert_eq!(phase.expect.len(), 1, "other keys are kept");
     let text = text.replace("{all of it: {", "{all of ti: {");
-    for asked in [None, Some("longer")] {
+    for selected in [None, Some("longer")] {
         assert_eq!(
-            parse_errors(&text, asked),
+            parse_errors(&text, selected),
             [
                 "15: the scenario has no `all of ti` for a variant to change / did you mean `all of it`?"
             ]
@@ -142,8 +142,8 @@ fn variant_error_points_at_its_source_line() {
 
 #[test]
 fn invalid_variant_is_reported_even_if_not_selected() {
-    for asked in [None, Some("kvstore")] {
-        let reported = |from: &str, to: &str| parse_errors(&FILE.replacen(from, to, 1), asked);
+    for selected in [None, Some("kvstore")] {
+        let reported = |from: &str, to: &str| parse_errors(&FILE.replacen(from, to, 1), selected);
         assert_eq!(
             reported("  brief:\n", "  brief:\n    scenario: other\n"),
             [

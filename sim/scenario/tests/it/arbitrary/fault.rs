@@ -16,7 +16,7 @@ use squall_scenario::file::LinkBaseline;
 use squall_scenario::file::link::network;
 use squall_scenario::file::step::ERRORS;
 
-use super::{act, fraction, millis};
+use super::{action, fraction, millis};
 
 const DISTRIBUTIONS: [JitterDistribution; 5] = [
     JitterDistribution::Above,
@@ -74,8 +74,12 @@ pub(super) fn network_link() -> impl Strategy<Value = Link> {
     )
 }
 
-pub(super) fn normal() -> impl Strategy<Value = LinkBaseline> {
-    (act::links(), network_link()).prop_map(|(links, link)| LinkBaseline { line: 0, links, link })
+pub(super) fn link_baseline() -> impl Strategy<Value = LinkBaseline> {
+    (action::links(), network_link()).prop_map(|(links, link)| LinkBaseline {
+        line: 0,
+        links,
+        link,
+    })
 }
 
 fn delay() -> impl Strategy<Value = LinkDelay> {

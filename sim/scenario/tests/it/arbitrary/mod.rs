@@ -3,7 +3,7 @@
 //!
 //! Shared by the tests of `squall-scenario` and `squall-explore`.
 
-mod act;
+mod action;
 mod fault;
 
 use std::time::Duration;
@@ -37,19 +37,19 @@ pub(crate) fn scenario() -> impl Strategy<Value = Scenario> {
         }
         let names = clients.iter().map(|client| client.name.value.clone());
         let phases = vec(phase(names.collect()), 1..4);
-        let about = option::of(prop_oneof![
+        let description = option::of(prop_oneof![
             "[A-Za-z,.:#'\"-]{1,9}( [A-Za-z,.:#'\"-]{1,9}){0,30}",
             "\\PC{1,40}",
             "[a-z \\n]{1,40}",
         ]);
         let result = (0..3_usize, vec(name(), 0..3), option::of(known_failure()));
-        let head = (text(), about, option::of(any::<u64>()), result, system());
+        let head = (text(), description, option::of(any::<u64>()), result, system());
         let settings =
-            (fault::network_link(), vec(fault::normal(), 0..2), cpu(), tolerance(), roles());
+            (fault::network_link(), vec(fault::link_baseline(), 0..2), cpu(), tolerance(), roles());
         let invariants = vec(invariant(&clients), 0..3);
         (head, settings, phases, invariants).prop_map(
             move |(head, settings, phases, invariants)| {
-                let (name, about, seed, (verdict, fails, allow_failure), system) = head;
+                let (name, description, seed, (verdict, failures, allow_failure), system) = head;
                 let (network, mut links, cpu, tolerance, roles) = settings;
                 // A `links` entry can add a rate limit, but cannot remove the one from `network`.
                 links
@@ -58,14 +58,16 @@ pub(crate) fn scenario() -> impl Strategy<Value = Scenario> {
                 Scenario {
                     file: "x.yaml".into(),
                     name: name.trim().to_owned(),
-                    description: about.map(|it| it.trim().to_owned()).filter(|it| !it.is_empty()),
+                    description: description
+                        .map(|it| it.trim().to_owned())
+                        .filter(|it| !it.is_empty()),
                     seed,
-                    verdict: if fails.is_empty() {
+                    verdict: if failures.is_empty() {
                         [Verdict::Passed, Verdict::Failed, Verdict::Inconclusive][verdict]
                     } else {
                         Verdict::Failed
                     },
-                    expected_failures: fails,
+                    expected_failures: failures,
                     allow_ineffective_faults: allow_failure.is_some(),
                     allow_failure,
                     finding: None,
@@ -93,17 +95,17 @@ pub(crate) fn scenario() -> impl Strategy<Value = Scenario> {
 fn roles() -> impl Strategy<Value = Vec<ScenarioRole>> {
     let leader = ("[a-z]{1,5}", vec(name(), 1..3), text(), any::<bool>());
     option::of(leader).prop_map(|leader| {
-        let Some((name, of, output, with_other)) = leader else {
+        let Some((name, among, output, with_other)) = leader else {
             return Vec::new();
         };
         let located = |value| Located { line: 0, value };
         let other = ScenarioRole {
             name: located(format!("not-{name}")),
-            among: of.clone(),
+            among: among.clone(),
             rule: RoleRule::Not(SingleOrMany(vec![located(name.clone())])),
         };
         let leader =
-            ScenarioRole { name: located(name), among: of, rule: RoleRule::LastLogged(output) };
+            ScenarioRole { name: located(name), among, rule: RoleRule::LastLogged(output) };
         [Some(leader), with_other.then_some(other)].into_iter().flatten().collect()
     })
 }
@@ -166,7 +168,7 @@ fn system() -> impl Strategy<Value = SystemSpec> {
     )
         .prop_map(
             |(manifests, environment, profiles, implementations, startup_timeout, names, scale)| {
-                let (without, images) = names;
+                let (exclude, images) = names;
                 let is_compose = matches!(manifests, SystemManifests::Compose(_));
                 let is_warm = is_compose && profiles.len() == 1;
                 let computation = squall_scenario::file::DeclaredComputation {
@@ -190,7 +192,7 @@ fn system() -> impl Strategy<Value = SystemSpec> {
                         .keys()
                         .map(|name| (name.clone(), vec![computation.clone()].into()))
                         .collect(),
-                    exclude: without,
+                    exclude,
                     scale,
                     preemptions: is_warm.then(|| vec![12, 40]),
                     tracks_writes: is_warm,
@@ -261,11 +263,11 @@ fn manifests() -> impl Strategy<Value = SystemManifests> {
 }
 
 fn known_failure() -> impl Strategy<Value = KnownFailure> {
-    (1..100_u32, vec(name(), 1..3), "[a-z]{1,9}").prop_map(|(percent, names, because)| {
+    (1..100_u32, vec(name(), 1..3), "[a-z]{1,9}").prop_map(|(percent, names, reason)| {
         KnownFailure {
             rate: Share(f64::from(percent) / 100.0),
             checks: SingleOrMany(names),
-            reason: because,
+            reason,
         }
     })
 }
@@ -302,24 +304,24 @@ fn extract() -> impl Strategy<Value = ResponseExtractor> {
 /// Generates a client that uses all of its generated variables.
 fn client() -> impl Strategy<Value = ScenarioClient> {
     (steady_client().boxed(), prop_oneof![Just(RequestVariables::default()), request_variables()])
-        .prop_map(|(mut client, draws)| {
-            for (number, variable) in draws.variables.iter().enumerate() {
-                let place = format!("${{{}}}", variable.name);
+        .prop_map(|(mut client, generated)| {
+            for (number, variable) in generated.variables.iter().enumerate() {
+                let placeholder = format!("${{{}}}", variable.name);
                 let request = client.requests_mut().next().unwrap();
                 match (&variable.values, number % 3) {
-                    (VariableValues::Range(..), 0) => request.url.value.path.push_str(&place),
+                    (VariableValues::Range(..), 0) => request.url.value.path.push_str(&placeholder),
                     (VariableValues::Range(..), 1) => request.headers.push((
                         HeaderName::try_from(format!("generated-{number}")).unwrap(),
-                        HeaderValue::try_from(place).unwrap(),
+                        HeaderValue::try_from(placeholder).unwrap(),
                     )),
                     _ => {
                         if let BodyTemplate::Text(body) = &mut request.body {
-                            body.push_str(&place);
+                            body.push_str(&placeholder);
                         }
                     }
                 }
             }
-            ScenarioClient { generated: draws, ..client }
+            ScenarioClient { generated, ..client }
         })
 }
 
@@ -332,7 +334,7 @@ fn request_variables() -> impl Strategy<Value = RequestVariables> {
         vec(text(), 1..4).prop_map(VariableValues::Texts),
     ];
     let variables = btree_map("[a-z_][A-Z0-9]{0,2}", values, 1..4);
-    (variables, any::<bool>()).prop_map(|(variables, differ)| {
+    (variables, any::<bool>()).prop_map(|(variables, is_distinct)| {
         let variables = variables.into_iter();
         let variables = variables.map(|(name, values)| GeneratedVariable { name, values });
         let variables: Vec<GeneratedVariable> = variables.collect();
@@ -341,8 +343,8 @@ fn request_variables() -> impl Strategy<Value = RequestVariables> {
             .iter()
             .filter(|variable| matches!(variable.values, VariableValues::Range(..)));
         let names: Vec<String> = ranges.map(|variable| variable.name.clone()).take(2).collect();
-        let differ = if differ && names.len() == 2 { names } else { Vec::new() };
-        RequestVariables { variables, distinct: differ }
+        let distinct = if is_distinct && names.len() == 2 { names } else { Vec::new() };
+        RequestVariables { variables, distinct }
     })
 }
 
@@ -366,7 +368,7 @@ fn steady_client() -> impl Strategy<Value = ScenarioClient> {
     let timeout = prop_oneof![Just(Duration::from_secs(30)), millis(1..100_000)];
     let log = (text(), "[a-z]{1,3}/\\([a-z]\\[0-9\\]\\+\\)|\\(\\.[*]\\)");
     let log = log.prop_map(|(of, matches)| ResponseExtractor::Log { of, matches });
-    let places = (
+    let extractors = (
         option::of(extract()),
         option::of(prop_oneof![extract(), log]),
         option::of(prop_oneof![
@@ -376,23 +378,24 @@ fn steady_client() -> impl Strategy<Value = ScenarioClient> {
     );
     let body = text().prop_filter("contains an undefined placeholder", |text| !text.contains("${"));
     let body = prop_oneof![Just(String::new()), body];
-    (name(), method, url, headers, body, pace(), 1..9_u32, timeout, any::<bool>(), places).prop_map(
-        |(name, method, url, headers, body, pace, users, timeout, keep_alive, places)| {
-            let body = BodyTemplate::Text(body);
-            let request = FlowRequest { headers, body, ..FlowRequest::new(method, url.into()) };
-            ScenarioClient {
-                users: if matches!(pace, RequestPace::Open { .. }) { 1 } else { users },
-                timeout,
-                keep_alive,
-                retries: u32::from(keep_alive),
-                keep_body: !keep_alive,
-                backend: places.0,
-                database: places.1,
-                value: places.2,
-                ..ScenarioClient::new(name, request, pace)
-            }
-        },
-    )
+    (name(), method, url, headers, body, pace(), 1..9_u32, timeout, any::<bool>(), extractors)
+        .prop_map(
+            |(name, method, url, headers, body, pace, users, timeout, keep_alive, extractors)| {
+                let body = BodyTemplate::Text(body);
+                let request = FlowRequest { headers, body, ..FlowRequest::new(method, url.into()) };
+                ScenarioClient {
+                    users: if matches!(pace, RequestPace::Open { .. }) { 1 } else { users },
+                    timeout,
+                    keep_alive,
+                    retries: u32::from(keep_alive),
+                    keep_body: !keep_alive,
+                    backend: extractors.0,
+                    database: extractors.1,
+                    value: extractors.2,
+                    ..ScenarioClient::new(name, request, pace)
+                }
+            },
+        )
 }
 
 fn load() -> impl Strategy<Value = LoadChange> {
@@ -412,7 +415,7 @@ fn loads(clients: Vec<String>) -> impl Strategy<Value = Vec<(String, LoadChange)
 }
 
 fn phase(clients: Vec<String>) -> impl Strategy<Value = ScenarioPhase> {
-    let steps = vec((0.0..1.0, act::act(clients.clone()), option::of(0.0..1.0)), 0..4);
+    let steps = vec((0.0..1.0, action::action(clients.clone()), option::of(0.0..1.0)), 0..4);
     (
         (name(), 0..10_u8, name()),
         1..100_000_u64,
@@ -421,41 +424,43 @@ fn phase(clients: Vec<String>) -> impl Strategy<Value = ScenarioPhase> {
         option::of(budget()),
         expectations(),
     )
-        .prop_map(|((name, kind, of), lasts_ms, load, steps, explore, expect)| ScenarioPhase {
-            name,
-            length: match kind {
-                0 => PhaseLength::Requests(u32::try_from(lasts_ms).unwrap()),
-                1 => PhaseLength::Rollout { of, within: Duration::from_millis(lasts_ms) },
-                _ => PhaseLength::For(Duration::from_millis(lasts_ms)),
-            },
-            load,
-            steps: steps
-                .into_iter()
-                .map(|(at, act, lasts)| {
-                    let at_ms = (lasts_ms as f64 * at) as u64;
-                    let left_ms = (lasts_ms - at_ms) as f64;
-                    let lasts = lasts.filter(|_| act.can_be_undone());
-                    let lasts =
-                        lasts.map(|part: f64| Duration::from_millis((left_ms * part) as u64));
-                    ScenarioStep {
-                        line: 0,
-                        at: Duration::from_millis(at_ms),
-                        when: None,
-                        action: act,
-                        duration: lasts,
-                    }
-                })
-                .filter(|step| kind != 0 || !matches!(step.action, StepAction::Load(_)))
-                .collect(),
-            explore: explore.filter(|_| kind > 1),
-            expect,
+        .prop_map(|((name, kind, target), length_ms, load, steps, explore, expect)| {
+            ScenarioPhase {
+                name,
+                length: match kind {
+                    0 => PhaseLength::Requests(u32::try_from(length_ms).unwrap()),
+                    1 => PhaseLength::Rollout { target, within: Duration::from_millis(length_ms) },
+                    _ => PhaseLength::For(Duration::from_millis(length_ms)),
+                },
+                load,
+                steps: steps
+                    .into_iter()
+                    .map(|(at, action, duration)| {
+                        let at_ms = (length_ms as f64 * at) as u64;
+                        let left_ms = (length_ms - at_ms) as f64;
+                        let duration = duration.filter(|_| action.can_be_undone());
+                        let duration = duration
+                            .map(|part: f64| Duration::from_millis((left_ms * part) as u64));
+                        ScenarioStep {
+                            line: 0,
+                            at: Duration::from_millis(at_ms),
+                            when: None,
+                            action,
+                            duration,
+                        }
+                    })
+                    .filter(|step| kind != 0 || !matches!(step.action, StepAction::Load(_)))
+                    .collect(),
+                explore: explore.filter(|_| kind > 1),
+                expect,
+            }
         })
 }
 
 /// Generates an exploration budget.
 pub(crate) fn budget() -> impl Strategy<Value = ExploreBudget> {
     let kinds = vec((0..KINDS.len(), fraction(), fraction(), 0..999_u64, 0..999_u64), 1..6);
-    let kinds = kinds.prop_map(|drawn| {
+    let kinds = kinds.prop_map(|values| {
         let kind = |(which, a, b, c, d): (usize, f64, f64, u64, u64)| {
             let (low, high) = (c.min(d), c.max(d));
             let times = (Duration::from_millis(low), Duration::from_millis(high));
@@ -468,33 +473,42 @@ pub(crate) fn budget() -> impl Strategy<Value = ExploreBudget> {
                 kind => kind,
             }
         };
-        drawn.into_iter().map(kind).collect()
+        values.into_iter().map(kind).collect()
     });
     let classes = [ModelClass::Crash, ModelClass::Network, ModelClass::PowerLoss];
     let model = proptest::sample::subsequence(classes.to_vec(), 0..=2);
     let except = vec((0..KINDS.len()).prop_map(|which| FaultKind(KINDS[which].2.clone())), 0..2);
     let kinds = (model, prop_oneof![Just(Vec::new()), kinds], except);
-    let last = (1..9_000_u64, 0..9_000_u64)
+    let duration = (1..9_000_u64, 0..9_000_u64)
         .prop_map(|(low, more)| (Duration::from_millis(low), Duration::from_millis(low + more)));
-    let alive = btree_map(text(), 0..3_u32, 0..3).prop_map(|alive| {
+    let min_healthy = btree_map(text(), 0..3_u32, 0..3).prop_map(|min_healthy| {
         let entry = |(value, n)| (Located { line: 0, value }, n);
-        squall_yaml::OrderedMap(alive.into_iter().map(entry).collect())
+        squall_yaml::OrderedMap(min_healthy.into_iter().map(entry).collect())
     });
-    let rest = prop_oneof![Just(Duration::from_secs(5)), millis(0..9_000)];
-    let (at_once, last) = (proptest::option::of(1..5_u32), proptest::option::of(last));
-    let budget = (kinds, vec(name(), 0..3), at_once, last, alive, rest).prop_map(
-        |((model, faults, except), services, at_once, last, alive, rest)| ExploreBudget {
-            model,
-            faults,
-            except,
-            services,
-            target_sets: Vec::new(),
-            max_concurrent: at_once.map(squall_yaml::BoundedInteger),
-            duration: last.map(Into::into),
-            min_healthy: alive,
-            cooldown: rest,
-        },
-    );
+    let cooldown = prop_oneof![Just(Duration::from_secs(5)), millis(0..9_000)];
+    let (max_concurrent, duration) =
+        (proptest::option::of(1..5_u32), proptest::option::of(duration));
+    let budget = (kinds, vec(name(), 0..3), max_concurrent, duration, min_healthy, cooldown)
+        .prop_map(
+            |(
+                (model, faults, except),
+                services,
+                max_concurrent,
+                duration,
+                min_healthy,
+                cooldown,
+            )| ExploreBudget {
+                model,
+                faults,
+                except,
+                services,
+                target_sets: Vec::new(),
+                max_concurrent: max_concurrent.map(squall_yaml::BoundedInteger),
+                duration: duration.map(Into::into),
+                min_healthy,
+                cooldown,
+            },
+        );
     budget.prop_filter("no kinds", |budget| !budget.kinds().is_empty())
 }
 
@@ -506,13 +520,12 @@ fn expectations() -> impl Strategy<Value = Vec<PhaseExpectation>> {
     let share = || comparison(&["100%", ">= 99%", "< 1%", "40%..60%", "> 0%"], QuantityKind::Share);
     let time = || comparison(&["< 1s", "> 2.5s", "10s..11s"], QuantityKind::Time);
     let count = || comparison(&["0", ">= 10", "5..9"], QuantityKind::Count);
-    let one = |of: BoxedStrategy<ExpectedQuantity>| of.prop_map(|of| vec![of]).boxed();
-    let shares = move |served| {
+    let one = |quantity: BoxedStrategy<ExpectedQuantity>| quantity.prop_map(|it| vec![it]).boxed();
+    let shares = move |layer| {
         let shares = btree_map(text(), share(), 1..3);
-        let of = move |(value, share)| {
-            ExpectedQuantity::Share(served, Located { line: 0, value }, share)
-        };
-        shares.prop_map(move |shares| shares.into_iter().map(of).collect()).boxed()
+        let quantity =
+            move |(value, share)| ExpectedQuantity::Share(layer, Located { line: 0, value }, share);
+        shares.prop_map(move |shares| shares.into_iter().map(quantity).collect()).boxed()
     };
     let statuses = btree_map(text(), share(), 1..3).prop_map(|shares| {
         let all =
@@ -562,7 +575,7 @@ fn expectations() -> impl Strategy<Value = Vec<PhaseExpectation>> {
     })
     .prop_map(|groups| {
         let all = groups.into_iter().flatten();
-        all.map(|of| PhaseExpectation { line: 0, quantity: of }).collect()
+        all.map(|quantity| PhaseExpectation { line: 0, quantity }).collect()
     })
 }
 
@@ -573,12 +586,12 @@ fn run(
     let status = vec(prop_oneof![Just("200"), Just("timeout"), Just("no such name")], 0..3);
     let names = || vec(name(), 0..3);
     (count, status, names(), names(), option::of(time)).prop_map(
-        |(requests, status, backend, database, stall)| RequestRun {
+        |(requests, status, backend, database, latency)| RequestRun {
             requests,
             status: status.into_iter().map(str::to_owned).collect(),
             backend,
             database,
-            latency: stall.map(units::TimeIs),
+            latency: latency.map(units::TimeIs),
         },
     )
 }
@@ -597,8 +610,8 @@ fn invariant(clients: &[ScenarioClient]) -> impl Strategy<Value = Invariant> + u
         }),
     ];
     let named = |is: fn(&ScenarioClient) -> bool| {
-        let of = clients.iter().filter(|client| is(client));
-        of.map(|client| client.name.value.clone()).collect::<Vec<_>>()
+        let matching = clients.iter().filter(|client| is(client));
+        matching.map(|client| client.name.value.clone()).collect::<Vec<_>>()
     };
     let all = named(|_| true);
     let counting = named(|client| client.value.is_some());

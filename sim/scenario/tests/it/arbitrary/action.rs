@@ -11,7 +11,7 @@ use squall_scenario::file::{
 use super::fault::{host_fault, link_fault};
 use super::{loads, name, text};
 
-pub(super) fn act(clients: Vec<String>) -> impl Strategy<Value = StepAction> {
+pub(super) fn action(clients: Vec<String>) -> impl Strategy<Value = StepAction> {
     use ProcessAction::{Kill, Pause, Restart, Start, Stop, Unpause};
     let process = select(vec![Kill, Stop, Start, Restart, Pause, Unpause]);
     let healed =
@@ -29,9 +29,9 @@ pub(super) fn act(clients: Vec<String>) -> impl Strategy<Value = StepAction> {
             .prop_map(|(names, fault)| StepAction::on_hosts(fault, names)),
         loads(clients).prop_map(StepAction::Load),
         (name(), vec(text(), 1..4), proptest::option::of(-1..256_i32)).prop_map(
-            |(of, command, status)| StepAction::Exec(ExecStep {
+            |(target, command, status)| StepAction::Exec(ExecStep {
                 status,
-                ..ExecStep::new(of, command)
+                ..ExecStep::new(target, command)
             })
         ),
     ]
