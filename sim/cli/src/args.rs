@@ -304,7 +304,14 @@ pub(crate) enum RunPlatform {
     Kubernetes,
 }
 
+const SHRINK_EXIT_STATUS: &str = "\
+Exit status:
+  0 the run passed   1 a failure was shrunk   2 the run was inconclusive or did not end in time,
+  or the command was interrupted
+  254 invalid arguments, input or output path   255 simulator error, or the result does not replay";
+
 #[derive(Debug, clap::Args)]
+#[command(after_help = SHRINK_EXIT_STATUS)]
 pub(crate) struct ShrinkArgs {
     #[command(flatten)]
     pub(crate) run: SelectedRun,

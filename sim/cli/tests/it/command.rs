@@ -27,6 +27,8 @@ fn help_exits_0_and_has_examples() {
     for command in ["run", "list", "validate"] {
         expect_status(&directory("help"), &format!("{command} --help"), 0);
     }
+    let shrink = expect_status(&directory("help"), "shrink --help", 0);
+    assert_contains(&out(&shrink), &["Exit status:"]);
 }
 
 #[test]
