@@ -77,8 +77,8 @@ impl Finding {
             source: file_name(source),
             variant: source.selection.variant.clone(),
             signature: signature.to_string(),
-            failed: 0,
-            passed: 0,
+            failed: None,
+            passed: None,
             digest: digest(source),
             other_failures: Vec::new(),
             gaps: Vec::new(),
@@ -87,7 +87,9 @@ impl Finding {
 
     /// Sets the counts from trials of the system that has `failures`.
     pub fn set_rate(&mut self, trials: &TrialTally, failures: &[DistinctFailure]) {
-        (self.saved.failed, self.saved.passed) = (trials.failed, trials.passed);
+        if trials.failed + trials.passed > 0 {
+            (self.saved.failed, self.saved.passed) = (Some(trials.failed), Some(trials.passed));
+        }
         let others = self.other_failures(trials, failures);
         self.saved.other_failures = others.iter().map(Signature::to_string).collect();
         self.saved.gaps = trials.new_gaps.iter().cloned().collect();
@@ -205,7 +207,7 @@ impl Finding {
     }
 
     fn before(&self) -> FailureCounts {
-        counts(self.saved.failed, self.saved.passed)
+        counts(self.saved.failed.unwrap_or(0), self.saved.passed.unwrap_or(0))
     }
 }
 

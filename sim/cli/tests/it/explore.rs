@@ -221,6 +221,7 @@ invariants: [every-request-answered]
         assert!(text.contains(part), "{part:?} in\n{text}");
     }
     assert!(output.contains("failure rate: ") && !text.contains("failed: 0"), "{output}{text}");
+    assert_contains(&text, &["failed: ", "passed: "]);
     assert_eq!(text.matches("phase: ").count(), 1, "{text}");
     assert!(text.contains("kill: web"), "{text}");
     assert!(!text.contains("pause") && !text.contains("loss"), "{text}");

@@ -16,9 +16,11 @@ pub struct SavedFinding {
     /// Signature of the failure.
     pub signature: String,
     /// Number of measured runs that had this failure.
-    pub failed: u32,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub failed: Option<u32>,
     /// Number of measured runs in which the saved faults had an effect and the check passed.
-    pub passed: u32,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub passed: Option<u32>,
     /// Hash of the scenario and options that were measured. The counts apply only while it matches.
     pub digest: String,
     /// Other signatures that the same check had at that time. Default: none.

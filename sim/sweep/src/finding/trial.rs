@@ -72,7 +72,7 @@ impl TrialTally {
         let new_gaps =
             Vec::from_iter(run.gaps.iter().filter(|it| !finding.saved.gaps.contains(it)).cloned());
         // While the rate is measured, every gap becomes a known one.
-        let has_known_gaps = new_gaps.is_empty() || finding.saved.failed == 0;
+        let has_known_gaps = new_gaps.is_empty() || finding.before().failed == 0;
         self.new_gaps.extend(new_gaps);
         if run.has_failure(finding) {
             self.failed += 1;
