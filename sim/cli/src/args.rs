@@ -247,6 +247,18 @@ fn mask_requests(arg: clap::Arg) -> clap::Arg {
     if arg.get_id() == "requests" { arg.value_parser(parse) } else { arg }
 }
 
+/// Returns the options with which another process repeats a run. Unlike those of a printed command,
+/// they contain the credentials of `--request`.
+pub(crate) fn child_options(
+    invocation: &Invocation,
+    selection: &Selection,
+    seed: Option<u64>,
+) -> Vec<String> {
+    let mut selection = selection.clone();
+    selection.requests.iter_mut().for_each(|request| request.masked.clone_from(&request.value));
+    invocation.options(&selection, seed)
+}
+
 /// Returns true for the options of [`Selection`].
 pub(crate) fn is_selection(arg: &clap::Arg) -> bool {
     let options = <Selection as clap::Args>::augment_args(clap::Command::default());

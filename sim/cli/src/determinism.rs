@@ -10,7 +10,7 @@ use std::process::{Child, Command, Stdio};
 
 use squall_record::{Replay, RunRecord, Summary};
 
-use crate::args::RunArgs;
+use crate::args::{RunArgs, child_options};
 use crate::exit::{CommandExit, CommandResult, print_stderr, simulator_error};
 use crate::files;
 
@@ -69,7 +69,7 @@ fn start(args: &RunArgs, replay: &Replay, trace: &File) -> io::Result<Child> {
     Command::new(std::env::current_exe()?)
         .arg("run")
         .arg(&args.run.file.path)
-        .args(replay.invocation.options(&replay.selection, replay.seed))
+        .args(child_options(&replay.invocation, &replay.selection, replay.seed))
         .args(["--parent", &std::process::id().to_string()])
         // The child gets the trace file as its stdin, which it does not otherwise use.
         .args(["--format", "json", "--trace", "/proc/self/fd/0"])

@@ -5,8 +5,9 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use clap::{Command, CommandFactory};
+use squall_record::{Invocation, Selection};
 
-use super::CliArgs;
+use super::{CliArgs, child_options};
 
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
 
@@ -83,6 +84,16 @@ fn files(directory: &Path, ending: &str, found: &mut Vec<PathBuf>) {
 #[test]
 fn clap_definition_is_valid() {
     CliArgs::command().debug_assert();
+}
+
+#[test]
+fn child_process_gets_the_credentials_of_a_request() {
+    let curl = "curl -u ann:hunter2x -d name=x localhost:8080/orders";
+    let requests = vec![squall_testbed::request_option(curl)];
+    let (invocation, selection) =
+        (Invocation::default(), Selection { requests, ..Selection::default() });
+    assert_eq!(invocation.options(&selection, None), ["--request", "*** POST /orders"]);
+    assert_eq!(child_options(&invocation, &selection, None), ["--request", curl]);
 }
 
 #[test]

@@ -8,6 +8,7 @@ use squall_sweep::SweepScenario;
 use squall_sweep::cluster::{self, ClusterOptions, IMAGE_TABLE, ImageTable};
 
 use super::args::SweepArgs;
+use crate::args::child_options;
 use crate::context::Context;
 use crate::exit::{CommandExit, CommandResult, setup_error, simulator_error};
 
@@ -57,9 +58,7 @@ pub(super) fn options(
         format!("--run-timeout={}ms", args.run_timeout.as_millis().max(1)),
         format!("--memory-limit={}", args.memory_limit),
     ];
-    let mut selection = args.selection.clone();
-    selection.requests.iter_mut().for_each(|request| request.masked.clone_from(&request.value));
-    worker_args.extend(context.invocation.options(&selection, None));
+    worker_args.extend(child_options(&context.invocation, &args.selection, None));
     worker_args.push("--".to_owned());
     worker_args.extend(scenarios.iter().map(|scenario| scenario.file.clone()));
     Some(ClusterOptions {
