@@ -10,7 +10,7 @@ use squall_record::{RequestRecord, RunRecord};
 use squall_report::history::draw::{self, DiagramWindow, HistoryDrawing, violation};
 use squall_report::history::{edn, operations, write_json_lines};
 
-use crate::exit::{CommandExit, CommandResult, bad_input, check_stdout};
+use crate::exit::{CommandExit, CommandResult, bad_input, check_stdout, print_stderr};
 use crate::options::duration;
 
 /// The history options of `squall report`.
@@ -62,6 +62,10 @@ pub(crate) fn print(
         args.client.is_empty() || names.any(|name| sample.client.as_str() == name)
     };
     let samples: Vec<&RequestRecord> = record.requests.iter().filter(is_asked_for).collect();
+    let no_requests = || {
+        print_stderr("error: the record has no requests");
+        CommandExit::Inconclusive
+    };
     let drawn = || -> Result<HistoryDrawing, CommandExit> {
         if args.around.is_none()
             && args.client.is_empty()
@@ -71,8 +75,8 @@ pub(crate) fn print(
         }
         let around_us = args.around.map(|around| around.as_micros());
         let around_us = around_us.map(|us| u64::try_from(us).unwrap_or(u64::MAX));
-        let stretch = DiagramWindow::select(record, &args.client, around_us)
-            .ok_or(CommandExit::Inconclusive)?;
+        let stretch =
+            DiagramWindow::select(record, &args.client, around_us).ok_or_else(no_requests)?;
         Ok(draw::draw(record, &args.client, stretch))
     };
     let mut out = BufWriter::new(io::stdout().lock());
@@ -83,7 +87,7 @@ pub(crate) fn print(
             ));
         }
         HistoryFormat::Jsonl | HistoryFormat::Edn if samples.is_empty() => {
-            return Err(CommandExit::Inconclusive);
+            return Err(no_requests());
         }
         HistoryFormat::Jsonl => write_json_lines(operations(&samples), &mut out),
         HistoryFormat::Edn => edn::write(operations(&samples), &mut out),

@@ -53,6 +53,18 @@ fn history_rejects_unknown_client() {
 }
 
 #[test]
+fn history_of_a_run_without_requests_is_inconclusive() {
+    let directory = directory("history-empty");
+    let mut record: serde_json::Value = serde_json::from_str(RECORD).unwrap();
+    record["requests"] = serde_json::json!([]);
+    std::fs::write(directory.join("run.json"), record.to_string()).unwrap();
+    for format in ["jsonl", "text"] {
+        let output = expect_status(&directory, &format!("report run.json --history {format}"), 2);
+        assert_contains(&err(&output), &["the record has no requests"]);
+    }
+}
+
+#[test]
 fn history_renders_text_and_svg_diagrams() {
     let directory = directory("history-drawn");
     std::fs::write(directory.join("run.json"), RECORD).unwrap();
