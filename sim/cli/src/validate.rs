@@ -169,7 +169,6 @@ fn scenario(
     let project = context.project(path, selection)?;
     let plan = project.base();
     let scenario = &plan.scenario;
-    let count = |n: usize, noun: &str| format!("{n} {noun}{}", if n == 1 { "" } else { "s" });
     let containers = count(plan.outline.members.len(), "container");
     let what = if project.needs_discovery() {
         format!("a system of {containers}; its phases depend on a discovery run")
@@ -195,6 +194,10 @@ fn scenario(
     }
     Diagnostics::check(problems)?;
     Ok(good)
+}
+
+fn count(number: usize, noun: &str) -> String {
+    format!("{number} {noun}{}", if number == 1 { "" } else { "s" })
 }
 
 /// Returns the names of the test templates as a suffix for [`FileReport::what`].
@@ -248,8 +251,8 @@ fn manifests(path: &str, programs: &ProgramRegistry) -> Result<FileReport, Diagn
     })?;
     Ok(FileReport {
         what: format!(
-            "Kubernetes manifests: {} objects{}",
-            manifests.len(),
+            "Kubernetes manifests: {}{}",
+            count(manifests.len(), "object"),
             describe_unsupported(&plan.unsupported)
         ),
         without_effect: plan.ignored,
@@ -274,7 +277,10 @@ fn compose_file(path: &str, context: &Context) -> Result<FileReport, Diagnostics
         Err(_) => String::new(),
     };
     Ok(FileReport {
-        what: format!("a Compose file: {} containers{templates}", cluster.containers.len()),
+        what: format!(
+            "a Compose file: {}{templates}",
+            count(cluster.containers.len(), "container")
+        ),
         without_effect: cluster.ignored,
         warnings: cluster.warnings,
     })

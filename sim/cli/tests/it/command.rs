@@ -240,7 +240,7 @@ fn validate_lists_ignored_settings() {
         expect_status(&directory, "validate scenario.yaml docker-compose.yml nginx.conf", 0);
     let text = out(&output);
     assert!(text.contains("scenario.yaml: the scenario web: 1 container, 1 phase, 5s"), "{text}");
-    assert!(text.contains("docker-compose.yml: a Compose file: 1 containers"), "{text}");
+    assert!(text.contains("docker-compose.yml: a Compose file: 1 container\n"), "{text}");
     assert!(text.contains("nginx.conf:1: `worker_processes` has no effect here"), "{text}");
 }
 
