@@ -4,9 +4,9 @@ use std::convert::Infallible;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use clap::{Parser, Subcommand, ValueEnum};
+use clap::{Parser, Subcommand};
 use clap_complete::Shell;
-use squall_record::{Invocation, Replay, Selection, Signature};
+use squall_record::{Invocation, PlatformKind, Replay, Selection, Signature};
 use squall_testbed::images::PullMode;
 
 use crate::compare::args::CompareArgs;
@@ -173,7 +173,7 @@ impl CliCommand {
     /// Returns true if the command simulates containers or removes their files.
     pub(crate) fn has_containers(&self) -> bool {
         match self {
-            Self::Run(args) => args.on == RunPlatform::Simulation,
+            Self::Run(args) => args.on == PlatformKind::Simulation,
             Self::Clean { images, .. } => *images,
             Self::Sweep(args) => !args.merge,
             Self::Compare(args) => !args.configs.is_empty(),
@@ -273,8 +273,8 @@ pub(crate) struct RunArgs {
     #[command(flatten)]
     pub(crate) output: OutputArgs,
     /// The platform to run on
-    #[arg(long, value_enum, default_value_t = RunPlatform::Simulation)]
-    pub(crate) on: RunPlatform,
+    #[arg(long, value_enum, default_value_t = PlatformKind::Simulation)]
+    pub(crate) on: PlatformKind,
     /// The kubectl context for `--on kubernetes` [default: the current context, if its cluster is
     /// local]
     #[arg(long, value_name = "NAME")]
@@ -302,18 +302,6 @@ pub(crate) struct RunArgs {
     pub(crate) parent: Option<i32>,
     #[command(flatten)]
     pub(crate) reports: ReportOutputs,
-}
-
-/// The platform that a scenario runs on.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub(crate) enum RunPlatform {
-    /// The deterministic simulator, in virtual time
-    Simulation,
-    /// Docker, with the images of the Compose file
-    Docker,
-    /// A Kubernetes cluster, with the images of the manifests
-    #[value(alias = "k8s")]
-    Kubernetes,
 }
 
 const SHRINK_EXIT_STATUS: &str = "\

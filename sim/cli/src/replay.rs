@@ -8,13 +8,13 @@ mod recorded;
 
 use std::path::{Path, PathBuf};
 
-use squall_record::{Invocation, Replay, Selection, Summary, as_operand};
+use squall_record::{Invocation, PlatformKind, Replay, Selection, Summary, as_operand};
 use squall_report::untrusted::one_line;
 use squall_scenario::ScenarioPlan;
 use squall_testbed::PlannedRun;
 use squall_testbed::fingerprint::{self, Fingerprint};
 
-use crate::args::{RunArgs, RunPlatform, SelectedRun, is_selection};
+use crate::args::{RunArgs, SelectedRun, is_selection};
 use crate::exit::{CommandExit, bad_input, print_stderr};
 use crate::permissions::PermissionArgs;
 use crate::scenarios::ResolvedFile;
@@ -78,7 +78,8 @@ pub(crate) fn run_args(
     ReplayArgs { run: args, scenario }: ReplayArgs,
     permissions: &mut PermissionArgs,
 ) -> Result<RunArgs, CommandExit> {
-    if args.on != RunPlatform::Simulation || args.check_determinism || args.expect_trace.is_some() {
+    if args.on != PlatformKind::Simulation || args.check_determinism || args.expect_trace.is_some()
+    {
         return Err(bad_input(RECORDED_OPTIONS));
     }
     let mut recorded = open(&args.run, scenario, permissions)?;
@@ -147,7 +148,7 @@ pub(crate) fn parse_trace_hash(text: &str) -> Result<String, String> {
 /// recorded one; this precedes the run, which may not finish.
 pub(crate) fn check_fingerprint(args: &RunArgs, plan: &ScenarioPlan) -> Fingerprint {
     let is_saved = args.record.is_some() || args.format == crate::options::Format::Json;
-    if args.on != RunPlatform::Simulation || (!is_saved && args.run.expected.is_none()) {
+    if args.on != PlatformKind::Simulation || (!is_saved && args.run.expected.is_none()) {
         return Fingerprint::new();
     }
     compare_fingerprint(&args.run, plan)

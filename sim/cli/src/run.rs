@@ -19,7 +19,7 @@ use squall_testbed::fingerprint::Fingerprint;
 use squall_testbed::{OpenError, PlannedRun, RequestHint, Testbed};
 use squall_view::output::OutputFormat;
 
-use crate::args::{RunArgs, RunPlatform};
+use crate::args::RunArgs;
 use crate::context::Context;
 use crate::excerpt::reject_project;
 use crate::exit::{
@@ -46,7 +46,7 @@ pub(crate) fn run(args: &RunArgs, context: &Context) -> CommandResult {
     }
     let mut hint = None;
     let testbed = match args.on {
-        RunPlatform::Simulation => {
+        PlatformKind::Simulation => {
             let project = context.project(file, &args.run.selection);
             let project = project.map_err(reject_project(file, &context.programs))?;
             hint = project.request_hint().filter(|_| args.run.selection.requests.is_empty());
@@ -56,7 +56,7 @@ pub(crate) fn run(args: &RunArgs, context: &Context) -> CommandResult {
             let why = "`--check-determinism`, `--expect-trace` and `--trace` require the simulation, because real runs are not deterministic";
             return Err(bad_input(why));
         }
-        RunPlatform::Docker | RunPlatform::Kubernetes => context.real(file, &args.run.selection),
+        PlatformKind::Docker | PlatformKind::Kubernetes => context.real(file, &args.run.selection),
     };
     let testbed = match testbed {
         Err(OpenError::NoWorkingRequest(record)) => {
@@ -67,9 +67,9 @@ pub(crate) fn run(args: &RunArgs, context: &Context) -> CommandResult {
     let run = testbed.plan(args.run.seed).map_err(reject_input)?;
     let (plan, seed) = (&run.plan, run.seed);
     let of_system = match args.on {
-        RunPlatform::Simulation => plan.outline.warnings.as_slice(),
+        PlatformKind::Simulation => plan.outline.warnings.as_slice(),
         // These warnings are about emulation, which real platforms do not use.
-        RunPlatform::Docker | RunPlatform::Kubernetes => &[],
+        PlatformKind::Docker | PlatformKind::Kubernetes => &[],
     };
     for warning in of_system.iter().chain(&plan.warnings) {
         output.print_note(format_args!("warning: {warning}"));
@@ -138,7 +138,7 @@ pub(crate) fn run(args: &RunArgs, context: &Context) -> CommandResult {
 /// Shows the option that adds writes, on one line.
 fn print_hint(args: &RunArgs, hint: Option<RequestHint>) {
     let is_shown =
-        args.on == RunPlatform::Simulation && args.output.verbosity() != Verbosity::Quiet;
+        args.on == PlatformKind::Simulation && args.output.verbosity() != Verbosity::Quiet;
     let Some(RequestHint { origin, test_service }) = hint.filter(|_| is_shown) else { return };
     let tests = test_service.map(|name| format!(" or --request '{name}: COMMAND'"));
     print_stderr(format_args!(
@@ -193,18 +193,14 @@ fn run_once(
     let records_exchanges = args.record.is_some() || args.reports.need_traces();
     let options =
         RunOptions { trace, records_exchanges, records_guest_requests: true, ..run.options() };
-    let mut replay = replay.clone();
-    if args.on != RunPlatform::Simulation {
-        replay.run_options.extend(option_words("--on", &format!("{:?}", args.on).to_lowercase()));
+    let (platform, mut replay) = (args.on, replay.clone());
+    let is_simulated = platform == PlatformKind::Simulation;
+    let mut containers = Vec::new();
+    if is_simulated {
+        containers = squall_platform_simulated::with_versions(&plan.outline.containers);
+    } else {
+        replay.run_options.extend(option_words("--on", &format!("{platform:?}").to_lowercase()));
     }
-    let (platform, containers) = match args.on {
-        RunPlatform::Simulation => (
-            PlatformKind::Simulation,
-            squall_platform_simulated::with_versions(&plan.outline.containers),
-        ),
-        RunPlatform::Docker => (PlatformKind::Docker, Vec::new()),
-        RunPlatform::Kubernetes => (PlatformKind::Kubernetes, Vec::new()),
-    };
     let logs = args.logs.as_ref().map(|names| LogFilter::new(names, plan));
     let logs = logs.transpose().map_err(reject_input)?;
     let scenario = &plan.scenario;
@@ -232,7 +228,7 @@ fn run_once(
     let progress = partial_log.clone().map_or(progress, |log| log);
     let print_partial_log = || partial_log.iter().for_each(|log| log.print());
     // Real platforms handle signals themselves, because they must remove their resources.
-    let on_signal = partial_log.as_ref().filter(|_| args.on == RunPlatform::Simulation);
+    let on_signal = partial_log.as_ref().filter(|_| is_simulated);
     let on_signal = on_signal.map(PartialLog::print_on_signal).transpose().map_err(setup_error)?;
     let finish_status = || status.iter().for_each(|status| status.finish());
     let stopped = |error: RunError| {
@@ -247,21 +243,20 @@ fn run_once(
             RunError::Trace { .. } => CommandExit::BadInput,
         }
     };
-    let is_repeatable = args.on == RunPlatform::Simulation;
-    let mut record = match args.on {
-        RunPlatform::Docker => {
+    let mut record = match platform {
+        PlatformKind::Docker => {
             docker::run(plan, &options, progress).inspect_err(|_| print_partial_log())?
         }
-        RunPlatform::Kubernetes => {
+        PlatformKind::Kubernetes => {
             kubernetes::run(plan, args.context.as_deref(), &options, progress)
                 .inspect_err(|_| print_partial_log())?
         }
-        RunPlatform::Simulation => run.simulate_with(&options, progress, None).map_err(stopped)?,
+        PlatformKind::Simulation => run.simulate_with(&options, progress, None).map_err(stopped)?,
     };
     drop(on_signal);
     finish_status();
     record.origin.replay = Some(replay.clone());
-    if args.on == RunPlatform::Simulation {
+    if is_simulated {
         record.origin.containers = containers;
     } else {
         plan.add_unmet_commands(&mut record.summary);
@@ -269,7 +264,7 @@ fn run_once(
     record.origin.fingerprint.clone_from(fingerprint);
     record.origin.build = Some(origin::build_info());
     let is_shown = verbosity != Some(Verbosity::Quiet) || records_exchanges;
-    if is_repeatable && is_shown && record.anomalous_writes().next().is_some() {
+    if is_simulated && is_shown && record.anomalous_writes().next().is_some() {
         let text = "replaying the run to trace lost and duplicated values";
         let status = status.is_some().then(|| StatusLine::with_text(text));
         origin::add_value_traces(run, &mut record);
@@ -282,7 +277,7 @@ fn run_once(
             request_trace::suggested_request(&record).map(|it| format!(" --trace-request {it}"))
         }
     };
-    let why_options = why_options.filter(|_| is_repeatable && verbosity != Some(Verbosity::Quiet));
+    let why_options = why_options.filter(|_| is_simulated && verbosity != Some(Verbosity::Quiet));
     let suggest_why = |text: &mut TextReport<TextStdout>| match &why_options {
         Some(options) => text.note("why", &(replay.command("why") + options)),
         None => Ok(()),
@@ -300,7 +295,7 @@ fn run_once(
         }
     });
     logs.iter().for_each(|logs| logs.print(&record.log));
-    if is_repeatable && args.reports.need_traces() {
+    if is_simulated && args.reports.need_traces() {
         record.request_traces =
             run.trace_requests(&record, page::notable(&record)).map_err(stopped)?;
     }

@@ -70,11 +70,16 @@ pub struct Summary {
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "clap", derive(clap::ValueEnum))]
 #[serde(rename_all = "lowercase")]
 pub enum PlatformKind {
+    /// The deterministic simulator, in virtual time
     #[default]
     Simulation,
+    /// Docker, with the images of the Compose file
     Docker,
+    /// A Kubernetes cluster, with the images of the manifests
+    #[cfg_attr(feature = "clap", value(alias = "k8s"))]
     Kubernetes,
 }
 
