@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use squall_explore::isolated::{ChildLimits, ChildOutcome, ChildPool, PoolEvent};
-use squall_record::sweep::{SweepOutcome, VerdictCounts};
+use squall_record::sweep::SweepOutcome;
 
 use crate::exit::{CommandExit, print_stderr, simulator_error};
 use crate::interrupt::InterruptSignal;
@@ -35,29 +35,13 @@ pub(crate) fn run_all<W, T: Serialize + DeserializeOwned>(
     run: impl Fn(&W) -> T,
     is_last: impl Fn(&ChildOutcome<T>) -> bool,
 ) -> Result<Vec<ChildOutcome<T>>, CommandExit> {
-    let mut progress = BatchProgress::new(work.len() as u64);
+    let mut progress = SweepProgress::new(work.len() as u64, None);
     run_batch(&mut progress, work, jobs, limits, run, is_last).inspect(|_| progress.clear())
-}
-
-/// A progress bar that several batches share.
-pub(crate) struct BatchProgress {
-    progress: SweepProgress,
-    counts: VerdictCounts,
-}
-
-impl BatchProgress {
-    pub(crate) fn new(planned: u64) -> Self {
-        Self { progress: SweepProgress::new(planned, None), counts: VerdictCounts::default() }
-    }
-
-    pub(crate) fn clear(&self) {
-        self.progress.clear();
-    }
 }
 
 /// Like [`run_all`], as one of several batches. Erases the progress bar only on an error.
 pub(crate) fn run_batch<W, T: Serialize + DeserializeOwned>(
-    BatchProgress { progress, counts }: &mut BatchProgress,
+    progress: &mut SweepProgress,
     work: &[W],
     jobs: NonZeroUsize,
     limits: ChildLimits,
@@ -81,15 +65,14 @@ pub(crate) fn run_batch<W, T: Serialize + DeserializeOwned>(
                         end = end.min(number + 1);
                         pool.retain(|number| *number < end);
                     }
-                    counts.runs += 1;
-                    counts.passed += 1; // failures are reported at the end
+                    progress.add_run(true); // failures are reported at the end
                     ended.insert(number, how);
                 }
                 PoolEvent::Timeout => {}
                 PoolEvent::Interrupt => break false,
                 PoolEvent::Empty => break true,
             }
-            progress.show(counts);
+            progress.show();
         };
         Ok(is_whole.then(|| ended.into_values().collect()))
     };

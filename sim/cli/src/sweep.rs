@@ -30,9 +30,7 @@ use std::time::Duration;
 
 use squall_record::Implementation;
 use squall_record::calls::{CallInventory, CallScope};
-use squall_record::sweep::{
-    SampledReplays, SweepEnding, SweepOutcome, SweepSummary, SweepTally, VerdictCounts,
-};
+use squall_record::sweep::{SampledReplays, SweepEnding, SweepOutcome, SweepSummary, SweepTally};
 use squall_report::sweep::{SweepReport, write_calls, write_outcome};
 use squall_scenario::file::{StartMode, SystemManifests};
 use squall_scenario::{ScenarioPlan, file};
@@ -354,7 +352,7 @@ impl<'a> SweepRunner<'a> {
         let on_update = |update: SweepUpdate<'_>| match update {
             SweepUpdate::Outcome(outcome) => self.report(outcome),
             SweepUpdate::Tick => {
-                self.progress.show(self.tally.counts());
+                self.progress.show();
                 ControlFlow::Continue(())
             }
         };
@@ -368,9 +366,11 @@ impl<'a> SweepRunner<'a> {
         }
         let sample = self.sample.runs();
         let mut progress = SweepProgress::new(sample.len() as u64, None);
-        let replays = repeat(pool, scenarios, sample, interrupt, |count| {
-            let runs = count as u64;
-            progress.show(&VerdictCounts { runs, passed: runs, ..VerdictCounts::default() });
+        let replays = repeat(pool, scenarios, sample, interrupt, |has_ended| {
+            if has_ended {
+                progress.add_run(true);
+            }
+            progress.show();
         });
         progress.clear();
         Ok(replays?.map_or(INTERRUPTED, |replays| (ended, replays)))
@@ -402,11 +402,10 @@ impl<'a> SweepRunner<'a> {
         if self.args.html.is_some() && !outcome.verdict.has_passed_checks() {
             self.not_passed.push(outcome.clone());
         }
-        let counts = *self.tally.counts();
         let is_shown = self.args.format == Format::Text
             && self.calls.is_none()
             && !outcome.verdict.has_passed_checks()
-            && counts.not_passed() <= PRINTED_MAX;
+            && self.tally.counts().not_passed() <= PRINTED_MAX;
         let result = self.line(&format!("{}\n", serde_json::json!(outcome))).and_then(|()| {
             if is_shown {
                 let out = &mut TextStdout::default();
@@ -415,7 +414,8 @@ impl<'a> SweepRunner<'a> {
                 Ok(())
             }
         });
-        self.progress.show(&counts);
+        self.progress.add_run(outcome.verdict.has_passed_checks());
+        self.progress.show();
         match result {
             Ok(()) => ControlFlow::Continue(()),
             Err(error) => {

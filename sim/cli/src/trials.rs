@@ -9,7 +9,8 @@ use squall_explore::isolated::{ChildLimits, ChildOutcome};
 use squall_sweep::finding::{Finding, TrialRun, TrialTally};
 
 use crate::exit::CommandExit;
-use crate::parallel::{self, BatchProgress};
+use crate::parallel;
+use crate::sweep::progress::SweepProgress;
 
 /// A failure rate is measured until this many trials have failed.
 const MEASURED_FAILURES: u32 = 10;
@@ -55,7 +56,7 @@ fn run(
 ) -> Result<TrialTally, CommandExit> {
     let mut seeds = seeds.take(usize::try_from(runs).unwrap_or(usize::MAX));
     let planned = finding.runs_to_verify().map_or(runs, |needed| needed.min(runs));
-    let (mut progress, mut trials) = (BatchProgress::new(planned), TrialTally::default());
+    let (mut progress, mut trials) = (SweepProgress::new(planned, None), TrialTally::default());
     let simulate = |seed: &u64| TrialRun::simulate(finding, *seed);
     let is_late = || deadline.is_some_and(|end| Instant::now() >= end);
     let is_end =

@@ -63,8 +63,8 @@ impl ReplaySample {
     }
 }
 
-/// Repeats the runs of `sample` in `pool`. Calls `on_progress` with the number of completed runs.
-/// Returns `None` if `interrupt` becomes readable.
+/// Repeats the runs of `sample` in `pool`. Calls `on_progress` with true when a run ends, and
+/// periodically with false. Returns `None` if `interrupt` becomes readable.
 ///
 /// # Errors
 ///
@@ -74,7 +74,7 @@ pub fn repeat(
     scenarios: &[SweepScenario],
     sample: &[SweepOutcome],
     interrupt: BorrowedFd<'_>,
-    mut on_progress: impl FnMut(usize),
+    mut on_progress: impl FnMut(bool),
 ) -> Result<Option<SampledReplays>, String> {
     let runs = sample.iter().filter_map(|first| {
         Some((first, scenarios.iter().position(|scenario| scenario.has_run(first))?))
@@ -88,12 +88,14 @@ pub fn repeat(
             pool.start(*number, SweepRun { scenario, seed: first.seed })?;
         }
         match pool.wait(Instant::now() + TICK, Some(interrupt))? {
-            PoolEvent::Ended((number, wall), ended) => drop(results.insert(number, (ended, wall))),
-            PoolEvent::Timeout => {}
+            PoolEvent::Ended((number, wall), ended) => {
+                results.insert(number, (ended, wall));
+                on_progress(true);
+            }
+            PoolEvent::Timeout => on_progress(false),
             PoolEvent::Interrupt => return Ok(None),
             PoolEvent::Empty => break,
         }
-        on_progress(results.len());
     }
     let mut replays = SampledReplays::default();
     for (number, (first, scenario)) in runs {

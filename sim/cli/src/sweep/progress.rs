@@ -5,7 +5,6 @@ use std::io::{IsTerminal, stderr};
 use std::time::{Duration, Instant};
 
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
-use squall_record::sweep::VerdictCounts;
 use squall_report::sweep::per_minute;
 
 use crate::exit::print_stderr;
@@ -15,6 +14,9 @@ const PLAIN_EVERY: Duration = Duration::from_secs(10);
 pub(crate) struct SweepProgress {
     bar: Option<ProgressBar>,
     planned: u64,
+    /// The number of runs that have ended, and how many of them did not pass.
+    runs: u64,
+    not_passed: u64,
     time: Option<Duration>,
     began: Instant,
     last_printed: Instant,
@@ -36,6 +38,8 @@ impl SweepProgress {
         Self {
             bar: is_terminal.then(|| bar(planned, "{bar:30} {msg}")),
             planned,
+            runs: 0,
+            not_passed: 0,
             time,
             began: now,
             last_printed: now,
@@ -46,15 +50,21 @@ impl SweepProgress {
         self.began.elapsed()
     }
 
-    pub(crate) fn show(&mut self, counts: &VerdictCounts) {
-        let sentence = || sentence(counts, self.planned, self.elapsed(), self.time);
+    /// Counts a run that has ended.
+    pub(crate) fn add_run(&mut self, is_passed: bool) {
+        self.runs += 1;
+        self.not_passed += u64::from(!is_passed);
+    }
+
+    pub(crate) fn show(&mut self) {
+        let sentence = || self.sentence(self.elapsed());
         match &self.bar {
             Some(bar) => {
-                bar.set_position(counts.runs);
+                bar.set_position(self.runs);
                 bar.set_message(sentence());
             }
             // Print nothing until the first run has finished.
-            None if counts.runs > 0 && self.last_printed.elapsed() >= PLAIN_EVERY => {
+            None if self.runs > 0 && self.last_printed.elapsed() >= PLAIN_EVERY => {
                 print_stderr(sentence());
                 self.last_printed = Instant::now();
             }
@@ -75,29 +85,22 @@ impl SweepProgress {
             bar.finish_and_clear();
         }
     }
-}
 
-fn sentence(
-    counts: &VerdictCounts,
-    planned: u64,
-    elapsed: Duration,
-    time: Option<Duration>,
-) -> String {
-    let mut text = format!("{} of {planned} runs", counts.runs);
-    let not_passed = counts.not_passed();
-    if not_passed > 0 {
-        text += &format!(", {not_passed} not passed");
+    fn sentence(&self, elapsed: Duration) -> String {
+        let Self { planned, runs, not_passed, time, .. } = *self;
+        let mut text = format!("{runs} of {planned} runs");
+        if not_passed > 0 {
+            text += &format!(", {not_passed} not passed");
+        }
+        if runs > 0 {
+            let rate = per_minute(runs, elapsed);
+            let left = planned.saturating_sub(runs) as f64 / rate * 60.0;
+            let left =
+                time.map_or(left, |time| left.min(time.saturating_sub(elapsed).as_secs_f64()));
+            text += &format!(", {rate:.0} a minute, {} left", span(left));
+        }
+        text
     }
-    if counts.runs > 0 {
-        let rate = per_minute(counts.runs, elapsed);
-        let left = planned.saturating_sub(counts.runs) as f64 / rate * 60.0;
-        let left = match time {
-            Some(time) => left.min(time.saturating_sub(elapsed).as_secs_f64()),
-            None => left,
-        };
-        text += &format!(", {rate:.0} a minute, {} left", span(left));
-    }
-    text
 }
 
 fn span(seconds: f64) -> String {
@@ -115,15 +118,17 @@ mod tests {
 
     #[test]
     fn progress_shows_rate_and_remaining_time() {
-        let counts = VerdictCounts { runs: 50, passed: 48, ..VerdictCounts::default() };
-        let text = |time| sentence(&counts, 200, Duration::from_secs(30), time);
+        let text = |time| {
+            let mut progress = SweepProgress::new(200, time);
+            (0..50).for_each(|run| progress.add_run(run >= 2));
+            progress.sentence(Duration::from_secs(30))
+        };
         assert_eq!(text(None), "50 of 200 runs, 2 not passed, 100 a minute, 1 min 30 s left");
         assert_eq!(
             text(Some(Duration::from_secs(40))),
             "50 of 200 runs, 2 not passed, 100 a minute, 10 s left"
         );
-        let none = sentence(&VerdictCounts::default(), 200, Duration::ZERO, None);
-        assert_eq!(none, "0 of 200 runs");
+        assert_eq!(SweepProgress::new(200, None).sentence(Duration::ZERO), "0 of 200 runs");
         assert_eq!(span(7_260.0), "2 h 01 min");
     }
 }

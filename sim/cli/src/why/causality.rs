@@ -17,8 +17,9 @@ use crate::exit::{
 };
 use crate::options::Format;
 use crate::output::width;
-use crate::parallel::{self, BatchProgress, run_all, run_batch};
+use crate::parallel::{self, run_all, run_batch};
 use crate::replay::check_recorded;
+use crate::sweep::progress::SweepProgress;
 use crate::text_stdout::TextStdout;
 
 /// These are high because the original run is known to end.
@@ -48,7 +49,7 @@ pub(super) fn run(args: &WhyArgs, context: &Context) -> CommandResult {
         return Err(CommandExit::Inconclusive);
     };
     let end_ms = u32::try_from(summary.virtual_ms).unwrap_or(u32::MAX);
-    let mut progress = BatchProgress::new(RUNS_MAX - 1);
+    let mut progress = SweepProgress::new(RUNS_MAX - 1, None);
     let result = analyze(failure.clone(), events, end_ms, |branches: &[Branch]| {
         let fails = |branch: &Branch| branch_fails(&testbed, run.seed, *branch, &failure);
         let outcomes = run_batch(&mut progress, branches, jobs, LIMITS, fails, |_| false);
