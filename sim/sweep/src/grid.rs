@@ -90,8 +90,6 @@ pub struct SweepShard {
 }
 
 impl SweepShard {
-    pub const WHOLE: Self = Self { index: 0, total: 1 };
-
     /// Parses `I/N` or `auto/N`. For `auto`, `index` is the value of `JOB_COMPLETION_INDEX`.
     ///
     /// # Errors

@@ -92,7 +92,7 @@ pub fn run(
             pool.start(next, grid.item(next))?;
             next += 1;
         }
-        match pool.wait(Instant::now() + TICK, Some(interrupt))? {
+        match pool.wait(Instant::now() + TICK, interrupt)? {
             PoolEvent::Ended((number, wall), ended) => {
                 if settings.until_failure && outcome::is_failure(&ended) {
                     // Earlier runs continue, because one of them may also fail and would then be

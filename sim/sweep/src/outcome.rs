@@ -10,6 +10,7 @@ use squall_record::sweep::{
 };
 use squall_record::{
     FailedCheck, ProcessSignal, ReplacedContainers, RunRecord, Selection, Signature, Summary,
+    Verdict,
 };
 use squall_runner::RunError;
 use squall_testbed::Testbed;
@@ -36,28 +37,20 @@ impl ChildRunResult {
 
     /// Like [`Self::simulate`], and passes the record of a completed run to `inspect`.
     pub fn simulate_with(testbed: &Testbed, seed: u64, inspect: impl FnOnce(&RunRecord)) -> Self {
-        match testbed.plan(Some(seed)) {
-            Ok(run) => run.simulate().inspect(inspect).map(|record| record.summary).into(),
-            Err(error) => Self::SimulatorError {
-                what: "cannot plan the generated steps".to_owned(),
-                text: error.to_string(),
+        let (what, text) = match testbed.plan(Some(seed)).map(|run| run.simulate()) {
+            Ok(Ok(record)) => {
+                inspect(&record);
+                return Self::Completed(record.summary);
+            }
+            Ok(Err(error)) => match &error {
+                RunError::Simulator { host, what, .. } => {
+                    (format!("{host} {what}"), error.to_string())
+                }
+                RunError::Trace { .. } => ("cannot write the trace".to_owned(), error.to_string()),
             },
-        }
-    }
-}
-
-impl From<Result<Summary, RunError>> for ChildRunResult {
-    fn from(result: Result<Summary, RunError>) -> Self {
-        match result {
-            Ok(summary) => Self::Completed(summary),
-            Err(error) => Self::SimulatorError {
-                text: error.to_string(),
-                what: match error {
-                    RunError::Simulator { host, what, .. } => format!("{host} {what}"),
-                    RunError::Trace { .. } => "cannot write the trace".to_owned(),
-                },
-            },
-        }
+            Err(error) => ("cannot plan the generated steps".to_owned(), error.to_string()),
+        };
+        Self::SimulatorError { what, text }
     }
 }
 
@@ -120,10 +113,10 @@ pub(crate) fn is_failure(ended: &ChildOutcome<ChildRunResult>) -> bool {
 
 fn sweep_verdict(summary: &Summary) -> SweepVerdict {
     match summary.verdict {
-        squall_record::Verdict::Passed if summary.faults_had_no_effect => SweepVerdict::NoEffect,
-        squall_record::Verdict::Passed => SweepVerdict::Passed,
-        squall_record::Verdict::Failed => SweepVerdict::Failed,
-        squall_record::Verdict::Inconclusive => SweepVerdict::Inconclusive,
+        Verdict::Passed if summary.faults_had_no_effect => SweepVerdict::NoEffect,
+        Verdict::Passed => SweepVerdict::Passed,
+        Verdict::Failed => SweepVerdict::Failed,
+        Verdict::Inconclusive => SweepVerdict::Inconclusive,
     }
 }
 
@@ -135,9 +128,9 @@ fn findings(summary: &Summary) -> Vec<SweepFinding> {
         return vec![SweepFinding { kind, name, text, signature: None }];
     }
     let against = match summary.verdict {
-        squall_record::Verdict::Passed => return Vec::new(),
-        squall_record::Verdict::Failed => Some(false),
-        squall_record::Verdict::Inconclusive => None,
+        Verdict::Passed => return Vec::new(),
+        Verdict::Failed => Some(false),
+        Verdict::Inconclusive => None,
     };
     let expectations = summary.phases.iter().flat_map(|phase| {
         let against = phase.expectations.iter().filter(move |one| one.passed == against);
@@ -159,7 +152,7 @@ fn findings(summary: &Summary) -> Vec<SweepFinding> {
     });
     let mut all = Vec::from_iter(invariants.chain(expectations));
     // A command whose failed tests are listed has no signature.
-    all.retain(|one| one.signature.is_some() || summary.verdict != squall_record::Verdict::Failed);
+    all.retain(|one| one.signature.is_some() || summary.verdict != Verdict::Failed);
     let order = Signature::all(summary);
     all.sort_by_key(|one| order.iter().position(|it| one.signature.as_ref() == Some(it)));
     all
@@ -240,36 +233,26 @@ mod tests {
 
     #[test]
     fn hung_or_crashed_child_process_is_reported_as_a_simulator_error() {
-        let output = || "memory allocation of 8 bytes failed\n".to_owned();
-        let quiet = String::new;
-        let cases = [
+        let output = "memory allocation of 8 bytes failed\n";
+        let hung = ChildFailure::Hung(Duration::from_secs(120));
+        for (failure, output, verdict, wanted) in [
+            (hung, "", SweepVerdict::Hung, "no result within 120s"),
             (
-                ChildOutcome::Failed(ChildFailure::Hung(Duration::from_secs(120)), quiet()),
-                SweepVerdict::Hung,
-                "no result within 120s",
-            ),
-            (
-                ChildOutcome::Failed(ChildFailure::Memory(1 << 30), output()),
+                ChildFailure::Memory(1 << 30),
+                output,
                 SweepVerdict::Memory,
                 "needs more than 1024 MiB",
             ),
             (
-                ChildOutcome::Failed(ChildFailure::Aborted(libc::SIGABRT), output()),
+                ChildFailure::Aborted(libc::SIGABRT),
+                output,
                 SweepVerdict::Aborted,
                 "killed by SIGABRT",
             ),
-            (
-                ChildOutcome::Failed(ChildFailure::Aborted(libc::SIGKILL), quiet()),
-                SweepVerdict::Aborted,
-                "out of memory?",
-            ),
-            (
-                ChildOutcome::Failed(ChildFailure::Exited(101), quiet()),
-                SweepVerdict::Aborted,
-                "status 101",
-            ),
-        ];
-        for (ended, verdict, wanted) in cases {
+            (ChildFailure::Aborted(libc::SIGKILL), "", SweepVerdict::Aborted, "out of memory?"),
+            (ChildFailure::Exited(101), "", SweepVerdict::Aborted, "status 101"),
+        ] {
+            let ended = ChildOutcome::Failed(failure, output.to_owned());
             let outcome = outcome_for(&ended);
             assert_eq!(outcome.verdict, verdict);
             assert!(outcome.verdict.is_simulator_error() && is_failure(&ended));

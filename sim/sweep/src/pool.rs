@@ -1,11 +1,11 @@
 //! The interface between a sweep and the processes that execute its runs.
 
-use std::error::Error;
 use std::num::NonZeroUsize;
 use std::os::fd::BorrowedFd;
 use std::time::{Duration, Instant};
 
-use squall_explore::isolated::{ChildLimits, ChildPool, ForkError, PoolEvent};
+use squall_explore::isolated::{ChildLimits, ChildPool, PoolEvent};
+use squall_host::launch::chain;
 
 use crate::{ChildRunResult, SweepRun, SweepScenario};
 
@@ -22,11 +22,7 @@ pub trait RunPool {
     fn start(&mut self, number: u128, run: SweepRun) -> Result<(), String>;
 
     /// Blocks until a run ends, `interrupt` becomes readable, or `until` is reached.
-    fn wait(
-        &mut self,
-        until: Instant,
-        interrupt: Option<BorrowedFd<'_>>,
-    ) -> Result<RunEvent, String>;
+    fn wait(&mut self, until: Instant, interrupt: BorrowedFd<'_>) -> Result<RunEvent, String>;
 
     /// Cancels the runs with this number or a higher one. They produce no further events.
     fn cancel_from(&mut self, number: u128);
@@ -52,15 +48,12 @@ impl RunPool for LocalPool<'_> {
 
     fn start(&mut self, number: u128, run: SweepRun) -> Result<(), String> {
         let simulate = || ChildRunResult::simulate(&self.scenarios[run.scenario].testbed, run.seed);
-        self.children.start((number, Instant::now()), simulate).map_err(describe)
+        self.children.start((number, Instant::now()), simulate).map_err(|error| chain(&error))
     }
 
-    fn wait(
-        &mut self,
-        until: Instant,
-        interrupt: Option<BorrowedFd<'_>>,
-    ) -> Result<RunEvent, String> {
-        Ok(match self.children.wait(Some(until), interrupt).map_err(describe)? {
+    fn wait(&mut self, until: Instant, interrupt: BorrowedFd<'_>) -> Result<RunEvent, String> {
+        let event = self.children.wait(Some(until), Some(interrupt));
+        Ok(match event.map_err(|error| chain(&error))? {
             PoolEvent::Ended((number, start), outcome) => {
                 PoolEvent::Ended((number, start.elapsed()), outcome)
             }
@@ -73,8 +66,4 @@ impl RunPool for LocalPool<'_> {
     fn cancel_from(&mut self, number: u128) {
         self.children.retain(|(own, _)| *own < number);
     }
-}
-
-fn describe(error: ForkError) -> String {
-    error.source().map_or_else(|| error.to_string(), |source| format!("{error}: {source}"))
 }

@@ -87,7 +87,7 @@ pub fn repeat(
         {
             pool.start(*number, SweepRun { scenario, seed: first.seed })?;
         }
-        match pool.wait(Instant::now() + TICK, Some(interrupt))? {
+        match pool.wait(Instant::now() + TICK, interrupt)? {
             PoolEvent::Ended((number, wall), ended) => {
                 results.insert(number, (ended, wall));
                 on_progress(true);

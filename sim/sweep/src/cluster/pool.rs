@@ -100,7 +100,7 @@ impl ClusterPool {
         interrupt: BorrowedFd<'_>,
     ) -> Result<Option<Vec<Fingerprint>>, String> {
         while self.fingerprints.is_none() {
-            if self.step(TICK, Some(interrupt))? {
+            if self.step(TICK, interrupt)? {
                 return Ok(None);
             }
         }
@@ -108,11 +108,7 @@ impl ClusterPool {
     }
 
     /// Runs one iteration of the event loop. Returns true if `interrupt` is readable.
-    fn step(
-        &mut self,
-        timeout: Duration,
-        interrupt: Option<BorrowedFd<'_>>,
-    ) -> Result<bool, String> {
+    fn step(&mut self, timeout: Duration, interrupt: BorrowedFd<'_>) -> Result<bool, String> {
         while let Some((pod, number, SweepRun { scenario, seed })) = self.ledger.assign() {
             if let Some(connection) = self.connection(&pod) {
                 connection.send(&Request::Start { number, scenario, seed });
@@ -146,10 +142,11 @@ impl ClusterPool {
     fn poll_outputs(
         &self,
         timeout: Duration,
-        interrupt: Option<BorrowedFd<'_>>,
+        interrupt: BorrowedFd<'_>,
     ) -> Result<Option<Vec<String>>, String> {
         let outputs = self.connections().filter_map(|(pod, it)| Some((Some(pod), it.output()?)));
-        let (pods, mut fds): (Vec<_>, Vec<_>) = (outputs.chain(interrupt.map(|fd| (None, fd))))
+        let (pods, mut fds): (Vec<_>, Vec<_>) = outputs
+            .chain([(None, interrupt)])
             .map(|(pod, fd)| (pod, PollFd::from_borrowed_fd(fd, PollFlags::IN)))
             .unzip();
         match poll(&mut fds, Timespec::try_from(timeout).ok().as_ref()) {
@@ -299,11 +296,7 @@ impl RunPool for ClusterPool {
         Ok(())
     }
 
-    fn wait(
-        &mut self,
-        until: Instant,
-        interrupt: Option<BorrowedFd<'_>>,
-    ) -> Result<RunEvent, String> {
+    fn wait(&mut self, until: Instant, interrupt: BorrowedFd<'_>) -> Result<RunEvent, String> {
         while !self.ended.is_empty() || !self.ledger.is_empty() {
             let timeout = if self.ended.is_empty() { TICK } else { Duration::ZERO };
             if self.step(timeout, interrupt)? {
