@@ -1,6 +1,7 @@
 //! The run without generated faults, which measures workloads and finds peers and failpoints.
-
-mod cache;
+//!
+//! Its outcome is cached between commands. It only guides the generation of faults, so a stale entry
+//! cannot cause a false verdict.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -11,9 +12,10 @@ use squall_host::{Diagnostic, Diagnostics, Origin};
 use squall_record::{FailedCheck, Selection, Summary, Verdict};
 use squall_runner::event_counts::EventCountsSink;
 use squall_runner::{RunError, RunOptions};
+use squall_scenario::ScenarioPlan;
+use squall_subprocess::cache::FileCache;
 
-use crate::{PlannedRun, Project, child};
-use cache::CacheEntry;
+use crate::{PlannedRun, Project, child, fingerprint};
 
 #[derive(Serialize, Deserialize)]
 struct Outcome {
@@ -36,8 +38,9 @@ pub(crate) fn run(project: &Project) -> Result<Baseline, Diagnostics> {
     let (file, secrets) = (&run.plan.scenario.file, &run.plan.secrets);
     let replay = frontend.replay_command(Path::new(&**file), &selection, run.seed);
     let replay = replay.map(|command| format!("replay: {command}"));
-    let entry = project.is_from_files.then(|| CacheEntry::new(&run.plan)).flatten();
-    let outcome = if let Some(cached) = entry.as_ref().and_then(CacheEntry::read) {
+    let entry = project.is_from_files.then(|| cache_entry(&run.plan)).flatten();
+    let cached = entry.as_ref().and_then(|(cache, key)| cache.get(key));
+    let outcome = if let Some(cached) = cached.and_then(|text| serde_json::from_str(&text).ok()) {
         cached
     } else {
         let status = "running the scenario without generated faults";
@@ -48,9 +51,11 @@ pub(crate) fn run(project: &Project) -> Result<Baseline, Diagnostics> {
             let origin = Origin::new(file.clone(), 0);
             Diagnostic { help: replay.clone(), ..Diagnostic::at(origin, message) }
         })?;
-        if let Some(entry) = entry.filter(|_| !outcome.is_unsupported) {
+        if let Some((cache, key)) = entry.filter(|_| !outcome.is_unsupported)
+            && let Ok(text) = serde_json::to_string(&outcome)
+        {
             // Without the entry, the next command only repeats the run.
-            drop(entry.write(&outcome));
+            drop(cache.insert(&key, &text));
         }
         outcome
     };
@@ -60,6 +65,12 @@ pub(crate) fn run(project: &Project) -> Result<Baseline, Diagnostics> {
         frontend.print(&format!("note: {note}{replay}"));
     }
     Ok(outcome.baseline)
+}
+
+/// Returns the cache and the key of a plan's outcome, or `None` if the user has no cache directory
+/// or an input cannot be identified.
+fn cache_entry(plan: &ScenarioPlan) -> Option<(FileCache, String)> {
+    Some((FileCache::new("baselines")?, format!("{:032x}", fingerprint::digest(plan)?)))
 }
 
 fn simulate(run: &PlannedRun, generator: &RunGenerator) -> Result<Outcome, RunError> {

@@ -76,29 +76,6 @@ impl Testbed {
         Self(project)
     }
 
-    /// Reads a scenario for a caller that plans it with other files. Unless the scenario requires
-    /// discovery, the current files need not be valid.
-    pub(crate) fn read_scenario(
-        file: &Path,
-        selection: &Selection,
-        programs: &ProgramRegistry,
-        frontend: Arc<dyn Frontend>,
-    ) -> Result<Scenario, OpenError> {
-        let (scenario, examples) = read_scenario(file, selection, programs, &*frontend)?;
-        if scenario.is_generated() {
-            let project = Project::from_plan(
-                plan(scenario.clone(), programs)?,
-                selection,
-                programs,
-                frontend,
-            )?;
-            if let Some(default) = DefaultScenario::discover(&Project { examples, ..project })? {
-                return Ok(default.scenario(programs, true)?);
-            }
-        }
-        Ok(scenario)
-    }
-
     /// Reads and prepares a project for Docker or Kubernetes. Its runs must not be simulated.
     ///
     /// Discovery and the baseline use the simulation with `programs`, because a measurement on a

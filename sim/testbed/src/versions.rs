@@ -12,7 +12,7 @@ use squall_host::{Diagnostic, Diagnostics, Origin};
 use squall_record::Selection;
 use squall_scenario::{ManifestSource, ProgramRegistry, ScenarioPlan};
 
-use crate::{Frontend, OpenError, Project, Testbed};
+use crate::{DefaultScenario, Frontend, OpenError, Project, Testbed, project};
 
 /// Maximum number of paths listed in an error message.
 const NAMED_MAX: usize = 12;
@@ -40,8 +40,16 @@ pub fn open_versions(
     frontend: Arc<dyn Frontend>,
 ) -> Result<[ScenarioVersion; 2], OpenError> {
     check(old, new)?;
-    let scenario = Testbed::read_scenario(file, selection, programs, frontend.clone())?;
-    let directory = file.parent().unwrap_or(Path::new(""));
+    let (mut scenario, examples) = project::read_scenario(file, selection, programs, &*frontend)?;
+    // Unless the scenario requires discovery, the current files need not be valid.
+    if scenario.is_generated() {
+        let plan = project::plan(scenario.clone(), programs)?;
+        let project = Project::from_plan(plan, selection, programs, frontend.clone())?;
+        if let Some(default) = DefaultScenario::discover(&Project { examples, ..project })? {
+            scenario = default.scenario(programs, true)?;
+        }
+    }
+    let directory = project::directory(file);
     let plan = |source: &FileSource| {
         let source = &source.clone().with_view(programs.source(directory).view().clone());
         let manifest = ManifestSource::In(directory, source);
@@ -66,10 +74,8 @@ pub fn open_versions(
         })?;
         let project = Project::from_plan(plan, selection, programs, frontend.clone())?;
         if project.needs_discovery() {
-            let error = at(
-                path,
-                "this version has a port for HTTP, but the current files have none".to_owned(),
-            );
+            let error =
+                at(path, "this version has a port for HTTP, but the current files have none");
             return Err(Diagnostics::from(error.help("write a scenario file")).into());
         }
         let testbed = Testbed::open(project)?;
@@ -95,7 +101,7 @@ pub fn open_versions(
 /// Checks that both paths exist and that both are files or both are directories.
 fn check(old: &Path, new: &Path) -> Result<(), Diagnostics> {
     let missing = [old, new].into_iter().filter(|path| !path.exists());
-    let missing = missing.map(|path| at(path, "no such file or directory".to_owned()));
+    let missing = missing.map(|path| at(path, "no such file or directory"));
     Diagnostics::check(missing.collect())?;
     let [was, is] = [old, new].map(|path| if path.is_dir() { "directory" } else { "file" });
     if was == is {
@@ -158,7 +164,7 @@ fn place<'a>(
             Err(at(new, message).help(format!("it uses {}", list(&files))))
         }
         _ => {
-            let message = "the system uses several paths with this name".to_owned();
+            let message = "the system uses several paths with this name";
             let help = format!("pass one of these as OLD or NEW: {}", list(&called));
             Err(at(new, message).help(help))
         }
@@ -200,6 +206,6 @@ fn source_origin(source: &FileSource, origin: &Origin) -> Origin {
     Origin::new(file, origin.line)
 }
 
-fn at(path: &Path, message: String) -> Diagnostic {
+fn at(path: &Path, message: impl Into<String>) -> Diagnostic {
     Diagnostic::at(Origin::new(path.display().to_string(), 0), message)
 }
