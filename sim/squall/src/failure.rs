@@ -52,32 +52,30 @@ pub struct Failed {
 pub struct Replay(String);
 
 impl Replay {
-    /// Returns the command for the current thread's test, with one seed or (`None`) all seeds.
-    pub(crate) fn for_current_test(seed: Option<u64>) -> Self {
+    /// Returns the command for the current thread's test, with one seed or (`None`) all seeds. With
+    /// a trace hash, the command checks that it reproduces that trace.
+    pub(crate) fn for_current_test(seed: Option<u64>, trace_hash: Option<&str>) -> Self {
         // Cargo sets the package name, and libtest names each test's thread after the test. A
         // single test may run on the main thread.
         let package = std::env::var("CARGO_PKG_NAME").ok();
         let thread = std::thread::current();
-        Self::new(seed, package.as_deref(), thread.name())
+        Self::new(seed, trace_hash, package.as_deref(), thread.name())
     }
 
-    /// Adds the variable with which the replay checks that it reproduces this trace.
-    pub(crate) fn expecting(self, trace_hash: &str) -> Self {
-        match (short_hash(trace_hash), self.0.split_once("cargo test")) {
-            (Some(digits), Some((seed, rest))) => {
-                Self(format!("{seed}{TRACE}={digits} cargo test{rest}"))
-            }
-            _ => self,
-        }
-    }
-
-    fn new(seed: Option<u64>, package: Option<&str>, thread: Option<&str>) -> Self {
+    fn new(
+        seed: Option<u64>,
+        trace_hash: Option<&str>,
+        package: Option<&str>,
+        thread: Option<&str>,
+    ) -> Self {
         let seed = seed.map(|seed| format!("{ONE}={seed} "));
+        let trace = trace_hash.and_then(short_hash).map(|digits| format!("{TRACE}={digits} "));
         let package = package.map(|name| format!(" -p {name}"));
         let test = thread.filter(|name| *name != "main");
         let test = test.map(|name| format!(" -- --exact {name}"));
-        let [seed, package, test] = [seed, package, test].map(Option::unwrap_or_default);
-        Self(format!("{seed}cargo test{package}{test}"))
+        let [seed, trace, package, test] =
+            [seed, trace, package, test].map(Option::unwrap_or_default);
+        Self(format!("{seed}{trace}cargo test{package}{test}"))
     }
 }
 
@@ -144,7 +142,7 @@ mod tests {
             (Some("shop"), Some("main"), "SQUALL_SEED=7 cargo test -p shop"),
             (None, None, "SQUALL_SEED=7 cargo test"),
         ] {
-            assert_eq!(Replay::new(Some(7), package, thread).to_string(), command);
+            assert_eq!(Replay::new(Some(7), None, package, thread).to_string(), command);
         }
     }
 }

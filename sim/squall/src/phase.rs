@@ -88,12 +88,6 @@ impl Phase<'_> {
 
 /// Returns a phase without steps or expectations.
 pub(crate) fn phase(name: &str, lasts: Duration, line: u32) -> file::ScenarioPhase {
-    file::ScenarioPhase {
-        name: Located { line, value: name.to_owned() },
-        length: PhaseLength::For(lasts),
-        load: Vec::new(),
-        steps: Vec::new(),
-        explore: None,
-        expect: Vec::new(),
-    }
+    let phase = file::ScenarioPhase::new(name, PhaseLength::For(lasts));
+    file::ScenarioPhase { name: Located { line, ..phase.name }, ..phase }
 }

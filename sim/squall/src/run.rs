@@ -94,7 +94,9 @@ impl Test {
         testbed.notes().iter().for_each(|note| println!("note: {note}"));
         let mut last = None;
         for seed in seeds {
-            last = Some(check_replay(self.run_seed(&testbed, &self.faults, seed))?);
+            let result = self.run_seed(&testbed, &self.faults, seed);
+            check_trace(&result);
+            last = Some(result?);
         }
         last.ok_or_else(|| Failure::Input(Diagnostic::new("no seed was run").into()))
     }
@@ -121,8 +123,9 @@ impl Test {
         {
             print!("{}", squall_report::text::log(&record.log));
         }
-        let ended = cause.as_ref().ok();
-        let contradiction = ended.and_then(|record| self.contradiction(&record.summary));
+        let summary = cause.as_ref().ok().map(|record| &record.summary);
+        let contradiction = summary.and_then(|summary| self.contradiction(summary));
+        let replay = Replay::for_current_test(Some(seed), summary.map(|it| &*it.trace_hash));
         match cause {
             Ok(record) if contradiction.is_none() => Ok(record),
             cause => Err(Failure::Seed(Box::new(Failed {
@@ -136,7 +139,7 @@ impl Test {
                     .map(|(_, fault)| fault.clone())
                     .chain(generated_faults(testbed, seed))
                     .collect(),
-                replay: Replay::for_current_test(Some(seed)),
+                replay,
             }))),
         }
     }
@@ -217,18 +220,14 @@ impl Frontend for TestOutput {
     }
 }
 
-/// Warns if a run does not have the trace that the environment expects, and adds the trace of a
-/// failed run to its replay command.
-fn check_replay(mut result: Result<RunRecord, Failure>) -> Result<RunRecord, Failure> {
-    let trace_hash = match &mut result {
-        Ok(record) => &record.summary.trace_hash,
-        Err(Failure::Seed(failed)) => {
-            let Ok(record) = &failed.cause else { return result };
-            failed.replay = failed.replay.clone().expecting(&record.summary.trace_hash);
-            &record.summary.trace_hash
-        }
-        Err(_) => return result,
+/// Warns if a run does not have the trace that the environment expects.
+fn check_trace(result: &Result<RunRecord, Failure>) {
+    let record = match result {
+        Ok(record) => Some(record),
+        Err(Failure::Seed(failed)) => failed.cause.as_ref().ok(),
+        Err(_) => None,
     };
+    let Some(trace_hash) = record.map(|record| &record.summary.trace_hash) else { return };
     if let Ok(expected) = std::env::var(seeds::TRACE)
         && !trace_hash.starts_with(&expected)
     {
@@ -238,7 +237,6 @@ fn check_replay(mut result: Result<RunRecord, Failure>) -> Result<RunRecord, Fai
             "warning: not reproduced: the trace is {trace_hash}, not {expected}; the code, its inputs or the machine differ"
         ));
     }
-    result
 }
 
 fn breaches(failed: &Failed) -> Vec<Signature> {

@@ -68,8 +68,6 @@ pub(crate) fn select(
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
 
     fn with(key: &str, value: &str) -> Result<Range<u64>, Diagnostic> {

@@ -78,7 +78,7 @@ pub fn try_for_all<S: Strategy>(
     match (result, smallest.into_inner()) {
         (Ok(()), _) => Ok(()),
         (Err(_), Some(Failure::Seed(mut failed))) => {
-            failed.replay = Replay::for_current_test(None);
+            failed.replay = Replay::for_current_test(None, None);
             Err(Failure::Seed(failed))
         }
         (Err(_), Some(failure)) => Err(failure),

@@ -33,7 +33,7 @@ use crate::phase::{self, Phase};
 use crate::run::{Run, RunCheck};
 use crate::seeds::{self, SeedSource};
 use crate::service::{self, Service};
-use crate::workload::{AsyncWork, Workload};
+use crate::workload::{AsyncWork, Workload, WorkloadValue};
 
 /// A builder for a simulation test. Its methods can be chained, and [`Test::run`] can be called any
 /// number of times.
@@ -50,7 +50,7 @@ pub struct Test {
     pub(crate) programs: BTreeMap<String, (Origin, ProgramLoader)>,
     pub(crate) faults: Vec<(Origin, Fault)>,
     pub(crate) lasts: Option<Duration>,
-    pub(crate) workloads: Vec<(Located<String>, Arc<dyn AsyncWork>)>,
+    pub(crate) workloads: Vec<(Located<String>, AsyncWork)>,
     pub(crate) checks: Vec<(String, RunCheck)>,
     pub(crate) seeds: Range<u64>,
     pub(crate) problems: Vec<Diagnostic>,
@@ -281,8 +281,11 @@ impl Test {
         Fut: Future<Output = T> + Send + 'static,
     {
         let index = self.workloads.len();
-        let name = located(name.to_owned());
-        self.workloads.push((name, Arc::new(work)));
+        let work: AsyncWork = Arc::new(move |host| {
+            let future = work(host);
+            Box::pin(async move { Box::new(future.await) as WorkloadValue })
+        });
+        self.workloads.push((located(name.to_owned()), work));
         Workload(index, PhantomData)
     }
 

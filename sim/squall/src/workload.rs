@@ -27,21 +27,7 @@ impl<T> Copy for Workload<T> {}
 pub(crate) type WorkloadValue = Box<dyn Any + Send>;
 
 /// A type-erased async workload function.
-pub(crate) trait AsyncWork: Send + Sync {
-    fn work(&self, host: Host) -> BoxFuture<'static, WorkloadValue>;
-}
-
-impl<T, F, Fut> AsyncWork for F
-where
-    T: Send + 'static,
-    F: Fn(Host) -> Fut + Send + Sync,
-    Fut: Future<Output = T> + Send + 'static,
-{
-    fn work(&self, host: Host) -> BoxFuture<'static, WorkloadValue> {
-        let work = self(host);
-        Box::pin(async move { Box::new(work.await) as WorkloadValue })
-    }
-}
+pub(crate) type AsyncWork = Arc<dyn Fn(Host) -> BoxFuture<'static, WorkloadValue> + Send + Sync>;
 
 /// Storage for the return value of a workload.
 #[derive(Clone, Default)]
@@ -49,10 +35,10 @@ pub(crate) struct WorkloadSlot(Arc<Mutex<Option<WorkloadValue>>>);
 
 impl WorkloadSlot {
     /// Returns a program that runs `work` and stores its result in this slot.
-    pub(crate) fn program(&self, work: &Arc<dyn AsyncWork>) -> Program {
+    pub(crate) fn program(&self, work: &AsyncWork) -> Program {
         let (slot, work) = (self.clone(), work.clone());
         Program::new(ProgramInfo::default(), move |host: Host, _: Shutdown| {
-            let (slot, work) = (slot.clone(), work.work(host));
+            let (slot, work) = (slot.clone(), work(host));
             async move {
                 let value = work.await;
                 *slot.0.lock() = Some(value);
