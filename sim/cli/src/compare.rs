@@ -16,8 +16,6 @@ mod print;
 mod records;
 mod runs;
 
-use std::io::{self, Write};
-
 use squall_report::comparison::VersionDifferences;
 use squall_report::page::NamedRun;
 use squall_testbed::{ScenarioVersion, open_versions};
@@ -29,7 +27,7 @@ use crate::exit::{
 };
 use crate::record::reject_as_scenario;
 use crate::text_stdout::TextStdout;
-use crate::{files, origin};
+use crate::{files, origin, output};
 use args::{CompareArgs, CompareFormat};
 
 /// Runs `squall compare`.
@@ -48,7 +46,7 @@ pub(crate) fn compare(args: &CompareArgs, context: &Context) -> CommandResult {
     let is_same = if args.configs.is_empty() {
         let comparison = platforms::run_both(args, context)?;
         check_stdout(match args.format {
-            CompareFormat::Json => writeln!(io::stdout(), "{:#}", serde_json::json!(comparison)),
+            CompareFormat::Json => output::print_json(&serde_json::json!(comparison)),
             format => {
                 comparison.write(&mut TextStdout::default(), format == CompareFormat::Markdown)
             }

@@ -11,7 +11,7 @@ use squall_testbed::{Frontend, OpenError, PlannedRun, Project, Testbed};
 
 use crate::args::SelectedRun;
 use crate::excerpt::reject_project;
-use crate::exit::{CommandExit, print_stderr, reject_input, simulator_error};
+use crate::exit::{CommandExit, inconclusive, print_stderr, reject_input, simulator_error};
 use crate::record::reject_as_scenario;
 use crate::terminal;
 
@@ -78,10 +78,7 @@ impl Context {
         move |error| match error {
             OpenError::Invalid(errors) => reject_project(file, &self.programs)(errors),
             OpenError::Simulator(error) => simulator_error(error),
-            OpenError::NoWorkingRequest(_) => {
-                print_stderr(format_args!("inconclusive: {error}"));
-                CommandExit::Inconclusive
-            }
+            OpenError::NoWorkingRequest(_) => inconclusive(format_args!("inconclusive: {error}")),
         }
     }
 }

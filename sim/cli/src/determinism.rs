@@ -5,7 +5,7 @@ use std::cell::LazyCell;
 use std::fs::File;
 use std::io::{self, BufRead, BufReader};
 use std::os::fd::AsRawFd;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 
 use squall_record::{Replay, RunRecord, Summary};
@@ -44,9 +44,9 @@ pub(crate) fn run(
         ));
         return Err(CommandExit::SimulatorError);
     };
-    if let Some(difference) =
-        first_difference(&first_trace, &second_trace).map_err(simulator_error)?
-    {
+    let open = |path: &PathBuf| File::open(path).map(BufReader::new).map_err(simulator_error);
+    let difference = first_difference(open(&first_trace)?, open(&second_trace)?);
+    if let Some(difference) = difference.map_err(simulator_error)? {
         print_stderr(difference);
         return Err(CommandExit::SimulatorError);
     }
@@ -80,12 +80,10 @@ fn start(args: &RunArgs, replay: &Replay, trace: &File) -> io::Result<Child> {
 }
 
 /// Describes the first line at which two traces differ.
-fn first_difference(first: &Path, second: &Path) -> io::Result<Option<String>> {
-    let open = |path: &Path| match File::open(path) {
-        Ok(file) => Ok(BufReader::new(file)),
-        Err(error) => Err(at(path, &error)),
-    };
-    let (mut first, mut second) = (open(first)?, open(second)?);
+fn first_difference(
+    mut first: impl BufRead,
+    mut second: impl BufRead,
+) -> io::Result<Option<String>> {
     for number in 1_u64.. {
         let (mut a, mut b) = (Vec::new(), Vec::new());
         first.read_until(b'\n', &mut a)?;
@@ -118,21 +116,12 @@ fn describe(number: u64, first: &str, second: &str) -> String {
     )
 }
 
-/// Adds a path to an I/O error.
-fn at(path: &Path, error: &io::Error) -> io::Error {
-    io::Error::new(error.kind(), format!("{}: {error}", path.display()))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     fn difference(first: &str, second: &str) -> Option<String> {
-        let directory = tempfile::tempdir().unwrap();
-        let (a, b) = (directory.path().join("a"), directory.path().join("b"));
-        std::fs::write(&a, first).unwrap();
-        std::fs::write(&b, second).unwrap();
-        first_difference(&a, &b).unwrap()
+        first_difference(first.as_bytes(), second.as_bytes()).unwrap()
     }
 
     #[test]

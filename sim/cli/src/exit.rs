@@ -6,6 +6,7 @@ use std::io::{self, Write};
 
 use anstyle::{AnsiColor, Style};
 use squall_host::Diagnostics;
+use squall_host::launch::chain;
 use squall_record::Verdict;
 use squall_record::sweep::SweepVerdict;
 use squall_record::untrusted::printable;
@@ -52,14 +53,13 @@ impl From<SweepVerdict> for CommandExit {
 const ERROR: Style = AnsiColor::Red.on_default().bold();
 
 /// Prints an error and its chain of sources to stderr.
-pub(crate) fn print_error(error: &dyn Error) {
+pub(crate) fn print_error(error: &(dyn Error + 'static)) {
     print_masked_error(error, &Secrets::default());
 }
 
 /// Like [`print_error`], for an error that may quote the project's files or another program.
-pub(crate) fn print_masked_error(error: &dyn Error, secrets: &Secrets) {
-    let causes = std::iter::successors(Some(error), |&error| error.source());
-    let text = secrets.masked(&Vec::from_iter(causes.map(ToString::to_string)).join(": "));
+pub(crate) fn print_masked_error(error: &(dyn Error + 'static), secrets: &Secrets) {
+    let text = secrets.masked(&chain(error));
     // A failure to write to stderr cannot be reported.
     drop(writeln!(anstream::stderr().lock(), "{ERROR}error{ERROR:#}: {text}"));
 }
@@ -76,6 +76,12 @@ pub(crate) fn reject_input(problems: impl Into<Diagnostics>) -> CommandExit {
 pub(crate) fn bad_input(message: impl Display) -> CommandExit {
     print_stderr(format_args!("error: {message}"));
     CommandExit::BadInput
+}
+
+/// Prints why the command has no result.
+pub(crate) fn inconclusive(message: impl Display) -> CommandExit {
+    print_stderr(message);
+    CommandExit::Inconclusive
 }
 
 /// Prints an error that prevents the command from starting.

@@ -3,6 +3,7 @@
 //!
 //! Out of scope: the files' contents.
 
+use std::fmt::Display;
 use std::fs::{File, Permissions};
 use std::io::{self, BufWriter, Write};
 use std::os::unix::fs::PermissionsExt;
@@ -39,8 +40,7 @@ pub(crate) fn check(file: &Path, format: OutputFormat) -> Result<(), CommandExit
         }
         Err(error) => return cannot(&error.to_string()),
     }
-    let temporary = temp_file_in(directory);
-    temporary.map(drop).map_err(|error| write_error(file, &error.to_string()))
+    temp_file_in(directory).map(drop).map_err(|error| write_error(file, error))
 }
 
 /// Writes a file atomically. Prints any error.
@@ -48,7 +48,7 @@ pub(crate) fn write(
     file: &Path,
     write: impl FnOnce(&mut BufWriter<File>) -> io::Result<()>,
 ) -> Result<(), CommandExit> {
-    ProjectBoundary::check_output(file).map_err(|why| write_error(file, &why))?;
+    ProjectBoundary::check_output(file).map_err(|why| write_error(file, why))?;
     let place = resolve_path(file);
     let fill = |out: File| {
         let mut out = BufWriter::new(out);
@@ -64,10 +64,10 @@ pub(crate) fn write(
             Ok(())
         })
     };
-    result.map_err(|error| write_error(file, &error.to_string()))
+    result.map_err(|error| write_error(file, error))
 }
 
-fn write_error(file: &Path, why: &str) -> CommandExit {
+fn write_error(file: &Path, why: impl Display) -> CommandExit {
     bad_input(format_args!("{}: cannot write the file: {why}", file.display()))
 }
 

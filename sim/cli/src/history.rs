@@ -10,7 +10,7 @@ use squall_record::{RequestRecord, RunRecord};
 use squall_report::history::draw::{self, DiagramWindow, HistoryDrawing, violation};
 use squall_report::history::{edn, operations, write_json_lines};
 
-use crate::exit::{CommandExit, CommandResult, bad_input, check_stdout, print_stderr};
+use crate::exit::{CommandExit, CommandResult, bad_input, check_stdout, inconclusive};
 use crate::options::duration;
 
 /// The history options of `squall report`.
@@ -62,10 +62,7 @@ pub(crate) fn print(
         args.client.is_empty() || names.any(|name| sample.client.as_str() == name)
     };
     let samples: Vec<&RequestRecord> = record.requests.iter().filter(is_asked_for).collect();
-    let no_requests = || {
-        print_stderr("error: the record has no requests");
-        CommandExit::Inconclusive
-    };
+    let no_requests = || inconclusive("error: the record has no requests");
     let drawn = || -> Result<HistoryDrawing, CommandExit> {
         if args.around.is_none()
             && args.client.is_empty()

@@ -26,7 +26,7 @@
 //! | `options` | options shared by several commands |
 //! | `permissions` | `--allow-path`, `--allow-env`, `--no-build`, `--pull` |
 //! | `interrupt` | termination signals |
-//! | `output` | `--verbose`, `--quiet`, the terminal width |
+//! | `output` | `--verbose`, `--quiet`, JSON output, the terminal width |
 //! | `text_stdout` | escapes text on stdout |
 //! | `files` | atomic file output with overwrite protection |
 //! | `report` | `squall report` and the report options such as `--html` |
@@ -84,7 +84,6 @@ mod validate;
 mod why;
 
 use std::ffi::OsString;
-use std::io::Write;
 
 use squall_host::launch::ProgramLoader;
 use squall_scenario::{ImageLookup, ProgramRegistry, file};
@@ -211,7 +210,7 @@ impl Cli {
                 let mut settings = squall_service::settings();
                 settings.insert("run", squall_platform_simulated::settings_of_real_programs());
                 let schema = file::schema(&settings, &context.programs.invariants);
-                check_stdout(writeln!(std::io::stdout().lock(), "{schema:#}"))?;
+                check_stdout(output::print_json(&schema))?;
                 Ok(CommandExit::Passed)
             }
         };

@@ -1,9 +1,10 @@
-//! `--verbose` and `--quiet`, and the width of the terminal.
+//! `--verbose` and `--quiet`, JSON output, and the width of the terminal.
 
 use std::fmt::Display;
-use std::io;
+use std::io::{self, Write};
 use std::os::fd::AsFd;
 
+use serde::Serialize;
 use squall_report::text::{self, TextReport, Verbosity};
 
 use crate::exit::print_stderr;
@@ -43,6 +44,13 @@ impl OutputArgs {
             print_stderr(text::wrap(&note.to_string(), width(io::stderr())));
         }
     }
+}
+
+/// Prints a value to stdout as indented JSON.
+pub(crate) fn print_json(value: &impl Serialize) -> io::Result<()> {
+    let mut out = io::stdout().lock();
+    serde_json::to_writer_pretty(&mut out, value)?;
+    writeln!(out)
 }
 
 /// Returns the number of columns at which lines written to `stream` are wrapped.

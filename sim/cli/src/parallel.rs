@@ -14,7 +14,7 @@ use serde::de::DeserializeOwned;
 use squall_explore::isolated::{ChildLimits, ChildOutcome, ChildPool, PoolEvent};
 use squall_record::sweep::SweepOutcome;
 
-use crate::exit::{CommandExit, print_stderr, simulator_error};
+use crate::exit::{CommandExit, inconclusive, simulator_error};
 use crate::interrupt::InterruptSignal;
 use crate::sweep::progress::SweepProgress;
 
@@ -85,8 +85,7 @@ pub(crate) fn run_batch<W, T: Serialize + DeserializeOwned>(
 
 /// Reports that a signal stopped the command before it had a result.
 pub(crate) fn interrupted() -> CommandExit {
-    print_stderr("interrupted");
-    CommandExit::Inconclusive
+    inconclusive("interrupted")
 }
 
 /// Returns the simulator error message of a run without a result.

@@ -1,6 +1,6 @@
 //! Reads a record written by `squall run --record`.
 
-use std::io::{self, Read};
+use std::io;
 use std::path::Path;
 
 use squall_host::{Diagnostic, Origin};
@@ -61,12 +61,9 @@ pub(crate) fn reject_as_scenario(file: &Path) -> Result<(), Diagnostic> {
 
 /// Returns the start of a regular file without whitespace, or else an empty string.
 fn read_start(file: &Path) -> String {
-    let mut start = Vec::new();
     // Reading from a pipe would consume its data.
-    if file.is_file() {
-        drop(crate::input::open(file).and_then(|file| file.take(512).read_to_end(&mut start)));
-    }
-    String::from_utf8_lossy(&start).split_whitespace().collect()
+    let start = file.is_file().then(|| squall_view::read_start(file, 512).ok()).flatten();
+    String::from_utf8_lossy(&start.unwrap_or_default()).split_whitespace().collect()
 }
 
 /// Rejects times that no run reaches. A report allocates memory in proportion to a run's duration.

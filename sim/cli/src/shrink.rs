@@ -28,7 +28,7 @@ use squall_testbed::fingerprint::Fingerprint;
 
 use crate::args::{ShrinkArgs, reject_branch};
 use crate::context::Context;
-use crate::exit::{CommandExit, CommandResult, print_stderr, simulator_error};
+use crate::exit::{CommandExit, CommandResult, inconclusive, print_stderr, simulator_error};
 use crate::interrupt::InterruptSignal;
 use crate::parallel;
 use crate::trials::{self, TrialLimits};
@@ -129,8 +129,7 @@ pub(crate) fn minimize<'a>(
         ShrinkPool::new(args.run_timeout, deadline, interrupt.as_fd(), plan.secrets.clone());
     let first =
         pool.run_one(|| RunResult::simulate(&run)).map_err(simulator_error)?.map_err(|stop| {
-            print_stderr(format_args!("{stop} before the first run ended: nothing was shrunk"));
-            CommandExit::Inconclusive
+            inconclusive(format_args!("{stop} before the first run ended: nothing was shrunk"))
         })?;
     print_problem(&first);
     let signatures = Vec::from_iter(first.failures.iter().map(|one| one.signature.clone()));

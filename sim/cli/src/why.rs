@@ -19,9 +19,9 @@ use squall_view::output::OutputFormat;
 
 use crate::args::{FailureArg, SelectedRun};
 use crate::context::Context;
-use crate::exit::{CommandExit, CommandResult, check_stdout, print_stderr, simulator_error};
+use crate::exit::{CommandExit, CommandResult, check_stdout, inconclusive, simulator_error};
 use crate::options::Format;
-use crate::{files, origin, replay};
+use crate::{files, origin, output, replay};
 
 /// Arguments of `squall why`.
 #[derive(Debug, clap::Args)]
@@ -111,7 +111,7 @@ pub(crate) fn why(args: &WhyArgs, context: &Context) -> CommandResult {
     let value = failure.as_ref().and_then(|failure| failure.value_traces.first());
     let request = match &failure {
         Some(failure) => failure.request(),
-        None => Some(args.choose(&record, explained).map_err(|reason| inconclusive(&reason))?),
+        None => Some(args.choose(&record, explained).map_err(inconclusive)?),
     };
     let traces = run.trace_requests(&record, request).map_err(simulator_error)?;
     let trace = traces.values().next();
@@ -170,7 +170,6 @@ struct Explanation<'a> {
 }
 
 fn print(format: Format, explanation: &Explanation<'_>) -> Result<(), CommandExit> {
-    let mut out = std::io::stdout().lock();
     check_stdout(match format {
         Format::Text => {
             let failure = explanation.failure.map(FailureExplanation::text);
@@ -178,15 +177,8 @@ fn print(format: Format, explanation: &Explanation<'_>) -> Result<(), CommandExi
             let rows = activity::text(&explanation.activity);
             let activity = (!rows.is_empty()).then(|| format!("Activity of the targets:\n{rows}"));
             let parts = [failure, trace, activity].into_iter().flatten();
-            out.write_all(Vec::from_iter(parts).join("\n").as_bytes())
+            std::io::stdout().write_all(Vec::from_iter(parts).join("\n").as_bytes())
         }
-        Format::Json => serde_json::to_writer_pretty(&mut out, explanation)
-            .map_err(Into::into)
-            .and_then(|()| writeln!(out)),
+        Format::Json => output::print_json(explanation),
     })
-}
-
-fn inconclusive(reason: &str) -> CommandExit {
-    print_stderr(reason);
-    CommandExit::Inconclusive
 }

@@ -9,6 +9,7 @@ use squall_report::metrics::MetricTolerance;
 use squall_testbed::ScenarioVersion;
 
 use super::args::{CompareArgs, CompareFormat};
+use crate::output::print_json;
 use crate::text_stdout::TextStdout;
 
 pub(super) fn print(
@@ -33,7 +34,7 @@ pub(super) fn print(
             "ignored": ignored,
             "runs": {"old": results(&runs[0]), "new": results(&runs[1])},
         });
-        return writeln!(io::stdout(), "{all:#}");
+        return print_json(&all);
     }
     if !differences.is_empty() {
         writeln!(out, "{scenario}: significant differences, averaged over {seeds} seeds\n")?;

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use squall_record::{Invocation, RunRecord};
+use squall_record::Invocation;
 use squall_report::comparison::RunComparison;
 use squall_report::metrics::MetricTolerance;
 use squall_report::page::{self, NamedRun};
@@ -44,8 +44,5 @@ pub(super) fn write_page(
 }
 
 fn comparison(runs: &[NamedRun; 2], tolerance: MetricTolerance) -> RunComparison {
-    RunComparison::new(
-        runs.each_ref().map(|NamedRun { record: RunRecord { summary, .. }, .. }| summary),
-        tolerance,
-    )
+    RunComparison::new(runs.each_ref().map(|run| &run.record.summary), tolerance)
 }

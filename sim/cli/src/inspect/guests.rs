@@ -13,8 +13,9 @@ use squall_report::dump;
 use tempfile::TempDir;
 
 use super::InspectArgs;
-use crate::exit::{CommandExit, bad_input, check_stdout, print_stderr, setup_error};
+use crate::exit::{CommandExit, bad_input, check_stdout, inconclusive, print_stderr, setup_error};
 use crate::options::Format;
+use crate::output::print_json;
 use crate::text_stdout::TextStdout;
 
 pub(super) struct GuestQuery<'a> {
@@ -71,8 +72,9 @@ impl<'a> GuestQuery<'a> {
         let at_s = self.at.as_secs_f64();
         let Some(GuestState { stacks, cores }) = state else {
             let end_s = record.summary.virtual_ms as f64 / 1e3;
-            print_stderr(format_args!("error: the run ended at {end_s}s, before {at_s}s"));
-            return Err(CommandExit::Inconclusive);
+            return Err(inconclusive(format_args!(
+                "error: the run ended at {end_s}s, before {at_s}s"
+            )));
         };
         let cores = cores.map_err(|error| {
             bad_input(format_args!(
@@ -98,9 +100,7 @@ impl<'a> GuestQuery<'a> {
 impl Output {
     fn write(&self, format: Format) -> io::Result<()> {
         if format == Format::Json {
-            let mut out = io::stdout().lock();
-            serde_json::to_writer_pretty(&mut out, self)?;
-            return writeln!(out);
+            return print_json(self);
         }
         let mut out = TextStdout::default();
         let stacks = self.stacks.iter().flat_map(|it| dump::stack_lines(it, usize::MAX));
@@ -110,9 +110,8 @@ impl Output {
 }
 
 fn no_process(place: &str, at_s: f64) -> CommandExit {
-    print_stderr(format_args!(
+    inconclusive(format_args!(
         "error: no process of {place} is running at {at_s}s\n  help: select another time with \
          `--at`; emulators, the stub and Rust services have no process"
-    ));
-    CommandExit::Inconclusive
+    ))
 }

@@ -3,7 +3,7 @@
 use std::str::FromStr;
 use std::time::Duration;
 
-use crate::exit::{CommandExit, print_stderr};
+use crate::exit::{CommandExit, inconclusive};
 use crate::options::duration;
 
 /// A virtual time in a run.
@@ -23,12 +23,9 @@ impl Moment {
             (Self::BeforeFailure(offset), Some(at_us)) => {
                 Ok(Duration::from_micros(at_us).saturating_sub(offset))
             }
-            (Self::BeforeFailure(_), None) => {
-                print_stderr(
-                    "error: the run has no failure\n  help: select a time with `--at 25s`",
-                );
-                Err(CommandExit::Inconclusive)
-            }
+            (Self::BeforeFailure(_), None) => Err(inconclusive(
+                "error: the run has no failure\n  help: select a time with `--at 25s`",
+            )),
         }
     }
 }

@@ -13,10 +13,10 @@ use squall_sweep::causality::{OriginalRun, branch_fails};
 use super::WhyArgs;
 use crate::context::Context;
 use crate::exit::{
-    CommandExit, CommandResult, bad_input, check_stdout, print_stderr, simulator_error,
+    CommandExit, CommandResult, bad_input, check_stdout, inconclusive, simulator_error,
 };
 use crate::options::Format;
-use crate::output::width;
+use crate::output::{print_json, width};
 use crate::parallel::{self, run_all, run_batch};
 use crate::replay::check_recorded;
 use crate::sweep::progress::SweepProgress;
@@ -42,11 +42,10 @@ pub(super) fn run(args: &WhyArgs, context: &Context) -> CommandResult {
     check_recorded(&args.run, &run, &context.invocation, &summary)?;
     let Some(failure) = args.failure.select(&Signature::all(&summary))? else {
         let verdict = summary.verdict.as_str();
-        print_stderr(format_args!(
+        return Err(inconclusive(format_args!(
             "{verdict} at seed {}: there is no failure to analyze",
             run.seed
-        ));
-        return Err(CommandExit::Inconclusive);
+        )));
     };
     let end_ms = u32::try_from(summary.virtual_ms).unwrap_or(u32::MAX);
     let mut progress = SweepProgress::new(RUNS_MAX - 1, None);
@@ -72,9 +71,7 @@ pub(super) fn run(args: &WhyArgs, context: &Context) -> CommandResult {
 /// Prints the result. `command` runs the latest branch that does not have the failure.
 fn print(format: Format, result: &Causality, command: Option<String>) -> io::Result<()> {
     if format == Format::Json {
-        let mut out = io::stdout().lock();
-        serde_json::to_writer_pretty(&mut out, result)?;
-        return writeln!(out);
+        return print_json(result);
     }
     let mut out = TextStdout::default();
     for line in squall_report::causality::text(result).lines() {
