@@ -8,7 +8,7 @@ mod recorded;
 
 use std::path::{Path, PathBuf};
 
-use squall_record::{Invocation, PlatformKind, Replay, Selection, Summary, as_operand};
+use squall_record::{Invocation, PlatformKind, Replay, Selection, Summary, Verdict, as_operand};
 use squall_report::untrusted::one_line;
 use squall_scenario::ScenarioPlan;
 use squall_testbed::PlannedRun;
@@ -62,12 +62,11 @@ pub(crate) struct ReplayArgs {
     run: RunArgs,
 }
 
-/// What a record says about the run that is replayed.
+/// The recorded result of the run that is replayed.
 #[derive(Clone, Debug)]
 pub(crate) struct ExpectedRun {
     trace_hash: String,
-    /// The verdict, as [`Verdict::as_str`](squall_record::Verdict::as_str) returns it.
-    verdict: &'static str,
+    verdict: Verdict,
     nondeterminism: Vec<String>,
     /// Empty if the record has none.
     fingerprint: Fingerprint,
@@ -201,7 +200,7 @@ pub(crate) fn check_recorded(
 impl ExpectedRun {
     pub(crate) fn new(summary: Summary, fingerprint: Fingerprint) -> Self {
         let Summary { trace_hash, verdict, nondeterminism, .. } = summary;
-        Self { trace_hash, verdict: verdict.as_str(), nondeterminism, fingerprint }
+        Self { trace_hash, verdict, nondeterminism, fingerprint }
     }
 
     /// Compares a run with this one, and prints the result.
@@ -212,13 +211,16 @@ impl ExpectedRun {
         current: &Fingerprint,
     ) -> Result<(), CommandExit> {
         let (trace, verdict) = (&summary.trace_hash, summary.verdict.as_str());
-        if (trace, verdict) == (&self.trace_hash, self.verdict) {
+        if (trace, summary.verdict) == (&self.trace_hash, self.verdict) {
             print_stderr(format_args!("reproduced: {verdict} with trace {trace}"));
             return Ok(());
         }
         print_stderr(format_args!(
             "not reproduced: {verdict} with trace {trace}, but the recorded run {} with trace {}",
-            if self.verdict == "inconclusive" { "was inconclusive" } else { self.verdict },
+            match self.verdict {
+                Verdict::Inconclusive => "was inconclusive",
+                recorded => recorded.as_str(),
+            },
             one_line(&self.trace_hash, TEXT_CHARS_MAX)
         ));
         let differences = self.differences(current);

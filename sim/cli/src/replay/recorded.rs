@@ -5,7 +5,7 @@ use std::path::Path;
 
 use serde::Deserialize;
 use squall_record::sweep::{SweepOutcome, SweepSummary, SweepVerdict};
-use squall_record::{Invocation, Origin, PlatformKind, Replay, Selection, Summary};
+use squall_record::{Invocation, Origin, PlatformKind, Replay, Selection, Summary, Verdict};
 use squall_report::untrusted::one_line;
 use squall_testbed::fingerprint::Fingerprint;
 
@@ -111,11 +111,16 @@ fn from_sweep(
         ));
     }
     let (run, fingerprint) = runs.pop().ok_or(format!("the sweep has no run with seed {seed}"))?;
-    let trace_hash = run.trace_hash.ok_or(format!(
-        "the run with seed {seed} did not complete, so it has no trace; repeat it with `squall run`"
-    ))?;
-    let is_passed = run.verdict.has_passed_checks();
-    let verdict = if is_passed { SweepVerdict::Passed } else { run.verdict }.as_str();
+    let Some(trace_hash) = run.trace_hash.filter(|_| !run.verdict.is_simulator_error()) else {
+        return Err(format!(
+            "the run with seed {seed} did not complete, so it has no trace; repeat it with `squall run`"
+        ));
+    };
+    let verdict = match run.verdict {
+        verdict if verdict.has_passed_checks() => Verdict::Passed,
+        SweepVerdict::Failed => Verdict::Failed,
+        _ => Verdict::Inconclusive,
+    };
     let replay = Invocation::default().replay(&run.file, &run.selection, Some(seed));
     let nondeterminism = run.nondeterminism;
     Ok(Some((replay, ExpectedRun { trace_hash, verdict, nondeterminism, fingerprint })))
