@@ -1,4 +1,4 @@
-//! Tips for the options and commands of Compose, kubectl and k6, and for removed commands.
+//! Tips for the options and commands of Compose, kubectl and k6.
 
 use std::ffi::OsString;
 use std::path::Path;
@@ -10,7 +10,7 @@ use crate::args::CliArgs;
 use crate::scenarios;
 
 /// Unknown subcommands, separated by spaces, and their tip.
-const COMMANDS: [(&str, &str); 14] = [
+const COMMANDS: [(&str, &str); 9] = [
     (
         "up start apply test simulate",
         "use `squall run FILE`, which starts, tests and stops the system",
@@ -28,11 +28,6 @@ const COMMANDS: [(&str, &str); 14] = [
     ),
     ("new create", "use `squall init FILE`"),
     ("build pull", "`squall run FILE` obtains the images that it needs"),
-    ("watch", "use `squall run FILE --html run.html`"),
-    ("generate", "use `squall init FILE --explore --seed N`"),
-    ("history", "use `squall report RECORD --history jsonl`"),
-    ("matrix table", "use `squall sweep --table FILE...`"),
-    ("merge", "use `squall sweep --merge FILE...`"),
     ("version", "use `squall --version`"),
 ];
 
