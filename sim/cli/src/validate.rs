@@ -54,10 +54,8 @@ pub(crate) fn validate(
                 check_stdout(print(path, &good))?;
             }
             Err(Diagnostics(problems)) => {
-                exit = reject_project(path, &context.programs)(Diagnostics(take_unreported(
-                    problems,
-                    &mut reported,
-                )))
+                let problems = Diagnostics(take_unreported(problems, &mut reported));
+                exit = reject_project(path, &context.programs)(problems);
             }
         }
     }
@@ -142,21 +140,25 @@ fn validate_file(
         Some(InputKind::Scenario) => {
             let title = file::title(&shown.as_str().into(), &text)?;
             let variants = if selection.variant.is_none() { &title.variants[..] } else { &[] };
-scenario(path, variants, selection, context)
+            scenario(path, variants, selection, context)
         }
         Some(InputKind::Faults) => chaos(&shown, &text),
-        Some(InputKind::Manifests | InputKind::Compose) if has_options => scenario(path, &[], selection, context),
+        Some(InputKind::Manifests | InputKind::Compose) if has_options => {
+            scenario(path, &[], selection, context)
+        }
         Some(InputKind::Manifests) => manifests(&shown, programs),
         Some(InputKind::Compose) => compose_file(&shown, context),
         Some(InputKind::Config(sort)) => config(&shown, &text, &sort, programs),
         Some(InputKind::Foreign(command)) => {
-            let problem = about_file("Squall has no emulator for the program that reads this file".to_owned());
-            Err(problem.help(format!("validate it with `{command} {shown}`")).into())
+            let message = "Squall has no emulator for the program that reads this file";
+            let help = format!("validate it with `{command} {shown}`");
+            Err(about_file(message.to_owned()).help(help).into())
         }
-        None => Err(about_file("unrecognized file type".to_owned())
-            .help("expected a scenario, a Compose file, a Kubernetes manifest, a chaos resource, or an nginx, \
-                 HAProxy, PostgreSQL or Patroni configuration")
-            .into()),
+        None => {
+            let help = "expected a scenario, a Compose file, a Kubernetes manifest, a chaos \
+                        resource, or an nginx, HAProxy, PostgreSQL or Patroni configuration";
+            Err(about_file("unrecognized file type".to_owned()).help(help).into())
+        }
     }
 }
 
@@ -185,9 +187,8 @@ fn scenario(
     good.add(plan);
     let mut problems: Vec<Diagnostic> = Vec::new();
     for variant in variants {
-        match context
-            .project(path, &Selection { variant: Some(variant.clone()), ..selection.clone() })
-        {
+        let selection = Selection { variant: Some(variant.clone()), ..selection.clone() };
+        match context.project(path, &selection) {
             Ok(project) => good.add(project.base()),
             Err(Diagnostics(found)) => drop(take_unreported(found, &mut problems)),
         }
