@@ -1,10 +1,8 @@
 //! End-to-end tests of branches and of the analysis that uses them.
 
-use std::path::PathBuf;
-
 use crate::common::{
-    NGINX, NGINX_COMPOSE, assert_contains, directory_with, expect_status, out, out_json, read, run,
-    squall,
+    assert_contains, combined, expect_status, nginx_directory, out, out_json, read, run, squall,
+    squall_line,
 };
 
 /// The faults are generated in two timeline segments.
@@ -18,15 +16,9 @@ phases:
   - {phase: second, for: 4s, explore: {faults: [pause], duration: 200ms..1s}}
 ";
 
-fn project(name: &str, scenario: &str) -> PathBuf {
-    let files =
-        [("f.yaml", scenario), ("docker-compose.yml", NGINX_COMPOSE), ("nginx.conf", NGINX)];
-    directory_with(name, &files)
-}
-
 #[test]
 fn branch_differs_only_after_its_time_and_replays_from_its_record() {
-    let directory = project("branch", GENERATED);
+    let directory = nginx_directory("branch", &[("f.yaml", GENERATED)]);
     // Returns the trace and the faults, each split at 5 s.
     let simulate = |options: &[&str]| {
         let args = ["run", "f.yaml", "--explore", "--trace", "trace", "--record", "run.json"];
@@ -49,7 +41,7 @@ fn branch_differs_only_after_its_time_and_replays_from_its_record() {
         assert!(!faults.0.is_empty() && !other_faults.1.is_empty());
         assert_ne!(faults.1, other_faults.1);
     }
-    let replay = crate::common::combined(&squall(&directory, &["replay", "run.json"]));
+    let replay = combined(&squall(&directory, &["replay", "run.json"]));
     assert_contains(&replay, &["--branch 5.000s:2", "\nreproduced: "]);
     assert_contains(&run(&directory, "shrink f.yaml --branch 5s:2", 254), &["omit `--branch`"]);
 }
@@ -66,17 +58,18 @@ invariants: [no-server-error]
 
 #[test]
 fn causality_window_contains_the_random_error() {
-    let directory = project("causality", RARE);
+    let directory = nginx_directory("causality", &[("f.yaml", RARE)]);
     let text = out(&expect_status(&directory, "why f.yaml --causality", 0));
     assert_contains(&text, &["became inevitable between", "← window", "whose result was 503"]);
     let (_, command) = text.split_once("without the failure: squall ").expect(&text);
-    let branch = squall(&directory, &Vec::from_iter(command.split_whitespace()));
+    let branch = squall_line(&directory, command);
     assert!(matches!(branch.status.code(), Some(0 | 2)), "{}", out(&branch));
 }
 
 #[test]
 fn causality_reports_a_failure_that_does_not_depend_on_randomness() {
-    let directory = project("causality-always", &RARE.replace("2%", "100%").replace("2s", "1s"));
+    let scenario = RARE.replace("2%", "100%").replace("2s", "1s");
+    let directory = nginx_directory("causality-always", &[("f.yaml", &scenario)]);
     let result = out_json(&expect_status(&directory, "why f.yaml --causality --format json", 0));
     assert_eq!(result["conclusion"]["kind"], "always-fails");
     assert_eq!(result["signature"]["check"]["what"], "no-server-error");

@@ -3,8 +3,8 @@
 use std::path::PathBuf;
 
 use crate::common::{
-    NGINX, NGINX_COMPOSE, assert_contains, combined, command, directory, err, expect_status, out,
-    out_json, squall, unwrapped, write,
+    NGINX, assert_contains, combined, command, directory, edit, err, expect_error, expect_status,
+    nginx_directory, out, out_json, squall, unwrapped, write,
 };
 
 const SCENARIO: &str = "# a comment
@@ -18,12 +18,8 @@ phases: [{phase: p, for: 1s}]
 #[test]
 fn help_exits_0_and_has_examples() {
     let output = expect_status(&directory("help"), "--help", 0);
-    let text = out(&output);
-    assert!(
-        text.contains("Examples:") && text.contains("squall validate docker-compose.yml"),
-        "{text}"
-    );
-    assert!(text.contains("254 invalid arguments"), "{text}");
+    let parts = ["Examples:", "squall validate docker-compose.yml", "254 invalid arguments"];
+    assert_contains(&out(&output), &parts);
     for command in ["run", "list", "validate"] {
         expect_status(&directory("help"), &format!("{command} --help"), 0);
     }
@@ -34,18 +30,14 @@ fn help_exits_0_and_has_examples() {
 #[test]
 fn invalid_arguments_exit_254() {
     let directory = directory("arguments");
-    let cases: [(&[&str], &str); 5] = [
-        (&["run", "x.yaml", "--seed", "seven"], "invalid value 'seven' for '--seed <N>'"),
-        (&["run"], "<FILE>"),
-        (&["run", "x.yaml", "--format", "xml"], "possible values: text, json"),
-        (&["rum", "x.yaml"], "unrecognized subcommand 'rum'"),
-        (&[], "Usage:"),
-    ];
-    for (args, wanted) in cases {
-        let output = squall(&directory, args);
-        assert_eq!(output.status.code(), Some(254), "{args:?}");
-        assert!(err(&output).contains(wanted), "{args:?}: {}", err(&output));
-        assert_eq!(out(&output), "", "{args:?}");
+    for (line, wanted) in [
+        ("run x.yaml --seed seven", "invalid value 'seven' for '--seed <N>'"),
+        ("run", "<FILE>"),
+        ("run x.yaml --format xml", "possible values: text, json"),
+        ("rum x.yaml", "unrecognized subcommand 'rum'"),
+        ("", "Usage:"),
+    ] {
+        expect_error(&directory, line, &[wanted]);
     }
 }
 
@@ -66,19 +58,10 @@ fn invalid_input_is_reported_with_line_number() {
         ("odd.yaml", &["error: odd.yaml:5: no implementation `no-such-program`"]),
     ];
     for (file, wanted) in cases {
-        for args in [&["run", file][..], &["run", file, "--check-determinism"], &["validate", file]]
-        {
-            let output = squall(&directory, args);
-            if file == "absent.yaml" && args[0] == "validate" {
-                assert_eq!(output.status.code(), Some(254));
-                continue;
-            }
-            assert_eq!(output.status.code(), Some(254), "{args:?}");
-            assert_eq!(out(&output), "", "{args:?}");
-            for text in wanted {
-                assert!(err(&output).contains(text), "{args:?}: {}", err(&output));
-            }
-            assert!(!err(&output).contains('\u{1b}'), "no colours in a pipe");
+        for command in ["run", "run --check-determinism", "validate"] {
+            let wanted = if (file, command) == ("absent.yaml", "validate") { &[] } else { wanted };
+            let text = expect_error(&directory, &format!("{command} {file}"), wanted);
+            assert!(!text.contains('\u{1b}'), "no colours in a pipe");
         }
     }
 }
@@ -96,8 +79,7 @@ fn list_shows_only_scenarios() {
         out(&output),
         "one  scenarios/a.yml\ntwo  scenarios/b/two.yaml  Something happens.\n"
     );
-    let output = expect_status(&directory, "list nowhere", 254);
-    assert_contains(&err(&output), &["error: nowhere: cannot list the directory"]);
+    expect_error(&directory, "list nowhere", &["error: nowhere: cannot list the directory"]);
 }
 
 #[test]
@@ -105,11 +87,8 @@ fn validate_detects_file_type() {
     let directory = directory("check");
     write(&directory, "unknown.txt", "x");
     write(&directory, "docker-compose.yml", "services:\n  a:\n    imagee: nginx\n");
-    let output = expect_status(&directory, "validate unknown.txt docker-compose.yml", 254);
-    let text = err(&output);
-    assert!(text.contains("error: unknown.txt: unrecognized file type"), "{text}");
-    assert!(text.contains("docker-compose.yml:3"), "{text}");
-    assert!(text.contains("imagee"), "{text}");
+    let parts = ["error: unknown.txt: unrecognized file type", "docker-compose.yml:3", "imagee"];
+    expect_error(&directory, "validate unknown.txt docker-compose.yml", &parts);
     let files = [
         ("a.conf", "server { listen 80; return 200; }\n", "an nginx configuration fragment"),
         (
@@ -148,8 +127,7 @@ fn validate_with_supported_flag_lists_which_directives_are_supported() {
         ),
     ];
     for (what, rows) in cases {
-        let output = expect_status(&directory, &format!("validate --supported {what}"), 0);
-        let text = out(&output);
+        let text = out(&expect_status(&directory, &format!("validate --supported {what}"), 0));
         let printed: Vec<String> = text.lines().map(unwrapped).collect();
         assert!(rows.iter().all(|row| printed.iter().any(|line| line == row)), "{rows:?}: {text}");
     }
@@ -158,17 +136,14 @@ fn validate_with_supported_flag_lists_which_directives_are_supported() {
 /// Creates a directory with an nginx that returns a fixed response, and a scenario that requests
 /// it.
 fn web(name: &str, expect: &str) -> PathBuf {
-    let directory = directory(name);
-    write(&directory, "nginx.conf", &format!("worker_processes 4;\n{NGINX}"));
-    write(&directory, "docker-compose.yml", NGINX_COMPOSE);
-    write(
-        &directory,
-        "scenario.yaml",
-        &format!(
-            "scenario: web\nsystem: {{compose: docker-compose.yml}}\nclients:\n  - {{name: load, get: 'http://localhost:8080/', rate: 10/s, timeout: 5s}}\nphases:\n  - {{phase: all, for: 5s, expect: {{{expect}}}}}\n"
-        ),
+    let scenario = format!(
+        "scenario: web
+system: {{compose: docker-compose.yml}}
+clients: [{{name: load, get: 'http://localhost:8080/', rate: 10/s, timeout: 5s}}]
+phases: [{{phase: all, for: 5s, expect: {{{expect}}}}}]"
     );
-    directory
+    let config = format!("worker_processes 4;\n{NGINX}");
+    nginx_directory(name, &[("nginx.conf", &config), ("scenario.yaml", &scenario)])
 }
 
 #[test]
@@ -225,12 +200,8 @@ fn check_determinism_flag_reports_success_when_both_runs_are_identical() {
 #[test]
 fn unwritable_trace_path_exits_254() {
     let directory = web("trace", "success: 100%");
-    let output = expect_status(&directory, "run scenario.yaml --trace no/such/directory", 254);
-    assert_eq!(out(&output), "");
-    assert_contains(
-        &err(&output),
-        &["error: no/such/directory: cannot write the file: there is no directory no/such"],
-    );
+    let wanted = "error: no/such/directory: cannot write the file: there is no directory no/such";
+    expect_error(&directory, "run scenario.yaml --trace no/such/directory", &[wanted]);
 }
 
 #[test]
@@ -247,39 +218,30 @@ fn validate_lists_ignored_settings() {
 #[test]
 fn error_in_mounted_file_has_its_line_number() {
     let directory = web("mounted", "success: 100%");
-    let path = directory.join("nginx.conf");
-    let text = std::fs::read_to_string(&path).unwrap().replace("listen", "lisen");
-    std::fs::write(path, text).unwrap();
+    edit(&directory, "nginx.conf", "listen", "lisen");
     let scenario = "scenario: x\nsystem: {compose: docker-compose.yml, use: {web: emulator}}\nphases: [{phase: a, for: 1s}]";
-    std::fs::write(directory.join("scenario.yaml"), scenario).unwrap();
-    let output = squall(&directory, &["run", "scenario.yaml"]);
-    assert_eq!((output.status.code(), out(&output)), (Some(254), String::new()));
-    assert_contains(&err(&output), &["nginx.conf:5: "]);
+    write(&directory, "scenario.yaml", scenario);
+    expect_error(&directory, "run scenario.yaml", &["nginx.conf:5: "]);
 }
 
 #[test]
 fn validate_accepts_standalone_nginx_config() {
     let directory = web("alone", "success: 100%");
-    let path = directory.join("nginx.conf");
     let output = expect_status(&directory, "validate nginx.conf", 0);
     assert!(out(&output).starts_with("nginx.conf: an nginx configuration"), "{}", out(&output));
-    let text = std::fs::read_to_string(&path).unwrap().replace("location", "locatoin");
-    std::fs::write(path, text).unwrap();
-    let output = expect_status(&directory, "validate nginx.conf", 254);
-    assert_contains(&err(&output), &["error: nginx.conf:6: "]);
+    edit(&directory, "nginx.conf", "location", "locatoin");
+    expect_error(&directory, "validate nginx.conf", &["error: nginx.conf:6: "]);
 }
 
 #[test]
 fn validate_accepts_standalone_chaos_resource() {
     let directory = directory("faults");
     let good = "apiVersion: chaos-mesh.org/v1alpha1\nkind: PodChaos\nmetadata: {name: kill}\nspec:\n  action: pod-kill\n  mode: all\n  selector: {labelSelectors: {app: a}}\n";
-    let path = directory.join("kill.yaml");
-    std::fs::write(&path, good).unwrap();
+    write(&directory, "kill.yaml", good);
     let output = expect_status(&directory, "validate kill.yaml", 0);
     assert_eq!(out(&output), "kill.yaml: faults: PodChaos kill\n");
-    std::fs::write(&path, good.replace("{labelSelectors: {app: a}}", "{}")).unwrap();
-    let output = expect_status(&directory, "validate kill.yaml", 254);
-    let text = err(&output);
+    edit(&directory, "kill.yaml", "{labelSelectors: {app: a}}", "{}");
+    let text = err(&expect_status(&directory, "validate kill.yaml", 254));
     assert!(text.contains("error: kill.yaml:7: the selector is empty"), "{text}");
 }
 

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use squall_testing::{has_package, has_program};
 
-use crate::common::{directory_with, run_guests};
+use crate::common::{assert_contains, directory_with, run_guests};
 use crate::images;
 
 const RUN: &str = "run scenario.yaml --logs --verbose";
@@ -78,14 +78,13 @@ phases:
 "#;
     let project = project("compose-socket", compose, scenario);
     let Some(text) = run_guests(&project, &format!("{RUN} --check-determinism"), 2) else { return };
-    for part in [
+    let parts = [
         r#""DB_PASSWORD=${DB_PASSWORD}""#,
         r#""Action":"die""#,
         "without a mount: 7",
         "shop-agent-1: the simulated Docker API is read-only and rejected `POST /containers/shop-web-1/stop`",
-    ] {
-        assert!(text.contains(part), "{part}: {text}");
-    }
+    ];
+    assert_contains(&text, &parts);
     assert!(!text.contains("s3cr3t"), "{text}");
 }
 

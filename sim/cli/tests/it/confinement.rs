@@ -64,7 +64,7 @@ impl Project {
     #[track_caller]
     fn assert_rejected(&self, args: &str, case: &str) {
         let output = self.squall(args);
-        let text = out(&output) + &err(&output);
+        let text = combined(&output);
         assert_eq!(output.status.code(), Some(254), "{case}: {text}");
         assert!(text.contains("pass `--allow-path /") && !text.contains(SECRET), "{case}: {text}");
     }
@@ -252,11 +252,8 @@ fn mounted_directory_exposes_neither_symlink_targets_nor_git() {
         project.scenario(&format!("compose: compose.yaml{programs}"), PHASES);
         let run = project.squall("run s.yaml --logs");
         if had_real_programs(&run) {
-            assert!(
-                err(&run).contains("| visible") && !err(&run).contains(SECRET),
-                "{}",
-                err(&run)
-            );
+            let log = err(&run);
+            assert!(log.contains("| visible") && !log.contains(SECRET), "{log}");
         }
     }
 }
@@ -300,12 +297,7 @@ fn project_cannot_redirect_output_files() {
     project.link("trace", "../../.profile");
     project.link("s-shrunk.yaml", "../../.profile");
     for args in ["run s.yaml --trace trace", "run s.yaml --html keys/page", "shrink s.yaml"] {
-        let output = project.squall(args);
-        assert!(
-            err(&output).contains("symlink that leaves its project"),
-            "{args}: {}",
-            err(&output)
-        );
+        assert_contains(&err(&project.squall(args)), &["symlink that leaves its project"]);
     }
     project.write("man/keep", "");
     project.link("man/squall.1", "../keys/id");
@@ -347,12 +339,8 @@ fn only_commands_that_run_a_system_build() {
         project.squall(args);
         assert_eq!(project.builds(), None, "{args}");
     }
-    let run = project.squall("run s.yaml");
-    assert!(
-        err(&run).contains("building a with docker") && project.builds().is_some(),
-        "{}",
-        err(&run)
-    );
+    assert_contains(&err(&project.squall("run s.yaml")), &["building a with docker"]);
+    assert!(project.builds().is_some());
 }
 
 #[test]
@@ -382,7 +370,7 @@ fn file_names_and_descriptions_cannot_inject_ci_commands() {
         ["list .", "validate #", "run #x", "run #", "sweep # --seeds 0", "sweep --table #"]
     {
         let output = project.squall(&command.replace('#', name));
-        let text = out(&output) + &err(&output);
+        let text = combined(&output);
         let is_injected = text.lines().any(|line| line.trim_start().starts_with("::error"));
         assert!(!is_injected && !text.contains("##["), "{command}: {text}");
     }

@@ -1,11 +1,10 @@
 //! End-to-end tests of the default scenario: discovery, its failure reports, and `squall init`.
 
-use std::fs;
 use std::path::PathBuf;
 
 use crate::common::{
-    assert_contains, directory, err, expect_status, out, out_json, read, run_guests, squall,
-    unwrapped, write,
+    assert_contains, directory, directory_with, edit, err, expect_status, out, out_json, read,
+    run_guests, squall, unwrapped, write,
 };
 use crate::why::orders;
 
@@ -14,10 +13,10 @@ const WEB: &str = "web: {image: nginx, ports: ['80:80'], depends_on: [api], \
 
 /// Creates a project with these services, and these `server` blocks in `nginx.conf`.
 fn project(name: &str, services: &str, servers: &str) -> PathBuf {
-    let directory = directory(&format!("discovery-{name}"));
-    fs::write(directory.join("compose.yaml"), format!("services: {{{services}}}")).unwrap();
-    fs::write(directory.join("nginx.conf"), format!("events {{}}\nhttp {{ {servers} }}")).unwrap();
-    directory
+    let compose = format!("services: {{{services}}}");
+    let config = format!("events {{}}\nhttp {{ {servers} }}");
+    let files = [("compose.yaml", &*compose), ("nginx.conf", &config)];
+    directory_with(&format!("discovery-{name}"), &files)
 }
 
 #[test]
@@ -46,7 +45,7 @@ fn init_selects_the_routed_health_check_path_that_reaches_the_most_services() {
     assert!(!text.contains("load-2") && !text.contains("hunter2x"), "{text}");
     expect_status(&project, "validate scenario.yaml", 0);
 
-    fs::write(project.join("scenario.yaml"), "scenario: edited").unwrap();
+    write(&project, "scenario.yaml", "scenario: edited");
     assert_contains(&unwrapped(&err(&squall(&project, &["init"]))), &["already exists", "--force"]);
     assert_eq!(read(&project, "scenario.yaml"), "scenario: edited");
     squall(&project, &["init", "--force"]);
@@ -56,7 +55,7 @@ fn init_selects_the_routed_health_check_path_that_reaches_the_most_services() {
 #[test]
 fn only_the_service_that_stores_writes_loses_power_and_its_anonymous_volume() {
     let Some(project) = orders("datastore", "none", &["api"]) else { return };
-    write(&project, "compose.yaml", &read(&project, "compose.yaml").replace("'data:/data'", ""));
+    edit(&project, "compose.yaml", "'data:/data'", "");
     if run_guests(&project, "init", 0).is_none() {
         return;
     }
@@ -122,11 +121,8 @@ fn system_without_a_working_request_is_inconclusive_and_gets_no_faults() {
     let cause = ["no request succeeded", "http://localhost:80/: status 502"];
     let run = expect_status(&project, "run . --seed 7", 2);
     assert_contains(&unwrapped(&out(&run)), &cause);
-    assert!(
-        out(&run).contains("nothing listens on port 4000") && !out(&run).contains("FINDINGS"),
-        "{}",
-        out(&run)
-    );
+    let text = out(&run);
+    assert!(text.contains("nothing listens on port 4000") && !text.contains("FINDINGS"), "{text}");
     let sweep = expect_status(&project, "sweep .", 2);
     assert_contains(&unwrapped(&err(&sweep)), &cause);
     expect_status(&project, "validate .", 0);
@@ -134,7 +130,7 @@ fn system_without_a_working_request_is_inconclusive_and_gets_no_faults() {
     let scenario = "scenario: s\nsystem: {compose: compose.yaml}
 clients: [{name: load, get: 'http://localhost/', rate: 2/s}]
 phases: [{phase: p, for: 6s, steps: [{at: 3s, kill: web}], expect: {requests: '> 0'}}]";
-    fs::write(project.join("s.yaml"), scenario).unwrap();
+    write(&project, "s.yaml", scenario);
     let text = out(&squall(&project, &["run", "s.yaml"]));
     assert_contains(
         &unwrapped(&text),
@@ -165,7 +161,7 @@ fn container_that_never_listens_is_not_reached_through_a_shared_network_stack() 
     let scenario = "scenario: s\nsystem: {compose: compose.yaml}
 clients: [{name: load, get: 'http://localhost/', rate: 2/s}]
 phases: [{phase: p, for: 2s, expect: {success: 100%}}]";
-    fs::write(project.join("s.yaml"), scenario).unwrap();
+    write(&project, "s.yaml", scenario);
     let run = expect_status(&project, "run s.yaml", 0);
     assert_contains(&unwrapped(&out(&run)), &["no request traced to api]"]);
 }
@@ -230,7 +226,7 @@ spec:
         paths: [{path: /v1, pathType: Prefix, backend: {service: {name: shop, port: {number: 3000}}}}]
 ";
     let directory = directory("discovery-kubernetes");
-    fs::write(directory.join("shop.yaml"), manifest).unwrap();
+    write(&directory, "shop.yaml", manifest);
     let run = expect_status(&directory, "run shop.yaml", 0);
     let parts = [
         "/v1 (Host: shop.test) reaches ingress-nginx-controller, api.",

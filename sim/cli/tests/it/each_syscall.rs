@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use crate::common::{assert_contains, directory_with, read, run, run_guests, unwrapped, write};
+use crate::common::{assert_contains, directory_with, edit, read, run, run_guests, unwrapped};
 
 /// Stores a set. Each `add` writes all elements to a new file with the commands in the argument.
 const STORE: &str = r#"cd /data
@@ -75,8 +75,7 @@ fn finding_is_not_verified_with_another_row_of_its_syscall() {
     assert_contains(&read(&project, &path), &["power_off: ", "discard_unsynced: "]);
     run(&project, &format!("run {path}"), 1);
 
-    let fixed = read(&project, "compose.yaml").replace("write tmp;", "write tmp; sync tmp;");
-    write(&project, "compose.yaml", &fixed);
+    edit(&project, "compose.yaml", "write tmp;", "write tmp; sync tmp;");
     assert_contains(&run(&project, "sweep x.yaml --each-call", 0), &["UNSEEN"]);
 }
 

@@ -6,22 +6,20 @@ use std::process::Output;
 use squall_testing::has_program;
 
 use crate::common::{
-    NGINX, assert_contains, combined, directory, err, expect_status, had_real_programs, out, read,
-    squall, unwrapped, write,
+    NGINX_COMPOSE, assert_contains, combined, directory_with, edit, err, expect_error,
+    expect_status, had_real_programs, nginx_directory, out, read, run_guests, squall, squall_line,
+    unwrapped, write,
 };
+
+const SPARE: &str =
+    "  spare: {image: 'nginx:1.27', volumes: ['./nginx.conf:/etc/nginx/nginx.conf:ro']}\n";
 
 /// Creates a system with two independent servers, only one of which receives requests.
 fn web(name: &str, phases: &str) -> PathBuf {
-    let directory = directory(name);
-    write(&directory, "nginx.conf", NGINX);
-    write(
-        &directory,
-        "docker-compose.yml",
-        "services:\n  web:\n    image: nginx:1.27\n    container_name: web\n    ports: ['8080:80']\n    volumes: ['./nginx.conf:/etc/nginx/nginx.conf:ro']\n  spare:\n    image: nginx:1.27\n    volumes: ['./nginx.conf:/etc/nginx/nginx.conf:ro']\n",
-    );
+    let compose = format!("{NGINX_COMPOSE}{SPARE}");
     let head = "scenario: web\nsystem: {compose: docker-compose.yml}\nclients:\n  - {name: load, get: 'http://localhost:8080/', rate: 10/s, timeout: 5s}\n";
-    write(&directory, "scenario.yaml", &format!("{head}phases:\n{phases}"));
-    directory
+    let scenario = format!("{head}phases:\n{phases}");
+    nginx_directory(name, &[("docker-compose.yml", &compose), ("scenario.yaml", &scenario)])
 }
 
 const EXPLORING: &str = "  - {phase: faults, for: 20s, explore: {services: [web], faults: [kill, pause]}, expect: {success: 100%}}
@@ -43,7 +41,7 @@ fn scenario_printed_by_init_gives_the_same_trace_as_run_with_explore() {
     let replay = "replay: squall run scenario.yaml --explore --seed 3";
     assert!(out(&explored).contains(replay), "{}", out(&explored));
     let generated = expect_status(&directory, "init scenario.yaml --explore --seed 3", 0);
-    std::fs::write(directory.join("generated.yaml"), out(&generated)).unwrap();
+    write(&directory, "generated.yaml", &out(&generated));
     let again = squall(&directory, &["run", "generated.yaml"]);
     assert_eq!(trace(&again), trace(&explored));
     assert_ne!(trace(&plain), trace(&explored));
@@ -67,12 +65,8 @@ fn scenario_printed_by_init_passes_if_its_generated_faults_have_no_effect() {
 #[test]
 fn explore_flag_is_rejected_if_no_phase_has_an_explore_section() {
     let directory = web("explore-none", "  - {phase: p, for: 1s}\n");
-    for args in
-        [&["run", "scenario.yaml", "--explore"][..], &["shrink", "scenario.yaml", "--explore"]]
-    {
-        let output = squall(&directory, args);
-        assert_eq!(output.status.code(), Some(254), "{args:?}");
-        assert_contains(&err(&output), &["no phase has an `explore`"]);
+    for line in ["run scenario.yaml --explore", "shrink scenario.yaml --explore"] {
+        expect_error(&directory, line, &["no phase has an `explore`"]);
     }
 }
 
@@ -87,7 +81,7 @@ fn scenario_printed_by_init_gives_the_same_trace_as_running_the_compose_file() {
     assert!(text.contains("without spare inconclusive: no check observed it afterwards"), "{text}");
 
     let generated = squall(&directory, &["init", "docker-compose.yml", "--output", "-"]);
-    std::fs::write(directory.join("kept.yaml"), out(&generated)).unwrap();
+    write(&directory, "kept.yaml", &out(&generated));
     let kept = squall(&directory, &["run", "kept.yaml", "--seed", "1"]);
     assert_eq!((trace(&made), made.status), (trace(&kept), kept.status));
 }
@@ -98,10 +92,8 @@ fn web_with_task(name: &str, command: &str, steps: &str) -> PathBuf {
         name,
         &format!("  - {{phase: p, for: 9s, steps: [{steps}], expect: {{requests: '> 0'}}}}\n"),
     );
-    let compose = directory.join("docker-compose.yml");
-    let servers = std::fs::read_to_string(&compose).unwrap();
     let task = format!("  task: {{image: busybox, command: '{command}'}}\n");
-    std::fs::write(compose, servers + &task).unwrap();
+    write(&directory, "docker-compose.yml", &format!("{NGINX_COMPOSE}{SPARE}{task}"));
     directory
 }
 
@@ -109,12 +101,8 @@ fn web_with_task(name: &str, command: &str, steps: &str) -> PathBuf {
 fn one_shot_container_that_has_exited_does_not_fail_the_run() {
     let directory = web_with_task("finished-made", "echo done", "");
     // No request reaches `spare`, which would make the run inconclusive.
-    let compose = std::fs::read_to_string(directory.join("docker-compose.yml")).unwrap();
-    let (web, rest) = compose.split_once("  spare:").unwrap();
-    let (_, task) = rest.split_once("  task:").unwrap();
-    write(&directory, "docker-compose.yml", &format!("{web}  task:{task}"));
-    let made = expect_status(&directory, "run docker-compose.yml --verbose", 0);
-    let text = out(&made);
+    edit(&directory, "docker-compose.yml", SPARE, "");
+    let text = out(&expect_status(&directory, "run docker-compose.yml --verbose", 0));
     assert!(text.contains("inconclusive for task: it had already exited"), "{text}");
     assert!(!text.contains("task: started"), "a finished job is not restarted:\n{text}");
 }
@@ -126,18 +114,11 @@ fn server_that_exits_0_is_not_a_finished_job() {
     }
     let directory =
         web_with_task("finished-server", "true", "{at: 3s, kill: task}, {at: 4s, kill: web}");
-    std::fs::write(directory.join("ends.py"), "import socket\nsocket.create_server(('', 5000))\n")
-        .unwrap();
-    let file = directory.join("scenario.yaml");
+    write(&directory, "ends.py", "import socket\nsocket.create_server(('', 5000))\n");
     let real = ".yml, use: {task: {run: [python3, ends.py]}}}";
-    std::fs::write(&file, std::fs::read_to_string(&file).unwrap().replace(".yml}", real)).unwrap();
-    let run = squall(&directory, &["run", "scenario.yaml"]);
-    if !had_real_programs(&run) {
-        return;
-    }
-    let text = out(&run);
-    assert_eq!(run.status.code(), Some(2), "{text}");
-    assert!(text.contains("every-step-is-done") && text.contains("kill task"), "{text}");
+    edit(&directory, "scenario.yaml", ".yml}", real);
+    let Some(text) = run_guests(&directory, "run scenario.yaml", 2) else { return };
+    assert_contains(&text, &["every-step-is-done", "kill task"]);
 }
 
 #[test]
@@ -145,8 +126,7 @@ fn fault_on_finished_job_is_inconclusive_and_not_healed() {
     for fault in ["kill", "pause"] {
         let steps = format!("{{at: 3s, {fault}: task, for: 1s}}");
         let directory = web_with_task(&format!("finished-{fault}"), "echo done", &steps);
-        let run = expect_status(&directory, "run scenario.yaml --verbose", 2);
-        let text = out(&run);
+        let text = out(&expect_status(&directory, "run scenario.yaml --verbose", 2));
         assert!(text.contains("faults-are-noticed"), "{text}");
         assert!(!text.contains("task: started") && !text.contains("task: unpaused"), "{text}");
     }
@@ -182,9 +162,8 @@ fn kill_of_failed_or_stopped_container_is_inconclusive() {
         let directory = web_with_task(name, r#"sh -c "sleep 2; false""#, &steps);
         let scenario = read(&directory, "scenario.yaml");
         let scenario = scenario + "\ndefault_properties: {no-unexpected-exit: false}\n";
-        std::fs::write(directory.join("scenario.yaml"), scenario).unwrap();
-        let run = expect_status(&directory, "run scenario.yaml", 2);
-        let text = out(&run);
+        write(&directory, "scenario.yaml", &scenario);
+        let text = out(&expect_status(&directory, "run scenario.yaml", 2));
         assert!(text.contains("every-step-is-done"), "{text}");
     }
 }
@@ -210,16 +189,15 @@ invariants: [every-request-answered]
     assert!(output.contains("scenario-shrunk.yaml: fails in the same way"), "{output}");
     let text = read(&directory, "scenario-shrunk.yaml");
     assert!(text.starts_with("# Written by: squall shrink scenario.yaml --seed 5\n"), "{text}");
-    for part in [
+    let parts = [
         "source: scenario.yaml",
         "seed: 5\n",
         "failures: every-request-answered",
         "exclude: spare",
         "phases:\n  - phase: faults\n",
         "invariants: [every-request-answered]\n",
-    ] {
-        assert!(text.contains(part), "{part:?} in\n{text}");
-    }
+    ];
+    assert_contains(&text, &parts);
     assert!(output.contains("failure rate: ") && !text.contains("failed: 0"), "{output}{text}");
     assert_contains(&text, &["failed: ", "passed: "]);
     assert_eq!(text.matches("phase: ").count(), 1, "{text}");
@@ -228,18 +206,11 @@ invariants: [every-request-answered]
     let replayed = expect_status(&directory, "run scenario-shrunk.yaml", 1);
     assert!(text.contains(&trace(&replayed)), "{text}\n{}", out(&replayed));
     // Once the failure no longer occurs, the run notes that the file's `expected` is outdated.
-    std::fs::write(
-        directory.join("scenario-shrunk.yaml"),
-        text.replace("kill: web", "kill: spare").replace("exclude: spare", "startup_timeout: 60s"),
-    )
-    .unwrap();
+    edit(&directory, "scenario-shrunk.yaml", "kill: web", "kill: spare");
+    edit(&directory, "scenario-shrunk.yaml", "exclude: spare", "startup_timeout: 60s");
     let fixed = expect_status(&directory, "run scenario-shrunk.yaml", 2);
-    assert!(
-        unwrapped(&err(&fixed))
-            .contains("`expected.verdict` is failed, but the verdict is inconclusive"),
-        "{}",
-        err(&fixed)
-    );
+    let note = "`expected.verdict` is failed, but the verdict is inconclusive";
+    assert_contains(&unwrapped(&err(&fixed)), &[note]);
 }
 
 #[test]
@@ -278,66 +249,42 @@ fn data_race_shrinks_to_the_preemptions_that_it_needs() {
     if !has_program("python3") {
         return;
     }
-    let directory = directory("explore-race");
-    write(&directory, "lost.py", LOST);
-    write(
-        &directory,
-        "docker-compose.yml",
-        "services: {one: {image: python, ports: ['8000:8000']}}",
-    );
-    write(
-        &directory,
-        "race.yaml",
-        "scenario: race
+    let compose = "services: {one: {image: python, ports: ['8000:8000']}}";
+    let scenario = "scenario: race
 system: {compose: docker-compose.yml, use: {one: {run: [python3, lost.py]}}}
 clients: [{name: reader, get: 'http://localhost:8000/', think_time: 1s}]
 phases: [{phase: all, for: 2s}]
 invariants: [no-failed-request]
-",
-    );
-    let swept = squall(
-        &directory,
-        &["sweep", "race.yaml", "--seeds", "0..40", "--until-failure", "--shrink"],
-    );
+";
+    let files = [("lost.py", LOST), ("docker-compose.yml", compose), ("race.yaml", scenario)];
+    let directory = directory_with("explore-race", &files);
+    let swept = squall_line(&directory, "sweep race.yaml --seeds 0..40 --until-failure --shrink");
     if !had_real_programs(&swept) {
         return;
     }
     let output = err(&swept);
     let (_, shrunk) = output.rsplit_once("replay: squall run ").expect(&output);
     let (shrunk, _) = shrunk.split_once(" --expect-trace ").unwrap();
-    let text = std::fs::read_to_string(directory.join(shrunk)).unwrap();
+    let text = read(&directory, shrunk);
     let (_, switches) = text.split_once("preemptions: [").unwrap();
     let (switches, _) = switches.split_once(']').unwrap();
     let kept = Vec::from_iter(switches.split(", "));
     assert!(kept.len() <= 2, "{text}");
+    let run_with = |preemptions: &str| {
+        let lists = [switches, preemptions].map(|list| format!("preemptions: [{list}]"));
+        write(&directory, "squall/findings/fewer.yaml", &text.replace(&lists[0], &lists[1]));
+        unwrapped(&out(&squall_line(&directory, "run squall/findings/fewer.yaml --verbose")))
+    };
     for removed in &kept {
         let others = Vec::from_iter(kept.iter().copied().filter(|it| it != removed)).join(", ");
-        let fewer = text
-            .replace(&format!("preemptions: [{switches}]"), &format!("preemptions: [{others}]"));
-        write(&directory, "squall/findings/fewer.yaml", &fewer);
-        assert_contains(
-            &out(&squall(&directory, &["run", "squall/findings/fewer.yaml"])),
-            &["passed: race-shrunk"],
-        );
+        assert_contains(&run_with(&others), &["passed: race-shrunk"]);
     }
     assert!(!out(&squall(&directory, &["run", shrunk])).contains("threads were preempted"));
     let replayed = squall(&directory, &["run", shrunk, "--verbose"]);
     assert!(text.contains(&trace(&replayed)), "{text}{}", out(&replayed));
-    for reported in ["500 after", "threads were preempted"] {
-        assert!(out(&replayed).contains(reported), "{}", out(&replayed));
-    }
-    write(
-        &directory,
-        "squall/findings/none.yaml",
-        &text.replace(&format!("preemptions: [{switches}]"), "preemptions: []"),
-    );
-    let none =
-        unwrapped(&out(&squall(&directory, &["run", "squall/findings/none.yaml", "--verbose"])));
-    for reported in
-        ["PASS no-failed-request", "preempted never in", "`preemptions` allows no others"]
-    {
-        assert!(none.contains(reported), "{none}");
-    }
+    assert_contains(&out(&replayed), &["500 after", "threads were preempted"]);
+    let parts = ["PASS no-failed-request", "preempted never in", "`preemptions` allows no others"];
+    assert_contains(&run_with(""), &parts);
 }
 
 #[test]
@@ -349,7 +296,7 @@ fn user_defined_fault_gets_its_target_and_is_undone() {
     };
     let args = ["run", "scenario.yaml", "--explore", "--logs"];
     let run = squall(&web("command-fault", &phases("'echo resume $SQUALL_TARGET'")), &args);
-    let text = out(&run) + &err(&run);
+    let text = combined(&run);
     assert_eq!(run.status.code(), Some(0), "{text}");
     assert!(text.contains("drain web") && text.contains("resume web"), "{text}");
     let run = squall(&web("command-fault-stays", &phases("'false'")), &args);
@@ -365,10 +312,9 @@ fn partition_needs_observed_traffic_between_containers() {
     let alone = generate();
     assert_contains(&err(&alone), &["`partition` is never generated"]);
     assert!(!out(&alone).contains("steps:"), "{}", out(&alone));
-    let file = directory.join("scenario.yaml");
     let request =
         "  - {phase: q, for: 1s, steps: [exec: {target: spare, command: curl -s http://web/}]}\n";
-    std::fs::write(&file, std::fs::read_to_string(&file).unwrap() + request).unwrap();
+    write(&directory, "scenario.yaml", &(read(&directory, "scenario.yaml") + request));
     let peers = generate();
     assert!(out(&peers).contains("partition: {"), "{}", combined(&peers));
 }

@@ -3,8 +3,8 @@
 use std::fs::File;
 
 use crate::common::{
-    NGINX, NGINX_COMPOSE, assert_contains, command, directory_with, err, expect_status, out,
-    squall, unwrapped,
+    NGINX, NGINX_COMPOSE, assert_contains, command, directory_with, err, expect_error,
+    expect_status, out, read, squall, unwrapped, write,
 };
 
 /// A scenario that passes on [`NGINX_COMPOSE`] in `compose.yaml`.
@@ -22,17 +22,14 @@ pub(crate) fn system(name: &str) -> std::path::PathBuf {
 #[test]
 fn unrelated_files_are_not_overwritten() {
     let directory = system("files-kept");
-    std::fs::write(directory.join("steady.yaml"), SCENARIO).unwrap();
+    write(&directory, "steady.yaml", SCENARIO);
     let run = ["--record", "--html", "--junit", "--markdown", "--perfetto", "--trace"];
     let run = run.map(|option| ("run", option));
     let others = [("shrink", "--output"), ("sweep", "--output"), ("why", "--svg")];
     for (what, option) in run.into_iter().chain(others) {
         for named in ["steady.yaml", "nginx.conf"] {
-            let refused =
-                expect_status(&directory, &format!("{what} steady.yaml {option} {named}"), 254);
-            assert_eq!(out(&refused), "", "{option}: the scenario must not run");
-            let reported = format!("{named}: cannot write the file: refusing to overwrite");
-            assert!(err(&refused).contains(&reported), "{option}: {}", err(&refused));
+            let error = format!("{named}: cannot write the file: refusing to overwrite");
+            expect_error(&directory, &format!("{what} steady.yaml {option} {named}"), &[&error]);
         }
         // Squall overwrites its own output.
         for _ in 0..2 {
@@ -40,8 +37,8 @@ fn unrelated_files_are_not_overwritten() {
         }
         drop(std::fs::remove_file(directory.join("made")));
     }
-    let read = |file| std::fs::read_to_string(directory.join(file)).unwrap();
-    assert_eq!((read("steady.yaml").as_str(), read("nginx.conf").as_str()), (SCENARIO, NGINX));
+    let files = ["steady.yaml", "nginx.conf"].map(|file| read(&directory, file));
+    assert_eq!(files, [SCENARIO, NGINX]);
     let left = std::fs::read_dir(&directory).unwrap().count();
     assert_eq!(left, 3, "no scratch file is left");
 }
@@ -49,16 +46,13 @@ fn unrelated_files_are_not_overwritten() {
 #[test]
 fn stdout_write_error_is_reported_once_and_exits_254() {
     let directory = system("files-full");
-    std::fs::write(directory.join("steady.yaml"), SCENARIO).unwrap();
-    let commands: [&[&str]; 4] = [
-        &["run", "steady.yaml"],
-        &["run", "steady.yaml", "--format", "json"],
-        &["validate", "steady.yaml"],
-        &["list", "."],
-    ];
-    for args in commands {
+    write(&directory, "steady.yaml", SCENARIO);
+    for line in
+        ["run steady.yaml", "run steady.yaml --format json", "validate steady.yaml", "list ."]
+    {
+        let args = Vec::from_iter(line.split(' '));
         let full = File::options().write(true).open("/dev/full").unwrap();
-        let lost = command(&directory, args).stdout(full).output().unwrap();
+        let lost = command(&directory, &args).stdout(full).output().unwrap();
         assert_eq!(lost.status.code(), Some(254), "{args:?}");
         assert_eq!(err(&lost).matches("No space left").count(), 1, "{}", err(&lost));
     }
@@ -70,11 +64,11 @@ fn running_a_directory_uses_its_scenario_file_or_else_its_compose_file() {
     let run = expect_status(&directory, "run .", 0);
     assert_contains(&err(&run), &["note: using ./compose.yaml"]);
     assert_contains(&unwrapped(&out(&run)), &["without web 100% of the requests fail"]);
-    std::fs::write(directory.join("steady.yaml"), SCENARIO).unwrap();
+    write(&directory, "steady.yaml", SCENARIO);
     let run = squall(&directory, &["run", "."]);
     assert_contains(&err(&run), &["note: using ./steady.yaml; pass ./compose.yaml to run"]);
     assert_contains(&err(&squall(&directory, &["why", "."])), &["note: using ./steady.yaml"]);
-    std::fs::write(directory.join("other.yaml"), SCENARIO).unwrap();
+    write(&directory, "other.yaml", SCENARIO);
     let run = squall(&directory, &["run", "."]);
     let reported = "several scenarios; name one: other.yaml, steady.yaml";
     assert!(err(&run).contains(reported), "{}", err(&run));

@@ -1,13 +1,12 @@
 //! Tests that all commands and the test library give the same run for the same files and seed.
 
-use std::fs;
-
 use serde_json::{Value, json};
 use squall::{Failure, Test};
 use squall_testing::has_package;
 
 use crate::common::{
-    directory, err, expect_status, had_real_programs, isolated, out, out_json, run, squall,
+    combined, directory, expect_status, had_real_programs, isolated, out_json, read, run, squall,
+    write,
 };
 use crate::images::{BUSYBOX, save};
 
@@ -51,23 +50,22 @@ fn commands_and_library_agree_on_verdict_and_trace() {
     }
     let project = &directory("frontends");
     save(&project.join("web.tar"));
-    fs::write(project.join("compose.yaml"), COMPOSE).unwrap();
-    fs::write(project.join("other.yaml"), format!("{COMPOSE}# another version\n")).unwrap();
-    fs::write(project.join("x.yaml"), SCENARIO).unwrap();
+    write(project, "compose.yaml", COMPOSE);
+    write(project, "other.yaml", &format!("{COMPOSE}# another version\n"));
+    write(project, "x.yaml", SCENARIO);
     if !had_real_programs(&squall(project, &["run", "x.yaml"])) {
         return;
     }
-    let read = |name: &str| fs::read_to_string(project.join(name)).unwrap();
 
     let of_run = run(project, "run x.yaml --explore --seed 3 --record run.json", 1);
-    let record: Value = serde_json::from_str(&read("run.json")).unwrap();
+    let record: Value = serde_json::from_str(&read(project, "run.json")).unwrap();
     let trace = record["summary"]["trace_hash"].as_str().unwrap();
-    assert!(read("run.json").contains("wait exits with 0"));
+    assert!(read(project, "run.json").contains("wait exits with 0"));
     // Without the generated faults, the run is not reproduced.
     run(project, &format!("run x.yaml --seed 3 --expect-trace {trace}"), 3);
 
     let of_sweep = run(project, "sweep x.yaml --explore --seeds 3 --output sweep.jsonl", 1);
-    assert!(read("sweep.jsonl").contains(trace));
+    assert!(read(project, "sweep.jsonl").contains(trace));
     let of_shrink = run(project, "shrink x.yaml --explore --seed 3 --max-runs 0", 1);
     assert!(of_shrink.contains(trace), "{of_shrink}");
     for text in [of_run, of_sweep, of_shrink] {
@@ -86,10 +84,10 @@ fn commands_and_library_agree_on_verdict_and_trace() {
     let output = expect_status(project, &format!("{compare} --html compare.html --format json"), 0);
     let first = &out_json(&output)["runs"]["old"][0];
     assert_eq!(*first, json!({"seed": 3, "verdict": "failed", "trace_hash": trace}));
-    assert!(read("compare.html").contains(&read("why.svg")));
+    assert!(read(project, "compare.html").contains(&read(project, "why.svg")));
 
     let mut library = isolated(std::env::current_exe().unwrap().to_str().unwrap(), project);
     let output = library.env(LIBRARY, "1").args(["frontends::", "--nocapture"]).output().unwrap();
-    let text = out(&output) + &err(&output);
+    let text = combined(&output);
     assert!(text.contains(&format!("failed with trace {trace}")), "{text}");
 }

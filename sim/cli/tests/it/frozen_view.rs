@@ -66,9 +66,9 @@ fn check_outputs_are_hidden(project: &Path) {
 fn outputs_are_hidden_and_a_replay_names_other_files() {
     let Some(project) = project("view-overlay", &["one"]) else { return };
     check_outputs_are_hidden(&project);
-    fs::write(project.join("src/__init__.py"), "").unwrap();
+    write(&project, "src/__init__.py", "");
     fs::create_dir(project.join("data")).unwrap();
-    fs::write(project.join("src/a"), "another a\n").unwrap();
+    write(&project, "src/a", "another a\n");
     let text = run(&project, "replay run.json", 3);
     let names = "  directory data is new\n  file src/__init__.py is new\n  file src/a changed\n";
     assert!(text.contains(names), "{text}");
@@ -96,13 +96,13 @@ fn outputs_are_hidden_next_to_dependencies_and_in_shared_mounts() {
     for services in [&["one"][..], &["one", "two"]] {
         let Some(project) = project("view-live", services) else { return };
         fs::create_dir(project.join("node_modules")).unwrap();
-        fs::write(project.join("node_modules/left-pad"), "").unwrap();
+        write(&project, "node_modules/left-pad", "");
         let args = ["run", "s.yaml", "--record=run.json", "--junit=src/r.xml"];
         let log = File::create(project.join("src/log")).unwrap();
         assert_eq!(command(&project, &args).stdout(log).status().unwrap().code(), Some(1));
         let replay = run(&project, "replay run.json --logs", 1);
         assert!(replay.contains("\nreproduced: ") && replay.contains("left-pad"), "{replay}");
-        fs::write(project.join("src/log"), "the user's data").unwrap();
+        write(&project, "src/log", "the user's data");
         assert!(run(&project, "replay run.json", 3).contains("file src/log is new"));
     }
 }
@@ -115,9 +115,9 @@ fn edits_during_a_sweep_do_not_affect_it() {
     let mut sweep = command(&project, &args).stdout(Stdio::piped()).spawn().unwrap();
     let mut lines = BufReader::new(sweep.stdout.take().unwrap()).lines();
     lines.next().unwrap().unwrap();
-    fs::write(project.join("b"), "another b\n").unwrap();
+    write(&project, "b", "another b\n");
     fs::remove_file(project.join("src/a")).unwrap();
-    fs::write(project.join("new"), "").unwrap();
+    write(&project, "new", "");
     // The first run is repeated after all others.
     let summary: serde_json::Value = serde_json::from_str(&lines.last().unwrap().unwrap()).unwrap();
     sweep.wait().unwrap();

@@ -1,10 +1,17 @@
 //! Tests that Compose container settings apply to guests.
 
+use std::path::PathBuf;
+
 use squall_testing::{has_package, has_program};
 
 use crate::common::{
-    combined, directory, directory_with, err, had_real_programs, out, run, squall, unwrapped, write,
+    assert_contains, combined, directory_with, err, expect_status, had_real_programs, out, run,
+    squall, unwrapped, write,
 };
+
+fn project(name: &str, compose: &str, scenario: &str) -> PathBuf {
+    directory_with(name, &[("docker-compose.yml", compose), ("scenario.yaml", scenario)])
+}
 
 const COMPOSE: &str = r#"services:
   box:
@@ -78,11 +85,9 @@ fn replica_container_streams_from_an_unmodified_postgresql_primary() {
     if !has_package("postgresql", "/usr/lib/postgresql") {
         return;
     }
-    let directory = directory("group");
+    let directory = project("group", GROUP, GROUP_SCENARIO);
     let hba = r#"echo 'host replication all all trust' >> "$PGDATA/pg_hba.conf""#;
-    std::fs::write(directory.join("hba.sh"), hba).unwrap();
-    std::fs::write(directory.join("docker-compose.yml"), GROUP).unwrap();
-    std::fs::write(directory.join("scenario.yaml"), GROUP_SCENARIO).unwrap();
+    write(&directory, "hba.sh", hba);
     let once = || {
         let output = squall(&directory, &["run", "scenario.yaml", "--logs", "--verbose"]);
         if !had_real_programs(&output) {
@@ -103,15 +108,12 @@ fn replica_container_streams_from_an_unmodified_postgresql_primary() {
 
 #[test]
 fn missing_program_error_has_install_hint() {
-    let directory = directory("missing");
     let compose = "services: {cache: {image: example/cache, command: [no-such-program]}, node: {image: squall/x, command: [squall-service, users-api]}}";
-    std::fs::write(directory.join("docker-compose.yml"), compose).unwrap();
     let scenario = "scenario: missing
 system: {compose: docker-compose.yml, use: {cache: real, node: real}}
 phases: [{phase: it runs, for: 1s}]
 ";
-    std::fs::write(directory.join("scenario.yaml"), scenario).unwrap();
-    let output = squall(&directory, &["run", "scenario.yaml"]);
+    let output = squall(&project("missing", compose, scenario), &["run", "scenario.yaml"]);
     let printed = err(&output);
     for (program, what) in [
         ("no-such-program", "install it, or specify its path"),
@@ -124,10 +126,8 @@ phases: [{phase: it runs, for: 1s}]
 
 #[test]
 fn guest_gets_container_workdir_memory_and_stop_signal() {
-    let directory = directory("guests");
+    let directory = project("guests", COMPOSE, SCENARIO);
     std::fs::create_dir_all(directory.join("notes")).unwrap();
-    std::fs::write(directory.join("docker-compose.yml"), COMPOSE).unwrap();
-    std::fs::write(directory.join("scenario.yaml"), SCENARIO).unwrap();
     let output = squall(&directory, &["run", "scenario.yaml", "--logs"]);
     if !had_real_programs(&output) {
         return;
@@ -146,9 +146,7 @@ fn guest_gets_container_workdir_memory_and_stop_signal() {
 
 #[test]
 fn step_finishing_after_last_phase_is_inconclusive() {
-    let directory = directory("stubborn");
-    std::fs::write(directory.join("docker-compose.yml"), STUBBORN).unwrap();
-    std::fs::write(directory.join("scenario.yaml"), STUBBORN_SCENARIO).unwrap();
+    let directory = project("stubborn", STUBBORN, STUBBORN_SCENARIO);
     let output = squall(&directory, &["run", "scenario.yaml"]);
     if !had_real_programs(&output) {
         return;
@@ -164,25 +162,18 @@ fn nginx_stream_module_proxies_tcp() {
     if !has_package("libnginx-mod-stream", module) {
         return;
     }
-    let files = [
-        (
-            "docker-compose.yml",
-            "services:
+    let compose = "services:
   web: {image: nginx, ports: ['8080:8080'], volumes: ['./nginx.conf:/etc/nginx/nginx.conf:ro']}
   api: {image: example/api, environment: {PORT: 80}}
-",
-        ),
-        ("nginx.conf", "events {}\nstream { server { listen 8080; proxy_pass api:80; } }\n"),
-        (
-            "scenario.yaml",
-            "scenario: stream
+";
+    let scenario = "scenario: stream
 system: {compose: docker-compose.yml, use: {web: real}}
 clients: [{name: visitors, get: 'http://localhost:8080/', rate: 5/s}]
 phases: [{phase: it runs, for: 2s, expect: {success: 100%}}]
-",
-        ),
-    ];
-    let directory = directory_with("stream", &files);
+";
+    let directory = project("stream", compose, scenario);
+    let config = "events {}\nstream { server { listen 8080; proxy_pass api:80; } }\n";
+    write(&directory, "nginx.conf", config);
     run(&directory, "run scenario.yaml", 0);
 }
 
@@ -203,10 +194,8 @@ fn unmodified_prometheus_fires_and_resolves_an_alert_in_the_simulation() {
         return;
     }
     let text = unwrapped(&combined(&output));
-    for printed in ["1 alerts fired and resolved in time", "times in prometheus", "deterministic:"]
-    {
-        assert!(text.contains(printed), "no `{printed}` in\n{text}");
-    }
+    let parts = ["1 alerts fired and resolved in time", "times in prometheus", "deterministic:"];
+    assert_contains(&text, &parts);
 }
 
 const SCRIPT: &str = "
@@ -224,13 +213,9 @@ fn mounted_script_in_a_python_image_runs_in_the_real_interpreter() {
     if !has_program("python3") {
         return;
     }
-    let directory = directory("guests-script");
-    write(&directory, "app.py", SCRIPT);
-    write(
-        &directory,
-        "docker-compose.yml",
-        "services: {web: {image: 'python:3', command: python app.py, working_dir: /app, volumes: ['.:/app'], ports: ['8080:8000']}}",
-    );
+    let compose = "services: {web: {image: 'python:3', command: python app.py, working_dir: /app, volumes: ['.:/app'], ports: ['8080:8000']}}";
+    let directory =
+        directory_with("guests-script", &[("app.py", SCRIPT), ("docker-compose.yml", compose)]);
     let run = squall(&directory, &["run", "docker-compose.yml", "--verbose"]);
     if !had_real_programs(&run) {
         return;
@@ -238,11 +223,8 @@ fn mounted_script_in_a_python_image_runs_in_the_real_interpreter() {
     let printed = unwrapped(&out(&run));
     assert!(printed.contains("web: the real python"), "{printed}");
     assert!(printed.contains("GET http://localhost:8080/: status 404"), "{printed}");
-    assert!(
-        printed.contains("base image: `python")
-            && printed.contains("packages come from the local machine, not from python:3"),
-        "{printed}"
-    );
+    let parts = ["base image: `python", "packages come from the local machine, not from python:3"];
+    assert_contains(&printed, &parts);
 
     let asking = |value: &str| {
         format!(
@@ -256,8 +238,7 @@ invariants: [no-failed-request]
     };
     for (value, status) in [("$.users", 0), ("$.user", 2)] {
         write(&directory, "asking.yaml", &asking(value));
-        let run = squall(&directory, &["run", "asking.yaml"]);
-        assert_eq!(run.status.code(), Some(status), "{value}: {}", out(&run));
+        expect_status(&directory, "run asking.yaml", status);
     }
 
     write(&directory, "app.py", "this is not python");

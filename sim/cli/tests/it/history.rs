@@ -1,6 +1,8 @@
 //! End-to-end tests of `squall report --history`.
 
-use crate::common::{assert_contains, directory, err, expect_status, out};
+use crate::common::{
+    assert_contains, directory, directory_with, err, expect_error, expect_status, out, write,
+};
 
 const RECORD: &str = r#"{"summary": {"scenario": "demo", "seed": 7, "verdict": "passed", "virtual_ms": 1, "wall_ms": 1,
     "events": 1, "trace_hash": "", "invariants": [], "phases": []},
@@ -12,15 +14,11 @@ const RECORD: &str = r#"{"summary": {"scenario": "demo", "seed": 7, "verdict": "
 
 #[test]
 fn history_is_filtered_by_client() {
-    let directory = directory("history");
-    std::fs::write(directory.join("run.json"), RECORD).unwrap();
+    let directory = directory_with("history", &[("run.json", RECORD)]);
     let all = expect_status(&directory, "report run.json --history jsonl", 0);
     assert_eq!(out(&all).lines().count(), 6);
-    let two = expect_status(
-        &directory,
-        "report run.json --history jsonl --client load --client other",
-        0,
-    );
+    let line = "report run.json --history jsonl --client load --client other";
+    let two = expect_status(&directory, line, 0);
     assert_eq!(
         out(&two),
         r#"{"process":0,"type":"invoke","f":"load","value":{"n":3},"time":1000,"index":0}
@@ -39,17 +37,11 @@ fn history_is_filtered_by_client() {
 
 #[test]
 fn history_rejects_unknown_client() {
-    let directory = directory("history-bad");
-    std::fs::write(directory.join("run.json"), RECORD).unwrap();
-    let output = expect_status(&directory, "report run.json --history jsonl --client laod", 254);
-    assert_eq!(out(&output), "");
-    let text = err(&output);
-    assert!(
-        text.contains("no requests from client `laod`; the record has: load, other, third"),
-        "{text}"
-    );
-    let output = expect_status(&directory, "report absent.json --history jsonl", 254);
-    assert_contains(&err(&output), &["absent.json: cannot read the record"]);
+    let directory = directory_with("history-bad", &[("run.json", RECORD)]);
+    let wanted = "no requests from client `laod`; the record has: load, other, third";
+    expect_error(&directory, "report run.json --history jsonl --client laod", &[wanted]);
+    let parts = ["absent.json: cannot read the record"];
+    expect_error(&directory, "report absent.json --history jsonl", &parts);
 }
 
 #[test]
@@ -57,7 +49,7 @@ fn history_of_a_run_without_requests_is_inconclusive() {
     let directory = directory("history-empty");
     let mut record: serde_json::Value = serde_json::from_str(RECORD).unwrap();
     record["requests"] = serde_json::json!([]);
-    std::fs::write(directory.join("run.json"), record.to_string()).unwrap();
+    write(&directory, "run.json", &record.to_string());
     for format in ["jsonl", "text"] {
         let output = expect_status(&directory, &format!("report run.json --history {format}"), 2);
         assert_contains(&err(&output), &["the record has no requests"]);
@@ -66,14 +58,12 @@ fn history_of_a_run_without_requests_is_inconclusive() {
 
 #[test]
 fn history_renders_text_and_svg_diagrams() {
-    let directory = directory("history-drawn");
-    std::fs::write(directory.join("run.json"), RECORD).unwrap();
-    let drawn = expect_status(&directory, "report run.json --history text --client load", 0);
-    let text = out(&drawn);
+    let directory = directory_with("history-drawn", &[("run.json", RECORD)]);
+    let text = out(&expect_status(&directory, "report run.json --history text --client load", 0));
     assert!(text.starts_with("no invariant violation lists a request"), "{text}");
     assert!(text.contains("\nload  ") && !text.contains("\nother"), "{text}");
     let svg = out(&expect_status(&directory, "report run.json --history svg --around 1s", 0));
     assert!(svg.starts_with("<svg ") && svg.ends_with("</svg>\n"), "{svg}");
-    let both = expect_status(&directory, "report run.json --history edn --around 1s", 254);
-    assert_contains(&err(&both), &["this format is not a diagram"]);
+    let parts = ["this format is not a diagram"];
+    expect_error(&directory, "report run.json --history edn --around 1s", &parts);
 }

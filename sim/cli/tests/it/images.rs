@@ -1,7 +1,9 @@
 //! Tests that containers run their images with all settings from the image and the manifest.
 
+use std::ffi::OsStr;
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::process::Output;
 use std::time::{Duration, UNIX_EPOCH};
 
 use sha2::{Digest, Sha256};
@@ -9,7 +11,7 @@ use squall_testing::has_package;
 use tar::{Builder, EntryType, Header};
 
 use crate::common::{
-    NGINX, assert_contains, command, directory_with, err, had_real_programs, out, unwrapped,
+    NGINX, assert_contains, command, directory_with, err, had_real_programs, out, unwrapped, write,
     write_executable,
 };
 
@@ -143,12 +145,17 @@ fn trace(text: &str) -> Option<&str> {
     text.split_once("trace ").map(|(_, trace)| &trace[..16])
 }
 
+/// Runs `squall` with its own image store, and with `engine` as the container engine.
+fn squall(directory: &Path, engine: impl AsRef<OsStr>, line: &str) -> Output {
+    let mut command = command(directory, &Vec::from_iter(line.split(' ')));
+    command.env("SQUALL_IMAGES", directory.join("store")).env("SQUALL_ENGINES", engine);
+    command.output().unwrap()
+}
+
 /// Runs `squall` verbosely with `engine` as the container engine. Returns its unwrapped stdout and
 /// its stderr, or `None` if guests are unavailable.
-fn run(directory: &Path, engine: &str, args: &[&str]) -> Option<(String, String)> {
-    let mut command = command(directory, args);
-    command.env("SQUALL_IMAGES", directory.join("store")).env("SQUALL_ENGINES", engine);
-    let output = command.arg("--verbose").output().unwrap();
+fn run(directory: &Path, engine: impl AsRef<OsStr>, line: &str) -> Option<(String, String)> {
+    let output = squall(directory, engine, &format!("{line} --verbose"));
     had_real_programs(&output).then(|| (unwrapped(&out(&output)), err(&output)))
 }
 
@@ -158,7 +165,7 @@ fn compose_container_gets_user_workdir_and_environment_as_under_docker() {
         return;
     }
     let directory = project("image");
-    let Some((text, log)) = run(&directory, "", &["run", "scenario.yaml", "--logs"]) else {
+    let Some((text, log)) = run(&directory, "", "run scenario.yaml --logs") else {
         return;
     };
     for output in [
@@ -174,13 +181,11 @@ fn compose_container_gets_user_workdir_and_environment_as_under_docker() {
     ] {
         assert!(log.contains(output), "no `{output}` in\n{log}{text}");
     }
-    for output in ["web, client: unmodified image", "container is healthy", "passed: shop"] {
-        assert!(text.contains(output), "no `{output}` in\n{text}");
-    }
+    let parts = ["web, client: unmodified image", "container is healthy", "passed: shop"];
+    assert_contains(&text, &parts);
     // Unpacked images are reused, and the project's path does not affect the trace.
     let elsewhere = project("elsewhere/with-another-name");
-    let (other, log) =
-        run(&elsewhere, "", &["run", "scenario.yaml", "--check-determinism"]).unwrap();
+    let (other, log) = run(&elsewhere, "", "run scenario.yaml --check-determinism").unwrap();
     assert_eq!(log.matches("unpacking").count(), 1, "{log}");
     assert_eq!(trace(&text), trace(&other), "{text}{other}");
 }
@@ -238,7 +243,7 @@ fn pod_gets_image_settings_config_maps_and_secrets_as_under_kubernetes() {
         return;
     }
     let directory = project("pods");
-    fs::write(directory.join("web.yaml"), MANIFEST).unwrap();
+    write(&directory, "web.yaml", MANIFEST);
     let scenario = "scenario: pods
 system: {kubernetes: web.yaml, images: [web.tar]}
 clients: [{name: visitor, get: 'http://localhost:30080/note', think_time: 100ms, timeout: 2s}]
@@ -246,10 +251,8 @@ phases:
   - {phase: all is well, for: 5s, expect: {success: 100%}}
   - {phase: a pod is deleted, for: 10s, steps: [delete_pod: web], expect: {success: '> 90%'}}
 ";
-    fs::write(directory.join("pods.yaml"), scenario).unwrap();
-    let Some((text, log)) =
-        run(&directory, "", &["run", "pods.yaml", "--logs", "--check-determinism"])
-    else {
+    write(&directory, "pods.yaml", scenario);
+    let Some((text, log)) = run(&directory, "", "run pods.yaml --logs --check-determinism") else {
         return;
     };
     for output in ["app in /srv", "GREETING=config", "prepared", "secret"] {
@@ -289,12 +292,11 @@ fn containers_share_a_directory_of_the_project() {
     let run_in = |name: &str| {
         let directory = project(name);
         fs::create_dir_all(directory.join("code/state")).unwrap();
-        fs::write(directory.join("code/first"), "of the project").unwrap();
-        fs::write(directory.join("docker-compose.yml"), SHARED).unwrap();
+        write(&directory, "code/first", "of the project");
+        write(&directory, "docker-compose.yml", SHARED);
         let scenario = "scenario: shared\nsystem: {compose: docker-compose.yml, images: [web.tar]}\nphases: [{phase: all, for: 10s}]\n";
-        fs::write(directory.join("scenario.yaml"), scenario).unwrap();
-        let output =
-            run(&directory, "", &["run", "scenario.yaml", "--logs", "--check-determinism"])?;
+        write(&directory, "scenario.yaml", scenario);
+        let output = run(&directory, "", "run scenario.yaml --logs --check-determinism")?;
         assert!(!directory.join("code/second").exists(), "the project stays as it is");
         Some(output)
     };
@@ -315,10 +317,8 @@ fn warm_start_keeps_volume_data_written_during_the_first_startup() {
     }
     let directory = project("warm");
     let warm = SCENARIO.replace("images: [web.tar]", "images: [web.tar], start: warm");
-    fs::write(directory.join("warm.yaml"), warm).unwrap();
-    let Some((text, log)) =
-        run(&directory, "", &["run", "warm.yaml", "--logs", "--check-determinism"])
-    else {
+    write(&directory, "warm.yaml", &warm);
+    let Some((text, log)) = run(&directory, "", "run warm.yaml --logs --check-determinism") else {
         return;
     };
     // The warm start counts as the first start, and the restart after the kill as the third.
@@ -347,9 +347,9 @@ esac
     let script = script.replace("ARCH", squall_image::ARCHITECTURE);
     let docker = write_executable(&directory, "docker", &script.replace("ID", &"0".repeat(64)));
     let compose = "services: {web: {image: 'acme/web:1', ports: ['80:8000'], volumes: ['./note:/srv/note', './note:/srv/index.html']}, api: {build: ., volumes: ['./note:/srv/note']}, mail: {image: 'acme/mail:3'}}";
-    fs::write(directory.join("compose.yml"), compose).unwrap();
-    fs::write(directory.join("Dockerfile"), "FROM python\nCMD [\"serve\"]\n").unwrap();
-    let (text, log) = run(&directory, docker.to_str().unwrap(), &["run", "compose.yml"]).unwrap();
+    write(&directory, "compose.yml", compose);
+    write(&directory, "Dockerfile", "FROM python\nCMD [\"serve\"]\n");
+    let (text, log) = run(&directory, docker, "run compose.yml").unwrap();
     for output in [
         "web, api: unmodified image", // `api` is found under its docker-compose v1 name
         "mail: stub, replacing your service",
@@ -380,9 +380,7 @@ esac
     let directory = directory_with("broken", &files);
     let docker = write_executable(&directory, "docker", script);
     for (file, reason) in [("compose.yml", "exit code 2"), ("x.yaml", "a.tar")] {
-        let mut command = command(&directory, &["run", file]);
-        command.env("SQUALL_IMAGES", directory.join("store")).env("SQUALL_ENGINES", &docker);
-        let output = command.output().unwrap();
+        let output = squall(&directory, &docker, &format!("run {file}"));
         let text = unwrapped(&err(&output));
         assert_eq!(output.status.code(), Some(254), "{text}");
         assert!(text.contains("cannot use the image") && text.contains(reason), "{text}");
@@ -402,7 +400,7 @@ fn docker_is_not_queried_for_a_service_that_selects_its_emulator() {
     ];
     let directory = directory_with("known", &files);
     let docker = write_executable(&directory, "docker", "#!/bin/sh\ntouch asked\n");
-    let (text, _) = run(&directory, docker.to_str().unwrap(), &["run", "."]).unwrap();
+    let (text, _) = run(&directory, docker, "run .").unwrap();
     assert!(text.contains("web: built-in emulator up after"), "{text}");
     assert!(!directory.join("asked").exists());
 }
@@ -415,9 +413,7 @@ fn docker_is_not_queried_for_an_image_in_an_archive() {
     let directory = project("archive-without-engine");
     let script = "#!/bin/sh\ntouch asked\nkill -KILL $$\n";
     let docker = write_executable(&directory, "docker", script);
-    let mut command = command(&directory, &["validate", "scenario.yaml"]);
-    command.env("SQUALL_IMAGES", directory.join("store")).env("SQUALL_ENGINES", &docker);
-    let output = command.output().unwrap();
+    let output = squall(&directory, docker, "validate scenario.yaml");
     assert!(output.status.success(), "{}", err(&output));
     assert!(!directory.join("asked").exists());
 }
@@ -453,9 +449,9 @@ system: {kubernetes: pod.yaml, images: [web.tar]}
 phases: [{phase: run, for: 1s}]
 ";
     let directory = project("image-volumes");
-    fs::write(directory.join("pod.yaml"), manifest).unwrap();
-    fs::write(directory.join("scenario.yaml"), scenario).unwrap();
-    let Some((text, log)) = run(&directory, "", &["run", "scenario.yaml", "--logs"]) else {
+    write(&directory, "pod.yaml", manifest);
+    write(&directory, "scenario.yaml", scenario);
+    let Some((text, log)) = run(&directory, "", "run scenario.yaml --logs") else {
         return;
     };
     assert!(log.contains("main wrote") && log.contains("side wrote"), "{log}{text}");

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use serde_json::Value;
 
 use crate::common::{
-    NGINX, NGINX_COMPOSE, assert_contains, combined, command, directory_with, isolated, out_json,
+    NGINX, assert_contains, combined, command, directory_with, isolated, nginx_directory, out_json,
     run, run_guests, write,
 };
 
@@ -20,8 +20,7 @@ phases:
 
 #[test]
 fn capture_has_payloads_and_lost_packets_and_needs_the_recorded_trace() {
-    let files = [("f.yaml", LOSSY), ("docker-compose.yml", NGINX_COMPOSE), ("nginx.conf", NGINX)];
-    let directory = directory_with("inspect-pcap", &files);
+    let directory = nginx_directory("inspect-pcap", &[("f.yaml", LOSSY)]);
     run(&directory, "run f.yaml --record run.json", 1);
     let text = run(&directory, "inspect run.json --pcap run.pcapng", 0);
     assert_contains(&text, &["reproduced: failed with trace", "run.pcapng is not masked"]);

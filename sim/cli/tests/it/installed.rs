@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use squall_testing::{has_program, skip};
 
 use crate::common::{
-    combined, command, directory_with, err, had_real_programs, out, read, run_guests, squall, write,
+    combined, command, directory_with, had_real_programs, read, run_guests, squall, write,
 };
 
 /// The exit status of an inconclusive run, such as one without checks or requests.
@@ -248,7 +248,7 @@ fn emulator_reports_a_reload_a_fast_shutdown_or_a_changed_configuration_as_unsup
         let phases = format!(" [{{phase: reload, for: 1s, steps: [{step}]}}]");
         let directory = nginx_project("installed-emulated", "use: {proxy: emulator}", &phases);
         let output = squall(&directory, &["run", "scenario.yaml", "--format", "json"]);
-        let text = out(&output) + &err(&output);
+        let text = combined(&output);
         assert!(text.contains("set `use: {proxy: real}`"), "{text}");
         assert!(text.contains("inconclusive") && !output.status.success(), "{text}");
     }

@@ -1,12 +1,12 @@
 //! Kubernetes input: the standard input, directories, Helm charts and kustomizations.
 
 use std::fs;
-use std::io::Write;
 use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::PathBuf;
-use std::process::Stdio;
 
-use crate::common::{combined, command, directory, unwrapped, write, write_executable};
+use crate::common::{
+    combined, command, directory, output_with_input, unwrapped, write, write_executable,
+};
 
 /// A stub behind a Service whose named port differs from its target port.
 const WEB: &str = "apiVersion: apps/v1
@@ -70,16 +70,9 @@ phases: [{{phase: run, for: 1s, expect: {{success: 100%}}}}]\n"
     #[track_caller]
     fn check_with_input(&self, line: &str, input: &str, status: i32, part: &str) -> String {
         let path = format!("{}/../bin:{}", self.0.display(), std::env::var("PATH").unwrap());
-        let mut child = command(&self.0, &Vec::from_iter(line.split(' ')))
-            .env("PATH", path)
-            .env("XDG_CACHE_HOME", self.0.join("../cache"))
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .stderr(Stdio::piped())
-            .spawn()
-            .unwrap();
-        child.stdin.take().unwrap().write_all(input.as_bytes()).unwrap();
-        let output = child.wait_with_output().unwrap();
+        let mut command = command(&self.0, &Vec::from_iter(line.split(' ')));
+        command.env("PATH", path).env("XDG_CACHE_HOME", self.0.join("../cache"));
+        let output = output_with_input(&mut command, input);
         let text = unwrapped(&combined(&output));
         assert!(output.status.code() == Some(status) && text.contains(part), "{line}: {text}");
         text

@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use crate::common::{NGINX, combined, directory, squall, unwrapped, write};
+use crate::common::{NGINX, assert_contains, combined, directory, squall, unwrapped, write};
 
 /// The parts of a valid scenario, and the text before each.
 const PARTS: [(&str, &str, &str); 7] = [
@@ -38,7 +38,7 @@ fn project(name: &str) -> PathBuf {
         fs::copy(tutorial.join(file), project.join(file)).unwrap();
     }
     fs::create_dir(project.join(".git")).unwrap();
-    fs::write(project.join("s.yaml"), scenario("", "")).unwrap();
+    write(&project, "s.yaml", &scenario("", ""));
     project
 }
 
@@ -66,7 +66,7 @@ fn check_row(project: &Path, file: &str, row: &str) -> Option<String> {
         run(project, &input)
     } else {
         let text = if part == "file" { input } else { scenario(part, &input) };
-        fs::write(project.join(file), text).unwrap();
+        write(project, file, &text);
         run(project, &format!("validate {file}"))
     };
     let (expected_status, text) =
@@ -82,7 +82,7 @@ fn each_mistake_is_accepted_or_explained() {
     const THREADS: usize = 4;
     let project = &project("mistakes");
     run(project, "run s.yaml --record run.json");
-    fs::write(project.join("prod.yml"), "services: {}\n").unwrap();
+    write(project, "prod.yml", "services: {}\n");
     let rows = include_str!("mistakes.txt").lines();
     let rows = rows.filter(|row| !row.is_empty() && !row.starts_with('#'));
     std::thread::scope(|scope| {
@@ -105,16 +105,12 @@ fn shorthands_select_the_intended_links_and_bounds() {
         scenario("step", "partition: [api-1, db]").replace("requests: '>= 1'", "success: 1%");
     let slow =
         "  - {phase: slow, for: 2s, steps: [latency: 100ms], expect: {latency: {p95: 100ms}}}\n";
-    fs::write(
-        project.join("s.yaml"),
-        text.replace("rate: 5/s", "rate: 5/s\n    timeout: 5s") + slow,
-    )
-    .unwrap();
+    let text = text.replace("rate: 5/s", "rate: 5/s\n    timeout: 5s") + slow;
+    write(&project, "s.yaml", &text);
     let (status, output) = run(&project, "run s.yaml --verbose");
     assert_eq!(status, 1, "{output}");
-    for text in ["api-1 and db", "PASS success", ">= 1%", "FAIL latency p95", "<= 100ms"] {
-        assert!(unwrapped(&output).contains(text), "{text}: {output}");
-    }
+    let parts = ["api-1 and db", "PASS success", ">= 1%", "FAIL latency p95", "<= 100ms"];
+    assert_contains(&unwrapped(&output), &parts);
 }
 
 #[test]
@@ -122,11 +118,8 @@ fn compose_files_and_profiles_select_the_system_and_are_replayed() {
     let project = directory("selection");
     let web = "{image: nginx, volumes: ['./nginx.conf:/etc/nginx/nginx.conf']";
     write(&project, "nginx.conf", NGINX);
-    write(
-        &project,
-        "compose.yaml",
-        &format!("services:\n  web: {web}}}\n  extra: {web}, profiles: [ci]}}\n"),
-    );
+    let compose = format!("services:\n  web: {web}}}\n  extra: {web}, profiles: [ci]}}\n");
+    write(&project, "compose.yaml", &compose);
     write(&project, "compose.override.yaml", &format!("services:\n  dev: {web}}}\n"));
     write(&project, "prod.yml", "services:\n  web: {ports: ['8080:80']}\n");
     let logs = |line: &str| {
@@ -138,13 +131,8 @@ fn compose_files_and_profiles_select_the_system_and_are_replayed() {
     assert_eq!(logs("run --logs dev"), [false, false, true]);
     assert_eq!(logs("--profile ci -f compose.yaml run --logs"), [true, true, false]);
 
-    write(
-        &project,
-        "s.yaml",
-        &scenario("step", "stop: extra")
-            .replace("docker-compose.yml", "compose.yaml")
-            .replace("'>= 1'", "0"),
-    );
+    let text = scenario("step", "stop: extra").replace("docker-compose.yml", "compose.yaml");
+    write(&project, "s.yaml", &text.replace("'>= 1'", "0"));
     let options = "s.yaml -f prod.yml --profile ci";
     for command in ["run --record run.json", "run --seeds 1 --output sweep.jsonl"] {
         let (status, output) = run(&project, &format!("{command} {options}"));
@@ -169,7 +157,7 @@ fn excerpts_mark_the_offending_text_and_contain_no_secrets() {
     let project = project("excerpts");
     let pod = "apiVersion: v1\nkind: Pod\nmetadata: {name: a}\nspec:\n  containers: [{name: a, imag: b}]\n";
     let secret = "apiVersion: v1\nkind: Secret\nmetadata: {name: a}\ndata: {a: hunter2x, b: [c]}\n";
-    fs::write(project.join(".env"), "DB_PASSWORD=hunter2x\n").unwrap();
+    write(&project, ".env", "DB_PASSWORD=hunter2x\n");
     for (file, text, line, carets) in [
         ("c.yml", "services:\n  a: {image: b, prots: [80]}\n", 2, Some("prots")),
         ("c.yml", "services:\n  a: {image: b} # \u{1b}]0;x\u{7}\n", 2, Some("\u{fffd}")),
@@ -179,7 +167,7 @@ fn excerpts_mark_the_offending_text_and_contain_no_secrets() {
         ("k.yaml", secret, 4, None),
         ("n.conf", &NGINX.replace("listen", "lisen"), 4, Some("lisen")),
     ] {
-        fs::write(project.join(file), text).unwrap();
+        write(&project, file, text);
         let (status, output) = run(&project, &format!("validate {file}"));
         assert_eq!(status, 254, "{output}");
         assert!(output.starts_with(&format!("error: {file}:{line}: ")), "{output}");
@@ -187,14 +175,13 @@ fn excerpts_mark_the_offending_text_and_contain_no_secrets() {
         assert!(!output.contains("hunter") && !output.contains(['\u{1b}', '\u{7}']), "{output}");
     }
 
-    fs::write(project.join(".env"), "A=1\nB='hunter2x\n").unwrap();
+    write(&project, ".env", "A=1\nB='hunter2x\n");
     let (_, output) = run(&project, "validate s.yaml");
     assert!(output.contains(".env:2: ") && !output.contains("hunter"), "{output}");
 
     let outside = directory("excerpts-outside").join("private.conf");
     fs::write(&outside, "hunter2x;\n").unwrap();
-    fs::write(project.join("n.conf"), format!("events {{}}\ninclude {};\n", outside.display()))
-        .unwrap();
+    write(&project, "n.conf", &format!("events {{}}\ninclude {};\n", outside.display()));
     let (_, output) = run(&project, "validate n.conf");
     assert!(output.contains("private.conf:1: ") && !output.contains("hunter"), "{output}");
 }

@@ -2,19 +2,16 @@
 
 use std::path::Path;
 
-use crate::common::{err, had_real_programs, out, out_json, squall};
+use crate::common::{combined, had_real_programs, out_json, squall_line};
 
 #[test]
 fn duplicate_on_retry_and_acknowledgement_before_commit_are_found_without_a_scenario() {
     let project = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/openapi");
-    let output = squall(
-        &project,
-        &["run", ".", "--use", "api=real", "--use", "redis=real", "--format", "json"],
-    );
+    let output = squall_line(&project, "run . --use api=real --use redis=real --format json");
     if !had_real_programs(&output) {
         return;
     }
-    let text = out(&output) + &err(&output);
+    let text = combined(&output);
     assert!(output.status.code() == Some(1) && !text.contains("not-a-real-key"), "{text}");
     let summary = out_json(&output);
     let checks = summary["invariants"].as_array().unwrap().iter();

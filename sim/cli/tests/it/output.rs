@@ -1,13 +1,15 @@
 //! Tests of the size and verbosity of `squall run`'s output.
 
-use std::fs::{self, File};
+use std::fs::File;
 use std::io::Read;
 use std::path::Path;
 
 use rustix::pty::{OpenptFlags, ioctl_tiocgptpeer, openpt, unlockpt};
 use rustix::termios::{Winsize, tcsetwinsize};
 
-use crate::common::{combined, command, directory, err, out, squall, unwrapped};
+use crate::common::{
+    assert_contains, combined, command, directory, err, out, read, squall, unwrapped,
+};
 
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
 
@@ -25,9 +27,8 @@ fn output_of_the_tutorial_fits_in_40_lines_of_120_columns() {
     // Lines of progress, such as `[10 s] phase 3 of 9`, depend on the speed of the machine.
     assert!(text.lines().filter(|line| !line.starts_with('[')).count() <= 40, "{text}");
     assert!(max_width(&text) <= 120, "{text}");
-    for part in ["api-1, api-2   stub", "without db", "\npassed: shop", "replay: squall run"] {
-        assert!(text.contains(part), "no `{part}` in\n{text}");
-    }
+    let parts = ["api-1, api-2   stub", "without db", "\npassed: shop", "replay: squall run"];
+    assert_contains(&text, &parts);
 }
 
 #[test]
@@ -61,7 +62,7 @@ fn text_markdown_and_html_headlines_name_the_failed_check() {
         format!("failed: shrunk-kvstore (nginx was emulated): {reason} {scope}")
     );
     for (file, start) in [("run.md", "### "), ("run.html", "<p class=\"headline\">")] {
-        let text = fs::read_to_string(directory.join(file)).unwrap();
+        let text = read(&directory, file);
         let headline = text.lines().find(|line| line.starts_with(start)).unwrap();
         assert!(headline.contains(reason), "{headline}");
     }

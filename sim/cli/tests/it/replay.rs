@@ -7,7 +7,10 @@ use std::path::{Path, PathBuf};
 use serde_json::{Value, json};
 use squall_testing::{has_package, skip};
 
-use crate::common::{NGINX, command, directory, err, had_real_programs, out};
+use crate::common::{
+    NGINX, assert_contains, command, directory, edit, err, had_real_programs, out, out_json, read,
+    write,
+};
 use crate::images;
 
 const COMPOSE: &str = "services:
@@ -24,9 +27,8 @@ variants: {killed: {phases: {all: {steps: [kill: web]}}}}
 /// Writes a project to a subdirectory `shop` of a new directory.
 fn project(name: &str) -> PathBuf {
     let directory = directory(name).join("shop");
-    fs::create_dir(&directory).unwrap();
     for (file, text) in [("compose.yaml", COMPOSE), ("nginx.conf", NGINX), ("s.yaml", SCENARIO)] {
-        fs::write(directory.join(file), text).unwrap();
+        write(&directory, file, text);
     }
     directory
 }
@@ -46,17 +48,11 @@ fn squall(directory: &Path, line: &str) -> std::process::Command {
     command
 }
 
-#[track_caller]
-fn assert_contains(text: &str, wanted: &str) {
-    assert!(text.contains(wanted), "no {wanted:?} in {text}");
-}
-
 /// Copies `run.json` to `edited.json`, with one value replaced.
-fn edit_record(directory: &Path, edit: impl FnOnce(&mut Value)) {
-    let mut record =
-        serde_json::from_slice(&fs::read(directory.join("run.json")).unwrap()).unwrap();
-    edit(&mut record);
-    fs::write(directory.join("edited.json"), record.to_string()).unwrap();
+fn edit_record(directory: &Path, change: impl FnOnce(&mut Value)) {
+    let mut record = serde_json::from_str(&read(directory, "run.json")).unwrap();
+    change(&mut record);
+    write(directory, "edited.json", &record.to_string());
 }
 
 #[test]
@@ -66,14 +62,14 @@ fn replay_matches_in_a_moved_checkout_and_names_a_changed_file() {
     let moved = first.with_file_name("moved");
     fs::rename(&first, &moved).unwrap();
     let text = run(moved.parent().unwrap(), "replay moved/run.json", 1);
-    assert_contains(&text, "\nreproduced: failed with trace ");
+    assert_contains(&text, &["\nreproduced: failed with trace "]);
     assert!(!text.contains("warning"), "{text}");
 
-    fs::write(moved.join("nginx.conf"), NGINX.replace("80", "81")).unwrap();
-    fs::write(moved.join("s.yaml"), SCENARIO.replace("5/s", "6/s")).unwrap();
+    write(&moved, "nginx.conf", &NGINX.replace("80", "81"));
+    write(&moved, "s.yaml", &SCENARIO.replace("5/s", "6/s"));
     let text = run(&moved, "replay run.json", 3);
-    assert_contains(&text, "not reproduced: failed with trace ");
-    assert_contains(&text, "\n  file nginx.conf changed\n  file s.yaml changed\n");
+    assert_contains(&text, &["not reproduced: failed with trace "]);
+    assert_contains(&text, &["\n  file nginx.conf changed\n  file s.yaml changed\n"]);
 }
 
 #[test]
@@ -83,17 +79,16 @@ fn replay_names_a_changed_image_and_changed_cpu_features() {
     }
     let directory = project("replay-image");
     let compose = "services: {web: {image: 'acme/web:1', entrypoint: [sh, -c, 'echo $$(cat /data/first); sleep 9'], healthcheck: {disable: true}}}";
-    fs::write(directory.join("compose.yaml"), compose).unwrap();
+    write(&directory, "compose.yaml", compose);
     let scenario = "scenario: s\nsystem: {compose: compose.yaml, images: [web.tar]}\nphases: [{phase: a, for: 1s}]";
-    fs::write(directory.join("s.yaml"), scenario).unwrap();
+    write(&directory, "s.yaml", scenario);
     images::save(&directory.join("web.tar"));
     if !had_real_programs(&squall(&directory, "run s.yaml --record run.json").output().unwrap()) {
         return;
     }
     images::save_with_data(&directory.join("web.tar"), "another version");
     // With CPUID faulting, guests cannot see the real features, and the record does not list them.
-    let lists_features =
-        fs::read_to_string(directory.join("run.json")).unwrap().contains("\"CPU features\"");
+    let lists_features = read(&directory, "run.json").contains("\"CPU features\"");
     edit_record(&directory, |record| {
         let features = &mut record["origin"]["fingerprint"]["CPU features"];
         *features = format!("{} avx9 erms9", features.as_str().unwrap_or_default()).into();
@@ -101,19 +96,18 @@ fn replay_names_a_changed_image_and_changed_cpu_features() {
     let text = run(&directory, "replay edited.json", 3);
     let change =
         if lists_features { ": avx9, erms9 missing" } else { " is missing or no longer used" };
-    assert_contains(&text, &format!("  CPU features{change}\n"));
-    assert_contains(&text, "\n  image acme/web:1 changed\n");
+    assert_contains(&text, &[&format!("  CPU features{change}\n")]);
+    assert_contains(&text, &["\n  image acme/web:1 changed\n"]);
 }
 
 #[test]
 fn fingerprint_contains_no_secrets_or_local_paths() {
     let directory = project("replay-secrets");
-    let scenario = SCENARIO.replace("8080/'", "8080/${PIN}'");
-    fs::write(directory.join("s.yaml"), scenario).unwrap();
-    fs::write(directory.join(".env"), "PIN=4711\n").unwrap();
+    edit(&directory, "s.yaml", "8080/'", "8080/${PIN}'");
+    write(&directory, ".env", "PIN=4711\n");
     let path = directory.join("s.yaml");
     let output = command(&directory, &["run", path.to_str().unwrap(), "--format", "json"]).output();
-    let result: Value = serde_json::from_slice(&output.unwrap().stdout).unwrap();
+    let result = out_json(&output.unwrap());
     let fingerprint = result["fingerprint"].as_object().unwrap();
     let files: Vec<&str> =
         fingerprint.keys().filter_map(|name| name.strip_prefix("file ")).collect();
@@ -135,10 +129,11 @@ fn record_cannot_set_other_options_or_name_a_scenario_elsewhere() {
         ("file", json!("/etc/passwd"), "is not below the current directory"),
     ] {
         edit_record(&directory, |record| record["origin"]["replay"][key] = value.clone());
-        assert_contains(&run(&directory, "replay edited.json", 254), message);
+        assert_contains(&run(&directory, "replay edited.json", 254), &[message]);
     }
     assert!(!directory.join("written").exists());
-    assert_contains(&run(&directory, "replay edited.json --scenario s.yaml", 0), "\nreproduced: ");
+    let parts = ["\nreproduced: "];
+    assert_contains(&run(&directory, "replay edited.json --scenario s.yaml", 0), &parts);
 }
 
 #[test]
@@ -154,12 +149,13 @@ fn report_takes_neither_the_program_nor_permissions_from_a_record() {
         replay["run_options"] = json!(["--html=tampered"]);
     });
     let text = run(&directory, "report edited.json", 0);
-    assert_contains(&text, "replay: squall run './-s.yaml; touch pwned #' --seed 1 --no-build\n");
-    assert_contains(&text, "options `--html=tampered --allow-path /tampered --pull=missing`");
+    let parts = ["replay: squall run './-s.yaml; touch pwned #' --seed 1 --no-build\n"];
+    assert_contains(&text, &parts);
+    assert_contains(&text, &["options `--html=tampered --allow-path /tampered --pull=missing`"]);
     run(&directory, "report edited.json --html html --junit junit --markdown markdown", 0);
     run(&directory, "compare run.json edited.json --html comparison", 0);
     for file in ["html", "junit", "markdown", "comparison"] {
-        let text = fs::read_to_string(directory.join(file)).unwrap();
+        let text = read(&directory, file);
         assert!(!text.contains("tampered") && !text.contains("--pull=missing"), "{file}");
     }
 }
@@ -169,9 +165,9 @@ fn printed_replay_command_verifies_the_trace() {
     let directory = project("replay-command");
     let text = run(&directory, "run s.yaml --variant killed", 1);
     let line = text.lines().find_map(|line| line.strip_prefix("  replay: squall ")).unwrap();
-    assert_contains(&run(&directory, line, 1), "\nreproduced: trace ");
-    fs::write(directory.join("s.yaml"), SCENARIO.replace("5/s", "6/s")).unwrap();
-    assert_contains(&run(&directory, line, 3), "not reproduced: the trace is ");
+    assert_contains(&run(&directory, line, 1), &["\nreproduced: trace "]);
+    write(&directory, "s.yaml", &SCENARIO.replace("5/s", "6/s"));
+    assert_contains(&run(&directory, line, 3), &["not reproduced: the trace is "]);
 }
 
 #[test]
@@ -179,23 +175,23 @@ fn sweep_results_replay_and_merge_with_their_fingerprints() {
     let directory = project("replay-sweep");
     run(&directory, "sweep s.yaml --variant killed --seeds 0..2 --shard 0/2 --output 0.jsonl", 1);
     let text = run(&directory, "replay 0.jsonl --seed 0", 1);
-    assert_contains(&text, "\nreproduced: failed");
+    assert_contains(&text, &["\nreproduced: failed"]);
     assert!(!text.contains("warning"), "{text}");
-    assert_contains(&run(&directory, "replay 0.jsonl", 254), "`--seed N`");
-    assert_contains(&run(&directory, "replay 0.jsonl --seed 1", 254), "no run with seed 1");
+    assert_contains(&run(&directory, "replay 0.jsonl", 254), &["`--seed N`"]);
+    assert_contains(&run(&directory, "replay 0.jsonl --seed 1", 254), &["no run with seed 1"]);
 
-    fs::write(directory.join("nginx.conf"), NGINX.replace("hello", "goodbye")).unwrap();
+    write(&directory, "nginx.conf", &NGINX.replace("hello", "goodbye"));
     run(&directory, "sweep s.yaml --variant killed --seeds 0..2 --shard 1/2 --output 1.jsonl", 1);
     let text = run(&directory, "sweep --merge 0.jsonl 1.jsonl", 1);
-    assert_contains(&text, "another environment than shard 0/2:\n    file nginx.conf changed\n");
+    assert_contains(&text, &["another environment than shard 0/2:\n    file nginx.conf changed\n"]);
     run(
         &directory,
         "sweep s.yaml --variant killed --seeds 0..2 --shard 0/2 --use *=emulator --output 2.jsonl",
         1,
     );
     let text = run(&directory, "sweep --merge 0.jsonl 2.jsonl", 1);
-    assert_contains(&text, "than another attempt of shard 0/2:\n    file nginx.conf changed\n");
-    assert_contains(&text, "the runs of s.yaml (killed) have different options");
+    assert_contains(&text, &["than another attempt of shard 0/2:\n    file nginx.conf changed\n"]);
+    assert_contains(&text, &["the runs of s.yaml (killed) have different options"]);
 }
 
 #[test]
@@ -206,19 +202,19 @@ fn known_nondeterminism_is_reported_in_every_format_and_counted_in_sweeps() {
     let sources = json!(["web read RDRAND"]);
     edit_record(&directory, |record| record["summary"]["nondeterminism"] = sources.clone());
     let warning = "a replay may differ: web read RDRAND";
-    assert_contains(&run(&directory, "report edited.json", 0), warning);
+    assert_contains(&run(&directory, "report edited.json", 0), &[warning]);
     for format in ["html", "junit", "markdown"] {
         run(&directory, &format!("report edited.json --{format} {format}"), 0);
-        let text = fs::read_to_string(directory.join(format)).unwrap();
-        assert_contains(&text, warning);
-        assert_contains(&text, " --expect-trace ");
+        let text = read(&directory, format);
+        assert_contains(&text, &[warning]);
+        assert_contains(&text, &[" --expect-trace "]);
     }
-    let results = fs::read_to_string(directory.join("sweep.jsonl")).unwrap();
+    let results = read(&directory, "sweep.jsonl");
     let results = results.replacen('{', &format!("{{\"nondeterminism\":{sources},"), 1);
-    fs::write(directory.join("sweep.jsonl"), results).unwrap();
+    write(&directory, "sweep.jsonl", &results);
     let text = run(&directory, "sweep --merge sweep.jsonl", 1);
-    assert_contains(&text, warning);
-    assert_contains(&text, "1 of 1 run used a source of nondeterminism");
+    assert_contains(&text, &[warning]);
+    assert_contains(&text, &["1 of 1 run used a source of nondeterminism"]);
 }
 
 /// Returns an x86-64 executable that prints eight characters from `rdrand`, which no tracer can
@@ -250,23 +246,22 @@ fn sweep_detects_a_nondeterministic_program() {
     fs::write(directory.join("random"), random_program()).unwrap();
     fs::set_permissions(directory.join("random"), fs::Permissions::from_mode(0o755)).unwrap();
     let compose = "services: {web: {image: nginx, ports: ['8080:80']}, job: {image: acme/job}}";
-    fs::write(directory.join("compose.yaml"), compose).unwrap();
-    let scenario = SCENARIO.replace(".yaml}", ".yaml, use: {job: {run: [./random]}}}");
-    fs::write(directory.join("s.yaml"), scenario).unwrap();
+    write(&directory, "compose.yaml", compose);
+    edit(&directory, "s.yaml", ".yaml}", ".yaml, use: {job: {run: [./random]}}}");
     let output = squall(&directory, "run s.yaml --format json").output().unwrap();
     if !had_real_programs(&output) {
         return;
     }
-    assert_contains(&out(&output), "\"program random\": ");
+    assert_contains(&out(&output), &["\"program random\": "]);
 
     let text =
         run(&directory, "sweep s.yaml --seeds 0..2 --replay-sample 50% --output 0.jsonl", 255);
-    assert_contains(&text, "not reproduced s.yaml with seed 1: first passed with trace ");
-    assert_contains(&text, "1 of 1 repeated runs were not reproduced");
+    assert_contains(&text, &["not reproduced s.yaml with seed 1: first passed with trace "]);
+    assert_contains(&text, &["1 of 1 repeated runs were not reproduced"]);
     let locate = text.lines().find_map(|line| line.strip_prefix("    locate: squall ")).unwrap();
-    assert_contains(&run(&directory, locate, 255), "the two runs differ at event");
+    assert_contains(&run(&directory, locate, 255), &["the two runs differ at event"]);
     run(&directory, "sweep --merge 0.jsonl", 255);
     // The first failure is repeated by default.
     let text = run(&directory, "sweep s.yaml --variant killed --seeds 0", 1);
-    assert_contains(&text, "not reproduced s.yaml (killed) with seed 0");
+    assert_contains(&text, &["not reproduced s.yaml (killed) with seed 0"]);
 }

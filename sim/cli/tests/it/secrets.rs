@@ -1,12 +1,14 @@
 //! Tests that no output contains a project's secrets, or a program's escape sequences, markup or CI
 //! commands.
 
-use std::fs;
 use std::path::Path;
 
 use serde_json::Value;
 
-use crate::common::{directory, directory_with, err, expect_status, out, out_json, squall};
+use crate::common::{
+    assert_contains, directory, directory_with, err, expect_status, out, out_json, read, squall,
+    write,
+};
 
 /// Every secret contains `hunter`. `OUTPUT` is what a hostile program prints.
 const DOTENV: &str = "DB_PASSWORD='hunter 1/\"x'
@@ -96,15 +98,13 @@ fn no_format_contains_secrets_or_unescaped_program_output() {
     let reports = "--record run.json --html run.html --junit run.xml --markdown run.md \
         --perfetto perfetto.json --trace run.trace";
     let text = run(&project, &format!("run x.yaml --verbose --logs {reports}"), 1);
-    for masked in [
+    let parts = [
         "${DB_PASSWORD} ${DB_PASSWORD} redis://app:***@cache",
         "${key} Basic *** PGPASSWORD=${POSTGRES_PASSWORD} user=postgres",
         "<img src=x>",
-    ] {
-        assert!(text.contains(masked), "{masked}: {text}");
-    }
-    let record: Value =
-        serde_json::from_slice(&fs::read(project.join("run.json")).unwrap()).unwrap();
+    ];
+    assert_contains(&text, &parts);
+    let record: Value = serde_json::from_str(&read(&project, "run.json")).unwrap();
     assert_eq!(record["exchanges"]["0"]["url"], "http://localhost:8080/${API_TOKEN}/");
     assert!(run(&project, "why x.yaml --svg why.svg", 0).contains("GET /${API_TOKEN}/"));
     run(&project, "run x.yaml --format json --check-determinism", 1);
@@ -119,7 +119,7 @@ fn no_format_contains_secrets_or_unescaped_program_output() {
     let files = "run.json run.html run.xml run.md perfetto.json run.trace why.svg sweep.json \
         sweep.html sweep.xml shrunk.yaml";
     for file in files.split(' ') {
-        let text = fs::read_to_string(project.join(file)).unwrap();
+        let text = read(&project, file);
         // Skip the page's own scripts.
         let text = text.split("<script>").next().unwrap();
         assert_safe(file, text);
@@ -135,7 +135,7 @@ fn no_format_contains_secrets_or_unescaped_program_output() {
 fn errors_do_not_contain_secrets() {
     let project = project("secrets-in-errors");
     let compose = "services: {web: {image: nginx, ports: ['${API_TOKEN}${OUTPUT}']}}";
-    fs::write(project.join("compose.yaml"), compose).unwrap();
+    write(&project, "compose.yaml", compose);
     for line in
         ["run x.yaml", "run compose.yaml", "validate compose.yaml", "run x.yaml --test web:ls"]
     {
@@ -149,10 +149,10 @@ fn masking_changes_neither_the_verdict_nor_the_trace_hash() {
     let compose = "services: {job: {image: busybox, command: [echo, hunter-2]}}";
     let scenario = "scenario: x\nsystem: {compose: compose.yaml}\nphases: [{phase: run, for: 1s}]
 properties: [{sometimes: printed, log: 'hunte.-2'}]";
-    fs::write(project.join("compose.yaml"), compose).unwrap();
-    fs::write(project.join("x.yaml"), scenario).unwrap();
+    write(&project, "compose.yaml", compose);
+    write(&project, "x.yaml", scenario);
     let [plain, masked] = ["GREETING", "API_TOKEN"].map(|name| {
-        fs::write(project.join(".env"), format!("{name}=hunter-2")).unwrap();
+        write(&project, ".env", &format!("{name}=hunter-2"));
         let output = squall(&project, &["run", "x.yaml", "--format", "json"]);
         let summary = out_json(&output);
         (summary["verdict"].clone(), summary["trace_hash"].clone(), out(&output).contains("hunter"))
@@ -169,14 +169,13 @@ fn secrets_of_mounted_files_and_steps_are_masked_and_shrunk_scenario_is_valid() 
 phases: [{phase: run, for: 1s, steps: [{exec: {target: job, command: 'echo redis-cli -a hunter-3; exit 1'}}]}]";
     let project =
         directory_with("secrets-by-source", &[("compose.yaml", compose), ("x.yaml", scenario)]);
-    fs::create_dir_all(project.join("conf")).unwrap();
-    fs::write(project.join("conf/app.json"), r#"{"api_key": "hunter-1"}"#).unwrap();
-    fs::write(project.join("conf/redis.conf"), "requirepass hunter-2\n").unwrap();
+    write(&project, "conf/app.json", r#"{"api_key": "hunter-1"}"#);
+    write(&project, "conf/redis.conf", "requirepass hunter-2\n");
     let reports = "--record run.json --html run.html --junit run.xml";
     let text = run(&project, &format!("run x.yaml --verbose --logs {reports}"), 1);
     assert!(text.contains("${api_key} ${requirepass}") && text.contains("-a ***"), "{text}");
     for file in ["run.json", "run.html", "run.xml"] {
-        assert!(!fs::read_to_string(project.join(file)).unwrap().contains("hunter"), "{file}");
+        assert!(!read(&project, file).contains("hunter"), "{file}");
     }
     // `expected.failures` has the masked name of the check.
     run(&project, "shrink x.yaml --max-runs 1 --output shrunk.yaml", 1);
@@ -198,7 +197,7 @@ phases:
   - {{phase: a, for: 1s, steps: [{{exec: {{target: job, command: echo 5f0c1d7e9a3b8c2d}}}}]}}
   - {{phase: b, for: 1s, steps: [{{exec: {{target: job, command: echo {second}}}}}]}}"
             );
-            fs::write(project.join("x.yaml"), scenario).unwrap();
+            write(&project, "x.yaml", &scenario);
             let text = run(&project, "validate x.yaml", status);
             assert_eq!(text.contains("matches 2 commands"), status != 0, "{text}");
         }

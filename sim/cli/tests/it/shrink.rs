@@ -7,7 +7,9 @@ use std::process::Stdio;
 
 use rustix::process::{Pid, Signal, kill_process};
 
-use crate::common::{command, directory_with, had_real_programs, read, run, squall};
+use crate::common::{
+    assert_contains, command, directory_with, had_real_programs, read, run, squall,
+};
 
 /// The workload fails once the step has run, and never exits without it.
 const SCENARIO: &str = "scenario: x
@@ -74,8 +76,7 @@ echo compacting; exec sleep infinity > /tmp/new
         [("run x.yaml", 1), ("why x.yaml", 0), ("shrink x.yaml --max-runs 2", 1)]
     {
         let text = run(&project, command, status);
-        for part in ["a-1: killed", "/tmp/new: created ", "open for writing", "│ compacting"] {
-            assert!(text.contains(part), "no `{part}` in\n{text}");
-        }
+        let parts = ["a-1: killed", "/tmp/new: created ", "open for writing", "│ compacting"];
+        assert_contains(&text, &parts);
     }
 }

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use serde_json::Value;
 use squall_testing::{has_package, has_program};
 
-use crate::common::{assert_contains, directory_with, isolated, read, run, run_guests};
+use crate::common::{assert_contains, directory_with, isolated, read, run, run_guests, write};
 use crate::workloads::Run;
 
 /// Creates a project whose workload runs `command` with the local machine's programs.
@@ -51,7 +51,7 @@ echo "1 failed"; exit 1"#;
     run(&project, &format!("{} --max-runs 1", shrink.unwrap()), 1);
     assert_contains(&read(&project, "x-shrunk.yaml"), &[expected[0].as_str()]);
     assert!(!run(&project, "run x-shrunk.yaml", 1).contains("`expected.failures` is"));
-    std::fs::write(project.join("t.sh"), "echo FAILED test_login: denied; exit 1").unwrap();
+    write(&project, "t.sh", "echo FAILED test_login: denied; exit 1");
     assert_contains(&run(&project, "run x-shrunk.yaml", 1), &["`expected.failures` is"]);
 }
 
@@ -148,7 +148,7 @@ system: {{compose: compose.yaml, use: {{tests: {{run: [{command}]}}}}}}
 default_properties: {{services-recover: false}}
 phases: [{{phase: a, for: 9s, steps: [{steps}]}}]"
         );
-        std::fs::write(project.join("x.yaml"), scenario).unwrap();
+        write(&project, "x.yaml", &scenario);
         let Some(text) = run_guests(&project, "run x.yaml", status) else { return };
         assert_contains(&text, &[expected]);
     }
@@ -196,7 +196,7 @@ fn eventually_property_is_retried_while_a_test_fails() {
 echo "<testsuite timestamp='$(date +%FT%T)'><testcase name='a'>$failure</testcase></testsuite>""#;
     let project = project("retried", "sh -c true", ("t.sh", script));
     let property = "properties: [{eventually: ready, service: tests, command: sh t.sh}]\n";
-    std::fs::write(project.join("x.yaml"), read(&project, "x.yaml") + property).unwrap();
+    write(&project, "x.yaml", &(read(&project, "x.yaml") + property));
     let Some(text) = run_guests(&project, "run x.yaml", 0) else { return };
     assert_contains(&text, &["held after 1."]);
 }

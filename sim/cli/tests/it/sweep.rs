@@ -10,41 +10,32 @@ use serde_json::Value;
 use squall_testing::wait_for;
 
 use crate::common::{
-    self, NGINX, NGINX_COMPOSE, assert_contains, command, err, expect_status, out, out_json,
-    squall, write,
+    assert_contains, command, edit, err, expect_error, expect_status, nginx_directory, out,
+    out_json, read, squall, squall_line, write,
 };
 
 /// Creates a directory with an nginx and two scenarios: `fast` passes with every seed, and `lossy`
 /// has packet loss and fails with some seeds.
 fn directory(name: &str) -> PathBuf {
-    let directory = common::directory(&format!("sweep-{name}"));
-    write(&directory, "nginx.conf", NGINX);
-    write(&directory, "docker-compose.yml", NGINX_COMPOSE);
     let scenario = |name: &str, phase: &str| {
         format!(
             "scenario: {name}\nsystem: {{compose: docker-compose.yml}}\nclients:\n  - {{name: load, get: 'http://localhost:8080/', rate: 10/s, timeout: 5s}}\nphases:\n  - {{phase: all, {phase}}}\n"
         )
     };
-    write(&directory, "fast.yaml", &scenario("fast", "for: 2s, expect: {success: 100%}"));
-    write(
-        &directory,
-        "lossy.yaml",
-        &scenario(
-            "lossy",
-            "for: 2s, steps: [{loss: {percent: 1%, target: web}}], expect: {max_latency: < 150ms}",
-        ),
-    );
-    directory
+    let fast = scenario("fast", "for: 2s, expect: {success: 100%}");
+    let loss = "steps: [{loss: {percent: 1%, target: web}}]";
+    let lossy = scenario("lossy", &format!("for: 2s, {loss}, expect: {{max_latency: < 150ms}}"));
+    nginx_directory(&format!("sweep-{name}"), &[("fast.yaml", &fast), ("lossy.yaml", &lossy)])
 }
 
 /// Writes a scenario that runs long enough to be interrupted, even on a fast machine.
 fn write_slow(directory: &Path) {
-    let text = fs::read_to_string(directory.join("fast.yaml")).unwrap();
+    let text = read(directory, "fast.yaml");
     let text = text
         .replace("scenario: fast", "scenario: slow")
         .replace("rate: 10/s", "rate: 1000/s")
         .replace("for: 2s", "for: 3000s");
-    fs::write(directory.join("slow.yaml"), text).unwrap();
+    write(directory, "slow.yaml", &text);
 }
 
 /// Parses JSON output into runs and summary, with real times set to zero.
@@ -62,8 +53,8 @@ fn lines(text: &str) -> (Vec<Value>, Value) {
     (lines, summary)
 }
 
-fn sweep_json(directory: &Path, args: &[&str]) -> (Vec<Value>, Value) {
-    let output = squall(directory, &[&["sweep", "--format", "json"], args].concat());
+fn sweep_json(directory: &Path, args: &str) -> (Vec<Value>, Value) {
+    let output = squall_line(directory, &format!("sweep --format json {args}"));
     assert!(matches!(output.status.code(), Some(0 | 1)), "{}", err(&output));
     lines(&out(&output))
 }
@@ -71,11 +62,11 @@ fn sweep_json(directory: &Path, args: &[&str]) -> (Vec<Value>, Value) {
 /// Adds an invariant and an `allow_failure` with this rate and check to `lossy`.
 fn with_known_failure(name: &str, share: &str, check: &str) -> PathBuf {
     let directory = directory(name);
-    let lossy = fs::read_to_string(directory.join("lossy.yaml")).unwrap();
+    let lossy = read(&directory, "lossy.yaml");
     let known = format!(
         "invariants: [no-failed-request]\nallow_failure: {{rate: {share}, checks: '{check}', reason: A lost packet is sent again late.}}\n"
     );
-    fs::write(directory.join("lossy.yaml"), lossy + &known).unwrap();
+    write(&directory, "lossy.yaml", &(lossy + &known));
     directory
 }
 
@@ -84,25 +75,19 @@ const STALL: &str = "max latency in \"all\"";
 #[test]
 fn failure_listed_in_allow_failure_fails_a_single_run_but_not_a_sweep() {
     let directory = with_known_failure("known", "90%", STALL);
-    let sweep = ["sweep", "lossy.yaml", "--seeds", "0..12"];
-    let swept = squall(&directory, &[&sweep[..], &["--output", "all.jsonl"]].concat());
-    let merged = squall(&directory, &["sweep", "--merge", "all.jsonl"]);
-    for output in [&swept, &merged] {
-        let text = out(output);
-        assert_eq!(output.status.code(), Some(0), "{text}{}", err(output));
-        for message in [
-            "up to 90 % are allowed to",
-            "A lost packet is sent again late.",
-            "as `allow_failure` allows",
-        ] {
-            assert!(text.contains(message), "{text}");
-        }
+    let sweep = "sweep lossy.yaml --seeds 0..12";
+    let parts = [
+        "up to 90 % are allowed to",
+        "A lost packet is sent again late.",
+        "as `allow_failure` allows",
+    ];
+    for line in [&format!("{sweep} --output all.jsonl"), "sweep --merge all.jsonl"] {
+        assert_contains(&out(&expect_status(&directory, line, 0)), &parts);
     }
-    let (runs, _) = lines(&fs::read_to_string(directory.join("all.jsonl")).unwrap());
+    let (runs, _) = lines(&read(&directory, "all.jsonl"));
     let seed = runs.iter().find(|run| run["verdict"] == "failed").unwrap()["seed"].to_string();
     expect_status(&directory, &format!("run lossy.yaml --seed {seed}"), 1);
-    let first = squall(&directory, &[&sweep[..], &["--until-failure"]].concat());
-    assert_eq!(first.status.code(), Some(1), "{}", out(&first));
+    expect_status(&directory, &format!("{sweep} --until-failure"), 1);
 }
 
 #[test]
@@ -113,8 +98,7 @@ fn sweep_fails_if_a_failure_is_not_allowed_or_exceeds_its_allowed_rate() {
         ("known-none", "0%", STALL, false),
     ] {
         let directory = with_known_failure(name, share, check);
-        let output = expect_status(&directory, "sweep lossy.yaml --seeds 0..12", 1);
-        let text = out(&output);
+        let text = out(&expect_status(&directory, "sweep lossy.yaml --seeds 0..12", 1));
         assert_eq!(text.contains("too often lossy.yaml"), is_too_often, "{text}");
     }
 }
@@ -122,15 +106,11 @@ fn sweep_fails_if_a_failure_is_not_allowed_or_exceeds_its_allowed_rate() {
 #[test]
 fn allow_failure_does_not_apply_to_a_run_in_which_a_step_failed() {
     let directory = with_known_failure("known-undone", "90%", STALL);
-    let file = directory.join("lossy.yaml");
-    let undone = fs::read_to_string(&file).unwrap().replace("steps: [", "steps: [{unpause: web}, ");
-    fs::write(&file, undone).unwrap();
-    let output =
-        squall(&directory, &["sweep", "lossy.yaml", "--seeds", "0..12", "--format", "json"]);
+    edit(&directory, "lossy.yaml", "steps: [", "steps: [{unpause: web}, ");
+    let output = expect_status(&directory, "sweep lossy.yaml --seeds 0..12 --format json", 1);
     let (runs, _) = lines(&out(&output));
     assert!(runs.iter().any(|run| run["verdict"] == "failed"), "{runs:?}");
     assert!(runs.iter().all(|run| run.get("allow_failure").is_none()), "{runs:?}");
-    assert_eq!(output.status.code(), Some(1));
 }
 
 #[test]
@@ -139,17 +119,14 @@ fn allow_failure_with_an_unknown_check_or_a_rate_of_100_percent_is_rejected() {
         ("known-slip", "5%", "no-failed-requests", "did you mean `no-failed-request`?"),
         ("known-all", "100%", STALL, "allows all runs to fail"),
     ] {
-        let output =
-            expect_status(&with_known_failure(name, share, check), "sweep lossy.yaml", 254);
-        assert!(err(&output).contains(diagnostic), "{}", err(&output));
+        expect_error(&with_known_failure(name, share, check), "sweep lossy.yaml", &[diagnostic]);
     }
 }
 
 #[test]
 fn each_seed_gives_the_same_result_in_a_sweep_as_in_a_single_run() {
     let directory = directory("run");
-    let (runs, _) =
-        sweep_json(&directory, &["fast.yaml", "lossy.yaml", "--seeds", "3..6", "--jobs", "2"]);
+    let (runs, _) = sweep_json(&directory, "fast.yaml lossy.yaml --seeds 3..6 --jobs 2");
     let order: Vec<_> = runs
         .iter()
         .map(|run| (run["seed"].as_u64().unwrap(), run["scenario"].as_str().unwrap()))
@@ -170,30 +147,27 @@ fn each_seed_gives_the_same_result_in_a_sweep_as_in_a_single_run() {
 #[test]
 fn sweep_result_is_independent_of_job_count() {
     let directory = directory("jobs");
-    let args = ["lossy.yaml", "fast.yaml", "--seeds", "0..12", "--jobs"];
-    let one = sweep_json(&directory, &[&args[..], &["1"]].concat());
-    assert_eq!(sweep_json(&directory, &[&args[..], &["7"]].concat()), one);
-    let until = [&args[..], &["1", "--until-failure"]].concat();
-    let (runs, summary) = sweep_json(&directory, &until);
+    let sweep =
+        |args| sweep_json(&directory, &format!("lossy.yaml fast.yaml --seeds 0..12 {args}"));
+    assert_eq!(sweep("--jobs 7"), sweep("--jobs 1"));
+    let (runs, summary) = sweep("--jobs 1 --until-failure");
     let last = runs.last().unwrap();
     assert_eq!((&last["verdict"], &summary["ended"]), (&"failed".into(), &"failure".into()));
     assert!(runs[..runs.len() - 1].iter().all(|run| run["verdict"] == "passed"), "{runs:?}");
-    let many = [&args[..], &["7", "--until-failure"]].concat();
-    assert_eq!(sweep_json(&directory, &many), (runs, summary));
+    assert_eq!(sweep("--jobs 7 --until-failure"), (runs, summary));
 }
 
 #[test]
 fn sweep_failure_includes_replay_command() {
     let directory = directory("failures");
-    let output = expect_status(&directory, "sweep . --seeds 0..12", 1);
-    let text = out(&output);
+    let text = out(&expect_status(&directory, "sweep . --seeds 0..12", 1));
     let replay = text.lines().find_map(|line| line.trim().strip_prefix("replay: squall ")).unwrap();
     assert!(replay.starts_with("run ./lossy.yaml --seed "), "{replay}");
     expect_status(&directory, replay, 1);
     assert!(text.contains("failed lossy: expectation of max latency in `all`"), "{text}");
     assert!(text.contains("\n    expected < 150ms, was "), "{text}");
     assert!(text.contains("seeds a minute") && !text.contains('\u{1b}'), "{text}");
-    let (_, summary) = sweep_json(&directory, &[".", "--seeds", "0..12"]);
+    let (_, summary) = sweep_json(&directory, ". --seeds 0..12");
     assert_eq!(summary["failures"][0]["replay"], format!("squall {replay}"));
     assert_eq!(summary["failures"].as_array().unwrap().len(), 1);
     assert_eq!(summary["runs"], 24);
@@ -213,9 +187,9 @@ fn merging_all_shards_gives_the_same_summary_as_an_unsharded_sweep() {
             .unwrap();
         assert!(matches!(output.status.code(), Some(0 | 1)), "{}", err(&output));
     }
-    let read = |file: &str| lines(&fs::read_to_string(directory.join(file)).unwrap());
-    let (runs, summary) = read("whole.jsonl");
-    let pieces: Vec<Value> = files.iter().flat_map(|file| read(file).0).collect();
+    let results = |file: &str| lines(&read(&directory, file));
+    let (runs, summary) = results("whole.jsonl");
+    let pieces: Vec<Value> = files.iter().flat_map(|file| results(file).0).collect();
     assert_eq!(pieces, runs);
 
     let merged = |files: &[&str]| {
@@ -227,11 +201,9 @@ fn merging_all_shards_gives_the_same_summary_as_an_unsharded_sweep() {
     assert_eq!(merged(&files), (Some(1), summary.clone(), String::new()));
     assert_eq!(merged(&["2.jsonl", "0.jsonl", "1.jsonl", "0.jsonl"]).1, summary);
     // Concatenated files with interleaved stderr, as in a container log.
-    let cat: String = files
-        .iter()
-        .map(|file| format!("2 of 10 runs\n{}", fs::read_to_string(directory.join(file)).unwrap()))
-        .collect();
-    fs::write(directory.join("cat.jsonl"), &cat).unwrap();
+    let cat: String =
+        files.iter().map(|file| format!("2 of 10 runs\n{}", read(&directory, file))).collect();
+    write(&directory, "cat.jsonl", &cat);
     let from_stdin = command(&directory, &["sweep", "--merge", "-", "--format", "json"])
         .stdin(fs::File::open(directory.join("cat.jsonl")).unwrap())
         .output()
@@ -257,17 +229,16 @@ fn merge_with_missing_shard_is_inconclusive() {
     assert_eq!(merge(&["0.jsonl", "1.jsonl"]).status.code(), Some(0));
     assert_eq!(merge(&["0.jsonl"]).status.code(), Some(2));
     // A killed sweep writes no summary.
-    let text = fs::read_to_string(directory.join("1.jsonl")).unwrap();
+    let text = read(&directory, "1.jsonl");
     let (runs, _) = text.trim_end().rsplit_once('\n').unwrap();
-    fs::write(directory.join("1.jsonl"), runs).unwrap();
+    write(&directory, "1.jsonl", runs);
     assert_eq!(merge(&["0.jsonl", "1.jsonl"]).status.code(), Some(2));
     // The same run with a different trace hash.
-    fs::write(directory.join("2.jsonl"), text.replace(r#""trace_hash":""#, r#""trace_hash":"f"#))
-        .unwrap();
+    write(&directory, "2.jsonl", &text.replace(r#""trace_hash":""#, r#""trace_hash":"f"#));
     let output = merge(&["0.jsonl", "1.jsonl", "2.jsonl"]);
     assert_eq!(output.status.code(), Some(255));
     assert_contains(&err(&output), &["fast.yaml with seed 2 has two traces"]);
-    fs::write(directory.join("3.jsonl"), "{\"seed\":").unwrap();
+    write(&directory, "3.jsonl", "{\"seed\":");
     let output = merge(&["3.jsonl"]);
     assert_eq!(output.status.code(), Some(254));
     assert_contains(&err(&output), &["3.jsonl:1: invalid sweep result"]);
@@ -278,24 +249,20 @@ fn update_keeps_a_table_whose_run_times_out() {
     let directory = directory("table-timeout");
     write_slow(&directory);
     let page = "<!-- table: squall sweep --table slow.yaml -->\nold\n<!-- /table -->\n";
-    fs::write(directory.join("README.md"), page).unwrap();
+    write(&directory, "README.md", page);
     let output = expect_status(&directory, "sweep --update README.md --run-timeout 100ms", 1);
     assert_contains(&err(&output), &["no result within 100ms"]);
-    assert_eq!(fs::read_to_string(directory.join("README.md")).unwrap(), page);
+    assert_eq!(read(&directory, "README.md"), page);
 }
 
 #[test]
 fn sweep_reports_time_and_memory_limits() {
     let directory = directory("limits");
     write_slow(&directory);
-    let output = expect_status(
-        &directory,
-        "sweep slow.yaml fast.yaml --seeds 0..1 --run-timeout 10s --output o.jsonl",
-        255,
-    );
-    let text = out(&output);
+    let line = "sweep slow.yaml fast.yaml --seeds 0..1 --run-timeout 10s --output o.jsonl";
+    let text = out(&expect_status(&directory, line, 255));
     assert!(text.contains("hung: slow seed 0: no result within 10s"), "{text}");
-    let (runs, summary) = lines(&fs::read_to_string(directory.join("o.jsonl")).unwrap());
+    let (runs, summary) = lines(&read(&directory, "o.jsonl"));
     let verdicts: Vec<&str> = runs.iter().map(|run| run["verdict"].as_str().unwrap()).collect();
     assert_eq!(verdicts, ["hung", "passed"]);
     assert_eq!(runs[0]["findings"][0]["kind"], "simulator");
@@ -327,11 +294,11 @@ fn sweep_stops_at_max_time_and_is_inconclusive_if_nothing_ran() {
 #[test]
 fn sweep_rejects_invalid_input() {
     let directory = directory("input");
-    fs::write(
-        directory.join("typo.yaml"),
+    write(
+        &directory,
+        "typo.yaml",
         "scenario: x\nsystem: {compose: docker-compose.yml}\nphazes: []\n",
-    )
-    .unwrap();
+    );
     fs::create_dir(directory.join("empty")).unwrap();
     for (args, wanted) in [
         (".", "typo.yaml:3: phazes: unknown key"),
@@ -350,9 +317,7 @@ fn sweep_rejects_invalid_input() {
             "no/such/directory: cannot write the file: there is no directory no/such",
         ),
     ] {
-        let output = expect_status(&directory, &format!("sweep {args}"), 254);
-        assert!(err(&output).contains(wanted), "{args}: {}", err(&output));
-        assert_eq!(out(&output), "", "{args}");
+        expect_error(&directory, &format!("sweep {args}"), &[wanted]);
     }
 }
 
@@ -408,12 +373,9 @@ fn interrupted_sweep_prints_results_and_kills_children() {
         let mut text = String::new();
         sweep.stdout.take().unwrap().read_to_string(&mut text).unwrap();
         assert_eq!(status.code(), Some(2), "{text}");
-        assert!(
-            text.contains("inconclusive: ") && text.contains(" of 200: interrupted in "),
-            "{text}"
-        );
+        assert_contains(&text, &["inconclusive: ", " of 200: interrupted in "]);
         assert!(runs.iter().all(|pid| !is_alive(pid)), "killed before the sweep ended");
-        let (done, summary) = lines(&fs::read_to_string(directory.join("o.jsonl")).unwrap());
+        let (done, summary) = lines(&read(&directory, "o.jsonl"));
         assert_eq!(summary["ended"], "interrupted");
         assert_eq!(summary["runs"].as_u64(), Some(done.len() as u64));
         assert!(done.len() > 1, "buffered results are reported too");
@@ -432,14 +394,14 @@ fn killed_sweep_leaves_no_children() {
 #[test]
 fn documented_sweep_examples_are_valid() {
     let docs = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs");
-    let text = fs::read_to_string(docs.join("examples/sweep-ci.yaml")).unwrap();
+    let text = read(&docs, "examples/sweep-ci.yaml");
     let yaml: Value = squall_yaml::read("sweep-ci.yaml", &text).unwrap();
     let shards = yaml["jobs"]["sweep"]["strategy"]["matrix"]["shard"].as_array().unwrap().len();
     assert_eq!(yaml["env"]["SHARDS"], shards);
     let help = out(&squall(Path::new("."), &["sweep", "--help"]));
     let mut shown = 0;
     for file in ["examples/sweep-ci.yaml", "src/sweep.md"] {
-        let text = fs::read_to_string(docs.join(file)).unwrap();
+        let text = read(&docs, file);
         for line in text.lines() {
             let Some((_, rest)) = line.split_once("squall sweep ") else {
                 continue;
@@ -459,12 +421,10 @@ fn documented_sweep_examples_are_valid() {
 #[test]
 fn sweep_html_includes_failed_runs() {
     let directory = directory("page");
-    let args = ["sweep", "lossy.yaml", "fast.yaml", "--seeds", "0..12", "--html", "sweep.html"];
-    let swept = squall(&directory, &args);
-    assert_eq!(swept.status.code(), Some(1), "{}", err(&swept));
-    let text = out(&swept);
+    let line = "sweep lossy.yaml fast.yaml --seeds 0..12 --html sweep.html";
+    let text = out(&expect_status(&directory, line, 1));
     let failed = text.lines().filter(|line| line.starts_with("failed: lossy seed")).count();
-    let page = fs::read_to_string(directory.join("sweep.html")).unwrap();
+    let page = read(&directory, "sweep.html");
     assert!(page.contains(&format!("{failed} of 24 runs did not pass")), "{text}");
     assert_eq!(page.matches("<article").count(), failed);
     assert!(page.contains("max latency in <code>all</code>"));

@@ -7,7 +7,7 @@ use squall_explore::isolated::ChildOutcome;
 use squall_record::sweep::{SweepEnding, SweepOutcome, SweepSummary, SweepTally};
 use squall_sweep::ChildRunResult;
 
-use crate::common::{self, out, squall};
+use crate::common::{self, out, squall, write};
 
 /// Returns a run in which `failover` is satisfied or unmet, and `paid` passes or fails.
 fn run(seed: u64, has_failover: bool, is_paid: bool, has_effect: bool) -> SweepOutcome {
@@ -46,7 +46,7 @@ fn merge(name: &str, runs: &[SweepOutcome]) -> (Option<i32>, String, Value) {
         let summary = summarize(std::slice::from_ref(one), &shard, SweepEnding::Complete);
         lines += &format!("{}\n{}\n", json!(one), json!({"summary": summary}));
     }
-    std::fs::write(directory.join("all.jsonl"), lines).unwrap();
+    write(&directory, "all.jsonl", &lines);
     let text = squall(&directory, &["sweep", "--merge", "all.jsonl"]);
     let json = out(&squall(&directory, &["sweep", "--merge", "all.jsonl", "--format", "json"]));
     (

@@ -1,12 +1,11 @@
 //! Tests workloads that need no scenario: test templates, `--test`, and services that run tests.
 
-use std::fs;
 use std::path::Path;
 
 use squall_testing::{has_package, has_program};
 
 use crate::common::{
-    command, directory, err, had_real_programs, out, read, unwrapped, write_executable,
+    combined, command, directory, had_real_programs, read, unwrapped, write, write_executable,
 };
 use crate::images::{BUSYBOX, save};
 
@@ -14,7 +13,7 @@ use crate::images::{BUSYBOX, save};
 fn squall(project: &Path, args: &[&str]) -> Option<(i32, String)> {
     let output =
         command(project, args).env("SQUALL_IMAGES", project.join("store")).output().unwrap();
-    let text = unwrapped(&(out(&output) + &err(&output)));
+    let text = unwrapped(&combined(&output));
     had_real_programs(&output).then(|| (output.status.code().unwrap(), text))
 }
 
@@ -34,8 +33,8 @@ fn antithesis_test_commands_run_after_setup_and_shrink_to_those_that_fail() {
     healthcheck: {disable: true}
     volumes: ['./t:/opt/antithesis/test/v1/t']";
     let scenario = "scenario: x\nsystem: {compose: compose.yaml, images: web.tar}\nphases: [{phase: run, for: 5s}]";
-    fs::write(project.join("compose.yaml"), compose).unwrap();
-    fs::write(project.join("x.yaml"), scenario).unwrap();
+    write(&project, "compose.yaml", compose);
+    write(&project, "x.yaml", scenario);
     for (name, script) in [
         ("helper_main", setup),
         ("first_init", "test -e /tmp/up && touch /tmp/rows"),
@@ -66,7 +65,7 @@ fn test_flag_overrides_a_service_command_and_appears_in_the_replay_command() {
     }
     let project = directory("test-option");
     let compose = "services:\n  web: {image: nginx}\n  tests: {image: busybox, command: sh -c 'sleep 3; exit 1'}";
-    fs::write(project.join("compose.yaml"), compose).unwrap();
+    write(&project, "compose.yaml", compose);
     let Some((status, text)) = squall(&project, &["run", "."]) else { return };
     assert!(
         status == 1 && text.contains("no-unexpected-exit") && text.contains("--test"),

@@ -1,12 +1,14 @@
 //! Tests runs in which an emulator receives something that it does not support, and the verdict
 //! line.
 
-use std::fs;
 use std::path::{Path, PathBuf};
 
 use squall_testing::has_program;
 
-use crate::common::{self, NGINX, directory, had_real_programs, squall, unwrapped};
+use crate::common::{
+    self, NGINX, assert_contains, combined, directory, directory_with, had_real_programs, read,
+    squall, unwrapped, write,
+};
 
 /// `/` returns 500 and redirects internally to `/file`, which returns 200.
 const ACCEL: &str = "events {}
@@ -26,12 +28,12 @@ const CLIENT: &str = "clients: [{name: load, get: 'http://localhost:8080/', rate
 phases: [{phase: run, for: 1s, expect: {success: 100%}}]";
 
 fn project(name: &str, nginx: &str, services: &str, system: &str, rest: &str) -> PathBuf {
-    let project = directory(name);
-    fs::write(project.join("nginx.conf"), nginx).unwrap();
-    fs::write(project.join("compose.yaml"), format!("services:\n{WEB}{services}")).unwrap();
+    let compose = format!("services:\n{WEB}{services}");
     let scenario = format!("scenario: x\nsystem: {{compose: compose.yaml, {system}}}\n{rest}");
-    fs::write(project.join("x.yaml"), scenario).unwrap();
-    project
+    directory_with(
+        name,
+        &[("nginx.conf", nginx), ("compose.yaml", &compose), ("x.yaml", &scenario)],
+    )
 }
 
 #[track_caller]
@@ -49,7 +51,7 @@ fn failed_check_is_inconclusive_after_unsupported_behaviour() {
     assert!(run(&project, "sweep x.yaml --seeds 1 --junit sweep.xml", 2).contains(reason));
     assert!(run(&project, "shrink x.yaml", 2).contains("nothing to shrink"));
     for file in ["run.xml", "sweep.xml"] {
-        let junit = fs::read_to_string(project.join(file)).unwrap();
+        let junit = read(&project, file);
         assert!(junit.contains(reason) && !junit.contains("<failure"), "{junit}");
     }
 }
@@ -71,7 +73,7 @@ fn unsupported_behaviour_is_inconclusive_in_every_command_until_the_real_program
         let text = run(&project, command, 2);
         assert!(text.contains("X-Accel-Redirect"), "{command}: {text}");
     }
-    let text = crate::common::run(&project, "sweep x.yaml --seeds 1", 2);
+    let text = common::run(&project, "sweep x.yaml --seeds 1", 2);
     let printed = text.lines().find_map(|line| line.strip_prefix("    replay: squall ")).unwrap();
     assert!(run(&project, printed, 2).contains("reproduced: trace "));
     assert!(run(&project, "sweep x.yaml --table", 1).contains("inconclusive"));
@@ -107,17 +109,16 @@ fn each_emulator_reports_unsupported_requests() {
         &phases,
     );
     let haproxy = "listen stats\n  mode http\n  bind :80\n  stats uri /stats\n";
-    fs::write(project.join("haproxy.cfg"), haproxy).unwrap();
+    write(&project, "haproxy.cfg", haproxy);
     let text = run(&project, "run x.yaml", 2);
-    for expected in [
+    let parts = [
         "cannot parse this statement at or near \"INCREMENT\"; set `use: {postgres: real}`",
         "/v3/auth/enable; set `use: {etcd: real}`",
         "statistics as JSON; set `use: {haproxy: real}`",
         "If-Match for static files; set `use: {nginx: real}`",
         "option -6; set `use: {SERVICE: real}`",
-    ] {
-        assert!(text.contains(expected), "{expected}: {text}");
-    }
+    ];
+    assert_contains(&text, &parts);
 }
 
 #[test]
@@ -154,7 +155,7 @@ fn every_verdict_names_the_substitutes_and_the_scope() {
     assert!(run(&project, sweep, 0).ends_with(&suffix));
     assert!(run(&project, "sweep --merge sweep.json", 0).ends_with(&suffix));
     for file in ["run.html", "run.xml", "run.md", "sweep.html", "sweep.xml"] {
-        let text = fs::read_to_string(project.join(file)).unwrap();
+        let text = read(&project, file);
         assert!(text.contains(replaced) && text.contains(scope), "{file}");
     }
 }
@@ -182,13 +183,12 @@ def on_hangup(handler):
     let project = directory(&format!("unsupported-syscall-{name}"));
     let service =
         format!("image: example/app, ports: ['8080:80'], command: [python3, -c, {script:?}]");
-    fs::write(project.join("compose.yaml"), format!("services:\n  app: {{{service}{settings}}}"))
-        .unwrap();
+    write(&project, "compose.yaml", &format!("services:\n  app: {{{service}{settings}}}"));
     let system = "{compose: compose.yaml, use: {app: real}, startup_timeout: 5s}";
-    fs::write(project.join("x.yaml"), format!("scenario: x\nsystem: {system}\n{rest}")).unwrap();
+    write(&project, "x.yaml", &format!("scenario: x\nsystem: {system}\n{rest}"));
     let output = squall(&project, &["run", "x.yaml"]);
     had_real_programs(&output)
-        .then(|| (output.status.code().unwrap(), unwrapped(&common::combined(&output))))
+        .then(|| (output.status.code().unwrap(), unwrapped(&combined(&output))))
 }
 
 #[test]
@@ -335,13 +335,13 @@ spec:
       readinessProbe: {{tcpSocket: {{port: 80}}}}
       securityContext: {{{of_container}}}"
         );
-        fs::write(project.join("pod.yaml"), pod).unwrap();
+        write(&project, "pod.yaml", &pod);
         let system = "{kubernetes: pod.yaml, use: {app: real}, startup_timeout: 5s}";
         let scenario = format!("scenario: x\nsystem: {system}\nphases: [{{phase: run, for: 1s}}]");
-        fs::write(project.join("x.yaml"), scenario).unwrap();
+        write(&project, "x.yaml", &scenario);
         let output = squall(&project, &["run", "x.yaml"]);
         if had_real_programs(&output) {
-            assert_eq!(output.status.code(), Some(expected), "{}", common::combined(&output));
+            assert_eq!(output.status.code(), Some(expected), "{}", combined(&output));
         }
     }
 }
@@ -362,7 +362,7 @@ fn declared_computation_delays_a_real_program() {
         project("computation", "events {} http { server { return 200; } }", &service, system, rest);
     let output = squall(&project, &["run", "x.yaml", "--logs"]);
     if had_real_programs(&output) {
-        let text = common::combined(&output);
+        let text = combined(&output);
         assert!(text.contains("| took 2 1"), "{text}");
     }
 }

@@ -1,19 +1,18 @@
 //! Tests that the stub, shrinking and the preparation of services preserve the result of a user's
 //! tests.
 
-use std::fs;
 use std::path::{Path, PathBuf};
 
-use crate::common::{assert_contains, directory, read, run_guests};
+use crate::common::{assert_contains, directory, read, run_guests, write};
 
 const IDLE: &str = "tests: {image: example/tests, command: [sleep, infinity]}";
 const HEAD: &str = "scenario: x\nsystem: {compose: compose.yaml}\n";
 
 fn project(name: &str, services: &str, scenario: Option<&str>) -> PathBuf {
     let project = directory(&format!("user-tests-{name}"));
-    fs::write(project.join("compose.yaml"), format!("services: {{{services}}}")).unwrap();
+    write(&project, "compose.yaml", &format!("services: {{{services}}}"));
     if let Some(scenario) = scenario {
-        fs::write(project.join("x.yaml"), format!("{HEAD}{scenario}")).unwrap();
+        write(&project, "x.yaml", &format!("{HEAD}{scenario}"));
     }
     project
 }
@@ -71,13 +70,13 @@ properties: [{sometimes: retried, log: retry}]";
 
 #[test]
 fn shrinking_keeps_the_command_that_causes_the_failure() {
-    let write = "service: tests, command: [sh, -c, 'echo 1 > /tmp/n']";
+    let writer = "service: tests, command: [sh, -c, 'echo 1 > /tmp/n']";
     let steps = |command: &str| {
         let read = format!("{{at: 2s, exec: {{service: tests, command: {command}}}}}");
-        format!("phases: [{{phase: a, for: 3s, steps: [{{exec: {{{write}}}}}, {read}]}}]")
+        format!("phases: [{{phase: a, for: 3s, steps: [{{exec: {{{writer}}}}}, {read}]}}]")
     };
     let top_level = format!(
-        "workload: {{{write}}}\nphases: [{{phase: a, for: 1s}}]
+        "workload: {{{writer}}}\nphases: [{{phase: a, for: 1s}}]
 properties: [{{finally: zero, service: tests, command: cat /tmp/n, stdout: '0'}}]"
     );
     for scenario in [
@@ -88,7 +87,7 @@ properties: [{{finally: zero, service: tests, command: cat /tmp/n, stdout: '0'}}
     ] {
         let project = project("shrink", IDLE, None);
         let head = "scenario: x\nsystem: {compose: compose.yaml, use: {tests: real}}\n";
-        fs::write(project.join("x.yaml"), format!("{head}{scenario}")).unwrap();
+        write(&project, "x.yaml", &format!("{head}{scenario}"));
         if check(&project, "shrink x.yaml --max-runs 8", 1, "fails in the same way") {
             let shrunk = read(&project, "x-shrunk.yaml");
             assert!(shrunk.contains("echo 1") && !shrunk.contains("0 requests"), "{shrunk}");

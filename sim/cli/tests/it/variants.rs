@@ -3,8 +3,8 @@
 use std::path::PathBuf;
 
 use crate::common::{
-    NGINX, NGINX_COMPOSE, assert_contains, directory, err, expect_status, out, out_json, read,
-    squall, write,
+    NGINX, NGINX_COMPOSE, assert_contains, edit, err, expect_error, expect_status, nginx_directory,
+    out, out_json, read, squall, squall_line, write,
 };
 
 const SCENARIO: &str = "scenario: web
@@ -31,23 +31,11 @@ variants:
 
 /// Creates a directory with an nginx and a scenario that has two variants.
 fn web(name: &str) -> PathBuf {
-    let directory = directory(name);
-    write(&directory, "nginx.conf", NGINX);
-    write(&directory, "broken.conf", &NGINX.replace("return 200", "return 503"));
-    write(
-        &directory,
-        "docker-compose.yml",
-        &NGINX_COMPOSE.replace("./nginx.conf", "./${CONF:-nginx}.conf"),
-    );
-    write(&directory, "web.yaml", SCENARIO);
-    directory
-}
-
-fn change(directory: &std::path::Path, from: &str, to: &str) {
-    let path = directory.join("web.yaml");
-    let text = std::fs::read_to_string(&path).unwrap();
-    assert!(text.contains(from));
-    std::fs::write(path, text.replace(from, to)).unwrap();
+    let broken = NGINX.replace("return 200", "return 503");
+    let compose = NGINX_COMPOSE.replace("./nginx.conf", "./${CONF:-nginx}.conf");
+    let files =
+        [("broken.conf", &*broken), ("docker-compose.yml", &compose), ("web.yaml", SCENARIO)];
+    nginx_directory(name, &files)
 }
 
 /// The note printed when a scenario with `explore` runs without `--explore`.
@@ -56,28 +44,19 @@ const EXPLORE_NOTE: &str = "note: `explore` in this file has no effect without `
 #[test]
 fn run_uses_the_scenario_variant_named_on_the_command_line() {
     let directory = web("variants-run");
+    let broken = "failed: web (broken) (web was emulated): no-failed-request is violated; 1 more failed check";
     for (args, code, wanted) in [
-        (vec!["run", "web.yaml"], 0, "replay: squall run web.yaml --seed 1"),
-        (
-            vec!["run", "web.yaml", "--variant", "broken"],
-            1,
-            "failed: web (broken) (web was emulated): no-failed-request is violated; 1 more failed check",
-        ),
-        (
-            vec!["run", "web.yaml", "--variant", "killed"],
-            1,
-            "replay: squall run web.yaml --variant killed --seed 1",
-        ),
+        ("", 0, "replay: squall run web.yaml --seed 1"),
+        ("--variant broken", 1, broken),
+        ("--variant killed", 1, "replay: squall run web.yaml --variant killed --seed 1"),
     ] {
-        let output = squall(&directory, &args);
-        assert_eq!(output.status.code(), Some(code), "{args:?} {}", err(&output));
-        assert!(out(&output).contains(wanted), "{}", out(&output));
+        let output = expect_status(&directory, &format!("run web.yaml {args}"), code);
+        assert_contains(&out(&output), &[wanted]);
         // Only this variant has an `explore` budget.
-        let text = if args.contains(&"killed") { EXPLORE_NOTE } else { "" };
+        let text = if args.contains("killed") { EXPLORE_NOTE } else { "" };
         assert_eq!(err(&output), text, "the result matches `expected`");
     }
-    let output = expect_status(&directory, "run web.yaml --variant borken", 254);
-    assert_contains(&err(&output), &["did you mean `broken`?"]);
+    expect_error(&directory, "run web.yaml --variant borken", &["did you mean `broken`?"]);
     let output = expect_status(&directory, "run web.yaml --variant broken --check-determinism", 1);
     assert!(err(&output).starts_with("deterministic: "), "{}", err(&output));
 }
@@ -85,8 +64,9 @@ fn run_uses_the_scenario_variant_named_on_the_command_line() {
 #[test]
 fn run_prints_a_note_if_the_failed_checks_differ_from_the_expected_ones() {
     let directory = web("variants-note");
-    change(
+    edit(
         &directory,
+        "web.yaml",
         "expected: {failures: [no-failed-request, success in \"all\"]}",
         "expected: {failures: [no-failed-request]}",
     );
@@ -107,38 +87,27 @@ fn all_variants_are_validated_and_listed() {
     assert_contains(&out(&output), &[", variants: broken, killed"]);
     let output = squall(&directory, &["list", "."]);
     assert_eq!(out(&output), "web  ./web.yaml  It answers. [broken, killed]\n");
-    change(&directory, "kill: web}", "kill: wbe}");
-    change(&directory, "success in \"all\"]", "success in \"al\"]");
-    let output = expect_status(&directory, "validate web.yaml", 254);
-    let reported = err(&output);
-    assert!(
-        reported.contains("error: web.yaml:19: no service `wbe` exists in the system under test"),
-        "{reported}"
-    );
-    assert!(
-        reported.contains(
-            "error: web.yaml:13: no invariant or expectation is named `success in \"al\"`"
-        ) && reported.contains("did you mean `success in \"all\"`?"),
-        "{reported}"
-    );
+    edit(&directory, "web.yaml", "kill: web}", "kill: wbe}");
+    edit(&directory, "web.yaml", "success in \"all\"]", "success in \"al\"]");
+    let errors = [
+        "error: web.yaml:19: no service `wbe` exists in the system under test",
+        "error: web.yaml:13: no invariant or expectation is named `success in \"al\"`",
+        "did you mean `success in \"all\"`?",
+    ];
+    expect_error(&directory, "validate web.yaml", &errors);
 }
 
 #[test]
 fn sweep_shrink_and_init_commands_use_the_selected_variant() {
     let directory = web("variants-sweep");
-    let output = expect_status(
-        &directory,
-        "sweep web.yaml --variant broken --seeds 4..6 --output o.jsonl",
-        1,
-    );
-    let text = out(&output);
-    for wanted in [
+    let line = "sweep web.yaml --variant broken --seeds 4..6 --output o.jsonl";
+    let text = out(&expect_status(&directory, line, 1));
+    let parts = [
         "web.yaml (broken)         2         0         2",
         "replay: squall run web.yaml --variant broken --seed 4",
         "shrink: squall shrink web.yaml --variant broken --seed 4",
-    ] {
-        assert!(text.contains(wanted), "{text}");
-    }
+    ];
+    assert_contains(&text, &parts);
     let output = squall(&directory, &["sweep", "--merge", "o.jsonl"]);
     assert_contains(&out(&output), &["run web.yaml --variant broken --seed 4"]);
     let output = squall(&directory, &["sweep", ".", "--variant", "none", "--seeds", "1"]);
@@ -152,10 +121,7 @@ fn sweep_shrink_and_init_commands_use_the_selected_variant() {
     let output = squall(&directory, &["run", "web-killed-shrunk.yaml"]);
     assert_eq!((output.status.code(), err(&output)), (Some(1), EXPLORE_NOTE.to_owned()));
 
-    let output = squall(
-        &directory,
-        &["init", "web.yaml", "--explore", "--variant", "killed", "--seed", "2"],
-    );
+    let output = squall_line(&directory, "init web.yaml --explore --variant killed --seed 2");
     let text = out(&output);
     assert!(text.contains("squall run web.yaml --variant killed --explore --seed 2"), "{text}");
     assert!(!text.contains("\nexpected"), "generated faults have no expected failures: {text}");
@@ -165,12 +131,11 @@ fn sweep_shrink_and_init_commands_use_the_selected_variant() {
 fn validate_accepts_the_options_that_select_a_run() {
     let directory = web("variants-validate");
     expect_status(&directory, "validate web.yaml --variant killed --use web=stub", 0);
-    let output = expect_status(&directory, "validate web.yaml --explore", 254);
-    assert_contains(&err(&output), &["does not accept `--explore`"]);
+    expect_error(&directory, "validate web.yaml --explore", &["does not accept `--explore`"]);
     let output = expect_status(&directory, "validate docker-compose.yml --use web=stub", 0);
     assert_contains(&out(&output), &["its phases depend on a discovery run"]);
-    let output = expect_status(&directory, "validate docker-compose.yml --use web=stbu", 254);
-    assert_contains(&err(&output), &["did you mean `stub`?"]);
+    let parts = ["did you mean `stub`?"];
+    expect_error(&directory, "validate docker-compose.yml --use web=stbu", &parts);
 }
 
 #[test]
@@ -195,10 +160,8 @@ fn table_has_one_row_per_variant() {
          web,killed,10,failed,no-failed-request,2\n",
         "of `transfers`"
     );
-    let args = ["sweep", ".", "--base", "--seeds", "0..3", "--client", "load", "--table=markdown"];
-    let output = squall(&directory, &args);
-    assert_eq!(output.status.code(), Some(0), "{}", err(&output));
-    let text = out(&output);
+    let line = "sweep . --base --seeds 0..3 --client load --table=markdown";
+    let text = out(&expect_status(&directory, line, 0));
     let lines: Vec<&str> = text.lines().collect();
     assert_eq!(
         lines[..3],
@@ -215,10 +178,10 @@ fn table_has_one_row_per_variant() {
     assert_eq!(json[1]["runs"][0]["metrics"]["requests"], 10);
     let text = out(&squall(&directory, &["sweep", ".", "--table=csv", "--variant", "killed"]));
     assert!(text.contains("\nweb,killed,") && !text.contains("broken"), "{text}");
-    let output = expect_status(&directory, "sweep --table web.yaml --columns sums", 254);
-    assert_contains(&err(&output), &["no run has a metric `sums`"]);
-    let output = expect_status(&directory, "sweep --table web.yaml --client lode", 254);
-    assert_contains(&err(&output), &["no scenario has a client or service `lode`"]);
+    let parts = ["no run has a metric `sums`"];
+    expect_error(&directory, "sweep --table web.yaml --columns sums", &parts);
+    let parts = ["no scenario has a client or service `lode`"];
+    expect_error(&directory, "sweep --table web.yaml --client lode", &parts);
     let output = expect_status(&directory, "sweep --table web.yaml --use web", 254);
     assert_eq!(err(&output).matches("invalid value `web` for `--use`").count(), 1);
 }
@@ -226,14 +189,14 @@ fn table_has_one_row_per_variant() {
 #[test]
 fn table_reports_unexpected_result() {
     let directory = web("table-declared");
-    change(&directory, "    expected: {failures: [no-failed-request]}\n", "");
+    edit(&directory, "web.yaml", "    expected: {failures: [no-failed-request]}\n", "");
     let output = expect_status(&directory, "sweep --table web.yaml", 1);
     assert_eq!(
         err(&output),
         "unexpected result: web.yaml (killed): `expected.verdict` is passed, but the verdict is failed\n  replay: squall run web.yaml --variant killed --seed 1\n"
     );
     // If the file sets a seed, `expected` applies only to that seed.
-    change(&directory, "description: ", "seed: 1\ndescription: ");
+    edit(&directory, "web.yaml", "description: ", "seed: 1\ndescription: ");
     let output = squall(&directory, &["sweep", "--table", "web.yaml", "--seeds", "2"]);
     assert_eq!((output.status.code(), err(&output)), (Some(0), String::new()));
 }
@@ -241,22 +204,18 @@ fn table_reports_unexpected_result() {
 #[test]
 fn update_regenerates_readme_tables() {
     let directory = web("table-update");
-    let path = directory.join("README.md");
     let empty = "# Web\n\n<!-- table: squall sweep --table web.yaml\n     --columns requests -->\n<!-- /table -->\n\nand\n<!-- table: squall sweep --table web.yaml --base -->\nold\n<!-- /table -->\nthe end\n";
-    std::fs::write(&path, empty).unwrap();
+    write(&directory, "README.md", empty);
     let check = "sweep --update README.md --check";
     let output = expect_status(&directory, check, 1);
     assert_contains(&err(&output), &["README.md:3: this table is out of date"]);
-    assert_eq!(std::fs::read_to_string(&path).unwrap(), empty, "--check writes nothing");
+    assert_eq!(read(&directory, "README.md"), empty, "--check writes nothing");
     let output = squall(&directory, &["sweep", "--update", "README.md"]);
     assert_eq!((output.status.code(), err(&output)), (Some(0), String::new()));
-    let text = std::fs::read_to_string(&path).unwrap();
-    assert!(
-        text.contains(
-            "| web | killed | 10 | failed | no-failed-request | 2 ms |\n<!-- /table -->\n\nand\n"
-        ),
-        "{text}"
-    );
+    let text = read(&directory, "README.md");
+    let parts =
+        ["| web | killed | 10 | failed | no-failed-request | 2 ms |\n<!-- /table -->\n\nand\n"];
+    assert_contains(&text, &parts);
     assert!(text.contains("| web | - | 10 | 10 | 0 | 0 | passed | - | 2 ms |"), "{text}");
     assert!(text.ends_with("<!-- /table -->\nthe end\n") && !text.contains("old"), "{text}");
     expect_status(&directory, check, 0);
@@ -270,8 +229,7 @@ fn update_regenerates_readme_tables() {
         ),
         ("\n<!-- table: squall tabel x --> <!-- /table -->", "README.md:2: invalid command"),
     ] {
-        std::fs::write(&path, text).unwrap();
-        let output = expect_status(&directory, "sweep --update README.md", 254);
-        assert!(err(&output).contains(wanted), "{}", err(&output));
+        write(&directory, "README.md", text);
+        expect_error(&directory, "sweep --update README.md", &[wanted]);
     }
 }

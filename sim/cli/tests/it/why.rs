@@ -5,8 +5,8 @@ use std::path::PathBuf;
 use squall_testing::has_program;
 
 use crate::common::{
-    NGINX, NGINX_COMPOSE, assert_contains, directory_with, err, expect_status, out, out_json, read,
-    run_guests, squall, write,
+    assert_contains, directory_with, err, expect_status, nginx_directory, out, out_json, read,
+    run_guests, squall, squall_line, write,
 };
 
 const SCENARIO: &str = "
@@ -18,11 +18,8 @@ phases: [{phase: killed, for: 2s, steps: [{at: 0s, kill: web}], expect: {success
 
 #[test]
 fn failed_run_prints_a_command_that_explains_the_failed_request() {
-    let files =
-        [("f.yaml", SCENARIO), ("docker-compose.yml", NGINX_COMPOSE), ("nginx.conf", NGINX)];
-    let directory = directory_with("why", &files);
-    let run = expect_status(&directory, "run f.yaml", 1);
-    let text = out(&run);
+    let directory = nginx_directory("why", &[("f.yaml", SCENARIO)]);
+    let text = out(&expect_status(&directory, "run f.yaml", 1));
     let command = text.lines().find_map(|line| line.trim().strip_prefix("why: squall "));
     let command: Vec<&str> = command.unwrap_or_else(|| panic!("{text}")).split(' ').collect();
     let why = squall(&directory, &command);
@@ -37,8 +34,7 @@ fn failed_run_prints_a_command_that_explains_the_failed_request() {
     assert!(text.contains("; the latest fault was web: killed at "), "{text}");
 
     // Without `--trace-request`, the same request is selected.
-    let args = ["why", "f.yaml", "--format", "json", "--svg", "why.svg"];
-    let json: serde_json::Value = serde_json::from_str(&out(&squall(&directory, &args))).unwrap();
+    let json = out_json(&squall_line(&directory, "why f.yaml --format json --svg why.svg"));
     assert_eq!(json["request"].to_string(), *number);
     assert_eq!(json["faults"][0]["what"], "killed");
     let svg = read(&directory, "why.svg");

@@ -1,13 +1,13 @@
 //! Tests that commands, properties and reported operations decide the verdict of a run.
 
-use std::fs;
 use std::path::Path;
 
 use serde_json::Value;
 use squall_testing::{has_package, has_program};
 
 use crate::common::{
-    assert_contains, directory, expect_status, had_real_programs, out, out_json, squall,
+    assert_contains, directory, directory_with, expect_status, had_real_programs, out, out_json,
+    squall, write,
 };
 
 const IDLE: &str = "  tests: {image: example/tests, command: [sleep, infinity]}\n";
@@ -27,13 +27,10 @@ impl Run {
         scenario: &str,
         files: &[(&str, &str)],
     ) -> Option<Self> {
-        let project = directory(&format!("workload-{name}"));
+        let project = directory_with(&format!("workload-{name}"), files);
         let head = "scenario: x\nsystem: {compose: compose.yaml, use: {tests: real}}\n";
-        fs::write(project.join("compose.yaml"), format!("services:\n{services}")).unwrap();
-        fs::write(project.join("x.yaml"), format!("{head}{scenario}")).unwrap();
-        for (name, text) in files {
-            fs::write(project.join(name), text).unwrap();
-        }
+        write(&project, "compose.yaml", &format!("services:\n{services}"));
+        write(&project, "x.yaml", &format!("{head}{scenario}"));
         let output = squall(&project, &["run", "x.yaml", "--format", "json"]);
         had_real_programs(&output).then(|| Self(out_json(&output)))
     }
@@ -327,7 +324,7 @@ fn run_lock(name: &str, holder: &str, step: &str) -> Option<Value> {
         ("rival.sh", script("sleep 4; op 1 acquire; op 1 release")),
     ];
     let project = directory(&format!("workload-lock-{name}"));
-    files.iter().for_each(|(file, text)| fs::write(project.join(file), text).unwrap());
+    files.iter().for_each(|(file, text)| write(&project, file, text));
     let output = squall(&project, &["run", "x.yaml", "--format", "json"]);
     had_real_programs(&output).then(|| {
         let summary = out_json(&output);

@@ -1,9 +1,10 @@
 //! Test helpers for running the `squall` binary in a fresh directory.
 
 use std::fs;
+use std::io::Write;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Output};
+use std::process::{Command, Output, Stdio};
 
 use squall_container::values::split_args;
 use squall_testing::skip;
@@ -36,6 +37,13 @@ pub(crate) fn directory_with(name: &str, files: &[(&str, &str)]) -> PathBuf {
     directory
 }
 
+/// Creates a directory for one test, with [`NGINX_COMPOSE`] as `docker-compose.yml`, its
+/// configuration, and these further files.
+pub(crate) fn nginx_directory(name: &str, files: &[(&str, &str)]) -> PathBuf {
+    let system = [("docker-compose.yml", NGINX_COMPOSE), ("nginx.conf", NGINX)];
+    directory_with(name, &[&system[..], files].concat())
+}
+
 /// Writes a file, and creates its parent directories.
 pub(crate) fn write(directory: &Path, file: &str, text: &str) {
     let path = directory.join(file);
@@ -54,6 +62,14 @@ pub(crate) fn write_executable(directory: &Path, file: &str, text: &str) -> Path
 #[track_caller]
 pub(crate) fn read(directory: &Path, file: &str) -> String {
     fs::read_to_string(directory.join(file)).unwrap()
+}
+
+/// Replaces each occurrence of `from` in a file, which must have one.
+#[track_caller]
+pub(crate) fn edit(directory: &Path, file: &str, from: &str, to: &str) {
+    let text = read(directory, file);
+    assert_contains(&text, &[from]);
+    write(directory, file, &text.replace(from, to));
 }
 
 /// Returns a `squall` command that runs in `directory`, isolated from the environment.
@@ -91,8 +107,16 @@ pub(crate) fn squall(directory: &Path, args: &[&str]) -> Output {
     command(directory, args).output().unwrap()
 }
 
+/// Runs a command with `input` on its stdin.
+pub(crate) fn output_with_input(command: &mut Command, input: &str) -> Output {
+    command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
+    let mut child = command.spawn().unwrap();
+    child.stdin.take().unwrap().write_all(input.as_bytes()).unwrap();
+    child.wait_with_output().unwrap()
+}
+
 /// Runs `squall` with the arguments in `line`, which are quoted as in a shell.
-fn squall_line(directory: &Path, line: &str) -> Output {
+pub(crate) fn squall_line(directory: &Path, line: &str) -> Output {
     command(directory, &[]).args(split_args(line).unwrap()).output().unwrap()
 }
 
@@ -102,6 +126,16 @@ pub(crate) fn expect_status(directory: &Path, line: &str, status: i32) -> Output
     let output = squall_line(directory, line);
     assert_eq!(output.status.code(), Some(status), "{line}: {}", combined(&output));
     output
+}
+
+/// Asserts that `squall` rejects its input with an error that has `parts`, and prints no result.
+#[track_caller]
+pub(crate) fn expect_error(directory: &Path, line: &str, parts: &[&str]) -> String {
+    let output = expect_status(directory, line, 254);
+    assert_eq!(out(&output), "", "{line}");
+    let text = err(&output);
+    assert_contains(&text, parts);
+    text
 }
 
 /// Like [`expect_status`], but returns the [`combined`] output.
