@@ -262,7 +262,7 @@ pub(crate) fn child_options(
 /// Returns true for the options of [`Selection`].
 pub(crate) fn is_selection(arg: &clap::Arg) -> bool {
     let options = <Selection as clap::Args>::augment_args(clap::Command::default());
-    options.get_arguments().any(|own| own.get_id() == arg.get_id())
+    options.get_arguments().any(|option| option.get_id() == arg.get_id())
 }
 
 #[derive(Clone, Debug, clap::Args)]

@@ -26,20 +26,20 @@ pub(crate) fn clean(context: Option<&str>) -> CommandResult {
 fn print_reports<const N: usize>(
     platforms: [Result<squall_platform_common::CleanupReport, String>; N],
 ) -> CommandResult {
-    let is_one_there = platforms.iter().any(Result::is_ok);
+    let has_platform = platforms.iter().any(Result::is_ok);
     let mut is_clean = true;
     for platform in platforms {
         let report = match platform {
             Ok(report) => report,
-            Err(why) if is_one_there => {
+            Err(why) if has_platform => {
                 print_stderr(format_args!("note: skipped: {why}"));
                 continue;
             }
             Err(why) => return Err(bad_input(why)),
         };
         is_clean &= report.removed.is_empty();
-        for trace in report.removed {
-            print_stderr(format_args!("removed: {trace}"));
+        for resource in report.removed {
+            print_stderr(format_args!("removed: {resource}"));
         }
         for run in report.spared {
             print_stderr(format_args!(

@@ -101,18 +101,18 @@ fn first_difference(
 
 /// Formats a difference. Each trace line starts with the virtual time in milliseconds and the host.
 fn describe(number: u64, first: &str, second: &str) -> String {
-    let place = |line: &str| {
+    let location = |line: &str| {
         let mut words = line.split_whitespace();
         Some(format!("at {} ms on {}", words.next()?, words.next()?))
     };
-    let place = place(first).or_else(|| place(second));
-    let place = place.unwrap_or_else(|| "at the end".to_owned());
+    let location = location(first).or_else(|| location(second));
+    let location = location.unwrap_or_else(|| "at the end".to_owned());
     let [first, second] = [first, second].map(|line| match line {
         "" => "(the end)",
         line => line,
     });
     format!(
-        "error: the two runs differ at event {number}, {place}\n  first:  {first}\n  second: {second}"
+        "error: the two runs differ at event {number}, {location}\n  first:  {first}\n  second: {second}"
     )
 }
 

@@ -23,7 +23,7 @@ pub(crate) fn run(
         "note: images are pulled or built first, which can take minutes; `--no-build` prevents builds"
     });
     squall_platform_docker::run(plan, options, progress)
-        .map_err(|error| stopped(error, &plan.secrets))
+        .map_err(|error| report_error(error, &plan.secrets))
 }
 
 /// Removes resources left behind by killed runs. The error is a user-facing message.
@@ -31,7 +31,7 @@ pub(crate) fn clean() -> Result<CleanupReport, String> {
     squall_platform_docker::clean().map_err(|error| error.to_string())
 }
 
-fn stopped(error: Error, secrets: &Secrets) -> CommandExit {
+fn report_error(error: Error, secrets: &Secrets) -> CommandExit {
     print_masked_error(&error, secrets);
     match error {
         Error::Unsupported(_) | Error::Stack(_) | Error::Daemon(_) => CommandExit::BadInput,

@@ -21,18 +21,18 @@ use crate::exit::{CommandExit, bad_input};
 pub(crate) fn check(file: &Path, format: OutputFormat) -> Result<(), CommandExit> {
     let cannot = |why: &str| Err(write_error(file, why));
     ProjectBoundary::check_output(file).or_else(|why| cannot(&why))?;
-    let place = resolve_path(file);
-    if place.is_dir() {
+    let path = resolve_path(file);
+    if path.is_dir() {
         return cannot("this is a directory");
     }
-    let directory = directory(&place);
+    let directory = directory(&path);
     if !directory.is_dir() {
         return cannot(&format!("there is no directory {}", directory.display()));
     }
-    if is_special(&place) {
+    if is_special(&path) {
         return Ok(());
     }
-    match is_replaceable(&place, format) {
+    match is_replaceable(&path, format) {
         Ok(true) => {}
         Ok(false) => {
             let why = "refusing to overwrite an unrelated file\n  help: choose another path, or remove the file";
@@ -49,18 +49,18 @@ pub(crate) fn write(
     write: impl FnOnce(&mut BufWriter<File>) -> io::Result<()>,
 ) -> Result<(), CommandExit> {
     ProjectBoundary::check_output(file).map_err(|why| write_error(file, why))?;
-    let place = resolve_path(file);
+    let path = resolve_path(file);
     let fill = |out: File| {
         let mut out = BufWriter::new(out);
         write(&mut out)?;
         out.flush()
     };
-    let result = if is_special(&place) {
-        File::create(&place).and_then(fill)
+    let result = if is_special(&path) {
+        File::create(&path).and_then(fill)
     } else {
-        temp_file_in(directory(&place)).and_then(|out| {
+        temp_file_in(directory(&path)).and_then(|out| {
             fill(out.as_file().try_clone()?)?;
-            out.persist(&place)?;
+            out.persist(&path)?;
             Ok(())
         })
     };
@@ -82,13 +82,13 @@ fn directory(file: &Path) -> &Path {
 }
 
 /// Returns true for special files such as `/dev/stdout`, which are written directly.
-fn is_special(place: &Path) -> bool {
-    place.starts_with("/proc/self/fd") || place.metadata().is_ok_and(|it| !it.is_file())
+fn is_special(path: &Path) -> bool {
+    path.starts_with("/proc/self/fd") || path.metadata().is_ok_and(|it| !it.is_file())
 }
 
 /// Returns true if the file is missing, is empty or has this format.
-fn is_replaceable(place: &Path, format: OutputFormat) -> io::Result<bool> {
-    match read_start(place, HEAD_BYTES) {
+fn is_replaceable(path: &Path, format: OutputFormat) -> io::Result<bool> {
+    match read_start(path, HEAD_BYTES) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(true),
         head => head.map(|head| head.is_empty() || format.matches(&head)),
     }

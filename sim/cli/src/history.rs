@@ -47,8 +47,8 @@ pub(crate) fn print(
     format: HistoryFormat,
     args: &HistoryArgs,
 ) -> CommandResult {
-    let samples = record.requests.iter();
-    let mut names: Vec<&str> = samples.map(|sample| sample.client.as_str()).collect();
+    let requests = record.requests.iter();
+    let mut names: Vec<&str> = requests.map(|request| request.client.as_str()).collect();
     names.sort_unstable();
     names.dedup();
     if let Some(name) = args.client.iter().find(|name| !names.contains(&name.as_str())) {
@@ -57,13 +57,13 @@ pub(crate) fn print(
             "no requests from client `{name}`; the record has: {names}"
         )));
     }
-    let is_asked_for = |sample: &&RequestRecord| {
+    let is_selected = |request: &&RequestRecord| {
         let mut names = args.client.iter();
-        args.client.is_empty() || names.any(|name| sample.client.as_str() == name)
+        args.client.is_empty() || names.any(|name| request.client.as_str() == name)
     };
-    let samples: Vec<&RequestRecord> = record.requests.iter().filter(is_asked_for).collect();
+    let requests: Vec<&RequestRecord> = record.requests.iter().filter(is_selected).collect();
     let no_requests = || inconclusive("error: the record has no requests");
-    let drawn = || -> Result<HistoryDrawing, CommandExit> {
+    let diagram = || -> Result<HistoryDrawing, CommandExit> {
         if args.around.is_none()
             && args.client.is_empty()
             && let Some(drawing) = operations_in_violation(record)
@@ -72,9 +72,9 @@ pub(crate) fn print(
         }
         let around_us = args.around.map(|around| around.as_micros());
         let around_us = around_us.map(|us| u64::try_from(us).unwrap_or(u64::MAX));
-        let stretch =
+        let window =
             DiagramWindow::select(record, &args.client, around_us).ok_or_else(no_requests)?;
-        Ok(draw::draw(record, &args.client, stretch))
+        Ok(draw::draw(record, &args.client, window))
     };
     let mut out = BufWriter::new(io::stdout().lock());
     let result = match format {
@@ -83,13 +83,13 @@ pub(crate) fn print(
                 "this format is not a diagram\n  help: `--around` requires `--history text` or `--history svg`",
             ));
         }
-        HistoryFormat::Jsonl | HistoryFormat::Edn if samples.is_empty() => {
+        HistoryFormat::Jsonl | HistoryFormat::Edn if requests.is_empty() => {
             return Err(no_requests());
         }
-        HistoryFormat::Jsonl => write_json_lines(operations(&samples), &mut out),
-        HistoryFormat::Edn => edn::write(operations(&samples), &mut out),
-        HistoryFormat::Text => draw::text::write(&drawn()?, &mut out),
-        HistoryFormat::Svg => draw::svg::write(&drawn()?, &mut out),
+        HistoryFormat::Jsonl => write_json_lines(operations(&requests), &mut out),
+        HistoryFormat::Edn => edn::write(operations(&requests), &mut out),
+        HistoryFormat::Text => draw::text::write(&diagram()?, &mut out),
+        HistoryFormat::Svg => draw::svg::write(&diagram()?, &mut out),
     };
     check_stdout(result.and_then(|()| out.flush()))?;
     Ok(CommandExit::Passed)

@@ -50,26 +50,26 @@ pub(crate) struct InitArgs {
 /// Runs `squall init`.
 pub(crate) fn init(args: &InitArgs, context: &Context) -> CommandResult {
     crate::args::reject_branch(&args.selection)?;
-    let is_of_run =
+    let selects_run =
         args.seed.is_some() || args.selection.explore || args.selection.call_fault.is_some();
-    let named = args.file.as_ref().or(args.selection.files.first()).map_or(".", String::as_str);
+    let input = args.file.as_ref().or(args.selection.files.first()).map_or(".", String::as_str);
     // The directory may contain the scenario that an earlier `squall init` wrote.
-    let compose = scenarios::compose_file(Path::new(named)).filter(|_| !is_of_run);
+    let compose = scenarios::compose_file(Path::new(input)).filter(|_| !selects_run);
     let file = &compose
-        .map_or_else(|| scenarios::file(named), Ok)
-        .map_err(|error| bad_input(format_args!("{named}: {error}")))?;
+        .map_or_else(|| scenarios::file(input), Ok)
+        .map_err(|error| bad_input(format_args!("{input}: {error}")))?;
     let default_output = file.parent().unwrap_or(Path::new("")).join(DEFAULT_NAME);
     let output = args
         .output
         .as_ref()
-        .or((!is_of_run).then_some(&default_output))
+        .or((!selects_run).then_some(&default_output))
         .filter(|path| *path != "-");
     // A shell creates an empty file for `squall init > scenario.yaml`.
     let exists = |path: &&PathBuf| path.metadata().is_ok_and(|file| file.len() > 0);
     let is_protected = |path: &&PathBuf| {
         let is_input = path.canonicalize().ok() == file.canonicalize().ok();
         let is_scenario = read_named_file(path).is_ok_and(|text| is_scenario(&text));
-        (is_of_run && is_input) || !is_scenario
+        (selects_run && is_input) || !is_scenario
     };
     if let Some(path) = output.filter(exists).filter(is_protected) {
         return Err(bad_input(format_args!(
@@ -84,7 +84,7 @@ pub(crate) fn init(args: &InitArgs, context: &Context) -> CommandResult {
         )));
     }
     let target = output.unwrap_or(&default_output);
-    let (text, exit) = if is_of_run {
+    let (text, exit) = if selects_run {
         (scenario_of_run(args, file, target, context)?, CommandExit::Passed)
     } else {
         default_scenario(args, file, target, context)?
@@ -151,7 +151,7 @@ fn scenario_of_run(
     testbed.notes().iter().for_each(|note| print_stderr(format_args!("note: {note}")));
     let mut scenario = Scenario::clone(&run.plan.scenario);
     // The file's `expected` and `allow_failure` apply only to its own faults and seed.
-    if args.selection.explore || scenario.seed.is_some_and(|own| own != run.seed) {
+    if args.selection.explore || scenario.seed.is_some_and(|declared| declared != run.seed) {
         scenario.verdict = Verdict::Passed;
         scenario.expected_failures.clear();
         scenario.finding = None;

@@ -21,10 +21,10 @@ pub(crate) fn run(
         context.name()
     ));
     squall_platform_kubernetes::run(plan, &context, options, progress)
-        .map_err(|error| stopped(error, &plan.secrets))
+        .map_err(|error| report_error(error, &plan.secrets))
 }
 
-fn stopped(error: Error, secrets: &Secrets) -> CommandExit {
+fn report_error(error: Error, secrets: &Secrets) -> CommandExit {
     if let Error::Unsupported(problems) = error {
         return reject_input(secrets.masked_errors(problems));
     }

@@ -29,8 +29,8 @@ pub(crate) fn list() -> CommandResult {
         let scenario = OUTAGES.get_file(Path::new(name).join(SCENARIO));
         let text = scenario.and_then(|file| file.contents_utf8()).unwrap_or_default();
         let title = file::title(&name.into(), text).map_err(reject_input)?;
-        let about = title.description.unwrap_or_default().replace('\n', " ");
-        let first = about.split_inclusive(". ").next().unwrap_or_default().trim_end();
+        let description = title.description.unwrap_or_default().replace('\n', " ");
+        let first = description.split_inclusive(". ").next().unwrap_or_default().trim_end();
         table.row(Style::new(), [name, first]);
     }
     check_stdout(table.write(&mut out))?;

@@ -22,8 +22,8 @@ use crate::sweep::progress::SweepProgress;
 const TICK: Duration = Duration::from_millis(500);
 
 /// Returns the requested number of parallel jobs. Default: the number of cores.
-pub(crate) fn jobs(asked: Option<NonZeroUsize>) -> NonZeroUsize {
-    asked.unwrap_or_else(|| std::thread::available_parallelism().unwrap_or(NonZeroUsize::MIN))
+pub(crate) fn jobs(requested: Option<NonZeroUsize>) -> NonZeroUsize {
+    requested.unwrap_or_else(|| std::thread::available_parallelism().unwrap_or(NonZeroUsize::MIN))
 }
 
 /// Runs each item in a child process and returns the outcomes in order. Stops after the first item
@@ -53,20 +53,20 @@ pub(crate) fn run_batch<W, T: Serialize + DeserializeOwned>(
         let mut pool: ChildPool<usize, T> = ChildPool::new(limits);
         let (mut next, mut end) = (0, work.len());
         let mut ended = BTreeMap::new();
-        let is_whole = loop {
+        let is_complete = loop {
             while pool.len() < jobs.get() && next < end {
                 pool.start(next, || run(&work[next]))?;
                 next += 1;
             }
             match pool.wait(Some(Instant::now() + TICK), Some(interrupt.as_fd()))? {
-                PoolEvent::Ended(number, how) => {
-                    if is_last(&how) {
+                PoolEvent::Ended(number, outcome) => {
+                    if is_last(&outcome) {
                         // Let earlier items finish, because one of them may also satisfy `is_last`.
                         end = end.min(number + 1);
                         pool.retain(|number| *number < end);
                     }
                     progress.add_run(true); // failures are reported at the end
-                    ended.insert(number, how);
+                    ended.insert(number, outcome);
                 }
                 PoolEvent::Timeout => {}
                 PoolEvent::Interrupt => break false,
@@ -74,7 +74,7 @@ pub(crate) fn run_batch<W, T: Serialize + DeserializeOwned>(
             }
             progress.show();
         };
-        Ok(is_whole.then(|| ended.into_values().collect()))
+        Ok(is_complete.then(|| ended.into_values().collect()))
     };
     let outcomes = all();
     if !matches!(outcomes, Ok(Some(_))) {

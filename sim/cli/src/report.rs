@@ -80,21 +80,21 @@ impl ReportOutputs {
             (&self.markdown, OutputFormat::MARKDOWN, markdown::write),
             (&self.perfetto, OutputFormat::PERFETTO, perfetto::write),
         ];
-        all.into_iter().filter_map(|(file, format, form)| Some((file.as_deref()?, format, form)))
+        all.into_iter().filter_map(|(file, format, write)| Some((file.as_deref()?, format, write)))
     }
 
     /// Checks before the run that all output files can be written. Prints any error.
     pub(crate) fn check(&self, record: Option<&Path>) -> Result<(), CommandExit> {
         let reports = self.all().map(|(file, format, _)| (file, format));
-        let mut named: Vec<&Path> = Vec::new();
+        let mut paths: Vec<&Path> = Vec::new();
         for (file, format) in reports.chain(record.map(|file| (file, OutputFormat::RECORD))) {
-            if named.contains(&file) {
+            if paths.contains(&file) {
                 let file = file.display();
                 return Err(bad_input(format_args!(
                     "{file}: cannot write two reports to the same file"
                 )));
             }
-            named.push(file);
+            paths.push(file);
             files::check(file, format)?;
         }
         Ok(())
@@ -108,7 +108,7 @@ impl ReportOutputs {
     /// Writes all requested reports. Prints any errors.
     pub(crate) fn write(&self, record: &RunRecord) -> Result<(), CommandExit> {
         let results = self.all();
-        let results = results.map(|(file, _, form)| files::write(file, |out| form(out, record)));
+        let results = results.map(|(file, _, write)| files::write(file, |out| write(out, record)));
         // Continue with the other reports if one fails.
         results.fold(Ok(()), Result::and)
     }

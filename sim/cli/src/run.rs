@@ -66,12 +66,12 @@ pub(crate) fn run(args: &RunArgs, context: &Context) -> CommandResult {
     };
     let run = testbed.plan(args.run.seed).map_err(reject_input)?;
     let (plan, seed) = (&run.plan, run.seed);
-    let of_system = match args.on {
+    let system_warnings = match args.on {
         PlatformKind::Simulation => plan.outline.warnings.as_slice(),
         // These warnings are about emulation, which real platforms do not use.
         PlatformKind::Docker | PlatformKind::Kubernetes => &[],
     };
-    for warning in of_system.iter().chain(&plan.warnings) {
+    for warning in system_warnings.iter().chain(&plan.warnings) {
         output.print_note(format_args!("warning: {warning}"));
     }
     let is_generated = plan.scenario.is_generated();
@@ -115,13 +115,13 @@ pub(crate) fn run(args: &RunArgs, context: &Context) -> CommandResult {
     check(&record)?;
     let summary = record.summary;
     // Point out an outdated `expected`, for example after the failure has been fixed.
-    let is_as_is = args.run.seed.is_none() && !args.run.selection.explore;
-    if is_as_is
+    let is_declared_run = args.run.seed.is_none() && !args.run.selection.explore;
+    if is_declared_run
         && plan.scenario.verdict != Verdict::Passed
-        && let Some(contradiction) = plan.scenario.expected_mismatch(&summary)
+        && let Some(mismatch) = plan.scenario.expected_mismatch(&summary)
     {
         let file = file.display();
-        output.print_note(format_args!("note: {file}: {contradiction}"));
+        output.print_note(format_args!("note: {file}: {mismatch}"));
         if summary.verdict == Verdict::Passed && plan.scenario.seed.is_some() {
             let source = plan.scenario.finding.as_ref().map(|finding| finding.source.as_str());
             output.print_note(format_args!(
@@ -231,7 +231,7 @@ fn run_once(
     let on_signal = partial_log.as_ref().filter(|_| is_simulated);
     let on_signal = on_signal.map(PartialLog::print_on_signal).transpose().map_err(setup_error)?;
     let finish_status = || status.iter().for_each(|status| status.finish());
-    let stopped = |error: RunError| {
+    let report_error = |error: RunError| {
         finish_status();
         print_partial_log();
         print_error(&error);
@@ -251,7 +251,9 @@ fn run_once(
             kubernetes::run(plan, args.context.as_deref(), &options, progress)
                 .inspect_err(|_| print_partial_log())?
         }
-        PlatformKind::Simulation => run.simulate_with(&options, progress, None).map_err(stopped)?,
+        PlatformKind::Simulation => {
+            run.simulate_with(&options, progress, None).map_err(report_error)?
+        }
     };
     drop(on_signal);
     finish_status();
@@ -297,7 +299,7 @@ fn run_once(
     logs.iter().for_each(|logs| logs.print(&record.log));
     if is_simulated && args.reports.need_traces() {
         record.request_traces =
-            run.trace_requests(&record, page::notable(&record)).map_err(stopped)?;
+            run.trace_requests(&record, page::notable(&record)).map_err(report_error)?;
     }
     before_writing();
     if let Some(file) = &args.record {

@@ -44,32 +44,32 @@ pub(crate) struct ResolvedFile {
 }
 
 /// Like [`resolve`], but prints the note.
-pub(crate) fn file(named: &str) -> Result<PathBuf, String> {
-    let ResolvedFile { path, note } = resolve(named)?;
+pub(crate) fn file(argument: &str) -> Result<PathBuf, String> {
+    let ResolvedFile { path, note } = resolve(argument)?;
     note.into_iter().for_each(print_stderr);
     Ok(path)
 }
 
 /// Resolves a FILE argument. A directory resolves to its only scenario, or to its [`system_file`]
 /// if it has no scenario.
-pub(crate) fn resolve(named: &str) -> Result<ResolvedFile, String> {
-    let named = crate::stdin::path(named)?;
-    if !named.exists()
-        && !squall_kubernetes::represents_directory(&named)
-        && let Some(near) = similar_file(&named)
+pub(crate) fn resolve(argument: &str) -> Result<ResolvedFile, String> {
+    let argument = crate::stdin::path(argument)?;
+    if !argument.exists()
+        && !squall_kubernetes::represents_directory(&argument)
+        && let Some(similar) = similar_file(&argument)
     {
-        return Err(format!("there is no such file; did you mean `{}`?", near.display()));
+        return Err(format!("there is no such file; did you mean `{}`?", similar.display()));
     }
-    if !named.is_dir() {
-        return Ok(ResolvedFile { path: named, note: None });
+    if !argument.is_dir() {
+        return Ok(ResolvedFile { path: argument, note: None });
     }
     let mut paths = Vec::new();
-    collect(&named, 0, &mut paths).map_err(|error| error.to_string())?;
+    collect(&argument, 0, &mut paths).map_err(|error| error.to_string())?;
     let is_scenario =
         |path: &&PathBuf| std::fs::read_to_string(path).is_ok_and(|text| file::is_scenario(&text));
     let mut scenarios: Vec<&PathBuf> = paths.iter().filter(is_scenario).collect();
-    let compose = || compose_file(&named);
-    let system = system_file(&named);
+    let compose = || compose_file(&argument);
+    let system = system_file(&argument);
     if matches!(system, Ok(Some(_))) && scenarios.iter().all(|path| is_shrunk(path)) {
         scenarios.clear();
     }
@@ -128,8 +128,8 @@ fn similar_file(missing: &Path) -> Option<PathBuf> {
     let mut names: Vec<String> =
         names.map(|file| file.file_name().to_string_lossy().into()).collect();
     names.sort();
-    let near = nearest(missing.file_name()?.to_str()?, &names)?.to_owned();
-    Some(missing.with_file_name(near))
+    let similar = nearest(missing.file_name()?.to_str()?, &names)?.to_owned();
+    Some(missing.with_file_name(similar))
 }
 
 /// Collects the YAML files under a directory, sorted by name. Skips hidden entries, saved findings,
@@ -185,8 +185,8 @@ pub(crate) fn list(directory: &Path) -> CommandResult {
 fn print(rows: &[[String; 3]]) -> io::Result<()> {
     const STRONG: Style = Style::new().bold();
     let mut table = TextTable::new().unindented().separated_by("  ");
-    for [name, path, about] in rows {
-        table.row(Style::new(), [&format!("{STRONG}{name}{STRONG:#}"), path, about]);
+    for [name, path, description] in rows {
+        table.row(Style::new(), [&format!("{STRONG}{name}{STRONG:#}"), path, description]);
     }
     let mut out = anstream::stdout().lock();
     table.write(&mut out)?;
@@ -194,7 +194,7 @@ fn print(rows: &[[String; 3]]) -> io::Result<()> {
 }
 
 /// Returns the first sentence of a description, limited to its first line.
-fn first_sentence(about: &str) -> &str {
-    let line = about.lines().next().unwrap_or_default();
+fn first_sentence(description: &str) -> &str {
+    let line = description.lines().next().unwrap_or_default();
     line.find(". ").map_or(line, |end| &line[..=end])
 }

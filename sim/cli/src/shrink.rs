@@ -134,8 +134,8 @@ pub(crate) fn minimize<'a>(
     print_problem(&first);
     let signatures = Vec::from_iter(first.failures.iter().map(|one| one.signature.clone()));
     let selected = args.failure.select(&signatures)?.and_then(|signature| {
-        let own = first.failures.iter().find(|one| one.signature.matches(&signature))?;
-        Some(CheckFailure { signature, ..own.clone() })
+        let matching = first.failures.iter().find(|one| one.signature.matches(&signature))?;
+        Some(CheckFailure { signature, ..matching.clone() })
     });
     let Some(failure) = &selected else {
         let verdict = first.verdict.as_str();

@@ -160,7 +160,7 @@ fn open(args: &SweepArgs, context: &Context) -> Result<Vec<SweepScenario>, Comma
         let found = found.filter(|(path, text)| has_variant(args, path, text));
         files.extend(found.map(|(path, _)| (path, false)));
     }
-    let (mut scenarios, mut is_good): (Vec<SweepScenario>, _) = (Vec::new(), true);
+    let (mut scenarios, mut is_valid): (Vec<SweepScenario>, _) = (Vec::new(), true);
     let mut warned = Vec::new();
     let selected = files.into_iter().flat_map(|(path, is_named)| {
         let all =
@@ -179,7 +179,7 @@ fn open(args: &SweepArgs, context: &Context) -> Result<Vec<SweepScenario>, Comma
                 if problems.0.iter().any(|it| it.origin.is_some()) =>
             {
                 reject_project(&path, &context.programs)(problems);
-                is_good = false;
+                is_valid = false;
                 continue;
             }
             Err(error) => return Err(context.reject(&path)(error)),
@@ -189,7 +189,7 @@ fn open(args: &SweepArgs, context: &Context) -> Result<Vec<SweepScenario>, Comma
         if let Some(why) = exclusion_reason(args, &testbed, is_named || is_table) {
             let word = if is_named { "error" } else { "skipped" };
             print_stderr(format_args!("{word}: {file}: {why}"));
-            is_good &= !is_named;
+            is_valid &= !is_named;
             continue;
         }
         for warning in plan.outline.warnings.iter().chain(&plan.warnings) {
@@ -212,7 +212,7 @@ fn open(args: &SweepArgs, context: &Context) -> Result<Vec<SweepScenario>, Comma
             if is_saved { fingerprint::compute(plan, crate::VERSION) } else { Fingerprint::new() };
         scenarios.push(SweepScenario { file, selection, testbed, fingerprint });
     }
-    match (is_good, scenarios.is_empty()) {
+    match (is_valid, scenarios.is_empty()) {
         (true, false) => Ok(scenarios),
         (true, true) => Err(bad_input("no scenario is left to sweep")),
         (false, _) => Err(CommandExit::BadInput),
@@ -241,7 +241,7 @@ fn has_cold_start(plan: &ScenarioPlan) -> bool {
     system.start == StartMode::Cold
         && matches!(system.manifests, SystemManifests::Compose(_))
         && implementations
-            .any(|by| matches!(by, Implementation::Image | Implementation::RealProgram))
+            .any(|it| matches!(it, Implementation::Image | Implementation::RealProgram))
 }
 
 /// Returns true if the file has the requested variant, or if no variant was requested.
@@ -258,8 +258,8 @@ fn exclusion_reason(args: &SweepArgs, testbed: &Testbed, is_named: bool) -> Opti
     if args.selection.explore && !testbed.has_budget() {
         return Some("no phase has an `explore`, so there are no faults to generate");
     }
-    let keeps_failure = testbed.base().scenario.verdict != squall_record::Verdict::Passed;
-    (keeps_failure && !is_named)
+    let expects_failure = testbed.base().scenario.verdict != squall_record::Verdict::Passed;
+    (expects_failure && !is_named)
         .then_some("it reproduces an expected failure of one seed; use `squall run`")
 }
 

@@ -15,7 +15,7 @@ use squall_record::untrusted::one_line;
 use squall_scenario::{ImageLookup, ProgramRegistry, ScenarioPlan, Secrets, file};
 use squall_testbed::Project;
 
-use self::input_kind::{InputKind, ProgramConfig, WHOLE};
+use self::input_kind::{InputKind, MAIN_FILE, ProgramConfig};
 use crate::context::Context;
 use crate::excerpt::reject_project;
 use crate::exit::{CommandExit, CommandResult, bad_input, check_stdout, print_stderr};
@@ -46,12 +46,13 @@ pub(crate) fn validate(
     let (mut reported, mut reported_effects) = (Vec::new(), Vec::new());
     for path in files {
         match validate_and_mask(path, selection, context) {
-            Ok(mut good) => {
-                good.without_effect = take_unreported(good.without_effect, &mut reported_effects);
-                for warning in &good.warnings {
+            Ok(mut report) => {
+                report.without_effect =
+                    take_unreported(report.without_effect, &mut reported_effects);
+                for warning in &report.warnings {
                     print_stderr(format_args!("warning: {warning}"));
                 }
-                check_stdout(print(path, &good))?;
+                check_stdout(print(path, &report))?;
             }
             Err(Diagnostics(problems)) => {
                 let problems = Diagnostics(take_unreported(problems, &mut reported));
@@ -71,7 +72,9 @@ pub(crate) fn supported(program: &str) -> CommandResult {
     let words =
         words.ok_or_else(|| bad_input(format_args!("this build has no emulator for {program}")))?;
     let mut out = anstream::stdout().lock();
-    check_stdout(words.iter().try_for_each(|(word, here)| writeln!(out, "{word:<36} {here}")))?;
+    check_stdout(
+        words.iter().try_for_each(|(word, support)| writeln!(out, "{word:<36} {support}")),
+    )?;
     Ok(CommandExit::Passed)
 }
 
@@ -82,11 +85,11 @@ fn take_unreported<T: Clone + PartialEq>(mut all: Vec<T>, reported: &mut Vec<T>)
     all
 }
 
-fn print(path: &Path, good: &FileReport) -> io::Result<()> {
+fn print(path: &Path, report: &FileReport) -> io::Result<()> {
     let mut out = anstream::stdout().lock();
     let mut write_line = |line: String| writeln!(out, "{}", one_line(&line, usize::MAX));
-    write_line(format!("{}: {}", path.display(), good.what))?;
-    for (directive, origin) in &good.without_effect {
+    write_line(format!("{}: {}", path.display(), report.what))?;
+    for (directive, origin) in &report.without_effect {
         if directive.contains(": ") {
             write_line(format!("{origin}: ignored: {directive}"))?
         } else {
@@ -123,8 +126,8 @@ fn validate_file(
     context: &Context,
 ) -> Result<FileReport, Diagnostics> {
     let (shown, programs) = (path.display().to_string(), &context.programs);
-    let about_file = |message: String| Diagnostic::at(Origin::new(shown.as_str(), 0), message);
-    programs.permissions.source_for_file(path).check_named(path).map_err(about_file)?;
+    let file_error = |message: String| Diagnostic::at(Origin::new(shown.as_str(), 0), message);
+    programs.permissions.source_for_file(path).check_named(path).map_err(file_error)?;
     // With options, a system is validated with the scenario that `squall run` would use.
     let has_options = *selection != Selection::default();
     if kubernetes::represents_directory(path) {
@@ -135,7 +138,7 @@ fn validate_file(
         };
     }
     let text = squall_container::limits::read_named_file(path)
-        .map_err(|error| about_file(format!("cannot read: {error}")))?;
+        .map_err(|error| file_error(format!("cannot read: {error}")))?;
     match InputKind::detect(path, &text) {
         Some(InputKind::Scenario) => {
             let title = file::title(&shown.as_str().into(), &text)?;
@@ -148,16 +151,16 @@ fn validate_file(
         }
         Some(InputKind::Manifests) => manifests(&shown, programs),
         Some(InputKind::Compose) => compose_file(&shown, context),
-        Some(InputKind::Config(sort)) => config(&shown, &text, &sort, programs),
+        Some(InputKind::Config(kind)) => config(&shown, &text, &kind, programs),
         Some(InputKind::Foreign(command)) => {
             let message = "Squall has no emulator for the program that reads this file";
             let help = format!("validate it with `{command} {shown}`");
-            Err(about_file(message.to_owned()).help(help).into())
+            Err(file_error(message.to_owned()).help(help).into())
         }
         None => {
             let help = "expected a scenario, a Compose file, a Kubernetes manifest, a chaos \
                         resource, or an nginx, HAProxy, PostgreSQL or Patroni configuration";
-            Err(about_file("unrecognized file type".to_owned()).help(help).into())
+            Err(file_error("unrecognized file type".to_owned()).help(help).into())
         }
     }
 }
@@ -178,23 +181,23 @@ fn scenario(
         let phases = count(scenario.phases.len(), "phase");
         format!("the scenario {}: {containers}, {phases}, {:?}", scenario.name, plan.timeline.end)
     };
-    let mut good = FileReport { what, without_effect: Vec::new(), warnings: Vec::new() };
+    let mut report = FileReport { what, without_effect: Vec::new(), warnings: Vec::new() };
     if !variants.is_empty() {
-        good.what += &format!(", variants: {}", variants.join(", "));
+        report.what += &format!(", variants: {}", variants.join(", "));
     }
-    good.what += &describe_templates(&project);
-    good.what += describe_unsupported(&plan.outline.unsupported);
-    good.add(plan);
+    report.what += &describe_templates(&project);
+    report.what += describe_unsupported(&plan.outline.unsupported);
+    report.add(plan);
     let mut problems: Vec<Diagnostic> = Vec::new();
     for variant in variants {
         let selection = Selection { variant: Some(variant.clone()), ..selection.clone() };
         match context.project(path, &selection) {
-            Ok(project) => good.add(project.base()),
+            Ok(project) => report.add(project.base()),
             Err(Diagnostics(found)) => drop(take_unreported(found, &mut problems)),
         }
     }
     Diagnostics::check(problems)?;
-    Ok(good)
+    Ok(report)
 }
 
 fn count(number: usize, noun: &str) -> String {
@@ -247,8 +250,8 @@ fn chaos(path: &str, text: &str) -> Result<FileReport, Diagnostics> {
 fn manifests(path: &str, programs: &ProgramRegistry) -> Result<FileReport, Diagnostics> {
     let source = programs.permissions.source_for_file(Path::new(path));
     let manifests = kubernetes::read(&[path.to_owned()], &source)?;
-    let plan = programs.confined_to(&source).with_context(programs.own(), &[], |around| {
-        kubernetes::plan::plan(&manifests, around, &[])
+    let plan = programs.confined_to(&source).with_context(programs.own(), &[], |plan_context| {
+        kubernetes::plan::plan(&manifests, plan_context, &[])
     })?;
     Ok(FileReport {
         what: format!(
@@ -265,8 +268,8 @@ fn compose_file(path: &str, context: &Context) -> Result<FileReport, Diagnostics
     let source = context.programs.permissions.source_for_file(Path::new(path));
     let programs = &context.programs.confined_to(&source);
     let project = compose::read(path, &compose::ComposeOptions { source, ..Default::default() })?;
-    let cluster =
-        programs.with_context(programs.own(), &[], |around| plan::plan(&project, around))?;
+    let cluster = programs
+        .with_context(programs.own(), &[], |plan_context| plan::plan(&project, plan_context))?;
     // A Compose file can be valid even if its default scenario is not.
     let templates = match ScenarioPlan::open(Path::new(path), programs) {
         Ok(plan) => describe_templates(&Project::from_plan(
@@ -291,10 +294,10 @@ fn compose_file(path: &str, context: &Context) -> Result<FileReport, Diagnostics
 fn config(
     path: &str,
     text: &str,
-    sort: &ProgramConfig,
+    kind: &ProgramConfig,
     programs: &ProgramRegistry,
 ) -> Result<FileReport, Diagnostics> {
-    let (what, program) = (sort.what, sort.program);
+    let (what, program) = (kind.what, kind.program);
     let Some(load) = programs.load(program) else {
         let message = format!("cannot validate {what}: this build has no emulator for {program}");
         let problem = Diagnostic::at(Origin::new(path, 0), message);
@@ -303,16 +306,16 @@ fn config(
     // Use an absolute path, because nginx resolves relative paths against its own prefix.
     let directory = std::env::current_dir().unwrap_or_default();
     let absolute = directory.join(path).display().to_string();
-    let args = sort.args.iter().map(|arg| arg.replace("FILE", &absolute));
+    let args = kind.args.iter().map(|arg| arg.replace("FILE", &absolute));
     let mounted = |path: &str, text: &str| {
         let file = MountedFile { shown_as: path.into(), content: text.into() };
         (path.to_owned(), file)
     };
-    let files = sort.whole.map(|whole| {
-        let whole = mounted(WHOLE, &whole.replace("FILE", &absolute));
-        Files::mounted(BTreeMap::from([whole, mounted(&absolute, text)]))
+    let files = kind.main_file.map(|main_file| {
+        let main_file = mounted(MAIN_FILE, &main_file.replace("FILE", &absolute));
+        Files::mounted(BTreeMap::from([main_file, mounted(&absolute, text)]))
     });
-    let launch = ProcessSpec {
+    let spec = ProcessSpec {
         args: args.collect(),
         // The PostgreSQL image requires an authentication setting.
         env: [("POSTGRES_HOST_AUTH_METHOD".to_owned(), "trust".to_owned())].into(),
@@ -320,35 +323,35 @@ fn config(
         ..ProcessSpec::default()
     };
     let prefix = format!("{}/", directory.display());
-    let as_named = |origin: &mut Origin| {
+    let make_relative = |origin: &mut Origin| {
         if let Some(relative) = origin.file.strip_prefix(&prefix) {
             origin.file = relative.into();
         }
     };
     let source = programs.permissions.source_for_file(Path::new(path));
-    let all_as_named = |list: &mut Vec<Diagnostic>| {
+    let rewrite_diagnostics = |list: &mut Vec<Diagnostic>| {
         // A message about an included file can quote its contents.
         for diagnostic in list.iter_mut() {
             if let Some(origin) = diagnostic.origin.clone()
-                && *origin.file != *WHOLE
+                && *origin.file != *MAIN_FILE
                 && let Err(error) = source.check(Path::new(&*origin.file))
             {
                 *diagnostic = Diagnostic::at(origin, error);
             }
         }
         let origins = list.iter_mut().filter_map(|one| one.origin.as_mut());
-        origins.for_each(as_named);
+        origins.for_each(make_relative);
     };
-    let loaded = load.load(&launch).map_err(|Diagnostics(mut problems)| {
-        all_as_named(&mut problems);
+    let loaded = load.load(&spec).map_err(|Diagnostics(mut problems)| {
+        rewrite_diagnostics(&mut problems);
         Diagnostics(problems)
     })?;
-    let mut facts = loaded.info;
-    all_as_named(&mut facts.warnings);
-    for (_, origin) in &mut facts.without_effect {
-        as_named(origin);
+    let mut info = loaded.info;
+    rewrite_diagnostics(&mut info.warnings);
+    for (_, origin) in &mut info.without_effect {
+        make_relative(origin);
     }
-    let names = facts.names_required.iter().map(|(name, _)| name.as_str());
+    let names = info.names_required.iter().map(|(name, _)| name.as_str());
     let names = names.collect::<Vec<_>>().join(", ");
     Ok(FileReport {
         what: if names.is_empty() {
@@ -356,7 +359,7 @@ fn config(
         } else {
             format!("{what}; these names must resolve when it starts: {names}")
         },
-        without_effect: facts.without_effect,
-        warnings: facts.warnings,
+        without_effect: info.without_effect,
+        warnings: info.warnings,
     })
 }

@@ -12,7 +12,7 @@ use super::{CliArgs, child_options};
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
 
 /// The files to scan, as (file name suffix, directory).
-const READ: [(&str, &str); 6] = [
+const SCANNED: [(&str, &str); 6] = [
     ("README.md", ""),
     (".md", "docs/src"),
     (".md", "examples"),
@@ -33,15 +33,15 @@ fn split_args(line: &str) -> Vec<String> {
 }
 
 /// Returns an error if a possibly incomplete command line uses an unknown subcommand or option.
-fn usage_error(named: &str) -> Option<String> {
-    let end = named.find([';', '|', '>']).unwrap_or(named.len());
-    let words = split_args(&named[..end]);
+fn usage_error(mention: &str) -> Option<String> {
+    let end = mention.find([';', '|', '>']).unwrap_or(mention.len());
+    let words = split_args(&mention[..end]);
     let name = words.first().filter(|word| word.starts_with(char::is_alphabetic))?;
     let mut all = CliArgs::command();
     all.build(); // adds the global options to the subcommands
     // `squall outages NAME` accepts the options of `squall run`.
-    let known = if name == "outages" { "run" } else { name };
-    let Some(command) = all.find_subcommand(known) else {
+    let subcommand = if name == "outages" { "run" } else { name };
+    let Some(command) = all.find_subcommand(subcommand) else {
         return (name != "help").then(|| format!("no command `{name}`"));
     };
     let options: BTreeSet<&str> = command
@@ -70,12 +70,12 @@ fn mentioned_commands(text: &str, is_page: bool) -> impl Iterator<Item = &str> {
     })
 }
 
-fn files(directory: &Path, ending: &str, found: &mut Vec<PathBuf>) {
+fn files(directory: &Path, suffix: &str, found: &mut Vec<PathBuf>) {
     for entry in fs::read_dir(directory).unwrap().map(Result::unwrap) {
         let path = entry.path();
         if path.is_dir() {
-            files(&path, ending, found);
-        } else if path.to_str().is_some_and(|path| path.ends_with(ending)) {
+            files(&path, suffix, found);
+        } else if path.to_str().is_some_and(|path| path.ends_with(suffix)) {
             found.push(path);
         }
     }
@@ -105,7 +105,7 @@ fn help_examples_parse_and_their_files_exist() {
     let arguments = commands.iter().flat_map(Command::get_arguments);
     let options: BTreeSet<String> =
         arguments.filter_map(|it| it.get_long()).map(str::to_owned).collect();
-    let mut followed = 0;
+    let mut examples_checked = 0;
     for command in &mut commands {
         let help = command.render_long_help().to_string();
         // Join continuation lines.
@@ -126,37 +126,37 @@ fn help_examples_parse_and_their_files_exist() {
             }
             let parsed = CliArgs::command().try_get_matches_from(words);
             assert!(parsed.is_ok(), "{example}: {}", parsed.unwrap_err());
-            followed += 1;
+            examples_checked += 1;
         }
         let words =
             others.iter().flat_map(|line| line.split([' ', '`', '(', '[', ']', '.', ',', '=']));
-        let named = words.filter_map(|word| word.strip_prefix("--"));
-        for option in named.filter(|word| word.starts_with(char::is_alphabetic)) {
+        let mentioned = words.filter_map(|word| word.strip_prefix("--"));
+        for option in mentioned.filter(|word| word.starts_with(char::is_alphabetic)) {
             assert!(options.contains(option), "{}: --{option}", command.get_name());
         }
     }
-    assert!(followed > 40, "{followed}");
+    assert!(examples_checked > 40, "{examples_checked}");
 }
 
 #[test]
 fn docs_mention_only_existing_commands_and_options() {
-    let mut wrong = Vec::new();
+    let mut errors = Vec::new();
     let mut count = 0;
-    for (ending, directory) in READ {
+    for (suffix, directory) in SCANNED {
         let mut found = Vec::new();
         match directory {
-            "" => found.push(Path::new(ROOT).join(ending)),
-            directory => files(&Path::new(ROOT).join(directory), ending, &mut found),
+            "" => found.push(Path::new(ROOT).join(suffix)),
+            directory => files(&Path::new(ROOT).join(directory), suffix, &mut found),
         }
         for path in found {
             let text = fs::read_to_string(&path).unwrap();
-            for command in mentioned_commands(&text, ending != ".rs") {
+            for command in mentioned_commands(&text, suffix != ".rs") {
                 count += 1;
                 let error = usage_error(command).map(|why| format!("{}: {why}", path.display()));
-                wrong.extend(error);
+                errors.extend(error);
             }
         }
     }
-    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+    assert!(errors.is_empty(), "{}", errors.join("\n"));
     assert!(count > 200, "{count}");
 }

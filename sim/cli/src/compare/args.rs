@@ -93,10 +93,10 @@ pub(crate) struct CompareArgs {
 impl CompareArgs {
     /// Returns the scenario's tolerance, with `--tolerance` applied.
     pub(super) fn tolerance(&self, scenario: &Scenario) -> MetricTolerance {
-        let of_file = scenario.tolerance;
+        let configured = scenario.tolerance;
         MetricTolerance {
-            relative: of_file.relative.0,
-            time_ms: self.tolerance.unwrap_or(of_file.absolute).as_secs_f64() * 1e3,
+            relative: configured.relative.0,
+            time_ms: self.tolerance.unwrap_or(configured.absolute).as_secs_f64() * 1e3,
         }
     }
 }

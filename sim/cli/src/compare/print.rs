@@ -49,9 +49,8 @@ pub(super) fn print(
         }
     } else {
         writeln!(out, "{scenario}: no significant difference over {seeds} seeds")?;
-        let MetricTolerance { relative: part, time_ms } =
-            args.tolerance(&old.testbed.base().scenario);
-        let percent = part * 100.0;
+        let MetricTolerance { relative, time_ms } = args.tolerance(&old.testbed.base().scenario);
+        let percent = relative * 100.0;
         if differences.runs_are_identical {
             writeln!(
                 out,

@@ -16,18 +16,18 @@ pub(super) fn run_all(
     args: &CompareArgs,
     plans: &[(&str, &Testbed)],
 ) -> Result<Vec<Vec<Summary>>, CommandExit> {
-    let of_seed = |seed| (0..plans.len()).map(move |plan| (plan, seed));
-    let work: Vec<(usize, u64)> = args.seeds.range().flat_map(of_seed).collect();
+    let seed_runs = |seed| (0..plans.len()).map(move |plan| (plan, seed));
+    let work: Vec<(usize, u64)> = args.seeds.range().flat_map(seed_runs).collect();
     let limits = ChildLimits { real_time: args.run_timeout, ..ChildLimits::default() };
     let run = |(plan, seed): &(usize, u64)| -> ChildRunResult {
         // A comparison with a real platform is not in a user namespace.
         squall_platform_simulated::become_root();
         ChildRunResult::simulate(plans[*plan].1, *seed)
     };
-    let is_broken = |ended: &ChildOutcome<ChildRunResult>| {
+    let is_error = |ended: &ChildOutcome<ChildRunResult>| {
         !matches!(ended, ChildOutcome::Value(ChildRunResult::Completed(_)))
     };
-    let ended = parallel::run_all(&work, parallel::jobs(args.jobs), limits, run, is_broken)?;
+    let ended = parallel::run_all(&work, parallel::jobs(args.jobs), limits, run, is_error)?;
     let mut runs = vec![Vec::new(); plans.len()];
     for ((plan, seed), ended) in work.into_iter().zip(ended) {
         match ended {

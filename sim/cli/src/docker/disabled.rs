@@ -9,16 +9,17 @@ use squall_scenario::ScenarioPlan;
 
 use crate::exit::{CommandExit, bad_input};
 
-const LEFT_OUT: &str = "this build has no Docker support; `cargo squall` builds with all features";
+const UNSUPPORTED: &str =
+    "this build has no Docker support; `cargo squall` builds with all features";
 
 pub(crate) fn run(
     _: &ScenarioPlan,
     _: &RunOptions,
     _: Arc<dyn ProgressListener>,
 ) -> Result<RunRecord, CommandExit> {
-    Err(bad_input(LEFT_OUT))
+    Err(bad_input(UNSUPPORTED))
 }
 
 pub(crate) fn clean() -> Result<CleanupReport, String> {
-    Err(LEFT_OUT.to_owned())
+    Err(UNSUPPORTED.to_owned())
 }

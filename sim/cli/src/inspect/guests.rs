@@ -109,9 +109,9 @@ impl Output {
     }
 }
 
-fn no_process(place: &str, at_s: f64) -> CommandExit {
+fn no_process(target: &str, at_s: f64) -> CommandExit {
     inconclusive(format_args!(
-        "error: no process of {place} is running at {at_s}s\n  help: select another time with \
+        "error: no process of {target} is running at {at_s}s\n  help: select another time with \
          `--at`; emulators, the stub and Rust services have no process"
     ))
 }

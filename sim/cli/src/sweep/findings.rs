@@ -116,11 +116,12 @@ impl SweepFindings {
             match save(args, failure, old.map(|old| old.path.clone()), summary, context) {
                 Ok(Some(finding)) => {
                     // With `*` in a signature, other findings can match too.
-                    let matching = all.iter_mut().filter(|own| own.is(failure));
-                    let own = matching.min_by_key(|own| own.signature != finding.saved.signature);
-                    if let Some(own) = own {
+                    let matching = all.iter_mut().filter(|tracked| tracked.is(failure));
+                    let tracked =
+                        matching.min_by_key(|tracked| tracked.signature != finding.saved.signature);
+                    if let Some(tracked) = tracked {
                         let saved = finding.status(&TrialTally::default(), summary);
-                        *own = TrackedFinding { status: own.status, ..saved };
+                        *tracked = TrackedFinding { status: tracked.status, ..saved };
                     }
                 }
                 Err(shrink::INTERRUPTED) => break,

@@ -28,8 +28,8 @@ pub(super) fn write(
     let noun = if chosen.len() == 1 { "run" } else { "runs" };
     print_stderr(format_args!("repeating {} {noun} for {}", chosen.len(), file.display()));
     let limits = ChildLimits { real_time: 2 * args.run_timeout, ..args.limits() };
-    let run_one = |place: &usize| -> Option<RunRecord> {
-        let outcome = &not_passed[*place];
+    let run_one = |index: &usize| -> Option<RunRecord> {
+        let outcome = &not_passed[*index];
         let scenario = scenarios.iter().find(|scenario| scenario.has_run(outcome))?;
         let run = scenario.testbed.plan(Some(outcome.seed)).ok()?;
         let replay =
@@ -40,10 +40,10 @@ pub(super) fn write(
         parallel::run_all(&chosen, parallel::jobs(args.jobs), limits, run_one, |_| false)?;
     let mut runs: Vec<NamedRun> = Vec::new();
     let mut run_indices = BTreeMap::new();
-    for (place, ended) in chosen.into_iter().zip(resolved) {
+    for (index, ended) in chosen.into_iter().zip(resolved) {
         if let ChildOutcome::Value(Some(record)) = ended {
-            run_indices.insert(place, runs.len());
-            runs.push(NamedRun { name: format!("seed {}", not_passed[place].seed), record });
+            run_indices.insert(index, runs.len());
+            runs.push(NamedRun { name: format!("seed {}", not_passed[index].seed), record });
         }
     }
     let seeds = match args.seeds_or_default() {

@@ -18,7 +18,7 @@ pub(crate) struct SweepProgress {
     runs: u64,
     not_passed: u64,
     time: Option<Duration>,
-    began: Instant,
+    started: Instant,
     last_printed: Instant,
 }
 
@@ -41,13 +41,13 @@ impl SweepProgress {
             runs: 0,
             not_passed: 0,
             time,
-            began: now,
+            started: now,
             last_printed: now,
         }
     }
 
     pub(crate) fn elapsed(&self) -> Duration {
-        self.began.elapsed()
+        self.started.elapsed()
     }
 
     /// Counts a run that has ended.
@@ -57,15 +57,15 @@ impl SweepProgress {
     }
 
     pub(crate) fn show(&mut self) {
-        let sentence = || self.sentence(self.elapsed());
+        let message = || self.message(self.elapsed());
         match &self.bar {
             Some(bar) => {
                 bar.set_position(self.runs);
-                bar.set_message(sentence());
+                bar.set_message(message());
             }
             // Print nothing until the first run has finished.
             None if self.runs > 0 && self.last_printed.elapsed() >= PLAIN_EVERY => {
-                print_stderr(sentence());
+                print_stderr(message());
                 self.last_printed = Instant::now();
             }
             None => {}
@@ -86,7 +86,7 @@ impl SweepProgress {
         }
     }
 
-    fn sentence(&self, elapsed: Duration) -> String {
+    fn message(&self, elapsed: Duration) -> String {
         let Self { planned, runs, not_passed, time, .. } = *self;
         let mut text = format!("{runs} of {planned} runs");
         if not_passed > 0 {
@@ -97,13 +97,13 @@ impl SweepProgress {
             let left = planned.saturating_sub(runs) as f64 / rate * 60.0;
             let left =
                 time.map_or(left, |time| left.min(time.saturating_sub(elapsed).as_secs_f64()));
-            text += &format!(", {rate:.0} a minute, {} left", span(left));
+            text += &format!(", {rate:.0} a minute, {} left", format_seconds(left));
         }
         text
     }
 }
 
-fn span(seconds: f64) -> String {
+fn format_seconds(seconds: f64) -> String {
     let seconds = seconds.ceil() as u64;
     match (seconds / 3600, seconds / 60 % 60, seconds % 60) {
         (0, 0, seconds) => format!("{seconds} s"),
@@ -121,14 +121,14 @@ mod tests {
         let text = |time| {
             let mut progress = SweepProgress::new(200, time);
             (0..50).for_each(|run| progress.add_run(run >= 2));
-            progress.sentence(Duration::from_secs(30))
+            progress.message(Duration::from_secs(30))
         };
         assert_eq!(text(None), "50 of 200 runs, 2 not passed, 100 a minute, 1 min 30 s left");
         assert_eq!(
             text(Some(Duration::from_secs(40))),
             "50 of 200 runs, 2 not passed, 100 a minute, 10 s left"
         );
-        assert_eq!(SweepProgress::new(200, None).sentence(Duration::ZERO), "0 of 200 runs");
-        assert_eq!(span(7_260.0), "2 h 01 min");
+        assert_eq!(SweepProgress::new(200, None).message(Duration::ZERO), "0 of 200 runs");
+        assert_eq!(format_seconds(7_260.0), "2 h 01 min");
     }
 }

@@ -30,7 +30,7 @@ pub(super) use update::update;
 
 /// Runs `squall sweep --table`.
 pub(super) fn run(args: &SweepArgs, format: TableFormat, context: &Context) -> CommandResult {
-    let (rows, table) = make(args, context)?;
+    let (rows, table) = build(args, context)?;
     let text = match format {
         TableFormat::Text => table::plain(&table),
         TableFormat::Markdown => table::markdown(&table),
@@ -44,7 +44,7 @@ pub(super) fn run(args: &SweepArgs, format: TableFormat, context: &Context) -> C
     Ok(check_expected(&rows, context))
 }
 
-fn make(args: &SweepArgs, context: &Context) -> Result<(Vec<TableRow>, ResultTable), CommandExit> {
+fn build(args: &SweepArgs, context: &Context) -> Result<(Vec<TableRow>, ResultTable), CommandExit> {
     args.seeds.map(options::bounded_seeds).transpose().map_err(bad_input)?;
     let scenarios = super::open(args, context)?;
     let rows = runs::run_all(args, &scenarios)?;

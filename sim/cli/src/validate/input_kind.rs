@@ -23,24 +23,28 @@ pub(super) struct ProgramConfig {
     pub(super) what: &'static str,
     /// If the file is a configuration fragment, the text of a main configuration file that includes
     /// it.
-    pub(super) whole: Option<&'static str>,
+    pub(super) main_file: Option<&'static str>,
 }
 
 /// The path at which a fragment's main configuration file is mounted.
-pub(super) const WHOLE: &str = "/whole";
+pub(super) const MAIN_FILE: &str = "/whole";
 
 const fn config(
     program: &'static str,
     args: &'static [&'static str],
     what: &'static str,
 ) -> ProgramConfig {
-    ProgramConfig { program, args, what, whole: None }
+    ProgramConfig { program, args, what, main_file: None }
 }
 
 const NGINX: ProgramConfig = config("nginx", &["-c", "FILE"], "an nginx configuration");
-const NGINX_PART: ProgramConfig = ProgramConfig {
-    whole: Some("events {}\nhttp { include FILE; }\n"),
-    ..config("nginx", &["-c", WHOLE], "an nginx configuration fragment, for `include` in `http`")
+const NGINX_FRAGMENT: ProgramConfig = ProgramConfig {
+    main_file: Some("events {}\nhttp { include FILE; }\n"),
+    ..config(
+        "nginx",
+        &["-c", MAIN_FILE],
+        "an nginx configuration fragment, for `include` in `http`",
+    )
 };
 const HAPROXY: ProgramConfig = config("haproxy", &["-f", "FILE"], "an HAProxy configuration");
 const POSTGRESQL: ProgramConfig =
@@ -89,7 +93,7 @@ impl InputKind {
             ("scope", Self::Config(PATRONI)),
             ("restapi", Self::Config(PATRONI)),
         ];
-        by_key.into_iter().find(|(key, _)| has(key)).map(|(_, sort)| sort)
+        by_key.into_iter().find(|(key, _)| has(key)).map(|(_, kind)| kind)
     }
 }
 
@@ -97,22 +101,22 @@ impl InputKind {
 fn detect_config_syntax(text: &str) -> Option<ProgramConfig> {
     let lines = text.lines().filter_map(|line| line.split('#').next());
     let lines: Vec<&str> = lines.map(str::trim_end).collect();
-    let begins = |line: &str, words: &[&str]| {
+    let starts_with_any = |line: &str, words: &[&str]| {
         let first = line.split_whitespace().next();
         first.is_some_and(|first| words.contains(&first))
     };
-    let ends = |line: &&str| line.ends_with([';', '{', '}']);
-    let mut others = lines.iter().filter(|line| !ends(line));
-    if others.any(|line| begins(line, &SECTIONS)) {
+    let ends_statement = |line: &&str| line.ends_with([';', '{', '}']);
+    let mut others = lines.iter().filter(|line| !ends_statement(line));
+    if others.any(|line| starts_with_any(line, &SECTIONS)) {
         return Some(HAPROXY);
     }
-    if !lines.iter().any(ends) {
+    if !lines.iter().any(ends_statement) {
         let has_settings = lines.iter().any(|line| line.contains('='));
         return has_settings.then_some(POSTGRESQL);
     }
     let mut lines = lines.iter();
-    let is_whole = lines.any(|line| begins(line, &["http", "events", "stream"]));
-    Some(if is_whole { NGINX } else { NGINX_PART })
+    let is_main_file = lines.any(|line| starts_with_any(line, &["http", "events", "stream"]));
+    Some(if is_main_file { NGINX } else { NGINX_FRAGMENT })
 }
 
 #[cfg(test)]
@@ -122,14 +126,14 @@ mod tests {
     #[test]
     fn file_type_detection_accepts_space_before_colon() {
         let text = "version : '3'\nservices :\n  db: {environment: [A=1]}\n";
-        let sort = InputKind::detect(Path::new("a.txt"), text);
-        assert!(matches!(sort, Some(InputKind::Compose)), "{sort:?}");
+        let kind = InputKind::detect(Path::new("a.txt"), text);
+        assert!(matches!(kind, Some(InputKind::Compose)), "{kind:?}");
     }
 
     #[test]
     fn unrelated_yaml_is_not_detected_as_nginx() {
         let text = "on: push\njobs:\n  all:\n    steps:\n      - run: |\n          f() {\n            echo x;\n          }\n";
-        let sort = InputKind::detect(Path::new(".github/workflows/ci.yml"), text);
-        assert!(sort.is_none(), "{sort:?}");
+        let kind = InputKind::detect(Path::new(".github/workflows/ci.yml"), text);
+        assert!(kind.is_none(), "{kind:?}");
     }
 }

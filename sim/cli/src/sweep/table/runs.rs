@@ -67,16 +67,16 @@ pub(super) fn run_all(
 fn run(testbed: &Testbed, seed: u64, ended: ChildOutcome<Measured>) -> TableRun {
     let scenario = &testbed.base().scenario;
     // If the scenario sets a seed, `expected` applies only to that seed.
-    let is_declared = scenario.seed.is_none_or(|own| own == seed);
-    let mut measures = BTreeMap::new();
+    let is_declared = scenario.seed.is_none_or(|declared| declared == seed);
+    let mut metrics = BTreeMap::new();
     let ended = ended.map(|measured| {
-        measures = measured.counts;
+        metrics = measured.counts;
         measured.result
     });
     let outcome = squall_sweep::outcome(&scenario.name, "", seed, &ended, Duration::ZERO);
     let (fails, contradiction) = match &ended {
         ChildOutcome::Value(ChildRunResult::Completed(summary)) => {
-            add_metrics(&mut measures, summary);
+            add_metrics(&mut metrics, summary);
             let contradiction = is_declared.then(|| scenario.expected_mismatch(summary));
             let contradiction = contradiction.flatten();
             let fails = FailedCheck::from_summary(summary);
@@ -87,5 +87,5 @@ fn run(testbed: &Testbed, seed: u64, ended: ChildOutcome<Measured>) -> TableRun 
     // A table shows the verdict that `squall run` prints.
     let verdict =
         if outcome.verdict.has_passed_checks() { SweepVerdict::Passed } else { outcome.verdict };
-    TableRun { seed, verdict, fails, metrics: measures, contradiction }
+    TableRun { seed, verdict, fails, metrics, contradiction }
 }

@@ -16,7 +16,7 @@ use std::path::Path;
 use clap::Parser;
 use squall_host::{Diagnostic, Origin};
 
-use super::{check_expected, make};
+use super::{build, check_expected};
 use crate::args::{CliArgs, CliCommand};
 use crate::context::Context;
 use crate::exit::{CommandExit, CommandResult, print_stderr, reject_input};
@@ -43,22 +43,22 @@ pub(crate) fn update(path: &Path, args: &SweepArgs, context: &Context) -> Comman
         marked.args.run_timeout = args.run_timeout;
         marked.args.memory_limit = args.memory_limit;
         let overrides = marked.args.selection.files.iter().map(Path::new);
-        for named in marked.args.paths.iter().map(Path::new).chain(overrides) {
-            context.programs.permissions.source_for_file(path).check(named).map_err(|error| {
+        for input in marked.args.paths.iter().map(Path::new).chain(overrides) {
+            context.programs.permissions.source_for_file(path).check(input).map_err(|error| {
                 let origin = Origin::new(shown.as_str(), marked.line);
-                reject_input(Diagnostic::at(origin, format!("{}: {error}", named.display())))
+                reject_input(Diagnostic::at(origin, format!("{}: {error}", input.display())))
             })?;
         }
-        let (rows, table) = make(&marked.args, context)?;
+        let (rows, table) = build(&marked.args, context)?;
         if check_expected(&rows, context) != CommandExit::Passed {
             exit = CommandExit::Failed;
         }
         if rows.iter().flat_map(|row| &row.runs).any(|run| run.verdict.is_simulator_error()) {
             continue;
         }
-        let made = format!("\n{}", squall_report::table::markdown(&table));
-        if made != text[marked.body.clone()] {
-            changed.replace_range(marked.body, &made);
+        let markdown = format!("\n{}", squall_report::table::markdown(&table));
+        if markdown != text[marked.body.clone()] {
+            changed.replace_range(marked.body, &markdown);
             if args.check {
                 exit = CommandExit::Failed;
                 print_stderr(format_args!(
@@ -88,16 +88,16 @@ fn find(file: &str, text: &str) -> Result<Vec<Marked>, Diagnostic> {
     let mut at = 0;
     while let Some(begin) = text[at..].find(BEGIN).map(|begin| at + begin) {
         let line = u32::try_from(text[..begin].lines().count() + 1).unwrap_or(u32::MAX);
-        let bad =
+        let error_at =
             |message: &str, help: &str| Diagnostic::at(Origin::new(file, line), message).help(help);
         let command = begin + BEGIN.len();
         let close = text[command..].find("-->").map(|close| command + close);
-        let close = close.ok_or_else(|| bad("unterminated table comment", "write `-->`"))?;
+        let close = close.ok_or_else(|| error_at("unterminated table comment", "write `-->`"))?;
         let body = close + "-->".len();
         let end = text[body..].find(END).map(|end| body + end);
         let end = end.filter(|end| !text[body..*end].contains(BEGIN));
         let end = end.ok_or_else(|| {
-            bad("the table has no end marker", "write `<!-- /table -->` below it")
+            error_at("the table has no end marker", "write `<!-- /table -->` below it")
         })?;
         let words = text[command..close].split_whitespace();
         let args = match CliArgs::try_parse_from(words).map(|args| args.command) {
@@ -105,12 +105,15 @@ fn find(file: &str, text: &str) -> Result<Vec<Marked>, Diagnostic> {
             Ok(_) => {
                 let help =
                     "write for example `<!-- table: squall sweep --table scenarios/splitdim -->`";
-                return Err(bad("this command does not produce a table", help));
+                return Err(error_at("this command does not produce a table", help));
             }
             Err(error) => {
                 let why = error.to_string();
                 let why = why.lines().next().unwrap_or_default();
-                return Err(bad(&format!("invalid command: {why}"), "see `squall sweep --help`"));
+                return Err(error_at(
+                    &format!("invalid command: {why}"),
+                    "see `squall sweep --help`",
+                ));
             }
         };
         found.push(Marked { line, args, body: body..end });
