@@ -127,24 +127,24 @@ impl Client<'_> {
     /// Sets the JSON path of the response field that identifies the backend, such as
     /// `$.backend_id`.
     #[track_caller]
-    pub fn backend(mut self, place: &str) -> Self {
-        self.client.backend = self.parse_json_path(place);
+    pub fn backend(mut self, path: &str) -> Self {
+        self.client.backend = self.parse_json_path(path);
         self
     }
 
     /// Sets the JSON path of a numeric response field, such as `$.orders`, for invariants that
     /// compare reads with writes.
     #[track_caller]
-    pub fn value(mut self, place: &str) -> Self {
-        self.client.value = self.parse_json_path(place);
+    pub fn value(mut self, path: &str) -> Self {
+        self.client.value = self.parse_json_path(path);
         self
     }
 
     #[track_caller]
-    fn parse_json_path(&mut self, place: &str) -> Option<ResponseExtractor> {
-        let found = ResponseExtractor::json(place);
+    fn parse_json_path(&mut self, path: &str) -> Option<ResponseExtractor> {
+        let found = ResponseExtractor::json(path);
         if found.is_none() {
-            let message = format!("`{place}` is not a valid JSON path");
+            let message = format!("`{path}` is not a valid JSON path");
             self.problem(&message, "write `$.backend_id` for the key `backend_id` of the response");
         }
         found
@@ -165,14 +165,14 @@ pub(crate) fn client(
 ) -> file::ScenarioClient {
     // A placeholder from RFC 5737's documentation range. It is used only if the URL is invalid, so
     // no run sees it.
-    let nowhere =
+    let placeholder =
         HttpUrl { is_https: false, host: "192.0.2.1".to_owned(), port: 80, path: "/".to_owned() };
     let target = match HttpUrl::parse(url) {
         Ok(target) => target,
         Err(why) => {
             let message = format!("`{url}` is not a valid client URL: {why}");
             report_error(problems, &message, "write for example http://api/");
-            nowhere
+            placeholder
         }
     };
     let request = FlowRequest::new(Method::GET, located(target));

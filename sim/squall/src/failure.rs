@@ -9,7 +9,7 @@ use squall_report::replay::short_hash;
 use squall_report::text::TextReport;
 
 use crate::Fault;
-use crate::seeds::{ONE, TRACE};
+use crate::seeds::{SEED, TRACE};
 
 /// The reason that a test failed. Its `Display` output is a complete report.
 #[derive(Debug, thiserror::Error)]
@@ -31,14 +31,14 @@ pub enum Failure {
 pub struct Failed {
     /// The name of the test.
     pub test: String,
-    pub(crate) about: Option<String>,
+    pub(crate) description: Option<String>,
     /// The seed of the run.
     pub seed: u64,
     /// The run record, or the error that prevented one, such as a panic in the simulator.
     pub cause: Result<RunRecord, String>,
     /// How the run's result differs from the scenario file's `expected` result, if the file
     /// specifies one.
-    pub(crate) declared: Option<String>,
+    pub(crate) mismatch: Option<String>,
     /// The faults of the run, excluding the steps of a scenario file. After proptest's shrinking,
     /// and in the output of [`crate::Test::run`], this is reduced to the faults needed for the
     /// failure. With a test template, generated faults are only in the record.
@@ -68,7 +68,7 @@ impl Replay {
         package: Option<&str>,
         thread: Option<&str>,
     ) -> Self {
-        let seed = seed.map(|seed| format!("{ONE}={seed} "));
+        let seed = seed.map(|seed| format!("{SEED}={seed} "));
         let trace = trace_hash.and_then(short_hash).map(|digits| format!("{TRACE}={digits} "));
         let package = package.map(|name| format!(" -p {name}"));
         let test = thread.filter(|name| *name != "main");
@@ -99,7 +99,7 @@ impl Failed {
     /// Renders the run report as `squall run` prints it.
     fn text(&self) -> io::Result<Vec<u8>> {
         let mut text = TextReport::new(Vec::new());
-        text.head(&self.test, self.about.as_deref(), self.seed)?;
+        text.head(&self.test, self.description.as_deref(), self.seed)?;
         match &self.cause {
             Ok(record) => {
                 for view in record.views() {
@@ -114,8 +114,8 @@ impl Failed {
             }
             Err(error) => text.note("no result", error)?,
         }
-        if let Some(declared) = &self.declared {
-            text.note("scenario file", declared)?;
+        if let Some(mismatch) = &self.mismatch {
+            text.note("scenario file", mismatch)?;
         }
         if !self.faults.is_empty() {
             let faults = self.faults.iter();

@@ -135,10 +135,10 @@ pub fn all_links(names: impl Names) -> Links {
     Links { from: None, to: Some(all(names)), both_ways: true }
 }
 
-/// Selects the links from `from` to `towards`, in that direction only.
+/// Selects the links from `from` to `to`, in that direction only.
 #[track_caller]
-pub fn one_way(from: impl Names, towards: impl Names) -> Links {
-    Links { from: Some(all(from)), to: Some(all(towards)), both_ways: false }
+pub fn one_way(from: impl Names, to: impl Names) -> Links {
+    Links { from: Some(all(from)), to: Some(all(to)), both_ways: false }
 }
 
 impl Fault {
@@ -151,8 +151,8 @@ impl Fault {
 
     /// Heals the fault after this duration. Default: it is never healed.
     #[must_use]
-    pub fn lasting(mut self, lasts: Duration) -> Self {
-        self.step.duration = Some(lasts);
+    pub fn lasting(mut self, duration: Duration) -> Self {
+        self.step.duration = Some(duration);
         self
     }
 
@@ -168,14 +168,9 @@ impl Fault {
 }
 
 #[track_caller]
-fn fault(act: StepAction) -> Fault {
-    let step = ScenarioStep {
-        line: here().line,
-        at: Duration::ZERO,
-        when: None,
-        action: act,
-        duration: None,
-    };
+fn fault(action: StepAction) -> Fault {
+    let step =
+        ScenarioStep { line: here().line, at: Duration::ZERO, when: None, action, duration: None };
     Fault { step, is_generated: false }
 }
 
@@ -200,7 +195,7 @@ impl fmt::Display for Fault {
             at,
             when: None,
             action: StepAction::Fault(fault, targets),
-            duration: lasts,
+            duration,
             ..
         } = &self.step
         else {
@@ -215,9 +210,9 @@ impl fmt::Display for Fault {
             Reset => write!(f, "reset({links})")?,
             Link(faults) => match faults[..] {
                 [LinkFault::Cut] => write!(f, "partition({links})")?,
-                [LinkFault::Loss(PacketLoss::Random(chance))] => {
+                [LinkFault::Loss(PacketLoss::Random(loss))] => {
                     // Round away the floating-point error of the division.
-                    let percent = (chance.probability * 1e8).round() / 1e6;
+                    let percent = (loss.probability * 1e8).round() / 1e6;
                     write!(f, "loss({percent:?}, {links})")?;
                 }
                 [LinkFault::Latency(LinkDelay { latency, jitter, .. })] => {
@@ -230,8 +225,8 @@ impl fmt::Display for Fault {
         if !at.is_zero() {
             write!(f, ".at({})", Code(at))?;
         }
-        match lasts {
-            Some(lasts) => write!(f, ".lasting({})", Code(lasts)),
+        match duration {
+            Some(duration) => write!(f, ".lasting({})", Code(duration)),
             None => Ok(()),
         }
     }

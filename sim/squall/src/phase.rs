@@ -87,7 +87,7 @@ impl Phase<'_> {
 }
 
 /// Returns a phase without steps or expectations.
-pub(crate) fn phase(name: &str, lasts: Duration, line: u32) -> file::ScenarioPhase {
-    let phase = file::ScenarioPhase::new(name, PhaseLength::For(lasts));
+pub(crate) fn phase(name: &str, duration: Duration, line: u32) -> file::ScenarioPhase {
+    let phase = file::ScenarioPhase::new(name, PhaseLength::For(duration));
     file::ScenarioPhase { name: Located { line, ..phase.name }, ..phase }
 }

@@ -64,9 +64,9 @@ impl Test {
         // a duplicate error.
         if self.directory.is_some() || !self.services.is_empty() {
             match ScenarioPlan::with(scenario, manifest, workloads, programs) {
-                Ok(made) => {
-                    self.check_programs(&made, &mut problems);
-                    plan = Some(made);
+                Ok(planned) => {
+                    self.check_programs(&planned, &mut problems);
+                    plan = Some(planned);
                 }
                 Err(Diagnostics(more)) => problems.extend(more),
             }
@@ -121,10 +121,10 @@ impl Test {
         if scenario.phases.is_empty() {
             let ends = self.faults.iter().map(|(_, fault)| fault.end());
             let quiet = ends.max().unwrap_or_default() + QUIET;
-            let lasts = self.lasts.unwrap_or(quiet);
-            let phase = phase::phase("main", lasts, start.line);
+            let duration = self.duration.unwrap_or(quiet);
+            let phase = phase::phase("main", duration, start.line);
             scenario.phases.push(phase);
-        } else if self.lasts.is_some() {
+        } else if self.duration.is_some() {
             let help = "remove `duration`: the phases determine it";
             report_error(&start, "a test cannot have both phases and a duration".to_owned(), help);
         }
@@ -144,8 +144,8 @@ impl Test {
                 continue;
             }
             let mut step = fault.step.clone();
-            for (phase, lasts) in scenario.phases.iter_mut().zip(&lengths) {
-                match step.at.checked_sub(*lasts) {
+            for (phase, duration) in scenario.phases.iter_mut().zip(&lengths) {
+                match step.at.checked_sub(*duration) {
                     Some(later) => step.at = later,
                     None => {
                         phase.steps.push(step);

@@ -124,16 +124,16 @@ impl Test {
             print!("{}", squall_report::text::log(&record.log));
         }
         let summary = cause.as_ref().ok().map(|record| &record.summary);
-        let contradiction = summary.and_then(|summary| self.contradiction(summary));
+        let mismatch = summary.and_then(|summary| self.mismatch(summary));
         let replay = Replay::for_current_test(Some(seed), summary.map(|it| &*it.trace_hash));
         match cause {
-            Ok(record) if contradiction.is_none() => Ok(record),
+            Ok(record) if mismatch.is_none() => Ok(record),
             cause => Err(Failure::Seed(Box::new(Failed {
                 test: self.scenario.name.clone(),
-                about: self.scenario.description.clone(),
+                description: self.scenario.description.clone(),
                 seed,
                 cause,
-                declared: contradiction.filter(|_| self.scenario.verdict != Verdict::Passed),
+                mismatch: mismatch.filter(|_| self.scenario.verdict != Verdict::Passed),
                 faults: faults
                     .iter()
                     .map(|(_, fault)| fault.clone())
@@ -146,7 +146,7 @@ impl Test {
 
     /// Describes how a run's result differs from the expected one. A run must pass, unless the
     /// scenario file expects something else for this seed.
-    fn contradiction(&self, summary: &Summary) -> Option<String> {
+    fn mismatch(&self, summary: &Summary) -> Option<String> {
         let is_declared = self.scenario.seed.is_none_or(|seed| seed == summary.seed);
         if is_declared {
             self.scenario.expected_mismatch(summary)
@@ -184,13 +184,13 @@ impl Test {
     /// Shrinks a failure by removing the faults that are not needed to reproduce it. The other
     /// reductions of `squall shrink` would change parts of the test that the output does not show.
     fn shrink_faults(&self, programs: &ProgramRegistry, failed: Box<Failed>) -> Box<Failed> {
-        let Some(breach) = breaches(&failed).into_iter().next() else {
+        let Some(signature) = signatures(&failed).into_iter().next() else {
             return failed;
         };
-        let (began, all) = (Instant::now(), failed.faults.clone());
+        let (started, all) = (Instant::now(), failed.faults.clone());
         let mut smallest = failed;
         minimize(all.len(), |kept| {
-            if began.elapsed() > SHRINK_TIME_MAX {
+            if started.elapsed() > SHRINK_TIME_MAX {
                 return false;
             }
             let located = |fault: &Fault| {
@@ -199,7 +199,7 @@ impl Test {
             let faults = Vec::from_iter(kept.iter().map(|index| located(&all[*index])));
             let testbed = self.testbed(programs, &faults, false);
             match testbed.and_then(|testbed| self.run_seed(&testbed, &faults, smallest.seed)) {
-                Err(Failure::Seed(failed)) if breaches(&failed).contains(&breach) => {
+                Err(Failure::Seed(failed)) if signatures(&failed).contains(&signature) => {
                     // The command replays the run with all faults.
                     *smallest = Failed { replay: smallest.replay.clone(), ..*failed };
                     true
@@ -239,7 +239,7 @@ fn check_trace(result: &Result<RunRecord, Failure>) {
     }
 }
 
-fn breaches(failed: &Failed) -> Vec<Signature> {
+fn signatures(failed: &Failed) -> Vec<Signature> {
     let record = failed.cause.as_ref();
     record.map_or(Vec::new(), |record| Signature::all(&record.summary))
 }

@@ -8,11 +8,11 @@ use squall_host::Diagnostic;
 pub(crate) const DEFAULT: Range<u64> = 0..10;
 
 /// Environment variable that selects one seed, to replay a failure.
-pub(crate) const ONE: &str = "SQUALL_SEED";
+pub(crate) const SEED: &str = "SQUALL_SEED";
 /// Environment variable with the first digits of the trace hash that a replay expects.
 pub(crate) const TRACE: &str = "SQUALL_TRACE";
 /// Environment variable that selects a range of seeds.
-pub(crate) const MANY: &str = "SQUALL_SEEDS";
+pub(crate) const SEEDS: &str = "SQUALL_SEEDS";
 
 /// A single seed or a range of seeds.
 pub trait SeedSource {
@@ -41,17 +41,18 @@ impl SeedSource for RangeInclusive<u64> {
 
 /// Returns the seeds to run. `env` looks up an environment variable.
 pub(crate) fn select(
-    of_test: Range<u64>,
+    default: Range<u64>,
     env: impl Fn(&str) -> Option<String>,
 ) -> Result<Range<u64>, Diagnostic> {
-    if let Some(text) = env(ONE) {
+    if let Some(text) = env(SEED) {
         let seed: Option<u64> = text.trim().parse().ok();
         return seed.map(SeedSource::range).ok_or_else(|| {
-            Diagnostic::new(format!("invalid seed in {ONE}={text}")).help(format!("write {ONE}=17"))
+            Diagnostic::new(format!("invalid seed in {SEED}={text}"))
+                .help(format!("write {SEED}=17"))
         });
     }
-    let Some(text) = env(MANY) else {
-        return Ok(of_test);
+    let Some(text) = env(SEEDS) else {
+        return Ok(default);
     };
     let range = text.trim().split_once("..").and_then(|(first, end)| {
         let first: u64 = first.parse().ok()?;
@@ -61,8 +62,8 @@ pub(crate) fn select(
         }
     });
     range.filter(|range| !range.is_empty()).ok_or_else(|| {
-        Diagnostic::new(format!("invalid seed range in {MANY}={text}"))
-            .help(format!("write {MANY}=0..1000; {ONE}=17 runs a single seed"))
+        Diagnostic::new(format!("invalid seed range in {SEEDS}={text}"))
+            .help(format!("write {SEEDS}=0..1000; {SEED}=17 runs a single seed"))
     })
 }
 
@@ -71,23 +72,23 @@ mod tests {
     use super::*;
 
     fn with(key: &str, value: &str) -> Result<Range<u64>, Diagnostic> {
-        select(3..5, |asked| (asked == key).then(|| value.to_owned()))
+        select(3..5, |name| (name == key).then(|| value.to_owned()))
     }
 
     #[test]
     fn environment_variables_override_the_seeds_set_in_the_test() {
         assert_eq!(with("", "").unwrap(), 3..5);
-        assert_eq!(with(ONE, "17").unwrap(), 17..18);
-        assert_eq!(with(MANY, "0..1000").unwrap(), 0..1000);
-        assert_eq!(with(MANY, " 1..=3 ").unwrap(), 1..4);
-        let both = select(3..5, |key| Some(if key == ONE { "2" } else { "0..9" }.to_owned()));
+        assert_eq!(with(SEED, "17").unwrap(), 17..18);
+        assert_eq!(with(SEEDS, "0..1000").unwrap(), 0..1000);
+        assert_eq!(with(SEEDS, " 1..=3 ").unwrap(), 1..4);
+        let both = select(3..5, |key| Some(if key == SEED { "2" } else { "0..9" }.to_owned()));
         assert_eq!(both.unwrap(), 2..3);
     }
 
     #[test]
     fn invalid_seed_variable_is_rejected_with_help() {
         for (key, bad) in
-            [(ONE, "x"), (ONE, "-1"), (ONE, ""), (MANY, "7"), (MANY, "5..5"), (MANY, "a..b")]
+            [(SEED, "x"), (SEED, "-1"), (SEED, ""), (SEEDS, "7"), (SEEDS, "5..5"), (SEEDS, "a..b")]
         {
             let error = with(key, bad).unwrap_err().to_string();
             assert!(error.contains(&format!(" in {key}={bad}")), "{error}");

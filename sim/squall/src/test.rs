@@ -49,7 +49,7 @@ pub struct Test {
     pub(crate) services: Vec<compose::ComposeService>,
     pub(crate) programs: BTreeMap<String, (Origin, ProgramLoader)>,
     pub(crate) faults: Vec<(Origin, Fault)>,
-    pub(crate) lasts: Option<Duration>,
+    pub(crate) duration: Option<Duration>,
     pub(crate) workloads: Vec<(Located<String>, AsyncWork)>,
     pub(crate) checks: Vec<(String, RunCheck)>,
     pub(crate) seeds: Range<u64>,
@@ -165,7 +165,7 @@ impl Test {
             services: Vec::new(),
             programs: BTreeMap::new(),
             faults: Vec::new(),
-            lasts: None,
+            duration: None,
             workloads: Vec::new(),
             checks: Vec::new(),
             seeds: seeds::DEFAULT,
@@ -175,8 +175,8 @@ impl Test {
     }
 
     /// Sets a short description for the test's report.
-    pub fn description(&mut self, about: &str) -> &mut Self {
-        self.scenario.description = Some(about.to_owned());
+    pub fn description(&mut self, description: &str) -> &mut Self {
+        self.scenario.description = Some(description.to_owned());
         self
     }
 
@@ -313,17 +313,17 @@ impl Test {
     }
 
     /// Sets the duration of a test without phases. Default: until 10s after the last fault ends.
-    pub fn duration(&mut self, lasts: Duration) -> &mut Self {
-        self.lasts = Some(lasts);
+    pub fn duration(&mut self, duration: Duration) -> &mut Self {
+        self.duration = Some(duration);
         self
     }
 
     /// Appends a phase and returns a builder for the expectations on its requests.
     #[track_caller]
-    pub fn phase(&mut self, name: &str, lasts: Duration) -> Phase<'_> {
+    pub fn phase(&mut self, name: &str, duration: Duration) -> Phase<'_> {
         let phases = &mut self.scenario.phases;
         let index = phases.len();
-        phases.push(phase::phase(name, lasts, here().line));
+        phases.push(phase::phase(name, duration, here().line));
         Phase { phase: &mut phases[index], problems: &mut self.problems }
     }
 
@@ -373,8 +373,8 @@ fn directory(file: &Path) -> PathBuf {
 /// Returns the caller's source location.
 #[track_caller]
 pub(crate) fn here() -> Origin {
-    let place = Location::caller();
-    Origin::new(place.file(), place.line())
+    let location = Location::caller();
+    Origin::new(location.file(), location.line())
 }
 
 /// Attaches the caller's line number to a value.

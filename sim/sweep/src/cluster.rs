@@ -143,7 +143,7 @@ impl ClusterSweep {
             pool.finish();
             return Ok(None);
         };
-        scenarios.iter_mut().zip(fingerprints).for_each(|(it, own)| it.fingerprint = own);
+        scenarios.iter_mut().zip(fingerprints).for_each(|(it, actual)| it.fingerprint = actual);
         Ok(Some(pool))
     }
 }

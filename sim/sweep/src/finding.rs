@@ -48,10 +48,10 @@ impl Finding {
         file: &Scenario,
         source: &SweepScenario,
     ) -> Result<Option<Self>, OpenError> {
-        let is_own = |it: &SavedFinding| {
+        let is_of_source = |it: &SavedFinding| {
             it.source == file_name(source) && it.variant == source.selection.variant
         };
-        let Some(saved) = file.finding.clone().filter(is_own) else { return Ok(None) };
+        let Some(saved) = file.finding.clone().filter(is_of_source) else { return Ok(None) };
         let shifted = source.testbed.with_shifted_steps()?.map(|testbed| SweepScenario {
             file: source.file.clone(),
             selection: Selection { shift_steps: true, ..source.selection.clone() },
@@ -194,8 +194,8 @@ impl Finding {
         let label = self.source.label();
         let failures = failures.iter().filter(|it| it.label() == label && !self.is(it));
         let signatures = failures.filter_map(|failure| failure.signature.as_ref());
-        let own = signatures.filter(|signature| self.has_check(&signature.check));
-        own.chain(&trials.other_failures).cloned().collect()
+        let same_check = signatures.filter(|signature| self.has_check(&signature.check));
+        same_check.chain(&trials.other_failures).cloned().collect()
     }
 
     fn has_signature(&self, signature: &Signature) -> bool {

@@ -78,8 +78,8 @@ pub fn run(
     interrupt: BorrowedFd<'_>,
     mut on_update: impl FnMut(SweepUpdate<'_>) -> ControlFlow<()>,
 ) -> Result<SweepEnding, String> {
-    let began = Instant::now();
-    let is_late = || settings.time.is_some_and(|time| began.elapsed() >= time);
+    let started = Instant::now();
+    let is_late = || settings.time.is_some_and(|time| started.elapsed() >= time);
     let mut ready = BTreeMap::new();
     let (mut next, mut reported, mut end) = (range.start, range.start, range.end);
     let mut ending = SweepEnding::Complete;
@@ -115,9 +115,9 @@ pub fn run(
             PoolEvent::Empty => return Ok(ending),
         }
         // After an interrupt, missing outcomes never arrive, so report the remaining ones.
-        let is_over = matches!(ending, SweepEnding::Interrupted);
+        let is_interrupted = matches!(ending, SweepEnding::Interrupted);
         while let Some(entry) = ready.first_entry()
-            && (*entry.key() == reported || is_over)
+            && (*entry.key() == reported || is_interrupted)
         {
             let (number, (ended, wall)) = entry.remove_entry();
             reported = number + 1;
@@ -127,7 +127,7 @@ pub fn run(
                 return Ok(SweepEnding::Interrupted);
             }
         }
-        if is_over {
+        if is_interrupted {
             return Ok(ending);
         }
     }

@@ -95,10 +95,10 @@ impl ShardMerger {
     fn merge_fingerprints(&self, summary: &mut SweepSummary) -> Vec<String> {
         let (mut first, mut warnings) = (BTreeMap::new(), Vec::new());
         for (shard, part) in &self.summaries {
-            for (label, own) in &part.fingerprints {
-                let (other, expected) = *first.entry(label).or_insert((shard, own));
+            for (label, actual) in &part.fingerprints {
+                let (other, expected) = *first.entry(label).or_insert((shard, actual));
                 summary.fingerprints.insert(label.clone(), expected.clone());
-                let differences = fingerprint::differences(expected, own).join("\n    ");
+                let differences = fingerprint::differences(expected, actual).join("\n    ");
                 let attempt = if other == shard { "another attempt of " } else { "" };
                 if !differences.is_empty() {
                     warnings.push(format!(

@@ -127,14 +127,14 @@ fn findings(summary: &Summary) -> Vec<SweepFinding> {
         let text = summary.unsupported.join("\n");
         return vec![SweepFinding { kind, name, text, signature: None }];
     }
-    let against = match summary.verdict {
+    let deciding = match summary.verdict {
         Verdict::Passed => return Vec::new(),
         Verdict::Failed => Some(false),
         Verdict::Inconclusive => None,
     };
     let expectations = summary.phases.iter().flat_map(|phase| {
-        let against = phase.expectations.iter().filter(move |one| one.passed == against);
-        against.map(|one| SweepFinding {
+        let deciding = phase.expectations.iter().filter(move |one| one.passed == deciding);
+        deciding.map(|one| SweepFinding {
             kind: FindingKind::Expectation,
             name: format!("{} in `{}`", one.what, phase.name),
             text: format!("expected {}, was {}", one.expected, one.actual),
@@ -143,8 +143,8 @@ fn findings(summary: &Summary) -> Vec<SweepFinding> {
             }),
         })
     });
-    let against = summary.invariants.iter().filter(|one| one.passed == against);
-    let invariants = against.map(|one| SweepFinding {
+    let deciding = summary.invariants.iter().filter(|one| one.passed == deciding);
+    let invariants = deciding.map(|one| SweepFinding {
         kind: if one.property.is_some() { FindingKind::Property } else { FindingKind::Invariant },
         name: one.name.clone(),
         text: one.message(),

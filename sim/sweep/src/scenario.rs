@@ -53,14 +53,14 @@ impl SweepScenario {
         wall: Duration,
     ) -> SweepOutcome {
         let plan = self.testbed.base();
-        let known = plan.scenario.allow_failure.as_ref().filter(|known| match ended {
-            ChildOutcome::Value(ChildRunResult::Completed(summary)) => known.explains(summary),
+        let allowed = plan.scenario.allow_failure.as_ref().filter(|allowed| match ended {
+            ChildOutcome::Value(ChildRunResult::Completed(summary)) => allowed.explains(summary),
             _ => false,
         });
         let mut outcome = SweepOutcome {
             selection: self.selection.clone(),
             containers: ReplacedContainers::new(&plan.outline.containers),
-            allow_failure: known
+            allow_failure: allowed
                 .map(|it| FailureAllowance { rate: it.rate.0, reason: it.reason.clone() }),
             ..outcome(&printable(&plan.scenario.name), &self.file, seed, ended, wall)
         };

@@ -29,7 +29,7 @@ pub(crate) fn run<T: Serialize + DeserializeOwned>(
     let (sender, receiver) = UnixDatagram::pair().map_err(|error| error.to_string())?;
     let nonblocking = sender.set_nonblocking(true).and(receiver.set_nonblocking(true));
     nonblocking.map_err(|error| error.to_string())?;
-    let (sender, began) = (Arc::new(sender), Instant::now());
+    let (sender, start) = (Arc::new(sender), Instant::now());
     let work = || {
         // A test, or a command for a real platform, is not in a user namespace.
         squall_platform_simulated::become_root();
@@ -43,7 +43,7 @@ pub(crate) fn run<T: Serialize + DeserializeOwned>(
         while let Ok(length @ 1..) = receiver.recv(&mut buffer) {
             (percent, activity) = (buffer[0], String::from_utf8_lossy(&buffer[1..length]).into());
         }
-        frontend.show_status(Some((began.elapsed(), percent, &activity)));
+        frontend.show_status(Some((start.elapsed(), percent, &activity)));
     };
     let mut pool = ChildPool::new(LIMITS);
     let outcome = match pool.start((), work) {

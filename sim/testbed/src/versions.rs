@@ -15,7 +15,7 @@ use squall_scenario::{ManifestSource, ProgramRegistry, ScenarioPlan};
 use crate::{DefaultScenario, Frontend, OpenError, Project, Testbed, project};
 
 /// Maximum number of paths listed in an error message.
-const NAMED_MAX: usize = 12;
+const LISTED_MAX: usize = 12;
 
 /// The scenario, planned with one of the two configuration versions being compared.
 pub struct ScenarioVersion {
@@ -57,15 +57,15 @@ pub fn open_versions(
     };
     // The current files may be invalid; planning only needs to reveal which files are read.
     let boundary = ProjectBoundary::new(directory, &programs.permissions.paths);
-    let now = FileSource::default().confined(boundary.clone());
-    let planned = plan(&now);
-    let place = match place(now.files_read().keys(), old, new) {
-        Ok(place) => place,
+    let current = FileSource::default().confined(boundary.clone());
+    let planned = plan(&current);
+    let replaced_path = match replaced_path(current.files_read().keys(), old, new) {
+        Ok(replaced_path) => replaced_path,
         Err(unknown) => return Err(planned.err().unwrap_or_else(|| unknown.into()).into()),
     };
     let version = |path: &Path| {
-        let source = FileSource::with_substitute(&place, path)
-            .map_err(|error| Diagnostics::from(at(&place, error.to_string())))?
+        let source = FileSource::with_substitute(&replaced_path, path)
+            .map_err(|error| Diagnostics::from(at(&replaced_path, error.to_string())))?
             .confined(boundary.clone());
         let plan = plan(&source).map_err(|Diagnostics(mut problems)| {
             let origins = problems.iter_mut().filter_map(|one| one.origin.as_mut());
@@ -81,7 +81,7 @@ pub fn open_versions(
         let testbed = Testbed::open(project)?;
         Ok::<_, OpenError>(ScenarioVersion {
             name: path.display().to_string(),
-            replaced_path: place.display().to_string(),
+            replaced_path: replaced_path.display().to_string(),
             testbed,
             source,
         })
@@ -103,17 +103,18 @@ fn check(old: &Path, new: &Path) -> Result<(), Diagnostics> {
     let missing = [old, new].into_iter().filter(|path| !path.exists());
     let missing = missing.map(|path| at(path, "no such file or directory"));
     Diagnostics::check(missing.collect())?;
-    let [was, is] = [old, new].map(|path| if path.is_dir() { "directory" } else { "file" });
-    if was == is {
+    let [old_kind, new_kind] =
+        [old, new].map(|path| if path.is_dir() { "directory" } else { "file" });
+    if old_kind == new_kind {
         Ok(())
     } else {
-        Err(at(new, format!("a {is}, but {} is a {was}", old.display())).into())
+        Err(at(new, format!("a {new_kind}, but {} is a {old_kind}", old.display())).into())
     }
 }
 
 /// Returns the path at which the system reads the compared configuration: `old` or `new` if the
 /// system reads one of them, and otherwise a path with the same file name.
-fn place<'a>(
+fn replaced_path<'a>(
     read: impl Iterator<Item = &'a String> + Clone,
     old: &Path,
     new: &Path,
@@ -125,7 +126,7 @@ fn place<'a>(
     };
     let named: Vec<&Path> = [old, new].into_iter().filter(is_read).collect();
     match named[..] {
-        [place] => return Ok(place.to_owned()),
+        [replaced_path] => return Ok(replaced_path.to_owned()),
         [_, _] => {
             let message = format!(
                 "the system under test uses both this configuration file and {other_version}, \
@@ -139,22 +140,22 @@ fn place<'a>(
     }
     let names = [old.file_name(), new.file_name()];
     let paths = read.clone().flat_map(|file| Path::new(file).ancestors());
-    let called: BTreeSet<&Path> = paths
+    let same_name: BTreeSet<&Path> = paths
         .filter(|path| path.file_name().is_some() && names.contains(&path.file_name()))
         .filter(|path| path.is_dir() == old.is_dir())
         .collect();
-    let called: Vec<&Path> = called.into_iter().collect();
+    let same_name: Vec<&Path> = same_name.into_iter().collect();
     let list = |paths: &[&Path]| {
-        let shown = paths.iter().take(NAMED_MAX);
+        let shown = paths.iter().take(LISTED_MAX);
         let shown: Vec<String> = shown.map(|path| path.display().to_string()).collect();
-        let more = paths.len().saturating_sub(NAMED_MAX);
+        let more = paths.len().saturating_sub(LISTED_MAX);
         match more {
             0 => shown.join(", "),
             more => format!("{} and {more} more", shown.join(", ")),
         }
     };
-    match called[..] {
-        [place] => Ok(place.to_owned()),
+    match same_name[..] {
+        [replaced_path] => Ok(replaced_path.to_owned()),
         [] => {
             let files: Vec<&Path> = read.map(Path::new).collect();
             let message = format!(
@@ -165,7 +166,7 @@ fn place<'a>(
         }
         _ => {
             let message = "the system uses several paths with this name";
-            let help = format!("pass one of these as OLD or NEW: {}", list(&called));
+            let help = format!("pass one of these as OLD or NEW: {}", list(&same_name));
             Err(at(new, message).help(help))
         }
     }
@@ -184,12 +185,12 @@ impl ScenarioVersion {
 
     /// Returns the ignored settings that only this version has: `gzip (new.conf:3)`.
     pub fn ignored_settings(&self, other: &Self) -> Vec<String> {
-        let (own, others) = (self.source.files_read(), other.source.files_read());
+        let (files, others) = (self.source.files_read(), other.source.files_read());
         let entries = self.testbed.base().outline.without_effect.iter();
         let entries = entries.filter(|(_, origin)| {
             let file: &str = &origin.file;
             let number = (origin.line as usize).checked_sub(1);
-            let line = own.get(file).and_then(|text| text.lines().nth(number?));
+            let line = files.get(file).and_then(|text| text.lines().nth(number?));
             let is_shared =
                 |line| others.get(file).is_some_and(|text| text.lines().any(|l| l == line));
             line.is_some_and(|line| !is_shared(line))

@@ -30,15 +30,15 @@ impl Expected {
     pub(super) fn check(
         &mut self,
         pod: &str,
-        own: &[Fingerprint],
+        actual: &[Fingerprint],
     ) -> Result<Option<String>, String> {
-        if own.len() != self.scenarios.len() {
+        if actual.len() != self.scenarios.len() {
             return Err(format!("the worker in {pod} found other scenarios than this machine"));
         }
         let mut new = Vec::new();
-        for ((file, expected), own) in self.scenarios.iter().zip(own) {
-            let differences = fingerprint::differences(expected, own);
-            if expected.iter().any(|(name, value)| changes_system(name, value, own.get(name))) {
+        for ((file, expected), actual) in self.scenarios.iter().zip(actual) {
+            let differences = fingerprint::differences(expected, actual);
+            if expected.iter().any(|(name, value)| changes_system(name, value, actual.get(name))) {
                 return Err(format!(
                     "the worker in {pod} would run another system for {file}:\n    {}\n    help: \
                      pass `--worker-image` with an image that has the same installed programs as \
@@ -56,12 +56,13 @@ impl Expected {
 }
 
 /// Returns true if the worker's value of a fingerprint entry means that it runs another system.
-fn changes_system(name: &str, expected: &str, own: Option<&String>) -> bool {
+fn changes_system(name: &str, expected: &str, actual: Option<&String>) -> bool {
     if name.starts_with("container ") {
         // The value is `image`, `built-in PROGRAM` or `installed PROGRAM VERSION`.
-        return own.is_none_or(|own| own.split(' ').take(2).ne(expected.split(' ').take(2)));
+        return actual
+            .is_none_or(|actual| actual.split(' ').take(2).ne(expected.split(' ').take(2)));
     }
-    own.is_none() && UPLOADED.iter().any(|prefix| name.starts_with(prefix))
+    actual.is_none() && UPLOADED.iter().any(|prefix| name.starts_with(prefix))
 }
 
 #[cfg(test)]

@@ -54,16 +54,18 @@ impl RunLedger {
         let is_isolated = |number: &u128| self.runs[number].losses >= LOSSES_BEFORE_ISOLATION;
         let limit = if is_isolated(&number) { 1 } else { self.jobs };
         let workers = self.workers.iter_mut();
-        let workers = workers.filter(|(_, own)| own.len() < limit && !own.iter().any(is_isolated));
-        let (worker, own) = workers.min_by_key(|(_, own)| own.len())?;
-        own.insert(number);
+        let workers = workers
+            .filter(|(_, assigned)| assigned.len() < limit && !assigned.iter().any(is_isolated));
+        let (worker, assigned) = workers.min_by_key(|(_, assigned)| assigned.len())?;
+        assigned.insert(number);
         self.unassigned.remove(&number);
         Some((worker.clone(), number, self.runs[&number].run))
     }
 
     /// Ends a run. Returns false if it is not assigned to this worker, so the result must be ignored.
     pub(super) fn end_run(&mut self, worker: &str, number: u128) -> bool {
-        let is_assigned = self.workers.get_mut(worker).is_some_and(|own| own.remove(&number));
+        let is_assigned =
+            self.workers.get_mut(worker).is_some_and(|assigned| assigned.remove(&number));
         is_assigned && self.runs.remove(&number).is_some()
     }
 

@@ -91,12 +91,12 @@ impl Payload {
     /// Writes the compressed archive to an unnamed file in `directory`.
     pub(super) fn archive(&self, directory: &Path) -> io::Result<File> {
         let staging = tempfile::tempdir_in(directory)?;
-        let own = staging.path().join(&DIRECTORY[1..]);
-        fs::create_dir(&own)?;
-        fs::set_permissions(&own, fs::Permissions::from_mode(0o700))?;
-        fs::copy(EXECUTABLE, own.join("squall"))?;
+        let private = staging.path().join(&DIRECTORY[1..]);
+        fs::create_dir(&private)?;
+        fs::set_permissions(&private, fs::Permissions::from_mode(0o700))?;
+        fs::copy(EXECUTABLE, private.join("squall"))?;
         for library in &self.libraries {
-            fs::copy(library, own.join(library.file_name().unwrap_or_default()))?;
+            fs::copy(library, private.join(library.file_name().unwrap_or_default()))?;
         }
         fs::write(staging.path().join(&LAUNCHER[1..]), &self.launcher)?;
         fs::write(staging.path().join(&IMAGE_TABLE[1..]), &self.image_table)?;

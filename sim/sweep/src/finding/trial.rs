@@ -80,8 +80,9 @@ impl TrialTally {
             return;
         }
         let ChildRunResult::Completed(summary) = &run.result else { return };
-        let own = |checks: Vec<FailedCheck>| checks.into_iter().find(|it| finding.has_check(it));
-        if let Some(check) = own(FailedCheck::from_summary(summary)) {
+        let find_check =
+            |checks: Vec<FailedCheck>| checks.into_iter().find(|it| finding.has_check(it));
+        if let Some(check) = find_check(FailedCheck::from_summary(summary)) {
             // A command that reports failed tests has no signature.
             let signature = Signature::all(summary).into_iter().find(|it| it.check == check);
             self.other_failures.insert(signature.unwrap_or_else(|| check.into()));
@@ -89,7 +90,7 @@ impl TrialTally {
             && has_known_gaps
             && summary.verdict != Verdict::Inconclusive
             && summary.unsupported.is_empty()
-            && own(FailedCheck::passed_in(summary)).is_some()
+            && find_check(FailedCheck::passed_in(summary)).is_some()
         {
             self.passed += 1;
         }
