@@ -73,17 +73,17 @@ fn explore_flag_is_rejected_if_no_phase_has_an_explore_section() {
 #[test]
 fn scenario_printed_by_init_gives_the_same_trace_as_running_the_compose_file() {
     let directory = web("made", "  - {phase: p, for: 1s}\n");
-    let made = expect_status(&directory, "run docker-compose.yml --seed 1", 2);
-    let text = unwrapped(&out(&made));
+    let default_run = expect_status(&directory, "run docker-compose.yml --seed 1", 2);
+    let text = unwrapped(&out(&default_run));
     assert!(text.contains("cannot evaluate reaches (no request was traced to spare;"), "{text}");
-    let missed = "without web 100% of the requests fail, recovered ";
-    assert!(text.contains(missed), "{text}");
+    let impact = "without web 100% of the requests fail, recovered ";
+    assert!(text.contains(impact), "{text}");
     assert!(text.contains("without spare inconclusive: no check observed it afterwards"), "{text}");
 
     let generated = squall(&directory, &["init", "docker-compose.yml", "--output", "-"]);
     write(&directory, "kept.yaml", &out(&generated));
     let kept = squall(&directory, &["run", "kept.yaml", "--seed", "1"]);
-    assert_eq!((trace(&made), made.status), (trace(&kept), kept.status));
+    assert_eq!((trace(&default_run), default_run.status), (trace(&kept), kept.status));
 }
 
 /// Like `web`, with an additional container that runs `command`.
@@ -266,12 +266,12 @@ invariants: [no-failed-request]
     let (_, shrunk) = output.rsplit_once("replay: squall run ").expect(&output);
     let (shrunk, _) = shrunk.split_once(" --expect-trace ").unwrap();
     let text = read(&directory, shrunk);
-    let (_, switches) = text.split_once("preemptions: [").unwrap();
-    let (switches, _) = switches.split_once(']').unwrap();
-    let kept = Vec::from_iter(switches.split(", "));
+    let (_, listed) = text.split_once("preemptions: [").unwrap();
+    let (listed, _) = listed.split_once(']').unwrap();
+    let kept = Vec::from_iter(listed.split(", "));
     assert!(kept.len() <= 2, "{text}");
     let run_with = |preemptions: &str| {
-        let lists = [switches, preemptions].map(|list| format!("preemptions: [{list}]"));
+        let lists = [listed, preemptions].map(|list| format!("preemptions: [{list}]"));
         write(&directory, "squall/findings/fewer.yaml", &text.replace(&lists[0], &lists[1]));
         unwrapped(&out(&squall_line(&directory, "run squall/findings/fewer.yaml --verbose")))
     };

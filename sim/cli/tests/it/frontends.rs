@@ -57,18 +57,18 @@ fn commands_and_library_agree_on_verdict_and_trace() {
         return;
     }
 
-    let of_run = run(project, "run x.yaml --explore --seed 3 --record run.json", 1);
+    let run_output = run(project, "run x.yaml --explore --seed 3 --record run.json", 1);
     let record: Value = serde_json::from_str(&read(project, "run.json")).unwrap();
     let trace = record["summary"]["trace_hash"].as_str().unwrap();
     assert!(read(project, "run.json").contains("wait exits with 0"));
     // Without the generated faults, the run is not reproduced.
     run(project, &format!("run x.yaml --seed 3 --expect-trace {trace}"), 3);
 
-    let of_sweep = run(project, "sweep x.yaml --explore --seeds 3 --output sweep.jsonl", 1);
+    let sweep_output = run(project, "sweep x.yaml --explore --seeds 3 --output sweep.jsonl", 1);
     assert!(read(project, "sweep.jsonl").contains(trace));
-    let of_shrink = run(project, "shrink x.yaml --explore --seed 3 --max-runs 0", 1);
-    assert!(of_shrink.contains(trace), "{of_shrink}");
-    for text in [of_run, of_sweep, of_shrink] {
+    let shrink_output = run(project, "shrink x.yaml --explore --seed 3 --max-runs 0", 1);
+    assert!(shrink_output.contains(trace), "{shrink_output}");
+    for text in [run_output, sweep_output, shrink_output] {
         let lines = text.lines().filter_map(|line| line.split_once("replay: squall "));
         let replays = Vec::from_iter(lines.map(|(_, line)| run(project, line, 1)));
         assert!(replays.iter().any(|replay| replay.contains(trace)), "{text}");

@@ -41,12 +41,12 @@ phases:
 ";
 
 /// A container whose pid 1 ignores SIGTERM, as any pid 1 without a handler does.
-const STUBBORN: &str = "services:
+const IGNORES_SIGTERM: &str = "services:
   web: {image: nginx, ports: ['8080:80']}
   job: {image: example/job, command: [sh, -c, 'while :; do sleep 1; done']}
 ";
 
-const STUBBORN_SCENARIO: &str = "scenario: stubborn
+const IGNORES_SIGTERM_SCENARIO: &str = "scenario: stubborn
 system: {compose: docker-compose.yml, use: {job: real}}
 clients: [{name: visitors, get: 'http://localhost:8080/', rate: 5/s}]
 phases: [{phase: it runs, for: 5s, steps: [restart: job], expect: {success: 100%}}]
@@ -146,7 +146,7 @@ fn guest_gets_container_workdir_memory_and_stop_signal() {
 
 #[test]
 fn step_finishing_after_last_phase_is_inconclusive() {
-    let directory = project("stubborn", STUBBORN, STUBBORN_SCENARIO);
+    let directory = project("stubborn", IGNORES_SIGTERM, IGNORES_SIGTERM_SCENARIO);
     let output = squall(&directory, &["run", "scenario.yaml"]);
     if !had_real_programs(&output) {
         return;
@@ -226,7 +226,7 @@ fn mounted_script_in_a_python_image_runs_in_the_real_interpreter() {
     let parts = ["base image: `python", "packages come from the local machine, not from python:3"];
     assert_contains(&printed, &parts);
 
-    let asking = |value: &str| {
+    let scenario = |value: &str| {
         format!(
             "scenario: asking
 system: {{compose: docker-compose.yml}}
@@ -237,7 +237,7 @@ invariants: [no-failed-request]
         )
     };
     for (value, status) in [("$.users", 0), ("$.user", 2)] {
-        write(&directory, "asking.yaml", &asking(value));
+        write(&directory, "asking.yaml", &scenario(value));
         expect_status(&directory, "run asking.yaml", status);
     }
 

@@ -33,8 +33,8 @@ fn processes(text: &str) -> Vec<String> {
 fn shared_files(uid: u32) -> Vec<String> {
     use std::os::unix::fs::MetadataExt;
     let entries = fs::read_dir("/dev/shm").unwrap().flatten();
-    let own = entries.filter(|entry| entry.metadata().is_ok_and(|it| it.uid() == uid));
-    let names = own.map(|entry| entry.file_name().to_string_lossy().into_owned());
+    let owned = entries.filter(|entry| entry.metadata().is_ok_and(|it| it.uid() == uid));
+    let names = owned.map(|entry| entry.file_name().to_string_lossy().into_owned());
     names.filter(|name| name.starts_with("squall-")).collect()
 }
 

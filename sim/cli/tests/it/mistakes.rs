@@ -72,9 +72,9 @@ fn check_row(project: &Path, file: &str, row: &str) -> Option<String> {
     let (expected_status, text) =
         columns[1].strip_prefix("ok").map_or((254, columns[1]), |text| (0, text));
     let has_carets = columns.get(2).is_none_or(|text| underlined(&output).as_deref() == Some(text));
-    let is_right =
+    let is_expected =
         status == expected_status && unwrapped(&output).contains(text.trim()) && has_carets;
-    (!is_right).then(|| format!("{row}\nexit status {status}\n{output}"))
+    (!is_expected).then(|| format!("{row}\nexit status {status}\n{output}"))
 }
 
 #[test]
@@ -91,8 +91,9 @@ fn each_mistake_is_accepted_or_explained() {
             // The file is hidden, so that the directory still selects `s.yaml`.
             let file = format!(".m{index}.yaml");
             scope.spawn(move || {
-                let wrong = Vec::from_iter(rows.filter_map(|row| check_row(project, &file, row)));
-                assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+                let failures =
+                    Vec::from_iter(rows.filter_map(|row| check_row(project, &file, row)));
+                assert!(failures.is_empty(), "{}", failures.join("\n"));
             });
         }
     });

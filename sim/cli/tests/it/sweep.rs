@@ -60,21 +60,21 @@ fn sweep_json(directory: &Path, args: &str) -> (Vec<Value>, Value) {
 }
 
 /// Adds an invariant and an `allow_failure` with this rate and check to `lossy`.
-fn with_known_failure(name: &str, share: &str, check: &str) -> PathBuf {
+fn with_allowed_failure(name: &str, rate: &str, check: &str) -> PathBuf {
     let directory = directory(name);
     let lossy = read(&directory, "lossy.yaml");
-    let known = format!(
-        "invariants: [no-failed-request]\nallow_failure: {{rate: {share}, checks: '{check}', reason: A lost packet is sent again late.}}\n"
+    let allowed = format!(
+        "invariants: [no-failed-request]\nallow_failure: {{rate: {rate}, checks: '{check}', reason: A lost packet is sent again late.}}\n"
     );
-    write(&directory, "lossy.yaml", &(lossy + &known));
+    write(&directory, "lossy.yaml", &(lossy + &allowed));
     directory
 }
 
-const STALL: &str = "max latency in \"all\"";
+const MAX_LATENCY: &str = "max latency in \"all\"";
 
 #[test]
 fn failure_listed_in_allow_failure_fails_a_single_run_but_not_a_sweep() {
-    let directory = with_known_failure("known", "90%", STALL);
+    let directory = with_allowed_failure("known", "90%", MAX_LATENCY);
     let sweep = "sweep lossy.yaml --seeds 0..12";
     let parts = [
         "up to 90 % are allowed to",
@@ -92,12 +92,12 @@ fn failure_listed_in_allow_failure_fails_a_single_run_but_not_a_sweep() {
 
 #[test]
 fn sweep_fails_if_a_failure_is_not_allowed_or_exceeds_its_allowed_rate() {
-    for (name, share, check, is_too_often) in [
+    for (name, rate, check, is_too_often) in [
         ("known-other", "90%", "no-failed-request", false),
-        ("known-often", "1%", STALL, true),
-        ("known-none", "0%", STALL, false),
+        ("known-often", "1%", MAX_LATENCY, true),
+        ("known-none", "0%", MAX_LATENCY, false),
     ] {
-        let directory = with_known_failure(name, share, check);
+        let directory = with_allowed_failure(name, rate, check);
         let text = out(&expect_status(&directory, "sweep lossy.yaml --seeds 0..12", 1));
         assert_eq!(text.contains("too often lossy.yaml"), is_too_often, "{text}");
     }
@@ -105,7 +105,7 @@ fn sweep_fails_if_a_failure_is_not_allowed_or_exceeds_its_allowed_rate() {
 
 #[test]
 fn allow_failure_does_not_apply_to_a_run_in_which_a_step_failed() {
-    let directory = with_known_failure("known-undone", "90%", STALL);
+    let directory = with_allowed_failure("known-undone", "90%", MAX_LATENCY);
     edit(&directory, "lossy.yaml", "steps: [", "steps: [{unpause: web}, ");
     let output = expect_status(&directory, "sweep lossy.yaml --seeds 0..12 --format json", 1);
     let (runs, _) = lines(&out(&output));
@@ -115,11 +115,11 @@ fn allow_failure_does_not_apply_to_a_run_in_which_a_step_failed() {
 
 #[test]
 fn allow_failure_with_an_unknown_check_or_a_rate_of_100_percent_is_rejected() {
-    for (name, share, check, diagnostic) in [
+    for (name, rate, check, diagnostic) in [
         ("known-slip", "5%", "no-failed-requests", "did you mean `no-failed-request`?"),
-        ("known-all", "100%", STALL, "allows all runs to fail"),
+        ("known-all", "100%", MAX_LATENCY, "allows all runs to fail"),
     ] {
-        expect_error(&with_known_failure(name, share, check), "sweep lossy.yaml", &[diagnostic]);
+        expect_error(&with_allowed_failure(name, rate, check), "sweep lossy.yaml", &[diagnostic]);
     }
 }
 
@@ -211,8 +211,8 @@ fn merging_all_shards_gives_the_same_summary_as_an_unsharded_sweep() {
     assert_eq!(from_stdin.status.code(), Some(1), "{}", err(&from_stdin));
     assert_eq!(lines(&out(&from_stdin)).1, summary);
     assert_eq!(merged(&["cat.jsonl"]), (Some(1), summary, String::new()));
-    let (_, lacking, warning) = merged(&["0.jsonl", "2.jsonl"]);
-    assert_eq!(lacking["ended"], "interrupted");
+    let (_, incomplete, warning) = merged(&["0.jsonl", "2.jsonl"]);
+    assert_eq!(incomplete["ended"], "interrupted");
     assert!(warning.contains("shard 1/3 did not finish, or its output is missing"), "{warning}");
 }
 

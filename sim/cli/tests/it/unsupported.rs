@@ -315,7 +315,7 @@ fn pod_denies_io_uring_only_with_the_default_seccomp_profile() {
         return;
     }
     let default = "seccompProfile: {type: RuntimeDefault}";
-    for (of_pod, of_container, expected) in [
+    for (pod_context, container_context, expected) in [
         ("", "", 2),
         (default, "", 1),
         (default, "privileged: true", 2),
@@ -327,13 +327,13 @@ fn pod_denies_io_uring_only_with_the_default_seccomp_profile() {
 kind: Pod
 metadata: {{name: app}}
 spec:
-  securityContext: {{{of_pod}}}
+  securityContext: {{{pod_context}}}
   containers:
     - name: app
       image: example/app
       command: [python3, -c, 'import ctypes; ctypes.CDLL(None).syscall(425); exit(1)']
       readinessProbe: {{tcpSocket: {{port: 80}}}}
-      securityContext: {{{of_container}}}"
+      securityContext: {{{container_context}}}"
         );
         write(&project, "pod.yaml", &pod);
         let system = "{kubernetes: pod.yaml, use: {app: real}, startup_timeout: 5s}";

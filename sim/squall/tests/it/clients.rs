@@ -11,11 +11,11 @@ fn postgres_client_honours_all_url_parameters() {
     let mut test = Test::new("dialing");
     test.use_implementation("db", "emulator");
     test.image("db", "postgres:16").env("POSTGRES_PASSWORD", "secret");
-    let seen = test.workload("dialer", async |host: Host| {
+    let results = test.workload("dialer", async |host: Host| {
         // The first host does not exist; the second does.
         let url =
             "postgres://postgres:secret@missing,db/postgres?connect_timeout=1&keepalives_idle=5";
-        let dial = async |more: &str| {
+        let query = async |more: &str| {
             let config: Config = format!("{url}{more}").parse().unwrap();
             let (client, connection) = postgres::connect(&host.net, &config, NoTls).await?;
             tokio::spawn(connection);
@@ -24,14 +24,14 @@ fn postgres_client_honours_all_url_parameters() {
         };
         tokio::time::sleep(secs(20)).await;
         [
-            dial("").await,
-            dial("&target_session_attrs=read-write").await,
-            dial("&target_session_attrs=read-only").await,
+            query("").await,
+            query("&target_session_attrs=read-write").await,
+            query("&target_session_attrs=read-only").await,
         ]
-        .map(|answer| answer.map_err(|error| squall_host::launch::chain(&error)))
+        .map(|result| result.map_err(|error| squall_host::launch::chain(&error)))
     });
     test.check("as in the URL", move |run| {
-        let [any, writes, reads] = run.output(&seen);
+        let [any, writes, reads] = run.output(&results);
         assert_eq!((any, writes), (&Ok(42), &Ok(42)));
         let refused = reads.as_ref().unwrap_err();
         assert!(refused.contains("database is not read only"), "{refused}");
@@ -42,7 +42,7 @@ fn postgres_client_honours_all_url_parameters() {
 #[test]
 fn http_client_has_the_reqwest_api() {
     let mut test = hello();
-    let seen = test.workload("caller", async |host: Host| {
+    let results = test.workload("caller", async |host: Host| {
         let client = reqwest::Client::new(&host.net).timeout(secs(2));
         let by: std::collections::BTreeMap<String, String> = client
             .get("http://api/")
@@ -54,19 +54,19 @@ fn http_client_has_the_reqwest_api() {
             .await
             .unwrap();
         let text = client.get("http://api/greeting").send().await.unwrap();
-        let wrong = client.post("http://api/").json(&[1, 2]).send().await.unwrap();
+        let rejected = client.post("http://api/").json(&[1, 2]).send().await.unwrap();
         let missing = client.get("http://missing/").timeout(millis(500)).send();
         (
             by.contains_key("by"),
             text.text().await.unwrap(),
-            wrong.error_for_status().err().unwrap().to_string(),
+            rejected.error_for_status().err().unwrap().to_string(),
             missing.await.err().unwrap().is_connect(),
         )
     });
-    test.check("what came back", move |run| {
-        let (by, text, wrong, is_connect) = run.output(&seen);
+    test.check("the responses are as expected", move |run| {
+        let (by, text, rejected, is_connect) = run.output(&results);
         assert!(*by && text == "hi" && *is_connect);
-        assert_eq!(wrong, "http://api/: 405 Method Not Allowed");
+        assert_eq!(rejected, "http://api/: 405 Method Not Allowed");
     });
     test.seeds(0..2).run();
 }

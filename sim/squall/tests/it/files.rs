@@ -36,13 +36,13 @@ fn explore_generates_faults_for_each_seed() {
 
 #[test]
 fn expected_failure_applies_only_to_its_seed_and_variant() {
-    let kept = "tests/files/kept.yaml";
-    Test::from_file(kept).program("shop", shop).run();
-    let mut fixed = Test::from_variant(kept, "fixed");
+    let file = "tests/files/kept.yaml";
+    Test::from_file(file).program("shop", shop).run();
+    let mut fixed = Test::from_variant(file, "fixed");
     let record = fixed.program("shop", shop).try_run();
     assert_eq!(record.expect("nothing happens").summary.seed, 7);
     // The expected failure applies only to the file's seed.
-    let mut other = Test::from_file(kept);
+    let mut other = Test::from_file(file);
     fails(other.program("shop", shop).seeds(8));
 }
 

@@ -18,8 +18,8 @@ pub(crate) async fn web(host: Host, shutdown: Shutdown, greeting: String) -> std
     axum::serve(listener, app).with_graceful_shutdown(stopped).await
 }
 
-pub(crate) fn shop(launch: &ProcessSpec) -> Result<Program, Diagnostics> {
-    let Some(greeting) = launch.env.get("GREETING").cloned() else {
+pub(crate) fn shop(spec: &ProcessSpec) -> Result<Program, Diagnostics> {
+    let Some(greeting) = spec.env.get("GREETING").cloned() else {
         return Err(Diagnostic::new("GREETING is not set").into());
     };
     Ok(Program::new(ProgramInfo::default(), move |host, shutdown| {
@@ -66,9 +66,9 @@ fn scenario_can_be_defined_entirely_in_rust() {
         "{events:?}"
     );
     // A fault is recorded at the scenario time for which it was scheduled.
-    let began_us = record.summary.phases[0].from_ms * 1000;
+    let start_us = record.summary.phases[0].from_ms * 1000;
     let killed = record.events.iter().find(|h| h.event.is(ProcessAction::Kill)).unwrap();
-    assert_eq!(killed.at_us - began_us, 1_000_000);
+    assert_eq!(killed.at_us - start_us, 1_000_000);
 }
 
 #[test]
@@ -81,11 +81,11 @@ fn check_can_read_the_value_that_a_workload_returned() {
         let mut stream = host.net.connect_name("api", 80).await.unwrap();
         let request = b"GET /greeting HTTP/1.1\r\nhost: api\r\nconnection: close\r\n\r\n";
         stream.write_all(request).await.unwrap();
-        let mut answer = String::new();
-        stream.read_to_string(&mut answer).await.unwrap();
-        answer
+        let mut response = String::new();
+        stream.read_to_string(&mut response).await.unwrap();
+        response
     });
-    test.check("both came back", move |run| {
+    test.check("both returned", move |run| {
         assert_eq!(*run.output(&names), 2);
         assert!(run.output(&greeting).ends_with("hi"));
     });
@@ -180,7 +180,7 @@ fn test_without_expectations_is_inconclusive() {
 fn workload_that_never_finishes_fails() {
     let mut test = hello();
     test.workload("endless", async |_: Host| std::future::pending::<()>().await);
-    test.check("never asked", |_| panic!("it has no values"));
+    test.check("never evaluated", |_| panic!("it has no values"));
     let text = fails(&test);
     assert_contains(
         &text,

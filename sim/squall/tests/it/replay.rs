@@ -14,14 +14,14 @@ async fn sleep(_: Host, shutdown: Shutdown) -> std::io::Result<()> {
 fn fragile() -> Test {
     let mut test = Test::new("fragile");
     test.service("api", sleep);
-    let drawn = test.workload("draw", async |_: Host| {
+    let byte = test.workload("draw", async |_: Host| {
         let mut bytes = [0];
         getrandom::fill(&mut bytes).unwrap();
         bytes[0]
     });
     test.check("the byte is large enough", move |run| {
-        let drawn = *run.output(&drawn);
-        assert!(drawn >= 32, "drew {drawn}");
+        let byte = *run.output(&byte);
+        assert!(byte >= 32, "got {byte}");
     });
     test
 }
@@ -76,7 +76,7 @@ fn a_failing_test_prints_its_seed_and_the_command_that_replays_it() {
     let text = failing("replay::fixture_that_fails_for_some_seeds", &[]);
     let seed = between(&text, "fragile, seed ", "\n").to_owned();
     assert_ne!(seed, "0", "the first seeds pass, so the replay has something to leave out");
-    let drew = between(&text, "the byte is large enough   drew ", "\n").to_owned();
+    let reported = between(&text, "the byte is large enough   got ", "\n").to_owned();
     let trace = between(&text, ", trace ", ")").to_owned();
     let command = format!(
         "replay: SQUALL_SEED={seed} SQUALL_TRACE={} cargo test -p squall -- --exact replay::fixture_that_fails_for_some_seeds",
@@ -94,7 +94,7 @@ fn a_failing_test_prints_its_seed_and_the_command_that_replays_it() {
         again.contains(&format!("not reproduced: the trace is {trace}, not 00000000")),
         "{again}"
     );
-    assert!(again.contains(&format!("drew {drew}\n")), "{again}");
+    assert!(again.contains(&format!("got {reported}\n")), "{again}");
     assert!(again.contains(&format!(", trace {trace})")), "{again}");
 }
 

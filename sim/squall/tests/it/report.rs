@@ -16,8 +16,8 @@ use crate::library::{assert_contains, fails, hello};
 /// A server that rejects every request with status 422 and a reason.
 async fn closed(host: Host, _: Shutdown) -> io::Result<()> {
     let listener = host.net.listen(([0, 0, 0, 0], 80).into())?;
-    let turn_away = async || (StatusCode::UNPROCESSABLE_ENTITY, "the shop\n is closed");
-    axum::serve(listener, Router::new().route("/", get(turn_away))).await
+    let reject = async || (StatusCode::UNPROCESSABLE_ENTITY, "the shop\n is closed");
+    axum::serve(listener, Router::new().route("/", get(reject))).await
 }
 
 #[test]
@@ -55,14 +55,14 @@ fn report_shows_why_a_service_failed_to_start() {
 }
 
 /// A process-wide counter, like tokio-postgres's statement counter.
-static COUNTED: AtomicU64 = AtomicU64::new(1);
+static COUNTER: AtomicU64 = AtomicU64::new(1);
 
 #[test]
 fn global_counter_changed_by_one_run_does_not_affect_the_next_run() {
     let mut test = hello();
     test.workload("counter", async |host: Host| {
         for _ in 0..20 {
-            let digits = "x".repeat(COUNTED.fetch_add(1, Ordering::Relaxed) as usize);
+            let digits = "x".repeat(COUNTER.fetch_add(1, Ordering::Relaxed) as usize);
             let url = format!("http://api/?{digits}");
             reqwest::Client::new(&host.net).get(url).send().await.unwrap();
         }

@@ -10,7 +10,7 @@ const ROWS: usize = 38;
 const ROW_PX: usize = 18;
 
 /// The commands shown, in order.
-const TYPED: [&[&str]; 2] = [&["run", "."], &["why", ".", "--trace-request", "slowest"]];
+const COMMANDS: [&[&str]; 2] = [&["run", "."], &["why", ".", "--trace-request", "slowest"]];
 
 /// Colours and fonts of the SVG. With reduced motion, only the final frame is shown.
 const STYLE: &str = "
@@ -26,9 +26,9 @@ const STYLE: &str = "
 fn wrapped(text: &str) -> String {
     let (mut column, mut is_colour) = (0, false);
     let mut wrapped = String::new();
-    for letter in text.chars() {
-        is_colour |= letter == '\u{1b}';
-        if letter == '\n' {
+    for char in text.chars() {
+        is_colour |= char == '\u{1b}';
+        if char == '\n' {
             column = 0;
         } else if !is_colour {
             if column == COLUMNS {
@@ -37,8 +37,8 @@ fn wrapped(text: &str) -> String {
             }
             column += 1;
         }
-        is_colour &= letter != 'm';
-        wrapped.push(letter);
+        is_colour &= char != 'm';
+        wrapped.push(char);
     }
     wrapped
 }
@@ -55,7 +55,7 @@ fn style(rows: &[usize]) -> String {
     let [_, run, second, why] = *rows else { unreachable!("two commands") };
     // Keyframes, as (percentage of the animation, rows shown).
     let [run, second, why] = [run, second, why].map(|rows| rows.max(ROWS));
-    let moments = [(0, run), (50, run), (52, second), (58, second), (65, why), (100, why)];
+    let keyframes = [(0, run), (50, run), (52, second), (58, second), (65, why), (100, why)];
     let up = |rows: usize| (ROWS as isize - rows as isize) * ROW_PX as isize + 6;
     let mut style = format!(
         "{STYLE}    text {{ transform: translateY({}px) }}
@@ -63,8 +63,8 @@ fn style(rows: &[usize]) -> String {
     @keyframes typed {{\n",
         up(why)
     );
-    for (index, (percent, shown)) in moments.into_iter().enumerate() {
-        let next = moments.get(index + 1).map_or(shown, |(_, next)| *next);
+    for (index, (percent, shown)) in keyframes.into_iter().enumerate() {
+        let next = keyframes.get(index + 1).map_or(shown, |(_, next)| *next);
         let (steps, up) = ((next - shown).max(1), up(shown));
         style.push_str(&format!(
             "      {percent}% {{ transform: translateY({up}px); animation-timing-function: steps({steps}) }}\n"
@@ -76,7 +76,7 @@ fn style(rows: &[usize]) -> String {
 #[test]
 fn readme_terminal_svg_is_up_to_date() {
     let (mut text, mut rows) = (String::new(), Vec::new());
-    for args in TYPED {
+    for args in COMMANDS {
         text.push_str(&format!("$ squall {}\n", args.join(" ")));
         rows.push(text.lines().count());
         let mut squall = command(&root().join("examples/tutorial"), args);
