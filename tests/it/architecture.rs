@@ -137,7 +137,7 @@ fn simulator_crates_import_only_their_allowed_dependencies() {
                 "squall-yaml",
             ],
         ),
-        ("squall-chaos", &["squall-fault", "squall-host", "squall-yaml"]),
+        ("squall-chaos", &["squall-fault", "squall-host", "squall-kubernetes", "squall-yaml"]),
         ("squall-check", &["squall-history", "squall-record", "squall-units", "squall-yaml"]),
         // The invariants of the reference systems. Only `squall` and `squall-cli` import them.
         ("squall-ha-counter-invariants", &["squall-check"]),

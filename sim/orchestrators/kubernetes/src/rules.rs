@@ -314,9 +314,6 @@ fn check_keyword(rule: &str, place: &FieldPath<'_>, node: &YamlNode) {
             (text.len() > MOST).then(|| format!("`{text}` is longer than {MOST} characters"))
         }
         "no-colon" => text.contains(':').then(|| format!("`{text}` must not contain `:`")),
-        "cron" => {
-            (!is_schedule(text)).then(|| format!("`{text}` is not a schedule such as `0 3 * * *`"))
-        }
         other => unreachable!("unknown keyword in rules.txt: `{other}`"),
     };
     report_if(refused, place);
@@ -331,35 +328,6 @@ fn report_if(refused: Option<String>, place: &FieldPath<'_>) {
 fn quantity(text: &str) -> Option<String> {
     let is_bad = ResourceQuantity::parse(text).is_none();
     is_bad.then(|| format!("`{text}` is not a quantity such as 500m, 0.5 or 64Mi"))
-}
-
-/// Returns true for a five-field cron schedule or a shorthand such as `@daily` (robfig/cron,
-/// `ParseStandard`).
-fn is_schedule(text: &str) -> bool {
-    const SHORT: [&str; 7] =
-        ["@yearly", "@annually", "@monthly", "@weekly", "@daily", "@midnight", "@hourly"];
-    const MOST: [u32; 5] = [59, 23, 31, 12, 7];
-    let text = text
-        .split_once(' ')
-        .filter(|(zone, _)| zone.contains("TZ="))
-        .map_or(text, |(_, rest)| rest);
-    let fields: Vec<&str> = text.split_whitespace().collect();
-    let is_field = |(field, most): (&&str, u32)| {
-        let is_number = |part: &str| match part.parse::<u32>() {
-            Ok(number) => number <= most,
-            Err(_) => {
-                ["*", "?"].contains(&part)
-                    || (part.len() == 3 && part.chars().all(|c| c.is_ascii_alphabetic()))
-            }
-        };
-        field.split(',').all(|range| {
-            let (range, step) = range.split_once('/').unwrap_or((range, "1"));
-            step.parse::<u32>().is_ok_and(|step| step > 0) && range.split('-').all(is_number)
-        })
-    };
-    SHORT.contains(&text)
-        || text.starts_with("@every ")
-        || (fields.len() == MOST.len() && fields.iter().zip(MOST).all(is_field))
 }
 
 #[cfg(test)]
@@ -382,22 +350,6 @@ mod tests {
                 // Panics on an unknown keyword.
                 rules.value(rule, &FieldPath::root(&file, "", &node, &notes))
             }
-        }
-    }
-
-    #[test]
-    fn cron_schedules_are_validated() {
-        for (text, is_good) in [
-            ("*/5 0-6 1,15 * MON", true),
-            ("@daily", true),
-            ("CRON_TZ=UTC 0 3 * * *", true),
-            ("* * * *", false),
-            ("61 * * * *", false),
-            ("*/0 * * * *", false),
-            ("0-30/10,45 * * * *", true),
-            ("every day", false),
-        ] {
-            assert_eq!(is_schedule(text), is_good, "{text}");
         }
     }
 }

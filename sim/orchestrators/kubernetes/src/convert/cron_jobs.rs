@@ -20,9 +20,9 @@ pub(super) fn policy(
     let prefixed = spec.schedule.split_once("TZ=").and_then(|(_, rest)| rest.split_once(' '));
     let (zone, text) =
         prefixed.unwrap_or((spec.timeZone.as_deref().unwrap_or("UTC"), &spec.schedule));
-    let Some(schedule) = CronSchedule::parse(text) else {
-        // The validation rules report a missing schedule. Identical errors are printed once.
-        if !text.is_empty() {
+    let Ok(schedule) = text.parse::<CronSchedule>() else {
+        // The validation rules report a missing schedule.
+        if !spec.schedule.is_empty() {
             let text = &spec.schedule;
             field.report_error(format!("`{text}` is not a schedule such as `0 3 * * *`"));
         }

@@ -3,12 +3,13 @@
 use std::collections::BTreeMap;
 use std::fmt::Write;
 
+use squall_host::duration;
+
 use super::matches::RouteMatch;
 use super::parents::RouteParent;
 use super::{checked, escape_regex, header_variable, quote};
 use crate::api::{HTTPHeaderFilter, HTTPPathModifier, HTTPRequestRedirectFilter, HTTPRouteRule};
 use crate::field_path::FieldPath;
-use crate::schedule::go_duration;
 
 /// The value of a disabled timeout.
 const NO_TIMEOUT_MS: u128 = 24 * 3_600_000;
@@ -160,17 +161,16 @@ fn timeouts(rule: &HTTPRouteRule, place: &FieldPath<'_>) -> String {
         [("request", &rule.timeouts.request), ("backendRequest", &rule.timeouts.backendRequest)];
     let limits_ms = written.into_iter().filter_map(|(key, text)| {
         let (place, text) = (place.key(key), text.as_ref()?);
-        let Some(limit) = go_duration(text) else {
+        let Ok(limit) = duration::parse(text) else {
             place.report_error(format!("`{text}` is not a duration such as 10s"));
             return None;
         };
         place.note_ignored("limits each connect, write and read, not their total");
-        Some(
-            Some(limit.as_millis())
-                .filter(|ms| *ms > 0)
-                .unwrap_or(NO_TIMEOUT_MS)
-                .min(NO_TIMEOUT_MS),
-        )
+        Some(if limit.as_millis() == 0 {
+            NO_TIMEOUT_MS
+        } else {
+            limit.as_millis().min(NO_TIMEOUT_MS)
+        })
     });
     let directives = limits_ms.min().map(|ms| {
         ["connect", "send", "read"].map(|step| format!("proxy_{step}_timeout {ms}ms;\n")).concat()

@@ -152,6 +152,18 @@ fn manifests_rejected_by_api_server_are_rejected() {
 }
 
 #[test]
+fn cron_schedule_may_start_with_a_time_zone() {
+    let cron_job = |schedule| {
+        format!(
+            "apiVersion: batch/v1\nkind: CronJob\nmetadata: {{name: a}}\nspec:\n  schedule: {schedule}\n  \
+             jobTemplate: {{spec: {{template: {{spec: {{restartPolicy: Never, containers: [{{name: c, image: nginx}}]}}}}}}}}\n"
+        )
+    };
+    plan_text(&cron_job("CRON_TZ=UTC 0 3 * * *"), &[]).unwrap();
+    assert_errors(&cron_job("CRON_TZ=UTC 0 3 * *"), &[(5, "is not a schedule")]);
+}
+
+#[test]
 fn invalid_containers_are_rejected() {
     assert_errors(
         &container(
