@@ -14,7 +14,7 @@ use squall_yaml::{
 use crate::kinds::{SUPPORTED_KINDS, Spec};
 use crate::schedule::ChaosSchedule;
 use crate::select::{ChaosTarget, LinkPeer};
-use crate::workflow::ChaosWorkflow;
+use crate::workflow::{ChaosWorkflow, WorkflowStep};
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct ChaosDocument {
@@ -32,6 +32,24 @@ pub enum DocumentBody {
     Chaos(Arc<ChaosExperiment>),
     Schedule(ChaosSchedule),
     Workflow(ChaosWorkflow),
+}
+
+impl DocumentBody {
+    /// Returns each experiment once, in document order, whether or not it is ever injected.
+    pub fn experiments(&self) -> Vec<Arc<ChaosExperiment>> {
+        match self {
+            Self::Chaos(chaos) => vec![chaos.clone()],
+            Self::Schedule(schedule) => schedule.body.experiments(),
+            Self::Workflow(workflow) => {
+                let bodies =
+                    workflow.templates.iter().filter_map(|template| match &template.step {
+                        WorkflowStep::Body(body) => Some(body),
+                        _ => None,
+                    });
+                bodies.flat_map(|body| body.experiments()).collect()
+            }
+        }
+    }
 }
 
 #[derive(Clone, Debug, PartialEq)]

@@ -125,6 +125,8 @@ fn schedule_that_injects_too_many_faults_is_rejected() {
     let long = Duration::from_secs(30 * 24 * 3600);
     let many = expand(&document, Duration::ZERO, None, long).unwrap_err();
     assert_eq!((many.name.as_str(), many.max), ("one", 10_000));
+    // The preflight checks of real platforms must see the experiment regardless of the limit.
+    assert_eq!(document.body.experiments().len(), 1);
 }
 
 proptest::proptest! {

@@ -2,9 +2,8 @@
 
 use std::path::Path;
 use std::sync::Arc;
-use std::time::Duration;
 
-use squall_chaos::{ChaosDocument, ChaosExperiment, expand};
+use squall_chaos::{ChaosDocument, ChaosExperiment};
 use squall_container::FileSource;
 use squall_yaml::{FileProblems, YamlNode};
 
@@ -34,12 +33,9 @@ impl AppliedDocuments {
         }
     }
 
-    /// Returns every experiment that the documents inject within their first 24 hours.
+    /// Returns every experiment that the documents define.
     pub fn experiments(&self) -> impl Iterator<Item = Arc<ChaosExperiment>> {
-        const DAY: Duration = Duration::from_secs(86_400);
-        // Planning has already rejected documents with too many injections.
-        let injections = |one| expand(one, Duration::ZERO, None, DAY).into_iter().flatten();
-        self.documents.iter().flatten().flat_map(injections).map(|one| one.chaos)
+        self.documents.iter().flatten().flat_map(|document| document.body.experiments())
     }
 
     /// Reads the document file relative to `directory`, unless it is already loaded.

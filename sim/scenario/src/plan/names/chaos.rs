@@ -4,7 +4,6 @@
 use std::collections::BTreeSet;
 
 use squall_chaos::document::{ChaosExperiment, DocumentBody};
-use squall_chaos::workflow::WorkflowStep;
 use squall_chaos::{ChaosTarget, LinkPeer, PodSelection, SelectablePod, ServiceRef};
 use squall_yaml::{Located, suggestion};
 
@@ -13,17 +12,7 @@ use super::TargetLookup;
 impl TargetLookup<'_> {
     /// Reports every selector or name in a document that matches nothing.
     pub(super) fn body(&mut self, body: &DocumentBody) {
-        match body {
-            DocumentBody::Chaos(chaos) => self.chaos(chaos),
-            DocumentBody::Schedule(schedule) => self.body(&schedule.body),
-            DocumentBody::Workflow(workflow) => {
-                for template in &workflow.templates {
-                    if let WorkflowStep::Body(body) = &template.step {
-                        self.body(body);
-                    }
-                }
-            }
-        }
+        body.experiments().iter().for_each(|chaos| self.chaos(chaos));
     }
 
     fn chaos(&mut self, chaos: &ChaosExperiment) {
