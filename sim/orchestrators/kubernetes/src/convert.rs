@@ -91,8 +91,7 @@ pub fn plan(
     let rules = ApiRules::default();
     let mut plan = KubePlan::default();
     for object in objects {
-        let kind = object.subject.split(' ').next();
-        rules.check(kind.unwrap_or_default(), &object.place(&notes));
+        rules.check(object.kind.name, &object.place(&notes));
         // An excluded workload never starts, so it needs no implementation.
         let discarded = PlanningNotes::default();
         let own = if manifests.exclude.contains(&object.name) { &discarded } else { &notes };

@@ -58,6 +58,7 @@ impl ParsedManifests {
 
 #[derive(Debug)]
 pub(super) struct ManifestObject {
+    pub(super) kind: &'static ResourceKind,
     pub(super) typed: Typed,
     /// The namespace: `default` if unset, and empty for a Namespace object.
     pub(super) namespace: String,
@@ -306,7 +307,7 @@ impl ManifestReader {
         self.object(known, file, YamlNode { line, value });
     }
 
-    fn object(&mut self, kind: &ResourceKind, file: &Arc<str>, node: YamlNode) {
+    fn object(&mut self, kind: &'static ResourceKind, file: &Arc<str>, node: YamlNode) {
         let name = node.get("metadata").and_then(|metadata| metadata.get("name"));
         let name = name.and_then(YamlNode::text).unwrap_or_default();
         let subject = format!("{} {name}", kind.name).trim_end().to_owned();
@@ -341,6 +342,7 @@ impl ManifestReader {
             place.report_error(format!("is defined twice; first at {}", first.origin()));
         }
         let object = ManifestObject {
+            kind,
             namespace: namespace.to_owned(),
             has_namespace_override: chosen.is_some(),
             name: name.clone(),

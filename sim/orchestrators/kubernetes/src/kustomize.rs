@@ -100,10 +100,9 @@ pub(super) fn read(file: &str, reading: &mut ManifestReader) {
     let mut trial = reading.empty();
     descend(file, None, &[], &mut trial);
     let errors = trial.notes.problems.take();
-    let has_error = |part: &str| errors.iter().any(|error| error.message.contains(part));
     // kustomize rejects unknown keys too, but suggests no correction.
-    if has_error("not supported: it modifies objects")
-        && !has_error("unknown key")
+    if errors.iter().any(|error| error.is_unsupported)
+        && !errors.iter().any(|error| error.message.contains("unknown key"))
         && let Some(program) = build::find_program()
     {
         return build::read(file, program, reading);

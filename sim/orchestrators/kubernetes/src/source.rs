@@ -5,7 +5,6 @@ use std::sync::Arc;
 use squall_host::Origin;
 use squall_yaml::{YamlNode, YamlValue};
 
-use super::api::KINDS;
 use super::documents::ParsedManifests;
 use super::ingress;
 
@@ -52,14 +51,12 @@ impl SourceObject {
 pub(super) fn objects(manifests: &ParsedManifests) -> Vec<Arc<SourceObject>> {
     let objects = manifests.objects.iter().filter(|object| &*object.file != ingress::FILE);
     let source = objects.filter_map(|object| {
-        let kind = object.subject.split(' ').next()?;
-        let kind = KINDS.iter().find(|known| known.name == kind)?;
         // This field of a HorizontalPodAutoscaler exists only in the older version.
         let spec = object.node.get("spec");
         let is_older = spec.and_then(|spec| spec.get("targetCPUUtilizationPercentage")).is_some();
         Some(Arc::new(SourceObject {
-            api_version: kind.api.split(", ").nth(is_older.into())?,
-            kind: kind.name,
+            api_version: object.kind.api.split(", ").nth(is_older.into())?,
+            kind: object.kind.name,
             namespace: object.namespace.clone(),
             name: object.name.clone(),
             file: object.file.clone(),

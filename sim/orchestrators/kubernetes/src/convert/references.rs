@@ -23,9 +23,10 @@ pub(super) fn check(place: &FieldPath<'_>, seen: &PodContext<'_>) {
         let place = place.key(field);
         let name = place.node().and_then(YamlNode::text).unwrap_or_default();
         let in_namespace = kind == "ServiceAccount";
-        let subject = format!("{kind} {name}");
         let is_it = |object: &ManifestObject| {
-            object.subject == subject && (!in_namespace || object.namespace == seen.namespace)
+            object.kind.name == kind
+                && object.name == name
+                && (!in_namespace || object.namespace == seen.namespace)
         };
         if name.is_empty() || known.contains(&name) || seen.around.objects.iter().any(is_it) {
             continue;

@@ -46,27 +46,19 @@ fn text<'a>(place: &FieldPath<'a>, key: &str) -> Option<&'a str> {
 /// Warns about a claim that may never be bound. `place` is the claim's `spec`.
 pub(super) fn check(place: &FieldPath<'_>, objects: &[ManifestObject], notes: &PlanningNotes) {
     let claim = Storage::read(place, "resources.requests.storage");
-    let of_kind = |wanted: &'static str| {
-        let objects = objects.iter();
-        objects.filter_map(move |object| {
-            let (kind, name) = object.subject.split_once(' ')?;
-            (kind == wanted).then_some((name, object))
-        })
-    };
+    let of_kind = |kind: &'static str| objects.iter().filter(move |it| it.kind.name == kind);
     let volumes: Vec<(&str, Storage<'_>)> = of_kind("PersistentVolume")
-        .map(|(name, volume)| {
-            (name, Storage::read(&volume.place(notes).key("spec"), "capacity.storage"))
-        })
+        .map(|it| (&*it.name, Storage::read(&it.place(notes).key("spec"), "capacity.storage")))
         .collect();
     let named = text(place, "volumeName");
     let satisfies = |(name, volume): &(&str, Storage<'_>)| {
         volume.satisfies(&claim) && named.is_none_or(|named| named == *name)
     };
     let class = claim.class.unwrap_or_default();
-    let is_made = |(name, _): (&str, &ManifestObject)| name == class;
+    let is_defined = of_kind("StorageClass").any(|it| it.name == class);
     // k3s, the emulated distribution, has this class by default.
-    let makes_volumes = named.is_none()
-        && (claim.class.is_none() || class == "local-path" || of_kind("StorageClass").any(is_made));
+    let makes_volumes =
+        named.is_none() && (claim.class.is_none() || class == "local-path" || is_defined);
     let waits = "or its pods stay Pending; Squall assumes that the claim is bound";
     if makes_volumes {
         if claim.modes.contains(&"ReadWriteMany") && claim.class.is_none() {
