@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use squall_container::notes::PlanningNotes;
 use squall_host::{Diagnostic, Origin};
-use squall_yaml::{YamlNode, YamlValue};
+use squall_yaml::{YamlKey, YamlNode, YamlValue};
 
 /// The path and location of an object's field. An absent field uses its parent's line.
 #[derive(Clone, Debug)]
@@ -40,10 +40,7 @@ impl<'a> FieldPath<'a> {
             "" => key.to_owned(),
             path => format!("{path}.{key}"),
         };
-        let found = match self.node.map(|node| &node.value) {
-            Some(YamlValue::Map(entries)) => entries.iter().find(|(k, _)| k.text == key),
-            _ => None,
-        };
+        let found = self.entries().iter().find(|(name, _)| name.text == key);
         Self {
             path,
             line: found.map_or(self.line, |(key, _)| key.line),
@@ -53,10 +50,7 @@ impl<'a> FieldPath<'a> {
     }
 
     pub(super) fn item(&self, index: usize) -> Self {
-        let found = match self.node.map(|node| &node.value) {
-            Some(YamlValue::List(items)) => items.get(index),
-            _ => None,
-        };
+        let found = self.nodes().get(index);
         Self {
             path: format!("{}[{index}]", self.path),
             line: found.map_or(self.line, |node| node.line),
@@ -78,6 +72,39 @@ impl<'a> FieldPath<'a> {
 
     pub(super) fn node(&self) -> Option<&'a YamlNode> {
         self.node
+    }
+
+    /// Returns the field's value if it is a scalar.
+    pub(super) fn text(&self) -> Option<&'a str> {
+        self.node?.text()
+    }
+
+    pub(super) fn is_true(&self) -> bool {
+        self.text() == Some("true")
+    }
+
+    /// Returns the items of a list. Empty for any other value.
+    pub(super) fn items(&self) -> impl Iterator<Item = Self> {
+        (0..self.nodes().len()).map(|index| self.item(index))
+    }
+
+    /// Returns the keys of a mapping, in file order. Empty for any other value.
+    pub(super) fn keys(&self) -> impl Iterator<Item = &'a str> + use<'a> {
+        self.entries().iter().map(|(key, _)| key.text.as_str())
+    }
+
+    fn nodes(&self) -> &'a [YamlNode] {
+        match self.node.map(|node| &node.value) {
+            Some(YamlValue::List(items)) => items,
+            _ => &[],
+        }
+    }
+
+    fn entries(&self) -> &'a [(YamlKey, YamlNode)] {
+        match self.node.map(|node| &node.value) {
+            Some(YamlValue::Map(entries)) => entries,
+            _ => &[],
+        }
     }
 
     pub(super) fn origin(&self) -> Origin {

@@ -60,19 +60,11 @@ pub(super) fn controller(objects: &[ManifestObject], notes: &PlanningNotes) -> O
 
 fn annotations(object: &ManifestObject, notes: &PlanningNotes) {
     let place = object.place(notes).at("metadata.annotations");
-    let Some(node) = place.node() else {
-        return;
-    };
-    if let squall_yaml::YamlValue::Map(entries) = &node.value {
-        for (key, _) in entries {
-            let is_about = ANNOTATED.iter().any(|word| key.text.contains(word));
-            if key.text == CLASS || !is_about {
-                continue;
-            }
-            if !crate::unmodeled::is_harmless_annotation(&key.text) {
-                let help = "replace the Ingress with an nginx Deployment that has the same rules";
-                place.key(&key.text).report_unmodeled("not simulated", help);
-            }
+    for key in place.keys() {
+        let configures_controller = key != CLASS && ANNOTATED.iter().any(|word| key.contains(word));
+        if configures_controller && !crate::unmodeled::is_harmless_annotation(key) {
+            let help = "replace the Ingress with an nginx Deployment that has the same rules";
+            place.key(key).report_unmodeled("not simulated", help);
         }
     }
 }

@@ -6,7 +6,7 @@
 
 use std::collections::BTreeSet;
 
-use squall_yaml::{YamlKey, YamlNode, YamlValue, nearest};
+use squall_yaml::{YamlNode, YamlValue, nearest};
 
 use super::field_path::FieldPath;
 use super::names;
@@ -68,7 +68,7 @@ impl Type {
         types
     }
 
-    fn check(&self, rules: &ApiRules, place: &FieldPath<'_>, entries: &[(YamlKey, YamlNode)]) {
+    fn check(&self, rules: &ApiRules, place: &FieldPath<'_>) {
         for field in &self.fields {
             let inner = place.key(field.name);
             match inner.node().filter(|node| !is_empty(node)) {
@@ -85,9 +85,9 @@ impl Type {
             return;
         }
         let known = || self.fields.iter().map(|field| field.name);
-        for (key, _) in entries.iter().filter(|(key, _)| !known().any(|name| name == key.text)) {
-            let help = nearest(&key.text, known()).map(|near| format!("did you mean `{near}`?"));
-            place.key(&key.text).report_error_with("unknown field", help.unwrap_or_default());
+        for key in place.keys().filter(|key| !known().any(|name| name == *key)) {
+            let help = nearest(key, known()).map(|near| format!("did you mean `{near}`?"));
+            place.key(key).report_error_with("unknown field", help.unwrap_or_default());
         }
     }
 }
@@ -101,7 +101,7 @@ fn between(words: &[&str], place: &FieldPath<'_>) {
         found.is_some_and(|node| wanted.is_empty() || node.text() == Some(wanted))
     };
     let named = |what: &str| place.key(what.split('=').next().unwrap_or_default());
-    let number = |name: &str| place.key(name).node()?.text()?.parse::<i64>().ok();
+    let number = |name: &str| place.key(name).text()?.parse::<i64>().ok();
     match words {
         ["one", names @ ..] => {
             let there: Vec<&&str> = names.iter().filter(|name| is_so(name)).collect();
@@ -130,15 +130,10 @@ fn between(words: &[&str], place: &FieldPath<'_>) {
 
 impl Field {
     fn check_unique(&self, list: &FieldPath<'_>) {
-        let (Some(keys), Some(YamlValue::List(items))) =
-            (self.unique, list.node().map(|it| &it.value))
-        else {
-            return;
-        };
+        let Some(keys) = self.unique else { return };
         let mut seen = BTreeSet::new();
-        for at in 0..items.len() {
-            let item = list.item(at);
-            let text = |key| item.key(key).node().and_then(YamlNode::text);
+        for item in list.items() {
+            let text = |key| item.key(key).text();
             let texts: Option<Vec<&str>> = keys.split(',').map(text).collect();
             if let Some(texts) = texts
                 && !seen.insert(texts.clone())
@@ -170,8 +165,8 @@ impl ApiRules {
     fn object(&self, name: &str, place: &FieldPath<'_>) {
         let known = self.0.iter().find(|known| known.name == name);
         let value = place.node().map(|node| &node.value);
-        if let (Some(known), Some(YamlValue::Map(entries))) = (known, value) {
-            known.check(self, place, entries);
+        if let (Some(known), Some(YamlValue::Map(_))) = (known, value) {
+            known.check(self, place);
         }
     }
 
@@ -180,9 +175,7 @@ impl ApiRules {
         let item = rule.strip_prefix('[').and_then(|rule| rule.strip_suffix(']'));
         if let Some(rule) = item {
             match &node.value {
-                YamlValue::List(items) => {
-                    (0..items.len()).for_each(|at| self.value(rule, &place.item(at)));
-                }
+                YamlValue::List(_) => place.items().for_each(|item| self.value(rule, &item)),
                 _ => expected("a list", place),
             }
         } else if rule.contains('|') {
@@ -229,51 +222,17 @@ fn number(place: &FieldPath<'_>, least: Option<i64>, most: Option<i64>) {
 
 /// Checks a value against a keyword rule such as `bool` or `quantity`.
 fn check_keyword(rule: &str, place: &FieldPath<'_>, node: &YamlNode) {
-    let keys = || match &node.value {
-        YamlValue::Map(entries) => entries.iter().map(|(key, _)| key.text.as_str()).collect(),
-        _ => Vec::new(),
-    };
     let text = node.text().unwrap_or_default();
     let refused = match rule {
         "any" => None,
         "number" => return number(place, None, None),
-        "bool" => {
-            return match node.value {
-                YamlValue::Bool(_) => {}
-                _ => expected("true or false", place),
-            };
+        "bool" if matches!(node.value, YamlValue::Bool(_)) => None,
+        "bool" => return expected("true or false", place),
+        "labels" | "annotations" | "keys" | "quantities" => {
+            return place.keys().for_each(|key| check_entry(rule, key, &place.key(key)));
         }
-        "labels" | "annotations" => {
-            for key in keys() {
-                let place = place.key(key);
-                report_if(names::qualified(key), &place);
-                if let Some(value) =
-                    place.node().and_then(YamlNode::text).filter(|_| rule == "labels")
-                {
-                    report_if(names::label_value(value), &place);
-                }
-            }
-            None
-        }
-        "keys" => {
-            for key in keys() {
-                report_if(names::file_key(key), &place.key(key));
-            }
-            None
-        }
-        "quantities" => {
-            for key in keys() {
-                let place = place.key(key);
-                report_if(
-                    quantity(place.node().and_then(YamlNode::text).unwrap_or_default()),
-                    &place,
-                );
-            }
-            None
-        }
-        "target" if matches!(node.value, YamlValue::Number(_)) => None,
+        "target" | "share" if matches!(node.value, YamlValue::Number(_)) => None,
         "port-name" | "target" => names::port(text),
-        "share" if matches!(node.value, YamlValue::Number(_)) => None,
         _ if !matches!(node.value, YamlValue::Text(_)) && !["quantity", "size"].contains(&rule) => {
             return expected("a string", place);
         }
@@ -316,13 +275,18 @@ fn check_keyword(rule: &str, place: &FieldPath<'_>, node: &YamlNode) {
         "no-colon" => text.contains(':').then(|| format!("`{text}` must not contain `:`")),
         other => unreachable!("unknown keyword in rules.txt: `{other}`"),
     };
-    report_if(refused, place);
+    refused.inspect(|message| place.report_error(message));
 }
 
-fn report_if(refused: Option<String>, place: &FieldPath<'_>) {
-    if let Some(message) = refused {
-        place.report_error(message);
-    }
+/// Checks one entry of a mapping against a keyword rule such as `labels`.
+fn check_entry(rule: &str, key: &str, place: &FieldPath<'_>) {
+    let errors = match rule {
+        "labels" => [names::qualified(key), place.text().and_then(names::label_value)],
+        "annotations" => [names::qualified(key), None],
+        "keys" => [names::file_key(key), None],
+        _ => [None, quantity(place.text().unwrap_or_default())],
+    };
+    errors.into_iter().flatten().for_each(|message| place.report_error(message));
 }
 
 fn quantity(text: &str) -> Option<String> {

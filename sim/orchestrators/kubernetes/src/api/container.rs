@@ -180,3 +180,10 @@ types! {
         seconds: i64,
     }
 }
+
+impl VolumeMount {
+    /// Returns `mountPath` without trailing slashes.
+    pub(crate) fn target(&self) -> &str {
+        self.mountPath.trim_end_matches('/')
+    }
+}

@@ -176,7 +176,7 @@ fn check_requests(container: &api::Container, place: &FieldPath<'_>) {
 
 /// Returns the mount points at which a whole volume is mounted, rather than a single file.
 fn covered(container: &api::Container, mounted: &VolumeFiles) -> Vec<String> {
-    let paths = container.volumeMounts.iter().map(|mount| mount.mountPath.trim_end_matches('/'));
+    let paths = container.volumeMounts.iter().map(|mount| mount.target());
     paths.filter(|path| !mounted.contains_key(*path)).map(str::to_owned).collect()
 }
 
@@ -197,7 +197,7 @@ fn image_files(
         .map(|(path, file)| (path, FileValue::Text(file)))
         .collect();
     for (place, mount) in place.each("volumeMounts", &container.volumeMounts) {
-        let (path, place) = (mount.mountPath.trim_end_matches('/'), place.key("mountPath"));
+        let (path, place) = (mount.target(), place.key("mountPath"));
         let (below, name) = (format!("{path}/"), path.rsplit('/').next().unwrap_or_default());
         let is_directory = covered.iter().any(|directory| directory == path);
         if is_directory && files.contains_key(path) {

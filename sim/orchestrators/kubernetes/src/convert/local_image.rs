@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use squall_container::images::LocalImage;
 use squall_host::launch::ImageFiles;
-use squall_yaml::YamlNode;
 
 use crate::api;
 use crate::field_path::FieldPath;
@@ -36,7 +35,7 @@ pub(super) fn container(
         (true, true) => [of_image(image.entrypoint), of_image(image.cmd)].concat(),
     };
     let env = image.env.into_iter().map(|(name, value)| (name, EnvValue::Literal(value)));
-    let working_dir = place.key("workingDir").node().and_then(YamlNode::text);
+    let working_dir = place.key("workingDir").text();
     let deployed = DeployedContainer {
         files: Arc::new(ImageFiles { root: local.root.clone() }),
         user: image.user.map(|user| user.value),

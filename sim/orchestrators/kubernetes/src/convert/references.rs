@@ -3,8 +3,6 @@
 //! Out of scope: `imagePullSecrets`, which do not block pod creation. ConfigMaps, Secrets and
 //! claims are checked where they are used.
 
-use squall_yaml::YamlNode;
-
 use super::template::PodContext;
 use crate::documents::ManifestObject;
 use crate::field_path::FieldPath;
@@ -21,7 +19,7 @@ const NEEDED: [(&str, &str, &[&str]); 4] = [
 pub(super) fn check(place: &FieldPath<'_>, seen: &PodContext<'_>) {
     for (field, kind, known) in NEEDED {
         let place = place.key(field);
-        let name = place.node().and_then(YamlNode::text).unwrap_or_default();
+        let name = place.text().unwrap_or_default();
         let in_namespace = kind == "ServiceAccount";
         let is_it = |object: &ManifestObject| {
             object.kind.name == kind
@@ -45,7 +43,7 @@ pub(super) fn check(place: &FieldPath<'_>, seen: &PodContext<'_>) {
 /// Reports a Secret that lacks the keys required by its type (core/v1, SecretType). `place` is the
 /// object's root.
 pub(super) fn secret(place: &FieldPath<'_>) {
-    let written = place.key("type").node().and_then(YamlNode::text);
+    let written = place.key("type").text();
     // At least one key of each group is required.
     let groups: &[&[&str]] = match written.unwrap_or_default() {
         "kubernetes.io/tls" => &[&["tls.crt"], &["tls.key"]],

@@ -8,7 +8,6 @@ use squall_container::WithOrigin;
 use squall_container::images::{LocalImage, PullPolicy, WantedImage};
 use squall_container::notes::PlanningNotes;
 use squall_container::resolve::{self, ContainerSpec, Resolution, ResolveError, ResolvedContainer};
-use squall_yaml::YamlNode;
 
 use super::template::{self, PodContext};
 use super::volumes::PodVolumes;
@@ -137,10 +136,8 @@ fn spec(source: &ContainerSource<'_>) -> ContainerSpec<'static> {
         let value = hook.as_ref()?.exec.as_ref()?.command.clone();
         Some(WithOrigin { value, origin: place.key("lifecycle").key(key).origin() })
     });
-    let security = |name| pod.security(place, name).and_then(YamlNode::text);
-    let is_set = |key: &&str| place.key(key).node().and_then(YamlNode::text) == Some("true");
     // `Always` is Kubernetes' default for `latest`, so it does not show that the user wants a refresh.
-    let pull = match place.key("imagePullPolicy").node().and_then(YamlNode::text) {
+    let pull = match place.key("imagePullPolicy").text() {
         Some("Never") => PullPolicy::Never,
         _ => PullPolicy::Missing,
     };
@@ -158,7 +155,7 @@ fn spec(source: &ContainerSource<'_>) -> ContainerSpec<'static> {
         command_origin: command_field(container, place).origin(),
         uses_image_entrypoint: container.command.is_empty(),
         env: env.collect(),
-        has_read_only_root: security("readOnlyRootFilesystem") == Some("true"),
+        has_read_only_root: pod.security(place, "readOnlyRootFilesystem").is_true(),
         mount_points: container.volumeMounts.iter().map(|mount| mount.mountPath.clone()).collect(),
         copy_targets: Vec::new(),
         file: Box::new(move |path| Some(scripts.get(path)?.content.to_string())),
@@ -166,7 +163,7 @@ fn spec(source: &ContainerSource<'_>) -> ContainerSpec<'static> {
         hooks: hooks.collect(),
         is_job: runs_to_completion(container, pod),
         is_dependency: false,
-        is_interactive: ["stdin", "tty"].iter().any(is_set),
+        is_interactive: place.key("stdin").is_true() || place.key("tty").is_true(),
     }
 }
 
@@ -187,12 +184,11 @@ fn runs_to_completion(container: &api::Container, pod: &PodContext<'_>) -> bool 
 
 /// Applies `runAsNonRoot` to `runAsUser`, or else to the image's user (kubelet, `verifyRunAsNonRoot`).
 fn check_non_root(image: Option<&LocalImage>, place: &FieldPath<'_>, pod: &PodContext<'_>) {
-    let security = |name| pod.security(place, name).and_then(YamlNode::text);
-    if security("runAsNonRoot") != Some("true") || pod.around.surroundings.is_real_platform {
+    if !pod.security(place, "runAsNonRoot").is_true() || pod.around.surroundings.is_real_platform {
         return;
     }
     let image = image.and_then(|image| image.read(&place.origin()).ok());
-    let user = match (security("runAsUser"), &image) {
+    let user = match (pod.security(place, "runAsUser").text(), &image) {
         (None, None) => return, // the user is unknown
         (None, Some(image)) => image.user.as_ref().map(|user| user.value.as_str()),
         (user, _) => user,

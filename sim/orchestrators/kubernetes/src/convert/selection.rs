@@ -69,8 +69,7 @@ pub(super) fn check(plan: &KubePlan, objects: &[ManifestObject], notes: &Plannin
                     );
                     place.key("serviceName").warn(message);
                 }
-                let claims = set.spec.as_ref().map(|spec| &spec.volumeClaimTemplates[..]);
-                for (place, _) in place.each("volumeClaimTemplates", claims.unwrap_or_default()) {
+                for place in place.key("volumeClaimTemplates").items() {
                     storage::check(&place.key("spec"), objects, notes);
                 }
             }

@@ -4,7 +4,6 @@
 //! creates.
 
 use squall_container::notes::PlanningNotes;
-use squall_yaml::{YamlNode, YamlValue};
 
 use crate::documents::ManifestObject;
 use crate::field_path::FieldPath;
@@ -19,15 +18,10 @@ struct Storage<'a> {
 
 impl<'a> Storage<'a> {
     fn read(spec: &FieldPath<'a>, size: &str) -> Self {
-        let modes = match spec.key("accessModes").node().map(|node| &node.value) {
-            Some(YamlValue::List(modes)) => modes.iter().filter_map(YamlNode::text).collect(),
-            _ => Vec::new(),
-        };
-        let bytes = spec.at(size).node().and_then(YamlNode::text);
         Self {
-            class: text(spec, "storageClassName"),
-            modes,
-            bytes: bytes.and_then(ResourceQuantity::parse),
+            class: spec.key("storageClassName").text(),
+            modes: spec.key("accessModes").items().filter_map(|mode| mode.text()).collect(),
+            bytes: spec.at(size).text().and_then(ResourceQuantity::parse),
         }
     }
 
@@ -39,10 +33,6 @@ impl<'a> Storage<'a> {
     }
 }
 
-fn text<'a>(place: &FieldPath<'a>, key: &str) -> Option<&'a str> {
-    place.key(key).node().and_then(YamlNode::text)
-}
-
 /// Warns about a claim that may never be bound. `place` is the claim's `spec`.
 pub(super) fn check(place: &FieldPath<'_>, objects: &[ManifestObject], notes: &PlanningNotes) {
     let claim = Storage::read(place, "resources.requests.storage");
@@ -50,7 +40,7 @@ pub(super) fn check(place: &FieldPath<'_>, objects: &[ManifestObject], notes: &P
     let volumes: Vec<(&str, Storage<'_>)> = of_kind("PersistentVolume")
         .map(|it| (&*it.name, Storage::read(&it.place(notes).key("spec"), "capacity.storage")))
         .collect();
-    let named = text(place, "volumeName");
+    let named = place.key("volumeName").text();
     let satisfies = |(name, volume): &(&str, Storage<'_>)| {
         volume.satisfies(&claim) && named.is_none_or(|named| named == *name)
     };

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use squall_container::{ContainerImplementation, images};
-use squall_yaml::{YamlNode, YamlValue};
+use squall_yaml::YamlValue;
 
 use super::volumes::PodVolumes;
 use super::workloads::required;
@@ -74,9 +74,9 @@ impl<'a> PodContext<'a> {
     }
 
     /// Returns a `securityContext` field of the container at `place`, falling back to the pod's.
-    pub(super) fn security(&self, place: &FieldPath<'a>, name: &str) -> Option<&'a YamlNode> {
-        let own = place.key("securityContext").key(name).node();
-        own.or_else(|| self.security.key(name).node())
+    pub(super) fn security(&self, place: &FieldPath<'a>, name: &str) -> FieldPath<'a> {
+        let field = place.key("securityContext").key(name);
+        if field.node().is_some() { field } else { self.security.key(name) }
     }
 
     fn all(&self) -> impl Iterator<Item = &'a api::Container> {

@@ -6,7 +6,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use itertools::Itertools;
 use squall_container::hosts::SharedDirectory;
 use squall_host::launch::MountedFile;
-use squall_yaml::{YamlNode, YamlValue};
 
 use super::env;
 use super::sources::ConfigSourceKind::{self as SourceKind, ConfigMap, Secret};
@@ -54,8 +53,7 @@ impl<'a> PodVolumes<'a> {
         let mut executable = BTreeSet::new();
         let mut writable = BTreeSet::new();
         let mut memory_sizes_bytes = BTreeMap::new();
-        let fs_group = place.at("securityContext.fsGroup");
-        let has_fs_group = fs_group.node().and_then(YamlNode::text).is_some();
+        let has_fs_group = place.at("securityContext.fsGroup").text().is_some();
         // A claim template overrides a volume with the same name (StatefulSetSpec).
         let templates: &[String] = match kind {
             WorkloadKind::StatefulSet(set) => &set.claims,
@@ -65,10 +63,11 @@ impl<'a> PodVolumes<'a> {
             if templates.contains(&volume.name) {
                 continue;
             }
-            if has_executables(&place) {
+            let kinds = ["configMap", "secret", "downwardAPI", "projected"];
+            if kinds.iter().any(|kind| has_executables(&place.key(kind))) {
                 executable.insert(volume.name.as_str());
             }
-            let text = |keys| place.at(keys).node().and_then(YamlNode::text);
+            let text = |keys| place.at(keys).text();
             if text("emptyDir.medium") == Some("Memory")
                 && let Some(size) = text("emptyDir.sizeLimit").and_then(ResourceQuantity::parse)
                 && !size.is_zero()
@@ -96,23 +95,18 @@ impl<'a> PodVolumes<'a> {
     }
 
     /// Returns the mount points of manifest-provided files, which are read-only.
-    pub(super) fn read_only<'c>(&self, container: &'c api::Container) -> Vec<&'c str> {
-        let of_files = container.volumeMounts.iter().filter(|mount| {
-            matches!(self.volumes.get(mount.name.as_str()), Some(Volume::Files(_)))
-        });
-        of_files.map(|mount| mount.mountPath.trim_end_matches('/')).collect()
+    pub(super) fn read_only(&self, container: &api::Container) -> Vec<String> {
+        mount_points(container, |name| matches!(self.volumes.get(name), Some(Volume::Files(_))))
     }
 
     /// Returns the mount points of the volumes whose files are executable.
     pub(super) fn executable(&self, container: &api::Container) -> Vec<String> {
-        let mounts = container.volumeMounts.iter().filter(|it| self.executable.contains(&*it.name));
-        mounts.map(|mount| mount.mountPath.trim_end_matches('/').to_owned()).collect()
+        mount_points(container, |name| self.executable.contains(name))
     }
 
     /// Returns the mount points of the volumes that any user can write to.
-    pub(super) fn writable<'c>(&self, container: &'c api::Container) -> Vec<&'c str> {
-        let mounts = container.volumeMounts.iter().filter(|it| self.writable.contains(&*it.name));
-        mounts.map(|mount| mount.mountPath.trim_end_matches('/')).collect()
+    pub(super) fn writable(&self, container: &api::Container) -> Vec<String> {
+        mount_points(container, |name| self.writable.contains(name))
     }
 
     /// Returns a container's mounted files and directories.
@@ -124,7 +118,7 @@ impl<'a> PodVolumes<'a> {
         let mut files = VolumeFiles::new();
         let mut mounts: Vec<PodMount> = Vec::new();
         for (place, mount) in place.each("volumeMounts", &container.volumeMounts) {
-            let target = mount.mountPath.trim_end_matches('/');
+            let target = mount.target();
             if !mount.mountPath.starts_with('/') || mount.mountPath.contains("/../") {
                 let message = format!("`{}` is not an absolute path", mount.mountPath);
                 place.key("mountPath").report_error(message);
@@ -166,28 +160,18 @@ impl<'a> PodVolumes<'a> {
     }
 }
 
-/// Returns true if a volume makes any of its files executable (`defaultMode`, or an item's `mode`).
-fn has_executables(volume: &FieldPath<'_>) -> bool {
-    let kinds = ["configMap", "secret", "downwardAPI", "projected"];
-    let kind = kinds.iter().find_map(|kind| volume.key(kind).node());
-    let is_set = |text: &str| text.parse::<u32>().is_ok_and(|mode| mode & 0o111 != 0);
-    let mut open: Vec<&YamlNode> = kind.into_iter().collect();
-    while let Some(node) = open.pop() {
-        match &node.value {
-            YamlValue::Map(entries) => {
-                for (key, value) in entries {
-                    let is_mode = matches!(key.text.as_str(), "defaultMode" | "mode");
-                    if is_mode && value.text().is_some_and(is_set) {
-                        return true;
-                    }
-                    open.push(value);
-                }
-            }
-            YamlValue::List(items) => open.extend(items),
-            _ => {}
-        }
-    }
-    false
+/// Returns a container's mount points of the volumes whose names match a predicate.
+fn mount_points(container: &api::Container, is_selected: impl Fn(&str) -> bool) -> Vec<String> {
+    let mounts = container.volumeMounts.iter().filter(|mount| is_selected(&mount.name));
+    mounts.map(|mount| mount.target().to_owned()).collect()
+}
+
+/// Returns true if a `defaultMode` or `mode` within `place` makes files executable.
+fn has_executables(place: &FieldPath<'_>) -> bool {
+    let modes = ["defaultMode", "mode"].map(|key| place.key(key).text()?.parse::<u32>().ok());
+    let mut children = place.keys().map(|key| place.key(key)).chain(place.items());
+    modes.into_iter().flatten().any(|mode| mode & 0o111 != 0)
+        || children.any(|child| has_executables(&child))
 }
 
 /// Returns the volume's files that a mount exposes, keyed by their path in the container.

@@ -1,5 +1,7 @@
 //! Translates the `backendRefs` of an HTTPRoute rule to a weighted upstream.
 
+use squall_yaml::YamlValue;
+
 use crate::api::{HTTPBackendRef, HTTPRouteRule, Typed};
 use crate::documents::ManifestObject;
 use crate::field_path::FieldPath;
@@ -21,14 +23,9 @@ pub(super) fn upstream(
 ) -> String {
     let mut servers = String::new();
     for (place, backend) in place.each("backendRefs", &rule.backendRefs) {
-        if place
-            .key("filters")
-            .node()
-            .is_some_and(|node| node.value != squall_yaml::YamlValue::List(Vec::new()))
-        {
-            place
-                .key("filters")
-                .report_unsupported("filters of a single backend are not simulated");
+        let filters = place.key("filters");
+        if filters.node().is_some_and(|node| node.value != YamlValue::List(Vec::new())) {
+            filters.report_unsupported("filters of a single backend are not simulated");
         }
         let address = address(route, backend, objects, &place);
         let (address, weight) =
