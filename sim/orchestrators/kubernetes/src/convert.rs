@@ -106,8 +106,7 @@ pub fn plan(
     autoscalers::apply(&mut plan, objects, &notes);
     http_routes::check(objects, &notes);
     plan.objects = source::objects(manifests);
-    topology::attach_names(&mut plan);
-    topology::attach_topology(&mut plan);
+    topology::attach(&mut plan);
     workloads::distinct_names(&plan, &notes);
     selection::check(&plan, objects, &notes);
     skipped::report(manifests, &plan, surroundings.is_real_platform, &notes);
@@ -128,11 +127,8 @@ pub fn plan(
 
 /// Returns the containers of all pod templates, including later revisions.
 fn containers(plan: &KubePlan) -> impl Iterator<Item = &PodContainer> {
-    let templates = plan
-        .workloads
-        .iter()
-        .flat_map(|of| std::iter::once(&of.template).chain(of.revisions.values()));
-    templates.flat_map(|template| template.init.iter().chain(&template.containers))
+    let templates = plan.workloads.iter().flat_map(|workload| workload.templates());
+    templates.flat_map(|template| template.all_containers())
 }
 
 /// Reports `use` keys that match no workload, container or image.

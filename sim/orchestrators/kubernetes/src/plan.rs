@@ -93,6 +93,11 @@ impl WorkloadPlan {
         &*self.origin.file == super::ingress::FILE
     }
 
+    /// Returns the pod template and its later revisions.
+    pub fn templates(&self) -> impl Iterator<Item = &Arc<PodTemplate>> {
+        std::iter::once(&self.template).chain(self.revisions.values())
+    }
+
     /// Parses the ordinal from the name of a StatefulSet pod.
     pub(super) fn ordinal(&self, pod: &str) -> Option<u32> {
         let is_numbered = matches!(self.kind, WorkloadKind::StatefulSet(_));
@@ -270,6 +275,16 @@ pub struct PodTemplate {
 }
 
 impl PodTemplate {
+    /// Returns the init containers, then the main containers.
+    pub fn all_containers(&self) -> impl Iterator<Item = &PodContainer> {
+        self.init.iter().chain(&self.containers)
+    }
+
+    /// Returns the main containers, then the sidecars.
+    pub(super) fn concurrent_containers(&self) -> impl Iterator<Item = &PodContainer> {
+        self.containers.iter().chain(self.init.iter().filter(|init| init.sidecar))
+    }
+
     /// Resolves a Service's target port. A named port is looked up in the main containers and
     /// sidecars.
     pub(super) fn port(&self, target: &TargetPort) -> Option<u16> {
@@ -277,8 +292,7 @@ impl PodTemplate {
             TargetPort::Number(port) => return Some(*port),
             TargetPort::Name(name) => name,
         };
-        let sidecars = self.init.iter().filter(|init| init.sidecar);
-        let mut ports = self.containers.iter().chain(sidecars).flat_map(|it| &it.ports);
+        let mut ports = self.concurrent_containers().flat_map(|it| &it.ports);
         let found = ports.find(|(known, _)| known.as_ref() == Some(name));
         found.map(|(_, port)| *port)
     }
@@ -344,6 +358,26 @@ pub struct PodContainer {
     pub deployed: Option<DeployedContainer>,
     /// See [`ProcessSpec::topology`](squall_host::ProcessSpec::topology).
     pub topology: Arc<ServiceTopology>,
+}
+
+impl PodContainer {
+    /// Returns the checks of the startup, readiness and liveness probes.
+    pub(super) fn probe_checks(&self) -> impl Iterator<Item = &ProbeCheck> {
+        let probes = [&self.startup, &self.readiness, &self.liveness];
+        probes.into_iter().flatten().map(|probe| &probe.check)
+    }
+
+    /// Returns the commands of the exec probes and hooks.
+    pub fn exec_commands(&self) -> impl Iterator<Item = &Vec<String>> {
+        let hooks = self.pre_stop.iter().chain(&self.post_start).filter_map(|hook| match hook {
+            LifecycleHook::Run(check) => Some(check),
+            LifecycleHook::Sleep(_) => None,
+        });
+        self.probe_checks().chain(hooks).filter_map(|check| match check {
+            ProbeCheck::Exec(command) => Some(command),
+            _ => None,
+        })
+    }
 }
 
 /// A container's user, credentials, read-only paths and runtime settings. Enforced only for real

@@ -8,7 +8,6 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use squall_compose::plan::ComposePlan;
-use squall_kubernetes::plan::{LifecycleHook, ProbeCheck};
 use squall_scenario::PlannedSystem;
 use squall_scenario::file::Scenario;
 
@@ -23,19 +22,9 @@ pub(super) fn from_scenario(scenario: &Scenario, system: &PlannedSystem) -> Arc<
         PlannedSystem::Compose(plan) => commands.extend(compose_commands(plan)),
         PlannedSystem::Kubernetes(plan, _) => {
             let templates = plan.workloads.iter().map(|workload| &workload.template);
-            let containers = templates.flat_map(|it| it.init.iter().chain(&it.containers));
+            let containers = templates.flat_map(|it| it.all_containers());
             for container in containers.filter(|container| container.implementation.is_real()) {
-                let probes = [&container.startup, &container.readiness, &container.liveness];
-                let hooks = container.pre_stop.iter().chain(&container.post_start);
-                let hooks = hooks.filter_map(|hook| match hook {
-                    LifecycleHook::Run(check) => Some(check),
-                    LifecycleHook::Sleep(_) => None,
-                });
-                let checks = probes.into_iter().flatten().map(|probe| &probe.check).chain(hooks);
-                commands.extend(checks.filter_map(|check| match check {
-                    ProbeCheck::Exec(command) => Some(command),
-                    _ => None,
-                }));
+                commands.extend(container.exec_commands());
             }
         }
     }

@@ -77,7 +77,7 @@ impl PodTemplate {
         }) {
             return false;
         }
-        let containers = self.init.iter().chain(&self.containers);
+        let containers = self.all_containers();
         containers.filter(|it| it.implementation.is_real()).any(|container| {
             let is_on_host = self.on_host().any(|other| other.name == container.name);
             let mut mounts = own_mounts(container).filter(is_related);
@@ -115,7 +115,7 @@ impl PodTemplate {
     }
 
     fn mounts(&self) -> impl Iterator<Item = &PodMount> {
-        self.init.iter().chain(&self.containers).flat_map(own_mounts)
+        self.all_containers().flat_map(own_mounts)
     }
 
     /// Returns the containers that run on the pod's host, starting with the first main container.

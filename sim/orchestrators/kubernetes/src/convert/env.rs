@@ -26,8 +26,7 @@ pub(super) fn env(
 ) -> Vec<(String, EnvValue)> {
     let mut env: Vec<(String, EnvValue)> = Vec::new();
     if seen.spec.enableServiceLinks.unwrap_or(true) {
-        let services = service_link_variables(seen.around.services, seen.namespace);
-        let services = services.into_iter();
+        let services = service_link_variables(seen.around.services, seen.namespace).into_iter();
         env.extend(services.map(|(name, value)| (name, EnvValue::Literal(value))));
     }
     for (place, from) in place.each("envFrom", &container.envFrom) {

@@ -31,8 +31,7 @@ pub(super) fn check(
     let (mut all, discarded) = (Vec::new(), PlanningNotes::default());
     for workload in &plan.workloads {
         let notes = if excluded.contains(&workload.name) { &discarded } else { notes };
-        let templates = [&workload.template].into_iter();
-        for template in templates.chain(workload.revisions.values()) {
+        for template in workload.templates() {
             let pod = first_pod(
                 (&workload.namespace, &workload.name),
                 &workload.kind,
@@ -41,7 +40,7 @@ pub(super) fn check(
             );
             let mut ports = BTreeSet::new();
             let mut all_known = true;
-            for container in template.init.iter().chain(&template.containers) {
+            for container in template.all_containers() {
                 let (launch, facts) = match container.start(&pod) {
                     Ok((launch, loaded)) => {
                         let facts = loaded.info;
@@ -65,7 +64,7 @@ pub(super) fn check(
                     let open = open.filter(|address| !address.ip().is_loopback());
                     ports.extend(open.map(|address| address.port()));
                 }
-                let count = template.init.len() + template.containers.len();
+                let count = template.all_containers().count();
                 let name = match &workload.name {
                     workload if count == 1 => workload.clone(),
                     workload => format!("{workload}/{}", container.name),

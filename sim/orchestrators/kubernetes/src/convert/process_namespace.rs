@@ -5,7 +5,7 @@
 //! do not see each other's processes.
 
 use crate::field_path::FieldPath;
-use crate::plan::{FileValue, LifecycleHook, PodContainer, PodTemplate, ProbeCheck};
+use crate::plan::{FileValue, PodContainer, PodTemplate};
 
 /// Programs that find or signal other processes.
 const PROCESS_TOOLS: [&str; 7] = ["kill", "killall", "pkill", "pgrep", "pidof", "ps", "nsenter"];
@@ -14,8 +14,7 @@ pub(super) fn share(template: &mut PodTemplate, place: &FieldPath<'_>) {
     for container in template.init.iter_mut().chain(&mut template.containers) {
         container.access.container.has_init = true;
     }
-    let sidecars = template.init.iter().filter(|init| init.sidecar);
-    let concurrent: Vec<_> = template.containers.iter().chain(sidecars).collect();
+    let concurrent: Vec<_> = template.concurrent_containers().collect();
     let user = concurrent.iter().find_map(|it| Some((&it.name, process_access(it)?)));
     match user.filter(|_| concurrent.len() > 1) {
         Some((container, access)) => place.report_unsupported(format!(
@@ -29,17 +28,7 @@ pub(super) fn share(template: &mut PodTemplate, place: &FieldPath<'_>) {
 
 /// Returns the first sign that a container's commands or scripts access other processes.
 fn process_access(container: &PodContainer) -> Option<&str> {
-    let probes = [&container.startup, &container.readiness, &container.liveness];
-    let hooks = container.pre_stop.iter().chain(&container.post_start);
-    let hooks = hooks.filter_map(|hook| match hook {
-        LifecycleHook::Run(check) => Some(check),
-        LifecycleHook::Sleep(_) => None,
-    });
-    let checks = probes.into_iter().flatten().map(|probe| &probe.check).chain(hooks);
-    let checks = checks.flat_map(|check| match check {
-        ProbeCheck::Exec(command) => command.as_slice(),
-        _ => &[],
-    });
+    let checks = container.exec_commands().flatten();
     let scripts = container.files.iter().filter_map(|(path, file)| match file {
         FileValue::Text(file) if path.ends_with(".sh") || file.content.starts_with("#!") => {
             Some(&*file.content)

@@ -15,7 +15,7 @@ use super::{ConversionContext, env, loading, workloads};
 use crate::api;
 use crate::documents::ManifestObject;
 use crate::field_path::FieldPath;
-use crate::plan::{EnvValue, FileValue, PodIdentity};
+use crate::plan::{FileValue, PodIdentity};
 
 /// The shell expression with which a script reads its pod's namespace (kubernetes.io, "Init
 /// Containers").
@@ -118,10 +118,8 @@ fn spec(source: &ContainerSource<'_>) -> ContainerSpec<'static> {
     let services = services.filter(|service| service.selects_pod(pod.namespace, &identity.labels));
     let host_names = [pod.workload, &identity.hostname].map(str::to_owned).into_iter();
     let command = container.command.iter().chain(&container.args);
-    let env = env::env(container, place, pod).into_iter().map(|(name, value)| match value {
-        EnvValue::Text(text) | EnvValue::Literal(text) => (name, text),
-        EnvValue::Field(_) => (name, String::new()),
-    });
+    let env = env::env(container, place, pod).into_iter();
+    let env = env.map(|(name, value)| (name, value.text().unwrap_or_default().to_owned()));
     let (mounted, _) = volumes.mounts(container, place);
     let files: BTreeMap<_, _> = (mounted.into_iter())
         .filter_map(|(path, value)| match value {

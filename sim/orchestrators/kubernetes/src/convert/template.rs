@@ -207,7 +207,7 @@ pub(super) fn template<'a>(
 /// Notes the volumes that both guests and emulators mount, because they store files separately.
 fn note_split_volumes(template: &PodTemplate, place: &FieldPath<'_>) {
     let volumes = |is_selected: fn(&ContainerImplementation) -> bool| -> BTreeSet<&String> {
-        let containers = template.init.iter().chain(&template.containers);
+        let containers = template.all_containers();
         let selected = containers.filter(|container| is_selected(&container.implementation));
         selected.flat_map(|container| &container.mounts).map(|mount| &mount.volume).collect()
     };

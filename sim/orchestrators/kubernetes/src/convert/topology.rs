@@ -1,49 +1,32 @@
 //! Derives the topology for stub containers from the manifests: the services that select them,
 //! their probes, their declared ports, and the other services.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use squall_container::ContainerImplementation::Emulator;
 use squall_host::launch::{LOOPBACK, NeighbourService, ServiceTopology};
 
-use crate::plan::{
-    EnvValue, KubePlan, KubeService, PodContainer, PodTemplate, ProbeCheck, WorkloadPlan,
-};
+use crate::plan::{KubePlan, KubeService, PodContainer, PodTemplate, ProbeCheck, WorkloadPlan};
 
-/// Gives each container that is not a stub the name of its workload, which selects its settings in
-/// the scenario.
-pub(super) fn attach_names(plan: &mut KubePlan) {
-    for workload in &mut plan.workloads {
+/// Gives each stub its topology: its listen ports and the services that it can reach. Any other
+/// container gets the name of its workload, which selects its settings in the scenario.
+pub(super) fn attach(plan: &mut KubePlan) {
+    let original = plan.clone();
+    let has_stubs = original.workloads.iter().any(|workload| {
+        workload.template.containers.iter().any(|container| container.implementation.is_stub())
+    });
+    for (workload, before) in plan.workloads.iter_mut().zip(&original.workloads) {
         let workload = Arc::make_mut(workload);
         for template in workload.revisions.values_mut().chain([&mut workload.template]) {
+            let pod = template.clone();
             let template = Arc::make_mut(template);
             let containers = template.init.iter_mut().chain(&mut template.containers);
-            for container in containers.filter(|it| !it.implementation.is_stub()) {
-                Arc::make_mut(&mut container.topology).name.clone_from(&workload.name);
-            }
-        }
-    }
-}
-
-/// Gives each stub container its topology: its listen ports and the services that it can reach.
-pub(super) fn attach_topology(plan: &mut KubePlan) {
-    let templates = plan.workloads.iter().map(|workload| &workload.template);
-    let mut containers = templates.flat_map(|template| &template.containers);
-    if !containers.any(|container| container.implementation.is_stub()) {
-        return;
-    }
-    let system = plan.clone();
-    for workload in &mut plan.workloads {
-        let workload = Arc::make_mut(workload);
-        let before = workload.clone();
-        let revisions = workload.revisions.values_mut();
-        for template in revisions.chain([&mut workload.template]) {
-            let template = Arc::make_mut(template);
-            let all = template.clone();
-            let mut containers = template.containers.iter_mut();
-            for container in containers.by_ref().filter(|it| it.implementation.is_stub()) {
-                container.topology = Arc::new(topology(&system, &before, &all, container));
+            for (index, container) in containers.enumerate() {
+                if !container.implementation.is_stub() {
+                    Arc::make_mut(&mut container.topology).name.clone_from(&workload.name);
+                } else if has_stubs && index >= pod.init.len() {
+                    container.topology = Arc::new(topology(&original, before, &pod, container));
+                }
             }
         }
     }
@@ -66,8 +49,7 @@ fn topology(
         let ports = service.ports.iter().filter(|port| !port.udp);
         ports.filter_map(|port| Some((template.port(&port.target)?, service.origin.clone())))
     });
-    let probes = [&own.startup, &own.readiness, &own.liveness];
-    let checked = probes.into_iter().flatten().filter_map(|probe| match probe.check {
+    let checked = own.probe_checks().filter_map(|check| match *check {
         ProbeCheck::Http { port, .. }
         | ProbeCheck::Tcp { port }
         | ProbeCheck::Grpc { port, .. } => Some(port),
@@ -89,7 +71,7 @@ fn topology(
         commands: plan
             .workloads
             .iter()
-            .flat_map(|one| one.template.init.iter().chain(&one.template.containers))
+            .flat_map(|one| one.template.all_containers())
             .map(|container| container.command.clone())
             .collect(),
     }
@@ -103,7 +85,7 @@ fn unreached(plan: &KubePlan, from: &WorkloadPlan, template: &PodTemplate) -> Ve
     let near: Vec<&str> = near.map(|service| &*service.name).collect();
     let all = plan.services.iter().map(|service| &*service.name);
     let far = all.filter(|name| !near.contains(name));
-    let is_alone = template.containers.len() == 1 && template.init.iter().all(|it| !it.sidecar);
+    let is_alone = template.concurrent_containers().count() == 1;
     let own = LOOPBACK.into_iter().filter(|_| is_alone);
     far.chain(own).map(str::to_owned).collect()
 }
@@ -117,23 +99,13 @@ fn neighbour(
     let mut behind = plan.workloads.iter();
     let behind = behind.find(|it| service.selects_pod(&it.namespace, &it.template.labels))?;
     let container = behind.template.containers.first()?;
-    let env: BTreeMap<String, String> = container
-        .env
-        .iter()
-        .filter_map(|(name, value)| match value {
-            EnvValue::Text(text) | EnvValue::Literal(text) => Some((name.clone(), text.clone())),
-            EnvValue::Field(_) => None,
-        })
-        .collect();
+    let env = container.env.iter();
+    let env = env.filter_map(|(name, value)| Some((name.clone(), value.text()?.to_owned())));
     let (name, namespace) = (&service.name, &service.namespace);
     let workloads = plan.workloads.iter();
     let mut containers = workloads.flat_map(|workload| &workload.template.containers);
     let is_used = containers.any(|container| {
-        let mut values = container.env.iter().filter_map(|(_, value)| match value {
-            EnvValue::Text(text) | EnvValue::Literal(text) => Some(text),
-            EnvValue::Field(_) => None,
-        });
-        values.any(|text| text.contains(&**name))
+        container.env.iter().filter_map(|(_, value)| value.text()).any(|text| text.contains(name))
     });
     let mut names =
         vec![format!("{name}.{namespace}"), format!("{name}.{namespace}.svc"), service.full_name()];
@@ -143,7 +115,7 @@ fn neighbour(
     Some(NeighbourService {
         names,
         program: container.implementation.program().to_owned(),
-        env,
+        env: env.collect(),
         is_in_front: matches!(container.implementation, Emulator("nginx" | "haproxy")),
         ports: service.ports.iter().map(|port| port.port).collect(),
         needed: (!is_used).then(|| "no service references it".to_owned()),
