@@ -33,7 +33,6 @@ use squall_container::notes::{PlanningNotes, distinct};
 use squall_container::{PlanningContext, program_names};
 use squall_host::{Diagnostic, Diagnostics};
 
-use super::api::Typed;
 use super::documents::{ManifestObject, ParsedManifests};
 use super::http_routes;
 use super::plan::{KubePlan, KubeService, PodContainer};
@@ -44,8 +43,6 @@ use sources::ConfigSources;
 pub(super) struct ConversionContext<'a> {
     surroundings: &'a PlanningContext<'a>,
     sources: ConfigSources<'a>,
-    /// The declared claims by namespace and name, and whether several pods can mount each.
-    claims: BTreeMap<(&'a str, &'a str), bool>,
     services: &'a [Arc<KubeService>],
     /// The scenario's `kubectl set image` steps, as (workload, image).
     images: &'a [(String, String)],
@@ -71,17 +68,6 @@ pub fn plan(
     let mut around = ConversionContext {
         surroundings,
         sources: ConfigSources::new(objects, manifests.may_create_secrets),
-        claims: objects
-            .iter()
-            .filter_map(|object| {
-                let Typed::PersistentVolumeClaim(claim) = &object.typed else {
-                    return None;
-                };
-                let mut modes = claim.spec.accessModes.iter();
-                let many = modes.any(|mode| mode == "ReadWriteMany");
-                Some(((object.namespace.as_str(), object.name.as_str()), many))
-            })
-            .collect(),
         services: &services,
         images,
         objects,

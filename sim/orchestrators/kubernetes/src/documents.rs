@@ -16,7 +16,7 @@ use squall_container::{BaseDirectory, FileSource};
 use squall_host::{Diagnostic, Diagnostics, Origin};
 use squall_yaml::{YamlNode, YamlValue};
 
-use super::api::{ResourceKind, Typed};
+use super::api::{LabelMap, ResourceKind, ServiceSpec, Typed};
 use super::field_path::FieldPath;
 use super::fields;
 use super::ingress;
@@ -83,6 +83,37 @@ impl ManifestObject {
     pub(super) fn origin(&self) -> Origin {
         Origin::new(self.file.clone(), self.node.line)
     }
+}
+
+/// Returns the objects of any kind that have this namespace and name.
+pub(super) fn named<'a>(
+    objects: &'a [ManifestObject],
+    namespace: &str,
+    name: &str,
+) -> impl Iterator<Item = &'a Typed> {
+    let objects = objects.iter().filter(move |it| it.namespace == namespace && it.name == name);
+    objects.map(|object| &object.typed)
+}
+
+/// Returns the spec of a Service.
+pub(super) fn service<'a>(
+    objects: &'a [ManifestObject],
+    namespace: &str,
+    name: &str,
+) -> Option<&'a ServiceSpec> {
+    named(objects, namespace, name).find_map(|typed| match typed {
+        Typed::Service(service) => Some(&service.spec),
+        _ => None,
+    })
+}
+
+/// Returns the labels of a namespace, or `None` if it has no manifest.
+pub(super) fn namespace_labels<'a>(
+    objects: &'a [ManifestObject],
+    name: &str,
+) -> Option<&'a LabelMap> {
+    // Only Namespace objects have an empty namespace.
+    named(objects, "", name).next().map(|typed| &typed.metadata().labels)
 }
 
 /// Reads manifests from `source`: files, directories, kustomizations and charts.

@@ -14,7 +14,7 @@ use itertools::Itertools;
 use squall_container::notes::PlanningNotes;
 
 use super::api::{HTTPIngressPath, IngressBackend, IngressSpec, Typed};
-use super::documents::ManifestObject;
+use super::documents::{self, ManifestObject};
 use super::field_path::FieldPath;
 use super::http_routes::RouteConfig;
 
@@ -46,10 +46,7 @@ pub(super) fn controller(objects: &[ManifestObject], notes: &PlanningNotes) -> O
             rules(&ingress.spec, object, objects, &mut hosts, notes);
         }
     }
-    let is_there = |object: &ManifestObject| {
-        matches!(object.typed, Typed::Namespace(_)) && object.name == NAMESPACE
-    };
-    let namespace = if objects.iter().any(is_there) {
+    let namespace = if documents::namespace_labels(objects, NAMESPACE).is_some() {
         String::new()
     } else {
         format!("apiVersion: v1\nkind: Namespace\nmetadata: {{name: {NAMESPACE}}}\n---\n")
@@ -152,15 +149,7 @@ fn target(
         return None;
     };
     let place = place.key("service");
-    let service = objects.iter().find_map(|other| match &other.typed {
-        Typed::Service(service)
-            if other.name == wanted.name && other.namespace == object.namespace =>
-        {
-            Some(&service.spec)
-        }
-        _ => None,
-    });
-    let Some(service) = service else {
+    let Some(service) = documents::service(objects, &object.namespace, &wanted.name) else {
         let message = format!("there is no Service `{}` in this namespace", wanted.name);
         place.key("name").report_error(message);
         return None;

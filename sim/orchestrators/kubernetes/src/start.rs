@@ -23,7 +23,7 @@ impl PodContainer {
     /// Fails if the program rejects its arguments, environment or files.
     pub fn start(&self, pod: &PodIdentity) -> Result<(ProcessSpec, Program), Diagnostics> {
         let budget = expand::budget();
-        let env = self.environment(pod, &budget);
+        let mut env = self.environment(pod, &budget);
         let args = self.args.iter().map(|arg| {
             // The container runtime sets HOSTNAME, not the kubelet, so `$(HOSTNAME)` is not
             // expanded.
@@ -44,7 +44,6 @@ impl PodContainer {
             (path.clone(), file)
         });
         let mut files = files.chain(self.service_account_files()).collect();
-        let mut env = env;
         env.entry("HOSTNAME".to_owned()).or_insert_with(|| pod.hostname.clone());
         if self.deployed.is_none() {
             images::bitnami::translate(&self.image, &mut env, &mut args);

@@ -236,11 +236,9 @@ fn violation(object: &Value) -> Option<String> {
     problems.extend(
         entries("/metadata/annotations").map(|(key, _)| names::qualified(&key.to_lowercase())),
     );
-    for (key, _) in entries("/data").chain(entries("/binaryData")) {
-        let is_allowed = |c: char| c.is_ascii_alphanumeric() || "-._".contains(c);
-        let is_invalid = key.is_empty() || !key.chars().all(is_allowed);
-        problems.push(is_invalid.then(|| format!("data: invalid key {key:?}")));
-    }
+    problems.extend(
+        entries("/data").chain(entries("/binaryData")).map(|(key, _)| names::file_key(key)),
+    );
     let size_bytes: usize = entries("/data").map(|(_, value)| value.len()).sum();
     problems.push((size_bytes > DATA_BYTES_MAX).then(|| "data: too long".to_owned()));
     for (field, min) in [("leaseDurationSeconds", 1), ("leaseTransitions", 0)] {

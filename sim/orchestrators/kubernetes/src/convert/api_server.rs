@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use super::ConversionContext;
 use crate::api::{RoleRef, RoleRule, Subject, Typed};
-use crate::documents::ManifestObject;
+use crate::documents::{self, ManifestObject};
 use crate::ingress;
 use crate::plan::{AccessBinding, ApiPlan, ServiceAccountName};
 
@@ -74,8 +74,7 @@ fn binding(
 }
 
 fn role_rules(name: &str, namespace: &str, objects: &[ManifestObject]) -> Vec<RoleRule> {
-    let mut named = objects.iter().filter(|it| it.name == name && it.namespace == namespace);
-    let rules = named.find_map(|object| match &object.typed {
+    let rules = documents::named(objects, namespace, name).find_map(|typed| match typed {
         Typed::Role(role) => Some(role.rules.clone()),
         _ => None,
     });

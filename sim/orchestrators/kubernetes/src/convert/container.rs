@@ -58,7 +58,7 @@ pub(super) fn container(
     };
     let pre_stop = hook("preStop", &container.lifecycle.preStop);
     let post_start = hook("postStart", &container.lifecycle.postStart);
-    let env = env::env(container, place, seen);
+    let mut env = env::env(container, place, seen);
     for name in images::bitnami::ignored_variables(image, env.iter().map(|(name, _)| name)) {
         place.key("env").note_ignored(name);
     }
@@ -84,30 +84,28 @@ pub(super) fn container(
         let place = place.at("resources.limits.memory");
         place.note_ignored("memory limits apply only to real programs");
     }
-    let deployed = match role.implementation.local_image() {
-        Some(local) => Some(local_image::container(container, local, place)?),
-        None => None,
-    };
     let mut args = role.args;
-    let mut env = env;
-    let mut access =
-        guest::access(container, deployed.as_ref().map(|it| &it.0), disks, place, seen);
     if role.implementation.is_real() {
         env.splice(0..0, env::api_server_variables());
-        access.mounted_account = guest::mounted_account(container, seen);
     }
-    if let Some((_, own_args, own_env)) = &deployed {
-        args.clone_from(own_args);
-        env.splice(0..0, own_env.clone());
+    let mut deployed = None;
+    if let Some(local) = role.implementation.local_image() {
+        let (settings, command, image_env) = local_image::container(container, local, place)?;
+        (deployed, args) = (Some(settings), command);
+        env.splice(0..0, image_env);
+    }
+    let mut access = guest::access(container, deployed.as_ref(), disks, place, seen);
+    if role.implementation.is_real() {
+        access.mounted_account = guest::mounted_account(container, seen);
     }
     // `$(VAR)` is expanded only in the manifest, not in the text of a script.
     if role.has_inlined_script {
         args = expand::escape_script(args);
     }
-    let mut files = match &deployed {
-        Some(_) => VolumeFiles::new(),
-        None if seen.around.surroundings.is_real_platform => VolumeFiles::new(),
-        None => image_files(container, role.image, &role.implementation, place, &covered)?,
+    let mut files = if has_image {
+        VolumeFiles::new()
+    } else {
+        image_files(container, role.image, &role.implementation, place, &covered)?
     };
     files.extend(mounted);
     Some(PodContainer {
@@ -136,7 +134,7 @@ pub(super) fn container(
         load: role.load,
         settings: role.settings,
         access,
-        deployed: deployed.map(|(deployed, ..)| deployed),
+        deployed,
         // The rest is filled in once all workloads are converted.
         topology: Arc::new(ServiceTopology {
             base: image.to_owned(),

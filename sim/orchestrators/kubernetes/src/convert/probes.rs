@@ -186,8 +186,7 @@ pub(super) fn hook(
             Some(LifecycleHook::Run(ProbeCheck::Http { port, path, headers, is_https }))
         }
         (None, None, Some(sleep)) => {
-            let seconds = Some(sleep.seconds);
-            let time = values::seconds(seconds, 0, &place.at("sleep.seconds"));
+            let time = values::seconds(Some(sleep.seconds), 0, &place.at("sleep.seconds"));
             Some(LifecycleHook::Sleep(time))
         }
         _ => {

@@ -7,7 +7,7 @@ use squall_container::notes::PlanningNotes;
 
 use super::{references, storage, values};
 use crate::api::Typed;
-use crate::documents::ManifestObject;
+use crate::documents::{self, ManifestObject};
 use crate::field_path::FieldPath;
 use crate::plan::{
     CountOrPercent, DisruptionBudget, DisruptionLimit, KubePlan, KubeService, ServiceAddress,
@@ -77,9 +77,7 @@ pub(super) fn check(plan: &KubePlan, objects: &[ManifestObject], notes: &Plannin
             Typed::PersistentVolumeClaim(_) => storage::check(&place, objects, notes),
             _ => {}
         }
-        let declared = objects
-            .iter()
-            .any(|other| matches!(other.typed, Typed::Namespace(_)) && other.name == *namespace);
+        let declared = documents::namespace_labels(objects, namespace).is_some();
         let own = ["", "default", "kube-system", "kube-public", "kube-node-lease"];
         if !declared && !own.contains(&namespace.as_str()) {
             let message = format!("no manifest creates the namespace {namespace}");

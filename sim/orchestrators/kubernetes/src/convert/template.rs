@@ -12,7 +12,7 @@ use super::{
     values,
 };
 use crate::api::{self, LabelMap, PodSpec, PodTemplateSpec, Typed};
-use crate::documents::ManifestObject;
+use crate::documents::{self, ManifestObject};
 use crate::field_path::FieldPath;
 use crate::names;
 use crate::plan::{PodRestartPolicy, PodTemplate, ServiceAccountName, WorkloadKind};
@@ -100,8 +100,7 @@ impl<'a> PodContext<'a> {
         optional: bool,
         place: &FieldPath<'_>,
     ) -> Option<&'s sources::ConfigSource<'a>> {
-        let sources = &self.around.sources;
-        sources.find(kind, self.namespace, name, optional, place)
+        self.around.sources.find(kind, self.namespace, name, optional, place)
     }
 
     pub(super) fn service_account(&self) -> ServiceAccountName {
@@ -114,9 +113,8 @@ impl<'a> PodContext<'a> {
     /// Returns `automountServiceAccountToken` of the pod, or else of its service account.
     pub(super) fn mounts_token(&self) -> bool {
         let ServiceAccountName { namespace, name } = self.service_account();
-        let objects = self.around.objects.iter();
-        let mut named = objects.filter(|it| it.namespace == namespace && it.name == name);
-        let of_account = named.find_map(|object| match &object.typed {
+        let mut objects = documents::named(self.around.objects, &namespace, &name);
+        let of_account = objects.find_map(|typed| match typed {
             Typed::ServiceAccount(account) => account.automountServiceAccountToken,
             _ => None,
         });

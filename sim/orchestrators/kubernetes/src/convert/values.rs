@@ -27,32 +27,21 @@ pub(super) fn replicas(value: Option<i32>, place: &FieldPath<'_>) -> u32 {
 
 /// Converts an integer that must be at least `least`, or returns `default` if it is unset.
 pub(super) fn at_least(least: u32, value: Option<i32>, default: u32, place: &FieldPath<'_>) -> u32 {
-    match value.map(u32::try_from) {
-        None => default,
-        Some(Ok(value)) if value >= least => value,
-        Some(_) => {
-            place.report_error(format!(
-                "invalid value {}: must be at least {least}",
-                value.unwrap_or_default()
-            ));
-            default
-        }
-    }
+    let value = checked_min(least.into(), value.map(i64::from), place);
+    value.and_then(|value| value.try_into().ok()).unwrap_or(default)
 }
 
 pub(super) fn seconds(value: Option<i64>, default_s: u64, place: &FieldPath<'_>) -> Duration {
-    let seconds = match value.map(u64::try_from) {
-        None => default_s,
-        Some(Ok(seconds)) => seconds,
-        Some(Err(_)) => {
-            place.report_error(format!(
-                "invalid value {}: must be at least 0",
-                value.unwrap_or_default()
-            ));
-            default_s
-        }
-    };
-    Duration::from_secs(seconds)
+    Duration::from_secs(checked_min(0, value, place).map_or(default_s, i64::unsigned_abs))
+}
+
+/// Reports a value below `min`, and returns `None` for it.
+fn checked_min(min: i64, value: Option<i64>, place: &FieldPath<'_>) -> Option<i64> {
+    let value = value?;
+    if value < min {
+        place.report_error(format!("invalid value {value}: must be at least {min}"));
+    }
+    (value >= min).then_some(value)
 }
 
 /// Converts a count or a percentage, such as `1` or `25%`.

@@ -10,8 +10,9 @@ use squall_host::launch::MountedFile;
 use super::env;
 use super::sources::ConfigSourceKind::{self as SourceKind, ConfigMap, Secret};
 use super::template::PodContext;
-use crate::api;
+use crate::api::{self, Typed};
 use crate::api_server::credentials;
+use crate::documents;
 use crate::field_path::FieldPath;
 use crate::plan::{EnvValue, FileValue, PodMount, WorkloadKind};
 use crate::quantity::ResourceQuantity;
@@ -236,7 +237,14 @@ impl Reader<'_> {
 
     fn claim(&self, name: &str, place: &FieldPath<'_>) -> Volume {
         let namespace = self.seen.namespace;
-        match self.seen.around.claims.get(&(namespace, name)) {
+        let mut objects = documents::named(self.seen.around.objects, namespace, name);
+        let is_shared = objects.find_map(|typed| match typed {
+            Typed::PersistentVolumeClaim(claim) => {
+                Some(claim.spec.accessModes.iter().any(|mode| mode == "ReadWriteMany"))
+            }
+            _ => None,
+        });
+        match is_shared {
             // A multi-pod claim is not stored on any pod's host.
             Some(true) => Volume::Shared(SharedDirectory {
                 volume: format!("claim {namespace}/{name}"),
@@ -304,16 +312,9 @@ impl Reader<'_> {
                 None => continue,
                 Some(EnvValue::Field(field)) => FileValue::Field(field),
                 Some(EnvValue::Text(text) | EnvValue::Literal(text)) => {
-                    FileValue::Text(MountedFile {
-                        shown_as: format!(
-                            "{} (volume {}, {})",
-                            place.file(),
-                            self.volume,
-                            item.path
-                        )
-                        .into(),
-                        content: text.into(),
-                    })
+                    let (file, volume, path) = (place.file(), self.volume, &item.path);
+                    let shown_as = format!("{file} (volume {volume}, {path})").into();
+                    FileValue::Text(MountedFile { shown_as, content: text.into() })
                 }
             };
             self.files.insert(item.path.clone(), file);

@@ -143,69 +143,60 @@ fn rollout(spec: &DeploymentSpec, place: &FieldPath<'_>) -> RolloutPolicy {
 
 /// Converts a rolling update strategy, or returns `None` for `Recreate`.
 fn rolling(strategy: &DeploymentStrategy, place: &FieldPath<'_>) -> Option<RollingStrategy> {
-    let given = strategy.rollingUpdate.as_ref();
-    let rolling_update = place.key("rollingUpdate");
-    match strategy.r#type.as_str() {
-        "" | "RollingUpdate" => {
-            let amount =
-                |key, value| values::amount(value, SHARE_DEFAULT, &rolling_update.key(key));
-            let rolling = RollingStrategy {
-                max_surge: amount("maxSurge", given.and_then(|it| it.maxSurge.as_ref())),
-                max_unavailable: amount(
-                    "maxUnavailable",
-                    given.and_then(|it| it.maxUnavailable.as_ref()),
-                ),
-            };
-            let none =
-                |amount| matches!(amount, CountOrPercent::Count(0) | CountOrPercent::Percent(0));
-            if none(rolling.max_surge) && none(rolling.max_unavailable) {
-                let message = "maxSurge and maxUnavailable are both 0: no pod could be replaced";
-                rolling_update.report_error(message);
-            }
-            Some(rolling)
-        }
-        "Recreate" => {
-            if given.is_some() {
-                rolling_update.report_error("is not allowed with the type Recreate");
-            }
-            None
-        }
-        other => {
-            let message = format!("invalid strategy `{other}`: expected RollingUpdate or Recreate");
-            place.key("type").report_error(message);
-            None
-        }
+    let limits = rolling_limits(strategy, "Recreate", [SHARE_DEFAULT; 2], place);
+    let place = place.key("rollingUpdate");
+    if limits.is_some_and(|it| is_zero(it.max_surge) && is_zero(it.max_unavailable)) {
+        place.report_error("maxSurge and maxUnavailable are both 0: no pod could be replaced");
     }
+    if strategy.r#type == "Recreate" && strategy.rollingUpdate.is_some() {
+        place.report_error("is not allowed with the type Recreate");
+    }
+    limits
 }
 
 fn daemon(spec: &DaemonSetSpec, place: &FieldPath<'_>) -> DaemonPolicy {
-    let (strategy, strategy_place) = (&spec.updateStrategy, place.key("updateStrategy"));
-    let rolling = match strategy.r#type.as_str() {
-        "" | "RollingUpdate" => {
-            let (given, place) =
-                (strategy.rollingUpdate.as_ref(), strategy_place.key("rollingUpdate"));
-            let amount = |key, value, default| {
-                values::amount(value, CountOrPercent::Count(default), &place.key(key))
-            };
-            let max_surge = amount("maxSurge", given.and_then(|it| it.maxSurge.as_ref()), 0);
-            let max_unavailable =
-                amount("maxUnavailable", given.and_then(|it| it.maxUnavailable.as_ref()), 1);
-            let is_zero =
-                |amount| matches!(amount, CountOrPercent::Count(0) | CountOrPercent::Percent(0));
-            if is_zero(max_surge) == is_zero(max_unavailable) {
-                place.report_error("exactly one of maxSurge and maxUnavailable must be 0");
-            }
-            Some(RollingStrategy { max_surge, max_unavailable })
-        }
-        "OnDelete" => None,
-        other => {
-            let message = format!("invalid strategy `{other}`: expected RollingUpdate or OnDelete");
-            strategy_place.key("type").report_error(message);
-            None
-        }
-    };
+    let (defaults, strategy) = ([0, 1].map(CountOrPercent::Count), place.key("updateStrategy"));
+    let rolling = rolling_limits(&spec.updateStrategy, "OnDelete", defaults, &strategy);
+    if rolling.is_some_and(|it| is_zero(it.max_surge) == is_zero(it.max_unavailable)) {
+        let message = "exactly one of maxSurge and maxUnavailable must be 0";
+        strategy.key("rollingUpdate").report_error(message);
+    }
     let min_ready = values::seconds(spec.minReadySeconds, 0, &place.key("minReadySeconds"));
     DaemonPolicy { rolling, min_ready }
+}
+
+/// Returns the limits of a `RollingUpdate` strategy, or `None` for any other type. `alternative` is
+/// the other valid type.
+fn rolling_limits(
+    strategy: &DeploymentStrategy,
+    alternative: &str,
+    [surge_default, unavailable_default]: [CountOrPercent; 2],
+    place: &FieldPath<'_>,
+) -> Option<RollingStrategy> {
+    let kind = strategy.r#type.as_str();
+    if !["", "RollingUpdate"].contains(&kind) {
+        if kind != alternative {
+            let message =
+                format!("invalid strategy `{kind}`: expected RollingUpdate or {alternative}");
+            place.key("type").report_error(message);
+        }
+        return None;
+    }
+    let (given, place) = (strategy.rollingUpdate.as_ref(), place.key("rollingUpdate"));
+    let surge = given.and_then(|it| it.maxSurge.as_ref());
+    let unavailable = given.and_then(|it| it.maxUnavailable.as_ref());
+    Some(RollingStrategy {
+        max_surge: values::amount(surge, surge_default, &place.key("maxSurge")),
+        max_unavailable: values::amount(
+            unavailable,
+            unavailable_default,
+            &place.key("maxUnavailable"),
+        ),
+    })
+}
+
+fn is_zero(amount: CountOrPercent) -> bool {
+    matches!(amount, CountOrPercent::Count(0) | CountOrPercent::Percent(0))
 }
 
 fn stateful(spec: &StatefulSetSpec, place: &FieldPath<'_>) -> StatefulPolicy {

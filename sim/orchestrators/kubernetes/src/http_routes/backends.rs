@@ -3,7 +3,7 @@
 use squall_yaml::YamlValue;
 
 use crate::api::{HTTPBackendRef, HTTPRouteRule, Typed};
-use crate::documents::ManifestObject;
+use crate::documents::{self, ManifestObject};
 use crate::field_path::FieldPath;
 
 /// The server that replaces an invalid backend, and responds with 500.
@@ -58,17 +58,13 @@ fn address(
     };
     let (name, namespace) = (&backend.name, backend.namespace.as_ref().unwrap_or(&route.namespace));
     let neighbours = || objects.iter().filter(|object| object.namespace == *namespace);
-    let service = neighbours().find_map(|object| match &object.typed {
-        Typed::Service(service) if object.name == *name => Some(&service.spec),
-        _ => None,
-    });
     let is_grant = |object: &ManifestObject| {
         let Typed::ReferenceGrant(grant) = &object.typed else { return false };
         let (from, to) = (&grant.spec.from, &grant.spec.to);
         from.iter().any(|it| it.kind == "HTTPRoute" && it.namespace == route.namespace)
             && to.iter().any(|it| it.kind == kind && it.name.as_ref().is_none_or(|it| it == name))
     };
-    let problem = match service {
+    let problem = match documents::service(objects, namespace, name) {
         None => format!("there is no Service `{name}` in the namespace {namespace}"),
         Some(service) if service.ports.iter().all(|it| it.port != port) => {
             format!("the Service has no port {port}")

@@ -1,7 +1,7 @@
 //! Attaches an HTTPRoute to the listeners of its Gateways.
 
 use crate::api::{GatewayListener, HTTPRouteSpec, ParentReference, Typed};
-use crate::documents::ManifestObject;
+use crate::documents::{self, ManifestObject};
 use crate::field_path::FieldPath;
 use crate::names;
 
@@ -106,10 +106,7 @@ fn allows(
     let allows_namespace = match namespaces.from.as_str() {
         "All" => true,
         "Selector" => {
-            let labels = objects.iter().find_map(|object| match &object.typed {
-                Typed::Namespace(it) if object.name == route.namespace => Some(&it.metadata.labels),
-                _ => None,
-            });
+            let labels = documents::namespace_labels(objects, &route.namespace);
             namespaces.selector.matches_namespace(&route.namespace, labels)
         }
         _ => gateway.namespace == route.namespace,
