@@ -139,9 +139,7 @@ impl Kube {
 
     /// Returns all workload names in manifest order, as `namespace/name` where a name is ambiguous.
     pub fn workloads(&self) -> Vec<String> {
-        let state = self.inner.lock();
-        let owners = state.owners.iter();
-        owners.map(|owner| owner.shown.clone()).collect()
+        self.inner.lock().owners.iter().map(|owner| owner.shown.clone()).collect()
     }
 
     /// Returns true if a target is the name of a CronJob.
@@ -191,6 +189,15 @@ impl ControlPlane {
         result
     }
 
+    /// Reads from a pod, if it still exists.
+    fn read_pod<T>(
+        &self,
+        id: PodId,
+        read: impl FnOnce(&pods::ClusterPod) -> Option<T>,
+    ) -> Option<T> {
+        self.lock().pod(id).and_then(read)
+    }
+
     /// Modifies a pod, if it still exists, and publishes the change.
     fn change_pod<T>(
         &self,
@@ -217,17 +224,9 @@ impl ControlPlane {
     }
 
     /// Records an event for a pod that has a host, worded as in `kubectl describe`.
-    fn note(&self, id: PodId, words: impl Into<String>) {
-        self.event(id, Event::Note(words.into()));
-    }
-
-    fn event(&self, id: PodId, event: Event) {
-        let at = {
-            let state = self.lock();
-            let pod = state.pod(id);
-            pod.and_then(|pod| Some((pod.host?, pod.name.clone())))
-        };
-        if let Some((host, name)) = at {
+    fn note(&self, id: PodId, message: impl Into<String>) {
+        if let Some((host, name)) = self.read_pod(id, |pod| Some((pod.host?, pod.name.clone()))) {
+            let event = Event::Note(message.into());
             tracing::info!(pod = name, "{event}");
             self.manager.note(host, event);
         }

@@ -1,8 +1,10 @@
 //! Implements `kubectl apply` and `kubectl rollout status`.
 
+use std::ops::ControlFlow;
 use std::pin::pin;
 use std::time::Duration;
 
+use itertools::Itertools;
 use tokio::time::{Instant, timeout, timeout_at};
 
 use super::owners::{RolloutProgress, WorkloadState};
@@ -40,7 +42,8 @@ impl Kube {
             Ok(())
         };
         timeout(within, all).await.unwrap_or_else(|_| {
-            let waiting = inner.lock().missing(0..owners).join("; ");
+            let (state, now) = (inner.lock(), Instant::now());
+            let waiting = (0..owners).flat_map(|at| state.missing_of(at, now)).join("; ");
             Err(format!("the workloads are not ready after {within:?}: {waiting}"))
         })
     }
@@ -78,13 +81,8 @@ impl ControlPlane {
         loop {
             let mut change = pin!(self.changed.notified());
             change.as_mut().enable();
-            let wake = {
-                let state = self.lock();
-                match state.check_rollout(at, Instant::now()) {
-                    RolloutStatus::Complete => return Ok(()),
-                    RolloutStatus::Failed(error) => return Err(error),
-                    RolloutStatus::InProgress(wake) => wake,
-                }
+            let ControlFlow::Continue(wake) = self.lock().check_rollout(at, Instant::now())? else {
+                return Ok(());
             };
             // Pods can become available, or the deadline can pass, without any state change.
             match wake {
@@ -95,45 +93,34 @@ impl ControlPlane {
     }
 }
 
-enum RolloutStatus {
-    Complete,
-    /// The rollout is in progress. Holds the time, if any, at which to check again even without a
-    /// state change.
-    InProgress(Option<Instant>),
-    Failed(String),
-}
-
 impl KubeState {
-    fn check_rollout(&self, at: usize, now: Instant) -> RolloutStatus {
-        let workload = self.owners[at].workload.clone();
-        let missing = self.missing(at..at + 1);
+    /// Breaks if the rollout is complete. Otherwise returns the time, if any, at which to check
+    /// again even without a state change.
+    fn check_rollout(
+        &self,
+        at: usize,
+        now: Instant,
+    ) -> Result<ControlFlow<(), Option<Instant>>, String> {
+        let missing = self.missing_of(at, now);
         if missing.is_empty() {
-            return RolloutStatus::Complete;
+            return Ok(ControlFlow::Break(()));
+        }
+        let WorkloadState { workload, shown, progress, job, .. } = &self.owners[at];
+        if let Some(Err(reason)) = &job.end {
+            return Err(format!("job {shown} failed: {reason}"));
         }
         let mut wake = self.next_available(at, now);
-        match &workload.kind {
-            WorkloadKind::Deployment(rollout) => {
-                let owner = &self.owners[at];
-                let deadline = owner.progress.since + rollout.progress_deadline;
-                if owner.progress.complete {
-                    return RolloutStatus::InProgress(wake);
-                }
-                if now >= deadline {
-                    let (shown, missing) = (&owner.shown, missing.join("; "));
-                    let error = format!("{shown} exceeded its progress deadline: {missing}");
-                    return RolloutStatus::Failed(error);
-                }
-                wake = Some(wake.map_or(deadline, |wake| wake.min(deadline)));
+        if let WorkloadKind::Deployment(rollout) = &workload.kind
+            && !progress.complete
+        {
+            let deadline = progress.since + rollout.progress_deadline;
+            if now >= deadline {
+                let missing = missing.join("; ");
+                return Err(format!("{shown} exceeded its progress deadline: {missing}"));
             }
-            WorkloadKind::Job(_) => {
-                if let Some(Err(reason)) = &self.owners[at].job.end {
-                    let job = &self.owners[at].shown;
-                    return RolloutStatus::Failed(format!("job {job} failed: {reason}"));
-                }
-            }
-            _ => {}
+            wake = Some(wake.map_or(deadline, |wake| wake.min(deadline)));
         }
-        RolloutStatus::InProgress(wake)
+        Ok(ControlFlow::Continue(wake))
     }
 
     /// Returns the next instant at which a ready pod reaches `minReadySeconds` and becomes
@@ -144,12 +131,7 @@ impl KubeState {
         pods.map(|since| since + min_ready).filter(|&then| then > now).min()
     }
 
-    /// Describes the pods and workloads that are not ready yet, with their status.
-    fn missing(&self, owners: std::ops::Range<usize>) -> Vec<String> {
-        let now = Instant::now();
-        owners.flat_map(|at| self.missing_of(at, now)).collect()
-    }
-
+    /// Describes what is not ready yet in a workload, with its status.
     fn missing_of(&self, at: usize, now: Instant) -> Vec<String> {
         let owner = &self.owners[at];
         let shown = &owner.shown;

@@ -19,15 +19,12 @@ impl Kube {
     /// Kubernetes, this waits forever if a budget never allows an eviction.
     pub async fn drain(&self, node: &str) -> Result<(), String> {
         let inner = &self.inner;
-        let pods: Vec<PodId> = {
-            let mut state = inner.lock();
-            let node = state.node(node)?;
-            state.nodes[node].cordoned = true;
-            inner.publish_changes(&mut state);
-            let on = state.pods().filter(|pod| pod.node == Some(node));
-            on.filter(|pod| !pod.terminating() && !state.is_daemon_pod(pod))
-                .map(|pod| pod.id)
-                .collect()
+        self.cordon(node)?;
+        let pods = {
+            let state = inner.lock();
+            let mut pods = state.evictable_pods(state.node(node)?);
+            pods.retain(|&id| state.pod(id).is_some_and(|pod| !pod.terminating()));
+            pods
         };
         let mut waiting = pods.clone();
         loop {

@@ -62,9 +62,7 @@ impl Kube {
         let has_rollouts =
             |kind: &WorkloadKind| kind.is_scalable() || matches!(kind, WorkloadKind::DaemonSet(_));
         let owner = state.workload_for(workload, "restarted", has_rollouts)?;
-        owner.restarted += 1;
-        let template = owner.revisions[owner.current].template.clone();
-        owner.revise(template);
+        owner.revise(owner.revision().image.clone(), owner.revision().restarted + 1);
         self.inner.publish_changes(&mut state);
         Ok(())
     }
@@ -75,23 +73,15 @@ impl Kube {
         let mut state = self.inner.lock();
         let at = state.owner(workload)?;
         let owner = &mut state.owners[at];
-        let first = &owner.workload.template;
-        let is_first = first.containers.iter().any(|one| one.image == image);
-        let (template, image) = match owner.workload.revisions.get(image) {
-            Some(template) => (template.clone(), Some(image.to_owned())),
-            None if is_first => (first.clone(), None),
-            None => {
-                // The scenario did not declare this image before the run.
-                let known = owner.workload.revisions.keys().format(", ");
-                let shown = &owner.shown;
-                return Err(format!(
-                    "cannot set the image of {shown} to `{image}`, which the scenario did not \
-                     declare before the run; declared images: {known}"
-                ));
-            }
-        };
-        owner.image = image;
-        owner.revise(template);
+        let is_revision = owner.workload.revisions.contains_key(image);
+        if !is_revision && owner.workload.template.containers.iter().all(|it| it.image != image) {
+            let (shown, known) = (&owner.shown, owner.workload.revisions.keys().format(", "));
+            return Err(format!(
+                "cannot set the image of {shown} to `{image}`, which the scenario did not \
+                 declare before the run; declared images: {known}"
+            ));
+        }
+        owner.revise(is_revision.then(|| image.to_owned()), owner.revision().restarted);
         self.inner.publish_changes(&mut state);
         Ok(())
     }
@@ -153,10 +143,9 @@ impl Kube {
                 let index = pod.mains().start;
                 let host = pod.containers.get(index).filter(|it| it.process)?.host?;
                 let main = pod.container(index);
-                Some((
-                    host,
-                    HostSignal::for_main_process(signal, &main.implementation, main.emulator),
-                ))
+                let signal =
+                    HostSignal::for_main_process(signal, &main.implementation, main.emulator);
+                Some((host, signal))
             });
             signals.collect()
         };
@@ -186,10 +175,6 @@ impl Kube {
 
 impl ControlPlane {
     pub(super) async fn until_gone(&self, pods: &[PodId]) {
-        self.when(|state| {
-            let mut pods = pods.iter();
-            pods.all(|&id| state.pod(id).is_none_or(|pod| pod.gone))
-        })
-        .await;
+        self.when(|state| pods.iter().all(|&id| state.pod(id).is_none_or(|pod| pod.gone))).await;
     }
 }

@@ -129,12 +129,8 @@ impl ControlPlane {
                         self.manager.mount(joined, &mount.directory, shared);
                     }
                 }
-                self.mount_volumes(
-                    &state,
-                    pod,
-                    (joined, pod_host),
-                    pod.template.sources([container]),
-                );
+                let sources = pod.template.sources([container]);
+                self.mount_volumes(&state, pod, (joined, pod_host), sources);
                 joined
             }
         };
@@ -170,11 +166,8 @@ impl ControlPlane {
     }
 
     async fn post_start(&self, id: PodId, index: usize, host: HostId) {
-        let hook = {
-            let state = self.lock();
-            let pod = state.pod(id);
-            pod.and_then(|pod| Some((pod.container(index).post_start.clone()?, pod.address?)))
-        };
+        let hook =
+            self.read_pod(id, |pod| pod.container(index).post_start.clone().zip(pod.address));
         if let Some((hook, address)) = hook
             && !self.hook(host, address, &hook).await
         {

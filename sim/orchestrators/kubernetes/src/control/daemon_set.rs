@@ -17,10 +17,7 @@ impl KubeState {
         policy: DaemonPolicy,
         now: Instant,
     ) -> ReconcileActions {
-        let mut actions = ReconcileActions {
-            again: self.next_available(owner, now),
-            ..ReconcileActions::default()
-        };
+        let mut actions = ReconcileActions::default();
         let template = &self.owners[owner].workload.template;
         let is_eligible = |node: &usize| template.fits_node(&self.nodes[*node].name);
         let nodes: Vec<usize> = (0..self.nodes.len()).filter(is_eligible).collect();

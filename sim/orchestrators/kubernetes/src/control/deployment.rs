@@ -53,10 +53,7 @@ impl KubeState {
             Some(rolling) => self.roll(owner, rolling, rollout.min_ready, now),
             None => self.recreate(owner),
         }
-        let mut work = ReconcileActions {
-            again: self.next_available(owner, now),
-            ..ReconcileActions::default()
-        };
+        let mut work = ReconcileActions::default();
         for set in 0..self.owners[owner].revisions.len() {
             self.reconcile_replica_set(owner, set, now, &mut work);
         }

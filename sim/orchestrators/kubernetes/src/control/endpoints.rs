@@ -6,6 +6,7 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
+use itertools::Itertools;
 use squall_container::hosts::HostId;
 use squall_record::State as Seen;
 use tokio::time::Instant;
@@ -40,11 +41,6 @@ impl ProxySchedule {
     }
 }
 
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct ServiceEndpoints {
-    pub(super) endpoints: Vec<Endpoint>,
-}
-
 /// A pod in an EndpointSlice (discovery/v1 Endpoint).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Endpoint {
@@ -60,42 +56,33 @@ pub(super) struct Endpoint {
     pub(super) terminating: bool,
 }
 
-impl ServiceEndpoints {
-    /// Returns kube-proxy's backends for a port: the ready endpoints or, if there are none, those
-    /// that are terminating but still serving (KEP-1669, ProxyTerminatingEndpoints).
-    fn backends(&self, port: usize) -> Vec<SocketAddr> {
-        let of = |wanted: fn(&Endpoint) -> bool| -> Vec<SocketAddr> {
-            let endpoints = self.endpoints.iter().filter(|endpoint| wanted(endpoint));
-            let sockets = endpoints.filter_map(|endpoint| {
-                Some(KubeState::socket(endpoint.address, endpoint.ports[port]?))
-            });
-            sockets.collect()
-        };
-        match of(|endpoint| endpoint.ready) {
-            ready if ready.is_empty() => of(|endpoint| endpoint.serving && endpoint.terminating),
-            ready => ready,
-        }
+/// Returns kube-proxy's backends for a port: the ready endpoints or, if there are none, those that
+/// are terminating but still serving (KEP-1669, ProxyTerminatingEndpoints).
+fn backends(slice: &[Endpoint], port: usize) -> Vec<SocketAddr> {
+    let matching = |is_selected: fn(&Endpoint) -> bool| -> Vec<SocketAddr> {
+        let endpoints = slice.iter().filter(|endpoint| is_selected(endpoint));
+        endpoints.filter_map(|it| Some((it.address, it.ports[port]?).into())).collect()
+    };
+    match matching(|endpoint| endpoint.ready) {
+        ready if ready.is_empty() => matching(|endpoint| endpoint.serving && endpoint.terminating),
+        ready => ready,
     }
+}
 
-    fn ready(&self) -> Vec<String> {
-        let ready = self.endpoints.iter().filter(|endpoint| endpoint.ready);
-        let lines = ready.flat_map(|endpoint| {
-            let ports = endpoint.ports.iter().flatten();
-            ports.map(|port| KubeState::socket(endpoint.address, *port).to_string())
-        });
-        let mut lines: Vec<String> = lines.collect();
-        lines.sort();
-        lines
-    }
+/// Returns the sorted socket addresses of the ready endpoints, for the run record.
+fn ready_addresses(slice: &[Endpoint]) -> Vec<String> {
+    let addresses = slice.iter().filter(|endpoint| endpoint.ready).flat_map(|endpoint| {
+        endpoint.ports.iter().flatten().map(|port| format!("{}:{port}", endpoint.address))
+    });
+    addresses.sorted().collect()
 }
 
 impl KubeState {
     /// Computes a service's current EndpointSlice (`pkg/controller/endpointslice`).
-    fn slice(&self, service: &KubeService) -> ServiceEndpoints {
+    fn slice(&self, service: &KubeService) -> Vec<Endpoint> {
         let endpoint = |pod: &ClusterPod| {
             let (serving, terminating) = (pod.ready.is_some(), pod.terminating());
-            let ports = service.ports.iter();
-            let ports = ports.map(|port| pod.template.port(&port.target));
+            let ports = service.ports.iter().map(|port| pod.template.port(&port.target));
             Some(Endpoint {
                 pod: pod.id,
                 address: pod.address?,
@@ -106,7 +93,7 @@ impl KubeState {
                 terminating,
             })
         };
-        ServiceEndpoints { endpoints: self.selected_pods(service).filter_map(endpoint).collect() }
+        self.selected_pods(service).filter_map(endpoint).collect()
     }
 
     /// Returns the pods that a service selects.
@@ -160,7 +147,7 @@ impl ControlPlane {
             if slice == state.slices[at] {
                 continue;
             }
-            let (before, ready) = (state.slices[at].ready(), slice.ready());
+            let (before, ready) = (ready_addresses(&state.slices[at]), ready_addresses(&slice));
             state.slices[at] = slice;
             if before != ready {
                 self.manager.record_state(Seen::Endpoints {
@@ -177,8 +164,7 @@ impl ControlPlane {
         let (watch, sync) = (self.parameters.watch, self.parameters.proxy_sync);
         let ports = service.ports.len();
         let rules = |state: &KubeState| -> Vec<Vec<SocketAddr>> {
-            let slice = &state.slices[at];
-            (0..ports).map(|port| slice.backends(port)).collect()
+            (0..ports).map(|port| backends(&state.slices[at], port)).collect()
         };
         let mut applied = vec![Vec::new(); ports];
         self.apply_routes(&service, &applied);
@@ -202,11 +188,9 @@ impl ControlPlane {
                 continue;
             }
             if let Some(node_port) = port.node_port {
-                let from = KubeState::socket(Ipv4Addr::UNSPECIFIED, node_port);
-                self.manager.publish(from, backends.clone());
+                self.manager.publish((Ipv4Addr::UNSPECIFIED, node_port).into(), backends.clone());
             }
-            let from = KubeState::socket(address, port.port);
-            self.manager.balance(from, Some(backends.clone()));
+            self.manager.balance((address, port.port).into(), Some(backends.clone()));
         }
     }
 }

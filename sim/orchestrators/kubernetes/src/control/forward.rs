@@ -50,7 +50,7 @@ impl Kube {
 impl KubeState {
     fn forward_target(&self, to: &str, port: u16) -> Result<ForwardTarget, String> {
         let (kind, name) = match to.split_once('/') {
-            Some((kind, name)) if KINDS.contains(&kind) => (kind, name),
+            Some((kind, name)) if SERVICES.contains(&kind) || KINDS.contains(&kind) => (kind, name),
             _ => ("", to),
         };
         if !SERVICES.contains(&kind) {
@@ -71,11 +71,9 @@ impl KubeState {
             _ => return Err(targets::ambiguous(name, found.into_iter().map(shown))),
         };
         let known = service.ports.iter().find(|known| known.port == port);
-        let target = known.map(|known| known.target.clone());
-        match target {
-            Some(target) => Ok(ForwardTarget::Service(service.clone(), target)),
-            None => Err(format!("service {} has no port {port}", shown(service))),
-        }
+        let known =
+            known.ok_or_else(|| format!("service {} has no port {port}", shown(service)))?;
+        Ok(ForwardTarget::Service(service.clone(), known.target.clone()))
     }
 
     /// Returns the pod that `kubectl` selects (k8s.io/kubectl,
@@ -94,15 +92,12 @@ impl KubeState {
                 (pod, pod.template.port(target)?)
             }
         };
-        Some((pod.id, Self::socket(pod.address?, port)))
+        Some((pod.id, (pod.address?, port).into()))
     }
 }
 
 const SERVICES: [&str; 3] = ["svc", "service", "services"];
-const KINDS: [&str; 16] = [
-    "svc",
-    "service",
-    "services",
+const KINDS: [&str; 13] = [
     "pod",
     "pods",
     "po",

@@ -98,11 +98,10 @@ impl KubeState {
 
     /// Counts finished pods. A pod that is deleted before it finishes counts as failed.
     fn count_ended(&self, owner: usize, state: &mut JobState, now: Instant) {
-        let pods = self.job_pods(owner, state);
-        let ended = pods.filter(|pod| pod.finished() || pod.terminating());
-        let ended = ended.map(|pod| (pod.id, pod.phase == PodPhase::Succeeded));
-        let ended: Vec<(PodId, bool)> = ended.collect();
-        for (id, good) in ended {
+        let ended = self.job_pods(owner, state).filter(|pod| pod.finished() || pod.terminating());
+        for (id, good) in
+            Vec::from_iter(ended.map(|pod| (pod.id, pod.phase == PodPhase::Succeeded)))
+        {
             if state.counted.contains(&id) {
                 continue;
             }

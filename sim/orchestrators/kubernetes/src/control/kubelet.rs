@@ -39,12 +39,10 @@ impl ControlPlane {
     async fn schedule_pod(&self, id: PodId) {
         tokio::time::sleep(self.jittered(self.parameters.scheduling)).await;
         while !self.change(|state| state.bind(id)) {
-            let why = self.lock().pod(id).and_then(|pod| {
-                let why = pod.unplaced.as_ref()?;
-                Some((pod.name.clone(), format!("FailedScheduling: {why}")))
-            });
-            if let Some((name, why)) = why {
-                self.manager.record_message(&name, why);
+            if let Some((name, reason)) =
+                self.read_pod(id, |pod| Some((pod.name.clone(), pod.unplaced.clone()?)))
+            {
+                self.manager.record_message(&name, format!("FailedScheduling: {reason}"));
             }
             self.until(|state| state.schedule(state.pod(id)?).ok()).await;
         }
@@ -69,23 +67,16 @@ impl ControlPlane {
     /// Waits until the kubelet observes the pod's deletion.
     async fn until_ending(&self, id: PodId) {
         self.deleted(id).await;
-        let deletion = self.lock().pod(id).and_then(|pod| pod.deletion);
-        if let Some(deletion) = deletion {
+        if let Some(deletion) = self.read_pod(id, |pod| pod.deletion) {
             tokio::time::sleep_until(deletion.at + self.jittered(self.parameters.watch)).await;
         }
     }
 
     /// Waits for the kubelet's next relist, at which it observes container state changes.
     pub(super) async fn wait_for_relist(&self, id: PodId) {
-        let next = {
-            let state = self.lock();
-            let node = state.pod(id).and_then(|pod| pod.node);
-            let first = node.map(|node| state.nodes[node].first_relist);
-            first.map(|first| probes::tick(first, self.parameters.relist, Instant::now()))
-        };
-        if let Some(next) = next {
-            tokio::time::sleep_until(next).await;
-        }
+        let Some(node) = self.read_pod(id, |pod| pod.node) else { return };
+        let first = self.lock().nodes[node].first_relist;
+        tokio::time::sleep_until(probes::tick(first, self.parameters.relist, Instant::now())).await;
     }
 
     /// Runs the pod's containers until all have finished. For most pods this never returns.

@@ -8,7 +8,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use super::ControlPlane;
-use super::endpoints::ServiceEndpoints;
+use super::endpoints::Endpoint;
 use super::pods::ClusterPod;
 use super::state::KubeState;
 use crate::plan::{KubeService, ServiceAddress, WorkloadKind};
@@ -65,16 +65,15 @@ impl KubeState {
     }
 }
 
-fn headless(name: String, slice: &ServiceEndpoints) -> BTreeMap<String, Vec<IpAddr>> {
+fn headless(name: String, slice: &[Endpoint]) -> BTreeMap<String, Vec<IpAddr>> {
     let mut records = BTreeMap::from([(name.clone(), Vec::new())]);
-    for endpoint in slice.endpoints.iter().filter(|endpoint| endpoint.ready) {
+    for endpoint in slice.iter().filter(|endpoint| endpoint.ready) {
         let own = match &endpoint.hostname {
             Some(hostname) => hostname.clone(),
             None => endpoint.address.to_string().replace('.', "-"),
         };
         for name in [name.clone(), format!("{own}.{name}")] {
-            let addresses = records.entry(name).or_default();
-            addresses.push(endpoint.address.into());
+            records.entry(name).or_default().push(endpoint.address.into());
         }
     }
     records

@@ -66,8 +66,8 @@ impl KubeState {
         node.is_none_or(|node| self.nodes[node].powered)
     }
 
-    /// Returns the pods that are evicted from an unreachable node.
-    fn evictable_pods(&self, node: usize) -> Vec<PodId> {
+    /// Returns the pods that are evicted from a drained or unreachable node.
+    pub(super) fn evictable_pods(&self, node: usize) -> Vec<PodId> {
         let pods = self.pods().filter(|pod| pod.node == Some(node) && !self.is_daemon_pod(pod));
         pods.map(|pod| pod.id).collect()
     }
@@ -112,7 +112,7 @@ impl ControlPlane {
                 return false;
             }
             state.nodes[node].ready = false;
-            let now = tokio::time::Instant::now();
+            let now = Instant::now();
             for pod in state.pods_mut().filter(|pod| pod.node == Some(node)) {
                 pod.lost = true;
                 pod.update_status(now);
@@ -127,7 +127,7 @@ impl ControlPlane {
             if !still(state) {
                 return;
             }
-            let now = tokio::time::Instant::now();
+            let now = Instant::now();
             for id in state.evictable_pods(node) {
                 state.delete(id, None, now);
             }

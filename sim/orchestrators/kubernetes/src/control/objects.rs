@@ -36,7 +36,7 @@ impl Kube {
             }
             // The endpoints of a slice have the same ports. A service has at least one slice.
             let mut groups: BTreeMap<&[Option<u16>], Vec<Value>> = BTreeMap::new();
-            for endpoint in &slice.endpoints {
+            for endpoint in slice {
                 groups.entry(&endpoint.ports).or_default().push(state.endpoint_object(endpoint));
             }
             if groups.is_empty() {
@@ -93,10 +93,7 @@ impl KubeState {
                 "serviceAccountName": template.service_account,
                 "nodeName": pod.node.map(|node| &self.nodes[node].name),
                 "hostname": pod.ordinal.map(|_| &pod.name).or(template.hostname.as_ref()),
-                "subdomain": match &self.owners[pod.owner].workload.kind {
-                    WorkloadKind::StatefulSet(set) => Some(&set.service),
-                    _ => template.subdomain.as_ref(),
-                },
+                "subdomain": self.subdomain(pod),
             },
             "status": {
                 "phase": format!("{:?}", pod.phase),

@@ -25,10 +25,6 @@ pub(super) struct WorkloadState {
     pub(super) current: usize,
     /// The index of the previous revision, which StatefulSet pods below the partition keep.
     pub(super) previous: usize,
-    /// The number of `rollout restart` commands so far.
-    pub(super) restarted: u32,
-    /// The image selected by `set image`, if any.
-    pub(super) image: Option<String>,
     pub(super) job: JobState,
     pub(super) cron: CronState,
     pub(super) progress: RolloutProgress,
@@ -42,8 +38,10 @@ pub(super) struct Revision {
     pub(super) template: Arc<PodTemplate>,
     /// The ReplicaSet's `spec.replicas`.
     pub(super) size: u32,
-    image: Option<String>,
-    restarted: u32,
+    /// The image selected by `set image`, if any.
+    pub(super) image: Option<String>,
+    /// The number of `rollout restart` commands before this revision.
+    pub(super) restarted: u32,
 }
 
 /// The progress of a Deployment's rollout (`pkg/controller/deployment/progress.go`).
@@ -94,8 +92,6 @@ impl WorkloadState {
             revisions: Vec::new(),
             current: 0,
             previous: 0,
-            restarted: 0,
-            image: None,
             job: JobState::new(workload.name.clone(), None),
             cron: CronState::default(),
             progress: RolloutProgress::begin(),
@@ -103,28 +99,25 @@ impl WorkloadState {
             shown,
             workload,
         };
-        let template = owner.workload.template.clone();
-        owner.revise(template);
+        owner.revise(None, 0);
         owner
     }
 
-    /// Starts a rollout to `template`. Reuses an earlier revision and its ReplicaSet if the image
-    /// and the `rollout restart` count match.
-    pub(super) fn revise(&mut self, template: Arc<PodTemplate>) {
-        let same = |revision: &Revision| {
-            revision.image == self.image && revision.restarted == self.restarted
-        };
+    pub(super) fn revision(&self) -> &Revision {
+        &self.revisions[self.current]
+    }
+
+    /// Starts a rollout to one of the plan's `revisions`, or to the original template if `image` is
+    /// `None`. Reuses an earlier revision and its ReplicaSet if the image and the `rollout restart`
+    /// count match.
+    pub(super) fn revise(&mut self, image: Option<String>, restarted: u32) {
+        let same = |revision: &Revision| revision.image == image && revision.restarted == restarted;
         let at = self.revisions.iter().position(same).unwrap_or_else(|| {
-            let (workload, image) = (&self.workload, self.image.as_deref().unwrap_or(""));
-            let (namespace, name) = (&workload.namespace, &workload.name);
-            let of = format!("{namespace}/{name} {image} {}", self.restarted);
-            self.revisions.push(Revision {
-                hash: template_hash(&of),
-                template,
-                size: 0,
-                image: self.image.clone(),
-                restarted: self.restarted,
-            });
+            let WorkloadPlan { namespace, name, template, revisions, .. } = &*self.workload;
+            let template = image.as_ref().map_or(template, |image| &revisions[image]).clone();
+            let key = format!("{namespace}/{name} {} {restarted}", image.as_deref().unwrap_or(""));
+            let hash = template_hash(&key);
+            self.revisions.push(Revision { hash, template, size: 0, image, restarted });
             self.revisions.len() - 1
         });
         if at != self.current {
@@ -148,14 +141,17 @@ impl WorkloadState {
 impl KubeState {
     /// Computes the next actions of a workload's controller.
     fn reconcile_actions(&mut self, owner: usize, now: Instant) -> ReconcileActions {
-        match self.owners[owner].workload.clone().kind {
+        let mut actions = match self.owners[owner].workload.clone().kind {
             WorkloadKind::Deployment(rollout) => self.deployment(owner, rollout, now),
             WorkloadKind::StatefulSet(ref set) => self.stateful(owner, set, now),
             WorkloadKind::Job(job) => self.job(owner, job, now),
             WorkloadKind::DaemonSet(policy) => self.daemon_set(owner, policy, now),
             WorkloadKind::CronJob(ref policy) => self.cron_job(owner, policy, now),
             WorkloadKind::Pod => ReconcileActions::default(),
-        }
+        };
+        // A pod becomes available without a state change. Jobs have no `minReadySeconds`.
+        actions.again = actions.again.or(self.next_available(owner, now));
+        actions
     }
 }
 

@@ -21,7 +21,7 @@ use tokio::time::{Instant, sleep_until, timeout};
 use super::ControlPlane;
 use super::pods::{ClusterPod, PodId};
 use crate::parameters::RELIST;
-use crate::plan::{ContainerProbe, ProbeCheck};
+use crate::plan::{ContainerProbe, PodContainer, ProbeCheck};
 
 #[derive(Clone, Copy, Debug)]
 enum Kind {
@@ -42,16 +42,11 @@ pub(super) struct ProbeProgress {
 impl ControlPlane {
     /// Probes a running container until it has to be restarted.
     pub(super) async fn probe(&self, id: PodId, index: usize, began: Instant) {
-        let Some((startup, readiness, liveness)) = ({
-            let state = self.lock();
-            state.pod(id).map(|pod| {
-                let container = pod.container(index);
-                let (startup, readiness) = (container.startup.clone(), container.readiness.clone());
-                (startup, readiness, container.liveness.clone())
-            })
-        }) else {
-            return;
-        };
+        let probes = self.read_pod(id, |pod| {
+            let PodContainer { startup, readiness, liveness, .. } = pod.container(index);
+            Some((startup.clone(), readiness.clone(), liveness.clone()))
+        });
+        let Some((startup, readiness, liveness)) = probes else { return };
         if let Some(probe) = startup
             && !self.run_probe(id, index, Kind::Startup, &probe, began).await
         {
@@ -78,20 +73,16 @@ impl ControlPlane {
     /// Continues the readiness probes of a terminating pod. The other probes stop
     /// (`pkg/kubelet/kubelet.go`, `SyncTerminatingPod`). Never returns.
     pub(super) async fn probe_while_terminating(&self, id: PodId) {
-        let asked: Vec<(usize, ContainerProbe)> = {
-            let state = self.lock();
-            let containers = state.pod(id).into_iter().flat_map(|pod| {
-                let containers = pod.containers.iter().enumerate();
-                let asked = containers.filter(|(_, state)| state.readiness_progress.is_some());
-                asked
-                    .filter_map(|(index, _)| Some((index, pod.container(index).readiness.clone()?)))
+        let probes = self.read_pod(id, |pod| {
+            let probes = pod.containers.iter().enumerate().filter_map(|(index, state)| {
+                state.readiness_progress?;
+                Some((index, pod.container(index).readiness.clone()?))
             });
-            containers.collect()
-        };
-        let now = Instant::now();
-        let asked = asked.iter();
+            Some(Vec::from_iter(probes))
+        });
+        let (probes, now) = (probes.iter().flatten(), Instant::now());
         let asked =
-            asked.map(|(index, probe)| self.run_probe(id, *index, Kind::Readiness, probe, now));
+            probes.map(|(index, probe)| self.run_probe(id, *index, Kind::Readiness, probe, now));
         let dark = self.when(|state| !state.has_power(id));
         select(pin!(dark), pin!(join_all(asked))).await;
         std::future::pending::<()>().await;
@@ -99,12 +90,7 @@ impl ControlPlane {
 
     /// Runs only the readiness probe of a container during a pod-failure fault.
     pub(super) async fn probe_paused(&self, id: PodId, index: usize) {
-        let probe = {
-            let state = self.lock();
-            let pod = state.pod(id);
-            pod.and_then(|pod| pod.container(index).readiness.clone())
-        };
-        if let Some(probe) = probe {
+        if let Some(probe) = self.read_pod(id, |pod| pod.container(index).readiness.clone()) {
             self.run_probe(id, index, Kind::Readiness, &probe, Instant::now()).await;
         }
         std::future::pending::<()>().await;
@@ -180,11 +166,8 @@ impl ControlPlane {
     }
 
     async fn probe_once(&self, id: PodId, index: usize, probe: &ContainerProbe) -> Option<bool> {
-        let (host, address) = {
-            let state = self.lock();
-            let pod = state.pod(id)?;
-            (pod.containers[index].host?, pod.address?)
-        };
+        let (host, address) =
+            self.read_pod(id, |pod| pod.containers[index].host.zip(pod.address))?;
         let run = self.run_check(&probe.check, host, address, probe.timeout);
         let ran = timeout(probe.timeout, run).await;
         Some(ran.is_ok_and(|output| output.status == 0))

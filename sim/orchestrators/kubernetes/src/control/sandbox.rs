@@ -139,10 +139,8 @@ impl KubeState {
         let Some(pod) = self.pod(id) else {
             return Vec::new();
         };
-        let on_machine = (0..=pod.mains().start).flat_map(|index| &pod.container(index).mounts);
-        let shared =
-            on_machine.filter_map(|mount| Some((&mount.directory, mount.shared.as_ref()?)));
-        shared.map(|(directory, shared)| (directory.clone(), shared.clone())).collect()
+        let mounts = (0..=pod.mains().start).flat_map(|index| &pod.container(index).mounts);
+        mounts.filter_map(|mount| Some((mount.directory.clone(), mount.shared.clone()?))).collect()
     }
 
     fn assign_host(&mut self, id: PodId, address: Ipv4Addr, host: HostId) {

@@ -1,7 +1,7 @@
 //! The object table shared by all controllers.
 
 use std::collections::BTreeMap;
-use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -10,6 +10,7 @@ use squall_record::{self as record, State as Seen};
 use tokio::time::Instant;
 
 use super::PodStatus;
+use super::endpoints::{Endpoint, ProxySchedule};
 use super::nodes::{self, ClusterNode};
 use super::owners::WorkloadState;
 use super::pods::{ClusterPod, ContainerState, PodDeletion, PodId, PodPhase};
@@ -37,8 +38,8 @@ pub(super) struct KubeState {
     /// The host that last mounted each PersistentVolumeClaim, keyed by namespace and claim name.
     pub(super) claims: BTreeMap<(String, String), HostId>,
     /// The EndpointSlice of each service.
-    pub(super) slices: Vec<super::endpoints::ServiceEndpoints>,
-    pub(super) writes: super::endpoints::ProxySchedule,
+    pub(super) slices: Vec<Vec<Endpoint>>,
+    pub(super) writes: ProxySchedule,
     pub(super) seed: u64,
     next_id: u64,
     recorded: BTreeMap<PodId, record::Pod>,
@@ -57,7 +58,7 @@ pub(super) struct NewPod {
 
 impl KubeState {
     pub(super) fn new(plan: KubePlan, parameters: &ClusterParameters, seed: u64) -> Self {
-        let slices = plan.services.iter().map(|_| Default::default()).collect();
+        let slices = vec![Vec::new(); plan.services.len()];
         Self {
             owners: WorkloadState::all(&plan.workloads, seed),
             services: plan.services,
@@ -202,15 +203,20 @@ impl KubeState {
             namespace: pod.namespace.clone(),
             uid: pod.uid.clone(),
             hostname: pod.hostname().to_owned(),
-            subdomain: match &self.owners[pod.owner].workload.kind {
-                WorkloadKind::StatefulSet(set) => Some(set.service.clone()),
-                _ => pod.template.subdomain.clone(),
-            },
+            subdomain: self.subdomain(pod).cloned(),
             address: pod.address.unwrap_or(Ipv4Addr::UNSPECIFIED),
             node: self.nodes[node].name.clone(),
             node_address: nodes::address(node),
             labels: pod.labels.clone(),
             annotations: pod.template.annotations.clone(),
+        }
+    }
+
+    /// Returns the name of the pod's governing Service.
+    pub(super) fn subdomain<'a>(&'a self, pod: &'a ClusterPod) -> Option<&'a String> {
+        match &self.owners[pod.owner].workload.kind {
+            WorkloadKind::StatefulSet(set) => Some(&set.service),
+            _ => pod.template.subdomain.as_ref(),
         }
     }
 
@@ -256,10 +262,5 @@ impl KubeState {
         }
         self.recorded = reported;
         news
-    }
-
-    /// Builds the socket address of a pod's port.
-    pub(super) fn socket(address: Ipv4Addr, port: u16) -> SocketAddr {
-        SocketAddr::new(address.into(), port)
     }
 }

@@ -18,10 +18,7 @@ impl KubeState {
         set: &StatefulPolicy,
         now: Instant,
     ) -> ReconcileActions {
-        let mut work = ReconcileActions {
-            again: self.next_available(owner, now),
-            ..ReconcileActions::default()
-        };
+        let mut work = ReconcileActions::default();
         let replicas = self.owners[owner].replicas;
         let healthy = |pod: &ClusterPod| pod.available(set.min_ready, now);
         let mut waits = false;
@@ -81,8 +78,7 @@ impl KubeState {
 
     /// Returns the hash of a workload's current template.
     pub(super) fn hash(&self, owner: usize) -> String {
-        let owner = &self.owners[owner];
-        owner.revisions[owner.current].hash.clone()
+        self.owners[owner].revision().hash.clone()
     }
 
     fn new_stateful_pod(&self, at: usize, set: &StatefulPolicy, ordinal: u32) -> NewPod {

@@ -53,8 +53,7 @@ impl ControlPlane {
             let mains = pod.mains();
             let sidecars: Vec<usize> = (0..mains.start).filter(with_process).rev().collect();
             let mains: Vec<usize> = mains.filter(with_process).collect();
-            let deletion = pod.deletion;
-            let grace = deletion.map_or(pod.template.grace, |deletion| deletion.grace);
+            let grace = pod.deletion.map_or(pod.template.grace, |deletion| deletion.grace);
             (mains, sidecars, grace.max(GRACE_FORCED))
         };
         let until = Instant::now() + grace;
@@ -67,15 +66,10 @@ impl ControlPlane {
 
     /// Stops one container's process and returns its exit status.
     pub(super) async fn stop(&self, id: PodId, index: usize, grace: Duration) -> i32 {
-        let Some((host, address, hook)) = ({
-            let state = self.lock();
-            state.pod(id).and_then(|pod| {
-                let hook = pod.container(index).pre_stop.clone();
-                Some((pod.containers[index].host?, pod.address?, hook))
-            })
-        }) else {
-            return ContainerExit::KILLED;
-        };
+        let target = self.read_pod(id, |pod| {
+            Some((pod.containers[index].host?, pod.address?, pod.container(index).pre_stop.clone()))
+        });
+        let Some((host, address, hook)) = target else { return ContainerExit::KILLED };
         self.note(id, "Killing: stopping container");
         let began = Instant::now();
         let exit = self.manager.exit(host);
