@@ -12,9 +12,6 @@ use crate::plan::{KubePlan, KubeService, PodContainer, PodTemplate, ProbeCheck, 
 /// container gets the name of its workload, which selects its settings in the scenario.
 pub(super) fn attach(plan: &mut KubePlan) {
     let original = plan.clone();
-    let has_stubs = original.workloads.iter().any(|workload| {
-        workload.template.containers.iter().any(|container| container.implementation.is_stub())
-    });
     for (workload, before) in plan.workloads.iter_mut().zip(&original.workloads) {
         let workload = Arc::make_mut(workload);
         for template in workload.revisions.values_mut().chain([&mut workload.template]) {
@@ -24,7 +21,7 @@ pub(super) fn attach(plan: &mut KubePlan) {
             for (index, container) in containers.enumerate() {
                 if !container.implementation.is_stub() {
                     Arc::make_mut(&mut container.topology).name.clone_from(&workload.name);
-                } else if has_stubs && index >= pod.init.len() {
+                } else if index >= pod.init.len() {
                     container.topology = Arc::new(topology(&original, before, &pod, container));
                 }
             }

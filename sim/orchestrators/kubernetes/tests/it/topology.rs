@@ -1,12 +1,11 @@
 //! The service topology that self-configuring programs receive from manifests.
 
 use squall_host::Origin;
+use squall_kubernetes::read_text;
 
-use crate::common::kubernetes::plan_text;
+use crate::common::kubernetes::{plan_manifests, plan_text};
 
-#[test]
-fn ports_of_a_pod_are_collected_from_its_service_probes_and_container_spec() {
-    let text = "
+const API: &str = "
 apiVersion: apps/v1
 kind: Deployment
 metadata: {name: api}
@@ -26,10 +25,21 @@ kind: Service
 metadata: {name: api}
 spec: {selector: {app: api}, ports: [{port: 80, targetPort: 8080}]}
 ";
-    let plan = plan_text(text, &[("mine/api", "stub")]).unwrap();
+
+#[test]
+fn ports_of_a_pod_are_collected_from_its_service_probes_and_container_spec() {
+    let plan = plan_text(API, &[("mine/api", "stub")]).unwrap();
     let around = &plan.workloads[0].template.containers[0].topology;
     let numbers = |ports: &[(u16, Origin)]| ports[0].0;
     assert_eq!(numbers(&around.published), 8080);
     assert_eq!(numbers(&around.health_check_ports), 8081);
     assert_eq!(numbers(&around.exposed), 7);
+}
+
+#[test]
+fn stub_that_only_a_later_image_selects_has_a_topology() {
+    let manifests = read_text("all.yaml", &API.replace("mine/api", "nginx")).unwrap();
+    let plan = plan_manifests(&manifests, &[("mine/api", "stub")], &[("api", "mine/api")]).unwrap();
+    let topology = &plan.workloads[0].revisions["mine/api"].containers[0].topology;
+    assert_eq!(topology.published[0].0, 8080);
 }
