@@ -5,8 +5,8 @@ use std::time::Duration;
 use squall_kubernetes::plan::ServiceAddress;
 
 use crate::common::kube::{
-    VIRTUAL, cluster, deployment, plan, pod_statuses, probe, ready, secs, service, sleep_ms,
-    template, up,
+    VIRTUAL, cluster, deployment, plan, pod_statuses, probed_template, ready, secs, service,
+    sleep_ms, strip_timestamps, template, up, web_plan,
 };
 
 #[tokio::test(start_paused = true)]
@@ -36,12 +36,9 @@ async fn deployment_pods_get_names_and_addresses_and_become_service_endpoints() 
 
 #[tokio::test(start_paused = true)]
 async fn only_ready_pods_are_service_endpoints() {
-    let mut pod = template("web");
-    pod.containers[0].readiness = Some(probe("ready", 2));
-    let (kube, fake) =
-        cluster(plan(vec![deployment("web", 1, pod)], vec![service("web", "web", VIRTUAL)]));
+    let (kube, fake) = cluster(web_plan(1, probed_template("web", 2)));
     fake.set_unhealthy("web*", true);
-    let error = kube.up(secs(5)).await.unwrap_err().to_string();
+    let error = kube.up(secs(5)).await.unwrap_err();
     assert!(error.contains("(Running, not ready: its probe fails, `ready`)"), "{error}");
     assert_eq!(fake.backends("10.43.0.10:80"), [""; 0]);
     fake.set_unhealthy("web*", false);
@@ -64,9 +61,7 @@ async fn only_ready_pods_are_service_endpoints() {
 
 #[tokio::test(start_paused = true)]
 async fn deleted_pod_is_replaced_immediately_with_new_name() {
-    let (kube, fake) =
-        up(plan(vec![deployment("web", 1, template("web"))], vec![service("web", "web", VIRTUAL)]))
-            .await;
+    let (kube, fake) = up(web_plan(1, template("web"))).await;
     sleep_ms(1000).await;
     fake.exit_on_sigterm("*", 5000, 0);
     let old = ready(&kube).remove(0);
@@ -87,9 +82,8 @@ async fn deleted_pod_is_replaced_immediately_with_new_name() {
     history.sort();
     let after: Vec<String> =
         history.iter().map(|line| line.replace(&old, "OLD").replace(&new, "NEW")).collect();
-    let words: Vec<&str> = after.iter().map(|line| line.split_once(' ').unwrap().1).collect();
     assert_eq!(
-        words,
+        strip_timestamps(&after),
         [
             // SIGTERM and endpoint removal are concurrent. With no other pod ready, new connections
             // still go to the terminating pod.
@@ -107,9 +101,8 @@ async fn deleted_pod_is_replaced_immediately_with_new_name() {
 
 #[tokio::test(start_paused = true)]
 async fn scale_down_removes_unready_pods_first() {
-    let mut pod = template("web");
-    pod.containers[0].readiness = Some(probe("ready", 1));
-    let (kube, fake) = up(plan(vec![deployment("web", 3, pod)], vec![])).await;
+    let (kube, fake) =
+        up(plan(vec![deployment("web", 3, probed_template("web", 1))], vec![])).await;
     let names = ready(&kube);
     fake.set_unhealthy(&names[1], true);
     sleep_ms(2000).await;
@@ -128,8 +121,7 @@ async fn scale_down_removes_unready_pods_first() {
 
 #[tokio::test(start_paused = true)]
 async fn dns_records_and_port_forwards_point_only_to_ready_pods() {
-    let mut pod = template("web");
-    pod.containers[0].readiness = Some(probe("ready", 1));
+    let mut pod = probed_template("web", 1);
     pod.hostname = Some("nginx".to_owned());
     pod.subdomain = Some("webs".to_owned());
     let mut all = service("all", "web", ServiceAddress::Headless);

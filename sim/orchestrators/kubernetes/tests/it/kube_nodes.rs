@@ -11,7 +11,7 @@ use squall_kubernetes::plan::{
 use crate::common::hosts::Fake;
 use crate::common::kube::{
     VIRTUAL, cluster, deployment, plan, pod_statuses, ready, secs, service, sleep_ms, stateful,
-    strip_timestamps, template, up, workload,
+    strip_timestamps, template, up, web_plan, workload,
 };
 
 fn power(kube: &Kube, fake: &Fake, node: &str, on: bool) {
@@ -23,9 +23,7 @@ fn power(kube: &Kube, fake: &Fake, node: &str, on: bool) {
 
 #[tokio::test(start_paused = true)]
 async fn lost_node_is_detected_has_its_pods_evicted_and_rejoins() {
-    let (kube, fake) =
-        up(plan(vec![deployment("web", 2, template("web"))], vec![service("web", "web", VIRTUAL)]))
-            .await;
+    let (kube, fake) = up(web_plan(2, template("web"))).await;
     sleep_ms(1000).await;
     let both = ready(&kube);
     power(&kube, &fake, "agent-0", false);
@@ -51,9 +49,7 @@ async fn lost_node_is_detected_has_its_pods_evicted_and_rejoins() {
 
 #[tokio::test(start_paused = true)]
 async fn node_recovering_before_eviction_restarts_its_pods() {
-    let (kube, fake) =
-        up(plan(vec![deployment("web", 2, template("web"))], vec![service("web", "web", VIRTUAL)]))
-            .await;
+    let (kube, fake) = up(web_plan(2, template("web"))).await;
     let names = ready(&kube);
     fake.history();
     power(&kube, &fake, "agent-0", false);
@@ -162,7 +158,7 @@ async fn drain_evicts_pods_sequentially() {
         2,
         "a cordoned node keeps its pods and gets no new ones"
     );
-    let error = kube.drain("mars").await.unwrap_err().to_string();
+    let error = kube.drain("mars").await.unwrap_err();
     assert_eq!(error, "no node `mars`; there are server-0, agent-0, agent-1");
 }
 
@@ -203,12 +199,12 @@ async fn port_forwards_and_external_names_reach_their_targets() {
         ("svc/shop", 80, "no service `shop`; there are web, alias"),
         ("svc/web", 81, "service web has no port 81"),
     ] {
-        assert_eq!(kube.forward(1, to, port).unwrap_err().to_string(), sentence);
+        assert_eq!(kube.forward(1, to, port).unwrap_err(), sentence);
     }
 
     let far = service("far", "none", ServiceAddress::External("example.org".to_owned()));
     let (kube, _) = cluster(plan(vec![web], vec![far]));
-    let error = kube.up(secs(1)).await.unwrap_err().to_string();
+    let error = kube.up(secs(1)).await.unwrap_err();
     assert_eq!(
         error,
         "service far: its externalName `example.org` is not a name of a service in the cluster"

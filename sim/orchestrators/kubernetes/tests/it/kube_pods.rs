@@ -8,18 +8,13 @@ use squall_kubernetes::{ClusterParameters, Kube};
 
 use crate::common::hosts::Fake;
 use crate::common::kube::{
-    VIRTUAL, cluster, container, deployment, exact_timing, plan, pod_statuses, probe, ready, secs,
-    service, sleep_ms, strip_timestamps, template, up, workload,
+    cluster, container, deployment, exact_timing, plan, pod_statuses, probe, probed_template,
+    ready, secs, sleep_ms, strip_timestamps, template, timestamps, up, web_plan, workload,
 };
 
 /// Returns a plan with one pod and no controller.
 fn single_pod_plan(pod: PodTemplate) -> squall_kubernetes::plan::KubePlan {
     plan(vec![workload(WorkloadKind::Pod, "one", 1, pod)], vec![])
-}
-
-fn timestamps(history: &[String]) -> Vec<u64> {
-    let at = history.iter().map(|line| line.split(' ').next().unwrap());
-    at.map(|at| at.parse().unwrap()).collect()
 }
 
 #[tokio::test(start_paused = true)]
@@ -89,7 +84,7 @@ async fn failed_init_container_is_retried_or_fails_pod() {
     let (kube, fake) = cluster(single_pod_plan(pod.clone()));
     fake.exit_after("one", 1000, 1);
     fake.set_last_output("one", "no database");
-    let error = kube.up(secs(6)).await.unwrap_err().to_string();
+    let error = kube.up(secs(6)).await.unwrap_err();
     let why = "the workloads are not ready after 6s: one (Init:CrashLoopBackOff: no database)";
     assert_eq!(error, why);
     assert_eq!(fake.history_matching(&["start "]).len(), 2);
@@ -144,8 +139,7 @@ async fn termination_runs_prestop_then_sigterm_then_sigkill() {
     let mut pod = template("web");
     pod.grace = secs(10);
     pod.containers[0].pre_stop = Some(LifecycleHook::Sleep(secs(4)));
-    let (kube, fake) =
-        up(plan(vec![deployment("web", 2, pod)], vec![service("web", "web", VIRTUAL)])).await;
+    let (kube, fake) = up(web_plan(2, pod)).await;
     sleep_ms(930).await;
     let name = ready(&kube).remove(0);
     // The process does not exit within the grace period.
@@ -175,11 +169,9 @@ async fn termination_runs_prestop_then_sigterm_then_sigkill() {
 /// more requests.
 #[tokio::test(start_paused = true)]
 async fn readiness_probe_continues_during_termination() {
-    let mut pod = template("web");
-    pod.containers[0].readiness = Some(probe("ready", 1));
+    let mut pod = probed_template("web", 1);
     pod.containers[0].pre_stop = Some(LifecycleHook::Sleep(secs(5)));
-    let plan = plan(vec![deployment("web", 1, pod)], vec![service("web", "web", VIRTUAL)]);
-    let (kube, fake) = up(plan).await;
+    let (kube, fake) = up(web_plan(1, pod)).await;
     sleep_ms(250).await;
     let name = ready(&kube).remove(0);
     kube.scale("web", 0).await.unwrap();
@@ -209,9 +201,7 @@ async fn kubelet_detects_a_crashed_container_within_one_relist_period() {
         let fake = Fake::new();
         fake.exit_on_sigterm("*", 100, 0);
         let parameters = ClusterParameters { relist: secs(1), cleanup: secs(1), ..exact_timing() };
-        let plan =
-            plan(vec![deployment("web", 1, template("web"))], vec![service("web", "web", VIRTUAL)]);
-        let kube = Kube::new(plan, fake.clone(), parameters, seed);
+        let kube = Kube::new(web_plan(1, template("web")), fake.clone(), parameters, seed);
         kube.up(secs(60)).await.unwrap();
         sleep_ms(10_000 + 125 * seed).await;
         fake.history();
@@ -253,9 +243,8 @@ async fn a_forced_deletion_does_not_wait_for_the_process() {
 
 #[tokio::test(start_paused = true)]
 async fn pod_is_unready_during_a_pod_failure_fault_and_recovers_afterwards() {
-    let mut pod = template("web");
-    pod.containers[0].readiness = Some(probe("ready", 2));
-    let (kube, fake) = up(plan(vec![deployment("web", 1, pod)], vec![])).await;
+    let (kube, fake) =
+        up(plan(vec![deployment("web", 1, probed_template("web", 2))], vec![])).await;
     fake.set_unhealthy("web*", true);
     kube.set_pod_failure("web", true).unwrap();
     sleep_ms(3000).await;
@@ -271,6 +260,6 @@ async fn pod_is_unready_during_a_pod_failure_fault_and_recovers_afterwards() {
     sleep_ms(3000).await;
     kube.rollout_status("web").await.unwrap();
     assert_eq!(kube.pods()[0].restarts, 3);
-    let error = kube.signal("shop", HostSignal::Kill).unwrap_err().to_string();
+    let error = kube.signal("shop", HostSignal::Kill).unwrap_err();
     assert_eq!(error, "no workload, pod or node `shop`; there are web, server-0, agent-0, agent-1");
 }

@@ -10,7 +10,7 @@ use squall_kubernetes::plan::WorkloadKind;
 
 use crate::common::hosts::Fake;
 use crate::common::kube::{
-    plan, pod_statuses, probe, ready, rollout, secs, stateful, template, up, workload,
+    plan, pod_statuses, probed_template, ready, rollout, secs, stateful, up, workload,
 };
 
 #[derive(Clone, Debug)]
@@ -123,8 +123,7 @@ fn check_pod_limit(kube: &Kube, most: u32) -> Result<(), String> {
 }
 
 fn run(kind: WorkloadKind, surge: u32, steps: &[Step]) -> Result<Vec<String>, String> {
-    let mut pod = template("app");
-    pod.containers[0].readiness = Some(probe("ready", 2));
+    let pod = probed_template("app", 2);
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_time()
         .start_paused(true)

@@ -1,6 +1,6 @@
 //! Kubernetes Deployments, StatefulSets and Jobs, in tokio's virtual time.
 
-use std::sync::Arc;
+use std::time::Duration;
 
 use squall_container::hosts::SharedDirectory;
 use squall_kubernetes::Kube;
@@ -10,8 +10,8 @@ use squall_kubernetes::plan::{
 };
 
 use crate::common::kube::{
-    cluster, deployment, job, plan, pod_statuses, probe, ready, rollout, secs, service, sleep_ms,
-    stateful, template, up, workload,
+    cluster, deployment, job, plan, pod_statuses, probe, probed_template, ready, rollout, secs,
+    service, sleep_ms, stateful, strip_timestamps, template, timestamps, up, workload,
 };
 
 /// Samples `count` every 10 ms until `done` returns true. Returns the minimum and maximum.
@@ -37,17 +37,17 @@ fn live_pod_count(kube: &Kube) -> usize {
     pods.filter(|pod| pod.status != "Terminating").count()
 }
 
-fn template_with_readiness() -> PodTemplate {
-    let mut pod = template("web");
-    pod.containers[0].readiness = Some(probe("ready", 1));
-    pod
-}
+const RECREATE: WorkloadKind = WorkloadKind::Deployment(RolloutPolicy {
+    rolling: None,
+    min_ready: Duration::ZERO,
+    progress_deadline: Duration::from_secs(600),
+});
 
 #[tokio::test(start_paused = true)]
 async fn rolling_update_respects_max_surge_and_max_unavailable() {
     for (surge, unavailable, least_ready, most_living) in [(1, 0, 4, 5), (0, 1, 3, 4), (2, 2, 2, 6)]
     {
-        let web = workload(rollout(surge, unavailable), "web", 4, template_with_readiness());
+        let web = workload(rollout(surge, unavailable), "web", 4, probed_template("web", 1));
         let (kube, _) = up(plan(vec![web], vec![])).await;
         let old = ready(&kube);
         kube.rollout_restart("web").unwrap();
@@ -88,7 +88,7 @@ async fn reverting_image_reuses_replica_set() {
     kube.rollout_status("web").await.unwrap();
     sleep_ms(1000).await;
     assert_eq!(hash(&kube), first);
-    let error = kube.set_image("web", "app:3").unwrap_err().to_string();
+    let error = kube.set_image("web", "app:3").unwrap_err();
     assert_eq!(
         error,
         "cannot set the image of web to `app:3`, which the scenario did not declare before the run; \
@@ -98,12 +98,7 @@ async fn reverting_image_reuses_replica_set() {
 
 #[tokio::test(start_paused = true)]
 async fn recreate_strategy_waits_for_all_old_pods_to_exit() {
-    let kind = WorkloadKind::Deployment(RolloutPolicy {
-        rolling: None,
-        min_ready: secs(0),
-        progress_deadline: secs(600),
-    });
-    let (kube, fake) = up(plan(vec![workload(kind, "web", 2, template("web"))], vec![])).await;
+    let (kube, fake) = up(plan(vec![workload(RECREATE, "web", 2, template("web"))], vec![])).await;
     fake.exit_on_sigterm("*", 3000, 0);
     fake.history();
     kube.rollout_restart("web").unwrap();
@@ -124,7 +119,7 @@ async fn rollout_past_progress_deadline_fails_and_keeps_old_pods() {
         }
     });
     let (kube, fake) =
-        up(plan(vec![workload(kind, "web", 2, template_with_readiness())], vec![])).await;
+        up(plan(vec![workload(kind, "web", 2, probed_template("web", 1))], vec![])).await;
     assert_eq!(ready(&kube).len(), 2);
     let old = ready(&kube);
     fake.set_unhealthy("web*", true);
@@ -133,7 +128,6 @@ async fn rollout_past_progress_deadline_fails_and_keeps_old_pods() {
     }
     kube.rollout_restart("web").unwrap();
     let error = kube.rollout_status("web").await.unwrap_err();
-    let error = error.to_string();
     assert!(error.contains("exceeded its progress deadline"), "{error}");
     assert!(error.contains("(old)"), "{error}");
     assert_eq!(ready(&kube), old);
@@ -142,7 +136,7 @@ async fn rollout_past_progress_deadline_fails_and_keeps_old_pods() {
 #[tokio::test(start_paused = true)]
 async fn old_pods_that_are_not_ready_are_replaced_first_and_one_by_one() {
     let (kube, fake) =
-        up(plan(vec![workload(rollout(0, 1), "web", 4, template_with_readiness())], vec![])).await;
+        up(plan(vec![workload(rollout(0, 1), "web", 4, probed_template("web", 1))], vec![])).await;
     let old = ready(&kube);
     for name in &old[2..] {
         fake.set_unhealthy(name, true);
@@ -169,22 +163,15 @@ fn peers(set: WorkloadPlan) -> KubePlan {
     plan(vec![set], vec![service("peers", "db", ServiceAddress::Headless)])
 }
 
+fn mount(volume: &str, directory: &str) -> PodMount {
+    let (volume, directory) = (volume.to_owned(), directory.to_owned());
+    PodMount { volume, directory, sub_path: String::new(), shared: None }
+}
+
 fn stateful_with_volumes() -> (StatefulPolicy, PodTemplate) {
     let mut pod = template("db");
-    pod.containers[0].mounts = vec![
-        PodMount {
-            volume: "data".into(),
-            directory: "/var/data".into(),
-            sub_path: String::new(),
-            shared: None,
-        },
-        PodMount {
-            volume: "scratch".into(),
-            directory: "/tmp".into(),
-            sub_path: String::new(),
-            shared: None,
-        },
-    ];
+    let mounts = [("data", "/var/data"), ("scratch", "/tmp")];
+    pod.containers[0].mounts = mounts.map(|(volume, directory)| mount(volume, directory)).into();
     let stateful = StatefulPolicy { claims: vec!["data".into()], ..stateful() };
     (stateful, pod)
 }
@@ -196,9 +183,10 @@ async fn a_stateful_set_starts_in_order_and_keeps_names_and_volumes() {
     let (kube, fake) = up(peers(set(3, stateful, pod))).await;
     sleep_ms(100).await;
     let history = fake.history_matching(&["start db", "ready", "add"]);
-    let words: Vec<&str> = history.iter().map(|line| line.split_once(' ').unwrap().1).collect();
+    let mut words = strip_timestamps(&history);
+    words.retain(|line| !line.starts_with("exec"));
     assert_eq!(
-        words.iter().filter(|line| !line.starts_with("exec")).copied().collect::<Vec<_>>(),
+        words,
         [
             "add db-0 10.42.0.2",
             "start db-0",
@@ -218,9 +206,8 @@ async fn a_stateful_set_starts_in_order_and_keeps_names_and_volumes() {
     kube.rollout_status("db").await.unwrap();
     sleep_ms(100).await;
     let history = fake.history_matching(&["gone", "add", "reset"]);
-    let words: Vec<&str> = history.iter().map(|line| line.split_once(' ').unwrap().1).collect();
     assert_eq!(
-        words,
+        strip_timestamps(&history),
         [
             "gone db-1",
             "add db-1 10.42.1.3 with [\"/var/data\"] of db-1",
@@ -233,8 +220,10 @@ async fn a_stateful_set_starts_in_order_and_keeps_names_and_volumes() {
     kube.rollout_status("db").await.unwrap();
     sleep_ms(5000).await;
     let history = fake.history_matching(&["gone", "Terminate"]);
-    let words: Vec<&str> = history.iter().map(|line| line.split_once(' ').unwrap().1).collect();
-    assert_eq!(words, ["Terminate db-2", "gone db-2", "Terminate db-1", "gone db-1"]);
+    assert_eq!(
+        strip_timestamps(&history),
+        ["Terminate db-2", "gone db-2", "Terminate db-1", "gone db-1"]
+    );
 }
 
 #[tokio::test(start_paused = true)]
@@ -245,14 +234,15 @@ async fn stateful_set_updates_in_reverse_order_down_to_partition() {
     kube.rollout_restart("db").unwrap();
     kube.rollout_status("db").await.unwrap();
     let history = fake.history_matching(&["Terminate", "start"]);
-    let words: Vec<&str> = history.iter().map(|line| line.split_once(' ').unwrap().1).collect();
-    assert_eq!(words, ["Terminate db-2", "start db-2", "Terminate db-1", "start db-1"]);
+    assert_eq!(
+        strip_timestamps(&history),
+        ["Terminate db-2", "start db-2", "Terminate db-1", "start db-1"]
+    );
 
     let by_hand = StatefulPolicy { on_delete: true, parallel: true, ..stateful() };
     let (kube, fake) = up(peers(set(3, by_hand, template("db")))).await;
-    let begun = fake.history_matching(&["start"]);
-    let at = |line: &String| line.split(' ').next().unwrap().to_owned();
-    assert!(begun.iter().all(|line| at(line) == at(&begun[0])), "{begun:?}");
+    let starts = timestamps(&fake.history_matching(&["start"]));
+    assert!(starts.iter().all(|at| *at == starts[0]), "{starts:?}");
     let hash = |kube: &Kube, at: usize| kube.pods()[at].labels["controller-revision-hash"].clone();
     let old = hash(&kube, 0);
     kube.rollout_restart("db").unwrap();
@@ -270,12 +260,7 @@ async fn stateful_set_updates_in_reverse_order_down_to_partition() {
 async fn claim_is_attached_to_one_pod_at_a_time() {
     let mut pod = stateful_with_volumes().1;
     pod.claims = [("data".to_owned(), "pg-data".to_owned())].into();
-    let kind = WorkloadKind::Deployment(RolloutPolicy {
-        rolling: None,
-        min_ready: secs(0),
-        progress_deadline: secs(600),
-    });
-    let (kube, fake) = up(plan(vec![workload(kind, "db", 1, pod)], vec![])).await;
+    let (kube, fake) = up(plan(vec![workload(RECREATE, "db", 1, pod)], vec![])).await;
     let old = ready(&kube).remove(0);
     fake.history();
     fake.exit_on_sigterm("*", 1000, 0);
@@ -291,7 +276,7 @@ async fn concurrent_pods_cannot_share_a_claim() {
     let mut pod = stateful_with_volumes().1;
     pod.claims = [("data".to_owned(), "pg-data".to_owned())].into();
     let (kube, _) = cluster(plan(vec![deployment("db", 2, pod)], vec![]));
-    let why = kube.up(secs(60)).await.unwrap_err().to_string();
+    let why = kube.up(secs(60)).await.unwrap_err();
     assert!(why.contains("its volume is attached to another pod"), "{why}");
     assert_eq!(ready(&kube).len(), 1);
 }
@@ -302,25 +287,20 @@ async fn shared_volume_is_mounted_by_all_pods() {
     pod.containers.push(pod.containers[0].clone());
     pod.containers[1].name = "second".into();
     let at = |directory: &str| PodMount {
-        sub_path: String::new(),
-        volume: "v".into(),
-        directory: directory.into(),
         shared: Some(SharedDirectory { volume: "nfs files".into(), inside: "/exports".into() }),
+        ..mount("v", directory)
     };
     pod.containers[0].mounts = vec![at("/home")];
     pod.containers[1].mounts = vec![at("/other")];
     let kind = WorkloadKind::StatefulSet(stateful());
     let (kube, fake) = up(peers(workload(kind, "db", 2, pod))).await;
-    let mounts = fake.history_matching(&["mount "]);
-    let mounts: Vec<&str> =
-        mounts.iter().filter_map(|line| line.split_once("mount ").map(|(_, rest)| rest)).collect();
     assert_eq!(
-        mounts,
+        strip_timestamps(&fake.history_matching(&["mount "])),
         [
-            "nfs files:/exports at /home of db-0",
-            "nfs files:/exports at /other of db-0/second",
-            "nfs files:/exports at /home of db-1",
-            "nfs files:/exports at /other of db-1/second",
+            "mount nfs files:/exports at /home of db-0",
+            "mount nfs files:/exports at /other of db-0/second",
+            "mount nfs files:/exports at /home of db-1",
+            "mount nfs files:/exports at /other of db-1/second",
         ]
     );
     assert_eq!(ready(&kube).len(), 2);
@@ -336,10 +316,8 @@ async fn job_runs_until_completion_count_is_reached() {
     let (kube, fake) = cluster(plan(vec![work], vec![]));
     fake.exit_after("task*", 5000, 0);
     kube.up(secs(60)).await.unwrap();
-    let starts = fake.history_matching(&["start "]);
-    let at: Vec<&str> = starts.iter().map(|line| line.split(' ').next().unwrap()).collect();
     // Two pods run in parallel. The third starts when one of them completes.
-    assert_eq!(at, ["1070", "1070", "7190"]);
+    assert_eq!(timestamps(&fake.history_matching(&["start "])), [1070, 1070, 7190]);
     assert!(kube.pods().iter().all(|pod| pod.status == "Completed"));
 }
 
@@ -348,22 +326,18 @@ async fn job_fails_at_backoff_limit_or_deadline() {
     let work = workload(job(1, 1, 2), "task", 0, task(PodRestartPolicy::Never));
     let (kube, fake) = cluster(plan(vec![work], vec![]));
     fake.exit_after("task*", 1000, 3);
-    let error = kube.up(secs(600)).await.unwrap_err().to_string();
+    let error = kube.up(secs(600)).await.unwrap_err();
     assert_eq!(error, "job task failed: BackoffLimitExceeded after 3 failed pods");
-    let starts = fake.history_matching(&["start "]);
-    let at: Vec<u64> =
-        starts.iter().map(|line| line.split(' ').next().unwrap().parse().unwrap()).collect();
     // The controller detects a failure after 70 ms, then backs off for 10 s and 20 s. The next
     // process starts 1.05 s later and runs for 1 s.
-    assert_eq!(at, [1070, 13_210, 35_350]);
+    assert_eq!(timestamps(&fake.history_matching(&["start "])), [1070, 13_210, 35_350]);
 
     let mut limited = workload(job(1, 1, 2), "task", 0, task(PodRestartPolicy::OnFailure));
     if let WorkloadKind::Job(job) = &mut limited.kind {
         job.active_deadline = Some(secs(10));
     }
-    let (kube, fake) =
-        cluster(KubePlan { workloads: vec![Arc::new(limited)], ..KubePlan::default() });
+    let (kube, fake) = cluster(plan(vec![limited], vec![]));
     fake.exit_on_sigterm("*", 0, 0);
-    let error = kube.up(secs(600)).await.unwrap_err().to_string();
+    let error = kube.up(secs(600)).await.unwrap_err();
     assert_eq!(error, "job task failed: DeadlineExceeded");
 }

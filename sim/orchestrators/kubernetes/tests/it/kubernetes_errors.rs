@@ -106,12 +106,13 @@ fn wrong_value_types_are_rejected() {
 
 #[test]
 fn manifests_rejected_by_api_server_are_rejected() {
+    let deployment = "apiVersion: apps/v1\nkind: Deployment\nmetadata: {name: a}\nspec:\n  replicas: -1\n  selector: {matchLabels: {app: b}}\n  strategy: {rollingUpdate: {maxSurge: 0, maxUnavailable: 0%}}\n  progressDeadlineSeconds: 5\n  minReadySeconds: 5\n  template:\n    metadata: {labels: {app: a}}\n    spec:\n      restartPolicy: Never\n      containers:\n      - {name: c, image: nginx}\n      - {name: c, image: nginx}\n";
     assert_errors(
-        "apiVersion: apps/v1\nkind: Deployment\nmetadata: {name: A}\nspec:\n  replicas: -1\n  selector: {matchLabels: {app: b}}\n  strategy: {rollingUpdate: {maxSurge: 0, maxUnavailable: 0%}}\n  progressDeadlineSeconds: 5\n  minReadySeconds: 5\n  template:\n    metadata: {labels: {app: a}}\n    spec:\n      restartPolicy: Never\n      containers:\n      - {name: c, image: nginx}\n      - {name: c, image: nginx}\n",
+        &deployment.replace("{name: a}", "{name: A}"),
         &[(3, "Deployment A: metadata.name: `A` is not an RFC 1123 subdomain")],
     );
     assert_errors(
-        "apiVersion: apps/v1\nkind: Deployment\nmetadata: {name: a}\nspec:\n  replicas: -1\n  selector: {matchLabels: {app: b}}\n  strategy: {rollingUpdate: {maxSurge: 0, maxUnavailable: 0%}}\n  progressDeadlineSeconds: 5\n  minReadySeconds: 5\n  template:\n    metadata: {labels: {app: a}}\n    spec:\n      restartPolicy: Never\n      containers:\n      - {name: c, image: nginx}\n      - {name: c, image: nginx}\n",
+        deployment,
         &[
             (5, "Deployment a: spec.replicas: invalid value -1: must be at least 0"),
             (6, "spec.selector.matchLabels.app: `b` does not match the template's label `a`"),
@@ -389,12 +390,9 @@ fn unsupported_exec_probe_is_ignored_for_stub() {
     let text = "apiVersion: v1\nkind: Pod\nmetadata: {name: p}\nspec:\n  containers:\n  - {name: c, image: mine, \
                 readinessProbe: {exec: {command: [frobnicate]}}}\n---\napiVersion: storage.k8s.io/v1\nkind: StorageClass\n\
                 metadata: {name: fast}\nprovisioner: x\n---\napiVersion: autoscaling/v1\nkind: HorizontalPodAutoscaler\nmetadata: {name: p}\nspec: {maxReplicas: 5, scaleTargetRef: {kind: Deployment, name: p}}\n";
-    let plan = plan_text(text, &[("mine", "worker")]);
-    let plan = plan.unwrap_or_else(|bad| panic!("{bad}"));
-    let reported = plan.ignored.iter();
+    let ignored = plan_text(text, &[("mine", "worker")]).unwrap().ignored;
     assert!(
-        reported.clone().any(|(what, _)| what.contains("`frobnicate` is not run")),
-        "{:?}",
-        plan.ignored
+        ignored.iter().any(|(note, _)| note.contains("`frobnicate` is not run")),
+        "{ignored:?}"
     );
 }

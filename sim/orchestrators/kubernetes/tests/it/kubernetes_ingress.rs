@@ -118,26 +118,22 @@ fn unsupported_ingress_settings_are_rejected_with_location() {
     let path = |rest: &str| format!("  rules:\n  - http:\n      paths:\n      - {{{rest}}}\n");
     let to = |service: &str| format!("backend: {{service: {service}}}");
     let web = to("{name: web, port: {number: 8080}}");
-    for (metadata, spec, line, diagnostic) in [
+    for (spec, diagnostic) in [
         (
-            "",
             path(&format!("path: /, pathType: Prefix, {}", to("{name: wep, port: {number: 1}}"))),
-            11,
             "there is no Service `wep` in this namespace",
         ),
         (
-            "",
             path(&format!("path: /, pathType: Prefix, {}", to("{name: web, port: {name: grpc}}"))),
-            11,
             "the Service has no such port",
         ),
-        ("", path(&format!("path: /, pathType: Regex, {web}")), 11, "invalid value `Regex`"),
-        ("", path(&format!("path: 'a b', pathType: Exact, {web}")), 11, "unsupported path `a b`"),
+        (path(&format!("path: /, pathType: Regex, {web}")), "invalid value `Regex`"),
+        (path(&format!("path: 'a b', pathType: Exact, {web}")), "unsupported path `a b`"),
     ] {
-        let text = ingress(metadata, &spec);
+        let text = ingress("", &spec);
         let problems = plan_text(&text, &[]).unwrap_err().to_string();
-        let place = format!("demo/all.yaml:{line}: ");
-        let is_it = |output: &str| output.contains(&place) && output.contains(diagnostic);
-        assert!(problems.lines().any(is_it), "{diagnostic} in line {line}\nin\n{problems}");
+        let is_it =
+            |output: &str| output.contains("demo/all.yaml:11: ") && output.contains(diagnostic);
+        assert!(problems.lines().any(is_it), "{diagnostic} in line 11\nin\n{problems}");
     }
 }

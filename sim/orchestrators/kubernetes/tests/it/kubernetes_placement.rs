@@ -1,9 +1,12 @@
 //! How the scheduling constraints in manifests determine where pods run and which stay Pending.
 
-use crate::common::hosts::Fake;
-use crate::common::kube::{exact_timing, pod_statuses, secs, sleep_ms};
-use crate::common::kubernetes::plan_text;
+use std::sync::Arc;
+
 use squall_kubernetes::{ClusterParameters, Kube};
+
+use crate::common::hosts::Fake;
+use crate::common::kube::{cluster, exact_timing, pod_statuses, secs, sleep_ms, strip_timestamps};
+use crate::common::kubernetes::plan_text;
 
 /// Schedules four pods with `spec` on three nodes. Returns the number running and the startup
 /// error, if any.
@@ -14,13 +17,9 @@ async fn schedule_pods(spec: &str, parameters: ClusterParameters) -> (usize, Str
          spec:\n      containers: [{{name: c, image: nginx, resources: {{requests: {{cpu: 500m, memory: 1Gi}}}}}}]\n      {spec}\n"
     );
     let plan = plan_text(&text, &[]).unwrap_or_else(|bad| panic!("{bad}"));
-    let fake = Fake::new();
-    let kube = Kube::new(plan, fake.clone(), parameters, 1);
-    let late = kube.up(secs(20)).await;
-    let running = pod_statuses(&kube);
-    let running = running.iter().filter(|line| line.ends_with("Running"));
-    let why = late.err().map_or_else(String::new, |error| error.to_string());
-    (running.count(), why)
+    let kube = Kube::new(plan, Fake::new(), parameters, 1);
+    let error = kube.up(secs(20)).await.err().unwrap_or_default();
+    (pod_statuses(&kube).iter().filter(|line| line.ends_with("Running")).count(), error)
 }
 
 #[tokio::test(start_paused = true)]
@@ -96,27 +95,25 @@ spec:
   volumeClaimTemplates: [{metadata: {name: data}, spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}]
 ";
 
-/// A pod's containers share its volumes through bind mounts. A volume claim template overrides the
-/// volume with the same name.
-#[tokio::test(start_paused = true)]
-async fn containers_of_a_pod_share_its_volumes() {
-    let plan = plan_text(SHARED, &[]).unwrap_or_else(|bad| panic!("{bad}"));
-    let fake = Fake::new();
-    fake.exit_on_sigterm("*", 100, 0);
+/// Starts [`SHARED`], whose init container exits after a second.
+async fn start_shared() -> (Kube, Arc<Fake>) {
+    let (kube, fake) = cluster(plan_text(SHARED, &[]).unwrap_or_else(|bad| panic!("{bad}")));
     fake.exit_after("db-0", 1000, 0);
-    let kube = Kube::new(plan, fake.clone(), exact_timing(), 1);
     let up = kube.clone();
     tokio::spawn(async move { up.up(secs(20)).await });
     sleep_ms(1700).await;
     fake.clear_exit("db-0");
     kube.rollout_status("db").await.unwrap();
-    let bound = |fake: &Fake| -> Vec<String> {
-        let history = fake.history_matching(&["bind", "add"]);
-        let reported = history.iter().filter_map(|line| line.split_once(' '));
-        reported.map(|(_, what)| what.to_owned()).collect()
-    };
+    (kube, fake)
+}
+
+/// A pod's containers share its volumes through bind mounts. A volume claim template overrides the
+/// volume with the same name.
+#[tokio::test(start_paused = true)]
+async fn containers_of_a_pod_share_its_volumes() {
+    let (_, fake) = start_shared().await;
     assert_eq!(
-        bound(&fake),
+        strip_timestamps(&fake.history_matching(&["bind", "add"])),
         [
             "add db-0 10.42.0.2",
             "bind /work of db-0 to /html of db-0",
@@ -128,21 +125,11 @@ async fn containers_of_a_pod_share_its_volumes() {
 
 #[tokio::test(start_paused = true)]
 async fn kill_affects_only_one_container_of_multi_container_pod() {
-    let plan = plan_text(SHARED, &[]).unwrap_or_else(|bad| panic!("{bad}"));
-    let fake = Fake::new();
-    fake.exit_after("db-0", 1000, 0);
-    let kube = Kube::new(plan, fake.clone(), exact_timing(), 1);
-    let up = kube.clone();
-    tokio::spawn(async move { up.up(secs(20)).await });
-    sleep_ms(1700).await;
-    fake.clear_exit("db-0");
-    kube.rollout_status("db").await.unwrap();
+    let (kube, fake) = start_shared().await;
     fake.history();
     kube.kill_containers("db-0", &["side".to_owned()]).await.unwrap();
     sleep_ms(2000).await;
     let history = fake.history_matching(&["Kill", "start"]);
-    let reported: Vec<&str> =
-        history.iter().filter_map(|line| Some(line.split_once(' ')?.1)).collect();
-    assert_eq!(reported, ["Kill db-0/side", "start db-0/side"]);
+    assert_eq!(strip_timestamps(&history), ["Kill db-0/side", "start db-0/side"]);
     assert_eq!(kube.pods()[0].restarts, 1);
 }

@@ -99,6 +99,13 @@ pub(crate) fn template(app: &str) -> PodTemplate {
     }
 }
 
+/// Like [`template`], with the readiness probe `ready`, which has this failure threshold.
+pub(crate) fn probed_template(app: &str, failures: u32) -> PodTemplate {
+    let mut pod = template(app);
+    pod.containers[0].readiness = Some(probe("ready", failures));
+    pod
+}
+
 pub(crate) fn workload(
     kind: WorkloadKind,
     name: &str,
@@ -181,6 +188,11 @@ pub(crate) fn plan(workloads: Vec<WorkloadPlan>, services: Vec<KubeService>) -> 
     }
 }
 
+/// Returns a plan with the Deployment `web` and its Service at [`VIRTUAL`].
+pub(crate) fn web_plan(replicas: u32, pod: PodTemplate) -> KubePlan {
+    plan(vec![deployment("web", replicas, pod)], vec![service("web", "web", VIRTUAL)])
+}
+
 /// Creates a cluster whose processes exit 100 ms after SIGTERM.
 pub(crate) fn cluster(plan: KubePlan) -> (Kube, Arc<Fake>) {
     let fake = Fake::new();
@@ -210,4 +222,9 @@ pub(crate) fn pod_statuses(kube: &Kube) -> Vec<String> {
 pub(crate) fn strip_timestamps(history: &[String]) -> Vec<&str> {
     let lines = history.iter().map(|line| line.split_once(' ').unwrap().1);
     lines.collect()
+}
+
+/// Returns the time of each line, in milliseconds.
+pub(crate) fn timestamps(history: &[String]) -> Vec<u64> {
+    history.iter().map(|line| line.split(' ').next().unwrap().parse().unwrap()).collect()
 }
