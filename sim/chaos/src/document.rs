@@ -8,7 +8,7 @@ use serde::de::DeserializeOwned;
 use squall_fault::Fault;
 use squall_host::{Diagnostic, Diagnostics, Origin};
 use squall_yaml::{
-    FileProblems, InvalidValue, Located, OrderedMap, YamlNode, YamlValue, suggestion, unsupported,
+    FileProblems, Located, OrderedMap, YamlNode, YamlValue, suggestion, unsupported,
 };
 
 use crate::kinds::{SUPPORTED_KINDS, Spec};
@@ -111,18 +111,12 @@ pub fn is_chaos(text: &str) -> bool {
 /// Returns every error in the file, each with its line.
 pub fn read(file: &Arc<str>, text: &str) -> Result<Vec<ChaosDocument>, Diagnostics> {
     let mut problems = FileProblems::new(file.clone());
-    let mut documents = Vec::new();
     let nodes = squall_yaml::parse_all(file, text)?;
     let nodes = nodes.iter().filter(|node| node.value != YamlValue::Null);
-    for document in nodes.map(|node| read_node(file, node)) {
-        match document {
-            Ok(document) => documents.push(document),
-            Err(wrong) => problems.extend(wrong),
-        }
-    }
+    let documents: Vec<_> = nodes.filter_map(|node| problems.take(read_node(file, node))).collect();
     if documents.is_empty() && problems.is_empty() {
         let help = "write a Chaos Mesh document: `apiVersion: chaos-mesh.org/v1alpha1` …";
-        problems.add(0, InvalidValue::new("the file contains no YAML document", help));
+        problems.add_with_help(0, "the file contains no YAML document", help);
     }
     problems.finish(Some(documents))
 }
@@ -137,10 +131,7 @@ pub fn read_node(file: &Arc<str>, node: &YamlNode) -> Result<ChaosDocument, Diag
         warnings: Vec::new(),
         namespace: None,
     };
-    let mut document = document(node, &mut context);
-    if let Some(document) = &mut document {
-        document.warnings = context.warnings;
-    }
+    let document = document(node, &mut context);
     context.problems.finish(document)
 }
 
@@ -197,7 +188,7 @@ fn document(node: &YamlNode, context: &mut DocumentContext) -> Option<ChaosDocum
         kind,
         name: head.metadata.name,
         body: spec.body(context)?,
-        warnings: Vec::new(),
+        warnings: std::mem::take(&mut context.warnings),
     })
 }
 
@@ -241,7 +232,7 @@ impl DocumentContext {
 
     /// Reports an error at `line`, with a help line.
     pub(crate) fn error(&mut self, line: u32, message: impl Into<String>, help: impl Into<String>) {
-        self.problems.add(line, InvalidValue::new(message, help));
+        self.problems.add_with_help(line, message, help);
     }
 
     /// Reports a warning at `line`, with a help line.

@@ -96,7 +96,7 @@ impl Expander<'_> {
 
     fn schedule(&mut self, schedule: &ChaosSchedule, name: &str, when: Lifetime) -> EndTime {
         let Lifetime { from, deleted } = when;
-        let stop = earlier(deleted, Some(self.end)).unwrap_or(self.end);
+        let stop = deleted.map_or(self.end, |deleted| deleted.min(self.end));
         let mut next = schedule.when.next(from);
         let mut last_over = Some(from);
         let mut fired: Vec<Duration> = Vec::new();
@@ -182,8 +182,5 @@ impl Expander<'_> {
 }
 
 fn earlier(a: Option<Duration>, b: Option<Duration>) -> Option<Duration> {
-    match (a, b) {
-        (Some(a), Some(b)) => Some(a.min(b)),
-        (one, other) => one.or(other),
-    }
+    a.into_iter().chain(b).min()
 }

@@ -156,17 +156,16 @@ pub(crate) fn spec_for_type(
     spec: Option<Spec>,
     context: &mut DocumentContext,
 ) -> Option<Spec> {
-    let key = spec.as_ref().map(Spec::names);
-    if key.is_some_and(|(own, _)| own == kind.value) {
-        return spec;
-    }
-    let message = match key {
-        Some((_, key)) => format!("`{key}` does not belong to the type `{}`", kind.value),
-        None => format!("the fault of the type `{}` is missing", kind.value),
-    };
-    let help = match key {
-        Some((own, _)) => format!("write the type {own}"),
-        None => "add the matching key, such as `podChaos: {…}` for `PodChaos`".to_owned(),
+    let (message, help) = match spec.as_ref().map(Spec::names) {
+        Some((actual, _)) if actual == kind.value => return spec,
+        Some((actual, key)) => (
+            format!("`{key}` does not belong to the type `{}`", kind.value),
+            format!("write the type {actual}"),
+        ),
+        None => (
+            format!("the fault of the type `{}` is missing", kind.value),
+            "add the matching key, such as `podChaos: {…}` for `PodChaos`".to_owned(),
+        ),
     };
     context.error(kind.line, message, help);
     None

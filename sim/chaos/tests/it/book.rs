@@ -163,12 +163,7 @@ fn has_parent(spec: &YamlNode, path: &str) -> bool {
     let mut node = spec;
     for head in parents.split('.') {
         let key = head.trim_end_matches("[]");
-        let YamlValue::Map(entries) = &node.value else {
-            return false;
-        };
-        let Some((_, inner)) = entries.iter().find(|(k, _)| k.text == key) else {
-            return false;
-        };
+        let Some(inner) = node.get(key) else { return false };
         node = inner;
         if head.ends_with("[]") {
             let YamlValue::List(list) = &node.value else {

@@ -6,7 +6,7 @@ use squall_chaos::{
     ChaosDocument, ChaosExperiment, ChaosTarget, DocumentBody, LinkDirection, PodSelector,
     SelectionMode, is_chaos, read,
 };
-use squall_fault::http::MessageSide;
+use squall_fault::http::{HttpRule, MessageSide};
 use squall_fault::link::{PacketLoss, PacketProbability};
 use squall_fault::{Fault, HostFault, LinkFault};
 
@@ -22,9 +22,12 @@ fn good(text: &str) -> Vec<ChaosDocument> {
 }
 
 fn chaos(kind: &str, spec: &str) -> ChaosExperiment {
-    let mut documents = good(&document(kind, spec));
-    match documents.remove(0).body {
-        DocumentBody::Chaos(chaos) => (*chaos).clone(),
+    (*good(&document(kind, spec))[0].body.experiments()[0]).clone()
+}
+
+fn http_rules(document: &ChaosDocument) -> Vec<HttpRule> {
+    match &document.body.experiments()[0].fault {
+        Fault::Host(HostFault::Http(rules)) => rules.clone(),
         other => panic!("{other:?}"),
     }
 }
@@ -89,10 +92,7 @@ fn istio_fault_without_port_targets_every_port() {
         hosts: [kvstore]\n  http:\n    - match: [{uri: {exact: /api/put}}]\n      \
         fault: {abort: {httpStatus: 500, percentage: {value: 33}}}\n      route: [{destination: {host: kvstore}}]\n    \
         - route: [{destination: {host: kvstore}}]\n";
-    let documents = good(text);
-    let DocumentBody::Chaos(chaos) = &documents[0].body else { panic!() };
-    let Fault::Host(HostFault::Http(rules)) = &chaos.fault else { panic!() };
-    let ports: Vec<_> = rules.iter().map(|rule| rule.port).collect();
+    let ports: Vec<_> = http_rules(&good(text)[0]).iter().map(|rule| rule.port).collect();
     assert_eq!(ports, [None]);
 }
 
@@ -107,8 +107,7 @@ fn istio_fault_targets_the_destination_port() {
     let ChaosTarget::Route(services) = &chaos.target else { panic!() };
     let service = &services[0].value;
     assert_eq!((&*service.name, service.namespace.as_deref()), ("web", Some("default")));
-    let Fault::Host(HostFault::Http(rules)) = &chaos.fault else { panic!() };
-    let shown: Vec<_> = rules
+    let shown: Vec<_> = http_rules(&documents[0])
         .iter()
         .map(|r| (r.port, r.matches.parts.len() + r.unless.len(), r.probability, r.effect.respond))
         .collect();
@@ -136,9 +135,7 @@ fn redundant_fields_in_published_examples_are_accepted() {
         hosts: [ratings]\n  http:\n  - fault: {delay: {percent: 10, fixedDelay: 7s}}\n    \
         route: [{destination: {host: ratings, subset: v1}}]\n";
     let document = good(text).remove(0);
-    let DocumentBody::Chaos(chaos) = &document.body else { panic!() };
-    let Fault::Host(HostFault::Http(rules)) = &chaos.fault else { panic!() };
-    assert_eq!(rules[0].probability, 0.1);
+    assert_eq!(http_rules(&document)[0].probability, 0.1);
     let warning = document.warnings[0].to_string();
     assert!(
         warning.starts_with(
@@ -508,9 +505,7 @@ fn istio_regex_is_compiled_at_parse_time() {
             route: [{{destination: {{host: web}}}}]\n"
         )
     };
-    let document = good(&route("/api/v[0-9]|/x")).remove(0);
-    let DocumentBody::Chaos(chaos) = &document.body else { panic!() };
-    let Fault::Host(HostFault::Http(rules)) = &chaos.fault else { panic!() };
+    let rules = http_rules(&good(&route("/api/v[0-9]|/x"))[0]);
     let (_, wanted) = &rules[0].matches.parts[0];
     let fitting = ["/api/v1", "/x", "/api/v10", "/xy"].map(|path| wanted.matches(path));
     assert_eq!(fitting, [true, true, false, false]);
