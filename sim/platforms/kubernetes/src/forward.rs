@@ -8,7 +8,6 @@ use squall_scenario::file::PortForward;
 use tokio::sync::oneshot;
 use tokio::time::sleep;
 
-use crate::objects::namespace;
 use crate::platform::ClusterPlatform;
 use crate::pods::ClusterPod;
 
@@ -68,11 +67,9 @@ impl ClusterPlatform {
     }
 
     pub(crate) fn behind_service(&self, service: &KubeService) -> Vec<ClusterPod> {
-        let chosen = |pod: &ClusterPod| {
-            pod.namespace == namespace(&service.namespace)
-                && service.selector.iter().all(|(key, value)| pod.labels.get(key) == Some(value))
-        };
-        self.pods().into_iter().filter(chosen).collect()
+        let mut pods = self.pods();
+        pods.retain(|pod| pod.backs(service));
+        pods
     }
 }
 

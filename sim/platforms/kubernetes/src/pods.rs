@@ -6,10 +6,10 @@ use std::net::IpAddr;
 use serde_json::Value;
 use squall_chaos::{ChaosPodPhase, SelectablePod};
 use squall_kubernetes::KubePlan;
-use squall_kubernetes::plan::WorkloadKind;
+use squall_kubernetes::plan::{KubeService, WorkloadKind};
 use squall_record::{Name, Pod};
 
-use crate::objects::scenario_namespace;
+use crate::objects::{namespace, scenario_namespace};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct ClusterPod {
@@ -109,6 +109,12 @@ impl ClusterPod {
         {
             self.workload.clone_from(&parent.name);
         }
+    }
+
+    /// Returns true if the Service selects this pod.
+    pub(crate) fn backs(&self, service: &KubeService) -> bool {
+        self.namespace == namespace(&service.namespace)
+            && service.selects_pod(&service.namespace, &self.labels)
     }
 
     pub(crate) fn has_terminated(&self) -> bool {
@@ -262,6 +268,24 @@ mod tests {
             (pod.containers[0].id.as_str(), pod.containers[0].last_exit),
             ("abc", Some(137))
         );
+    }
+
+    #[test]
+    fn service_without_a_selector_selects_no_pod() {
+        let mut service = KubeService {
+            namespace: "shop".to_owned(),
+            name: "web".to_owned(),
+            origin: squall_host::Origin::new("web.yaml", 1),
+            labels: BTreeMap::new(),
+            address: squall_kubernetes::plan::ServiceAddress::Headless,
+            selector: BTreeMap::new(),
+            ports: Vec::new(),
+            publish_not_ready: false,
+        };
+        let pod = pod(json!({}));
+        assert!(!pod.backs(&service));
+        service.selector = pod.labels.clone();
+        assert!(pod.backs(&service));
     }
 
     #[test]
