@@ -158,9 +158,7 @@ fn prepared(
         return None; // it belongs to the cluster's own controller
     }
     let mut value = Value::from(&object.node);
-    if ["NetworkPolicy", "Gateway", "HTTPRoute", "ReferenceGrant"].contains(&object.kind) {
-        value.get_mut("spec").into_iter().for_each(|spec| rename_namespaces(spec, false));
-    }
+    rename_references(object.kind, &mut value);
     value["apiVersion"] = version(object.api_version, versions).into();
     value["kind"] = object.kind.into();
     let metadata = &mut value["metadata"];
@@ -192,8 +190,20 @@ fn prepared(
     Some(value)
 }
 
-/// Applies [`namespace`] to references and selectors. `is_name` is true if the strings in `value`
-/// are namespace names.
+/// Applies [`namespace`] to an object's references and selectors.
+fn rename_references(kind: &str, object: &mut Value) {
+    let key = match kind {
+        "NetworkPolicy" | "Gateway" | "HTTPRoute" | "ReferenceGrant" => "spec",
+        "RoleBinding" | "ClusterRoleBinding" => "subjects",
+        _ => return,
+    };
+    if let Some(value) = object.get_mut(key) {
+        rename_namespaces(value, false);
+    }
+}
+
+/// Applies [`namespace`] to the namespace names in `value`. `is_name` is true if all of its strings
+/// are such names.
 fn rename_namespaces(value: &mut Value, is_name: bool) {
     const NAME_LABEL: &str = "kubernetes.io/metadata.name";
     match value {
@@ -253,6 +263,13 @@ mod tests {
         let mut value = spec("default");
         rename_namespaces(&mut value, false);
         assert_eq!(value, spec("squall"));
+    }
+
+    #[test]
+    fn subjects_in_the_default_namespace_are_renamed() {
+        let mut binding = json!({"subjects": [{"name": "default", "namespace": "default"}]});
+        rename_references("RoleBinding", &mut binding);
+        assert_eq!(binding["subjects"][0], json!({"name": "default", "namespace": "squall"}));
     }
 
     #[test]
