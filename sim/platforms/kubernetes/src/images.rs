@@ -3,7 +3,8 @@
 //! The cluster pulls any image that is not available locally, or reports why it cannot.
 
 use std::collections::BTreeSet;
-use std::fs;
+
+use crate::processes;
 
 /// A script that imports an image into containerd, unless it already has the same image under that
 /// name.
@@ -39,7 +40,7 @@ pub(crate) async fn build(name: &str, dockerfile: &str) -> Result<(), String> {
 
 async fn load_image(context: &str, image: &str) -> Result<(), String> {
     let cluster = |start| context.strip_prefix(start);
-    let sockets = runtime_sockets();
+    let sockets = processes::runtime_sockets();
     let commands = if let Some(name) = cluster("kind-") {
         vec![vec!["kind", "load", "docker-image", image, "--name", name]]
     } else if let Some(name) = cluster("k3d-") {
@@ -60,39 +61,6 @@ async fn load_image(context: &str, image: &str) -> Result<(), String> {
     Ok(())
 }
 
-/// Returns the container runtime sockets of the kubelets on this machine.
-fn runtime_sockets() -> BTreeSet<String> {
-    let processes = fs::read_dir("/proc").into_iter().flatten().flatten();
-    let commands = processes.filter_map(|process| fs::read(process.path().join("cmdline")).ok());
-    commands.filter_map(|command| runtime_socket(&String::from_utf8_lossy(&command))).collect()
-}
-
-/// Returns the container runtime socket from a kubelet's command line.
-fn runtime_socket(command: &str) -> Option<String> {
-    let mut words = command.split(['\0', '=']);
-    words.find(|word| *word == "--container-runtime-endpoint")?;
-    Some(words.next()?.trim_start_matches("unix://").to_owned())
-}
-
 async fn succeeds(command: &[&str]) -> bool {
     squall_subprocess::run_async(command, "").await.is_ok()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn runtime_socket_is_parsed_from_kubelet_arguments() {
-        let socket = Some("/run/c.sock".to_owned());
-        assert_eq!(
-            runtime_socket("kubelet\0--container-runtime-endpoint\0unix:///run/c.sock\0"),
-            socket
-        );
-        assert_eq!(
-            runtime_socket("kubelet\0--container-runtime-endpoint=/run/c.sock\0--v=2"),
-            socket
-        );
-        assert_eq!(runtime_socket("etcd\0--name=x"), None);
-    }
 }

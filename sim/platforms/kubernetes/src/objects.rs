@@ -10,7 +10,7 @@ use squall_platform_common::{LABEL, RunOwner};
 use squall_subprocess::kubectl::Kubectl;
 
 /// Kinds that are not namespaced.
-pub(crate) const CLUSTER_WIDE: [&str; 7] = [
+const CLUSTER_WIDE: [&str; 7] = [
     "Namespace",
     "PersistentVolume",
     "StorageClass",

@@ -79,8 +79,9 @@ struct Inner {
     system: ClusterSystem,
     failures: Arc<Failures>,
     journal: Arc<Journal>,
-    /// The run's start time, as an `Instant` and since the Unix epoch.
-    began: (Instant, Duration),
+    started: Instant,
+    /// The run's start time since the Unix epoch.
+    epoch: Duration,
     added: Arc<Notify>,
     /// Serializes commands, as if a user typed them in order.
     command_lock: tokio::sync::Mutex<()>,
@@ -140,14 +141,14 @@ impl ClusterPlatform {
         if system.provides_sdk {
             run.journal.add_note(wrapper::SDK_NOTE.to_owned());
         }
-        let namespaces = system.namespaces.clone();
         let (journal, began) = (run.journal.clone(), run.at);
         let losses = SeededRandom::new(system.seed, "ways of clients");
         let real = Self(Arc::new(Inner {
             system,
             failures: Arc::new(Failures { journal, began, all: Mutex::default() }),
             journal: run.journal.clone(),
-            began: (run.at, run.epoch),
+            started: run.at,
+            epoch: run.epoch,
             added: Arc::default(),
             command_lock: tokio::sync::Mutex::default(),
             paths_changed: watch::Sender::new(()),
@@ -157,7 +158,7 @@ impl ClusterPlatform {
             applied: tokio::sync::Mutex::default(),
             state: Mutex::default(),
         }));
-        for namespace in namespaces {
+        for namespace in &real.system().namespaces {
             for kind in ["pods", "events"] {
                 tokio::spawn(real.clone().watch_objects(kind, namespace.clone()));
             }
@@ -308,12 +309,8 @@ impl ClusterPlatform {
             let containers = pod.running().filter(|one| is_meant(one));
             access.signal(pod, &containers.collect::<Vec<_>>(), signal).await
         });
-        let sent = try_join_all(sent).await?;
-        if sent.contains(&true) {
-            Ok(())
-        } else {
-            Err(format!("{target} has no running container"))
-        }
+        let was_sent = try_join_all(sent).await?.contains(&true);
+        was_sent.then_some(()).ok_or_else(|| format!("{target} has no running container"))
     }
 
     /// Sends a signal to the main process of the first container in each of the target's pods.
@@ -341,26 +338,21 @@ impl ClusterPlatform {
 
     /// Waits until a workload is rolled out, complete or ready, depending on its kind.
     async fn wait_for_workload(&self, workload: &WorkloadPlan) -> Result<(), String> {
-        let wait = |condition| {
-            let limit_s = self.system().startup_timeout.as_secs();
-            format!("wait {{}} --for=condition={condition} --timeout={limit_s}s")
-        };
+        let limit_s = self.system().startup_timeout.as_secs();
+        let wait = |condition: &str| format!("wait {{}} --for={condition} --timeout={limit_s}s");
         let command = match workload.kind {
             // A real cluster has its own controller, and a CronJob has no pods at first.
             _ if workload.is_generated() => return Ok(()),
             WorkloadKind::CronJob(_) => return Ok(()),
             // `rollout status` rejects the OnDelete strategy.
             WorkloadKind::DaemonSet(policy) if policy.rolling.is_none() => {
-                let (ready, limit_s) = (workload.replicas, self.system().startup_timeout.as_secs());
-                format!(
-                    "wait {{}} --for=jsonpath={{.status.numberReady}}={ready} --timeout={limit_s}s"
-                )
+                wait(&format!("jsonpath={{.status.numberReady}}={}", workload.replicas))
             }
             WorkloadKind::Deployment(_)
             | WorkloadKind::StatefulSet(_)
             | WorkloadKind::DaemonSet(_) => "rollout status {}".into(),
-            WorkloadKind::Job(_) => wait("complete"),
-            WorkloadKind::Pod => wait("ready"),
+            WorkloadKind::Job(_) => wait("condition=complete"),
+            WorkloadKind::Pod => wait("condition=ready"),
         };
         // This is slow, so it does not take the command lock.
         self.system().kubectl.run(&command.replace("{}", &resource(workload))).await.map(drop)
@@ -488,7 +480,7 @@ impl RealPlatform for ClusterPlatform {
 
 impl Platform for ClusterPlatform {
     fn now(&self) -> Duration {
-        self.0.began.0.elapsed()
+        self.0.started.elapsed()
     }
 
     fn add_client(&self, name: &str) -> HostId {

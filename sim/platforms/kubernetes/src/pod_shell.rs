@@ -4,10 +4,11 @@ use std::io;
 use std::process::Stdio;
 use std::time::Duration;
 
-use squall_host::command::CommandOutput;
 use squall_subprocess::kubectl::Kubectl;
 use tokio::process::Child;
 use tokio::time::timeout;
+
+use crate::wrapper::KUBECTL_STATUS;
 
 /// Runs commands in one container with `kubectl exec`.
 #[derive(Clone)]
@@ -25,27 +26,22 @@ impl PodShell {
         Self { kubectl: kubectl.clone(), into }
     }
 
-    /// Runs a command in the container and returns its status and output. Fails if it cannot be
-    /// started or times out.
-    pub(crate) async fn output(
+    /// Runs a command in the container. Returns its stdout, or a user-facing error message.
+    pub(crate) async fn run(
         &self,
         command: &[impl AsRef<str>],
         input: &str,
-    ) -> Result<CommandOutput, String> {
+    ) -> Result<String, String> {
         let stdin = (!input.is_empty()).then_some("--stdin");
         let words = ["exec"].into_iter().chain(stdin).chain(self.into.iter().map(String::as_str));
         let words = words.chain(["--"]).chain(command.iter().map(AsRef::as_ref));
         let ended = timeout(EXEC_TIMEOUT, self.kubectl.spawn(words, input)?.wait_async()).await;
         let ended = ended.map_err(|_| format!("command timed out after {EXEC_TIMEOUT:?}"))??;
-        let mut output = CommandOutput {
-            status: ended.status.code().unwrap_or(1),
-            stdout: String::from_utf8_lossy(&ended.stdout).into_owned(),
-            stderr: ended.stderr,
-        };
+        if ended.status.success() {
+            return Ok(String::from_utf8_lossy(&ended.stdout).into_owned());
+        }
         // Remove the message that `kubectl` appends.
-        let own = output.stderr.find("command terminated with exit code");
-        output.stderr.truncate(own.unwrap_or(output.stderr.len()));
-        Ok(output)
+        Err(ended.stderr.split(KUBECTL_STATUS).next().unwrap_or_default().trim().to_owned())
     }
 
     /// Starts a command without a time limit. Dropping the child kills only `kubectl`.
@@ -55,15 +51,5 @@ impl PodShell {
             command.arg("--stdin").stdin(Stdio::piped());
         }
         command.args(&self.into).arg("--").args(args).stderr(Stdio::piped()).spawn()
-    }
-
-    /// Runs a command in the container. Returns its stdout, or a user-facing error message.
-    pub(crate) async fn run(
-        &self,
-        command: &[impl AsRef<str>],
-        input: &str,
-    ) -> Result<String, String> {
-        let ended = self.output(command, input).await?;
-        if ended.status == 0 { Ok(ended.stdout) } else { Err(ended.stderr.trim().to_owned()) }
     }
 }

@@ -165,7 +165,7 @@ impl ClusterPod {
             status: Name::from(self.status.as_str()),
             ready: self.is_ready() && !self.is_terminating,
             restarts: self.containers.iter().map(|one| one.restarts).sum(),
-            is_final: matches!(self.phase, ChaosPodPhase::Succeeded | ChaosPodPhase::Failed),
+            is_final: self.has_terminated(),
         }
     }
 

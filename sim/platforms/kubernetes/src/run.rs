@@ -122,7 +122,7 @@ fn address(nodes: &[Value]) -> Option<IpAddr> {
 async fn prepare(
     plan: &ScenarioPlan,
     steps: &PlannedSteps<'_>,
-    access: NodeAccess,
+    mut access: NodeAccess,
     nodes: &[Value],
     kubectl: &Kubectl,
     owner: &RunOwner,
@@ -134,14 +134,11 @@ async fn prepare(
     objects.make_namespaces().await?;
     let class = claims::ensure_default_class(kubectl, owner).await?;
     Diagnostics::check(objects.rejected().await).map_err(Error::Unsupported)?;
-    let access = if matches!(access, NodeAccess::Unavailable(_)) && steps.need_nodes() {
-        let access = access.start_helpers(kubectl, owner).await?;
+    if matches!(access, NodeAccess::Unavailable(_)) && steps.need_nodes() {
+        access = access.start_helpers(kubectl, owner).await?;
         // The nodes' kernel features can be checked only through the helper pods.
         Diagnostics::check(steps.unsupported_steps(&access).await).map_err(Error::Unsupported)?;
-        access
-    } else {
-        access
-    };
+    }
     let mut images = objects.images();
     images.extend(system.workloads.iter().flat_map(|one| one.revisions.keys().cloned()));
     images::load(&kubectl.context, &images).await?;

@@ -19,7 +19,7 @@ const MARKER: &str = "{squall} ";
 const HELPER: &str = include_str!("helper.sh");
 
 /// The line that `kubectl exec` prints before a non-zero exit status.
-const KUBECTL_STATUS: &str = "command terminated with exit code ";
+pub(crate) const KUBECTL_STATUS: &str = "command terminated with exit code ";
 
 /// A line of stderr that does not come from the command.
 #[derive(Debug, PartialEq, Eq)]

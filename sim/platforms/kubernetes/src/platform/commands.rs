@@ -55,7 +55,7 @@ impl ClusterPlatform {
         }
         let args = if has_shell { wrapper::wrap(&command, provides_sdk) } else { command.args };
         let mut recorder =
-            CommandRecorder::new(self.0.journal.clone(), self.0.began.0, &target.host, command.id)
+            CommandRecorder::new(self.0.journal.clone(), self.0.started, &target.host, command.id)
                 .with_stdout_filter(command.stdout_filter);
         let report = {
             let run = self.stream_command(&target, command.id, &args, command.input, &mut recorder);

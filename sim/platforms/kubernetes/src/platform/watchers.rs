@@ -94,7 +94,7 @@ impl ClusterPlatform {
         };
         while let Some(line) = running.line().await {
             if let Some((at, text)) = split_timestamp(&line) {
-                self.0.journal.record_line(at.saturating_sub(self.0.began.1), &host, text);
+                self.0.journal.record_line(at.saturating_sub(self.0.epoch), &host, text);
             }
         }
     }
