@@ -77,7 +77,7 @@ pub fn plan(
     let rules = ApiRules::default();
     let mut plan = KubePlan::default();
     for object in objects {
-        rules.check(object.kind.name, &object.place(&notes));
+        rules.check(object.kind.name, &object.root(&notes));
         // An excluded workload never starts, so it needs no implementation.
         let discarded = PlanningNotes::default();
         let own = if manifests.exclude.contains(&object.name) { &discarded } else { &notes };

@@ -76,7 +76,7 @@ pub(super) struct ManifestObject {
 }
 
 impl ManifestObject {
-    pub(super) fn place<'a>(&'a self, notes: &'a PlanningNotes) -> FieldPath<'a> {
+    pub(super) fn root<'a>(&'a self, notes: &'a PlanningNotes) -> FieldPath<'a> {
         FieldPath::root(&self.file, &self.subject, &self.node, notes)
     }
 
@@ -342,11 +342,11 @@ impl ManifestReader {
         let name = node.get("metadata").and_then(|metadata| metadata.get("name"));
         let name = name.and_then(YamlNode::text).unwrap_or_default();
         let subject = format!("{} {name}", kind.name).trim_end().to_owned();
-        let place = FieldPath::root(file, &subject, &node, &self.notes);
+        let field = FieldPath::root(file, &subject, &node, &self.notes);
         crate::host_paths::check(&self.source, file, &node, &self.notes);
         let mut read = node.clone();
         let unsupported_before = self.notes.unsupported.borrow().len();
-        fields::filter_fields(&place, &mut read, kind.table);
+        fields::filter_fields(&field, &mut read, kind.table);
         let unsupported = self.notes.unsupported.borrow_mut().split_off(unsupported_before);
         let problems = &self.notes.problems;
         let typed = (kind.read)(&read, file, &subject, &mut problems.borrow_mut());
@@ -365,12 +365,12 @@ impl ManifestReader {
                 namespace => (namespace, &metadata.name),
             },
         };
-        names::object(kind.name, name, &place.at("metadata.name"));
+        names::object(kind.name, name, &field.at("metadata.name"));
         let first = self.objects.iter().find(|other| {
             (other.subject.as_str(), other.namespace.as_str()) == (&subject, namespace)
         });
         if let Some(first) = first {
-            place.report_error(format!("is defined twice; first at {}", first.origin()));
+            field.report_error(format!("is defined twice; first at {}", first.origin()));
         }
         let object = ManifestObject {
             kind,

@@ -31,7 +31,7 @@ impl<'a> FieldPath<'a> {
 
     /// Returns the nested field at a dotted path such as `a.b`.
     pub(super) fn at(&self, keys: &str) -> Self {
-        keys.split('.').fold(self.clone(), |place, key| place.key(key))
+        keys.split('.').fold(self.clone(), |field, key| field.key(key))
     }
 
     /// Returns the child field `key`. Dots in `key` are literal.

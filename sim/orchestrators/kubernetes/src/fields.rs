@@ -149,15 +149,15 @@ pub(super) use types;
 
 /// Removes the fields that the object's Rust type does not deserialize, and reports unknown,
 /// unsupported and ignored fields.
-pub(super) fn filter_fields(place: &FieldPath<'_>, node: &mut YamlNode, table: ObjectFields) {
+pub(super) fn filter_fields(field: &FieldPath<'_>, node: &mut YamlNode, table: ObjectFields) {
     if let YamlValue::Map(entries) = &mut node.value {
         entries
-            .retain_mut(|(key, node)| filter_field(&place.key(&key.text), &key.text, node, table));
+            .retain_mut(|(key, node)| filter_field(&field.key(&key.text), &key.text, node, table));
     }
 }
 
 fn filter_field(
-    place: &FieldPath<'_>,
+    field: &FieldPath<'_>,
     name: &str,
     node: &mut YamlNode,
     table: ObjectFields,
@@ -168,9 +168,9 @@ fn filter_field(
         let names = names.chain(table.fields.iter().map(|field| field.name));
         match nearest(name, names) {
             Some(near) => {
-                place.report_error_with("unknown field", format!("did you mean `{near}`?"))
+                field.report_error_with("unknown field", format!("did you mean `{near}`?"))
             }
-            None => place.report_error("unknown field"),
+            None => field.report_error("unknown field"),
         }
         return false;
     }
@@ -184,21 +184,21 @@ fn filter_field(
         return false;
     }
     let Some(known) = known else {
-        place.report_unmodeled("not simulated", "remove it");
+        field.report_unmodeled("not simulated", "remove it");
         return false;
     };
     match known.handling {
         FieldHandling::Supported => {}
-        FieldHandling::Only(values) if only_these(place, name, node, values) => {}
+        FieldHandling::Only(values) if only_these(field, name, node, values) => {}
         FieldHandling::Only(_) => return false,
-        FieldHandling::Ignored(reason) => place.note_ignored(reason),
+        FieldHandling::Ignored(reason) => field.note_ignored(reason),
         FieldHandling::Irrelevant(_) => {}
-        FieldHandling::Unsupported(help) => place.report_unmodeled("not simulated", help),
-        FieldHandling::Object(table) => filter_fields(place, node, table),
+        FieldHandling::Unsupported(help) => field.report_unmodeled("not simulated", help),
+        FieldHandling::Object(table) => filter_fields(field, node, table),
         FieldHandling::List(table) => {
             if let YamlValue::List(items) = &mut node.value {
                 for (index, item) in items.iter_mut().enumerate() {
-                    filter_fields(&place.item(index), item, table);
+                    filter_fields(&field.item(index), item, table);
                 }
             }
         }
@@ -208,10 +208,10 @@ fn filter_field(
 
 /// Returns true if the value, or every item of a list, is in `values`. Otherwise reports it as
 /// skipped or invalid.
-fn only_these(place: &FieldPath<'_>, name: &str, node: &YamlNode, values: &[&str]) -> bool {
+fn only_these(field: &FieldPath<'_>, name: &str, node: &YamlNode, values: &[&str]) -> bool {
     if let YamlValue::List(items) = &node.value {
         let mut items = items.iter().enumerate();
-        return items.all(|(index, item)| only_these(&place.item(index), name, item, values));
+        return items.all(|(index, item)| only_these(&field.item(index), name, item, values));
     }
     let text = node.text().unwrap_or("");
     if values.contains(&text) {
@@ -219,16 +219,16 @@ fn only_these(place: &FieldPath<'_>, name: &str, node: &YamlNode, values: &[&str
     }
     let supported = values.join(", ");
     match unmodeled::value(name, text) {
-        Some(Some(reason)) => place.note_ignored(reason),
+        Some(Some(reason)) => field.note_ignored(reason),
         Some(None) => {
             let message = format!("the value `{text}` is not simulated");
-            place.report_unmodeled(message, &format!("use {supported}"));
+            field.report_unmodeled(message, &format!("use {supported}"));
         }
         // The API server replaces an empty string with the default.
         None if node.value == YamlValue::Text(String::new()) => {}
         None => {
             let message = format!("the value `{text}` is not supported");
-            place.report_error_with(message, format!("supported: {supported}"));
+            field.report_error_with(message, format!("supported: {supported}"));
         }
     }
     false

@@ -62,7 +62,7 @@ impl RouteConfig {
         for (index, object) in objects.iter().enumerate() {
             if let Typed::HTTPRoute(route) = &object.typed {
                 let config: &mut Self = config.get_or_insert_default();
-                config.add_route(index, &route.spec, objects, &object.place(notes).key("spec"));
+                config.add_route(index, &route.spec, objects, &object.root(notes).key("spec"));
             }
         }
         let mut config = config?;
@@ -104,34 +104,34 @@ impl RouteConfig {
         index: usize,
         spec: &HTTPRouteSpec,
         objects: &[ManifestObject],
-        place: &FieldPath<'_>,
+        field: &FieldPath<'_>,
     ) {
         let object = &objects[index];
         let route = (object.namespace.clone(), object.name.clone());
-        let parents = parents::all(object, spec, objects, place);
-        place.note_ignored(
+        let parents = parents::all(object, spec, objects, field);
+        field.note_ignored(
             "nginx serves this HTTPRoute, so default timeouts and error statuses may differ from your gateway's",
         );
         let (default_rules, default_matches) = ([Default::default()], [HTTPRouteMatch::default()]);
         let rules = if spec.rules.is_empty() { &default_rules[..] } else { &spec.rules };
-        for (number, (place, rule)) in place.each("rules", rules).enumerate() {
+        for (number, (field, rule)) in field.each("rules", rules).enumerate() {
             let upstream = format!("route-{index}-{number}");
-            self.upstreams += &backends::upstream(&upstream, object, rule, objects, &place);
+            self.upstreams += &backends::upstream(&upstream, object, rule, objects, &field);
             let matches =
                 if rule.matches.is_empty() { &default_matches[..] } else { &rule.matches };
-            for (match_place, written) in place.each("matches", matches) {
-                let Some(condition) = RouteMatch::new(written, &match_place) else { continue };
+            for (match_field, written) in field.each("matches", matches) {
+                let Some(condition) = RouteMatch::new(written, &match_field) else { continue };
                 for parent in &parents {
-                    let location = filters::location(rule, &condition, parent, &upstream, &place);
+                    let location = filters::location(rule, &condition, parent, &upstream, &field);
                     let (route, parent, condition) =
                         (route.clone(), parent.clone(), condition.clone());
-                    self.add_entry(RouteEntry { route, parent, condition, location }, &match_place);
+                    self.add_entry(RouteEntry { route, parent, condition, location }, &match_field);
                 }
             }
         }
     }
 
-    fn add_entry(&mut self, entry: RouteEntry, place: &FieldPath<'_>) {
+    fn add_entry(&mut self, entry: RouteEntry, field: &FieldPath<'_>) {
         let entries = self.ports.entry(entry.parent.port).or_default();
         let conflict = entries.iter().find(|other| {
             other.route != entry.route
@@ -140,7 +140,7 @@ impl RouteConfig {
                 && other.condition.directives == entry.condition.directives
         });
         if let Some(other) = conflict {
-            place.report_unsupported(format!(
+            field.report_unsupported(format!(
                 "the HTTPRoute {} matches the same requests on {}, and one controller serves both on \
                  port {}; define Gateways whose listeners have different ports or host names",
                 other.route.1, other.parent.gateway, entry.parent.port
@@ -162,20 +162,20 @@ fn escape_regex(text: &str) -> String {
 
 /// Returns `text` if it can appear in the generated configuration. nginx cannot escape a `$`, so
 /// `is_template` rejects that too.
-fn checked<'a>(text: &'a str, is_template: bool, place: &FieldPath<'_>) -> Option<&'a str> {
+fn checked<'a>(text: &'a str, is_template: bool, field: &FieldPath<'_>) -> Option<&'a str> {
     if text.chars().all(|c| (' '..='~').contains(&c) && !(is_template && c == '$')) {
         return Some(text);
     }
-    place.report_unsupported("the simulated controller cannot represent a character in this value");
+    field.report_unsupported("the simulated controller cannot represent a character in this value");
     None
 }
 
 /// Returns the nginx variable that holds a request header.
-fn header_variable(name: &str, place: &FieldPath<'_>) -> Option<String> {
+fn header_variable(name: &str, field: &FieldPath<'_>) -> Option<String> {
     if !name.is_empty() && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '-') {
         return Some(format!("$http_{}", name.to_ascii_lowercase().replace('-', "_")));
     }
-    place.report_unsupported(format!(
+    field.report_unsupported(format!(
         "`{}`: only header names of letters, digits and `-` are simulated",
         name.escape_debug()
     ));

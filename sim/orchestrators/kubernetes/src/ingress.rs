@@ -56,12 +56,12 @@ pub(super) fn controller(objects: &[ManifestObject], notes: &PlanningNotes) -> O
 }
 
 fn annotations(object: &ManifestObject, notes: &PlanningNotes) {
-    let place = object.place(notes).at("metadata.annotations");
-    for key in place.keys() {
+    let field = object.root(notes).at("metadata.annotations");
+    for key in field.keys() {
         let configures_controller = key != CLASS && ANNOTATED.iter().any(|word| key.contains(word));
         if configures_controller && !crate::unmodeled::is_harmless_annotation(key) {
             let help = "replace the Ingress with an nginx Deployment that has the same rules";
-            place.key(key).report_unmodeled("not simulated", help);
+            field.key(key).report_unmodeled("not simulated", help);
         }
     }
 }
@@ -73,15 +73,15 @@ fn rules(
     hosts: &mut Hosts,
     notes: &PlanningNotes,
 ) {
-    let place = object.place(notes).key("spec");
+    let field = object.root(notes).key("spec");
     if let Some(backend) = &spec.defaultBackend {
-        let place = place.key("defaultBackend");
-        if let Some(to) = target(backend, &place, object, objects) {
+        let field = field.key("defaultBackend");
+        if let Some(to) = target(backend, &field, object, objects) {
             let locations = hosts.entry("_".to_owned()).or_default();
             locations.insert("/".to_owned(), to);
         }
     }
-    for (place, rule) in place.each("rules", &spec.rules) {
+    for (field, rule) in field.each("rules", &spec.rules) {
         let host = match rule.host.as_str() {
             "" => "_",
             host => host,
@@ -89,16 +89,16 @@ fn rules(
         let is_letter = |c: char| c.is_ascii_alphanumeric() || "*.-_".contains(c);
         let has_inner_star = host.strip_prefix("*.").unwrap_or(host).contains('*');
         if !host.chars().all(is_letter) || has_inner_star || host.parse::<IpAddr>().is_ok() {
-            place.key("host").report_error("is not a host name");
+            field.key("host").report_error("is not a host name");
             continue;
         }
-        let http = place.key("http");
+        let http = field.key("http");
         if http.node().is_some() && rule.http.paths.is_empty() {
             http.key("paths").report_error("is required");
         }
-        for (place, path) in http.each("paths", &rule.http.paths) {
-            let patterns = patterns(path, &place);
-            let backend = place.key("backend");
+        for (field, path) in http.each("paths", &rule.http.paths) {
+            let patterns = patterns(path, &field);
+            let backend = field.key("backend");
             let Some(to) = target(&path.backend, &backend, object, objects) else {
                 continue;
             };
@@ -112,12 +112,12 @@ fn rules(
 }
 
 /// Returns the nginx location patterns for an Ingress path ("Ingress", path types).
-fn patterns(path: &HTTPIngressPath, place: &FieldPath<'_>) -> Vec<String> {
+fn patterns(path: &HTTPIngressPath, field: &FieldPath<'_>) -> Vec<String> {
     let text = path.path.as_deref().unwrap_or("/");
     let is_plain = |c: char| c.is_ascii_graphic() && !"{};'\"\\$#".contains(c);
     if !text.starts_with('/') || text.contains("//") || !text.chars().all(is_plain) {
         let message = format!("invalid or unsupported path `{text}`");
-        place.key("path").report_error(message);
+        field.key("path").report_error(message);
         return Vec::new();
     }
     match path.pathType.as_str() {
@@ -131,7 +131,7 @@ fn patterns(path: &HTTPIngressPath, place: &FieldPath<'_>) -> Vec<String> {
             let message = format!(
                 "invalid value `{other}`: expected Exact, Prefix or ImplementationSpecific"
             );
-            place.key("pathType").report_error(message);
+            field.key("pathType").report_error(message);
             Vec::new()
         }
     }
@@ -140,18 +140,18 @@ fn patterns(path: &HTTPIngressPath, place: &FieldPath<'_>) -> Vec<String> {
 /// Returns the backend's address as `SERVICE.NAMESPACE.svc.cluster.local:PORT`.
 fn target(
     backend: &IngressBackend,
-    place: &FieldPath<'_>,
+    field: &FieldPath<'_>,
     object: &ManifestObject,
     objects: &[ManifestObject],
 ) -> Option<String> {
     let Some(wanted) = &backend.service else {
-        place.report_error("must specify a service");
+        field.report_error("must specify a service");
         return None;
     };
-    let place = place.key("service");
+    let field = field.key("service");
     let Some(service) = documents::service(objects, &object.namespace, &wanted.name) else {
         let message = format!("there is no Service `{}` in this namespace", wanted.name);
-        place.key("name").report_error(message);
+        field.key("name").report_error(message);
         return None;
     };
     let number = match wanted.port.name.as_str() {
@@ -162,7 +162,7 @@ fn target(
         }
     };
     let Some(number) = number else {
-        place.key("port").report_error("the Service has no such port");
+        field.key("port").report_error("the Service has no such port");
         return None;
     };
     let (name, namespace) = (&wanted.name, &object.namespace);

@@ -8,34 +8,34 @@ const LABEL_MAX: usize = 63;
 const SUBDOMAIN_MAX: usize = 253;
 
 /// Reports an error if the API server would reject the object's name.
-pub(super) fn object(kind: &str, name: &str, place: &FieldPath<'_>) {
+pub(super) fn object(kind: &str, name: &str, field: &FieldPath<'_>) {
     if name.is_empty() {
-        place.report_error("a name is required");
+        field.report_error("a name is required");
         return;
     }
     match kind {
         // A Service name must start with a letter (RFC 1035).
         "Service" if name.starts_with(|c: char| c.is_ascii_digit()) => {
-            place.report_error(format!("`{name}`: a Service name must start with a letter"));
+            field.report_error(format!("`{name}`: a Service name must start with a letter"));
         }
-        "Service" | "Namespace" => label(name, place),
+        "Service" | "Namespace" => label(name, field),
         // The API allows colons in RBAC names.
         "Role" | "RoleBinding" | "ClusterRole" | "ClusterRoleBinding" => {}
         _ => {
             if let Some(message) = subdomain(name) {
-                place.report_error(message);
+                field.report_error(message);
             }
         }
     }
 }
 
 /// Reports an error if `name` is not an RFC 1123 label.
-pub(super) fn label(name: &str, place: &FieldPath<'_>) {
+pub(super) fn label(name: &str, field: &FieldPath<'_>) {
     if name.len() > LABEL_MAX || !has_label_syntax(name) {
         let message = format!(
             "`{name}` is not an RFC 1123 label: use at most {LABEL_MAX} lowercase letters, digits and `-`"
         );
-        place.report_error(message);
+        field.report_error(message);
     }
 }
 

@@ -68,57 +68,57 @@ impl Type {
         types
     }
 
-    fn check(&self, rules: &ApiRules, place: &FieldPath<'_>) {
-        for field in &self.fields {
-            let inner = place.key(field.name);
+    fn check(&self, rules: &ApiRules, field: &FieldPath<'_>) {
+        for entry in &self.fields {
+            let inner = field.key(entry.name);
             match inner.node().filter(|node| !is_empty(node)) {
                 Some(_) => {
-                    rules.value(field.rule, &inner);
-                    field.check_unique(&inner);
+                    rules.value(entry.rule, &inner);
+                    entry.check_unique(&inner);
                 }
-                None if field.is_required => inner.report_error("is required"),
+                None if entry.is_required => inner.report_error("is required"),
                 None => {}
             }
         }
-        self.between.iter().for_each(|words| between(words, place));
+        self.between.iter().for_each(|words| between(words, field));
         if !self.denies_unknown_fields {
             return;
         }
-        let known = || self.fields.iter().map(|field| field.name);
-        for key in place.keys().filter(|key| !known().any(|name| name == *key)) {
+        let known = || self.fields.iter().map(|entry| entry.name);
+        for key in field.keys().filter(|key| !known().any(|name| name == *key)) {
             let help = nearest(key, known()).map(|near| format!("did you mean `{near}`?"));
-            place.key(key).report_error_with("unknown field", help.unwrap_or_default());
+            field.key(key).report_error_with("unknown field", help.unwrap_or_default());
         }
     }
 }
 
 /// Checks one cross-field rule on an object.
-fn between(words: &[&str], place: &FieldPath<'_>) {
+fn between(words: &[&str], field: &FieldPath<'_>) {
     // `FIELD`, or `FIELD=VALUE`
     let is_so = |what: &str| {
         let (name, wanted) = what.split_once('=').unwrap_or((what, ""));
-        let found = place.key(name).node().filter(|node| !is_empty(node));
+        let found = field.key(name).node().filter(|node| !is_empty(node));
         found.is_some_and(|node| wanted.is_empty() || node.text() == Some(wanted))
     };
-    let named = |what: &str| place.key(what.split('=').next().unwrap_or_default());
-    let number = |name: &str| place.key(name).text()?.parse::<i64>().ok();
+    let named = |what: &str| field.key(what.split('=').next().unwrap_or_default());
+    let number = |name: &str| field.key(name).text()?.parse::<i64>().ok();
     match words {
         ["one", names @ ..] => {
             let there: Vec<&&str> = names.iter().filter(|name| is_so(name)).collect();
             if let [first, second, ..] = there[..] {
                 let message = format!("this field conflicts with `{first}`: specify only one");
-                place.key(second).report_error(message);
+                field.key(second).report_error(message);
             }
         }
         ["order", least, most] if number(most).is_some_and(|most| number(least) > Some(most)) => {
-            place.key(least).report_error(format!("must not be greater than `{most}`"));
+            field.key(least).report_error(format!("must not be greater than `{most}`"));
         }
         ["when", condition, "need", other] if is_so(condition) && !is_so(other) => {
             match other.split_once('=') {
                 Some((name, value)) => {
                     named(condition).report_error(format!("requires `{name}: {value}`"));
                 }
-                None => place.key(other).report_error(format!("is required with `{condition}`")),
+                None => field.key(other).report_error(format!("is required with `{condition}`")),
             }
         }
         ["when", condition, "never", other] if is_so(condition) && is_so(other) => {
@@ -138,8 +138,8 @@ impl Field {
             if let Some(texts) = texts
                 && !seen.insert(texts.clone())
             {
-                let place = item.key(keys.split(',').next().unwrap_or_default());
-                place.report_error(format!("duplicate value `{}`", texts.join("` with `")));
+                let field = item.key(keys.split(',').next().unwrap_or_default());
+                field.report_error(format!("duplicate value `{}`", texts.join("` with `")));
             }
         }
     }
@@ -156,85 +156,85 @@ fn is_empty(node: &YamlNode) -> bool {
 
 impl ApiRules {
     /// Reports every value in an object that the API server would reject.
-    pub(super) fn check(&self, kind: &str, place: &FieldPath<'_>) {
-        self.object("ObjectMeta", &place.key("metadata"));
-        self.object(kind, place);
+    pub(super) fn check(&self, kind: &str, field: &FieldPath<'_>) {
+        self.object("ObjectMeta", &field.key("metadata"));
+        self.object(kind, field);
     }
 
     /// Validates an object against the rules of its type. Most types have no rules.
-    fn object(&self, name: &str, place: &FieldPath<'_>) {
+    fn object(&self, name: &str, field: &FieldPath<'_>) {
         let known = self.0.iter().find(|known| known.name == name);
-        let value = place.node().map(|node| &node.value);
+        let value = field.node().map(|node| &node.value);
         if let (Some(known), Some(YamlValue::Map(_))) = (known, value) {
-            known.check(self, place);
+            known.check(self, field);
         }
     }
 
-    fn value(&self, rule: &str, place: &FieldPath<'_>) {
-        let Some(node) = place.node() else { return };
+    fn value(&self, rule: &str, field: &FieldPath<'_>) {
+        let Some(node) = field.node() else { return };
         let item = rule.strip_prefix('[').and_then(|rule| rule.strip_suffix(']'));
         if let Some(rule) = item {
             match &node.value {
-                YamlValue::List(_) => place.items().for_each(|item| self.value(rule, &item)),
-                _ => expected("a list", place),
+                YamlValue::List(_) => field.items().for_each(|item| self.value(rule, &item)),
+                _ => expected("a list", field),
             }
         } else if rule.contains('|') {
             let text = node.text().unwrap_or_default();
             if !rule.split('|').any(|good| good == text) {
                 let help = format!("expected one of {}", rule.replace('|', ", "));
-                place.report_error_with(format!("invalid value `{text}`"), help);
+                field.report_error_with(format!("invalid value `{text}`"), help);
             }
         } else if let Some((least, most)) = rule.split_once("..") {
-            number(place, least.parse().ok(), most.parse().ok());
+            number(field, least.parse().ok(), most.parse().ok());
         } else if rule.starts_with(|c: char| c.is_ascii_uppercase()) {
             match node.value {
-                YamlValue::Map(_) => self.object(rule, place),
-                _ => expected("a mapping", place),
+                YamlValue::Map(_) => self.object(rule, field),
+                _ => expected("a mapping", field),
             }
         } else {
-            check_keyword(rule, place, node);
+            check_keyword(rule, field, node);
         }
     }
 }
 
-fn expected(what: &str, place: &FieldPath<'_>) {
-    if let Some(node) = place.node() {
-        place.report_error(format!("expected {what}, found {}", node.value.kind()));
+fn expected(what: &str, field: &FieldPath<'_>) {
+    if let Some(node) = field.node() {
+        field.report_error(format!("expected {what}, found {}", node.value.kind()));
     }
 }
 
-fn number(place: &FieldPath<'_>, least: Option<i64>, most: Option<i64>) {
-    let number = match place.node().map(|node| &node.value) {
+fn number(field: &FieldPath<'_>, least: Option<i64>, most: Option<i64>) {
+    let number = match field.node().map(|node| &node.value) {
         Some(YamlValue::Number(text)) => text.parse::<i64>().ok(),
         _ => None,
     };
     match (number, least, most) {
-        (None, ..) => expected("a whole number", place),
+        (None, ..) => expected("a whole number", field),
         (Some(number), Some(least), _) if number < least => {
-            place.report_error(format!("invalid value {number}: must be at least {least}"));
+            field.report_error(format!("invalid value {number}: must be at least {least}"));
         }
         (Some(number), _, Some(most)) if number > most => {
-            place.report_error(format!("invalid value {number}: must be at most {most}"));
+            field.report_error(format!("invalid value {number}: must be at most {most}"));
         }
         _ => {}
     }
 }
 
 /// Checks a value against a keyword rule such as `bool` or `quantity`.
-fn check_keyword(rule: &str, place: &FieldPath<'_>, node: &YamlNode) {
+fn check_keyword(rule: &str, field: &FieldPath<'_>, node: &YamlNode) {
     let text = node.text().unwrap_or_default();
     let refused = match rule {
         "any" => None,
-        "number" => return number(place, None, None),
+        "number" => return number(field, None, None),
         "bool" if matches!(node.value, YamlValue::Bool(_)) => None,
-        "bool" => return expected("true or false", place),
+        "bool" => return expected("true or false", field),
         "labels" | "annotations" | "keys" | "quantities" => {
-            return place.keys().for_each(|key| check_entry(rule, key, &place.key(key)));
+            return field.keys().for_each(|key| check_entry(rule, key, &field.key(key)));
         }
         "target" | "share" if matches!(node.value, YamlValue::Number(_)) => None,
         "port-name" | "target" => names::port(text),
         _ if !matches!(node.value, YamlValue::Text(_)) && !["quantity", "size"].contains(&rule) => {
-            return expected("a string", place);
+            return expected("a string", field);
         }
         "text" => None,
         "quantity" => quantity(text),
@@ -275,18 +275,18 @@ fn check_keyword(rule: &str, place: &FieldPath<'_>, node: &YamlNode) {
         "no-colon" => text.contains(':').then(|| format!("`{text}` must not contain `:`")),
         other => unreachable!("unknown keyword in rules.txt: `{other}`"),
     };
-    refused.inspect(|message| place.report_error(message));
+    refused.inspect(|message| field.report_error(message));
 }
 
 /// Checks one entry of a mapping against a keyword rule such as `labels`.
-fn check_entry(rule: &str, key: &str, place: &FieldPath<'_>) {
+fn check_entry(rule: &str, key: &str, field: &FieldPath<'_>) {
     let errors = match rule {
-        "labels" => [names::qualified(key), place.text().and_then(names::label_value)],
+        "labels" => [names::qualified(key), field.text().and_then(names::label_value)],
         "annotations" => [names::qualified(key), None],
         "keys" => [names::file_key(key), None],
-        _ => [None, quantity(place.text().unwrap_or_default())],
+        _ => [None, quantity(field.text().unwrap_or_default())],
     };
-    errors.into_iter().flatten().for_each(|message| place.report_error(message));
+    errors.into_iter().flatten().for_each(|message| field.report_error(message));
 }
 
 fn quantity(text: &str) -> Option<String> {
@@ -305,7 +305,7 @@ mod tests {
         let file = "f".into();
         let rules = ApiRules::default();
         let fields = rules.0.iter().flat_map(|known| &known.fields);
-        for rule in fields.map(|field| field.rule) {
+        for rule in fields.map(|entry| entry.rule) {
             let rule = rule.trim_matches(['[', ']']);
             let is_type = rule.starts_with(|c: char| c.is_ascii_uppercase()) && !rule.contains('|');
             if is_type {

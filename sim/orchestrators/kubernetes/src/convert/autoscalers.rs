@@ -12,7 +12,7 @@ use crate::plan::{KubePlan, ReplicaLimits};
 pub(super) fn apply(plan: &mut KubePlan, objects: &[ManifestObject], notes: &PlanningNotes) {
     for object in objects {
         let Typed::HorizontalPodAutoscaler(autoscaler) = &object.typed else { continue };
-        let (spec, place) = (&autoscaler.spec, object.place(notes).key("spec"));
+        let (spec, field) = (&autoscaler.spec, object.root(notes).key("spec"));
         let target = &spec.scaleTargetRef;
         let workload = plan.workloads.iter_mut().find(|workload| {
             (&workload.namespace, &workload.name) == (&object.namespace, &target.name)
@@ -21,17 +21,17 @@ pub(super) fn apply(plan: &mut KubePlan, objects: &[ManifestObject], notes: &Pla
         });
         let Some(workload) = workload else {
             let message = format!("there is no scalable {} `{}`", target.kind, target.name);
-            place.key("scaleTargetRef").warn(message);
+            field.key("scaleTargetRef").warn(message);
             continue;
         };
         // The validation rules report values below 1, and a minimum above the maximum.
-        let min = values::replicas(spec.minReplicas.map(|it| it.max(1)), &place.key("minReplicas"));
+        let min = values::replicas(spec.minReplicas.map(|it| it.max(1)), &field.key("minReplicas"));
         let max = u32::try_from(spec.maxReplicas).unwrap_or(min).max(min);
         let limits = ReplicaLimits { min, max };
         let workload = Arc::make_mut(workload);
         workload.replicas = limits.apply(workload.replicas);
         workload.autoscaler = Some(limits);
-        place.key("maxReplicas").note_ignored(&format!(
+        field.key("maxReplicas").note_ignored(&format!(
             "scaling under load is not simulated; {} starts with {} replicas, and a `scale` step changes that",
             workload.name, workload.replicas
         ));

@@ -21,29 +21,29 @@ pub(super) fn container(
     container: &api::Container,
     image: &str,
     resolution: Option<&Resolution>,
-    place: &FieldPath<'_>,
+    field: &FieldPath<'_>,
     disks: &PodVolumes<'_>,
     seen: &PodContext<'_>,
 ) -> Option<PodContainer> {
-    names::label(&container.name, &place.key("name"));
+    names::label(&container.name, &field.key("name"));
     if image.is_empty() {
-        place.report_error("an image is required");
+        field.report_error("an image is required");
         return None;
     }
-    let ports = ports(container, place);
-    let (mounted, mounts) = disks.mounts(container, place);
+    let ports = ports(container, field);
+    let (mounted, mounts) = disks.mounts(container, field);
     let file = |path: &str| match mounted.get(path)? {
         FileValue::Text(file) => Some(file.content.to_string()),
         FileValue::Field(_) => None,
     };
-    let role = resolution::report(container, resolution, place, seen).cloned();
+    let role = resolution::report(container, resolution, field, seen).cloned();
     let covered = covered(container, &mounted);
     let own = probes::ProbeContext { ports: &ports, file: &file, role: role.as_ref(), seen };
     // Probes of a skipped container would always fail.
     let is_run = role.as_ref().is_none_or(|role| !role.implementation.is_skipped());
     let probe = |name, probe: &Option<api::Probe>, once| {
         let probe = probe.as_ref().filter(|_| is_run);
-        let mut probe = probes::probe(probe?, once, &place.key(name), &own)?;
+        let mut probe = probes::probe(probe?, once, &field.key(name), &own)?;
         if let ProbeCheck::Exec(command) = &mut probe.check {
             expand_static(command, container);
         }
@@ -52,18 +52,18 @@ pub(super) fn container(
     let startup = probe("startupProbe", &container.startupProbe, true);
     let readiness = probe("readinessProbe", &container.readinessProbe, false);
     let liveness = probe("livenessProbe", &container.livenessProbe, true);
-    let lifecycle = place.key("lifecycle");
+    let lifecycle = field.key("lifecycle");
     let hook = |name, handler: &Option<api::LifecycleHandler>| {
         probes::hook(handler.as_ref()?, &lifecycle.key(name), &own)
     };
     let pre_stop = hook("preStop", &container.lifecycle.preStop);
     let post_start = hook("postStart", &container.lifecycle.postStart);
-    let mut env = env::env(container, place, seen);
+    let mut env = env::env(container, field, seen);
     for name in images::bitnami::ignored_variables(image, env.iter().map(|(name, _)| name)) {
-        place.key("env").note_ignored(name);
+        field.key("env").note_ignored(name);
     }
-    check_requests(container, place);
-    check_memory(container, place);
+    check_requests(container, field);
+    check_memory(container, field);
     let limit = |name| values::quantity(&container.resources.limits, name);
     let cpu_limit = limit("cpu").map(ResourceQuantity::cores);
     let memory_limit_bytes = limit("memory").map(ResourceQuantity::whole);
@@ -76,13 +76,13 @@ pub(super) fn container(
         role.implementation.local_image().is_some() || seen.around.surroundings.is_real_platform;
     if is_replica && container.command.is_empty() && !has_image {
         let message = "the image's entrypoint configures replication, which is not simulated";
-        place
+        field
             .key("env")
             .report_unmodeled(message, "provide the image, and select no substitute in `use`");
     }
     if memory_limit_bytes.is_some() && !role.implementation.is_real() {
-        let place = place.at("resources.limits.memory");
-        place.note_ignored("memory limits apply only to real programs");
+        let field = field.at("resources.limits.memory");
+        field.note_ignored("memory limits apply only to real programs");
     }
     let mut args = role.args;
     if role.implementation.is_real() {
@@ -90,11 +90,11 @@ pub(super) fn container(
     }
     let mut deployed = None;
     if let Some(local) = role.implementation.local_image() {
-        let (settings, command, image_env) = local_image::container(container, local, place)?;
+        let (settings, command, image_env) = local_image::container(container, local, field)?;
         (deployed, args) = (Some(settings), command);
         env.splice(0..0, image_env);
     }
-    let mut access = guest::access(container, deployed.as_ref(), disks, place, seen);
+    let mut access = guest::access(container, deployed.as_ref(), disks, field, seen);
     if role.implementation.is_real() {
         access.mounted_account = guest::mounted_account(container, seen);
     }
@@ -105,12 +105,12 @@ pub(super) fn container(
     let mut files = if has_image {
         VolumeFiles::new()
     } else {
-        image_files(container, role.image, &role.implementation, place, &covered)?
+        image_files(container, role.image, &role.implementation, field, &covered)?
     };
     files.extend(mounted);
     Some(PodContainer {
         name: container.name.clone(),
-        origin: place.origin(),
+        origin: field.origin(),
         image: image.to_owned(),
         implementation: role.implementation,
         emulator: role.emulator,
@@ -145,7 +145,7 @@ pub(super) fn container(
 }
 
 /// Rejects memory quantities in millibytes, which the API server accepts but no runtime supports.
-fn check_memory(container: &api::Container, place: &FieldPath<'_>) {
+fn check_memory(container: &api::Container, field: &FieldPath<'_>) {
     for (key, amounts) in
         [("limits", &container.resources.limits), ("requests", &container.resources.requests)]
     {
@@ -155,14 +155,14 @@ fn check_memory(container: &api::Container, place: &FieldPath<'_>) {
             let message =
                 format!("memory quantity {amount} is in millibytes (suffix `m`), not megabytes");
             let help = format!("write {number}Mi for megabytes");
-            place.at(&format!("resources.{key}.memory")).report_error_with(message, help);
+            field.at(&format!("resources.{key}.memory")).report_error_with(message, help);
         }
     }
 }
 
 /// Rejects resource requests that exceed their limits.
-fn check_requests(container: &api::Container, place: &FieldPath<'_>) {
-    let requests = place.at("resources.requests");
+fn check_requests(container: &api::Container, field: &FieldPath<'_>) {
+    let requests = field.at("resources.requests");
     let api::ResourceRequirements { requests: wanted, limits } = &container.resources;
     for name in wanted.keys() {
         let limit = values::quantity(limits, name);
@@ -183,7 +183,7 @@ fn image_files(
     container: &api::Container,
     image: Option<&'static KnownImage>,
     implementation: &ContainerImplementation,
-    place: &FieldPath<'_>,
+    field: &FieldPath<'_>,
     covered: &[String],
 ) -> Option<VolumeFiles> {
     let mounts = container.volumeMounts.iter();
@@ -194,22 +194,22 @@ fn image_files(
         .flat_map(|image| image.files(implementation))
         .map(|(path, file)| (path, FileValue::Text(file)))
         .collect();
-    for (place, mount) in place.each("volumeMounts", &container.volumeMounts) {
-        let (path, place) = (mount.target(), place.key("mountPath"));
+    for (field, mount) in field.each("volumeMounts", &container.volumeMounts) {
+        let (path, field) = (mount.target(), field.key("mountPath"));
         let (below, name) = (format!("{path}/"), path.rsplit('/').next().unwrap_or_default());
         let is_directory = covered.iter().any(|directory| directory == path);
         if is_directory && files.contains_key(path) {
             let message = format!(
                 "cannot mount a directory on the image's file {path}, so the container does not start"
             );
-            place.report_error_with(message, format!("add `subPath: {name}`"));
+            field.report_error_with(message, format!("add `subPath: {name}`"));
             return None;
         }
         if !is_directory && files.keys().any(|file| file.starts_with(&below)) {
             let message = format!(
                 "cannot mount a `subPath` file on the image's directory {path}, so the container does not start"
             );
-            place.report_error_with(message, "set `mountPath` to the file's path in the container");
+            field.report_error_with(message, "set `mountPath` to the file's path in the container");
             return None;
         }
         files.retain(|file, _| !file.starts_with(&below));
@@ -230,15 +230,15 @@ fn expand_static(command: &mut [String], container: &api::Container) {
     }
 }
 
-fn ports(container: &api::Container, place: &FieldPath<'_>) -> Vec<(Option<String>, u16)> {
+fn ports(container: &api::Container, field: &FieldPath<'_>) -> Vec<(Option<String>, u16)> {
     let mut ports: Vec<(Option<String>, u16)> = Vec::new();
-    for (place, port) in place.each("ports", &container.ports) {
-        let number = values::port(port.containerPort, &place.key("containerPort"));
+    for (field, port) in field.each("ports", &container.ports) {
+        let number = values::port(port.containerPort, &field.key("containerPort"));
         if let Some(name) = &port.name
             && ports.iter().any(|(other, _)| other.as_ref() == Some(name))
         {
             let message = format!("duplicate port name `{name}`");
-            place.key("name").report_error(message);
+            field.key("name").report_error(message);
         }
         ports.extend(number.map(|number| (port.name.clone(), number)));
     }

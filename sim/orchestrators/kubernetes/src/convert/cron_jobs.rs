@@ -14,9 +14,9 @@ const UTC: [&str; 4] = ["UTC", "Etc/UTC", "GMT", "Etc/GMT"];
 pub(super) fn policy(
     spec: &CronJobSpec,
     job: JobCompletion,
-    place: &FieldPath<'_>,
+    field: &FieldPath<'_>,
 ) -> Option<CronPolicy> {
-    let field = place.key("schedule");
+    let schedule_field = field.key("schedule");
     let prefixed = spec.schedule.split_once("TZ=").and_then(|(_, rest)| rest.split_once(' '));
     let (zone, text) =
         prefixed.unwrap_or((spec.timeZone.as_deref().unwrap_or("UTC"), &spec.schedule));
@@ -24,28 +24,28 @@ pub(super) fn policy(
         // The validation rules report a missing schedule.
         if !spec.schedule.is_empty() {
             let text = &spec.schedule;
-            field.report_error(format!("`{text}` is not a schedule such as `0 3 * * *`"));
+            schedule_field.report_error(format!("`{text}` is not a schedule such as `0 3 * * *`"));
         }
         return None;
     };
     if !UTC.contains(&zone) {
-        place
+        field
             .key("timeZone")
             .note_ignored(&format!("the schedule is evaluated in UTC, not {zone}"));
     }
     match schedule.next(Duration::ZERO).map(|first| first.as_secs()) {
         _ if spec.suspend => {}
-        Some(first_s) => field.note_ignored(&format!(
+        Some(first_s) => schedule_field.note_ignored(&format!(
             "the simulated clock starts on 2025-01-01 at 00:00 UTC, so the first Job starts after {} min {} s",
             first_s / 60,
             first_s % 60
         )),
-        None => field.warn("no date matches this schedule"),
+        None => schedule_field.warn("no date matches this schedule"),
     }
     // The validation rules report negative values.
     let limit = |value: Option<i32>, default| value.map_or(default, i32::unsigned_abs);
     let deadline = spec.startingDeadlineSeconds.map(|seconds| {
-        values::seconds(Some(seconds.max(0)), 0, &place.key("startingDeadlineSeconds"))
+        values::seconds(Some(seconds.max(0)), 0, &field.key("startingDeadlineSeconds"))
     });
     Some(CronPolicy {
         schedule,

@@ -21,7 +21,7 @@ use crate::quantity::ResourceQuantity;
 /// (kubelet, `makeEnvironmentVariables`).
 pub(super) fn env(
     container: &Container,
-    place: &FieldPath<'_>,
+    field: &FieldPath<'_>,
     seen: &PodContext<'_>,
 ) -> Vec<(String, EnvValue)> {
     let mut env: Vec<(String, EnvValue)> = Vec::new();
@@ -29,34 +29,34 @@ pub(super) fn env(
         let services = service_link_variables(seen.around.services, seen.namespace).into_iter();
         env.extend(services.map(|(name, value)| (name, EnvValue::Literal(value))));
     }
-    for (place, from) in place.each("envFrom", &container.envFrom) {
-        let (kind, source, place) = match (&from.configMapRef, &from.secretRef) {
-            (Some(map), None) => (ConfigSourceKind::ConfigMap, map, place.key("configMapRef")),
-            (None, Some(secret)) => (ConfigSourceKind::Secret, secret, place.key("secretRef")),
+    for (field, from) in field.each("envFrom", &container.envFrom) {
+        let (kind, source, field) = match (&from.configMapRef, &from.secretRef) {
+            (Some(map), None) => (ConfigSourceKind::ConfigMap, map, field.key("configMapRef")),
+            (None, Some(secret)) => (ConfigSourceKind::Secret, secret, field.key("secretRef")),
             _ => {
-                place.report_error("expected exactly one of configMapRef and secretRef");
+                field.report_error("expected exactly one of configMapRef and secretRef");
                 continue;
             }
         };
-        let found = seen.source(kind, &source.name, source.optional, &place);
+        let found = seen.source(kind, &source.name, source.optional, &field);
         for (key, text) in found.iter().flat_map(|source| &source.entries) {
             let name = format!("{}{key}", from.prefix);
             env.push((name, EnvValue::Literal(text.to_string())));
         }
     }
-    for (place, variable) in place.each("env", &container.env) {
+    for (field, variable) in field.each("env", &container.env) {
         let name = &variable.name;
         if name.is_empty() || name.contains('=') {
             let message = format!("`{name}` is not a valid variable name");
-            place.key("name").report_error(message);
+            field.key("name").report_error(message);
         }
         let value = match (&variable.value, &variable.valueFrom) {
             (Some(_), Some(_)) => {
-                place.report_error("expected only one of value and valueFrom");
+                field.report_error("expected only one of value and valueFrom");
                 None
             }
             (text, None) => Some(EnvValue::Text(text.clone().unwrap_or_default())),
-            (None, Some(from)) => value_from(from, &place.key("valueFrom"), seen),
+            (None, Some(from)) => value_from(from, &field.key("valueFrom"), seen),
         };
         env.extend(value.map(|value| (name.clone(), value)));
     }
@@ -126,42 +126,42 @@ fn upper(name: &str) -> String {
 /// missing.
 fn value_from(
     from: &EnvVarSource,
-    place: &FieldPath<'_>,
+    field: &FieldPath<'_>,
     seen: &PodContext<'_>,
 ) -> Option<EnvValue> {
-    let (kind, wanted, place) = match (
+    let (kind, wanted, field) = match (
         &from.configMapKeyRef,
         &from.secretKeyRef,
         &from.fieldRef,
         &from.resourceFieldRef,
     ) {
         (Some(map), None, None, None) => {
-            (ConfigSourceKind::ConfigMap, map, place.key("configMapKeyRef"))
+            (ConfigSourceKind::ConfigMap, map, field.key("configMapKeyRef"))
         }
         (None, Some(secret), None, None) => {
-            (ConfigSourceKind::Secret, secret, place.key("secretKeyRef"))
+            (ConfigSourceKind::Secret, secret, field.key("secretKeyRef"))
         }
         (None, None, Some(selector), None) => {
-            return field(selector, &place.key("fieldRef"), seen, false);
+            return pod_field(selector, &field.key("fieldRef"), seen, false);
         }
         (None, None, None, Some(selector)) => {
-            return limit(selector, &place.key("resourceFieldRef"), seen);
+            return limit(selector, &field.key("resourceFieldRef"), seen);
         }
         _ => {
             let message = "expected exactly one of configMapKeyRef, secretKeyRef, fieldRef and resourceFieldRef";
-            place.report_error(message);
+            field.report_error(message);
             return None;
         }
     };
-    let source = seen.source(kind, &wanted.name, wanted.optional, &place)?;
-    let text = source.entry(&wanted.key, wanted.optional, &place)?;
+    let source = seen.source(kind, &wanted.name, wanted.optional, &field)?;
+    let text = source.entry(&wanted.key, wanted.optional, &field)?;
     Some(EnvValue::Literal(text.to_string()))
 }
 
 /// Resolves a `fieldRef`. Whole label and annotation maps are allowed only in files.
-pub(super) fn field(
+pub(super) fn pod_field(
     selector: &ObjectFieldSelector,
-    place: &FieldPath<'_>,
+    field: &FieldPath<'_>,
     seen: &PodContext<'_>,
     file: bool,
 ) -> Option<EnvValue> {
@@ -186,7 +186,7 @@ pub(super) fn field(
         }
         _ => {
             let message = format!("unsupported downward API field `{path}`");
-            place.key("fieldPath").report_error(message);
+            field.key("fieldPath").report_error(message);
             return None;
         }
     };
@@ -202,7 +202,7 @@ fn lines(map: &BTreeMap<String, String>) -> String {
 /// Resolves a `resourceFieldRef`, rounding up (component-helpers, `resource/helpers.go`).
 pub(super) fn limit(
     selector: &ResourceFieldSelector,
-    place: &FieldPath<'_>,
+    field: &FieldPath<'_>,
     seen: &PodContext<'_>,
 ) -> Option<EnvValue> {
     let resource = &selector.resource;
@@ -211,11 +211,11 @@ pub(super) fn limit(
     else {
         let message = format!("the resource `{resource}` is not supported in resourceFieldRef");
         let help = "use a limit or a request of cpu, memory or ephemeral-storage";
-        place.key("resource").report_error_with(message, help);
+        field.key("resource").report_error_with(message, help);
         return None;
     };
     let Some(container) = seen.container(&selector.containerName) else {
-        place.key("containerName").report_error("must name a container of the pod");
+        field.key("containerName").report_error("must name a container of the pod");
         return None;
     };
     let limit = values::quantity(&container.resources.limits, name);
@@ -231,7 +231,7 @@ pub(super) fn limit(
                 "cpu" => node.node_cores.to_string(),
                 _ => format!("{}Gi", node.node_memory_gib),
             };
-            place
+            field
                 .note_ignored(&format!("{resource} is not set, so a node's {capacity} is assumed"));
             ResourceQuantity::parse(&capacity)?
         }

@@ -15,10 +15,10 @@ pub(super) fn access(
     container: &api::Container,
     image: Option<&DeployedContainer>,
     volumes: &PodVolumes<'_>,
-    place: &FieldPath<'_>,
+    field: &FieldPath<'_>,
     pod: &PodContext<'_>,
 ) -> PodContainerAccess {
-    let security = |name| pod.security(place, name).text();
+    let security = |name| pod.security(field, name).text();
     let user = security("runAsUser").or(image.and_then(|image| image.user.as_deref()));
     let user = match security("runAsGroup") {
         Some(group) => {
@@ -32,11 +32,11 @@ pub(super) fn access(
     let read_only_mounts = marked.chain(volumes.read_only(container)).sorted().dedup().collect();
     PodContainerAccess {
         user,
-        has_read_only_root: pod.security(place, "readOnlyRootFilesystem").is_true(),
+        has_read_only_root: pod.security(field, "readOnlyRootFilesystem").is_true(),
         read_only_mounts,
         writable_volumes: volumes.writable(container),
         executable_mounts: volumes.executable(container),
-        container: runtime_settings(container, volumes, place, pod),
+        container: runtime_settings(container, volumes, field, pod),
         mounted_account: None,
     }
 }
@@ -54,17 +54,17 @@ pub(super) fn mounted_account(
 fn runtime_settings(
     container: &api::Container,
     volumes: &PodVolumes<'_>,
-    place: &FieldPath<'_>,
+    field: &FieldPath<'_>,
     pod: &PodContext<'_>,
 ) -> ContainerSettings {
-    let security = |name| pod.security(place, name);
+    let security = |name| pod.security(field, name);
     let [added, dropped] = ["add", "drop"].map(|key| scalars(&security("capabilities").key(key)));
     let mut settings = ContainerSettings {
         capabilities: Capabilities::new(&added, &dropped),
         has_default_seccomp_profile: !security("privileged").is_true()
             && security("seccompProfile").key("type").text() == Some("RuntimeDefault"),
         groups: ["fsGroup", "supplementalGroups"].map(|key| scalars(&security(key))).concat(),
-        has_open_stdin: place.key("stdin").is_true() || place.key("tty").is_true(),
+        has_open_stdin: field.key("stdin").is_true() || field.key("tty").is_true(),
         ..ContainerSettings::default()
     };
     if let Some(mount) = container.volumeMounts.iter().find(|it| it.target() == SHM_DIRECTORY) {
@@ -74,7 +74,7 @@ fn runtime_settings(
 }
 
 /// Returns the text of a scalar, or of each item of a list.
-fn scalars(place: &FieldPath<'_>) -> Vec<String> {
-    let items = place.items().filter_map(|item| item.text());
-    place.text().into_iter().chain(items).map(str::to_owned).collect()
+fn scalars(field: &FieldPath<'_>) -> Vec<String> {
+    let items = field.items().filter_map(|item| item.text());
+    field.text().into_iter().chain(items).map(str::to_owned).collect()
 }

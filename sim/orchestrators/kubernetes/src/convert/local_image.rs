@@ -16,12 +16,12 @@ pub(super) type ImageParts = (DeployedContainer, Vec<String>, Vec<(String, EnvVa
 pub(super) fn container(
     container: &api::Container,
     local: &LocalImage,
-    place: &FieldPath<'_>,
+    field: &FieldPath<'_>,
 ) -> Option<ImageParts> {
-    let image = match local.read(&place.origin()) {
+    let image = match local.read(&field.origin()) {
         Ok(image) => image,
         Err(why) => {
-            place.key("image").report_error(why);
+            field.key("image").report_error(why);
             return None;
         }
     };
@@ -35,7 +35,7 @@ pub(super) fn container(
         (true, true) => [of_image(image.entrypoint), of_image(image.cmd)].concat(),
     };
     let env = image.env.into_iter().map(|(name, value)| (name, EnvValue::Literal(value)));
-    let working_dir = place.key("workingDir").text();
+    let working_dir = field.key("workingDir").text();
     let deployed = DeployedContainer {
         files: Arc::new(ImageFiles { root: local.root.clone() }),
         user: image.user.map(|user| user.value),

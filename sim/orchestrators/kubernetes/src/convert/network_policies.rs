@@ -34,11 +34,11 @@ fn directions(
     spec: &NetworkPolicySpec,
     notes: &PlanningNotes,
 ) -> Vec<IsolationPolicy> {
-    let place = object.place(notes).key("spec");
-    let ingress = place.each("ingress", &spec.ingress);
-    let ingress = ingress.map(|(place, it)| rule(("from", &it.from), &it.ports, &place)).collect();
-    let egress = place.each("egress", &spec.egress);
-    let egress = egress.map(|(place, it)| rule(("to", &it.to), &it.ports, &place)).collect();
+    let field = object.root(notes).key("spec");
+    let ingress = field.each("ingress", &spec.ingress);
+    let ingress = ingress.map(|(field, it)| rule(("from", &it.from), &it.ports, &field)).collect();
+    let egress = field.each("egress", &spec.egress);
+    let egress = egress.map(|(field, it)| rule(("to", &it.to), &it.ports, &field)).collect();
     let is_listed = |name: &str, default: bool| match &spec.policyTypes[..] {
         [] => default,
         types => types.iter().any(|listed| listed == name),
@@ -61,15 +61,15 @@ fn directions(
 fn rule(
     (key, peers): (&str, &[NetworkPolicyPeer]),
     ports: &[NetworkPolicyPort],
-    place: &FieldPath<'_>,
+    field: &FieldPath<'_>,
 ) -> PolicyRule {
     PolicyRule {
-        peers: place.each(key, peers).filter_map(|(place, it)| peer(it, &place)).collect(),
-        ports: place.each("ports", ports).filter_map(|(place, it)| port(it, &place)).collect(),
+        peers: field.each(key, peers).filter_map(|(field, it)| peer(it, &field)).collect(),
+        ports: field.each("ports", ports).filter_map(|(field, it)| port(it, &field)).collect(),
     }
 }
 
-fn peer(peer: &NetworkPolicyPeer, place: &FieldPath<'_>) -> Option<PolicyPeer> {
+fn peer(peer: &NetworkPolicyPeer, field: &FieldPath<'_>) -> Option<PolicyPeer> {
     let has_selector = peer.podSelector.is_some() || peer.namespaceSelector.is_some();
     let block = match (&peer.ipBlock, has_selector) {
         (Some(block), false) => block,
@@ -78,33 +78,33 @@ fn peer(peer: &NetworkPolicyPeer, place: &FieldPath<'_>) -> Option<PolicyPeer> {
             return Some(PolicyPeer::Pods { namespaces: peer.namespaceSelector.clone(), pods });
         }
         _ => {
-            place.report_error("expected either ipBlock, or podSelector and/or namespaceSelector");
+            field.report_error("expected either ipBlock, or podSelector and/or namespaceSelector");
             return None;
         }
     };
-    let place = place.key("ipBlock");
-    let cidr = network(&block.cidr, &place.key("cidr"))?;
-    let except = place.each("except", &block.except).filter_map(|(place, text)| {
-        let except = network(text, &place)?;
+    let field = field.key("ipBlock");
+    let cidr = network(&block.cidr, &field.key("cidr"))?;
+    let except = field.each("except", &block.except).filter_map(|(field, text)| {
+        let except = network(text, &field)?;
         if !cidr.contains(&except) || cidr.prefix_len() == except.prefix_len() {
-            place.report_error(format!("must be a strict subset of {cidr}"));
+            field.report_error(format!("must be a strict subset of {cidr}"));
         }
         Some(except)
     });
     Some(PolicyPeer::Block { cidr, except: except.collect() })
 }
 
-fn network(text: &str, place: &FieldPath<'_>) -> Option<IpNet> {
-    let report = |_| place.report_error(format!("`{text}` is not a CIDR such as 10.0.0.0/8"));
+fn network(text: &str, field: &FieldPath<'_>) -> Option<IpNet> {
+    let report = |_| field.report_error(format!("`{text}` is not a CIDR such as 10.0.0.0/8"));
     text.parse().map_err(report).ok()
 }
 
-fn port(port: &NetworkPolicyPort, place: &FieldPath<'_>) -> Option<PolicyPort> {
+fn port(port: &NetworkPolicyPort, field: &FieldPath<'_>) -> Option<PolicyPort> {
     let first = match &port.port {
-        Some(first) => Some(values::target(first, &place.key("port"))?),
+        Some(first) => Some(values::target(first, &field.key("port"))?),
         None => None,
     };
-    let end = place.key("endPort");
+    let end = field.key("endPort");
     let ports = match (first, port.endPort) {
         (None, None) => PortSelection::Range(1..=u16::MAX),
         (Some(TargetPort::Name(name)), None) => PortSelection::Name(name),

@@ -19,28 +19,28 @@ const HOSTNAME: &str = NODE_LABELS[0];
 const OS: &str = NODE_LABELS[1];
 
 /// Returns the scheduling constraints of a pod spec in `namespace`.
-pub(super) fn placement(spec: &PodSpec, namespace: &str, place: &FieldPath<'_>) -> PodPlacement {
+pub(super) fn placement(spec: &PodSpec, namespace: &str, field: &FieldPath<'_>) -> PodPlacement {
     const REQUIRED: &str = "requiredDuringSchedulingIgnoredDuringExecution";
-    let (affinity, at) = (&spec.affinity, place.key("affinity"));
+    let (affinity, at) = (&spec.affinity, field.key("affinity"));
     let of_pods = |key: &str, rules: &PodAffinity| {
         let terms = &rules.requiredDuringSchedulingIgnoredDuringExecution;
-        let place = at.key(key);
-        let terms = place.each(REQUIRED, terms);
-        terms.map(|(place, term)| neighbours(term, namespace, &place)).collect()
+        let field = at.key(key);
+        let terms = field.each(REQUIRED, terms);
+        terms.map(|(field, term)| neighbours(term, namespace, &field)).collect()
     };
     let nodes = &affinity.nodeAffinity.requiredDuringSchedulingIgnoredDuringExecution;
     let at_nodes = at.key("nodeAffinity").key(REQUIRED);
     let nodes = at_nodes.each("nodeSelectorTerms", &nodes.nodeSelectorTerms);
-    let spread = place.each("topologySpreadConstraints", &spec.topologySpreadConstraints);
+    let spread = field.each("topologySpreadConstraints", &spec.topologySpreadConstraints);
     let spread = spread.filter(|(_, one)| one.whenUnsatisfiable != "ScheduleAnyway");
-    let spread = spread.map(|(place, one)| {
-        by_hostname(&one.topologyKey, &place);
+    let spread = spread.map(|(field, one)| {
+        by_hostname(&one.topologyKey, &field);
         SpreadConstraint {
-            max_skew: values::at_least(1, one.maxSkew, 1, &place.key("maxSkew")),
+            max_skew: values::at_least(1, one.maxSkew, 1, &field.key("maxSkew")),
             selector: one.labelSelector.clone(),
         }
     });
-    let mut nodes: Vec<_> = nodes.map(|(place, term)| node_requirements(term, &place)).collect();
+    let mut nodes: Vec<_> = nodes.map(|(field, term)| node_requirements(term, &field)).collect();
     if let Some(system) = spec.nodeSelector.get(OS) {
         let wanted = || NodeSelectorRequirement {
             key: OS.to_owned(),
@@ -64,8 +64,8 @@ pub(super) fn placement(spec: &PodSpec, namespace: &str, place: &FieldPath<'_>) 
     }
 }
 
-fn neighbours(term: &PodAffinityTerm, namespace: &str, place: &FieldPath<'_>) -> AffinityTerm {
-    by_hostname(&term.topologyKey, place);
+fn neighbours(term: &PodAffinityTerm, namespace: &str, field: &FieldPath<'_>) -> AffinityTerm {
+    by_hostname(&term.topologyKey, field);
     AffinityTerm {
         namespaces: if term.namespaces.is_empty() {
             vec![namespace.to_owned()]
@@ -76,25 +76,25 @@ fn neighbours(term: &PodAffinityTerm, namespace: &str, place: &FieldPath<'_>) ->
     }
 }
 
-fn by_hostname(key: &str, place: &FieldPath<'_>) {
+fn by_hostname(key: &str, field: &FieldPath<'_>) {
     if key != HOSTNAME {
         let message =
             format!("unsupported topology key `{key}`: simulated nodes have no zones or regions");
-        place.key("topologyKey").report_unmodeled(message, &format!("use `{HOSTNAME}`"));
+        field.key("topologyKey").report_unmodeled(message, &format!("use `{HOSTNAME}`"));
     }
 }
 
 fn node_requirements(
     term: &NodeSelectorTerm,
-    place: &FieldPath<'_>,
+    field: &FieldPath<'_>,
 ) -> Vec<NodeSelectorRequirement> {
     let mut requirements = Vec::new();
-    for (place, one) in place.each("matchExpressions", &term.matchExpressions) {
+    for (field, one) in field.each("matchExpressions", &term.matchExpressions) {
         if !NODE_LABELS.contains(&one.key.as_str()) {
             let message = format!("simulated nodes have no label `{label}`", label = one.key);
             let help = format!("select nodes by `{HOSTNAME}`");
             if !["NotIn", "DoesNotExist"].contains(&one.operator.as_str()) {
-                place.key("key").report_unmodeled(message, &help);
+                field.key("key").report_unmodeled(message, &help);
             }
             // Keep a requirement that every node satisfies, because an empty term matches no node.
             let (key, operator) = (OS.to_owned(), "Exists".to_owned());
@@ -105,7 +105,7 @@ fn node_requirements(
         if ["Gt", "Lt"].contains(&one.operator.as_str()) {
             let message = format!("the operator `{}` is not supported", one.operator);
             let help = "use In, NotIn, Exists or DoesNotExist";
-            place.key("operator").report_error_with(message, help);
+            field.key("operator").report_error_with(message, help);
         }
     }
     requirements

@@ -31,20 +31,20 @@ pub(super) struct ProbeContext<'a> {
 pub(super) fn probe(
     probe: &api::Probe,
     once: bool,
-    place: &FieldPath<'_>,
+    field: &FieldPath<'_>,
     own: &ProbeContext<'_>,
 ) -> Option<ContainerProbe> {
-    let check = check(probe, place, own)?;
-    let period = |name, value, default| values::at_least(1, value, default, &place.key(name));
+    let check = check(probe, field, own)?;
+    let period = |name, value, default| values::at_least(1, value, default, &field.key(name));
     let period_s = period("periodSeconds", probe.periodSeconds, 10);
     let timeout_s = period("timeoutSeconds", probe.timeoutSeconds, 1);
     let successes = period("successThreshold", probe.successThreshold, 1);
     let failures = period("failureThreshold", probe.failureThreshold, 3);
     if once && successes != 1 {
         let message = "must be 1 for a liveness or startup probe";
-        place.key("successThreshold").report_error(message);
+        field.key("successThreshold").report_error(message);
     }
-    let delay = place.key("initialDelaySeconds");
+    let delay = field.key("initialDelaySeconds");
     let initial_delay_s = values::count(probe.initialDelaySeconds, 0, &delay);
     let seconds = |seconds: u32| Duration::from_secs(seconds.into());
     Some(ContainerProbe {
@@ -57,22 +57,22 @@ pub(super) fn probe(
     })
 }
 
-fn check(probe: &api::Probe, place: &FieldPath<'_>, own: &ProbeContext<'_>) -> Option<ProbeCheck> {
+fn check(probe: &api::Probe, field: &FieldPath<'_>, own: &ProbeContext<'_>) -> Option<ProbeCheck> {
     match (&probe.httpGet, &probe.tcpSocket, &probe.exec, &probe.grpc) {
         (Some(get), None, None, None) => {
-            let place = place.key("httpGet");
-            let (port, path) = http(&get.port, &get.path, &place, own.ports)?;
+            let field = field.key("httpGet");
+            let (port, path) = http(&get.port, &get.path, &field, own.ports)?;
             let headers = get.httpHeaders.iter();
             Some(ProbeCheck::Http {
                 port,
                 path,
                 headers: headers.map(|h| (h.name.clone(), h.value.clone())).collect(),
-                is_https: is_https(&get.scheme, &place, own),
+                is_https: is_https(&get.scheme, &field, own),
             })
         }
         (None, Some(socket), None, None) => {
-            let place = place.at("tcpSocket.port");
-            let port = values::own_port(&socket.port, own.ports, &place)?;
+            let field = field.at("tcpSocket.port");
+            let port = values::own_port(&socket.port, own.ports, &field)?;
             Some(ProbeCheck::Tcp { port })
         }
         (None, None, Some(exec), None) => {
@@ -80,18 +80,18 @@ fn check(probe: &api::Probe, place: &FieldPath<'_>, own: &ProbeContext<'_>) -> O
                 let role = own.role.filter(|role| role.lacks_image_commands)?;
                 Some(role.substitute_health_check(line))
             };
-            let command = command(exec, &place.key("exec"), own, asks)?;
+            let command = command(exec, &field.key("exec"), own, asks)?;
             // The kubelet expands `$(VAR)` only in the probe's own arguments, not in a script.
             let is_script = unfolded(exec, own).is_some();
             Some(ProbeCheck::Exec(if is_script { expand::escape_script(command) } else { command }))
         }
         (None, None, None, Some(grpc)) => {
-            let port = values::port(grpc.port, &place.at("grpc.port"))?;
+            let port = values::port(grpc.port, &field.at("grpc.port"))?;
             let service = grpc.service.clone();
             Some(ProbeCheck::Grpc { port, service })
         }
         _ => {
-            place.report_error("expected exactly one of httpGet, tcpSocket, exec and grpc");
+            field.report_error("expected exactly one of httpGet, tcpSocket, exec and grpc");
             None
         }
     }
@@ -100,16 +100,16 @@ fn check(probe: &api::Probe, place: &FieldPath<'_>, own: &ProbeContext<'_>) -> O
 fn http(
     port: &IntOrString,
     path: &str,
-    place: &FieldPath<'_>,
+    field: &FieldPath<'_>,
     ports: Ports<'_>,
 ) -> Option<(u16, String)> {
-    let port = values::own_port(port, ports, &place.key("port"))?;
+    let port = values::own_port(port, ports, &field.key("port"))?;
     let slash = if path.starts_with('/') { "" } else { "/" };
     Some((port, format!("{slash}{path}")))
 }
 
 /// Returns true if a request uses TLS. A substitute for the container's program serves only HTTP.
-fn is_https(scheme: &str, place: &FieldPath<'_>, own: &ProbeContext<'_>) -> bool {
+fn is_https(scheme: &str, field: &FieldPath<'_>, own: &ProbeContext<'_>) -> bool {
     if scheme != "HTTPS" {
         return false;
     }
@@ -118,7 +118,7 @@ fn is_https(scheme: &str, place: &FieldPath<'_>, own: &ProbeContext<'_>) -> bool
     });
     if is_substitute {
         let reason = "the container's own program does not run, so the request uses plain HTTP";
-        place.key("scheme").note_ignored(reason);
+        field.key("scheme").note_ignored(reason);
     }
     !is_substitute
 }
@@ -127,15 +127,15 @@ fn is_https(scheme: &str, place: &FieldPath<'_>, own: &ProbeContext<'_>) -> bool
 /// part is supported, `instead` provides a substitute command.
 fn command(
     exec: &api::ExecAction,
-    place: &FieldPath<'_>,
+    field: &FieldPath<'_>,
     own: &ProbeContext<'_>,
     instead: impl Fn(&str) -> Option<(Vec<String>, String)>,
 ) -> Option<Vec<String>> {
     let command = unfolded(exec, own).unwrap_or_else(|| normalize_shell(&exec.command));
     let knows = own.seen.around.surroundings.check_command;
-    let place = place.key("command");
+    let field = field.key("command");
     if command.is_empty() {
-        place.report_error("a command is required");
+        field.report_error("a command is required");
         return None;
     }
     if own.role.is_some_and(|role| role.implementation.local_image().is_some()) {
@@ -147,15 +147,15 @@ fn command(
     if !runs_in_guest && let Err(reason) = knows(&command) {
         if let Some((command, skipped)) = scripts::partly(&command, knows) {
             let left = skipped.join("`, `");
-            place.note_ignored(&format!("`{left}` is skipped and treated as successful"));
+            field.note_ignored(&format!("`{left}` is skipped and treated as successful"));
             return Some(command);
         }
         if let Some((command, output)) = instead(&exec.command.join(" ")) {
-            place.note_ignored(&output);
+            field.note_ignored(&output);
             return Some(command);
         }
         let message = format!("unsupported command `{}`", exec.command.join(" "));
-        place.report_error_with(message, reason);
+        field.report_error_with(message, reason);
         return None;
     }
     Some(command)
@@ -168,29 +168,29 @@ fn unfolded(exec: &api::ExecAction, own: &ProbeContext<'_>) -> Option<Vec<String
 /// Converts a lifecycle hook.
 pub(super) fn hook(
     handler: &api::LifecycleHandler,
-    place: &FieldPath<'_>,
+    field: &FieldPath<'_>,
     own: &ProbeContext<'_>,
 ) -> Option<LifecycleHook> {
     match (&handler.exec, &handler.httpGet, &handler.sleep) {
         (Some(exec), None, None) => {
-            let command = command(exec, &place.key("exec"), own, |line| {
+            let command = command(exec, &field.key("exec"), own, |line| {
                 let output = format!("`{line}` is skipped and treated as successful");
                 Some((vec!["true".to_owned()], output))
             })?;
             Some(LifecycleHook::Run(ProbeCheck::Exec(command)))
         }
         (None, Some(get), None) => {
-            let place = place.key("httpGet");
-            let (port, path) = http(&get.port, &get.path, &place, own.ports)?;
-            let (headers, is_https) = (Vec::new(), is_https(&get.scheme, &place, own));
+            let field = field.key("httpGet");
+            let (port, path) = http(&get.port, &get.path, &field, own.ports)?;
+            let (headers, is_https) = (Vec::new(), is_https(&get.scheme, &field, own));
             Some(LifecycleHook::Run(ProbeCheck::Http { port, path, headers, is_https }))
         }
         (None, None, Some(sleep)) => {
-            let time = values::seconds(Some(sleep.seconds), 0, &place.at("sleep.seconds"));
+            let time = values::seconds(Some(sleep.seconds), 0, &field.at("sleep.seconds"));
             Some(LifecycleHook::Sleep(time))
         }
         _ => {
-            place.report_error("expected exactly one of exec, httpGet and sleep");
+            field.report_error("expected exactly one of exec, httpGet and sleep");
             None
         }
     }

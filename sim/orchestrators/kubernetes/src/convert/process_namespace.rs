@@ -10,17 +10,17 @@ use crate::plan::{FileValue, PodContainer, PodTemplate};
 /// Programs that find or signal other processes.
 const PROCESS_TOOLS: [&str; 7] = ["kill", "killall", "pkill", "pgrep", "pidof", "ps", "nsenter"];
 
-pub(super) fn share(template: &mut PodTemplate, place: &FieldPath<'_>) {
+pub(super) fn share(template: &mut PodTemplate, field: &FieldPath<'_>) {
     for container in template.init.iter_mut().chain(&mut template.containers) {
         container.access.container.has_init = true;
     }
     let concurrent: Vec<_> = template.concurrent_containers().collect();
     let user = concurrent.iter().find_map(|it| Some((&it.name, process_access(it)?)));
     match user.filter(|_| concurrent.len() > 1) {
-        Some((container, access)) => place.report_unsupported(format!(
+        Some((container, access)) => field.report_unsupported(format!(
             "container {container} uses `{access}`, but simulated containers do not see each other's processes"
         )),
-        None => place.note_ignored(
+        None => field.note_ignored(
             "containers do not see each other's processes, and an emulated shell still ignores SIGTERM",
         ),
     }

@@ -15,11 +15,11 @@ const NEEDED: [(&str, &str, &[&str]); 4] = [
     ("runtimeClassName", "RuntimeClass", &[]),
 ];
 
-/// Reports references to undefined objects. `place` is the pod's `spec`.
-pub(super) fn check(place: &FieldPath<'_>, seen: &PodContext<'_>) {
-    for (field, kind, known) in NEEDED {
-        let place = place.key(field);
-        let name = place.text().unwrap_or_default();
+/// Reports references to undefined objects. `field` is the pod's `spec`.
+pub(super) fn check(field: &FieldPath<'_>, seen: &PodContext<'_>) {
+    for (name_key, kind, known) in NEEDED {
+        let field = field.key(name_key);
+        let name = field.text().unwrap_or_default();
         let in_namespace = kind == "ServiceAccount";
         let is_it = |object: &ManifestObject| {
             object.kind.name == kind
@@ -36,14 +36,14 @@ pub(super) fn check(place: &FieldPath<'_>, seen: &PodContext<'_>) {
         };
         let message =
             format!("there is no {kind} `{name}`{of}, so a cluster would never create the pod");
-        place.report_error_with(message, "add it to the manifests, or remove the field");
+        field.report_error_with(message, "add it to the manifests, or remove the field");
     }
 }
 
-/// Reports a Secret that lacks the keys required by its type (core/v1, SecretType). `place` is the
+/// Reports a Secret that lacks the keys required by its type (core/v1, SecretType). `field` is the
 /// object's root.
-pub(super) fn secret(place: &FieldPath<'_>) {
-    let written = place.key("type").text();
+pub(super) fn secret(field: &FieldPath<'_>) {
+    let written = field.key("type").text();
     // At least one key of each group is required.
     let groups: &[&[&str]] = match written.unwrap_or_default() {
         "kubernetes.io/tls" => &[&["tls.crt"], &["tls.key"]],
@@ -52,11 +52,11 @@ pub(super) fn secret(place: &FieldPath<'_>) {
         "kubernetes.io/basic-auth" => &[&["username", "password"]],
         _ => &[],
     };
-    let parts = ["data", "stringData"].map(|part| place.key(part));
+    let parts = ["data", "stringData"].map(|part| field.key(part));
     for keys in groups {
         if !keys.iter().any(|key| parts.iter().any(|part| part.key(key).node().is_some())) {
             let message = format!("a Secret of this type needs the key `{}`", keys.join("` or `"));
-            place.key("type").report_error(message);
+            field.key("type").report_error(message);
         }
     }
 }

@@ -44,20 +44,20 @@ pub(super) fn resolve_containers(context: &ConversionContext<'_>) -> Resolutions
 pub(super) fn report<'r>(
     container: &api::Container,
     resolution: Option<&'r Resolution>,
-    place: &FieldPath<'_>,
+    field: &FieldPath<'_>,
     pod: &PodContext<'_>,
 ) -> Option<&'r ResolvedContainer> {
-    let command = command_field(container, place);
+    let command = command_field(container, field);
     match resolution? {
         Ok(resolved) => {
-            resolved.report(place.notes());
+            resolved.report(field.notes());
             resolved.notes.iter().for_each(|note| command.note_ignored(note));
-            check_non_root(resolved.implementation.local_image(), place, pod);
+            check_non_root(resolved.implementation.local_image(), field, pod);
             return Some(resolved);
         }
-        Err(ResolveError::Container(message, help)) => place.report_error_with(message, help),
+        Err(ResolveError::Container(message, help)) => field.report_error_with(message, help),
         Err(ResolveError::Image(message, help)) => {
-            place.key("image").report_error_with(message, help)
+            field.key("image").report_error_with(message, help)
         }
         Err(ResolveError::Command(message, help)) => command.report_error_with(message, help),
     }
@@ -70,7 +70,7 @@ struct ContainerSource<'a> {
     object: &'a ManifestObject,
     container: &'a api::Container,
     image: &'a str,
-    place: &'a FieldPath<'a>,
+    field: &'a FieldPath<'a>,
     volumes: &'a PodVolumes<'a>,
     pod: &'a PodContext<'a>,
     identity: &'a PodIdentity,
@@ -85,16 +85,16 @@ fn for_each_container(
     for object in context.objects {
         let Some((kind, _, manifest)) = workloads::pods(object, &notes) else { continue };
         let Some(spec) = manifest.spec else { continue };
-        let mut pod = PodContext::new(object, spec, &manifest.place, context);
-        let volumes = &PodVolumes::new(&kind, &manifest.place, &pod);
+        let mut pod = PodContext::new(object, spec, &manifest.field, context);
+        let volumes = &PodVolumes::new(&kind, &manifest.field, &pod);
         let identity = &loading::first_pod(
             (&object.namespace, &object.name),
             &kind,
             spec.hostname.as_deref(),
             (manifest.labels, manifest.annotations),
         );
-        let init = manifest.place.each("initContainers", &spec.initContainers);
-        for (place, container) in init.chain(manifest.place.each("containers", &spec.containers)) {
+        let init = manifest.field.each("initContainers", &spec.initContainers);
+        for (field, container) in init.chain(manifest.field.each("containers", &spec.containers)) {
             pod.own = Some(container);
             let later = workloads::later_images(object, context).filter(|image| {
                 let changed = spec.containers.get(template::changed_by(&spec.containers, image));
@@ -102,15 +102,15 @@ fn for_each_container(
             });
             let images = [&container.image].into_iter().chain(later).unique();
             for image in images.filter(|image| !image.is_empty()) {
-                let (place, pod) = (&place, &pod);
-                visit(&ContainerSource { object, container, image, place, volumes, pod, identity });
+                let (field, pod) = (&field, &pod);
+                visit(&ContainerSource { object, container, image, field, volumes, pod, identity });
             }
         }
     }
 }
 
 fn spec(source: &ContainerSource<'_>) -> ContainerSpec<'static> {
-    let ContainerSource { container, image, place, volumes, pod, identity, .. } = *source;
+    let ContainerSource { container, image, field, volumes, pod, identity, .. } = *source;
     let programs = pod.around.surroundings.programs;
     let is_first = pod.spec.containers.first().is_some_and(|first| first.name == container.name);
     let chosen = programs.get(&container.name).or(programs.get(pod.workload).filter(|_| is_first));
@@ -118,9 +118,9 @@ fn spec(source: &ContainerSource<'_>) -> ContainerSpec<'static> {
     let services = services.filter(|service| service.selects_pod(pod.namespace, &identity.labels));
     let host_names = [pod.workload, &identity.hostname].map(str::to_owned).into_iter();
     let command = container.command.iter().chain(&container.args);
-    let env = env::env(container, place, pod).into_iter();
+    let env = env::env(container, field, pod).into_iter();
     let env = env.map(|(name, value)| (name, value.text().unwrap_or_default().to_owned()));
-    let (mounted, _) = volumes.mounts(container, place);
+    let (mounted, _) = volumes.mounts(container, field);
     let files: BTreeMap<_, _> = (mounted.into_iter())
         .filter_map(|(path, value)| match value {
             FileValue::Text(file) => Some((path, file)),
@@ -132,28 +132,28 @@ fn spec(source: &ContainerSource<'_>) -> ContainerSpec<'static> {
     let hooks = [("postStart", &lifecycle.postStart), ("preStop", &lifecycle.preStop)];
     let hooks = hooks.into_iter().filter_map(|(key, hook)| {
         let value = hook.as_ref()?.exec.as_ref()?.command.clone();
-        Some(WithOrigin { value, origin: place.key("lifecycle").key(key).origin() })
+        Some(WithOrigin { value, origin: field.key("lifecycle").key(key).origin() })
     });
     // `Always` is Kubernetes' default for `latest`, so it does not show that the user wants a refresh.
-    let pull = match place.key("imagePullPolicy").text() {
+    let pull = match field.key("imagePullPolicy").text() {
         Some("Never") => PullPolicy::Never,
         _ => PullPolicy::Missing,
     };
-    let manifest = (*place.origin().file).into();
+    let manifest = (*field.origin().file).into();
     ContainerSpec {
         name: if is_first { pod.workload.to_owned() } else { container.name.clone() },
         host_names: host_names.chain(services.map(|service| service.name.clone())).collect(),
-        origin: place.origin(),
+        origin: field.origin(),
         chosen: chosen.cloned(),
         declared: None,
         image: Some(image.to_owned()),
         wanted: WantedImage { reference: image.to_owned(), build: None, pull, manifest },
         base: image.to_owned(),
         command: command.map(|word| word.replace(OWN_NAMESPACE, pod.namespace)).collect(),
-        command_origin: command_field(container, place).origin(),
+        command_origin: command_field(container, field).origin(),
         uses_image_entrypoint: container.command.is_empty(),
         env: env.collect(),
-        has_read_only_root: pod.security(place, "readOnlyRootFilesystem").is_true(),
+        has_read_only_root: pod.security(field, "readOnlyRootFilesystem").is_true(),
         mount_points: container.volumeMounts.iter().map(|mount| mount.mountPath.clone()).collect(),
         copy_targets: Vec::new(),
         file: Box::new(move |path| Some(scripts.get(path)?.content.to_string())),
@@ -161,15 +161,15 @@ fn spec(source: &ContainerSource<'_>) -> ContainerSpec<'static> {
         hooks: hooks.collect(),
         is_job: runs_to_completion(container, pod),
         is_dependency: false,
-        is_interactive: place.key("stdin").is_true() || place.key("tty").is_true(),
+        is_interactive: field.key("stdin").is_true() || field.key("tty").is_true(),
     }
 }
 
 /// Returns the field that holds the container's command line. `command` overrides the entrypoint
 /// and `args` overrides the image's command (kubernetes.io, "Define a Command and Arguments for a
 /// Container").
-fn command_field<'a>(container: &api::Container, place: &FieldPath<'a>) -> FieldPath<'a> {
-    place.key(if container.command.is_empty() { "args" } else { "command" })
+fn command_field<'a>(container: &api::Container, field: &FieldPath<'a>) -> FieldPath<'a> {
+    field.key(if container.command.is_empty() { "args" } else { "command" })
 }
 
 /// Returns true if the container is expected to exit: it is an init container, or its pod's restart
@@ -181,12 +181,12 @@ fn runs_to_completion(container: &api::Container, pod: &PodContext<'_>) -> bool 
 }
 
 /// Applies `runAsNonRoot` to `runAsUser`, or else to the image's user (kubelet, `verifyRunAsNonRoot`).
-fn check_non_root(image: Option<&LocalImage>, place: &FieldPath<'_>, pod: &PodContext<'_>) {
-    if !pod.security(place, "runAsNonRoot").is_true() || pod.around.surroundings.is_real_platform {
+fn check_non_root(image: Option<&LocalImage>, field: &FieldPath<'_>, pod: &PodContext<'_>) {
+    if !pod.security(field, "runAsNonRoot").is_true() || pod.around.surroundings.is_real_platform {
         return;
     }
-    let image = image.and_then(|image| image.read(&place.origin()).ok());
-    let user = match (pod.security(place, "runAsUser").text(), &image) {
+    let image = image.and_then(|image| image.read(&field.origin()).ok());
+    let user = match (pod.security(field, "runAsUser").text(), &image) {
         (None, None) => return, // the user is unknown
         (None, Some(image)) => image.user.as_ref().map(|user| user.value.as_str()),
         (user, _) => user,
@@ -195,6 +195,6 @@ fn check_non_root(image: Option<&LocalImage>, place: &FieldPath<'_>, pod: &PodCo
     if uid.is_none_or(|uid| uid == 0) {
         let message =
             "the container does not start: `runAsNonRoot` requires a numeric non-root user";
-        place.key("securityContext").report_error_with(message, "set `runAsUser: 1000`");
+        field.key("securityContext").report_error_with(message, "set `runAsUser: 1000`");
     }
 }

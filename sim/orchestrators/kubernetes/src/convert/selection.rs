@@ -18,14 +18,14 @@ pub(super) fn budget(object: &ManifestObject, notes: &PlanningNotes) -> Option<D
     let Typed::PodDisruptionBudget(budget) = &object.typed else {
         return None;
     };
-    let place = object.place(notes).key("spec");
+    let field = object.root(notes).key("spec");
     let spec = &budget.spec;
     // The API's default (policy/v1 PodDisruptionBudgetSpec).
     let one = CountOrPercent::Count(1);
-    let amount = |key, value| values::amount(value, one, &place.key(key));
+    let amount = |key, value| values::amount(value, one, &field.key(key));
     let leaves = match (&spec.minAvailable, &spec.maxUnavailable) {
         (Some(_), Some(_)) => {
-            place.report_error("expected only one of minAvailable and maxUnavailable");
+            field.report_error("expected only one of minAvailable and maxUnavailable");
             return None;
         }
         (None, Some(value)) => DisruptionLimit::Unavailable(amount("maxUnavailable", Some(value))),
@@ -43,7 +43,7 @@ pub(super) fn budget(object: &ManifestObject, notes: &PlanningNotes) -> Option<D
 /// PodDisruptionBudgets match any pod.
 pub(super) fn check(plan: &KubePlan, objects: &[ManifestObject], notes: &PlanningNotes) {
     for object in objects {
-        let place = object.place(notes).at("spec");
+        let field = object.root(notes).at("spec");
         let namespace = &object.namespace;
         let service = |name: &str| {
             let mut services = plan.services.iter();
@@ -52,13 +52,13 @@ pub(super) fn check(plan: &KubePlan, objects: &[ManifestObject], notes: &Plannin
         match &object.typed {
             Typed::Service(_) => {
                 if let Some(service) = service(&object.name) {
-                    check_service(plan, service, &place);
+                    check_service(plan, service, &field);
                 }
             }
             Typed::PodDisruptionBudget(budget) => {
                 let labels = &budget.spec.selector.matchLabels;
                 if selected(plan, namespace, labels).next().is_none() {
-                    place.key("selector").warn("no pod has these labels");
+                    field.key("selector").warn("no pod has these labels");
                 }
             }
             Typed::StatefulSet(set) => {
@@ -67,14 +67,14 @@ pub(super) fn check(plan: &KubePlan, objects: &[ManifestObject], notes: &Plannin
                     let message = format!(
                         "there is no Service `{name}`, so the StatefulSet's pods have no DNS names"
                     );
-                    place.key("serviceName").warn(message);
+                    field.key("serviceName").warn(message);
                 }
-                for place in place.key("volumeClaimTemplates").items() {
-                    storage::check(&place.key("spec"), objects, notes);
+                for field in field.key("volumeClaimTemplates").items() {
+                    storage::check(&field.key("spec"), objects, notes);
                 }
             }
-            Typed::Secret(_) => references::secret(&object.place(notes)),
-            Typed::PersistentVolumeClaim(_) => storage::check(&place, objects, notes),
+            Typed::Secret(_) => references::secret(&object.root(notes)),
+            Typed::PersistentVolumeClaim(_) => storage::check(&field, objects, notes),
             _ => {}
         }
         let declared = documents::namespace_labels(objects, namespace).is_some();
@@ -82,8 +82,8 @@ pub(super) fn check(plan: &KubePlan, objects: &[ManifestObject], notes: &Plannin
         if !declared && !own.contains(&namespace.as_str()) {
             let message = format!("no manifest creates the namespace {namespace}");
             let help = "it must already exist in a real cluster; Squall assumes that it does";
-            let place = object.place(notes).at("metadata.namespace");
-            place.warn_with(message, help);
+            let field = object.root(notes).at("metadata.namespace");
+            field.warn_with(message, help);
         }
     }
 }
@@ -106,7 +106,7 @@ fn selected<'a>(
 /// The label that the StatefulSet controller adds to each pod.
 const POD_NAME: &str = "statefulset.kubernetes.io/pod-name";
 
-fn check_service(plan: &KubePlan, service: &KubeService, place: &FieldPath<'_>) {
+fn check_service(plan: &KubePlan, service: &KubeService, field: &FieldPath<'_>) {
     if matches!(service.address, ServiceAddress::External(_)) || service.selector.is_empty() {
         return;
     }
@@ -114,18 +114,18 @@ fn check_service(plan: &KubePlan, service: &KubeService, place: &FieldPath<'_>) 
         selected(plan, &service.namespace, &service.selector).collect();
     if behind.is_empty() {
         let message = "no pod has these labels, so this Service has no endpoints";
-        place.key("selector").warn(message);
+        field.key("selector").warn(message);
         return;
     }
-    for (place, port) in place.each("ports", &service.ports) {
+    for (field, port) in field.each("ports", &service.ports) {
         let TargetPort::Name(name) = &port.target else {
             continue;
         };
         // A pod without the named port is not an endpoint for it, such as a migration's pod.
         if behind.iter().all(|workload| workload.template.port(&port.target).is_none()) {
             let message = format!("no container of {} has a port `{name}`", behind[0].name);
-            let place = place.key("targetPort");
-            place.report_error_with(message, "declare it under the container's `ports`");
+            let field = field.key("targetPort");
+            field.report_error_with(message, "declare it under the container's `ports`");
         }
     }
 }

@@ -46,7 +46,7 @@ impl ExplicitAddresses {
         pool: &mut AssignedAddresses,
         notes: &PlanningNotes,
     ) -> Self {
-        let place = object.place(notes).key("spec");
+        let field = object.root(notes).key("spec");
         let kind = spec.r#type.as_str();
         let mut address = None;
         match kind {
@@ -54,11 +54,11 @@ impl ExplicitAddresses {
             "LoadBalancer" => {
                 let message =
                     "there is no cloud load balancer, so this Service is treated as a NodePort";
-                place.key("type").warn(message);
+                field.key("type").warn(message);
             }
             "ExternalName" => {
                 if spec.externalName.is_empty() {
-                    place.key("externalName").report_error("is required");
+                    field.key("externalName").report_error("is required");
                 }
                 address = Some(ServiceAddress::External(spec.externalName.clone()));
             }
@@ -66,11 +66,11 @@ impl ExplicitAddresses {
                 let message = format!(
                     "invalid type `{other}`: expected ClusterIP, NodePort, LoadBalancer or ExternalName"
                 );
-                place.key("type").report_error(message);
+                field.key("type").report_error(message);
             }
         }
         let on_nodes = ["NodePort", "LoadBalancer"].contains(&kind);
-        let at = place.key("clusterIP");
+        let at = field.key("clusterIP");
         match spec.clusterIP.as_str() {
             "" => {}
             "None" if on_nodes => {
@@ -83,18 +83,18 @@ impl ExplicitAddresses {
             },
         }
         let mut node_ports = BTreeMap::new();
-        for (index, (place, port)) in place.each("ports", &spec.ports).enumerate() {
-            let place = place.key("nodePort");
+        for (index, (field, port)) in field.each("ports", &spec.ports).enumerate() {
+            let field = field.key("nodePort");
             if port.nodePort == 0 {
                 continue; // 0 means unset
             }
             if !on_nodes {
-                place.report_error("is allowed only for a NodePort or LoadBalancer");
+                field.report_error("is allowed only for a NodePort or LoadBalancer");
                 continue;
             }
-            match pool.take_port(port.nodePort, is_udp(port), &place.origin()) {
+            match pool.take_port(port.nodePort, is_udp(port), &field.origin()) {
                 Ok(number) => drop(node_ports.insert(index, number)),
-                Err(message) => place.report_error(message),
+                Err(message) => field.report_error(message),
             }
         }
         Self { address, node_ports, on_nodes }
@@ -112,45 +112,45 @@ fn service(
     pool: &mut AssignedAddresses,
     notes: &PlanningNotes,
 ) -> Option<KubeService> {
-    let place = object.place(notes).key("spec");
+    let field = object.root(notes).key("spec");
     let next = || pool.next(&object.origin()).map(ServiceAddress::Virtual);
     let Some(address) = chosen.address.or_else(next) else {
-        place.report_error(format!("the range {RANGE} has no free address"));
+        field.report_error(format!("the range {RANGE} has no free address"));
         return None;
     };
     let list = &spec.ports;
     if list.is_empty() && matches!(address, ServiceAddress::Virtual(_)) {
-        place.key("ports").report_error("a port is required");
+        field.key("ports").report_error("a port is required");
     }
     let mut ports: Vec<PortPlan> = Vec::new();
-    for (index, (place, port)) in place.each("ports", list).enumerate() {
+    for (index, (field, port)) in field.each("ports", list).enumerate() {
         let name = Some(port.name.clone()).filter(|name| !name.is_empty());
         match &name {
-            Some(name) => names::label(name, &place.key("name")),
+            Some(name) => names::label(name, &field.key("name")),
             None if list.len() > 1 => {
-                place.report_error("a name is required if there are several ports")
+                field.report_error("a name is required if there are several ports")
             }
             None => {}
         }
         if name.is_some() && ports.iter().any(|other| other.name == name) {
-            place.key("name").report_error("duplicate port name");
+            field.key("name").report_error("duplicate port name");
         }
-        let Some(number) = values::port(port.port, &place.key("port")) else {
+        let Some(number) = values::port(port.port, &field.key("port")) else {
             continue;
         };
         let udp = is_udp(port);
         let is_same = |other: &PortPlan| (other.port, other.udp) == (number, udp);
         if ports.iter().any(is_same) {
             let message = format!("duplicate port {number}");
-            place.key("port").report_error(message);
+            field.key("port").report_error(message);
         }
         let target = match &port.targetPort {
             None => Some(TargetPort::Number(number)),
-            Some(target) => values::target(target, &place.key("targetPort")),
+            Some(target) => values::target(target, &field.key("targetPort")),
         };
         let node_port = match chosen.node_ports.get(&index) {
             Some(port) => Some(*port),
-            None if chosen.on_nodes => pool.next_port(udp, &place.origin()),
+            None if chosen.on_nodes => pool.next_port(udp, &field.origin()),
             None => None,
         };
         ports.extend(target.map(|target| PortPlan { name, port: number, target, node_port, udp }));

@@ -30,7 +30,7 @@ impl ConfigSource<'_> {
         &self,
         key: &str,
         optional: bool,
-        place: &FieldPath<'_>,
+        field: &FieldPath<'_>,
     ) -> Option<&Arc<str>> {
         let found = self.entries.get(key);
         if found.is_none() && !optional {
@@ -40,7 +40,7 @@ impl ConfigSource<'_> {
                 name = self.object.name
             );
             let help = format!("its keys are {}", self.entries.keys().format(", "));
-            place.key("key").report_error_with(message, help);
+            field.key("key").report_error_with(message, help);
         }
         found
     }
@@ -98,7 +98,7 @@ impl<'a> ConfigSources<'a> {
         namespace: &'s str,
         name: &'s str,
         optional: bool,
-        place: &FieldPath<'_>,
+        field: &FieldPath<'_>,
     ) -> Option<&'s ConfigSource<'a>> {
         if kind == ConfigSourceKind::ConfigMap {
             self.used_config_maps.borrow_mut().insert((namespace.to_owned(), name.to_owned()));
@@ -108,7 +108,7 @@ impl<'a> ConfigSources<'a> {
             let message = format!("there is no {kind:?} `{name}` in the namespace {namespace}");
             if self.may_create_secrets && kind == ConfigSourceKind::Secret {
                 let cause = "a pod or a controller may create it, but the API server does not serve Secrets";
-                place.report_unmodeled(format!("{message}; {cause}"), "add it to the manifests");
+                field.report_unmodeled(format!("{message}; {cause}"), "add it to the manifests");
                 return None;
             }
             let elsewhere = self.sources.keys().find(|(k, _, n)| (*k, *n) == (kind, name));
@@ -116,7 +116,7 @@ impl<'a> ConfigSources<'a> {
                 Some((_, other, _)) => format!("there is one in the namespace {other}"),
                 None => "add it to the manifests, or set `optional: true`".to_owned(),
             };
-            place.report_error_with(message, help);
+            field.report_error_with(message, help);
         }
         found
     }

@@ -33,14 +33,14 @@ impl<'a> Storage<'a> {
     }
 }
 
-/// Warns about a claim that may never be bound. `place` is the claim's `spec`.
-pub(super) fn check(place: &FieldPath<'_>, objects: &[ManifestObject], notes: &PlanningNotes) {
-    let claim = Storage::read(place, "resources.requests.storage");
+/// Warns about a claim that may never be bound. `field` is the claim's `spec`.
+pub(super) fn check(field: &FieldPath<'_>, objects: &[ManifestObject], notes: &PlanningNotes) {
+    let claim = Storage::read(field, "resources.requests.storage");
     let of_kind = |kind: &'static str| objects.iter().filter(move |it| it.kind.name == kind);
     let volumes: Vec<(&str, Storage<'_>)> = of_kind("PersistentVolume")
-        .map(|it| (&*it.name, Storage::read(&it.place(notes).key("spec"), "capacity.storage")))
+        .map(|it| (&*it.name, Storage::read(&it.root(notes).key("spec"), "capacity.storage")))
         .collect();
-    let named = place.key("volumeName").text();
+    let named = field.key("volumeName").text();
     let satisfies = |(name, volume): &(&str, Storage<'_>)| {
         volume.satisfies(&claim) && named.is_none_or(|named| named == *name)
     };
@@ -54,7 +54,7 @@ pub(super) fn check(place: &FieldPath<'_>, objects: &[ManifestObject], notes: &P
         if claim.modes.contains(&"ReadWriteMany") && claim.class.is_none() {
             let message = "the default StorageClass does not provision volumes for several nodes";
             let help = format!("set `storageClassName` to one that does, such as NFS, {waits}");
-            place.key("accessModes").warn_with(message, help);
+            field.key("accessModes").warn_with(message, help);
         }
         return;
     }
@@ -62,18 +62,18 @@ pub(super) fn check(place: &FieldPath<'_>, objects: &[ManifestObject], notes: &P
         return;
     }
     let mut near = volumes.iter().filter(|(_, it)| it.class.unwrap_or_default() == class);
-    let (place, message) = match near.next() {
+    let (field, message) = match near.next() {
         Some((name, _)) => {
             let why = "does not match the claim's size, access mode or name";
-            (place.clone(), format!("the PersistentVolume `{name}` {why}"))
+            (field.clone(), format!("the PersistentVolume `{name}` {why}"))
         }
         None if class.is_empty() => {
-            (place.clone(), "no manifest creates a matching PersistentVolume".to_owned())
+            (field.clone(), "no manifest creates a matching PersistentVolume".to_owned())
         }
         None => {
-            let place = place.key("storageClassName");
-            (place, format!("no manifest creates the StorageClass `{class}`"))
+            let field = field.key("storageClassName");
+            (field, format!("no manifest creates the StorageClass `{class}`"))
         }
     };
-    place.warn_with(message, format!("it must already exist in a real cluster, {waits}"));
+    field.warn_with(message, format!("it must already exist in a real cluster, {waits}"));
 }

@@ -28,17 +28,17 @@ pub(super) struct PodManifest<'a> {
     pub(super) annotations: &'a LabelMap,
     pub(super) spec: &'a Option<PodSpec>,
     /// The location of the pod's `spec`.
-    pub(super) place: FieldPath<'a>,
+    pub(super) field: FieldPath<'a>,
 }
 
 impl<'a> PodManifest<'a> {
-    /// Wraps a pod template. `place` is the parent of the `template` key.
-    pub(super) fn from_template(template: &'a PodTemplateSpec, place: &FieldPath<'a>) -> Self {
+    /// Wraps a pod template. `field` is the parent of the `template` key.
+    pub(super) fn from_template(template: &'a PodTemplateSpec, field: &FieldPath<'a>) -> Self {
         Self {
             labels: &template.metadata.labels,
             annotations: &template.metadata.annotations,
             spec: &template.spec,
-            place: place.at("template.spec"),
+            field: field.at("template.spec"),
         }
     }
 }
@@ -56,11 +56,11 @@ pub(super) struct PodContext<'a> {
 }
 
 impl<'a> PodContext<'a> {
-    /// Creates the context for the pod whose `spec` is at `place`.
+    /// Creates the context for the pod whose `spec` is at `field`.
     pub(super) fn new(
         object: &'a ManifestObject,
         spec: &'a PodSpec,
-        place: &FieldPath<'a>,
+        field: &FieldPath<'a>,
         around: &'a ConversionContext<'a>,
     ) -> Self {
         Self {
@@ -68,15 +68,15 @@ impl<'a> PodContext<'a> {
             workload: &object.name,
             spec,
             around,
-            security: place.key("securityContext"),
+            security: field.key("securityContext"),
             own: None,
         }
     }
 
-    /// Returns a `securityContext` field of the container at `place`, falling back to the pod's.
-    pub(super) fn security(&self, place: &FieldPath<'a>, name: &str) -> FieldPath<'a> {
-        let field = place.key("securityContext").key(name);
-        if field.node().is_some() { field } else { self.security.key(name) }
+    /// Returns a `securityContext` field of the container at `field`, falling back to the pod's.
+    pub(super) fn security(&self, field: &FieldPath<'a>, name: &str) -> FieldPath<'a> {
+        let setting = field.key("securityContext").key(name);
+        if setting.node().is_some() { setting } else { self.security.key(name) }
     }
 
     fn all(&self) -> impl Iterator<Item = &'a api::Container> {
@@ -98,9 +98,9 @@ impl<'a> PodContext<'a> {
         kind: sources::ConfigSourceKind,
         name: &'s str,
         optional: bool,
-        place: &FieldPath<'_>,
+        field: &FieldPath<'_>,
     ) -> Option<&'s sources::ConfigSource<'a>> {
-        self.around.sources.find(kind, self.namespace, name, optional, place)
+        self.around.sources.find(kind, self.namespace, name, optional, field)
     }
 
     pub(super) fn service_account(&self) -> ServiceAccountName {
@@ -130,35 +130,35 @@ pub(super) fn template<'a>(
     image: Option<&str>,
     around: &'a ConversionContext<'a>,
 ) -> Option<PodTemplate> {
-    let place = &source.place;
-    let spec = required(source.spec, place)?;
+    let field = &source.field;
+    let spec = required(source.spec, field)?;
     if spec.containers.is_empty() {
-        place.key("containers").report_error("a container is required");
+        field.key("containers").report_error("a container is required");
         return None;
     }
-    let mut seen = PodContext::new(object, spec, place, around);
-    references::check(place, &seen);
-    let volumes = PodVolumes::new(kind, place, &seen);
+    let mut seen = PodContext::new(object, spec, field, around);
+    references::check(field, &seen);
+    let volumes = PodVolumes::new(kind, field, &seen);
     let changed = image.map(|image| changed_by(&spec.containers, image));
     let mut names = BTreeSet::new();
     let lists = [("initContainers", &spec.initContainers), ("containers", &spec.containers)];
     let [init, containers] = lists.map(|(key, list)| {
         let is_init = key == "initContainers";
         let mut planned = Vec::new();
-        for (index, (place, container)) in place.each(key, list).enumerate() {
+        for (index, (field, container)) in field.each(key, list).enumerate() {
             if !names.insert(&container.name) {
                 let message = format!("duplicate container name `{}`", container.name);
-                place.key("name").report_error(message);
+                field.key("name").report_error(message);
             }
             if !is_init && container.restartPolicy.is_some() {
                 let message = "only an init container may have its own restart policy";
-                place.key("restartPolicy").report_error(message);
+                field.key("restartPolicy").report_error(message);
             }
             if is_init && container.restartPolicy.is_none() {
                 for key in ["startupProbe", "readinessProbe", "livenessProbe", "lifecycle"] {
-                    let place = place.key(key);
-                    if place.node().is_some_and(|node| node.value != YamlValue::Null) {
-                        place.report_error(
+                    let field = field.key(key);
+                    if field.node().is_some_and(|node| node.value != YamlValue::Null) {
+                        field.report_error(
                             "is not allowed on an init container, which runs to completion",
                         );
                     }
@@ -169,17 +169,17 @@ pub(super) fn template<'a>(
             let image = image.unwrap_or(&container.image);
             let resolution = around.resolutions.get(&resolution::key(object, container, image));
             planned.extend(container::container(
-                container, image, resolution, &place, &volumes, &seen,
+                container, image, resolution, &field, &volumes, &seen,
             ));
         }
         planned
     });
     for (key, name) in [("hostname", &spec.hostname), ("subdomain", &spec.subdomain)] {
         if let Some(name) = name {
-            names::label(name, &place.key(key));
+            names::label(name, &field.key(key));
         }
     }
-    let grace = place.key("terminationGracePeriodSeconds");
+    let grace = field.key("terminationGracePeriodSeconds");
     let selected = spec.nodeSelector.get(HOSTNAME_LABEL);
     let mut template = PodTemplate {
         labels: source.labels.clone(),
@@ -187,23 +187,23 @@ pub(super) fn template<'a>(
         init,
         containers,
         service_account: seen.service_account().name,
-        restart: restart(spec, kind, &place.key("restartPolicy")),
+        restart: restart(spec, kind, &field.key("restartPolicy")),
         grace: values::seconds(spec.terminationGracePeriodSeconds, GRACE_DEFAULT_S, &grace),
         hostname: spec.hostname.clone(),
         subdomain: spec.subdomain.clone(),
         node: spec.nodeName.as_ref().or(selected).cloned(),
-        placement: placement::placement(spec, &object.namespace, place),
+        placement: placement::placement(spec, &object.namespace, field),
         claims: volumes.claims,
     };
-    note_split_volumes(&template, place);
+    note_split_volumes(&template, field);
     if spec.shareProcessNamespace {
-        process_namespace::share(&mut template, &place.key("shareProcessNamespace"));
+        process_namespace::share(&mut template, &field.key("shareProcessNamespace"));
     }
     Some(template)
 }
 
 /// Notes the volumes that both guests and emulators mount, because they store files separately.
-fn note_split_volumes(template: &PodTemplate, place: &FieldPath<'_>) {
+fn note_split_volumes(template: &PodTemplate, field: &FieldPath<'_>) {
     let volumes = |is_selected: fn(&ContainerImplementation) -> bool| -> BTreeSet<&String> {
         let containers = template.all_containers();
         let selected = containers.filter(|container| is_selected(&container.implementation));
@@ -211,7 +211,7 @@ fn note_split_volumes(template: &PodTemplate, place: &FieldPath<'_>) {
     };
     let emulated = volumes(ContainerImplementation::is_emulator);
     for volume in volumes(ContainerImplementation::is_real).intersection(&emulated) {
-        place.key("volumes").note_ignored(&format!(
+        field.key("volumes").note_ignored(&format!(
             "real and emulated containers do not see each other's files in `{volume}`"
         ));
     }
@@ -224,13 +224,13 @@ pub(super) fn changed_by(containers: &[api::Container], image: &str) -> usize {
     containers.iter().position(same).unwrap_or(0)
 }
 
-fn restart(spec: &PodSpec, kind: &WorkloadKind, place: &FieldPath<'_>) -> PodRestartPolicy {
+fn restart(spec: &PodSpec, kind: &WorkloadKind, field: &FieldPath<'_>) -> PodRestartPolicy {
     let policy = match spec.restartPolicy.as_str() {
         "" | "Always" => PodRestartPolicy::Always,
         "OnFailure" => PodRestartPolicy::OnFailure,
         "Never" => PodRestartPolicy::Never,
         other => {
-            place.report_error(format!(
+            field.report_error(format!(
                 "invalid policy `{other}`: expected Always, OnFailure or Never"
             ));
             return PodRestartPolicy::Always;
@@ -252,7 +252,7 @@ fn restart(spec: &PodSpec, kind: &WorkloadKind, place: &FieldPath<'_>) -> PodRes
         };
         let message =
             format!("the restart policy {shown} is not allowed for this kind of workload");
-        place.report_error_with(message, format!("allowed: {good:?}"));
+        field.report_error_with(message, format!("allowed: {good:?}"));
     }
     policy
 }

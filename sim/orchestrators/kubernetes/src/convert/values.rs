@@ -11,35 +11,35 @@ use crate::plan::{CountOrPercent, TargetPort};
 use crate::quantity::ResourceQuantity;
 
 /// Converts a non-negative integer, or returns `default` if it is unset.
-pub(super) fn count(value: Option<i32>, default: u32, place: &FieldPath<'_>) -> u32 {
-    at_least(0, value, default, place)
+pub(super) fn count(value: Option<i32>, default: u32, field: &FieldPath<'_>) -> u32 {
+    at_least(0, value, default, field)
 }
 
 /// Converts a number of pods that run at the same time. Default: 1.
-pub(super) fn replicas(value: Option<i32>, place: &FieldPath<'_>) -> u32 {
-    let replicas = count(value, 1, place);
+pub(super) fn replicas(value: Option<i32>, field: &FieldPath<'_>) -> u32 {
+    let replicas = count(value, 1, field);
     if replicas > REPLICAS_MAX {
-        place.report_error(format!("{replicas} pods exceed the limit of {REPLICAS_MAX}"));
+        field.report_error(format!("{replicas} pods exceed the limit of {REPLICAS_MAX}"));
         return 1;
     }
     replicas
 }
 
 /// Converts an integer that must be at least `least`, or returns `default` if it is unset.
-pub(super) fn at_least(least: u32, value: Option<i32>, default: u32, place: &FieldPath<'_>) -> u32 {
-    let value = checked_min(least.into(), value.map(i64::from), place);
+pub(super) fn at_least(least: u32, value: Option<i32>, default: u32, field: &FieldPath<'_>) -> u32 {
+    let value = checked_min(least.into(), value.map(i64::from), field);
     value.and_then(|value| value.try_into().ok()).unwrap_or(default)
 }
 
-pub(super) fn seconds(value: Option<i64>, default_s: u64, place: &FieldPath<'_>) -> Duration {
-    Duration::from_secs(checked_min(0, value, place).map_or(default_s, i64::unsigned_abs))
+pub(super) fn seconds(value: Option<i64>, default_s: u64, field: &FieldPath<'_>) -> Duration {
+    Duration::from_secs(checked_min(0, value, field).map_or(default_s, i64::unsigned_abs))
 }
 
 /// Reports a value below `min`, and returns `None` for it.
-fn checked_min(min: i64, value: Option<i64>, place: &FieldPath<'_>) -> Option<i64> {
+fn checked_min(min: i64, value: Option<i64>, field: &FieldPath<'_>) -> Option<i64> {
     let value = value?;
     if value < min {
-        place.report_error(format!("invalid value {value}: must be at least {min}"));
+        field.report_error(format!("invalid value {value}: must be at least {min}"));
     }
     (value >= min).then_some(value)
 }
@@ -48,7 +48,7 @@ fn checked_min(min: i64, value: Option<i64>, place: &FieldPath<'_>) -> Option<i6
 pub(super) fn amount(
     value: Option<&IntOrString>,
     default: CountOrPercent,
-    place: &FieldPath<'_>,
+    field: &FieldPath<'_>,
 ) -> CountOrPercent {
     let read = match value {
         None => return default,
@@ -60,7 +60,7 @@ pub(super) fn amount(
             .map(CountOrPercent::Percent),
     };
     read.unwrap_or_else(|| {
-        place.report_error("expected an integer or a percentage such as 25%");
+        field.report_error("expected an integer or a percentage such as 25%");
         default
     })
 }
@@ -73,19 +73,19 @@ pub(super) fn quantity(
     ResourceQuantity::parse(&amounts.get(name)?.to_string())
 }
 
-pub(super) fn port(value: i64, place: &FieldPath<'_>) -> Option<u16> {
+pub(super) fn port(value: i64, field: &FieldPath<'_>) -> Option<u16> {
     match u16::try_from(value) {
         Ok(port) if port > 0 => Some(port),
         _ => {
-            place.report_error(format!("{value} is not a port: expected 1 to 65535"));
+            field.report_error(format!("{value} is not a port: expected 1 to 65535"));
             None
         }
     }
 }
 
-pub(super) fn target(value: &IntOrString, place: &FieldPath<'_>) -> Option<TargetPort> {
+pub(super) fn target(value: &IntOrString, field: &FieldPath<'_>) -> Option<TargetPort> {
     match value {
-        IntOrString::Whole(number) => port(*number, place).map(TargetPort::Number),
+        IntOrString::Whole(number) => port(*number, field).map(TargetPort::Number),
         name => Some(TargetPort::Name(name.to_string())),
     }
 }
@@ -94,15 +94,15 @@ pub(super) fn target(value: &IntOrString, place: &FieldPath<'_>) -> Option<Targe
 pub(super) fn own_port(
     value: &IntOrString,
     ports: &[(Option<String>, u16)],
-    place: &FieldPath<'_>,
+    field: &FieldPath<'_>,
 ) -> Option<u16> {
-    match target(value, place)? {
+    match target(value, field)? {
         TargetPort::Number(number) => Some(number),
         TargetPort::Name(name) => {
             let found = ports.iter().find(|(n, _)| n.as_ref() == Some(&name));
             if found.is_none() {
                 let message = format!("the container has no port named `{name}`");
-                place.report_error_with(message, "declare it under `ports`");
+                field.report_error_with(message, "declare it under `ports`");
             }
             found.map(|(_, number)| *number)
         }

@@ -46,7 +46,7 @@ enum Volume {
 impl<'a> PodVolumes<'a> {
     pub(super) fn new(
         kind: &'a WorkloadKind,
-        place: &FieldPath<'_>,
+        field: &FieldPath<'_>,
         seen: &PodContext<'a>,
     ) -> Self {
         let mut volumes = BTreeMap::new();
@@ -54,21 +54,21 @@ impl<'a> PodVolumes<'a> {
         let mut executable = BTreeSet::new();
         let mut writable = BTreeSet::new();
         let mut memory_sizes_bytes = BTreeMap::new();
-        let has_fs_group = place.at("securityContext.fsGroup").text().is_some();
+        let has_fs_group = field.at("securityContext.fsGroup").text().is_some();
         // A claim template overrides a volume with the same name (StatefulSetSpec).
         let templates: &[String] = match kind {
             WorkloadKind::StatefulSet(set) => &set.claims,
             _ => &[],
         };
-        for (place, volume) in place.each("volumes", &seen.spec.volumes) {
+        for (field, volume) in field.each("volumes", &seen.spec.volumes) {
             if templates.contains(&volume.name) {
                 continue;
             }
             let kinds = ["configMap", "secret", "downwardAPI", "projected"];
-            if kinds.iter().any(|kind| has_executables(&place.key(kind))) {
+            if kinds.iter().any(|kind| has_executables(&field.key(kind))) {
                 executable.insert(volume.name.as_str());
             }
-            let text = |keys| place.at(keys).text();
+            let text = |keys| field.at(keys).text();
             if text("emptyDir.medium") == Some("Memory")
                 && let Some(size) = text("emptyDir.sizeLimit").and_then(ResourceQuantity::parse)
                 && !size.is_zero()
@@ -76,7 +76,7 @@ impl<'a> PodVolumes<'a> {
                 memory_sizes_bytes.insert(volume.name.as_str(), size.whole());
             }
             let reader = Reader { files: VolumeFiles::new(), volume: &volume.name, seen };
-            let read = reader.read(volume, &place);
+            let read = reader.read(volume, &field);
             if let (Volume::Disk, Some(claim)) = (&read, &volume.persistentVolumeClaim) {
                 claims.insert(volume.name.clone(), claim.claimName.clone());
             }
@@ -87,7 +87,7 @@ impl<'a> PodVolumes<'a> {
             }
             if volumes.insert(volume.name.as_str(), read).is_some() {
                 let message = format!("duplicate volume name `{}`", volume.name);
-                place.key("name").report_error(message);
+                field.key("name").report_error(message);
             }
         }
         volumes.extend(templates.iter().map(|name| (name.as_str(), Volume::Disk)));
@@ -114,22 +114,22 @@ impl<'a> PodVolumes<'a> {
     pub(super) fn mounts(
         &self,
         container: &api::Container,
-        place: &FieldPath<'_>,
+        field: &FieldPath<'_>,
     ) -> (VolumeFiles, Vec<PodMount>) {
         let mut files = VolumeFiles::new();
         let mut mounts: Vec<PodMount> = Vec::new();
-        for (place, mount) in place.each("volumeMounts", &container.volumeMounts) {
+        for (field, mount) in field.each("volumeMounts", &container.volumeMounts) {
             let target = mount.target();
             if !mount.mountPath.starts_with('/') || mount.mountPath.contains("/../") {
                 let message = format!("`{}` is not an absolute path", mount.mountPath);
-                place.key("mountPath").report_error(message);
+                field.key("mountPath").report_error(message);
                 continue;
             }
             let (name, sub) = (&mount.name, mount.subPath.trim_matches('/'));
             let shared = match self.volumes.get(name.as_str()) {
                 None => {
                     let message = format!("the pod has no volume `{name}`");
-                    place.key("name").report_error(message);
+                    field.key("name").report_error(message);
                     continue;
                 }
                 // Manifest-provided files are read-only in a real cluster too.
@@ -138,7 +138,7 @@ impl<'a> PodVolumes<'a> {
                     if found.is_empty() && !sub.is_empty() && !all.is_empty() {
                         let message = format!("the volume `{name}` has no file `{sub}`");
                         let help = format!("its files are {}", all.keys().format(", "));
-                        place.key("subPath").report_error_with(message, help);
+                        field.key("subPath").report_error_with(message, help);
                     }
                     files.extend(found);
                     continue;
@@ -150,8 +150,8 @@ impl<'a> PodVolumes<'a> {
                 }),
             };
             if mount.readOnly {
-                let place = place.key("readOnly");
-                place.note_ignored("writes are not rejected in emulated containers");
+                let field = field.key("readOnly");
+                field.note_ignored("writes are not rejected in emulated containers");
             }
             let sub_path = sub.split('/').filter(|part| !matches!(*part, "" | ".")).join("/");
             let (volume, directory) = (name.clone(), target.to_owned());
@@ -167,10 +167,10 @@ fn mount_points(container: &api::Container, is_selected: impl Fn(&str) -> bool) 
     mounts.map(|mount| mount.target().to_owned()).collect()
 }
 
-/// Returns true if a `defaultMode` or `mode` within `place` makes files executable.
-fn has_executables(place: &FieldPath<'_>) -> bool {
-    let modes = ["defaultMode", "mode"].map(|key| place.key(key).text()?.parse::<u32>().ok());
-    let mut children = place.keys().map(|key| place.key(key)).chain(place.items());
+/// Returns true if a `defaultMode` or `mode` within `field` makes files executable.
+fn has_executables(field: &FieldPath<'_>) -> bool {
+    let modes = ["defaultMode", "mode"].map(|key| field.key(key).text()?.parse::<u32>().ok());
+    let mut children = field.keys().map(|key| field.key(key)).chain(field.items());
     modes.into_iter().flatten().any(|mode| mode & 0o111 != 0)
         || children.any(|child| has_executables(&child))
 }
@@ -196,33 +196,33 @@ struct Reader<'a> {
 }
 
 impl Reader<'_> {
-    fn read(mut self, volume: &api::Volume, place: &FieldPath<'_>) -> Volume {
+    fn read(mut self, volume: &api::Volume, field: &FieldPath<'_>) -> Volume {
         if let Some(it) = &volume.configMap {
-            let place = place.key("configMap");
-            self.source(ConfigMap, &it.name, &it.items, it.optional, &place);
+            let field = field.key("configMap");
+            self.source(ConfigMap, &it.name, &it.items, it.optional, &field);
         } else if let Some(it) = &volume.secret {
-            let place = place.key("secret");
-            self.source(Secret, &it.secretName, &it.items, it.optional, &place);
+            let field = field.key("secret");
+            self.source(Secret, &it.secretName, &it.items, it.optional, &field);
         } else if let Some(it) = &volume.downwardAPI {
-            self.fields(&it.items, &place.key("downwardAPI"));
+            self.fields(&it.items, &field.key("downwardAPI"));
         } else if let Some(projected) = &volume.projected {
-            let place = place.key("projected");
-            for (place, source) in place.each("sources", &projected.sources) {
+            let field = field.key("projected");
+            for (field, source) in field.each("sources", &projected.sources) {
                 if let Some(it) = &source.configMap {
-                    let place = place.key("configMap");
-                    self.source(ConfigMap, &it.name, &it.items, it.optional, &place);
+                    let field = field.key("configMap");
+                    self.source(ConfigMap, &it.name, &it.items, it.optional, &field);
                 } else if let Some(it) = &source.secret {
-                    let place = place.key("secret");
-                    self.source(Secret, &it.name, &it.items, it.optional, &place);
+                    let field = field.key("secret");
+                    self.source(Secret, &it.name, &it.items, it.optional, &field);
                 } else if let Some(it) = &source.downwardAPI {
-                    self.fields(&it.items, &place.key("downwardAPI"));
+                    self.fields(&it.items, &field.key("downwardAPI"));
                 } else if let Some(it) = &source.serviceAccountToken {
                     self.add_text(&it.path, &credentials::token(&self.seen.service_account()));
                 }
             }
         } else if let Some(claim) = &volume.persistentVolumeClaim {
-            let place = place.at("persistentVolumeClaim.claimName");
-            return self.claim(&claim.claimName, &place);
+            let field = field.at("persistentVolumeClaim.claimName");
+            return self.claim(&claim.claimName, &field);
         } else if let Some(nfs) = &volume.nfs {
             return Volume::Shared(SharedDirectory {
                 volume: format!("nfs {}", nfs.server),
@@ -235,7 +235,7 @@ impl Reader<'_> {
         Volume::Files(self.files)
     }
 
-    fn claim(&self, name: &str, place: &FieldPath<'_>) -> Volume {
+    fn claim(&self, name: &str, field: &FieldPath<'_>) -> Volume {
         let namespace = self.seen.namespace;
         let mut objects = documents::named(self.seen.around.objects, namespace, name);
         let is_shared = objects.find_map(|typed| match typed {
@@ -252,7 +252,7 @@ impl Reader<'_> {
             }),
             Some(false) => Volume::Disk,
             None => {
-                place.report_error(format!(
+                field.report_error(format!(
                     "there is no PersistentVolumeClaim `{name}` in the namespace {namespace}"
                 ));
                 Volume::Disk
@@ -266,13 +266,13 @@ impl Reader<'_> {
         name: &str,
         items: &[api::KeyToPath],
         optional: bool,
-        place: &FieldPath<'_>,
+        field: &FieldPath<'_>,
     ) {
         if kind == ConfigMap && name == ROOT_CA {
             let path = items.first().map_or("ca.crt", |item| &item.path);
             return self.add_text(path, credentials::CA_CERTIFICATE_PEM);
         }
-        let Some(source) = self.seen.source(kind, name, optional, place) else {
+        let Some(source) = self.seen.source(kind, name, optional, field) else {
             return;
         };
         if items.is_empty() {
@@ -281,8 +281,8 @@ impl Reader<'_> {
                 self.files.insert((*key).to_owned(), file);
             }
         }
-        for (place, item) in place.each("items", items) {
-            if let Some(text) = source.entry(&item.key, optional, &place) {
+        for (field, item) in field.each("items", items) {
+            if let Some(text) = source.entry(&item.key, optional, &field) {
                 let file = source.mounted(&item.key, text);
                 self.files.insert(item.path.clone(), FileValue::Text(file));
             }
@@ -294,25 +294,25 @@ impl Reader<'_> {
         self.files.insert(path.to_owned(), FileValue::Text(file));
     }
 
-    fn fields(&mut self, items: &[api::DownwardAPIVolumeFile], place: &FieldPath<'_>) {
-        for (place, item) in place.each("items", items) {
+    fn fields(&mut self, items: &[api::DownwardAPIVolumeFile], field: &FieldPath<'_>) {
+        for (field, item) in field.each("items", items) {
             let value = match (&item.fieldRef, &item.resourceFieldRef) {
                 (Some(selector), None) => {
-                    env::field(selector, &place.key("fieldRef"), self.seen, true)
+                    env::pod_field(selector, &field.key("fieldRef"), self.seen, true)
                 }
                 (None, Some(selector)) => {
-                    env::limit(selector, &place.key("resourceFieldRef"), self.seen)
+                    env::limit(selector, &field.key("resourceFieldRef"), self.seen)
                 }
                 _ => {
-                    place.report_error("expected exactly one of fieldRef and resourceFieldRef");
+                    field.report_error("expected exactly one of fieldRef and resourceFieldRef");
                     None
                 }
             };
             let file = match value {
                 None => continue,
-                Some(EnvValue::Field(field)) => FileValue::Field(field),
+                Some(EnvValue::Field(value)) => FileValue::Field(value),
                 Some(EnvValue::Text(text) | EnvValue::Literal(text)) => {
-                    let (file, volume, path) = (place.file(), self.volume, &item.path);
+                    let (file, volume, path) = (field.file(), self.volume, &item.path);
                     let shown_as = format!("{file} (volume {volume}, {path})").into();
                     FileValue::Text(MountedFile { shown_as, content: text.into() })
                 }

@@ -74,52 +74,52 @@ pub(super) fn pods<'a>(
     object: &'a ManifestObject,
     notes: &'a PlanningNotes,
 ) -> Option<(WorkloadKind, u32, PodManifest<'a>)> {
-    let place = object.place(notes).key("spec");
-    let replicas = place.key("replicas");
+    let field = object.root(notes).key("spec");
+    let replicas = field.key("replicas");
     Some(match &object.typed {
         Typed::Deployment(it) => {
-            let spec = required(&it.spec, &place)?;
-            selector(&spec.selector, &spec.template, &place);
-            let kind = WorkloadKind::Deployment(rollout(spec, &place));
+            let spec = required(&it.spec, &field)?;
+            selector(&spec.selector, &spec.template, &field);
+            let kind = WorkloadKind::Deployment(rollout(spec, &field));
             let replicas = values::replicas(spec.replicas, &replicas);
-            (kind, replicas, PodManifest::from_template(&spec.template, &place))
+            (kind, replicas, PodManifest::from_template(&spec.template, &field))
         }
         Typed::StatefulSet(it) => {
-            let spec = required(&it.spec, &place)?;
-            selector(&spec.selector, &spec.template, &place);
-            let kind = WorkloadKind::StatefulSet(stateful(spec, &place));
+            let spec = required(&it.spec, &field)?;
+            selector(&spec.selector, &spec.template, &field);
+            let kind = WorkloadKind::StatefulSet(stateful(spec, &field));
             let replicas = values::replicas(spec.replicas, &replicas);
-            (kind, replicas, PodManifest::from_template(&spec.template, &place))
+            (kind, replicas, PodManifest::from_template(&spec.template, &field))
         }
         Typed::Job(it) => {
-            let spec = required(&it.spec, &place)?;
-            let job = job(spec, &place);
+            let spec = required(&it.spec, &field)?;
+            let job = job(spec, &field);
             let replicas = job.parallelism.min(job.completions);
-            (WorkloadKind::Job(job), replicas, PodManifest::from_template(&spec.template, &place))
+            (WorkloadKind::Job(job), replicas, PodManifest::from_template(&spec.template, &field))
         }
         Typed::DaemonSet(it) => {
-            let spec = required(&it.spec, &place)?;
-            selector(&spec.selector, &spec.template, &place);
-            let kind = WorkloadKind::DaemonSet(daemon(spec, &place));
+            let spec = required(&it.spec, &field)?;
+            selector(&spec.selector, &spec.template, &field);
+            let kind = WorkloadKind::DaemonSet(daemon(spec, &field));
             // See `KubePlan::count_daemon_pods`.
-            (kind, 1, PodManifest::from_template(&spec.template, &place))
+            (kind, 1, PodManifest::from_template(&spec.template, &field))
         }
         // The validation rules report missing fields.
         Typed::CronJob(it) => {
             let spec = it.spec.as_ref()?;
-            let (template, job_place) =
-                (spec.jobTemplate.spec.as_ref()?, place.at("jobTemplate.spec"));
-            let job = job(template, &job_place);
-            let kind = WorkloadKind::CronJob(cron_jobs::policy(spec, job, &place)?);
+            let (template, job_field) =
+                (spec.jobTemplate.spec.as_ref()?, field.at("jobTemplate.spec"));
+            let job = job(template, &job_field);
+            let kind = WorkloadKind::CronJob(cron_jobs::policy(spec, job, &field)?);
             let replicas = job.parallelism.min(job.completions);
-            (kind, replicas, PodManifest::from_template(&template.template, &job_place))
+            (kind, replicas, PodManifest::from_template(&template.template, &job_field))
         }
         Typed::Pod(it) => {
             let pods = PodManifest {
                 labels: &it.metadata.labels,
                 annotations: &it.metadata.annotations,
                 spec: &it.spec,
-                place,
+                field,
             };
             (WorkloadKind::Pod, 1, pods)
         }
@@ -128,40 +128,40 @@ pub(super) fn pods<'a>(
 }
 
 /// Converts a Deployment's rollout settings.
-fn rollout(spec: &DeploymentSpec, place: &FieldPath<'_>) -> RolloutPolicy {
-    let rolling = rolling(&spec.strategy, &place.key("strategy"));
-    let seconds = |key, value, default| values::seconds(value, default, &place.key(key));
+fn rollout(spec: &DeploymentSpec, field: &FieldPath<'_>) -> RolloutPolicy {
+    let rolling = rolling(&spec.strategy, &field.key("strategy"));
+    let seconds = |key, value, default| values::seconds(value, default, &field.key(key));
     let min_ready = seconds("minReadySeconds", spec.minReadySeconds, 0);
     let deadline = "progressDeadlineSeconds";
     let progress_deadline = seconds(deadline, spec.progressDeadlineSeconds, PROGRESS_DEFAULT_S);
     if progress_deadline <= min_ready {
         let message = "must be greater than minReadySeconds";
-        place.key(deadline).report_error(message);
+        field.key(deadline).report_error(message);
     }
     RolloutPolicy { rolling, min_ready, progress_deadline }
 }
 
 /// Converts a rolling update strategy, or returns `None` for `Recreate`.
-fn rolling(strategy: &DeploymentStrategy, place: &FieldPath<'_>) -> Option<RollingStrategy> {
-    let limits = rolling_limits(strategy, "Recreate", [SHARE_DEFAULT; 2], place);
-    let place = place.key("rollingUpdate");
+fn rolling(strategy: &DeploymentStrategy, field: &FieldPath<'_>) -> Option<RollingStrategy> {
+    let limits = rolling_limits(strategy, "Recreate", [SHARE_DEFAULT; 2], field);
+    let field = field.key("rollingUpdate");
     if limits.is_some_and(|it| is_zero(it.max_surge) && is_zero(it.max_unavailable)) {
-        place.report_error("maxSurge and maxUnavailable are both 0: no pod could be replaced");
+        field.report_error("maxSurge and maxUnavailable are both 0: no pod could be replaced");
     }
     if strategy.r#type == "Recreate" && strategy.rollingUpdate.is_some() {
-        place.report_error("is not allowed with the type Recreate");
+        field.report_error("is not allowed with the type Recreate");
     }
     limits
 }
 
-fn daemon(spec: &DaemonSetSpec, place: &FieldPath<'_>) -> DaemonPolicy {
-    let (defaults, strategy) = ([0, 1].map(CountOrPercent::Count), place.key("updateStrategy"));
+fn daemon(spec: &DaemonSetSpec, field: &FieldPath<'_>) -> DaemonPolicy {
+    let (defaults, strategy) = ([0, 1].map(CountOrPercent::Count), field.key("updateStrategy"));
     let rolling = rolling_limits(&spec.updateStrategy, "OnDelete", defaults, &strategy);
     if rolling.is_some_and(|it| is_zero(it.max_surge) == is_zero(it.max_unavailable)) {
         let message = "exactly one of maxSurge and maxUnavailable must be 0";
         strategy.key("rollingUpdate").report_error(message);
     }
-    let min_ready = values::seconds(spec.minReadySeconds, 0, &place.key("minReadySeconds"));
+    let min_ready = values::seconds(spec.minReadySeconds, 0, &field.key("minReadySeconds"));
     DaemonPolicy { rolling, min_ready }
 }
 
@@ -171,26 +171,26 @@ fn rolling_limits(
     strategy: &DeploymentStrategy,
     alternative: &str,
     [surge_default, unavailable_default]: [CountOrPercent; 2],
-    place: &FieldPath<'_>,
+    field: &FieldPath<'_>,
 ) -> Option<RollingStrategy> {
     let kind = strategy.r#type.as_str();
     if !["", "RollingUpdate"].contains(&kind) {
         if kind != alternative {
             let message =
                 format!("invalid strategy `{kind}`: expected RollingUpdate or {alternative}");
-            place.key("type").report_error(message);
+            field.key("type").report_error(message);
         }
         return None;
     }
-    let (given, place) = (strategy.rollingUpdate.as_ref(), place.key("rollingUpdate"));
+    let (given, field) = (strategy.rollingUpdate.as_ref(), field.key("rollingUpdate"));
     let surge = given.and_then(|it| it.maxSurge.as_ref());
     let unavailable = given.and_then(|it| it.maxUnavailable.as_ref());
     Some(RollingStrategy {
-        max_surge: values::amount(surge, surge_default, &place.key("maxSurge")),
+        max_surge: values::amount(surge, surge_default, &field.key("maxSurge")),
         max_unavailable: values::amount(
             unavailable,
             unavailable_default,
-            &place.key("maxUnavailable"),
+            &field.key("maxUnavailable"),
         ),
     })
 }
@@ -199,11 +199,11 @@ fn is_zero(amount: CountOrPercent) -> bool {
     matches!(amount, CountOrPercent::Count(0) | CountOrPercent::Percent(0))
 }
 
-fn stateful(spec: &StatefulSetSpec, place: &FieldPath<'_>) -> StatefulPolicy {
+fn stateful(spec: &StatefulSetSpec, field: &FieldPath<'_>) -> StatefulPolicy {
     let second = |written: &str, [first, second]: [&str; 2], path| {
         if ![first, second, ""].contains(&written) {
             let message = format!("invalid value `{written}`: expected {first} or {second}");
-            place.at(path).report_error(message);
+            field.at(path).report_error(message);
         }
         written == second
     };
@@ -212,14 +212,14 @@ fn stateful(spec: &StatefulSetSpec, place: &FieldPath<'_>) -> StatefulPolicy {
     let update = &spec.updateStrategy;
     let updates = ["RollingUpdate", "OnDelete"];
     let on_delete = second(&update.r#type, updates, "updateStrategy.type");
-    let claims = place.each("volumeClaimTemplates", &spec.volumeClaimTemplates);
-    let claims = claims.map(|(place, claim)| {
-        names::label(&claim.metadata.name, &place.at("metadata.name"));
+    let claims = field.each("volumeClaimTemplates", &spec.volumeClaimTemplates);
+    let claims = claims.map(|(field, claim)| {
+        names::label(&claim.metadata.name, &field.at("metadata.name"));
         claim.metadata.name.clone()
     });
     let claims = claims.collect();
-    let partition = place.at("updateStrategy.rollingUpdate.partition");
-    let min_ready = place.key("minReadySeconds");
+    let partition = field.at("updateStrategy.rollingUpdate.partition");
+    let min_ready = field.key("minReadySeconds");
     StatefulPolicy {
         service: spec.serviceName.clone(),
         parallel,
@@ -230,32 +230,32 @@ fn stateful(spec: &StatefulSetSpec, place: &FieldPath<'_>) -> StatefulPolicy {
     }
 }
 
-fn job(spec: &JobSpec, place: &FieldPath<'_>) -> JobCompletion {
-    let count = |key, value, default| values::count(value, default, &place.key(key));
+fn job(spec: &JobSpec, field: &FieldPath<'_>) -> JobCompletion {
+    let count = |key, value, default| values::count(value, default, &field.key(key));
     JobCompletion {
         // Without `completions`, one success completes the Job (batch/v1 JobSpec).
         completions: count("completions", spec.completions, 1),
-        parallelism: values::replicas(spec.parallelism, &place.key("parallelism")),
+        parallelism: values::replicas(spec.parallelism, &field.key("parallelism")),
         backoff_limit: count("backoffLimit", spec.backoffLimit, BACKOFF_DEFAULT),
         active_deadline: spec.activeDeadlineSeconds.map(|seconds| {
-            let place = place.key("activeDeadlineSeconds");
-            values::seconds(Some(seconds), 0, &place)
+            let field = field.key("activeDeadlineSeconds");
+            values::seconds(Some(seconds), 0, &field)
         }),
     }
 }
 
-pub(super) fn required<'a, T>(value: &'a Option<T>, place: &FieldPath<'_>) -> Option<&'a T> {
+pub(super) fn required<'a, T>(value: &'a Option<T>, field: &FieldPath<'_>) -> Option<&'a T> {
     if value.is_none() {
-        place.report_error("is required");
+        field.report_error("is required");
     }
     value.as_ref()
 }
 
 /// Checks that the selector matches the template's labels.
-fn selector(selector: &LabelSelector, template: &PodTemplateSpec, place: &FieldPath<'_>) {
-    let place = place.key("selector");
+fn selector(selector: &LabelSelector, template: &PodTemplateSpec, field: &FieldPath<'_>) {
+    let field = field.key("selector");
     if selector.matchLabels.is_empty() {
-        place.report_error("is required");
+        field.report_error("is required");
     }
     for (key, value) in &selector.matchLabels {
         let message = match template.metadata.labels.get(key) {
@@ -263,9 +263,9 @@ fn selector(selector: &LabelSelector, template: &PodTemplateSpec, place: &FieldP
             Some(found) => format!("`{value}` does not match the template's label `{found}`"),
             None => "the template has no such label".to_owned(),
         };
-        let place = place.key("matchLabels").key(key);
+        let field = field.key("matchLabels").key(key);
         let help = "the selector must match `template.metadata.labels`";
-        place.report_error_with(message, help);
+        field.report_error_with(message, help);
     }
 }
 

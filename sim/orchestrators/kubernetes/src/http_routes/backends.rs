@@ -19,15 +19,15 @@ pub(super) fn upstream(
     route: &ManifestObject,
     rule: &HTTPRouteRule,
     objects: &[ManifestObject],
-    place: &FieldPath<'_>,
+    field: &FieldPath<'_>,
 ) -> String {
     let mut servers = String::new();
-    for (place, backend) in place.each("backendRefs", &rule.backendRefs) {
-        let filters = place.key("filters");
+    for (field, backend) in field.each("backendRefs", &rule.backendRefs) {
+        let filters = field.key("filters");
         if filters.node().is_some_and(|node| node.value != YamlValue::List(Vec::new())) {
             filters.report_unsupported("filters of a single backend are not simulated");
         }
-        let address = address(route, backend, objects, &place);
+        let address = address(route, backend, objects, &field);
         let (address, weight) =
             (address.as_deref().unwrap_or(ERROR_SERVER), backend.weight.unwrap_or(1));
         if weight > 0 {
@@ -45,15 +45,15 @@ fn address(
     route: &ManifestObject,
     backend: &HTTPBackendRef,
     objects: &[ManifestObject],
-    place: &FieldPath<'_>,
+    field: &FieldPath<'_>,
 ) -> Option<String> {
     let kind = backend.kind.as_deref().unwrap_or("Service");
     if kind != "Service" || !backend.group.is_empty() {
-        place.report_unsupported(format!("a backend of the kind {kind} is not simulated"));
+        field.report_unsupported(format!("a backend of the kind {kind} is not simulated"));
         return None;
     }
     let Some(port) = backend.port else {
-        place.key("port").report_error("is required");
+        field.key("port").report_error("is required");
         return None;
     };
     let (name, namespace) = (&backend.name, backend.namespace.as_ref().unwrap_or(&route.namespace));
@@ -73,11 +73,11 @@ fn address(
             format!("no ReferenceGrant in the namespace {namespace} allows this reference")
         }
         Some(service) if service.clusterIP == "None" => {
-            place.report_unsupported("a headless Service as a backend is not simulated");
+            field.report_unsupported("a headless Service as a backend is not simulated");
             return None;
         }
         Some(_) => return Some(format!("{name}.{namespace}.svc.cluster.local:{port}")),
     };
-    place.warn(format!("{problem}, so requests to this backend get the status 500"));
+    field.warn(format!("{problem}, so requests to this backend get the status 500"));
     None
 }

@@ -20,7 +20,7 @@ pub(super) fn location(
     condition: &RouteMatch,
     parent: &RouteParent,
     upstream: &str,
-    place: &FieldPath<'_>,
+    field: &FieldPath<'_>,
 ) -> String {
     let mut text = "client_max_body_size 0;\nset $target $request_uri;\n".to_owned();
     let headers = [
@@ -30,32 +30,32 @@ pub(super) fn location(
     ];
     let mut headers = headers.map(|(name, value)| (name.to_owned(), value.to_owned())).into();
     let mut response = None;
-    for (place, filter) in place.each("filters", &rule.filters) {
+    for (field, filter) in field.each("filters", &rule.filters) {
         let directives = match filter.r#type.as_str() {
             "RequestHeaderModifier" => {
-                request_headers(&filter.requestHeaderModifier, &mut headers, &place)
+                request_headers(&filter.requestHeaderModifier, &mut headers, &field)
             }
-            "ResponseHeaderModifier" => response_headers(&filter.responseHeaderModifier, &place),
+            "ResponseHeaderModifier" => response_headers(&filter.responseHeaderModifier, &field),
             "RequestRedirect" => {
-                response = redirect(&filter.requestRedirect, parent, &place);
-                target(filter.requestRedirect.path.as_ref(), condition, &place)
+                response = redirect(&filter.requestRedirect, parent, &field);
+                target(filter.requestRedirect.path.as_ref(), condition, &field)
             }
             "URLRewrite" => {
                 let host = filter.urlRewrite.hostname.as_ref();
-                let host = host.and_then(|host| checked(host, true, &place));
+                let host = host.and_then(|host| checked(host, true, &field));
                 headers.extend(host.map(|host| ("host".to_owned(), host.to_owned())));
-                target(filter.urlRewrite.path.as_ref(), condition, &place)
+                target(filter.urlRewrite.path.as_ref(), condition, &field)
             }
             other => {
-                place.report_unsupported(format!("the filter {other} is not simulated"));
+                field.report_unsupported(format!("the filter {other} is not simulated"));
                 None
             }
         };
         text += &directives.unwrap_or_default();
     }
-    for field in ["retry", "sessionPersistence"].map(|key| place.key(key)) {
-        if field.node().is_some() {
-            field.report_unsupported("is not simulated");
+    for unsupported in ["retry", "sessionPersistence"].map(|key| field.key(key)) {
+        if unsupported.node().is_some() {
+            unsupported.report_unsupported("is not simulated");
         }
     }
     if let Some(response) = response {
@@ -64,7 +64,7 @@ pub(super) fn location(
     for (name, value) in headers {
         let _ = writeln!(text, "proxy_set_header {name} {};", quote(&value));
     }
-    text += &timeouts(rule, &place.key("timeouts"));
+    text += &timeouts(rule, &field.key("timeouts"));
     text + &format!(
         "proxy_next_upstream off;\nproxy_redirect off;\nproxy_pass http://{upstream}$target;\n"
     )
@@ -74,7 +74,7 @@ pub(super) fn location(
 fn target(
     modifier: Option<&HTTPPathModifier>,
     condition: &RouteMatch,
-    place: &FieldPath<'_>,
+    field: &FieldPath<'_>,
 ) -> Option<String> {
     let modifier = modifier?;
     let (pattern, path) = match (modifier.r#type.as_str(), &condition.prefix) {
@@ -84,11 +84,11 @@ fn target(
             (format!("^{}(.*)", escape_regex(prefix)), path)
         }
         (_, None) => {
-            place.report_error("ReplacePrefixMatch requires a match of the type PathPrefix");
+            field.report_error("ReplacePrefixMatch requires a match of the type PathPrefix");
             return None;
         }
     };
-    let replacement = quote(&format!("{}$1", checked(path, true, place)?));
+    let replacement = quote(&format!("{}$1", checked(path, true, field)?));
     Some(format!(
         "if ($request_uri ~ {}) {{ set $target {replacement}; }}\nif ($target !~ ^/) {{ set $target /$target; }}\n",
         quote(&pattern)
@@ -98,7 +98,7 @@ fn target(
 fn redirect(
     filter: &HTTPRequestRedirectFilter,
     parent: &RouteParent,
-    place: &FieldPath<'_>,
+    field: &FieldPath<'_>,
 ) -> Option<String> {
     let scheme = if filter.scheme.as_deref() == Some("https") { "https" } else { "http" };
     let well_known = if scheme == "https" { 443 } else { 80 };
@@ -106,7 +106,7 @@ fn redirect(
     let port = filter.port.unwrap_or(default);
     let port = if port == well_known { String::new() } else { format!(":{port}") };
     let host = match &filter.hostname {
-        Some(host) => checked(host, true, place)?,
+        Some(host) => checked(host, true, field)?,
         None => "$host",
     };
     let url = quote(&format!("{scheme}://{host}{port}$target"));
@@ -117,17 +117,17 @@ fn redirect(
 fn request_headers(
     filter: &HTTPHeaderFilter,
     headers: &mut BTreeMap<String, String>,
-    place: &FieldPath<'_>,
+    field: &FieldPath<'_>,
 ) -> Option<String> {
     let mut text = String::new();
     for header in &filter.set {
-        header_variable(&header.name, place)?;
+        header_variable(&header.name, field)?;
         headers
-            .insert(header.name.to_ascii_lowercase(), checked(&header.value, true, place)?.into());
+            .insert(header.name.to_ascii_lowercase(), checked(&header.value, true, field)?.into());
     }
     for (index, header) in filter.add.iter().enumerate() {
-        let (variable, value) = (header_variable(&header.name, place)?, &header.value);
-        let alone = quote(checked(value, true, place)?);
+        let (variable, value) = (header_variable(&header.name, field)?, &header.value);
+        let alone = quote(checked(value, true, field)?);
         let appended = quote(&format!("{variable},{value}"));
         let _ = writeln!(
             text,
@@ -136,36 +136,36 @@ fn request_headers(
         headers.insert(header.name.to_ascii_lowercase(), format!("$added{index}"));
     }
     for name in &filter.remove {
-        header_variable(name, place)?;
+        header_variable(name, field)?;
         headers.insert(name.to_ascii_lowercase(), String::new());
     }
     Some(text)
 }
 
-fn response_headers(filter: &HTTPHeaderFilter, place: &FieldPath<'_>) -> Option<String> {
+fn response_headers(filter: &HTTPHeaderFilter, field: &FieldPath<'_>) -> Option<String> {
     let mut text = String::new();
     for name in filter.set.iter().map(|header| &header.name).chain(&filter.remove) {
-        header_variable(name, place)?;
+        header_variable(name, field)?;
         let _ = writeln!(text, "proxy_hide_header {name};");
     }
     for header in filter.set.iter().chain(&filter.add) {
-        header_variable(&header.name, place)?;
-        let value = quote(checked(&header.value, true, place)?);
+        header_variable(&header.name, field)?;
+        let value = quote(checked(&header.value, true, field)?);
         let _ = writeln!(text, "add_header {} {value} always;", header.name);
     }
     Some(text)
 }
 
-fn timeouts(rule: &HTTPRouteRule, place: &FieldPath<'_>) -> String {
+fn timeouts(rule: &HTTPRouteRule, field: &FieldPath<'_>) -> String {
     let written =
         [("request", &rule.timeouts.request), ("backendRequest", &rule.timeouts.backendRequest)];
     let limits_ms = written.into_iter().filter_map(|(key, text)| {
-        let (place, text) = (place.key(key), text.as_ref()?);
+        let (field, text) = (field.key(key), text.as_ref()?);
         let Ok(limit) = duration::parse(text) else {
-            place.report_error(format!("`{text}` is not a duration such as 10s"));
+            field.report_error(format!("`{text}` is not a duration such as 10s"));
             return None;
         };
-        place.note_ignored("limits each connect, write and read, not their total");
+        field.note_ignored("limits each connect, write and read, not their total");
         Some(if limit.as_millis() == 0 {
             NO_TIMEOUT_MS
         } else {

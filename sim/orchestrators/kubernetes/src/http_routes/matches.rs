@@ -18,36 +18,36 @@ pub(super) struct RouteMatch {
 
 impl RouteMatch {
     /// Returns `None` if it reported a problem.
-    pub(super) fn new(written: &HTTPRouteMatch, place: &FieldPath<'_>) -> Option<Self> {
-        let path_place = place.at("path.value");
-        let path = checked(written.path.value.as_deref().unwrap_or("/"), false, &path_place)?;
+    pub(super) fn new(written: &HTTPRouteMatch, field: &FieldPath<'_>) -> Option<Self> {
+        let path_field = field.at("path.value");
+        let path = checked(written.path.value.as_deref().unwrap_or("/"), false, &path_field)?;
         let prefix = path.trim_end_matches('/');
         // The precedence of regular expressions is implementation-specific. This is Envoy Gateway's.
         let (rank, mut directives) = match written.path.r#type.as_str() {
             "RegularExpression" => (1, require("$uri", &format!("^(?:{path})$"))),
             _ if !path.starts_with('/') => {
-                path_place.report_error("must start with `/`");
+                path_field.report_error("must start with `/`");
                 return None;
             }
             "Exact" => (2, require("$request_uri", &format!("^{}(?:[?]|$)", escape_regex(path)))),
             _ => (0, require("$request_uri", &format!("^{}(?:[/?]|$)", escape_regex(prefix)))),
         };
         if let Some(method) = &written.method {
-            let method = escape_regex(checked(method, false, place)?);
+            let method = escape_regex(checked(method, false, field)?);
             directives += &require("$request_method", &format!("^{method}$"));
         }
         // Only the first entry for each name counts.
-        let headers = place.each("headers", &written.headers);
-        for (place, header) in headers.unique_by(|(_, it)| it.name.to_ascii_lowercase()) {
-            directives += &value(&header_variable(&header.name, &place)?, header, &place)?;
+        let headers = field.each("headers", &written.headers);
+        for (field, header) in headers.unique_by(|(_, it)| it.name.to_ascii_lowercase()) {
+            directives += &value(&header_variable(&header.name, &field)?, header, &field)?;
         }
-        let parameters = place.each("queryParams", &written.queryParams);
-        for (place, parameter) in parameters.unique_by(|(_, it)| &it.name) {
-            let name = escape_regex(checked(&parameter.name, false, &place)?);
+        let parameters = field.each("queryParams", &written.queryParams);
+        for (field, parameter) in parameters.unique_by(|(_, it)| &it.name) {
+            let name = escape_regex(checked(&parameter.name, false, &field)?);
             let pattern = quote(&format!("(?:^|&){name}=([^&]*)"));
             directives +=
                 &format!("set $value \"\";\nif ($args ~ {pattern}) {{ set $value $1; }}\n");
-            directives += &value("$value", parameter, &place)?;
+            directives += &value("$value", parameter, &field)?;
         }
         let (headers, parameters) = (written.headers.len(), written.queryParams.len());
         Some(Self {
@@ -68,8 +68,8 @@ pub(super) fn host(name: &str) -> String {
 }
 
 /// Returns the conditions for a header or query parameter, which must be present.
-fn value(variable: &str, written: &HTTPValueMatch, place: &FieldPath<'_>) -> Option<String> {
-    let text = checked(&written.value, false, place)?;
+fn value(variable: &str, written: &HTTPValueMatch, field: &FieldPath<'_>) -> Option<String> {
+    let text = checked(&written.value, false, field)?;
     Some(match written.r#type.as_str() {
         "RegularExpression" => {
             require(variable, ".") + &require(variable, &format!("^(?:{text})$"))

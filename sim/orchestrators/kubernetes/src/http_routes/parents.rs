@@ -26,16 +26,16 @@ pub(super) fn all(
     route: &ManifestObject,
     spec: &HTTPRouteSpec,
     objects: &[ManifestObject],
-    place: &FieldPath<'_>,
+    field: &FieldPath<'_>,
 ) -> Vec<RouteParent> {
-    let hosts = place.each("hostnames", &spec.hostnames).filter(|(place, it)| is_host(it, place));
+    let hosts = field.each("hostnames", &spec.hostnames).filter(|(field, it)| is_host(it, field));
     let mut hosts: Vec<&str> = hosts.map(|(_, host)| host.as_str()).collect();
     if spec.hostnames.is_empty() {
         hosts.push("");
     }
     let mut parents = Vec::new();
-    for (place, reference) in place.each("parentRefs", &spec.parentRefs) {
-        for listener in listeners(route, reference, objects, &place) {
+    for (field, reference) in field.each("parentRefs", &spec.parentRefs) {
+        for listener in listeners(route, reference, objects, &field) {
             for host in hosts.iter().filter_map(|host| intersection(host, &listener.host)) {
                 let parent = RouteParent { host: host.to_owned(), ..listener.clone() };
                 if !parents.contains(&parent) {
@@ -45,7 +45,7 @@ pub(super) fn all(
         }
     }
     if parents.is_empty() {
-        place.key("parentRefs").warn("no listener accepts this route, so it receives no requests");
+        field.key("parentRefs").warn("no listener accepts this route, so it receives no requests");
     }
     parents
 }
@@ -55,10 +55,10 @@ fn listeners(
     route: &ManifestObject,
     reference: &ParentReference,
     objects: &[ManifestObject],
-    place: &FieldPath<'_>,
+    field: &FieldPath<'_>,
 ) -> Vec<RouteParent> {
     if let Some(kind) = reference.kind.as_ref().filter(|kind| *kind != "Gateway") {
-        place.report_unsupported(format!("a route whose parent is a {kind} is not simulated"));
+        field.report_unsupported(format!("a route whose parent is a {kind} is not simulated"));
         return Vec::new();
     }
     let namespace = reference.namespace.as_ref().unwrap_or(&route.namespace);
@@ -71,24 +71,24 @@ fn listeners(
     });
     let Some((gateway, spec)) = gateway else {
         let port = reference.port.and_then(|port| port.try_into().ok()).unwrap_or(80);
-        place.note_ignored(&format!(
+        field.note_ignored(&format!(
             "the Gateway {name} is not in the manifests; an HTTP listener on port {port} is assumed"
         ));
         let section = reference.sectionName.iter();
         let gateway = section.fold(name, |name, section| format!("{name} ({section})"));
         return vec![RouteParent { gateway, port, host: String::new() }];
     };
-    let listeners = gateway.place(place.notes()).key("spec").each("listeners", &spec.listeners);
-    let selected = listeners.filter(|(place, listener)| {
+    let listeners = gateway.root(field.notes()).key("spec").each("listeners", &spec.listeners);
+    let selected = listeners.filter(|(field, listener)| {
         reference.sectionName.as_ref().is_none_or(|name| *name == listener.name)
             && reference.port.is_none_or(|port| port == listener.port)
             && allows(listener, gateway, route, objects)
-            && (listener.hostname.is_empty() || is_host(&listener.hostname, &place.key("hostname")))
+            && (listener.hostname.is_empty() || is_host(&listener.hostname, &field.key("hostname")))
     });
-    let parents = selected.filter_map(|(place, listener)| {
+    let parents = selected.filter_map(|(field, listener)| {
         if listener.protocol == "HTTPS" {
             let reason = "TLS is not terminated; this listener serves plain HTTP on its port";
-            place.key("protocol").note_ignored(reason);
+            field.key("protocol").note_ignored(reason);
         }
         let port = listener.port.try_into().ok().filter(|port| *port > 0)?;
         Some(RouteParent { gateway: name.clone(), port, host: listener.hostname.clone() })
@@ -117,9 +117,9 @@ fn allows(
 }
 
 /// Returns true for a valid host name or wildcard. Otherwise reports an error.
-fn is_host(host: &str, place: &FieldPath<'_>) -> bool {
+fn is_host(host: &str, field: &FieldPath<'_>) -> bool {
     let error = names::subdomain(host.strip_prefix("*.").unwrap_or(host));
-    error.inspect(|message| place.report_error(message)).is_none()
+    error.inspect(|message| field.report_error(message)).is_none()
 }
 
 /// Returns the more specific of two host patterns, if the other contains it.
