@@ -81,7 +81,7 @@ const DISKS: &str =
 
 /// Declares the supported kinds: their types (with [`types`]), `Typed` and `KINDS`.
 macro_rules! kinds {
-    ($($kind:ident($api:expr, $about:expr) { $($fields:tt)* })*) => {
+    ($($kind:ident($api:expr, $description:expr) { $($fields:tt)* })*) => {
         types! { $($kind { metadata: ObjectMeta, $($fields)* })* }
 
         /// A deserialized object of any supported kind.
@@ -98,7 +98,7 @@ macro_rules! kinds {
         pub(super) const KINDS: &[ResourceKind] = &[$(ResourceKind {
             name: stringify!($kind),
             api: $api,
-            description: $about,
+            description: $description,
             table: $kind::TABLE,
             read: |node, file, subject, problems| {
                 squall_yaml::read_strictly(node, file, subject, problems).map(|it| Typed::$kind(Box::new(it)))

@@ -57,7 +57,7 @@ pub enum ApiBody {
     Events(BoxStream<'static, Value>),
 }
 
-/// What the run record must say about a request.
+/// A request that must appear in the run record.
 #[derive(Debug, PartialEq, Eq)]
 pub enum ApiReport {
     /// RBAC denied the request, as it would in a real cluster.

@@ -41,7 +41,7 @@ use super::source;
 use sources::ConfigSources;
 
 pub(super) struct ConversionContext<'a> {
-    surroundings: &'a PlanningContext<'a>,
+    planning: &'a PlanningContext<'a>,
     sources: ConfigSources<'a>,
     services: &'a [Arc<KubeService>],
     /// The scenario's `kubectl set image` steps, as (workload, image).
@@ -59,34 +59,35 @@ pub(super) struct ConversionContext<'a> {
 /// own configuration.
 pub fn plan(
     manifests: &ParsedManifests,
-    surroundings: &PlanningContext<'_>,
+    planning: &PlanningContext<'_>,
     images: &[(String, String)],
 ) -> Result<KubePlan, Diagnostics> {
     let notes = PlanningNotes::with_existing(&manifests.warnings, &manifests.without_effect);
     let objects = &manifests.objects;
     let services = services::all(objects, &notes);
-    let mut around = ConversionContext {
-        surroundings,
+    let mut context = ConversionContext {
+        planning,
         sources: ConfigSources::new(objects, manifests.may_create_secrets),
         services: &services,
         images,
         objects,
         resolutions: BTreeMap::new(),
     };
-    around.resolutions = resolution::resolve_containers(&around);
+    context.resolutions = resolution::resolve_containers(&context);
     let rules = ApiRules::default();
     let mut plan = KubePlan::default();
     for object in objects {
         rules.check(object.kind.name, &object.root(&notes));
         // An excluded workload never starts, so it needs no implementation.
         let discarded = PlanningNotes::default();
-        let own = if manifests.exclude.contains(&object.name) { &discarded } else { &notes };
-        plan.workloads.extend(workloads::workload(object, &around, own).map(Arc::new));
+        let workload_notes =
+            if manifests.exclude.contains(&object.name) { &discarded } else { &notes };
+        plan.workloads.extend(workloads::workload(object, &context, workload_notes).map(Arc::new));
         plan.budgets.extend(selection::budget(object, &notes));
     }
-    plan.api = api_server::plan(&around);
+    plan.api = api_server::plan(&context);
     let has_guests = containers(&plan).any(|container| container.implementation.is_real());
-    plan.has_api_server = has_guests && !surroundings.is_real_platform;
+    plan.has_api_server = has_guests && !planning.is_real_platform;
     plan.services = services;
     plan.network_policies = network_policies::all(objects, &notes);
     autoscalers::apply(&mut plan, objects, &notes);
@@ -95,14 +96,14 @@ pub fn plan(
     topology::attach(&mut plan);
     workloads::distinct_names(&plan, &notes);
     selection::check(&plan, objects, &notes);
-    skipped::report(manifests, &plan, surroundings.is_real_platform, &notes);
+    skipped::report(manifests, &plan, planning.is_real_platform, &notes);
     if notes.problems.borrow().is_empty() {
-        let unknown = unknown_programs(&plan, surroundings);
+        let unknown = unknown_programs(&plan, planning);
         notes.problems.replace(unknown);
     }
     // Loading programs is pointless while their input is invalid.
     notes.check()?;
-    plan.container_info = loading::check(&plan, surroundings, &manifests.exclude, &notes);
+    plan.container_info = loading::check(&plan, planning, &manifests.exclude, &notes);
     notes.check()?;
     notes.warnings.borrow_mut().extend(notes.unsupported.borrow().iter().cloned());
     plan.warnings = distinct(notes.warnings.take());
@@ -118,14 +119,14 @@ fn containers(plan: &KubePlan) -> impl Iterator<Item = &PodContainer> {
 }
 
 /// Reports `use` keys that match no workload, container or image.
-fn unknown_programs(plan: &KubePlan, around: &PlanningContext<'_>) -> Vec<Diagnostic> {
+fn unknown_programs(plan: &KubePlan, planning: &PlanningContext<'_>) -> Vec<Diagnostic> {
     let containers = Vec::from_iter(containers(plan));
-    let names = plan.workloads.iter().map(|of| of.name.as_str());
-    let names: Vec<&str> = names.chain(containers.iter().map(|of| of.name.as_str())).collect();
+    let names = plan.workloads.iter().map(|it| it.name.as_str());
+    let names: Vec<&str> = names.chain(containers.iter().map(|it| it.name.as_str())).collect();
     // `patroni: real` refers to containers by the name of their emulator.
-    let emulators = containers.iter().filter(|of| of.implementation.is_real());
-    let emulators = emulators.filter_map(|of| of.emulator);
-    let images = containers.iter().map(|of| of.image.as_str());
+    let emulators = containers.iter().filter(|it| it.implementation.is_real());
+    let emulators = emulators.filter_map(|it| it.emulator);
+    let images = containers.iter().map(|it| it.image.as_str());
     let images: Vec<&str> = images.chain(emulators).collect();
-    program_names::unknown(around.programs, "container", &names, &images)
+    program_names::unknown(planning.programs, "container", &names, &images)
 }

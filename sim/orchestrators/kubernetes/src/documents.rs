@@ -147,9 +147,9 @@ pub fn read_with(
 /// # Errors
 /// Same as [`read`].
 pub fn read_text(file: &str, text: &str) -> Result<ParsedManifests, Diagnostics> {
-    let mut reading = ManifestReader::default();
-    reading.text(file, text);
-    reading.finish()
+    let mut reader = ManifestReader::default();
+    reader.text(file, text);
+    reader.finish()
 }
 
 #[derive(Default)]

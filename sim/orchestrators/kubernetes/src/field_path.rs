@@ -142,9 +142,9 @@ impl<'a> FieldPath<'a> {
     }
 
     /// Records that this field is accepted but ignored, with the reason and location.
-    pub(super) fn note_ignored(&self, why: &str) {
+    pub(super) fn note_ignored(&self, reason: &str) {
         let key = self.path.rsplit('.').next().unwrap_or_default();
-        self.notes.note_ignored(&self.origin(), format!("{key}: {why}"));
+        self.notes.note_ignored(&self.origin(), format!("{key}: {reason}"));
     }
 
     /// Records that this field is skipped, and that this makes runs inconclusive.

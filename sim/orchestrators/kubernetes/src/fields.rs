@@ -57,8 +57,8 @@ pub(super) const fn keys(
     FieldHandling::Object(ObjectFields { name: "", fields, unsupported })
 }
 
-pub(super) const fn key(name: &'static str, here: FieldHandling) -> ApiField {
-    ApiField { name, handling: here, is_read: matches!(here, FieldHandling::Supported) }
+pub(super) const fn key(name: &'static str, handling: FieldHandling) -> ApiField {
+    ApiField { name, handling, is_read: matches!(handling, FieldHandling::Supported) }
 }
 
 /// Strips the `r#` prefix from a raw identifier.
@@ -71,7 +71,7 @@ pub(super) const fn plain(name: &'static str) -> &'static str {
 
 /// A type that a deserialized field can have.
 pub(super) trait FieldType {
-    const HERE: FieldHandling = FieldHandling::Supported;
+    const HANDLING: FieldHandling = FieldHandling::Supported;
 }
 
 impl FieldType for bool {}
@@ -81,13 +81,13 @@ impl FieldType for String {}
 impl<T> FieldType for BTreeMap<String, T> {}
 
 impl<T: FieldType> FieldType for Option<T> {
-    const HERE: FieldHandling = T::HERE;
+    const HANDLING: FieldHandling = T::HANDLING;
 }
 
 impl<T: FieldType> FieldType for Vec<T> {
-    const HERE: FieldHandling = match T::HERE {
+    const HANDLING: FieldHandling = match T::HANDLING {
         FieldHandling::Object(table) => FieldHandling::List(table),
-        here => here,
+        handling => handling,
     };
 }
 
@@ -104,18 +104,18 @@ impl<T: FieldType> FieldType for Vec<T> {
 /// }
 /// ```
 macro_rules! types {
-    (@here $type:ty) => { <$type as $crate::fields::FieldType>::HERE };
-    (@here $($type:ty)? = $here:expr) => { $here };
+    (@handling $type:ty) => { <$type as $crate::fields::FieldType>::HANDLING };
+    (@handling $($type:ty)? = $handling:expr) => { $handling };
     (@is_read) => { false };
     (@is_read $type:ty) => { true };
     ($(
-        $(#[$about:meta])*
+        $(#[$attribute:meta])*
         $object:ident {
-            $($name:ident $(: $type:ty)? $(= $here:expr)?,)*
+            $($name:ident $(: $type:ty)? $(= $handling:expr)?,)*
             $(.. $($unsupported:expr),+)?
         }
     )*) => {$(
-        $(#[$about])*
+        $(#[$attribute])*
         // Fields use the API's exact names, so that each is declared only once.
         #[allow(non_snake_case)]
         #[derive(Debug, Default, serde::Deserialize)]
@@ -131,7 +131,7 @@ macro_rules! types {
                     name: stringify!($object),
                     fields: &[$(ApiField {
                         name: plain(stringify!($name)),
-                        handling: types!(@here $($type)? $(= $here)?),
+                        handling: types!(@handling $($type)? $(= $handling)?),
                         is_read: types!(@is_read $($type)?),
                     }),*],
                     unsupported: &[$($($unsupported),+)?],
@@ -140,7 +140,7 @@ macro_rules! types {
         }
 
         impl $crate::fields::FieldType for $object {
-            const HERE: $crate::fields::FieldHandling =
+            const HANDLING: $crate::fields::FieldHandling =
                 $crate::fields::FieldHandling::Object(Self::TABLE);
         }
     )*};
@@ -189,7 +189,7 @@ fn filter_field(
     };
     match known.handling {
         FieldHandling::Supported => {}
-        FieldHandling::Only(values) if only_these(field, name, node, values) => {}
+        FieldHandling::Only(values) if check_values(field, name, node, values) => {}
         FieldHandling::Only(_) => return false,
         FieldHandling::Ignored(reason) => field.note_ignored(reason),
         FieldHandling::Irrelevant(_) => {}
@@ -208,10 +208,10 @@ fn filter_field(
 
 /// Returns true if the value, or every item of a list, is in `values`. Otherwise reports it as
 /// skipped or invalid.
-fn only_these(field: &FieldPath<'_>, name: &str, node: &YamlNode, values: &[&str]) -> bool {
+fn check_values(field: &FieldPath<'_>, name: &str, node: &YamlNode, values: &[&str]) -> bool {
     if let YamlValue::List(items) = &node.value {
         let mut items = items.iter().enumerate();
-        return items.all(|(index, item)| only_these(&field.item(index), name, item, values));
+        return items.all(|(index, item)| check_values(&field.item(index), name, item, values));
     }
     let text = node.text().unwrap_or("");
     if values.contains(&text) {

@@ -51,8 +51,8 @@ pub(super) fn controller(objects: &[ManifestObject], notes: &PlanningNotes) -> O
     } else {
         format!("apiVersion: v1\nkind: Namespace\nmetadata: {{name: {NAMESPACE}}}\n---\n")
     };
-    let is_good = any && notes.problems.borrow().len() == before;
-    is_good.then(|| namespace + &manifests(&hosts, &routes.unwrap_or_default()))
+    let is_valid = any && notes.problems.borrow().len() == before;
+    is_valid.then(|| namespace + &manifests(&hosts, &routes.unwrap_or_default()))
 }
 
 fn annotations(object: &ManifestObject, notes: &PlanningNotes) {
@@ -86,9 +86,9 @@ fn rules(
             "" => "_",
             host => host,
         };
-        let is_letter = |c: char| c.is_ascii_alphanumeric() || "*.-_".contains(c);
+        let is_allowed = |c: char| c.is_ascii_alphanumeric() || "*.-_".contains(c);
         let has_inner_star = host.strip_prefix("*.").unwrap_or(host).contains('*');
-        if !host.chars().all(is_letter) || has_inner_star || host.parse::<IpAddr>().is_ok() {
+        if !host.chars().all(is_allowed) || has_inner_star || host.parse::<IpAddr>().is_ok() {
             field.key("host").report_error("is not a host name");
             continue;
         }
@@ -144,18 +144,18 @@ fn target(
     object: &ManifestObject,
     objects: &[ManifestObject],
 ) -> Option<String> {
-    let Some(wanted) = &backend.service else {
+    let Some(reference) = &backend.service else {
         field.report_error("must specify a service");
         return None;
     };
     let field = field.key("service");
-    let Some(service) = documents::service(objects, &object.namespace, &wanted.name) else {
-        let message = format!("there is no Service `{}` in this namespace", wanted.name);
+    let Some(service) = documents::service(objects, &object.namespace, &reference.name) else {
+        let message = format!("there is no Service `{}` in this namespace", reference.name);
         field.key("name").report_error(message);
         return None;
     };
-    let number = match wanted.port.name.as_str() {
-        "" => wanted.port.number,
+    let number = match reference.port.name.as_str() {
+        "" => reference.port.number,
         name => {
             let port = service.ports.iter().find(|port| port.name == name);
             port.map(|port| port.port)
@@ -165,7 +165,7 @@ fn target(
         field.key("port").report_error("the Service has no such port");
         return None;
     };
-    let (name, namespace) = (&wanted.name, &object.namespace);
+    let (name, namespace) = (&reference.name, &object.namespace);
     Some(format!("{name}.{namespace}.svc.cluster.local:{number}"))
 }
 

@@ -96,8 +96,8 @@ pub(super) fn find_file(path: &str) -> Option<String> {
 }
 
 /// Reads all objects that a kustomization lists or generates.
-pub(super) fn read(file: &str, reading: &mut ManifestReader) {
-    let mut trial = reading.empty();
+pub(super) fn read(file: &str, reader: &mut ManifestReader) {
+    let mut trial = reader.empty();
     descend(file, None, &[], &mut trial);
     let errors = trial.notes.problems.take();
     // kustomize rejects unknown keys too, but suggests no correction.
@@ -105,9 +105,9 @@ pub(super) fn read(file: &str, reading: &mut ManifestReader) {
         && !errors.iter().any(|error| error.message.contains("unknown key"))
         && let Some(program) = build::find_program()
     {
-        return build::read(file, program, reading);
+        return build::read(file, program, reader);
     }
-    descend(file, None, &[], reading);
+    descend(file, None, &[], reader);
 }
 
 /// Reads a kustomization. `parents` are the canonical paths of those that include it.
@@ -115,32 +115,32 @@ fn descend(
     file: &str,
     namespace: Option<String>,
     parents: &[PathBuf],
-    reading: &mut ManifestReader,
+    reader: &mut ManifestReader,
 ) {
-    let Some(text) = reading.read_text(file) else { return };
+    let Some(text) = reader.read_text(file) else { return };
     let mut problems = FileProblems::new(file);
     let root = problems.take(squall_yaml::parse(file, &text));
-    let root = root.filter(|root| reading.charge(file, |budget| budget.charge_tree(root)));
+    let root = root.filter(|root| reader.charge(file, |budget| budget.charge_tree(root)));
     if root.as_ref().is_some_and(|root| root.value == YamlValue::Null) {
         problems.add(0, "the file is empty");
     }
     let read = root.and_then(|root| problems.read::<KustomizationFile>(&root));
-    if let Err(Diagnostics(wrong)) = problems.finish(Some(())) {
-        reading.notes.problems.borrow_mut().extend(wrong);
+    if let Err(Diagnostics(errors)) = problems.finish(Some(())) {
+        reader.notes.problems.borrow_mut().extend(errors);
     }
-    let Some(own) = read else { return };
+    let Some(parsed) = read else { return };
     let mut kustomization = Kustomization {
         file: file.into(),
         directory: BaseDirectory::from_file(file),
-        namespace: namespace.or(own.namespace),
+        namespace: namespace.or(parsed.namespace),
         chain: [parents, &[canonical(file)]].concat(),
-        reading,
+        reader,
     };
-    own.resources.iter().for_each(|path| kustomization.resource(path));
-    for one in own.config_map_generator {
+    parsed.resources.iter().for_each(|path| kustomization.resource(path));
+    for one in parsed.config_map_generator {
         kustomization.generate("configMapGenerator", "ConfigMap", "data", one);
     }
-    for one in own.secret_generator {
+    for one in parsed.secret_generator {
         kustomization.generate("secretGenerator", "Secret", "stringData", one);
     }
 }
@@ -156,18 +156,18 @@ struct Kustomization<'r> {
     namespace: Option<String>,
     /// The canonical paths of the enclosing kustomizations and of this one.
     chain: Vec<PathBuf>,
-    reading: &'r mut ManifestReader,
+    reader: &'r mut ManifestReader,
 }
 
 impl Kustomization<'_> {
     fn problem(&mut self, line: u32, message: impl Into<String>, help: &str) {
         let origin = Origin::new(self.file.clone(), line);
-        self.reading.notes.report_error(&origin, message, help);
+        self.reader.notes.report_error(&origin, message, help);
     }
 
     fn resource(&mut self, item: &Located<String>) {
         let path = &item.value;
-        if !self.reading.charge(&self.file, |budget| budget.charge_file(path)) {
+        if !self.reader.charge(&self.file, |budget| budget.charge_file(path)) {
             return;
         }
         if path.contains("://") || path.starts_with("github.com/") {
@@ -190,14 +190,14 @@ impl Kustomization<'_> {
                 let message = format!("resources: {inner}: kustomizations are nested too deeply");
                 return self.problem(item.line, message, "");
             }
-            return descend(&inner, self.namespace.clone(), &self.chain, self.reading);
+            return descend(&inner, self.namespace.clone(), &self.chain, self.reader);
         }
         if !Path::new(&shown).exists() {
             let message = format!("resources: {shown}: no such file");
             return self.problem(item.line, message, "");
         }
-        self.reading.within(self.namespace.clone(), |reading| {
-            reading.file(&shown);
+        self.reader.within(self.namespace.clone(), |reader| {
+            reader.file(&shown);
         });
     }
 }

@@ -52,7 +52,7 @@ fn has_label_syntax(label: &str) -> bool {
 pub(super) fn qualified(key: &str) -> Option<String> {
     let (domain, name) =
         key.split_once('/').map_or((None, key), |(domain, name)| (Some(domain), name));
-    let is_good = is_label_value(name)
+    let is_valid = is_label_value(name)
         && !name.is_empty()
         && domain.is_none_or(|domain| subdomain(domain).is_none());
     let message = || {
@@ -60,7 +60,7 @@ pub(super) fn qualified(key: &str) -> Option<String> {
             "invalid key `{key}`: expected a name such as `app` or `example.com/app`, with at most {LABEL_MAX} letters, digits, `-`, `_` and `.`"
         )
     };
-    (!is_good).then(message)
+    (!is_valid).then(message)
 }
 
 /// Returns an error message unless `value` is a valid label value.
@@ -75,36 +75,36 @@ pub(super) fn label_value(value: &str) -> Option<String> {
 
 /// Returns an error message unless `name` is an RFC 1123 subdomain.
 pub(super) fn subdomain(name: &str) -> Option<String> {
-    let is_good = name.len() <= SUBDOMAIN_MAX && name.split('.').all(has_label_syntax);
+    let is_valid = name.len() <= SUBDOMAIN_MAX && name.split('.').all(has_label_syntax);
     let message = || {
         format!("`{name}` is not an RFC 1123 subdomain: use lowercase letters, digits, `-` and `.`")
     };
-    (!is_good).then(message)
+    (!is_valid).then(message)
 }
 
 /// Returns an error message unless `name` is a valid port name (RFC 6335).
 pub(super) fn port(name: &str) -> Option<String> {
     const PORT_NAME_MAX: usize = 15;
     let has_letter = name.contains(|c: char| c.is_ascii_lowercase());
-    let is_good =
+    let is_valid =
         name.len() <= PORT_NAME_MAX && has_label_syntax(name) && has_letter && !name.contains("--");
     let message = || {
         format!(
             "invalid port name `{name}`: use at most {PORT_NAME_MAX} lowercase letters, digits and single `-`, with at least one letter"
         )
     };
-    (!is_good).then(message)
+    (!is_valid).then(message)
 }
 
 /// Returns an error message unless `key` is a valid ConfigMap or Secret key, which can become a
 /// file name.
 pub(super) fn file_key(key: &str) -> Option<String> {
-    let is_good = !key.is_empty()
+    let is_valid = !key.is_empty()
         && key.len() <= SUBDOMAIN_MAX
         && !key.starts_with("..")
         && key != "."
         && key.chars().all(is_inner);
-    (!is_good).then(|| format!("invalid key `{key}`: use letters, digits, `-`, `_` and `.`"))
+    (!is_valid).then(|| format!("invalid key `{key}`: use letters, digits, `-`, `_` and `.`"))
 }
 
 /// Returns true if `text` is empty, or consists of alphanumerics, `-`, `_` and `.` and starts and

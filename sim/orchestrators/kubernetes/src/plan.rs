@@ -320,7 +320,7 @@ pub struct PodContainer {
     /// The command line from the manifest, with scripts inlined.
     pub command: String,
     /// Whether the image's entrypoint script renders nginx configuration templates.
-    pub fills_templates: bool,
+    pub renders_templates: bool,
     /// Service discovery variables, then the manifest's variables in order. A later entry overrides
     /// an earlier one of the same name, and values may reference earlier entries as `$(VAR)`.
     pub env: Vec<(String, EnvValue)>,

@@ -26,7 +26,7 @@ struct Type {
     name: &'static str,
     denies_unknown_fields: bool,
     /// Cross-field rules (`one`, `order`, `when`), each split into tokens.
-    between: Vec<Vec<&'static str>>,
+    cross_field: Vec<Vec<&'static str>>,
     fields: Vec<Field>,
 }
 
@@ -49,14 +49,16 @@ impl Type {
                 types.push(Self {
                     name,
                     denies_unknown_fields: false,
-                    between: Vec::new(),
+                    cross_field: Vec::new(),
                     fields: Vec::new(),
                 });
                 continue;
             };
             match name {
                 "only" => last.denies_unknown_fields = true,
-                "one" | "order" | "when" => last.between.push(line.split_whitespace().collect()),
+                "one" | "order" | "when" => {
+                    last.cross_field.push(line.split_whitespace().collect())
+                }
                 name => last.fields.push(Field {
                     name: name.trim_end_matches('!'),
                     is_required: name.ends_with('!'),
@@ -80,7 +82,7 @@ impl Type {
                 None => {}
             }
         }
-        self.between.iter().for_each(|words| between(words, field));
+        self.cross_field.iter().for_each(|words| cross_field(words, field));
         if !self.denies_unknown_fields {
             return;
         }
@@ -93,9 +95,9 @@ impl Type {
 }
 
 /// Checks one cross-field rule on an object.
-fn between(words: &[&str], field: &FieldPath<'_>) {
+fn cross_field(words: &[&str], field: &FieldPath<'_>) {
     // `FIELD`, or `FIELD=VALUE`
-    let is_so = |what: &str| {
+    let is_set = |what: &str| {
         let (name, wanted) = what.split_once('=').unwrap_or((what, ""));
         let found = field.key(name).node().filter(|node| !is_empty(node));
         found.is_some_and(|node| wanted.is_empty() || node.text() == Some(wanted))
@@ -104,16 +106,16 @@ fn between(words: &[&str], field: &FieldPath<'_>) {
     let number = |name: &str| field.key(name).text()?.parse::<i64>().ok();
     match words {
         ["one", names @ ..] => {
-            let there: Vec<&&str> = names.iter().filter(|name| is_so(name)).collect();
-            if let [first, second, ..] = there[..] {
+            let present: Vec<&&str> = names.iter().filter(|name| is_set(name)).collect();
+            if let [first, second, ..] = present[..] {
                 let message = format!("this field conflicts with `{first}`: specify only one");
                 field.key(second).report_error(message);
             }
         }
-        ["order", least, most] if number(most).is_some_and(|most| number(least) > Some(most)) => {
-            field.key(least).report_error(format!("must not be greater than `{most}`"));
+        ["order", min, max] if number(max).is_some_and(|max| number(min) > Some(max)) => {
+            field.key(min).report_error(format!("must not be greater than `{max}`"));
         }
-        ["when", condition, "need", other] if is_so(condition) && !is_so(other) => {
+        ["when", condition, "need", other] if is_set(condition) && !is_set(other) => {
             match other.split_once('=') {
                 Some((name, value)) => {
                     named(condition).report_error(format!("requires `{name}: {value}`"));
@@ -121,7 +123,7 @@ fn between(words: &[&str], field: &FieldPath<'_>) {
                 None => field.key(other).report_error(format!("is required with `{condition}`")),
             }
         }
-        ["when", condition, "never", other] if is_so(condition) && is_so(other) => {
+        ["when", condition, "never", other] if is_set(condition) && is_set(other) => {
             named(other).report_error(format!("is not allowed with `{condition}`"));
         }
         _ => {}
@@ -180,12 +182,12 @@ impl ApiRules {
             }
         } else if rule.contains('|') {
             let text = node.text().unwrap_or_default();
-            if !rule.split('|').any(|good| good == text) {
+            if !rule.split('|').any(|allowed| allowed == text) {
                 let help = format!("expected one of {}", rule.replace('|', ", "));
                 field.report_error_with(format!("invalid value `{text}`"), help);
             }
-        } else if let Some((least, most)) = rule.split_once("..") {
-            number(field, least.parse().ok(), most.parse().ok());
+        } else if let Some((min, max)) = rule.split_once("..") {
+            number(field, min.parse().ok(), max.parse().ok());
         } else if rule.starts_with(|c: char| c.is_ascii_uppercase()) {
             match node.value {
                 YamlValue::Map(_) => self.object(rule, field),
@@ -203,18 +205,18 @@ fn expected(what: &str, field: &FieldPath<'_>) {
     }
 }
 
-fn number(field: &FieldPath<'_>, least: Option<i64>, most: Option<i64>) {
+fn number(field: &FieldPath<'_>, min: Option<i64>, max: Option<i64>) {
     let number = match field.node().map(|node| &node.value) {
         Some(YamlValue::Number(text)) => text.parse::<i64>().ok(),
         _ => None,
     };
-    match (number, least, most) {
+    match (number, min, max) {
         (None, ..) => expected("a whole number", field),
-        (Some(number), Some(least), _) if number < least => {
-            field.report_error(format!("invalid value {number}: must be at least {least}"));
+        (Some(number), Some(min), _) if number < min => {
+            field.report_error(format!("invalid value {number}: must be at least {min}"));
         }
-        (Some(number), _, Some(most)) if number > most => {
-            field.report_error(format!("invalid value {number}: must be at most {most}"));
+        (Some(number), _, Some(max)) if number > max => {
+            field.report_error(format!("invalid value {number}: must be at most {max}"));
         }
         _ => {}
     }
@@ -223,7 +225,7 @@ fn number(field: &FieldPath<'_>, least: Option<i64>, most: Option<i64>) {
 /// Checks a value against a keyword rule such as `bool` or `quantity`.
 fn check_keyword(rule: &str, field: &FieldPath<'_>, node: &YamlNode) {
     let text = node.text().unwrap_or_default();
-    let refused = match rule {
+    let error = match rule {
         "any" => None,
         "number" => return number(field, None, None),
         "bool" if matches!(node.value, YamlValue::Bool(_)) => None,
@@ -258,24 +260,25 @@ fn check_keyword(rule: &str, field: &FieldPath<'_>, node: &YamlNode) {
         }
         "share" => {
             let percent = text.strip_suffix('%').and_then(|percent| percent.parse::<u32>().ok());
-            let is_more = percent.is_some_and(|percent| percent > 100);
-            is_more.then(|| format!("{text} is greater than 100%"))
+            let is_too_large = percent.is_some_and(|percent| percent > 100);
+            is_too_large.then(|| format!("{text} is greater than 100%"))
         }
         "absolute" => {
             (!text.starts_with('/')).then(|| format!("`{text}` must be an absolute path"))
         }
         "relative" => {
-            let leaves = text.starts_with('/') || text.split('/').any(|part| part == "..");
-            leaves.then(|| format!("`{text}` must be a relative path without `..`"))
+            let escapes = text.starts_with('/') || text.split('/').any(|part| part == "..");
+            escapes.then(|| format!("`{text}` must be a relative path without `..`"))
         }
         "cron-name" => {
-            const MOST: usize = 52; // Job names append 11 characters
-            (text.len() > MOST).then(|| format!("`{text}` is longer than {MOST} characters"))
+            const NAME_MAX: usize = 52; // Job names append 11 characters
+            (text.len() > NAME_MAX)
+                .then(|| format!("`{text}` is longer than {NAME_MAX} characters"))
         }
         "no-colon" => text.contains(':').then(|| format!("`{text}` must not contain `:`")),
         other => unreachable!("unknown keyword in rules.txt: `{other}`"),
     };
-    refused.inspect(|message| field.report_error(message));
+    error.inspect(|message| field.report_error(message));
 }
 
 /// Checks one entry of a mapping against a keyword rule such as `labels`.

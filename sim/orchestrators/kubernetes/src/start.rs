@@ -48,7 +48,7 @@ impl PodContainer {
         if self.deployed.is_none() {
             images::bitnami::translate(&self.image, &mut env, &mut args);
         }
-        if self.fills_templates {
+        if self.renders_templates {
             images::render_templates(&mut files, &env);
         }
         let directories = self.mounts.iter().map(|mount| mount.directory.clone());
@@ -61,7 +61,7 @@ impl PodContainer {
         };
         let deployed = self.deployed.as_ref();
         let subdomain = pod.subdomain.as_ref().filter(|name| !name.is_empty());
-        let launch = ProcessSpec {
+        let spec = ProcessSpec {
             image: deployed.map(|deployed| deployed.files.clone()),
             working_dir: match deployed {
                 Some(deployed) => Some(deployed.working_dir.clone()),
@@ -90,12 +90,12 @@ impl PodContainer {
             cpu_limit_millis: self.cpu_limit.map(|cores| (cores * 1e3).round() as u64),
             ..ProcessSpec::default()
         };
-        let loaded = self.load.load(&launch).map_err(|Diagnostics(list)| {
+        let loaded = self.load.load(&spec).map_err(|Diagnostics(list)| {
             let name = format!("container {}", self.name);
             let list = list.into_iter();
             Diagnostics(list.map(|one| with_default_origin(one, &self.origin, &name)).collect())
         })?;
-        Ok((launch, loaded))
+        Ok((spec, loaded))
     }
 
     fn service_account_files(&self) -> impl Iterator<Item = (String, MountedFile)> {

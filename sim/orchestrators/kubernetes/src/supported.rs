@@ -27,15 +27,17 @@ pub fn supported() -> Vec<(String, String)> {
     for table in SHARED {
         table.fields.iter().for_each(|field| add(table.name, field, &mut rows));
     }
-    let refused = UNSUPPORTED_KINDS.iter();
-    rows.extend(refused.map(|(kind, help)| ((*kind).to_owned(), format!("unsupported: {help}"))));
+    let unsupported = UNSUPPORTED_KINDS.iter();
+    rows.extend(
+        unsupported.map(|(kind, help)| ((*kind).to_owned(), format!("unsupported: {help}"))),
+    );
     rows
 }
 
 fn add(object: &str, field: &ApiField, rows: &mut Vec<(String, String)>) {
     let is_list = matches!(field.handling, FieldHandling::List(_));
     let path = format!("{object}.{}{}", field.name, if is_list { "[]" } else { "" });
-    let here = match field.handling {
+    let support = match field.handling {
         FieldHandling::Supported => "supported".to_owned(),
         FieldHandling::Only(values) => format!("only {}", values.join(", ")),
         FieldHandling::Ignored(reason) | FieldHandling::Irrelevant(reason) => {
@@ -49,5 +51,5 @@ fn add(object: &str, field: &ApiField, rows: &mut Vec<(String, String)>) {
             format!("see {}", table.name)
         }
     };
-    rows.push((path, here));
+    rows.push((path, support));
 }

@@ -218,8 +218,8 @@ pub(super) fn permits_creating_secrets(object: &ManifestObject) -> bool {
 /// Returns true if an entry of a scenario's `exclude` matches `reference`, which is `KIND/NAME`.
 pub fn matches_object(pattern: &str, reference: &str) -> bool {
     let both = pattern.split_once('/').zip(reference.split_once('/'));
-    both.is_some_and(|((kind, name), (own_kind, own_name))| {
-        kind.eq_ignore_ascii_case(own_kind) && (name == "*" || name == own_name)
+    both.is_some_and(|((kind, name), (object_kind, object_name))| {
+        kind.eq_ignore_ascii_case(object_kind) && (name == "*" || name == object_name)
     })
 }
 

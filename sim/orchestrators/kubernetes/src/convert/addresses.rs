@@ -37,8 +37,8 @@ impl AssignedAddresses {
         if !RANGE.contains(&address) || ends.contains(&address) {
             return Err(format!("the cluster IP {address} is not in the service range {RANGE}"));
         }
-        if let Some((_, who)) = TAKEN.iter().find(|(taken, _)| *taken == address) {
-            return Err(format!("the cluster IP {address} is reserved for {who}"));
+        if let Some((_, owner)) = TAKEN.iter().find(|(taken, _)| *taken == address) {
+            return Err(format!("the cluster IP {address} is reserved for {owner}"));
         }
         match self.addresses.insert(address, origin.clone()) {
             None => Ok(address),

@@ -22,8 +22,8 @@ pub(super) fn container(
     image: &str,
     resolution: Option<&Resolution>,
     field: &FieldPath<'_>,
-    disks: &PodVolumes<'_>,
-    seen: &PodContext<'_>,
+    volumes: &PodVolumes<'_>,
+    pod: &PodContext<'_>,
 ) -> Option<PodContainer> {
     names::label(&container.name, &field.key("name"));
     if image.is_empty() {
@@ -31,19 +31,20 @@ pub(super) fn container(
         return None;
     }
     let ports = ports(container, field);
-    let (mounted, mounts) = disks.mounts(container, field);
+    let (mounted, mounts) = volumes.mounts(container, field);
     let file = |path: &str| match mounted.get(path)? {
         FileValue::Text(file) => Some(file.content.to_string()),
         FileValue::Field(_) => None,
     };
-    let role = resolution::report(container, resolution, field, seen).cloned();
+    let resolved = resolution::report(container, resolution, field, pod).cloned();
     let covered = covered(container, &mounted);
-    let own = probes::ProbeContext { ports: &ports, file: &file, role: role.as_ref(), seen };
+    let probe_context =
+        probes::ProbeContext { ports: &ports, file: &file, resolved: resolved.as_ref(), pod };
     // Probes of a skipped container would always fail.
-    let is_run = role.as_ref().is_none_or(|role| !role.implementation.is_skipped());
-    let probe = |name, probe: &Option<api::Probe>, once| {
+    let is_run = resolved.as_ref().is_none_or(|resolved| !resolved.implementation.is_skipped());
+    let probe = |name, probe: &Option<api::Probe>, needs_one_success| {
         let probe = probe.as_ref().filter(|_| is_run);
-        let mut probe = probes::probe(probe?, once, &field.key(name), &own)?;
+        let mut probe = probes::probe(probe?, needs_one_success, &field.key(name), &probe_context)?;
         if let ProbeCheck::Exec(command) = &mut probe.check {
             expand_static(command, container);
         }
@@ -54,11 +55,11 @@ pub(super) fn container(
     let liveness = probe("livenessProbe", &container.livenessProbe, true);
     let lifecycle = field.key("lifecycle");
     let hook = |name, handler: &Option<api::LifecycleHandler>| {
-        probes::hook(handler.as_ref()?, &lifecycle.key(name), &own)
+        probes::hook(handler.as_ref()?, &lifecycle.key(name), &probe_context)
     };
     let pre_stop = hook("preStop", &container.lifecycle.preStop);
     let post_start = hook("postStart", &container.lifecycle.postStart);
-    let mut env = env::env(container, field, seen);
+    let mut env = env::env(container, field, pod);
     for name in images::bitnami::ignored_variables(image, env.iter().map(|(name, _)| name)) {
         field.key("env").note_ignored(name);
     }
@@ -67,57 +68,57 @@ pub(super) fn container(
     let limit = |name| values::quantity(&container.resources.limits, name);
     let cpu_limit = limit("cpu").map(ResourceQuantity::cores);
     let memory_limit_bytes = limit("memory").map(ResourceQuantity::whole);
-    let role = role?;
+    let resolved = resolved?;
     let is_replica = container.env.iter().any(|variable| {
         let value = variable.value.as_deref().unwrap_or_default();
         images::bitnami::configures_replica(image, &variable.name, value)
     });
     let has_image =
-        role.implementation.local_image().is_some() || seen.around.surroundings.is_real_platform;
+        resolved.implementation.local_image().is_some() || pod.context.planning.is_real_platform;
     if is_replica && container.command.is_empty() && !has_image {
         let message = "the image's entrypoint configures replication, which is not simulated";
         field
             .key("env")
             .report_unmodeled(message, "provide the image, and select no substitute in `use`");
     }
-    if memory_limit_bytes.is_some() && !role.implementation.is_real() {
+    if memory_limit_bytes.is_some() && !resolved.implementation.is_real() {
         let field = field.at("resources.limits.memory");
         field.note_ignored("memory limits apply only to real programs");
     }
-    let mut args = role.args;
-    if role.implementation.is_real() {
+    let mut args = resolved.args;
+    if resolved.implementation.is_real() {
         env.splice(0..0, env::api_server_variables());
     }
     let mut deployed = None;
-    if let Some(local) = role.implementation.local_image() {
+    if let Some(local) = resolved.implementation.local_image() {
         let (settings, command, image_env) = local_image::container(container, local, field)?;
         (deployed, args) = (Some(settings), command);
         env.splice(0..0, image_env);
     }
-    let mut access = guest::access(container, deployed.as_ref(), disks, field, seen);
-    if role.implementation.is_real() {
-        access.mounted_account = guest::mounted_account(container, seen);
+    let mut access = guest::access(container, deployed.as_ref(), volumes, field, pod);
+    if resolved.implementation.is_real() {
+        access.mounted_account = guest::mounted_account(container, pod);
     }
     // `$(VAR)` is expanded only in the manifest, not in the text of a script.
-    if role.has_inlined_script {
+    if resolved.has_inlined_script {
         args = expand::escape_script(args);
     }
     let mut files = if has_image {
         VolumeFiles::new()
     } else {
-        image_files(container, role.image, &role.implementation, field, &covered)?
+        image_files(container, resolved.image, &resolved.implementation, field, &covered)?
     };
     files.extend(mounted);
     Some(PodContainer {
         name: container.name.clone(),
         origin: field.origin(),
         image: image.to_owned(),
-        implementation: role.implementation,
-        emulator: role.emulator,
-        is_skipped_job: role.is_skipped_job,
+        implementation: resolved.implementation,
+        emulator: resolved.emulator,
+        is_skipped_job: resolved.is_skipped_job,
         args,
-        command: role.command.clone(),
-        fills_templates: role.renders_templates,
+        command: resolved.command.clone(),
+        renders_templates: resolved.renders_templates,
         env,
         files,
         covered,
@@ -131,14 +132,14 @@ pub(super) fn container(
         pre_stop,
         post_start,
         sidecar: container.restartPolicy.is_some(),
-        load: role.load,
-        settings: role.settings,
+        load: resolved.load,
+        settings: resolved.settings,
         access,
         deployed,
         // The rest is filled in once all workloads are converted.
         topology: Arc::new(ServiceTopology {
             base: image.to_owned(),
-            commands: vec![role.command],
+            commands: vec![resolved.command],
             ..ServiceTopology::default()
         }),
     })
@@ -163,10 +164,10 @@ fn check_memory(container: &api::Container, field: &FieldPath<'_>) {
 /// Rejects resource requests that exceed their limits.
 fn check_requests(container: &api::Container, field: &FieldPath<'_>) {
     let requests = field.at("resources.requests");
-    let api::ResourceRequirements { requests: wanted, limits } = &container.resources;
-    for name in wanted.keys() {
+    let api::ResourceRequirements { requests: requested, limits } = &container.resources;
+    for name in requested.keys() {
         let limit = values::quantity(limits, name);
-        if limit.is_some_and(|limit| values::quantity(wanted, name) > Some(limit)) {
+        if limit.is_some_and(|limit| values::quantity(requested, name) > Some(limit)) {
             requests.key(name).report_error("exceeds its limit");
         }
     }

@@ -22,11 +22,11 @@ use crate::quantity::ResourceQuantity;
 pub(super) fn env(
     container: &Container,
     field: &FieldPath<'_>,
-    seen: &PodContext<'_>,
+    pod: &PodContext<'_>,
 ) -> Vec<(String, EnvValue)> {
     let mut env: Vec<(String, EnvValue)> = Vec::new();
-    if seen.spec.enableServiceLinks.unwrap_or(true) {
-        let services = service_link_variables(seen.around.services, seen.namespace).into_iter();
+    if pod.spec.enableServiceLinks.unwrap_or(true) {
+        let services = service_link_variables(pod.context.services, pod.namespace).into_iter();
         env.extend(services.map(|(name, value)| (name, EnvValue::Literal(value))));
     }
     for (field, from) in field.each("envFrom", &container.envFrom) {
@@ -38,7 +38,7 @@ pub(super) fn env(
                 continue;
             }
         };
-        let found = seen.source(kind, &source.name, source.optional, &field);
+        let found = pod.source(kind, &source.name, source.optional, &field);
         for (key, text) in found.iter().flat_map(|source| &source.entries) {
             let name = format!("{}{key}", from.prefix);
             env.push((name, EnvValue::Literal(text.to_string())));
@@ -56,7 +56,7 @@ pub(super) fn env(
                 None
             }
             (text, None) => Some(EnvValue::Text(text.clone().unwrap_or_default())),
-            (None, Some(from)) => value_from(from, &field.key("valueFrom"), seen),
+            (None, Some(from)) => value_from(from, &field.key("valueFrom"), pod),
         };
         env.extend(value.map(|value| (name.clone(), value)));
     }
@@ -127,9 +127,9 @@ fn upper(name: &str) -> String {
 fn value_from(
     from: &EnvVarSource,
     field: &FieldPath<'_>,
-    seen: &PodContext<'_>,
+    pod: &PodContext<'_>,
 ) -> Option<EnvValue> {
-    let (kind, wanted, field) = match (
+    let (kind, selector, field) = match (
         &from.configMapKeyRef,
         &from.secretKeyRef,
         &from.fieldRef,
@@ -142,10 +142,10 @@ fn value_from(
             (ConfigSourceKind::Secret, secret, field.key("secretKeyRef"))
         }
         (None, None, Some(selector), None) => {
-            return pod_field(selector, &field.key("fieldRef"), seen, false);
+            return pod_field(selector, &field.key("fieldRef"), pod, false);
         }
         (None, None, None, Some(selector)) => {
-            return limit(selector, &field.key("resourceFieldRef"), seen);
+            return limit(selector, &field.key("resourceFieldRef"), pod);
         }
         _ => {
             let message = "expected exactly one of configMapKeyRef, secretKeyRef, fieldRef and resourceFieldRef";
@@ -153,8 +153,8 @@ fn value_from(
             return None;
         }
     };
-    let source = seen.source(kind, &wanted.name, wanted.optional, &field)?;
-    let text = source.entry(&wanted.key, wanted.optional, &field)?;
+    let source = pod.source(kind, &selector.name, selector.optional, &field)?;
+    let text = source.entry(&selector.key, selector.optional, &field)?;
     Some(EnvValue::Literal(text.to_string()))
 }
 
@@ -162,27 +162,27 @@ fn value_from(
 pub(super) fn pod_field(
     selector: &ObjectFieldSelector,
     field: &FieldPath<'_>,
-    seen: &PodContext<'_>,
+    pod: &PodContext<'_>,
     file: bool,
 ) -> Option<EnvValue> {
     let path = selector.fieldPath.as_str();
     let key = path.split_once("['").and_then(|(_, key)| key.strip_suffix("']"));
-    let of = path.split("['").next().filter(|_| key.is_some());
-    let read: fn(&PodIdentity, &str) -> String = match (path, of) {
-        ("metadata.name", _) => |pod, _| pod.name.clone(),
-        ("metadata.namespace", _) => |pod, _| pod.namespace.clone(),
-        ("metadata.uid", _) => |pod, _| pod.uid.clone(),
-        ("metadata.labels", _) if file => |pod, _| lines(&pod.labels),
-        ("metadata.annotations", _) if file => |pod, _| lines(&pod.annotations),
-        ("spec.nodeName", _) if !file => |pod, _| pod.node.clone(),
+    let map_name = path.split("['").next().filter(|_| key.is_some());
+    let read: fn(&PodIdentity, &str) -> String = match (path, map_name) {
+        ("metadata.name", _) => |it, _| it.name.clone(),
+        ("metadata.namespace", _) => |it, _| it.namespace.clone(),
+        ("metadata.uid", _) => |it, _| it.uid.clone(),
+        ("metadata.labels", _) if file => |it, _| lines(&it.labels),
+        ("metadata.annotations", _) if file => |it, _| lines(&it.annotations),
+        ("spec.nodeName", _) if !file => |it, _| it.node.clone(),
         ("spec.serviceAccountName", _) if !file => {
-            return Some(EnvValue::Literal(seen.service_account().name));
+            return Some(EnvValue::Literal(pod.service_account().name));
         }
-        ("status.podIP" | "status.podIPs", _) if !file => |pod, _| pod.address.to_string(),
-        ("status.hostIP" | "status.hostIPs", _) if !file => |pod, _| pod.node_address.to_string(),
-        (_, Some("metadata.labels")) => |pod, key| pod.labels.get(key).cloned().unwrap_or_default(),
+        ("status.podIP" | "status.podIPs", _) if !file => |it, _| it.address.to_string(),
+        ("status.hostIP" | "status.hostIPs", _) if !file => |it, _| it.node_address.to_string(),
+        (_, Some("metadata.labels")) => |it, key| it.labels.get(key).cloned().unwrap_or_default(),
         (_, Some("metadata.annotations")) => {
-            |pod, key| pod.annotations.get(key).cloned().unwrap_or_default()
+            |it, key| it.annotations.get(key).cloned().unwrap_or_default()
         }
         _ => {
             let message = format!("unsupported downward API field `{path}`");
@@ -203,7 +203,7 @@ fn lines(map: &BTreeMap<String, String>) -> String {
 pub(super) fn limit(
     selector: &ResourceFieldSelector,
     field: &FieldPath<'_>,
-    seen: &PodContext<'_>,
+    pod: &PodContext<'_>,
 ) -> Option<EnvValue> {
     let resource = &selector.resource;
     let Some((bound @ ("limits" | "requests"), name @ ("cpu" | "memory" | "ephemeral-storage"))) =
@@ -214,7 +214,7 @@ pub(super) fn limit(
         field.key("resource").report_error_with(message, help);
         return None;
     };
-    let Some(container) = seen.container(&selector.containerName) else {
+    let Some(container) = pod.container(&selector.containerName) else {
         field.key("containerName").report_error("must name a container of the pod");
         return None;
     };

@@ -24,7 +24,7 @@ const NAME_SERVER: &str = "kube-dns.kube-system.svc.cluster.local";
 /// Reports program load errors and unresolvable names. Returns each container's implementation.
 pub(super) fn check(
     plan: &KubePlan,
-    around: &PlanningContext<'_>,
+    planning: &PlanningContext<'_>,
     excluded: &[String],
     notes: &PlanningNotes,
 ) -> Vec<ContainerInfo> {
@@ -41,15 +41,19 @@ pub(super) fn check(
             let mut ports = BTreeSet::new();
             let mut all_known = true;
             for container in template.all_containers() {
-                let (launch, facts) = match container.start(&pod) {
-                    Ok((launch, loaded)) => {
-                        let facts = loaded.info;
-                        check_facts(plan, workload, container, &pod, &facts, notes);
-                        let (files, knows) = (&launch.files, around.check_command);
-                        let ignored =
-                            images::ignored_settings(&facts, files, &container.origin, knows);
+                let (spec, info) = match container.start(&pod) {
+                    Ok((spec, loaded)) => {
+                        let info = loaded.info;
+                        check_program_info(plan, workload, container, &pod, &info, notes);
+                        let (files, check_command) = (&spec.files, planning.check_command);
+                        let ignored = images::ignored_settings(
+                            &info,
+                            files,
+                            &container.origin,
+                            check_command,
+                        );
                         notes.ignored.borrow_mut().extend(ignored);
-                        (launch, facts)
+                        (spec, info)
                     }
                     Err(Diagnostics(problems)) => {
                         notes.problems.borrow_mut().extend(problems);
@@ -59,8 +63,8 @@ pub(super) fn check(
                 let mains = &template.containers;
                 if container.sidecar || mains.iter().any(|main| main.name == container.name) {
                     // A program that reports no listen addresses may listen on any port.
-                    all_known &= !facts.listens.is_empty();
-                    let open = facts.listens.iter().map(|(address, _)| address);
+                    all_known &= !info.listens.is_empty();
+                    let open = info.listens.iter().map(|(address, _)| address);
                     let open = open.filter(|address| !address.ip().is_loopback());
                     ports.extend(open.map(|address| address.port()));
                 }
@@ -69,12 +73,12 @@ pub(super) fn check(
                     workload if count == 1 => workload.clone(),
                     workload => format!("{workload}/{}", container.name),
                 };
-                let of = (name, Some(container.image.clone()));
+                let identity = (name, Some(container.image.clone()));
                 all.push(container.implementation.container_info(
-                    of,
+                    identity,
                     container.is_skipped_job,
-                    &launch,
-                    &facts,
+                    &spec,
+                    &info,
                 ));
             }
             if all_known {
@@ -94,9 +98,9 @@ fn check_ports(
     listens: &BTreeSet<u16>,
     notes: &PlanningNotes,
 ) {
-    let chosen =
+    let selects =
         |service: &&Arc<KubeService>| service.selects_pod(&workload.namespace, &template.labels);
-    for service in plan.services.iter().filter(chosen) {
+    for service in plan.services.iter().filter(selects) {
         for port in service.ports.iter().filter(|port| !port.udp) {
             let number = template.port(&port.target);
             if let Some(number) = number.filter(|number| !listens.contains(number)) {
@@ -123,11 +127,11 @@ fn check_readiness(
     template: &PodTemplate,
     notes: &PlanningNotes,
 ) {
-    let chooses =
+    let selects =
         |service: &Arc<KubeService>| service.selects_pod(&workload.namespace, &template.labels);
-    let is_asked = plan.services.iter().any(chooses);
+    let backs_service = plan.services.iter().any(selects);
     for container in &template.containers {
-        if is_asked && container.implementation.is_stub() && container.readiness.is_none() {
+        if backs_service && container.implementation.is_stub() && container.readiness.is_none() {
             let message = format!(
                 "{workload}: without a readinessProbe, this workload's pods receive requests \
                  while they start; the real program may start more slowly than the stub that \
@@ -167,19 +171,19 @@ pub(super) fn first_pod(
 
 /// Reports names that a container's program needs but cannot resolve, and forwards the program's
 /// warnings.
-fn check_facts(
+fn check_program_info(
     plan: &KubePlan,
     workload: &WorkloadPlan,
     container: &PodContainer,
     pod: &PodIdentity,
-    facts: &ProgramInfo,
+    info: &ProgramInfo,
     notes: &PlanningNotes,
 ) {
-    for (name, origin) in &facts.names_required {
+    for (name, origin) in &info.names_required {
         if has_name(plan, workload, pod, name) {
             continue;
         }
-        let seen = |service: &Arc<KubeService>| {
+        let visible_name = |service: &Arc<KubeService>| {
             if service.namespace == workload.namespace {
                 service.name.clone()
             } else {
@@ -189,12 +193,12 @@ fn check_facts(
         let help = format!(
             "{} must resolve it to start; the service names visible from its namespace are {}",
             workload.name,
-            plan.services.iter().map(seen).sorted().dedup().format(", ")
+            plan.services.iter().map(visible_name).sorted().dedup().format(", ")
         );
         let message = format!("host not found: `{name}`");
         notes.report_error(origin.as_ref().unwrap_or(&container.origin), message, help);
     }
-    for warning in &facts.warnings {
+    for warning in &info.warnings {
         let origin = warning.origin.as_ref().unwrap_or(&container.origin);
         let help = warning.help.clone().unwrap_or_default();
         notes.warn(origin, &warning.message, help);
@@ -213,15 +217,15 @@ fn has_name(plan: &KubePlan, from: &WorkloadPlan, pod: &PodIdentity, name: &str)
         format!("{name}.svc.{DOMAIN}"),
         format!("{name}.{DOMAIN}"),
     ];
-    let is_behind = |service: &Arc<KubeService>| {
-        let own = service.full_name();
-        let mut parts = full.iter().filter_map(|asked| asked.strip_suffix(&own));
+    let is_served_by = |service: &Arc<KubeService>| {
+        let service_name = service.full_name();
+        let mut parts = full.iter().filter_map(|candidate| candidate.strip_suffix(&service_name));
         parts.any(|part| match part.strip_suffix('.') {
             Some(pod) => is_pod(plan, &service.namespace, &service.name, pod),
             None => part.is_empty(),
         })
     };
-    full.iter().any(|asked| asked == NAME_SERVER) || plan.services.iter().any(is_behind)
+    full.iter().any(|candidate| candidate == NAME_SERVER) || plan.services.iter().any(is_served_by)
 }
 
 /// Returns true if a pod has this hostname in a headless service.

@@ -20,8 +20,8 @@ pub(super) fn container(
 ) -> Option<ImageParts> {
     let image = match local.read(&field.origin()) {
         Ok(image) => image,
-        Err(why) => {
-            field.key("image").report_error(why);
+        Err(reason) => {
+            field.key("image").report_error(reason);
             return None;
         }
     };

@@ -22,11 +22,11 @@ const OS: &str = NODE_LABELS[1];
 pub(super) fn placement(spec: &PodSpec, namespace: &str, field: &FieldPath<'_>) -> PodPlacement {
     const REQUIRED: &str = "requiredDuringSchedulingIgnoredDuringExecution";
     let (affinity, at) = (&spec.affinity, field.key("affinity"));
-    let of_pods = |key: &str, rules: &PodAffinity| {
+    let pod_terms = |key: &str, rules: &PodAffinity| {
         let terms = &rules.requiredDuringSchedulingIgnoredDuringExecution;
         let field = at.key(key);
         let terms = field.each(REQUIRED, terms);
-        terms.map(|(field, term)| neighbours(term, namespace, &field)).collect()
+        terms.map(|(field, term)| affinity_term(term, namespace, &field)).collect()
     };
     let nodes = &affinity.nodeAffinity.requiredDuringSchedulingIgnoredDuringExecution;
     let at_nodes = at.key("nodeAffinity").key(REQUIRED);
@@ -34,7 +34,7 @@ pub(super) fn placement(spec: &PodSpec, namespace: &str, field: &FieldPath<'_>) 
     let spread = field.each("topologySpreadConstraints", &spec.topologySpreadConstraints);
     let spread = spread.filter(|(_, one)| one.whenUnsatisfiable != "ScheduleAnyway");
     let spread = spread.map(|(field, one)| {
-        by_hostname(&one.topologyKey, &field);
+        check_topology_key(&one.topologyKey, &field);
         SpreadConstraint {
             max_skew: values::at_least(1, one.maxSkew, 1, &field.key("maxSkew")),
             selector: one.labelSelector.clone(),
@@ -42,30 +42,30 @@ pub(super) fn placement(spec: &PodSpec, namespace: &str, field: &FieldPath<'_>) 
     });
     let mut nodes: Vec<_> = nodes.map(|(field, term)| node_requirements(term, &field)).collect();
     if let Some(system) = spec.nodeSelector.get(OS) {
-        let wanted = || NodeSelectorRequirement {
+        let requirement = || NodeSelectorRequirement {
             key: OS.to_owned(),
             operator: "In".to_owned(),
             values: vec![system.clone()],
         };
         match &mut nodes[..] {
-            [] => nodes.push(vec![wanted()]),
+            [] => nodes.push(vec![requirement()]),
             terms => {
                 let terms = terms.iter_mut().filter(|term| !term.is_empty());
-                terms.for_each(|term| term.push(wanted()));
+                terms.for_each(|term| term.push(requirement()));
             }
         }
     }
     PodPlacement {
         nodes,
-        affinity: of_pods("podAffinity", &affinity.podAffinity),
-        anti_affinity: of_pods("podAntiAffinity", &affinity.podAntiAffinity),
+        affinity: pod_terms("podAffinity", &affinity.podAffinity),
+        anti_affinity: pod_terms("podAntiAffinity", &affinity.podAntiAffinity),
         spread: spread.collect(),
         requests: requests(spec),
     }
 }
 
-fn neighbours(term: &PodAffinityTerm, namespace: &str, field: &FieldPath<'_>) -> AffinityTerm {
-    by_hostname(&term.topologyKey, field);
+fn affinity_term(term: &PodAffinityTerm, namespace: &str, field: &FieldPath<'_>) -> AffinityTerm {
+    check_topology_key(&term.topologyKey, field);
     AffinityTerm {
         namespaces: if term.namespaces.is_empty() {
             vec![namespace.to_owned()]
@@ -76,7 +76,7 @@ fn neighbours(term: &PodAffinityTerm, namespace: &str, field: &FieldPath<'_>) ->
     }
 }
 
-fn by_hostname(key: &str, field: &FieldPath<'_>) {
+fn check_topology_key(key: &str, field: &FieldPath<'_>) {
     if key != HOSTNAME {
         let message =
             format!("unsupported topology key `{key}`: simulated nodes have no zones or regions");
@@ -115,7 +115,7 @@ fn node_requirements(
 /// largest init container if that is more. A missing request defaults to the limit (core/v1
 /// ResourceRequirements).
 fn requests(spec: &PodSpec) -> ResourceRequests {
-    let of_container = |container: &Container| {
+    let container_requests = |container: &Container| {
         let ResourceRequirements { requests, limits } = &container.resources;
         let amount =
             |name| values::quantity(requests, name).or_else(|| values::quantity(limits, name));
@@ -126,7 +126,7 @@ fn requests(spec: &PodSpec) -> ResourceRequests {
     };
     let (sidecars, inits): (Vec<_>, Vec<_>) =
         spec.initContainers.iter().partition(|init| init.restartPolicy.is_some());
-    let beside = spec.containers.iter().chain(sidecars).map(of_container);
-    let beside = beside.fold(ResourceRequests::default(), ResourceRequests::add);
-    inits.into_iter().map(of_container).fold(beside, ResourceRequests::max)
+    let concurrent = spec.containers.iter().chain(sidecars).map(container_requests);
+    let concurrent = concurrent.fold(ResourceRequests::default(), ResourceRequests::add);
+    inits.into_iter().map(container_requests).fold(concurrent, ResourceRequests::max)
 }

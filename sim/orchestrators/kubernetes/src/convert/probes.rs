@@ -22,25 +22,25 @@ pub(super) struct ProbeContext<'a> {
     pub(super) ports: Ports<'a>,
     /// Looks up a manifest-provided file by its path in the container.
     pub(super) file: &'a dyn Fn(&str) -> Option<String>,
-    pub(super) role: Option<&'a ResolvedContainer>,
-    pub(super) seen: &'a PodContext<'a>,
+    pub(super) resolved: Option<&'a ResolvedContainer>,
+    pub(super) pod: &'a PodContext<'a>,
 }
 
-/// Converts a probe. If `once` is true, `successThreshold` must be 1, as for startup and liveness
-/// probes.
+/// Converts a probe. If `needs_one_success` is true, `successThreshold` must be 1, as for
+/// startup and liveness probes.
 pub(super) fn probe(
     probe: &api::Probe,
-    once: bool,
+    needs_one_success: bool,
     field: &FieldPath<'_>,
-    own: &ProbeContext<'_>,
+    container: &ProbeContext<'_>,
 ) -> Option<ContainerProbe> {
-    let check = check(probe, field, own)?;
+    let check = check(probe, field, container)?;
     let period = |name, value, default| values::at_least(1, value, default, &field.key(name));
     let period_s = period("periodSeconds", probe.periodSeconds, 10);
     let timeout_s = period("timeoutSeconds", probe.timeoutSeconds, 1);
     let successes = period("successThreshold", probe.successThreshold, 1);
     let failures = period("failureThreshold", probe.failureThreshold, 3);
-    if once && successes != 1 {
+    if needs_one_success && successes != 1 {
         let message = "must be 1 for a liveness or startup probe";
         field.key("successThreshold").report_error(message);
     }
@@ -57,32 +57,37 @@ pub(super) fn probe(
     })
 }
 
-fn check(probe: &api::Probe, field: &FieldPath<'_>, own: &ProbeContext<'_>) -> Option<ProbeCheck> {
+fn check(
+    probe: &api::Probe,
+    field: &FieldPath<'_>,
+    container: &ProbeContext<'_>,
+) -> Option<ProbeCheck> {
     match (&probe.httpGet, &probe.tcpSocket, &probe.exec, &probe.grpc) {
         (Some(get), None, None, None) => {
             let field = field.key("httpGet");
-            let (port, path) = http(&get.port, &get.path, &field, own.ports)?;
+            let (port, path) = http(&get.port, &get.path, &field, container.ports)?;
             let headers = get.httpHeaders.iter();
             Some(ProbeCheck::Http {
                 port,
                 path,
                 headers: headers.map(|h| (h.name.clone(), h.value.clone())).collect(),
-                is_https: is_https(&get.scheme, &field, own),
+                is_https: is_https(&get.scheme, &field, container),
             })
         }
         (None, Some(socket), None, None) => {
             let field = field.at("tcpSocket.port");
-            let port = values::own_port(&socket.port, own.ports, &field)?;
+            let port = values::container_port(&socket.port, container.ports, &field)?;
             Some(ProbeCheck::Tcp { port })
         }
         (None, None, Some(exec), None) => {
-            let asks = |line: &str| {
-                let role = own.role.filter(|role| role.lacks_image_commands)?;
-                Some(role.substitute_health_check(line))
+            let substitute = |line: &str| {
+                let resolved =
+                    container.resolved.filter(|resolved| resolved.lacks_image_commands)?;
+                Some(resolved.substitute_health_check(line))
             };
-            let command = command(exec, &field.key("exec"), own, asks)?;
+            let command = command(exec, &field.key("exec"), container, substitute)?;
             // The kubelet expands `$(VAR)` only in the probe's own arguments, not in a script.
-            let is_script = unfolded(exec, own).is_some();
+            let is_script = inlined_command(exec, container).is_some();
             Some(ProbeCheck::Exec(if is_script { expand::escape_script(command) } else { command }))
         }
         (None, None, None, Some(grpc)) => {
@@ -103,18 +108,19 @@ fn http(
     field: &FieldPath<'_>,
     ports: Ports<'_>,
 ) -> Option<(u16, String)> {
-    let port = values::own_port(port, ports, &field.key("port"))?;
+    let port = values::container_port(port, ports, &field.key("port"))?;
     let slash = if path.starts_with('/') { "" } else { "/" };
     Some((port, format!("{slash}{path}")))
 }
 
 /// Returns true if a request uses TLS. A substitute for the container's program serves only HTTP.
-fn is_https(scheme: &str, field: &FieldPath<'_>, own: &ProbeContext<'_>) -> bool {
+fn is_https(scheme: &str, field: &FieldPath<'_>, container: &ProbeContext<'_>) -> bool {
     if scheme != "HTTPS" {
         return false;
     }
-    let is_substitute = own.role.is_some_and(|role| {
-        role.implementation.is_stub() || role.lacks_image_commands && !role.implementation.is_real()
+    let is_substitute = container.resolved.is_some_and(|resolved| {
+        resolved.implementation.is_stub()
+            || resolved.lacks_image_commands && !resolved.implementation.is_real()
     });
     if is_substitute {
         let reason = "the container's own program does not run, so the request uses plain HTTP";
@@ -124,34 +130,37 @@ fn is_https(scheme: &str, field: &FieldPath<'_>, own: &ProbeContext<'_>) -> bool
 }
 
 /// Converts the command of an exec probe or hook. Unsupported parts of a script are skipped. If no
-/// part is supported, `instead` provides a substitute command.
+/// part is supported, `substitute` provides a substitute command.
 fn command(
     exec: &api::ExecAction,
     field: &FieldPath<'_>,
-    own: &ProbeContext<'_>,
-    instead: impl Fn(&str) -> Option<(Vec<String>, String)>,
+    container: &ProbeContext<'_>,
+    substitute: impl Fn(&str) -> Option<(Vec<String>, String)>,
 ) -> Option<Vec<String>> {
-    let command = unfolded(exec, own).unwrap_or_else(|| normalize_shell(&exec.command));
-    let knows = own.seen.around.surroundings.check_command;
+    let command =
+        inlined_command(exec, container).unwrap_or_else(|| normalize_shell(&exec.command));
+    let check_command = container.pod.context.planning.check_command;
     let field = field.key("command");
     if command.is_empty() {
         field.report_error("a command is required");
         return None;
     }
-    if own.role.is_some_and(|role| role.implementation.local_image().is_some()) {
+    if container.resolved.is_some_and(|resolved| resolved.implementation.local_image().is_some()) {
         return Some(exec.command.clone()); // the image provides the command
     }
-    let is_mounted = |path: &str| (own.file)(path).is_some();
-    let runs_in_guest = own.role.is_some_and(|role| role.implementation.is_real())
-        && commands::are_programs_available(&command, is_mounted, own.seen.around.surroundings);
-    if !runs_in_guest && let Err(reason) = knows(&command) {
-        if let Some((command, skipped)) = scripts::partly(&command, knows) {
-            let left = skipped.join("`, `");
-            field.note_ignored(&format!("`{left}` is skipped and treated as successful"));
+    let is_mounted = |path: &str| (container.file)(path).is_some();
+    let runs_in_guest = container
+        .resolved
+        .is_some_and(|resolved| resolved.implementation.is_real())
+        && commands::are_programs_available(&command, is_mounted, container.pod.context.planning);
+    if !runs_in_guest && let Err(reason) = check_command(&command) {
+        if let Some((command, skipped)) = scripts::partly(&command, check_command) {
+            let skipped = skipped.join("`, `");
+            field.note_ignored(&format!("`{skipped}` is skipped and treated as successful"));
             return Some(command);
         }
-        if let Some((command, output)) = instead(&exec.command.join(" ")) {
-            field.note_ignored(&output);
+        if let Some((command, note)) = substitute(&exec.command.join(" ")) {
+            field.note_ignored(&note);
             return Some(command);
         }
         let message = format!("unsupported command `{}`", exec.command.join(" "));
@@ -161,28 +170,28 @@ fn command(
     Some(command)
 }
 
-fn unfolded(exec: &api::ExecAction, own: &ProbeContext<'_>) -> Option<Vec<String>> {
-    scripts::inline_scripts(&normalize_shell(&exec.command), own.file)
+fn inlined_command(exec: &api::ExecAction, container: &ProbeContext<'_>) -> Option<Vec<String>> {
+    scripts::inline_scripts(&normalize_shell(&exec.command), container.file)
 }
 
 /// Converts a lifecycle hook.
 pub(super) fn hook(
     handler: &api::LifecycleHandler,
     field: &FieldPath<'_>,
-    own: &ProbeContext<'_>,
+    container: &ProbeContext<'_>,
 ) -> Option<LifecycleHook> {
     match (&handler.exec, &handler.httpGet, &handler.sleep) {
         (Some(exec), None, None) => {
-            let command = command(exec, &field.key("exec"), own, |line| {
-                let output = format!("`{line}` is skipped and treated as successful");
-                Some((vec!["true".to_owned()], output))
+            let command = command(exec, &field.key("exec"), container, |line| {
+                let note = format!("`{line}` is skipped and treated as successful");
+                Some((vec!["true".to_owned()], note))
             })?;
             Some(LifecycleHook::Run(ProbeCheck::Exec(command)))
         }
         (None, Some(get), None) => {
             let field = field.key("httpGet");
-            let (port, path) = http(&get.port, &get.path, &field, own.ports)?;
-            let (headers, is_https) = (Vec::new(), is_https(&get.scheme, &field, own));
+            let (port, path) = http(&get.port, &get.path, &field, container.ports)?;
+            let (headers, is_https) = (Vec::new(), is_https(&get.scheme, &field, container));
             Some(LifecycleHook::Run(ProbeCheck::Http { port, path, headers, is_https }))
         }
         (None, None, Some(sleep)) => {

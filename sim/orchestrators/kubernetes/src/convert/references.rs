@@ -16,26 +16,27 @@ const NEEDED: [(&str, &str, &[&str]); 4] = [
 ];
 
 /// Reports references to undefined objects. `field` is the pod's `spec`.
-pub(super) fn check(field: &FieldPath<'_>, seen: &PodContext<'_>) {
+pub(super) fn check(field: &FieldPath<'_>, pod: &PodContext<'_>) {
     for (name_key, kind, known) in NEEDED {
         let field = field.key(name_key);
         let name = field.text().unwrap_or_default();
         let in_namespace = kind == "ServiceAccount";
-        let is_it = |object: &ManifestObject| {
+        let is_referenced = |object: &ManifestObject| {
             object.kind.name == kind
                 && object.name == name
-                && (!in_namespace || object.namespace == seen.namespace)
+                && (!in_namespace || object.namespace == pod.namespace)
         };
-        if name.is_empty() || known.contains(&name) || seen.around.objects.iter().any(is_it) {
+        if name.is_empty() || known.contains(&name) || pod.context.objects.iter().any(is_referenced)
+        {
             continue;
         }
-        let of = if in_namespace {
-            format!(" in the namespace {}", seen.namespace)
+        let scope = if in_namespace {
+            format!(" in the namespace {}", pod.namespace)
         } else {
             String::new()
         };
         let message =
-            format!("there is no {kind} `{name}`{of}, so a cluster would never create the pod");
+            format!("there is no {kind} `{name}`{scope}, so a cluster would never create the pod");
         field.report_error_with(message, "add it to the manifests, or remove the field");
     }
 }

@@ -19,7 +19,7 @@ use crate::plan::{FileValue, PodIdentity};
 
 /// The shell expression with which a script reads its pod's namespace (kubernetes.io, "Init
 /// Containers").
-const OWN_NAMESPACE: &str = "$(cat /var/run/secrets/kubernetes.io/serviceaccount/namespace)";
+const NAMESPACE_EXPRESSION: &str = "$(cat /var/run/secrets/kubernetes.io/serviceaccount/namespace)";
 
 /// The resolution of each container, by [`key`].
 pub(super) type Resolutions = BTreeMap<[String; 4], Resolution>;
@@ -36,7 +36,7 @@ pub(super) fn resolve_containers(context: &ConversionContext<'_>) -> Resolutions
         keys.push(key(source.object, source.container, source.image));
         specs.push(spec(source));
     });
-    let resolutions = resolve::resolve_system(&specs, context.surroundings);
+    let resolutions = resolve::resolve_system(&specs, context.planning);
     keys.into_iter().zip(resolutions).collect()
 }
 
@@ -95,7 +95,7 @@ fn for_each_container(
         );
         let init = manifest.field.each("initContainers", &spec.initContainers);
         for (field, container) in init.chain(manifest.field.each("containers", &spec.containers)) {
-            pod.own = Some(container);
+            pod.current = Some(container);
             let later = workloads::later_images(object, context).filter(|image| {
                 let changed = spec.containers.get(template::changed_by(&spec.containers, image));
                 changed.is_some_and(|changed| changed.name == container.name)
@@ -111,10 +111,10 @@ fn for_each_container(
 
 fn spec(source: &ContainerSource<'_>) -> ContainerSpec<'static> {
     let ContainerSource { container, image, field, volumes, pod, identity, .. } = *source;
-    let programs = pod.around.surroundings.programs;
+    let programs = pod.context.planning.programs;
     let is_first = pod.spec.containers.first().is_some_and(|first| first.name == container.name);
     let chosen = programs.get(&container.name).or(programs.get(pod.workload).filter(|_| is_first));
-    let services = pod.around.services.iter();
+    let services = pod.context.services.iter();
     let services = services.filter(|service| service.selects_pod(pod.namespace, &identity.labels));
     let host_names = [pod.workload, &identity.hostname].map(str::to_owned).into_iter();
     let command = container.command.iter().chain(&container.args);
@@ -149,7 +149,7 @@ fn spec(source: &ContainerSource<'_>) -> ContainerSpec<'static> {
         image: Some(image.to_owned()),
         wanted: WantedImage { reference: image.to_owned(), build: None, pull, manifest },
         base: image.to_owned(),
-        command: command.map(|word| word.replace(OWN_NAMESPACE, pod.namespace)).collect(),
+        command: command.map(|word| word.replace(NAMESPACE_EXPRESSION, pod.namespace)).collect(),
         command_origin: command_field(container, field).origin(),
         uses_image_entrypoint: container.command.is_empty(),
         env: env.collect(),
@@ -182,7 +182,7 @@ fn runs_to_completion(container: &api::Container, pod: &PodContext<'_>) -> bool 
 
 /// Applies `runAsNonRoot` to `runAsUser`, or else to the image's user (kubelet, `verifyRunAsNonRoot`).
 fn check_non_root(image: Option<&LocalImage>, field: &FieldPath<'_>, pod: &PodContext<'_>) {
-    if !pod.security(field, "runAsNonRoot").is_true() || pod.around.surroundings.is_real_platform {
+    if !pod.security(field, "runAsNonRoot").is_true() || pod.context.planning.is_real_platform {
         return;
     }
     let image = image.and_then(|image| image.read(&field.origin()).ok());

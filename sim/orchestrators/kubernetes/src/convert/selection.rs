@@ -23,7 +23,7 @@ pub(super) fn budget(object: &ManifestObject, notes: &PlanningNotes) -> Option<D
     // The API's default (policy/v1 PodDisruptionBudgetSpec).
     let one = CountOrPercent::Count(1);
     let amount = |key, value| values::amount(value, one, &field.key(key));
-    let leaves = match (&spec.minAvailable, &spec.maxUnavailable) {
+    let limit = match (&spec.minAvailable, &spec.maxUnavailable) {
         (Some(_), Some(_)) => {
             field.report_error("expected only one of minAvailable and maxUnavailable");
             return None;
@@ -35,7 +35,7 @@ pub(super) fn budget(object: &ManifestObject, notes: &PlanningNotes) -> Option<D
         namespace: object.namespace.clone(),
         name: object.name.clone(),
         selector: spec.selector.matchLabels.clone(),
-        limit: leaves,
+        limit,
     })
 }
 
@@ -78,8 +78,8 @@ pub(super) fn check(plan: &KubePlan, objects: &[ManifestObject], notes: &Plannin
             _ => {}
         }
         let declared = documents::namespace_labels(objects, namespace).is_some();
-        let own = ["", "default", "kube-system", "kube-public", "kube-node-lease"];
-        if !declared && !own.contains(&namespace.as_str()) {
+        let builtin = ["", "default", "kube-system", "kube-public", "kube-node-lease"];
+        if !declared && !builtin.contains(&namespace.as_str()) {
             let message = format!("no manifest creates the namespace {namespace}");
             let help = "it must already exist in a real cluster; Squall assumes that it does";
             let field = object.root(notes).at("metadata.namespace");
@@ -110,9 +110,9 @@ fn check_service(plan: &KubePlan, service: &KubeService, field: &FieldPath<'_>) 
     if matches!(service.address, ServiceAddress::External(_)) || service.selector.is_empty() {
         return;
     }
-    let behind: Vec<&Arc<WorkloadPlan>> =
+    let backends: Vec<&Arc<WorkloadPlan>> =
         selected(plan, &service.namespace, &service.selector).collect();
-    if behind.is_empty() {
+    if backends.is_empty() {
         let message = "no pod has these labels, so this Service has no endpoints";
         field.key("selector").warn(message);
         return;
@@ -122,8 +122,8 @@ fn check_service(plan: &KubePlan, service: &KubeService, field: &FieldPath<'_>) 
             continue;
         };
         // A pod without the named port is not an endpoint for it, such as a migration's pod.
-        if behind.iter().all(|workload| workload.template.port(&port.target).is_none()) {
-            let message = format!("no container of {} has a port `{name}`", behind[0].name);
+        if backends.iter().all(|workload| workload.template.port(&port.target).is_none()) {
+            let message = format!("no container of {} has a port `{name}`", backends[0].name);
             let field = field.key("targetPort");
             field.report_error_with(message, "declare it under the container's `ports`");
         }

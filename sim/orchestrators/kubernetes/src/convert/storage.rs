@@ -47,13 +47,14 @@ pub(super) fn check(field: &FieldPath<'_>, objects: &[ManifestObject], notes: &P
     let class = claim.class.unwrap_or_default();
     let is_defined = of_kind("StorageClass").any(|it| it.name == class);
     // k3s, the emulated distribution, has this class by default.
-    let makes_volumes =
+    let is_provisioned =
         named.is_none() && (claim.class.is_none() || class == "local-path" || is_defined);
-    let waits = "or its pods stay Pending; Squall assumes that the claim is bound";
-    if makes_volumes {
+    let consequence = "or its pods stay Pending; Squall assumes that the claim is bound";
+    if is_provisioned {
         if claim.modes.contains(&"ReadWriteMany") && claim.class.is_none() {
             let message = "the default StorageClass does not provision volumes for several nodes";
-            let help = format!("set `storageClassName` to one that does, such as NFS, {waits}");
+            let help =
+                format!("set `storageClassName` to one that does, such as NFS, {consequence}");
             field.key("accessModes").warn_with(message, help);
         }
         return;
@@ -61,11 +62,11 @@ pub(super) fn check(field: &FieldPath<'_>, objects: &[ManifestObject], notes: &P
     if volumes.iter().any(satisfies) {
         return;
     }
-    let mut near = volumes.iter().filter(|(_, it)| it.class.unwrap_or_default() == class);
-    let (field, message) = match near.next() {
+    let mut same_class = volumes.iter().filter(|(_, it)| it.class.unwrap_or_default() == class);
+    let (field, message) = match same_class.next() {
         Some((name, _)) => {
-            let why = "does not match the claim's size, access mode or name";
-            (field.clone(), format!("the PersistentVolume `{name}` {why}"))
+            let reason = "does not match the claim's size, access mode or name";
+            (field.clone(), format!("the PersistentVolume `{name}` {reason}"))
         }
         None if class.is_empty() => {
             (field.clone(), "no manifest creates a matching PersistentVolume".to_owned())
@@ -75,5 +76,5 @@ pub(super) fn check(field: &FieldPath<'_>, objects: &[ManifestObject], notes: &P
             (field, format!("no manifest creates the StorageClass `{class}`"))
         }
     };
-    field.warn_with(message, format!("it must already exist in a real cluster, {waits}"));
+    field.warn_with(message, format!("it must already exist in a real cluster, {consequence}"));
 }

@@ -48,11 +48,11 @@ pub(super) struct PodContext<'a> {
     pub(super) namespace: &'a str,
     pub(super) workload: &'a str,
     pub(super) spec: &'a PodSpec,
-    pub(super) around: &'a ConversionContext<'a>,
+    pub(super) context: &'a ConversionContext<'a>,
     /// The pod's `securityContext`.
     pub(super) security: FieldPath<'a>,
     /// The container being converted, or `None` while converting the pod's volumes.
-    pub(super) own: Option<&'a api::Container>,
+    pub(super) current: Option<&'a api::Container>,
 }
 
 impl<'a> PodContext<'a> {
@@ -61,15 +61,15 @@ impl<'a> PodContext<'a> {
         object: &'a ManifestObject,
         spec: &'a PodSpec,
         field: &FieldPath<'a>,
-        around: &'a ConversionContext<'a>,
+        context: &'a ConversionContext<'a>,
     ) -> Self {
         Self {
             namespace: &object.namespace,
             workload: &object.name,
             spec,
-            around,
+            context,
             security: field.key("securityContext"),
-            own: None,
+            current: None,
         }
     }
 
@@ -86,7 +86,7 @@ impl<'a> PodContext<'a> {
     /// Returns the named container, or the current one if `name` is empty.
     pub(super) fn container(&self, name: &str) -> Option<&'a api::Container> {
         match name {
-            "" => self.own,
+            "" => self.current,
             name => self.all().find(|container| container.name == name),
         }
     }
@@ -100,7 +100,7 @@ impl<'a> PodContext<'a> {
         optional: bool,
         field: &FieldPath<'_>,
     ) -> Option<&'s sources::ConfigSource<'a>> {
-        self.around.sources.find(kind, self.namespace, name, optional, field)
+        self.context.sources.find(kind, self.namespace, name, optional, field)
     }
 
     pub(super) fn service_account(&self) -> ServiceAccountName {
@@ -113,7 +113,7 @@ impl<'a> PodContext<'a> {
     /// Returns `automountServiceAccountToken` of the pod, or else of its service account.
     pub(super) fn mounts_token(&self) -> bool {
         let ServiceAccountName { namespace, name } = self.service_account();
-        let mut objects = documents::named(self.around.objects, &namespace, &name);
+        let mut objects = documents::named(self.context.objects, &namespace, &name);
         let of_account = objects.find_map(|typed| match typed {
             Typed::ServiceAccount(account) => account.automountServiceAccountToken,
             _ => None,
@@ -128,7 +128,7 @@ pub(super) fn template<'a>(
     kind: &WorkloadKind,
     source: &'a PodManifest<'a>,
     image: Option<&str>,
-    around: &'a ConversionContext<'a>,
+    context: &'a ConversionContext<'a>,
 ) -> Option<PodTemplate> {
     let field = &source.field;
     let spec = required(source.spec, field)?;
@@ -136,9 +136,9 @@ pub(super) fn template<'a>(
         field.key("containers").report_error("a container is required");
         return None;
     }
-    let mut seen = PodContext::new(object, spec, field, around);
-    references::check(field, &seen);
-    let volumes = PodVolumes::new(kind, field, &seen);
+    let mut pod = PodContext::new(object, spec, field, context);
+    references::check(field, &pod);
+    let volumes = PodVolumes::new(kind, field, &pod);
     let changed = image.map(|image| changed_by(&spec.containers, image));
     let mut names = BTreeSet::new();
     let lists = [("initContainers", &spec.initContainers), ("containers", &spec.containers)];
@@ -164,13 +164,12 @@ pub(super) fn template<'a>(
                     }
                 }
             }
-            seen.own = Some(container);
+            pod.current = Some(container);
             let image = image.filter(|_| !is_init && changed == Some(index));
             let image = image.unwrap_or(&container.image);
-            let resolution = around.resolutions.get(&resolution::key(object, container, image));
-            planned.extend(container::container(
-                container, image, resolution, &field, &volumes, &seen,
-            ));
+            let resolution = context.resolutions.get(&resolution::key(object, container, image));
+            planned
+                .extend(container::container(container, image, resolution, &field, &volumes, &pod));
         }
         planned
     });
@@ -186,7 +185,7 @@ pub(super) fn template<'a>(
         annotations: source.annotations.clone(),
         init,
         containers,
-        service_account: seen.service_account().name,
+        service_account: pod.service_account().name,
         restart: restart(spec, kind, &field.key("restartPolicy")),
         grace: values::seconds(spec.terminationGracePeriodSeconds, GRACE_DEFAULT_S, &grace),
         hostname: spec.hostname.clone(),
@@ -236,7 +235,7 @@ fn restart(spec: &PodSpec, kind: &WorkloadKind, field: &FieldPath<'_>) -> PodRes
             return PodRestartPolicy::Always;
         }
     };
-    let good: &[PodRestartPolicy] = match kind {
+    let allowed: &[PodRestartPolicy] = match kind {
         WorkloadKind::Deployment(_) | WorkloadKind::StatefulSet(_) | WorkloadKind::DaemonSet(_) => {
             &[PodRestartPolicy::Always]
         }
@@ -245,14 +244,14 @@ fn restart(spec: &PodSpec, kind: &WorkloadKind, field: &FieldPath<'_>) -> PodRes
         }
         WorkloadKind::Pod => return policy,
     };
-    if !good.contains(&policy) {
+    if !allowed.contains(&policy) {
         let shown = match spec.restartPolicy.as_str() {
             "" => "Always (the default)",
             written => written,
         };
         let message =
             format!("the restart policy {shown} is not allowed for this kind of workload");
-        field.report_error_with(message, format!("allowed: {good:?}"));
+        field.report_error_with(message, format!("allowed: {allowed:?}"));
     }
     policy
 }

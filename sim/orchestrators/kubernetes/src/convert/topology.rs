@@ -33,20 +33,20 @@ fn topology(
     plan: &KubePlan,
     workload: &WorkloadPlan,
     template: &PodTemplate,
-    own: &PodContainer,
+    stub: &PodContainer,
 ) -> ServiceTopology {
-    let placed = |port: u16| (port, own.origin.clone());
-    let others = template.containers.iter().filter(|it| it.name != own.name);
-    let theirs: Vec<u16> =
+    let with_origin = |port: u16| (port, stub.origin.clone());
+    let others = template.containers.iter().filter(|it| it.name != stub.name);
+    let other_ports: Vec<u16> =
         others.flat_map(|other| other.ports.iter().map(|(_, port)| *port)).collect();
     let services = plan.services.iter();
-    let (leading, neighbours): (Vec<_>, Vec<_>) =
+    let (selecting, neighbours): (Vec<_>, Vec<_>) =
         services.partition(|service| service.selects_pod(&workload.namespace, &template.labels));
-    let published = leading.into_iter().flat_map(|service| {
+    let published = selecting.into_iter().flat_map(|service| {
         let ports = service.ports.iter().filter(|port| !port.udp);
         ports.filter_map(|port| Some((template.port(&port.target)?, service.origin.clone())))
     });
-    let checked = own.probe_checks().filter_map(|check| match *check {
+    let checked = stub.probe_checks().filter_map(|check| match *check {
         ProbeCheck::Http { port, .. }
         | ProbeCheck::Tcp { port }
         | ProbeCheck::Grpc { port, .. } => Some(port),
@@ -54,11 +54,11 @@ fn topology(
     });
     ServiceTopology {
         name: workload.name.clone(),
-        base: own.image.clone(),
+        base: stub.image.clone(),
         client_ports: Vec::new(),
-        health_check_ports: checked.map(placed).collect(),
-        published: published.filter(|(port, _)| !theirs.contains(port)).collect(),
-        exposed: own.ports.iter().map(|(_, port)| placed(*port)).collect(),
+        health_check_ports: checked.map(with_origin).collect(),
+        published: published.filter(|(port, _)| !other_ports.contains(port)).collect(),
+        exposed: stub.ports.iter().map(|(_, port)| with_origin(*port)).collect(),
         unreached: unreached(plan, workload, template),
         neighbours: neighbours
             .into_iter()
@@ -78,13 +78,13 @@ fn topology(
 /// namespaces, and loopback names if the pod has no other container.
 fn unreached(plan: &KubePlan, from: &WorkloadPlan, template: &PodTemplate) -> Vec<String> {
     let services = plan.services.iter();
-    let near = services.filter(|service| service.namespace == from.namespace);
-    let near: Vec<&str> = near.map(|service| &*service.name).collect();
+    let local = services.filter(|service| service.namespace == from.namespace);
+    let local: Vec<&str> = local.map(|service| &*service.name).collect();
     let all = plan.services.iter().map(|service| &*service.name);
-    let far = all.filter(|name| !near.contains(name));
+    let foreign = all.filter(|name| !local.contains(name));
     let is_alone = template.concurrent_containers().count() == 1;
-    let own = LOOPBACK.into_iter().filter(|_| is_alone);
-    far.chain(own).map(str::to_owned).collect()
+    let loopback = LOOPBACK.into_iter().filter(|_| is_alone);
+    foreign.chain(loopback).map(str::to_owned).collect()
 }
 
 /// Describes a service and its backend as seen from a workload.
@@ -93,9 +93,9 @@ fn neighbour(
     from: &WorkloadPlan,
     service: &KubeService,
 ) -> Option<NeighbourService> {
-    let mut behind = plan.workloads.iter();
-    let behind = behind.find(|it| service.selects_pod(&it.namespace, &it.template.labels))?;
-    let container = behind.template.containers.first()?;
+    let mut backend = plan.workloads.iter();
+    let backend = backend.find(|it| service.selects_pod(&it.namespace, &it.template.labels))?;
+    let container = backend.template.containers.first()?;
     let env = container.env.iter();
     let env = env.filter_map(|(name, value)| Some((name.clone(), value.text()?.to_owned())));
     let (name, namespace) = (&service.name, &service.namespace);

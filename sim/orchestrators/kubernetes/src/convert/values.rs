@@ -25,9 +25,9 @@ pub(super) fn replicas(value: Option<i32>, field: &FieldPath<'_>) -> u32 {
     replicas
 }
 
-/// Converts an integer that must be at least `least`, or returns `default` if it is unset.
-pub(super) fn at_least(least: u32, value: Option<i32>, default: u32, field: &FieldPath<'_>) -> u32 {
-    let value = checked_min(least.into(), value.map(i64::from), field);
+/// Converts an integer that must be at least `min`, or returns `default` if it is unset.
+pub(super) fn at_least(min: u32, value: Option<i32>, default: u32, field: &FieldPath<'_>) -> u32 {
+    let value = checked_min(min.into(), value.map(i64::from), field);
     value.and_then(|value| value.try_into().ok()).unwrap_or(default)
 }
 
@@ -53,7 +53,7 @@ pub(super) fn amount(
     let read = match value {
         None => return default,
         Some(IntOrString::Whole(count)) => u32::try_from(*count).ok().map(CountOrPercent::Count),
-        Some(share) => share
+        Some(text) => text
             .to_string()
             .strip_suffix('%')
             .and_then(|percent| percent.parse().ok())
@@ -91,7 +91,7 @@ pub(super) fn target(value: &IntOrString, field: &FieldPath<'_>) -> Option<Targe
 }
 
 /// Resolves a container port given by number or name.
-pub(super) fn own_port(
+pub(super) fn container_port(
     value: &IntOrString,
     ports: &[(Option<String>, u16)],
     field: &FieldPath<'_>,

@@ -44,11 +44,7 @@ enum Volume {
 }
 
 impl<'a> PodVolumes<'a> {
-    pub(super) fn new(
-        kind: &'a WorkloadKind,
-        field: &FieldPath<'_>,
-        seen: &PodContext<'a>,
-    ) -> Self {
+    pub(super) fn new(kind: &'a WorkloadKind, field: &FieldPath<'_>, pod: &PodContext<'a>) -> Self {
         let mut volumes = BTreeMap::new();
         let mut claims = BTreeMap::new();
         let mut executable = BTreeSet::new();
@@ -60,7 +56,7 @@ impl<'a> PodVolumes<'a> {
             WorkloadKind::StatefulSet(set) => &set.claims,
             _ => &[],
         };
-        for (field, volume) in field.each("volumes", &seen.spec.volumes) {
+        for (field, volume) in field.each("volumes", &pod.spec.volumes) {
             if templates.contains(&volume.name) {
                 continue;
             }
@@ -75,7 +71,7 @@ impl<'a> PodVolumes<'a> {
             {
                 memory_sizes_bytes.insert(volume.name.as_str(), size.whole());
             }
-            let reader = Reader { files: VolumeFiles::new(), volume: &volume.name, seen };
+            let reader = Reader { files: VolumeFiles::new(), volume: &volume.name, pod };
             let read = reader.read(volume, &field);
             if let (Volume::Disk, Some(claim)) = (&read, &volume.persistentVolumeClaim) {
                 claims.insert(volume.name.clone(), claim.claimName.clone());
@@ -192,7 +188,7 @@ fn under(all: &VolumeFiles, sub: &str, target: &str) -> VolumeFiles {
 struct Reader<'a> {
     files: VolumeFiles,
     volume: &'a str,
-    seen: &'a PodContext<'a>,
+    pod: &'a PodContext<'a>,
 }
 
 impl Reader<'_> {
@@ -217,7 +213,7 @@ impl Reader<'_> {
                 } else if let Some(it) = &source.downwardAPI {
                     self.fields(&it.items, &field.key("downwardAPI"));
                 } else if let Some(it) = &source.serviceAccountToken {
-                    self.add_text(&it.path, &credentials::token(&self.seen.service_account()));
+                    self.add_text(&it.path, &credentials::token(&self.pod.service_account()));
                 }
             }
         } else if let Some(claim) = &volume.persistentVolumeClaim {
@@ -236,8 +232,8 @@ impl Reader<'_> {
     }
 
     fn claim(&self, name: &str, field: &FieldPath<'_>) -> Volume {
-        let namespace = self.seen.namespace;
-        let mut objects = documents::named(self.seen.around.objects, namespace, name);
+        let namespace = self.pod.namespace;
+        let mut objects = documents::named(self.pod.context.objects, namespace, name);
         let is_shared = objects.find_map(|typed| match typed {
             Typed::PersistentVolumeClaim(claim) => {
                 Some(claim.spec.accessModes.iter().any(|mode| mode == "ReadWriteMany"))
@@ -272,7 +268,7 @@ impl Reader<'_> {
             let path = items.first().map_or("ca.crt", |item| &item.path);
             return self.add_text(path, credentials::CA_CERTIFICATE_PEM);
         }
-        let Some(source) = self.seen.source(kind, name, optional, field) else {
+        let Some(source) = self.pod.source(kind, name, optional, field) else {
             return;
         };
         if items.is_empty() {
@@ -298,10 +294,10 @@ impl Reader<'_> {
         for (field, item) in field.each("items", items) {
             let value = match (&item.fieldRef, &item.resourceFieldRef) {
                 (Some(selector), None) => {
-                    env::pod_field(selector, &field.key("fieldRef"), self.seen, true)
+                    env::pod_field(selector, &field.key("fieldRef"), self.pod, true)
                 }
                 (None, Some(selector)) => {
-                    env::limit(selector, &field.key("resourceFieldRef"), self.seen)
+                    env::limit(selector, &field.key("resourceFieldRef"), self.pod)
                 }
                 _ => {
                     field.report_error("expected exactly one of fieldRef and resourceFieldRef");

@@ -22,26 +22,27 @@ use crate::plan::{
 /// The default `backoffLimit` (batch/v1 JobSpec).
 const BACKOFF_DEFAULT: u32 = 6;
 /// The default `maxSurge` and `maxUnavailable` (apps/v1 RollingUpdateDeployment).
-const SHARE_DEFAULT: CountOrPercent = CountOrPercent::Percent(25);
+const ROLLING_LIMIT_DEFAULT: CountOrPercent = CountOrPercent::Percent(25);
 /// The default `progressDeadlineSeconds` (apps/v1 DeploymentSpec).
 const PROGRESS_DEFAULT_S: u64 = 600;
 
 /// Converts a workload. Returns `None` if the object is not a workload, or if it reported an error.
 pub(super) fn workload(
     object: &ManifestObject,
-    around: &ConversionContext<'_>,
+    context: &ConversionContext<'_>,
     notes: &PlanningNotes,
 ) -> Option<WorkloadPlan> {
     let (kind, replicas, pods) = pods(object, notes)?;
-    let template =
-        |image: Option<&str>| template::template(object, &kind, &pods, image, around).map(Arc::new);
+    let template = |image: Option<&str>| {
+        template::template(object, &kind, &pods, image, context).map(Arc::new)
+    };
     // Other checks would report the ports of a container that failed to convert as missing.
     let container_count = pods.spec.as_ref().map(|spec| spec.containers.len());
     let first = template(None).filter(|it| Some(it.containers.len()) == container_count)?;
     let mut revisions = BTreeMap::new();
     // Setting the current image leaves the template unchanged, so no pod is replaced.
     let is_new = |image: &str| !first.containers.iter().any(|one| one.image == image);
-    for image in later_images(object, around).filter(|image| is_new(image)) {
+    for image in later_images(object, context).filter(|image| is_new(image)) {
         let changed = template(Some(image));
         revisions.extend(changed.map(|template| (image.clone(), template)));
     }
@@ -143,7 +144,7 @@ fn rollout(spec: &DeploymentSpec, field: &FieldPath<'_>) -> RolloutPolicy {
 
 /// Converts a rolling update strategy, or returns `None` for `Recreate`.
 fn rolling(strategy: &DeploymentStrategy, field: &FieldPath<'_>) -> Option<RollingStrategy> {
-    let limits = rolling_limits(strategy, "Recreate", [SHARE_DEFAULT; 2], field);
+    let limits = rolling_limits(strategy, "Recreate", [ROLLING_LIMIT_DEFAULT; 2], field);
     let field = field.key("rollingUpdate");
     if limits.is_some_and(|it| is_zero(it.max_surge) && is_zero(it.max_unavailable)) {
         field.report_error("maxSurge and maxUnavailable are both 0: no pod could be replaced");

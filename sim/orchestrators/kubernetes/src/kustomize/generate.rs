@@ -29,13 +29,13 @@ impl Kustomization<'_> {
         path: &str,
         kind: &str,
         field: &str,
-        Located { line, value: own }: Located<ObjectGenerator>,
+        Located { line, value: generator }: Located<ObjectGenerator>,
     ) {
-        if let Some(of) = own.r#type.filter(|_| kind == "ConfigMap") {
-            self.problem(of.line, format!("{path}.type: only valid for a Secret"), "");
+        if let Some(secret_type) = generator.r#type.filter(|_| kind == "ConfigMap") {
+            self.problem(secret_type.line, format!("{path}.type: only valid for a Secret"), "");
         }
         let (mut data, mut files) = (BTreeMap::new(), BTreeMap::new());
-        for literal in own.literals {
+        for literal in generator.literals {
             let Some((key, value)) = literal.split_once('=') else {
                 let message = format!("{path}.literals: expected KEY=VALUE");
                 self.problem(literal.line, message, "");
@@ -46,13 +46,13 @@ impl Kustomization<'_> {
             let bare = quotes.find_map(|quote| value.strip_prefix(quote)?.strip_suffix(quote));
             data.insert(key.to_owned(), text(literal.line, bare.unwrap_or(value)));
         }
-        for entry in own.files {
+        for entry in generator.files {
             let name = entry.rsplit('/').next().unwrap_or(&entry);
             let (key, file) = entry.split_once('=').unwrap_or((name, &entry));
             let shown = self.directory.resolve(file);
-            match self.reading.source.read_text(&shown) {
+            match self.reader.source.read_text(&shown) {
                 Ok(content) => {
-                    if !self.reading.charge(&shown, |budget| budget.charge_file(&content)) {
+                    if !self.reader.charge(&shown, |budget| budget.charge_file(&content)) {
                         return;
                     }
                     data.insert(key.to_owned(), text(entry.line, &content));
@@ -71,8 +71,8 @@ impl Kustomization<'_> {
             let value = YamlValue::Map(entries.collect());
             YamlNode { line, value }
         };
-        let mut metadata = vec![("name", text(line, &own.name))];
-        metadata.extend(own.namespace.map(|namespace| ("namespace", text(line, &namespace))));
+        let mut metadata = vec![("name", text(line, &generator.name))];
+        metadata.extend(generator.namespace.map(|namespace| ("namespace", text(line, &namespace))));
         let object = map(vec![
             ("apiVersion", text(line, "v1")),
             ("kind", text(line, kind)),
@@ -80,8 +80,8 @@ impl Kustomization<'_> {
             (field, map(data.iter().map(|(key, node)| (key.as_str(), node.clone())).collect())),
         ]);
         let file = self.file.clone();
-        self.reading.within(self.namespace.clone(), |reading| {
-            reading.generated(&file, object, files);
+        self.reader.within(self.namespace.clone(), |reader| {
+            reader.generated(&file, object, files);
         });
     }
 }

@@ -43,7 +43,7 @@ pub(crate) fn container(name: &str) -> PodContainer {
         is_skipped_job: false,
         args: Vec::new(),
         command: String::new(),
-        fills_templates: true,
+        renders_templates: true,
         env: Vec::new(),
         files: BTreeMap::new(),
         covered: Vec::new(),
