@@ -54,7 +54,7 @@ use super::{ClusterParameters, KubePlan};
 pub use network_policies::{FilteredFlow, PolicyDenial, PolicyFilter};
 use pods::PodId;
 pub use pods::PodPhase;
-pub(crate) use random::RandomStreams;
+pub(crate) use random::RandomStream;
 use state::KubeState;
 
 /// A handle to a running cluster. Clones refer to the same cluster.
@@ -67,9 +67,9 @@ struct ControlPlane {
     manager: Arc<dyn HostManager>,
     parameters: ClusterParameters,
     state: Mutex<KubeState>,
-    delays: Mutex<RandomStreams>,
+    delays: Mutex<RandomStream>,
     /// The source of the probes' time shifts, or `None` once the workloads are up.
-    probe_shifts: Mutex<Option<RandomStreams>>,
+    probe_shifts: Mutex<Option<RandomStream>>,
     /// Notified on every object change. `Notify` wakes waiters in FIFO order, whereas a watch
     /// channel's order is random.
     changed: Notify,
@@ -116,8 +116,8 @@ impl Kube {
                 manager,
                 parameters,
                 state: Mutex::new(state),
-                delays: Mutex::new(RandomStreams::new(seed, "delays")),
-                probe_shifts: Mutex::new(Some(RandomStreams::new(seed, "probes"))),
+                delays: Mutex::new(RandomStream::new(seed, "delays")),
+                probe_shifts: Mutex::new(Some(RandomStream::new(seed, "probes"))),
                 changed: Notify::new(),
             }),
         }
@@ -156,16 +156,16 @@ impl Kube {
 }
 
 impl ControlPlane {
-    /// Returns `usual` with random jitter applied.
-    fn jittered(&self, usual: Duration) -> Duration {
+    /// Returns `nominal` with random jitter applied.
+    fn jittered(&self, nominal: Duration) -> Duration {
         let spread = u64::from(self.parameters.spread_percent.min(100));
         if spread == 0 {
-            return usual;
+            return nominal;
         }
         let mut delays = self.delays.lock();
         // In thousandths of a percent.
-        let drawn = delays.next() % (2_000 * spread + 1);
-        usual.mul_f64(1.0 + (drawn as f64 / 1_000.0 - spread as f64) / 100.0)
+        let random = delays.next() % (2_000 * spread + 1);
+        nominal.mul_f64(1.0 + (random as f64 / 1_000.0 - spread as f64) / 100.0)
     }
 
     fn lock(&self) -> MutexGuard<'_, KubeState> {
@@ -175,8 +175,8 @@ impl ControlPlane {
 
     /// Appends pending changes to the run record and wakes all waiters.
     fn publish_changes(&self, state: &mut KubeState) {
-        for seen in state.take_pod_changes() {
-            self.manager.record_state(seen);
+        for change in state.take_pod_changes() {
+            self.manager.record_state(change);
         }
         self.changed.notify_waiters();
     }
@@ -219,8 +219,8 @@ impl ControlPlane {
         }
     }
 
-    async fn when(&self, mut is_so: impl FnMut(&KubeState) -> bool) {
-        self.until(|state| is_so(state).then_some(())).await;
+    async fn when(&self, mut condition: impl FnMut(&KubeState) -> bool) {
+        self.until(|state| condition(state).then_some(())).await;
     }
 
     /// Records an event for a pod that has a host, worded as in `kubectl describe`.

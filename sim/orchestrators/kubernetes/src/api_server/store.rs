@@ -8,7 +8,7 @@ use serde_json::{Map, Value};
 
 use super::request::{CONFIG_MAPS, LEASES, RESOURCES, Resource, Support};
 use super::{metadata, timestamp};
-use crate::control::RandomStreams;
+use crate::control::RandomStream;
 
 /// The number of changes per resource from which a watch can resume.
 const CHANGES_MAX: usize = 1_000;
@@ -20,7 +20,7 @@ pub(super) struct ObjectStore {
     /// The latest resource version. All resources share it, as in etcd.
     version: u64,
     collections: BTreeMap<&'static str, Collection>,
-    random: RandomStreams,
+    random: RandomStream,
 }
 
 /// A creation, an update or a deletion.
@@ -42,7 +42,7 @@ impl ObjectStore {
     pub(super) fn new(seed: u64) -> Self {
         let collections = RESOURCES.map(|resource| (resource.name, Collection::default())).into();
         // In a request, version 0 means any version.
-        Self { version: 1, collections, random: RandomStreams::new(seed, "API objects") }
+        Self { version: 1, collections, random: RandomStream::new(seed, "API objects") }
     }
 
     pub(super) fn version(&self) -> u64 {

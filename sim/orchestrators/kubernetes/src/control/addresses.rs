@@ -22,8 +22,8 @@ impl PodAddresses {
 
     /// Returns the address for the next pod, or `None` if all are in use.
     pub(super) fn next(&self) -> Option<Ipv4Addr> {
-        let mut in_turn = (self.last + 1..=LAST).chain(FIRST..=self.last);
-        let free = in_turn.find(|host| !self.taken.contains(host))?;
+        let mut candidates = (self.last + 1..=LAST).chain(FIRST..=self.last);
+        let free = candidates.find(|host| !self.taken.contains(host))?;
         Some(Ipv4Addr::new(10, 42, self.subnet, free))
     }
 
@@ -44,17 +44,23 @@ mod tests {
     #[test]
     fn pod_addresses_are_allocated_round_robin() {
         let mut addresses = PodAddresses::for_node(1);
-        let mut given = |free: Option<u8>| {
+        let mut allocate = |free: Option<u8>| {
             let freed = free.map(|host| Ipv4Addr::new(10, 42, 1, host));
             freed.into_iter().for_each(|one| addresses.release(one));
             let next = addresses.next()?;
             addresses.take(next);
             Some(next.octets()[3])
         };
-        assert_eq!([given(None), given(Some(2)), given(None)], [Some(2), Some(3), Some(4)]);
+        assert_eq!(
+            [allocate(None), allocate(Some(2)), allocate(None)],
+            [Some(2), Some(3), Some(4)]
+        );
         for host in 5..=254 {
-            assert_eq!(given(None), Some(host));
+            assert_eq!(allocate(None), Some(host));
         }
-        assert_eq!([given(None), given(None), given(Some(100))], [Some(2), None, Some(100)]);
+        assert_eq!(
+            [allocate(None), allocate(None), allocate(Some(100))],
+            [Some(2), None, Some(100)]
+        );
     }
 }

@@ -135,8 +135,8 @@ impl KubeState {
     fn missing_of(&self, at: usize, now: Instant) -> Vec<String> {
         let owner = &self.owners[at];
         let shown = &owner.shown;
-        let how = |pod: &ClusterPod| match (pod.status_column(), &pod.unplaced) {
-            (status, Some(why)) if pod.node.is_none() => format!("{status}: {why}"),
+        let describe = |pod: &ClusterPod| match (pod.status_column(), &pod.scheduling_error) {
+            (status, Some(reason)) if pod.node.is_none() => format!("{status}: {reason}"),
             (status, _) if pod.node.is_some() && !pod.attached && !self.volumes_free(pod.id) => {
                 format!("{status}: its volume is attached to another pod (Multi-Attach error)")
             }
@@ -151,7 +151,7 @@ impl KubeState {
             },
         };
         let min_ready = owner.min_ready();
-        let wanted = match &owner.workload.kind {
+        let desired = match &owner.workload.kind {
             WorkloadKind::Job(_) if matches!(owner.job.end, Some(Ok(()))) => return Vec::new(),
             WorkloadKind::Job(job) => {
                 let count = owner.job.count(job.completions);
@@ -161,7 +161,7 @@ impl KubeState {
                 let done =
                     |pod: &ClusterPod| pod.ready.is_some() || pod.phase == PodPhase::Succeeded;
                 let missing = self.pods_of(at).filter(|pod| !done(pod));
-                let missing = missing.map(|pod| format!("{shown} ({})", how(pod)));
+                let missing = missing.map(|pod| format!("{shown} ({})", describe(pod)));
                 return missing.collect();
             }
             WorkloadKind::CronJob(_) => return Vec::new(),
@@ -181,18 +181,18 @@ impl KubeState {
             _ => false,
         };
         let mut missing: Vec<String> = Vec::new();
-        let mut there = 0;
+        let mut available = 0;
         for pod in self.pods_of(at).filter(|pod| pod.active()) {
             if pod.hash != new && !keeps_old(pod) {
                 missing.push(format!("{} (old)", pod.name));
             } else if !pod.available(min_ready, now) {
-                missing.push(format!("{} ({})", pod.name, how(pod)));
+                missing.push(format!("{} ({})", pod.name, describe(pod)));
             } else {
-                there += 1;
+                available += 1;
             }
         }
-        if missing.is_empty() && there != wanted {
-            missing.push(format!("{shown} ({there} of {wanted} pods)"));
+        if missing.is_empty() && available != desired {
+            missing.push(format!("{shown} ({available} of {desired} pods)"));
         }
         missing
     }

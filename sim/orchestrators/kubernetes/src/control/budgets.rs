@@ -71,14 +71,14 @@ impl KubeState {
     /// Returns the name of the budget that blocks the eviction of a pod, if any.
     fn blocking_budget(&self, id: PodId) -> Option<String> {
         let pod = self.pod(id).filter(|pod| pod.active())?;
-        let is_concerned =
+        let applies =
             |budget: &&DisruptionBudget| budget.covers(pod) && pod.phase != PodPhase::Pending;
-        let refuses = |budget: &&DisruptionBudget| {
+        let blocks = |budget: &&DisruptionBudget| {
             let (healthy, needed) = self.health(budget);
             // An unready pod can be evicted if enough others are ready (`IfHealthyBudget`).
             healthy - usize::from(pod.ready.is_some()) < needed
         };
-        let found = self.budgets.iter().filter(is_concerned).find(refuses);
+        let found = self.budgets.iter().filter(applies).find(blocks);
         found.map(|budget| budget.name.clone())
     }
 

@@ -160,12 +160,12 @@ impl Kube {
 
     /// Starts or ends a pod-failure fault. As in Chaos Mesh, which swaps in a pause image, the
     /// target's processes are stopped while the pods remain and fail their probes.
-    pub fn set_pod_failure(&self, target: &str, hollow: bool) -> Result<(), String> {
+    pub fn set_pod_failure(&self, target: &str, is_active: bool) -> Result<(), String> {
         let pods = self.inner.lock().targets(target)?;
         self.inner.change(|state| {
             for id in pods {
                 if let Some(pod) = state.pod_mut(id) {
-                    pod.paused = hollow;
+                    pod.paused = is_active;
                 }
             }
         });

@@ -34,11 +34,11 @@ impl ControlPlane {
             if starts > 1 {
                 self.change_pod(id, |pod| pod.containers[index].restarts += 1);
             }
-            let began = Instant::now();
-            let (status, is_revived) = self.run_once(id, index).await;
+            let started_at = Instant::now();
+            let (status, is_fault_healed) = self.run_once(id, index).await;
             let now = Instant::now();
             let is_restarted = |pod: &ClusterPod| should_restart(pod, index, status);
-            let again = is_revived || self.lock().pod(id).is_some_and(is_restarted);
+            let restarts = is_fault_healed || self.lock().pod(id).is_some_and(is_restarted);
             self.change_pod(id, |pod| {
                 let state = &mut pod.containers[index];
                 state.phase = PodContainerPhase::Ended(status);
@@ -47,16 +47,16 @@ impl ControlPlane {
                     failed.map_or_else(String::new, |it| self.manager.last_output(it));
                 (state.process, state.started, state.ready) = (false, false, false);
                 state.readiness_progress = None;
-                state.over = !again;
+                state.is_final = !restarts;
                 pod.update_status(now);
             });
-            if !again {
+            if !restarts {
                 return status;
             }
-            if is_revived || now - began >= BACKOFF_RESET_AFTER {
+            if is_fault_healed || now - started_at >= BACKOFF_RESET_AFTER {
                 backoff = Duration::ZERO;
             }
-            if is_revived {
+            if is_fault_healed {
                 continue;
             }
             let wait = backoff;
@@ -78,15 +78,15 @@ impl ControlPlane {
         let Some(host) = self.start_process(id, index) else {
             return (STATUS_NOT_STARTED, false);
         };
-        let began = Instant::now();
+        let started_at = Instant::now();
         let exit = self.manager.exit(host);
-        let hollow = self.when(|state| state.pod(id).is_some_and(|pod| pod.paused));
-        let watched = async {
+        let paused = self.when(|state| state.pod(id).is_some_and(|pod| pod.paused));
+        let probes = async {
             self.post_start(id, index, host).await;
-            self.probe(id, index, began).await;
+            self.probe(id, index, started_at).await;
         };
-        let (hollow, watched) = (pin!(hollow), pin!(watched));
-        match select(pin!(exit), select(hollow, watched)).await {
+        let (paused, probes) = (pin!(paused), pin!(probes));
+        match select(pin!(exit), select(paused, probes)).await {
             Either::Left((exit, _)) => {
                 let status = exit.status();
                 self.manager.note(host, Event::ContainerExited(status));
@@ -135,15 +135,15 @@ impl ControlPlane {
             }
         };
         let identity = state.identity(pod);
-        let launched = pod.container(index).start(&identity);
+        let started = pod.container(index).start(&identity);
         // The volumes of the other containers are stored on the pod's host.
         let keep = if host == pod_host { pod.template.backing_dirs(|_| true) } else { Vec::new() };
         let pod = state.pod_mut(id)?;
         let is_first_main = index == pod.mains().start;
         let container = &mut pod.containers[index];
         container.host = Some(host);
-        let (launch, loaded) = match launched {
-            Ok(launched) => launched,
+        let (spec, loaded) = match started {
+            Ok(started) => started,
             Err(problems) => {
                 drop(state);
                 self.note(id, format!("Failed: {problems}"));
@@ -154,9 +154,9 @@ impl ControlPlane {
         container.process = true;
         self.manager.reset_disk(host, &keep);
         if is_first_main {
-            self.manager.start(host, &loaded, &launch);
+            self.manager.start(host, &loaded, &spec);
         } else {
-            self.manager.start_auxiliary(host, &loaded, &launch);
+            self.manager.start_auxiliary(host, &loaded, &spec);
         }
         drop(state);
         let node = identity.node;
@@ -194,8 +194,8 @@ impl ControlPlane {
             container.ready = without_probe;
             pod.update_status(Instant::now());
         });
-        let back = self.when(|state| state.pod(id).is_none_or(|pod| !pod.paused));
-        let _ = select(pin!(back), pin!(self.probe_paused(id, index))).await;
+        let resumed = self.when(|state| state.pod(id).is_none_or(|pod| !pod.paused));
+        let _ = select(pin!(resumed), pin!(self.probe_paused(id, index))).await;
     }
 }
 

@@ -43,7 +43,7 @@ impl KubeState {
             (cron.last_scheduled, cron.is_due) = (time, true);
             next = policy.schedule.next(time);
         }
-        actions.again = next.and_then(|time| self.started.checked_add(time));
+        actions.requeue_at = next.and_then(|time| self.started.checked_add(time));
         let delay = elapsed - cron.last_scheduled;
         cron.is_due &= policy.starting_deadline.is_none_or(|deadline| delay <= deadline);
         if cron.is_due && policy.concurrency == CronConcurrency::Replace {

@@ -18,16 +18,16 @@ use super::state::KubeState;
 use crate::plan::{CountOrPercent, RollingStrategy, RolloutPolicy};
 
 impl CountOrPercent {
-    /// Resolves the value to a count. A percentage of the total is rounded up if `up` is true,
-    /// otherwise down.
-    pub(super) fn to_count(self, of: u32, up: bool) -> u32 {
+    /// Resolves the value to a count. A percentage of the total is rounded up if `round_up` is
+    /// true, otherwise down.
+    pub(super) fn to_count(self, total: u32, round_up: bool) -> u32 {
         let percent = match self {
             Self::Count(count) => return count,
             Self::Percent(percent) => u64::from(percent),
         };
-        let hundredfold = u64::from(of) * percent;
-        let share = if up { hundredfold.div_ceil(100) } else { hundredfold / 100 };
-        u32::try_from(share).unwrap_or(u32::MAX)
+        let hundredfold = u64::from(total) * percent;
+        let count = if round_up { hundredfold.div_ceil(100) } else { hundredfold / 100 };
+        u32::try_from(count).unwrap_or(u32::MAX)
     }
 }
 
@@ -37,8 +37,8 @@ impl RollingStrategy {
     pub(super) fn fenceposts(self, replicas: u32) -> (u32, u32) {
         let surge = self.max_surge.to_count(replicas, true);
         let unavailable = self.max_unavailable.to_count(replicas, false);
-        let least = u32::from(surge == 0);
-        (surge, unavailable.max(least).min(replicas))
+        let min = u32::from(surge == 0);
+        (surge, unavailable.max(min).min(replicas))
     }
 }
 
@@ -53,19 +53,19 @@ impl KubeState {
             Some(rolling) => self.roll(owner, rolling, rollout.min_ready, now),
             None => self.recreate(owner),
         }
-        let mut work = ReconcileActions::default();
+        let mut actions = ReconcileActions::default();
         for set in 0..self.owners[owner].revisions.len() {
-            self.reconcile_replica_set(owner, set, now, &mut work);
+            self.reconcile_replica_set(owner, set, now, &mut actions);
         }
         self.update_progress(owner, rollout.min_ready, now);
-        work
+        actions
     }
 
     /// Updates the rollout's progress.
     fn update_progress(&mut self, at: usize, min_ready: Duration, now: Instant) {
         let new = self.hash(at);
-        let count = |wanted: &dyn Fn(&ClusterPod) -> bool| {
-            let pods = self.pods_of(at).filter(|pod| wanted(pod));
+        let count = |is_selected: &dyn Fn(&ClusterPod) -> bool| {
+            let pods = self.pods_of(at).filter(|pod| is_selected(pod));
             u32::try_from(pods.count()).unwrap_or(u32::MAX)
         };
         let reached = (
@@ -97,32 +97,32 @@ impl KubeState {
         if new.size > replicas {
             new.size = replicas;
         } else {
-            let room = replicas.saturating_add(surge).saturating_sub(total);
-            new.size += room.min(replicas - new.size);
+            let capacity = replicas.saturating_add(surge).saturating_sub(total);
+            new.size += capacity.min(replicas - new.size);
         }
         let size = new.size;
         let total: u32 = owner.revisions.iter().map(|set| set.size).sum();
         let at_least = replicas - unavailable;
-        let not_there = size.saturating_sub(available[current]);
-        let may_go = total.saturating_sub(at_least + not_there);
-        if may_go == 0 {
+        let not_available = size.saturating_sub(available[current]);
+        let removable = total.saturating_sub(at_least + not_available);
+        if removable == 0 {
             return;
         }
         let old = || (0..available.len()).filter(|&set| set != current);
         // Scale down unavailable old pods first, then available ones, oldest set first.
-        let mut left = may_go;
+        let mut remaining = removable;
         for set in old() {
             let size = &mut owner.revisions[set].size;
-            let sick = size.saturating_sub(available[set]).min(left);
-            *size -= sick;
-            left -= sick;
+            let unhealthy = size.saturating_sub(available[set]).min(remaining);
+            *size -= unhealthy;
+            remaining -= unhealthy;
         }
-        let mut left = available.iter().sum::<u32>().saturating_sub(at_least);
+        let mut remaining = available.iter().sum::<u32>().saturating_sub(at_least);
         for set in old() {
             let size = &mut owner.revisions[set].size;
-            let go = left.min(*size);
-            *size -= go;
-            left -= go;
+            let removed = remaining.min(*size);
+            *size -= removed;
+            remaining -= removed;
         }
     }
 
@@ -155,21 +155,21 @@ impl KubeState {
         owner: usize,
         set: usize,
         now: Instant,
-        work: &mut ReconcileActions,
+        actions: &mut ReconcileActions,
     ) {
         let pods = self.pods_of_set(owner, set);
         let active: Vec<&ClusterPod> = pods.filter(|pod| pod.active()).collect();
         let have = active.len();
         let want = self.owners[owner].revisions[set].size as usize;
-        let go = pods_to_delete(&active, have.saturating_sub(want), now);
-        work.delete.extend(go);
+        let removed = pods_to_delete(&active, have.saturating_sub(want), now);
+        actions.delete.extend(removed);
         let owner = &mut self.owners[owner];
         for _ in have..want {
             let hash = owner.revisions[set].hash.clone();
-            let (of, suffix) = (&owner.workload.name, owner.random.suffix());
-            let name = format!("{of}-{hash}-{suffix}");
+            let (workload, suffix) = (&owner.workload.name, owner.random.suffix());
+            let name = format!("{workload}-{hash}-{suffix}");
             let new = owner.pod(set, name, vec![("pod-template-hash", hash)]);
-            work.create.push(new);
+            actions.create.push(new);
         }
     }
 }

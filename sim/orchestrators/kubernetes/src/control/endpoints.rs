@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use itertools::Itertools;
 use squall_container::hosts::HostId;
-use squall_record::State as Seen;
+use squall_record::State;
 use tokio::time::Instant;
 
 use super::pods::{ClusterPod, PodId};
@@ -33,9 +33,9 @@ impl ProxySchedule {
         if let Some(next) = self.next.filter(|next| *next >= now) {
             return next;
         }
-        let rested = self.refilled_at.unwrap_or(now).max(now);
-        let next = now.max(rested - Self::PAUSE);
-        self.refilled_at = Some(rested + Self::PAUSE);
+        let refilled = self.refilled_at.unwrap_or(now).max(now);
+        let next = now.max(refilled - Self::PAUSE);
+        self.refilled_at = Some(refilled + Self::PAUSE);
         self.next = Some(next);
         next
     }
@@ -125,9 +125,9 @@ impl Kube {
         let pods = found.into_iter().flat_map(|service| {
             state.selected_pods(service).filter_map(|pod| {
                 let ports = service.ports.iter();
-                let led =
+                let mapped =
                     ports.filter_map(|port| Some((port.port, pod.template.port(&port.target)?)));
-                Some((pod.host?, led.collect()))
+                Some((pod.host?, mapped.collect()))
             })
         });
         pods.collect()
@@ -150,7 +150,7 @@ impl ControlPlane {
             let (before, ready) = (ready_addresses(&state.slices[at]), ready_addresses(&slice));
             state.slices[at] = slice;
             if before != ready {
-                self.manager.record_state(Seen::Endpoints {
+                self.manager.record_state(State::Endpoints {
                     service: state.shown_service(&service).into(),
                     ready: ready.into_iter().map(Into::into).collect(),
                 });
@@ -171,7 +171,7 @@ impl ControlPlane {
         loop {
             self.when(|state| rules(state) != applied).await;
             tokio::time::sleep(self.jittered(watch)).await;
-            let next = self.lock().writes.after(Instant::now());
+            let next = self.lock().proxy_schedule.after(Instant::now());
             tokio::time::sleep_until(next + self.jittered(sync)).await;
             applied = rules(&self.lock());
             self.apply_routes(&service, &applied);

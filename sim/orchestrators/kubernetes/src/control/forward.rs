@@ -27,18 +27,19 @@ impl Kube {
     /// `svc/NAME`, or a pod or workload name, optionally prefixed with `pod/`, `deploy/` or `sts/`.
     pub fn forward(&self, port: u16, to: &str, to_port: u16) -> Result<(), String> {
         let from = SocketAddr::new(Ipv4Addr::LOCALHOST.into(), port);
-        let ahead = self.inner.lock().forward_target(to, to_port)?;
+        let destination = self.inner.lock().forward_target(to, to_port)?;
         let inner = self.inner.clone();
         tokio::spawn(async move {
             loop {
-                let (id, socket) = inner.until(|state| state.select_forward_pod(&ahead)).await;
+                let (id, socket) =
+                    inner.until(|state| state.select_forward_pod(&destination)).await;
                 inner.manager.publish(from, vec![socket]);
                 // A pod without processes is unreachable, which makes `kubectl` exit.
                 let has_process = |pod: &ClusterPod| pod.containers.iter().any(|one| one.process);
-                let is_over = |pod: &ClusterPod| {
+                let is_unreachable = |pod: &ClusterPod| {
                     pod.gone || pod.finished() || pod.terminating() && !has_process(pod)
                 };
-                inner.when(|state| state.pod(id).is_none_or(is_over)).await;
+                inner.when(|state| state.pod(id).is_none_or(is_unreachable)).await;
                 inner.manager.unpublish(from);
                 sleep(RESTART_DELAY).await;
             }
@@ -57,10 +58,10 @@ impl KubeState {
             self.targets(name)?;
             return Ok(ForwardTarget::Pods(name.to_owned(), port));
         }
-        let is = |service: &&Arc<KubeService>| {
+        let matches = |service: &&Arc<KubeService>| {
             service.name == name || format!("{}/{}", service.namespace, service.name) == name
         };
-        let found: Vec<&Arc<KubeService>> = self.services.iter().filter(is).collect();
+        let found: Vec<&Arc<KubeService>> = self.services.iter().filter(matches).collect();
         let shown = |service: &Arc<KubeService>| self.shown_service(service);
         let service = match found[..] {
             [service] => service,
@@ -78,9 +79,9 @@ impl KubeState {
 
     /// Returns the pod that `kubectl` selects (k8s.io/kubectl,
     /// `polymorphichelpers/attachablepodforobject.go`) and its socket address.
-    fn select_forward_pod(&self, ahead: &ForwardTarget) -> Option<(PodId, SocketAddr)> {
+    fn select_forward_pod(&self, destination: &ForwardTarget) -> Option<(PodId, SocketAddr)> {
         let is_ready = |pod: &&ClusterPod| pod.active() && pod.ready.is_some();
-        let (pod, port) = match ahead {
+        let (pod, port) = match destination {
             ForwardTarget::Pods(name, port) => {
                 let ids = self.targets(name).ok()?.into_iter();
                 let pods = ids.filter_map(|id| self.pod(id)).filter(is_ready);

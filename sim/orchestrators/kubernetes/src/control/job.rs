@@ -24,7 +24,7 @@ pub(super) struct JobState {
     pub(super) name: String,
     /// The template revision that a CronJob copied into this Job. Default: the current one.
     revision: Option<usize>,
-    began: Option<Instant>,
+    started_at: Option<Instant>,
     counted: Vec<PodId>,
     succeeded: u32,
     failed: u32,
@@ -61,8 +61,8 @@ impl KubeState {
         self.count_ended(owner, state, now);
         let active = self.job_pods(owner, state).filter(|pod| pod.active());
         let active: Vec<PodId> = active.map(|pod| pod.id).collect();
-        let began = *state.began.get_or_insert(now);
-        let deadline = job.active_deadline.map(|after| began + after);
+        let started_at = *state.started_at.get_or_insert(now);
+        let deadline = job.active_deadline.map(|after| started_at + after);
         if state.succeeded >= job.completions {
             state.end = Some(Ok(()));
         } else if deadline.is_some_and(|deadline| now >= deadline) {
@@ -83,7 +83,7 @@ impl KubeState {
         if wait.is_none() {
             actions.create.extend((active.len()..desired).map(|_| self.new_job_pod(owner, state)));
         }
-        actions.again = deadline.into_iter().chain(wait).chain(actions.again).min();
+        actions.requeue_at = deadline.into_iter().chain(wait).chain(actions.requeue_at).min();
     }
 
     pub(super) fn job_pods(
@@ -92,21 +92,22 @@ impl KubeState {
         job: &JobState,
     ) -> impl Iterator<Item = &ClusterPod> {
         // A deleted Job with the same name may have left older pods.
-        let pods = self.pods_of(owner).filter(|pod| job.began.is_some_and(|it| it <= pod.created));
+        let pods =
+            self.pods_of(owner).filter(|pod| job.started_at.is_some_and(|it| it <= pod.created));
         pods.filter(|pod| pod.labels.get(NAME_LABEL) == Some(&job.name))
     }
 
     /// Counts finished pods. A pod that is deleted before it finishes counts as failed.
     fn count_ended(&self, owner: usize, state: &mut JobState, now: Instant) {
         let ended = self.job_pods(owner, state).filter(|pod| pod.finished() || pod.terminating());
-        for (id, good) in
+        for (id, succeeded) in
             Vec::from_iter(ended.map(|pod| (pod.id, pod.phase == PodPhase::Succeeded)))
         {
             if state.counted.contains(&id) {
                 continue;
             }
             state.counted.push(id);
-            if good {
+            if succeeded {
                 state.succeeded += 1;
                 state.last_failure = None;
             } else {
@@ -118,9 +119,9 @@ impl KubeState {
 
     /// Returns true if failed pods, or restarts in `OnFailure` pods, exceed the back-off limit.
     fn exceeds_backoff_limit(&self, owner: usize, job: JobCompletion, state: &JobState) -> bool {
-        let is_meant =
+        let counts_restarts =
             |pod: &&ClusterPod| pod.template.restart == PodRestartPolicy::OnFailure && pod.active();
-        let pods = self.job_pods(owner, state).filter(is_meant);
+        let pods = self.job_pods(owner, state).filter(counts_restarts);
         let restarts: u32 = pods.map(|pod| pod.restarts()).sum();
         state.failed > job.backoff_limit || (restarts > 0 && restarts >= job.backoff_limit)
     }

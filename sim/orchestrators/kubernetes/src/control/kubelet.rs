@@ -24,10 +24,10 @@ impl ControlPlane {
             // Run the pod until it finishes, is deleted, or its node loses power.
             tokio::select! {
                 biased;
-                () = self.until_ending(id) => break,
+                () = self.until_deletion_observed(id) => break,
                 () = self.when(|state| !state.has_power(id)) => self.wait_for_power(id).await,
                 () = self.run(id) => {
-                    self.until_ending(id).await;
+                    self.until_deletion_observed(id).await;
                     break;
                 }
             }
@@ -40,7 +40,7 @@ impl ControlPlane {
         tokio::time::sleep(self.jittered(self.parameters.scheduling)).await;
         while !self.change(|state| state.bind(id)) {
             if let Some((name, reason)) =
-                self.read_pod(id, |pod| Some((pod.name.clone(), pod.unplaced.clone()?)))
+                self.read_pod(id, |pod| Some((pod.name.clone(), pod.scheduling_error.clone()?)))
             {
                 self.manager.record_message(&name, format!("FailedScheduling: {reason}"));
             }
@@ -65,7 +65,7 @@ impl ControlPlane {
     }
 
     /// Waits until the kubelet observes the pod's deletion.
-    async fn until_ending(&self, id: PodId) {
+    async fn until_deletion_observed(&self, id: PodId) {
         self.deleted(id).await;
         if let Some(deletion) = self.read_pod(id, |pod| pod.deletion) {
             tokio::time::sleep_until(deletion.at + self.jittered(self.parameters.watch)).await;
@@ -110,9 +110,10 @@ impl ControlPlane {
         tokio::time::sleep(NETWORK_TEARDOWN).await;
         self.unplug(id);
         self.change_pod(id, |pod| {
-            let good = |state: &ContainerState| state.phase == PodContainerPhase::Ended(0);
+            let succeeded = |state: &ContainerState| state.phase == PodContainerPhase::Ended(0);
             let mains = &pod.containers[pod.mains()];
-            pod.phase = if mains.iter().all(good) { PodPhase::Succeeded } else { PodPhase::Failed };
+            pod.phase =
+                if mains.iter().all(succeeded) { PodPhase::Succeeded } else { PodPhase::Failed };
             pod.update_status(Instant::now());
         });
     }

@@ -68,11 +68,11 @@ impl KubeState {
 fn headless(name: String, slice: &[Endpoint]) -> BTreeMap<String, Vec<IpAddr>> {
     let mut records = BTreeMap::from([(name.clone(), Vec::new())]);
     for endpoint in slice.iter().filter(|endpoint| endpoint.ready) {
-        let own = match &endpoint.hostname {
+        let label = match &endpoint.hostname {
             Some(hostname) => hostname.clone(),
             None => endpoint.address.to_string().replace('.', "-"),
         };
-        for name in [name.clone(), format!("{own}.{name}")] {
+        for name in [name.clone(), format!("{label}.{name}")] {
             records.entry(name).or_default().push(endpoint.address.into());
         }
     }

@@ -7,7 +7,7 @@ use tokio::time::Instant;
 
 use super::addresses::PodAddresses;
 use super::pods::PodId;
-use super::random::RandomStreams;
+use super::random::RandomStream;
 use super::state::KubeState;
 use super::{ControlPlane, Kube, targets};
 
@@ -32,8 +32,8 @@ impl ClusterNode {
     pub(super) fn all(names: &[String], relist: Duration, seed: u64) -> Vec<Self> {
         let now = Instant::now();
         // Each kubelet has a random phase, in thousandths of the relist period.
-        let first_look = |name: &String| {
-            let thousandths = RandomStreams::new(seed, &format!("kubelet {name}")).next() % 1_000;
+        let first_relist = |name: &String| {
+            let thousandths = RandomStream::new(seed, &format!("kubelet {name}")).next() % 1_000;
             now + relist.mul_f64(thousandths as f64 / 1_000.0)
         };
         let node = |(at, name): (usize, &String)| Self {
@@ -42,7 +42,7 @@ impl ClusterNode {
             powered: true,
             ready: true,
             addresses: PodAddresses::for_node(at),
-            first_relist: first_look(name),
+            first_relist: first_relist(name),
             losses: 0,
         };
         names.iter().enumerate().map(node).collect()
@@ -102,13 +102,13 @@ impl ControlPlane {
     /// Emulates the node controller's response to a power loss (k8s.io/kubernetes,
     /// `pkg/controller/nodelifecycle`).
     async fn handle_node_loss(&self, node: usize, losses: u32) {
-        let still = |state: &KubeState| {
+        let is_still_off = |state: &KubeState| {
             let node = &state.nodes[node];
             node.losses == losses && !node.powered
         };
         tokio::time::sleep(self.parameters.node_grace).await;
         let lost = self.change(|state| {
-            if !still(state) {
+            if !is_still_off(state) {
                 return false;
             }
             state.nodes[node].ready = false;
@@ -124,7 +124,7 @@ impl ControlPlane {
         }
         tokio::time::sleep(self.parameters.eviction).await;
         self.change(|state| {
-            if !still(state) {
+            if !is_still_off(state) {
                 return;
             }
             let now = Instant::now();

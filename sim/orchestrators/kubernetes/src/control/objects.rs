@@ -8,7 +8,7 @@ use tokio::time::Instant;
 
 use super::endpoints::Endpoint;
 use super::pods::{ClusterPod, ContainerState, PodContainerPhase};
-use super::random::RandomStreams;
+use super::random::RandomStream;
 use super::state::KubeState;
 use super::{Kube, nodes};
 use crate::plan::{KubeService, PodContainer, ServiceAddress, WorkloadKind};
@@ -42,7 +42,7 @@ impl Kube {
             if groups.is_empty() {
                 groups.insert(&[], Vec::new());
             }
-            let mut random = RandomStreams::new(state.seed, &service.full_name());
+            let mut random = RandomStream::new(state.seed, &service.full_name());
             for (ports, endpoints) in groups {
                 objects.push(without_nulls(json!({
                     "metadata": {
@@ -123,7 +123,7 @@ impl KubeState {
             kind if kind.is_job() => ("batch/v1", "Job", pod.labels.get("job-name")?.clone()),
             kind => ("apps/v1", kind.name(), workload.name.clone()),
         };
-        let uid = RandomStreams::new(self.seed, &format!("{kind} {}/{name}", pod.namespace)).uid();
+        let uid = RandomStream::new(self.seed, &format!("{kind} {}/{name}", pod.namespace)).uid();
         Some(json!({
             "apiVersion": version, "kind": kind, "name": name, "uid": uid,
             "controller": true, "blockOwnerDeletion": true,

@@ -9,7 +9,7 @@ use super::ControlPlane;
 use super::cron_job::CronState;
 use super::job::JobState;
 use super::pods::PodId;
-use super::random::{RandomStreams, template_hash};
+use super::random::{RandomStream, template_hash};
 use super::state::{KubeState, NewPod};
 use crate::plan::{PodTemplate, WorkloadKind, WorkloadPlan};
 
@@ -28,7 +28,7 @@ pub(super) struct WorkloadState {
     pub(super) job: JobState,
     pub(super) cron: CronState,
     pub(super) progress: RolloutProgress,
-    pub(super) random: RandomStreams,
+    pub(super) random: RandomStream,
 }
 
 /// A revision of the pod template and, for a Deployment, its ReplicaSet.
@@ -67,14 +67,14 @@ pub(super) struct ReconcileActions {
     pub(super) create: Vec<NewPod>,
     pub(super) delete: Vec<PodId>,
     /// The time at which to reconcile again even if nothing changes.
-    pub(super) again: Option<Instant>,
+    pub(super) requeue_at: Option<Instant>,
     /// Whether the workload finished in this pass, so that waiters must be woken.
     pub(super) ended: bool,
 }
 
 impl WorkloadState {
     pub(super) fn all(workloads: &[Arc<WorkloadPlan>], seed: u64) -> Vec<Self> {
-        let of = |workload: &Arc<WorkloadPlan>| {
+        let state_of = |workload: &Arc<WorkloadPlan>| {
             let same = |other: &&Arc<WorkloadPlan>| other.name == workload.name;
             let shown = match workloads.iter().filter(same).count() {
                 1 => workload.name.clone(),
@@ -82,7 +82,7 @@ impl WorkloadState {
             };
             Self::new(workload.clone(), shown, seed)
         };
-        workloads.iter().map(of).collect()
+        workloads.iter().map(state_of).collect()
     }
 
     fn new(workload: Arc<WorkloadPlan>, shown: String, seed: u64) -> Self {
@@ -95,7 +95,7 @@ impl WorkloadState {
             job: JobState::new(workload.name.clone(), None),
             cron: CronState::default(),
             progress: RolloutProgress::begin(),
-            random: RandomStreams::new(seed, &purpose),
+            random: RandomStream::new(seed, &purpose),
             shown,
             workload,
         };
@@ -150,7 +150,7 @@ impl KubeState {
             WorkloadKind::Pod => ReconcileActions::default(),
         };
         // A pod becomes available without a state change. Jobs have no `minReadySeconds`.
-        actions.again = actions.again.or(self.next_available(owner, now));
+        actions.requeue_at = actions.requeue_at.or(self.next_available(owner, now));
         actions
     }
 }
@@ -172,20 +172,20 @@ impl ControlPlane {
     fn reconcile(self: &Arc<Self>, owner: usize) -> Option<Instant> {
         let now = Instant::now();
         let mut state = self.lock();
-        let work = state.reconcile_actions(owner, now);
-        let idle = work.create.is_empty() && work.delete.is_empty() && !work.ended;
-        let made = work.create.into_iter();
-        let made: Vec<PodId> = made.map(|new| state.create(owner, new, now)).collect();
-        for id in work.delete {
+        let actions = state.reconcile_actions(owner, now);
+        let idle = actions.create.is_empty() && actions.delete.is_empty() && !actions.ended;
+        let created = actions.create.into_iter();
+        let created: Vec<PodId> = created.map(|new| state.create(owner, new, now)).collect();
+        for id in actions.delete {
             state.delete(id, None, now);
         }
         if !idle {
             self.publish_changes(&mut state);
         }
         drop(state);
-        for id in made {
+        for id in created {
             tokio::spawn(self.clone().run_pod_lifecycle(id));
         }
-        work.again
+        actions.requeue_at
     }
 }

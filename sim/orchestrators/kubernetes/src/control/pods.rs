@@ -59,7 +59,7 @@ pub(super) struct ContainerState {
     pub(super) ready: bool,
     /// The readiness probe's state since the container started.
     pub(super) readiness_progress: Option<ProbeProgress>,
-    pub(super) over: bool,
+    pub(super) is_final: bool,
     pub(super) restarts: u32,
     /// The container's last output before it failed.
     pub(super) last_output: String,
@@ -91,7 +91,7 @@ pub(super) struct ClusterPod {
     pub(super) created: Instant,
     pub(super) node: Option<usize>,
     /// The reason why scheduling failed, if it did.
-    pub(super) unplaced: Option<String>,
+    pub(super) scheduling_error: Option<String>,
     pub(super) address: Option<Ipv4Addr>,
     /// Whether the pod's claimed volumes are attached or being attached.
     pub(super) attached: bool,
@@ -162,7 +162,7 @@ impl ClusterPod {
         if self.container(index).sidecar {
             state.started
         } else {
-            state.over && state.phase == PodContainerPhase::Ended(0)
+            state.is_final && state.phase == PodContainerPhase::Ended(0)
         }
     }
 
@@ -170,17 +170,17 @@ impl ClusterPod {
     pub(super) fn init_failed(&self) -> bool {
         let mut inits = self.containers.iter().zip(&self.template.init);
         inits.any(|(state, init)| {
-            !init.sidecar && state.over && state.phase != PodContainerPhase::Ended(0)
+            !init.sidecar && state.is_final && state.phase != PodContainerPhase::Ended(0)
         })
     }
 
     /// Recomputes the pod's phase and readiness from its container states.
     pub(super) fn update_status(&mut self, now: Instant) {
         let mains = self.mains();
-        let begun = self.containers[mains.clone()]
+        let has_started = self.containers[mains.clone()]
             .iter()
             .all(|state| state.phase != PodContainerPhase::Waiting || state.restarts > 0);
-        if begun && self.phase == PodPhase::Pending {
+        if has_started && self.phase == PodPhase::Pending {
             self.phase = PodPhase::Running;
         }
         let ready = self.phase == PodPhase::Running
@@ -242,7 +242,7 @@ impl ClusterPod {
         if self.node.is_none() {
             return "Pending".into();
         }
-        let word = |state: &ContainerState| match state.phase {
+        let reason = |state: &ContainerState| match state.phase {
             PodContainerPhase::BackOff(_) => Some("CrashLoopBackOff"),
             PodContainerPhase::Ended(0) => Some("Completed"),
             PodContainerPhase::Ended(_) => Some("Error"),
@@ -252,14 +252,14 @@ impl ClusterPod {
         };
         let mains = self.mains();
         if let Some(at) = (0..mains.start).find(|&index| !self.is_done(index)) {
-            return match word(&self.containers[at]) {
-                Some(word) => format!("Init:{word}"),
+            return match reason(&self.containers[at]) {
+                Some(reason) => format!("Init:{reason}"),
                 None => format!("Init:{at}/{}", mains.start),
             };
         }
         let main = &self.containers[mains.clone()];
-        if let Some(word) = main.iter().find_map(word) {
-            return word.into();
+        if let Some(reason) = main.iter().find_map(reason) {
+            return reason.into();
         }
         if !main.iter().any(|state| state.phase == PodContainerPhase::Waiting) {
             "Running".into()

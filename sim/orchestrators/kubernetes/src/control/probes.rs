@@ -41,14 +41,14 @@ pub(super) struct ProbeProgress {
 
 impl ControlPlane {
     /// Probes a running container until it has to be restarted.
-    pub(super) async fn probe(&self, id: PodId, index: usize, began: Instant) {
+    pub(super) async fn probe(&self, id: PodId, index: usize, started_at: Instant) {
         let probes = self.read_pod(id, |pod| {
             let PodContainer { startup, readiness, liveness, .. } = pod.container(index);
             Some((startup.clone(), readiness.clone(), liveness.clone()))
         });
         let Some((startup, readiness, liveness)) = probes else { return };
         if let Some(probe) = startup
-            && !self.run_probe(id, index, Kind::Startup, &probe, began).await
+            && !self.run_probe(id, index, Kind::Startup, &probe, started_at).await
         {
             return;
         }
@@ -58,12 +58,12 @@ impl ControlPlane {
             pod.containers[index].ready = ready;
             pod.update_status(Instant::now());
         });
-        let ask = async |kind, probe: Option<ContainerProbe>| match probe {
-            Some(probe) => self.run_probe(id, index, kind, &probe, began).await,
+        let run = async |kind, probe: Option<ContainerProbe>| match probe {
+            Some(probe) => self.run_probe(id, index, kind, &probe, started_at).await,
             None => std::future::pending().await,
         };
-        let liveness = pin!(ask(Kind::Liveness, liveness));
-        let readiness = pin!(ask(Kind::Readiness, readiness));
+        let liveness = pin!(run(Kind::Liveness, liveness));
+        let readiness = pin!(run(Kind::Readiness, readiness));
         if let Either::Right(_) = select(liveness, readiness).await {
             // The pod is gone, and the caller is about to be cancelled.
             std::future::pending::<()>().await;
@@ -81,10 +81,10 @@ impl ControlPlane {
             Some(Vec::from_iter(probes))
         });
         let (probes, now) = (probes.iter().flatten(), Instant::now());
-        let asked =
+        let running =
             probes.map(|(index, probe)| self.run_probe(id, *index, Kind::Readiness, probe, now));
-        let dark = self.when(|state| !state.has_power(id));
-        select(pin!(dark), pin!(join_all(asked))).await;
+        let power_lost = self.when(|state| !state.has_power(id));
+        select(pin!(power_lost), pin!(join_all(running))).await;
         std::future::pending::<()>().await;
     }
 
@@ -105,7 +105,7 @@ impl ControlPlane {
         index: usize,
         kind: Kind,
         probe: &ContainerProbe,
-        began: Instant,
+        started_at: Instant,
     ) -> bool {
         let now = Instant::now();
         let is_readiness = matches!(kind, Kind::Readiness);
@@ -114,47 +114,48 @@ impl ControlPlane {
             Some(pod) => (pod.probed_since, None),
             None => return false,
         };
-        let earliest = now.max(began + probe.initial_delay);
-        let mut asked = before.unwrap_or_else(|| ProbeProgress {
+        let earliest = now.max(started_at + probe.initial_delay);
+        let mut progress = before.unwrap_or_else(|| ProbeProgress {
             next: tick(since, probe.period, earliest),
             last: None,
             run: 0,
         });
-        let mut is_news = is_readiness && before.is_none();
+        let mut is_first_result = is_readiness && before.is_none();
         let mut shift = self.probe_shift();
         loop {
-            sleep_until(asked.next).await;
+            sleep_until(progress.next).await;
             let now = Instant::now();
-            let Some(good) = self.probe_once(id, index, probe).await else {
+            let Some(succeeded) = self.probe_once(id, index, probe).await else {
                 return false;
             };
-            let run = if asked.last == Some(good) { asked.run.saturating_add(1) } else { 1 };
-            let threshold = if good { probe.successes } else { probe.failures };
-            if !good && (run == 1 || run == threshold) {
+            let run =
+                if progress.last == Some(succeeded) { progress.run.saturating_add(1) } else { 1 };
+            let threshold = if succeeded { probe.successes } else { probe.failures };
+            if !succeeded && (run == 1 || run == threshold) {
                 let count = format!("{run} of {threshold}");
                 self.note(id, format!("{kind:?} probe failed ({count})"));
             }
             if run >= threshold {
                 match kind {
-                    Kind::Readiness => self.set_ready(id, index, good),
-                    Kind::Startup => return good,
-                    Kind::Liveness if !good => return false,
+                    Kind::Readiness => self.set_ready(id, index, succeeded),
+                    Kind::Startup => return succeeded,
+                    Kind::Liveness if !succeeded => return false,
                     Kind::Liveness => {}
                 }
             }
             // The first unready result triggers a pod sync, after which the kubelet probes again
             // early.
-            let is_ready = good && run >= threshold;
-            let wait = if std::mem::take(&mut is_news) && !is_ready {
+            let is_ready = succeeded && run >= threshold;
+            let wait = if std::mem::take(&mut is_first_result) && !is_ready {
                 RELIST.min(probe.period)
             } else if let Some(shift) = shift.take_if(|_| is_ready) {
                 probe.period.mul_f64(shift)
             } else {
                 probe.period
             };
-            asked = ProbeProgress { next: now + wait, last: Some(good), run };
+            progress = ProbeProgress { next: now + wait, last: Some(succeeded), run };
             if is_readiness && let Some(pod) = self.lock().pod_mut(id) {
-                pod.containers[index].readiness_progress = Some(asked);
+                pod.containers[index].readiness_progress = Some(progress);
             }
         }
     }
@@ -190,8 +191,8 @@ impl ControlPlane {
     }
 
     fn set_ready(&self, id: PodId, index: usize, ready: bool) {
-        let is_as_before = |pod: &ClusterPod| pod.containers[index].ready == ready;
-        if !self.lock().pod(id).is_none_or(is_as_before) {
+        let is_unchanged = |pod: &ClusterPod| pod.containers[index].ready == ready;
+        if !self.lock().pod(id).is_none_or(is_unchanged) {
             self.change_pod(id, |pod| {
                 pod.containers[index].ready = ready;
                 pod.update_status(Instant::now());

@@ -8,9 +8,9 @@ use squall_fault::random::without_reseeding;
 const NAME_ALPHABET: &[u8; 27] = b"bcdfghjklmnpqrstvwxz2456789";
 
 #[derive(Clone, Debug)]
-pub(crate) struct RandomStreams(squall_fault::SeededRandom);
+pub(crate) struct RandomStream(squall_fault::SeededRandom);
 
-impl RandomStreams {
+impl RandomStream {
     pub(crate) fn new(seed: u64, purpose: &str) -> Self {
         let mut random = squall_fault::SeededRandom::from_state(seed ^ fnv(purpose));
         random.next();
@@ -23,7 +23,7 @@ impl RandomStreams {
 
     /// Generates the suffix that the API server appends to `generateName`.
     pub(crate) fn suffix(&mut self) -> String {
-        without_reseeding(|| (0..5).map(|_| letter(self.next())).collect())
+        without_reseeding(|| (0..5).map(|_| character(self.next())).collect())
     }
 
     /// Generates a `metadata.uid`.
@@ -40,14 +40,14 @@ impl RandomStreams {
 
 /// Computes `pod-template-hash`: a 32-bit hash in decimal, with each digit mapped to the name
 /// alphabet (`rand.SafeEncodeString`). Always ten characters.
-pub(super) fn template_hash(of: &str) -> String {
-    let folded = fnv(of);
+pub(super) fn template_hash(key: &str) -> String {
+    let folded = fnv(key);
     let number = (folded ^ (folded >> 32)) & 0xffff_ffff;
     let digits = format!("{number:010}");
-    digits.bytes().map(|digit| letter(digit.into())).collect()
+    digits.bytes().map(|digit| character(digit.into())).collect()
 }
 
-fn letter(number: u64) -> char {
+fn character(number: u64) -> char {
     let at = number % NAME_ALPHABET.len() as u64;
     NAME_ALPHABET[at as usize].into()
 }

@@ -24,15 +24,15 @@ const LOCAL_VOLUME_DIRECTORY: &str = "/_data";
 impl ControlPlane {
     /// Creates the pod's host if it has none.
     pub(super) async fn sandbox(&self, id: PodId) {
-        let has_one = self.lock().pod(id).is_none_or(|pod| pod.host.is_some());
-        if !has_one {
+        let has_host = self.lock().pod(id).is_none_or(|pod| pod.host.is_some());
+        if !has_host {
             self.when(|state| state.volumes_free(id)).await;
         }
         if let Some(pod) = self.lock().pod_mut(id) {
             pod.attached = true;
             pod.probed_since = Instant::now();
         }
-        if has_one {
+        if has_host {
             return;
         }
         tokio::time::sleep(self.jittered(self.parameters.sandbox)).await;
@@ -84,8 +84,9 @@ impl KubeState {
     fn claims_of(&self, pod: &ClusterPod) -> BTreeMap<String, String> {
         let mut claims = pod.template.claims.clone();
         if let WorkloadKind::StatefulSet(set) = &self.owners[pod.owner].workload.kind {
-            let own = set.claims.iter();
-            claims.extend(own.map(|volume| (volume.clone(), format!("{volume}-{}", pod.name))));
+            let templates = set.claims.iter();
+            claims
+                .extend(templates.map(|volume| (volume.clone(), format!("{volume}-{}", pod.name))));
         }
         claims
     }
@@ -98,8 +99,8 @@ impl KubeState {
             .filter(|other| other.namespace == pod.namespace)
             .filter(|other| other.attached && !other.finished());
         !holders.any(|other| {
-            let theirs = self.claims_of(other);
-            theirs.values().any(|claim| claims.contains(claim))
+            let other_claims = self.claims_of(other);
+            other_claims.values().any(|claim| claims.contains(claim))
         })
     }
 

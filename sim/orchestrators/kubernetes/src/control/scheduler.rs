@@ -30,9 +30,9 @@ impl KubeState {
             }
         }
         let best = fits.into_iter().min_by_key(|&node| {
-            let is_alike = |other: &&ClusterPod| other.owner == pod.owner && other.active();
-            let alike = self.pods_on(node).filter(is_alike).count();
-            (alike, self.pods_on(node).count(), node)
+            let is_peer = |other: &&ClusterPod| other.owner == pod.owner && other.active();
+            let peers = self.pods_on(node).filter(is_peer).count();
+            (peers, self.pods_on(node).count(), node)
         });
         best.ok_or_else(|| {
             let reasons = reasons.iter();
@@ -48,7 +48,7 @@ impl KubeState {
         let (Some(found), Some(pod)) = (found, self.pod_mut(id)) else {
             return true;
         };
-        (pod.node, pod.unplaced) = match found {
+        (pod.node, pod.scheduling_error) = match found {
             Ok(node) => (Some(node), None),
             Err(why) => (None, Some(why)),
         };
@@ -77,11 +77,11 @@ impl KubeState {
             return Some("Too many pods");
         }
         let taken = self.pods_on(at).map(|other| other.template.placement.requests);
-        let wanted = taken.fold(rules.requests, ResourceRequests::add);
-        if wanted.cpu_m > self.capacity.cpu_m {
+        let requested = taken.fold(rules.requests, ResourceRequests::add);
+        if requested.cpu_m > self.capacity.cpu_m {
             return Some("Insufficient cpu");
         }
-        if wanted.memory_bytes > self.capacity.memory_bytes {
+        if requested.memory_bytes > self.capacity.memory_bytes {
             return Some("Insufficient memory");
         }
         if !rules.spread.iter().all(|rule| self.satisfies_spread(pod, at, rule)) {
@@ -91,8 +91,9 @@ impl KubeState {
         if rules.anti_affinity.iter().any(has) {
             return Some("node(s) didn't match pod anti-affinity rules");
         }
-        let mut theirs = self.pods_on(at).flat_map(|other| &other.template.placement.anti_affinity);
-        if theirs.any(|term| term.matches_pod(pod)) {
+        let mut other_terms =
+            self.pods_on(at).flat_map(|other| &other.template.placement.anti_affinity);
+        if other_terms.any(|term| term.matches_pod(pod)) {
             return Some("node(s) didn't satisfy existing pods anti-affinity rules");
         }
         // A pod that matches its own affinity term can go anywhere if it is the first such pod.
@@ -115,16 +116,16 @@ impl KubeState {
     /// Returns true if adding the pod to this node keeps the skew within the constraint.
     /// Unschedulable nodes also count (`nodeTaintsPolicy: Ignore`).
     fn satisfies_spread(&self, pod: &ClusterPod, at: usize, rule: &SpreadConstraint) -> bool {
-        let is_alike = |other: &&ClusterPod| {
+        let is_peer = |other: &&ClusterPod| {
             other.namespace == pod.namespace
                 && !other.terminating()
                 && rule.selector.matches(&other.labels)
         };
-        let count = |node: usize| self.pods_on(node).filter(is_alike).count();
+        let count = |node: usize| self.pods_on(node).filter(is_peer).count();
         let nodes = (0..self.nodes.len()).filter(|&node| self.matches_node(pod, node));
         let fewest = nodes.map(count).min().unwrap_or_default();
-        let own = usize::from(rule.selector.matches(&pod.labels));
-        count(at) + own <= fewest + rule.max_skew as usize
+        let added = usize::from(rule.selector.matches(&pod.labels));
+        count(at) + added <= fewest + rule.max_skew as usize
     }
 }
 

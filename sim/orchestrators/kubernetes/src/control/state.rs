@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use squall_container::hosts::HostId;
-use squall_record::{self as record, State as Seen};
+use squall_record::{self as record, State};
 use tokio::time::Instant;
 
 use super::PodStatus;
@@ -14,7 +14,7 @@ use super::endpoints::{Endpoint, ProxySchedule};
 use super::nodes::{self, ClusterNode};
 use super::owners::WorkloadState;
 use super::pods::{ClusterPod, ContainerState, PodDeletion, PodId, PodPhase};
-use super::random::RandomStreams;
+use super::random::RandomStream;
 use crate::ClusterParameters;
 use crate::plan::{
     DisruptionBudget, KubePlan, KubeService, NetworkPolicies, PodIdentity, PodTemplate,
@@ -39,7 +39,7 @@ pub(super) struct KubeState {
     pub(super) claims: BTreeMap<(String, String), HostId>,
     /// The EndpointSlice of each service.
     pub(super) slices: Vec<Vec<Endpoint>>,
-    pub(super) writes: ProxySchedule,
+    pub(super) proxy_schedule: ProxySchedule,
     pub(super) seed: u64,
     next_id: u64,
     recorded: BTreeMap<PodId, record::Pod>,
@@ -74,7 +74,7 @@ impl KubeState {
             addresses: BTreeMap::new(),
             claims: BTreeMap::new(),
             slices,
-            writes: Default::default(),
+            proxy_schedule: Default::default(),
             seed,
             next_id: 0,
             recorded: BTreeMap::new(),
@@ -117,11 +117,11 @@ impl KubeState {
         let purpose = format!("uid {namespace}/{} {}", new.name, self.next_id);
         let count = new.template.init.len() + new.template.containers.len();
         let mut labels = new.template.labels.clone();
-        let further = new.labels.into_iter();
-        labels.extend(further.map(|(key, value)| (key.to_owned(), value)));
+        let extra = new.labels.into_iter();
+        labels.extend(extra.map(|(key, value)| (key.to_owned(), value)));
         self.all.push(ClusterPod {
             id,
-            uid: RandomStreams::new(self.seed, &purpose).uid(),
+            uid: RandomStream::new(self.seed, &purpose).uid(),
             name: new.name,
             namespace,
             owner,
@@ -131,7 +131,7 @@ impl KubeState {
             labels,
             created: now,
             node: None,
-            unplaced: None,
+            scheduling_error: None,
             address: None,
             host: None,
             probed_since: now,
@@ -169,9 +169,9 @@ impl KubeState {
         let Some(pod) = self.pod(id) else {
             return Vec::new();
         };
-        let own = pod.containers.iter().filter_map(|state| state.host);
-        let own = own.filter(|host| Some(*host) != pod.host);
-        pod.host.into_iter().chain(own).collect()
+        let joined = pod.containers.iter().filter_map(|state| state.host);
+        let joined = joined.filter(|host| Some(*host) != pod.host);
+        pod.host.into_iter().chain(joined).collect()
     }
 
     pub(super) fn status(&self, pod: &ClusterPod) -> PodStatus {
@@ -232,16 +232,16 @@ impl KubeState {
     }
 
     /// Returns the pod changes that have not been added to the run record yet.
-    pub(super) fn take_pod_changes(&mut self) -> Vec<Seen> {
-        let mut news = Vec::new();
+    pub(super) fn take_pod_changes(&mut self) -> Vec<State> {
+        let mut changes = Vec::new();
         let mut reported = std::mem::take(&mut self.recorded);
         reported.retain(|id, line| {
-            let there = self.pod(*id).is_some_and(|pod| !pod.gone);
-            if !there {
+            let exists = self.pod(*id).is_some_and(|pod| !pod.gone);
+            if !exists {
                 let name = line.name.clone();
-                news.push(Seen::PodGone { name });
+                changes.push(State::PodGone { name });
             }
-            there
+            exists
         });
         for pod in self.pods() {
             let name = self.shown(pod);
@@ -257,10 +257,10 @@ impl KubeState {
             };
             if reported.get(&pod.id) != Some(&line) {
                 reported.insert(pod.id, line.clone());
-                news.push(Seen::Pod(line));
+                changes.push(State::Pod(line));
             }
         }
         self.recorded = reported;
-        news
+        changes
     }
 }

@@ -18,58 +18,58 @@ impl KubeState {
         set: &StatefulPolicy,
         now: Instant,
     ) -> ReconcileActions {
-        let mut work = ReconcileActions::default();
+        let mut actions = ReconcileActions::default();
         let replicas = self.owners[owner].replicas;
         let healthy = |pod: &ClusterPod| pod.available(set.min_ready, now);
-        let mut waits = false;
+        let mut is_blocked = false;
         for ordinal in 0..replicas {
             match self.numbered(owner, ordinal) {
                 None => {
-                    work.create.push(self.new_stateful_pod(owner, set, ordinal));
-                    waits = true;
+                    actions.create.push(self.new_stateful_pod(owner, set, ordinal));
+                    is_blocked = true;
                 }
                 // The pod is recreated once it is gone.
                 Some(pod) if pod.finished() && !pod.terminating() => {
-                    work.delete.push(pod.id);
-                    waits = true;
+                    actions.delete.push(pod.id);
+                    is_blocked = true;
                 }
-                Some(pod) => waits |= !healthy(pod),
+                Some(pod) => is_blocked |= !healthy(pod),
             }
-            if waits && !set.parallel {
-                return work;
+            if is_blocked && !set.parallel {
+                return actions;
             }
         }
-        let mut beyond: Vec<(u32, PodId, bool)> = self
+        let mut excess: Vec<(u32, PodId, bool)> = self
             .pods_of(owner)
             .filter_map(|pod| Some((pod.ordinal?, pod.id, pod.terminating())))
             .filter(|&(ordinal, ..)| ordinal >= replicas)
             .collect();
-        beyond.sort_by_key(|&(ordinal, ..)| std::cmp::Reverse(ordinal));
-        for &(_, id, terminating) in &beyond {
+        excess.sort_by_key(|&(ordinal, ..)| std::cmp::Reverse(ordinal));
+        for &(_, id, terminating) in &excess {
             if !terminating {
-                work.delete.push(id);
+                actions.delete.push(id);
             }
             if !set.parallel {
-                return work;
+                return actions;
             }
         }
         if set.on_delete {
-            return work;
+            return actions;
         }
         let new = self.hash(owner);
         for ordinal in (set.partition..replicas).rev() {
             let Some(pod) = self.numbered(owner, ordinal) else {
-                return work;
+                return actions;
             };
             if pod.hash != new && !pod.terminating() {
-                work.delete.push(pod.id);
-                return work;
+                actions.delete.push(pod.id);
+                return actions;
             }
             if !healthy(pod) {
-                return work;
+                return actions;
             }
         }
-        work
+        actions
     }
 
     fn numbered(&self, owner: usize, ordinal: u32) -> Option<&ClusterPod> {

@@ -16,8 +16,9 @@ impl KubeState {
         };
         let alive = |pod: &&ClusterPod| !pod.finished();
         let named = self.pods().filter(|pod| pod.name == name);
-        let here = named.filter(|pod| namespace.is_none_or(|namespace| pod.namespace == namespace));
-        let named: Vec<PodId> = here.map(|pod| pod.id).collect();
+        let named =
+            named.filter(|pod| namespace.is_none_or(|namespace| pod.namespace == namespace));
+        let named: Vec<PodId> = named.map(|pod| pod.id).collect();
         if !named.is_empty() {
             return Ok(named);
         }
@@ -36,18 +37,18 @@ impl KubeState {
         let (workload, number) = target.rsplit_once('-')?;
         let number = number.parse::<usize>().ok()?.checked_sub(1)?;
         let owner = self.owner(workload).ok()?;
-        let mut living = self.pods_of(owner).filter(|pod| pod.active());
-        Some(vec![living.nth(number)?.id])
+        let mut active = self.pods_of(owner).filter(|pod| pod.active());
+        Some(vec![active.nth(number)?.id])
     }
 
     /// Returns the workloads that match `name` or `namespace/name`.
     fn matching_workloads(&self, target: &str) -> Vec<usize> {
-        let is = |at: &usize| {
+        let matches = |at: &usize| {
             let owner = &self.owners[*at];
             let full = format!("{}/{}", owner.workload.namespace, owner.workload.name);
             owner.workload.name == target || full == target
         };
-        (0..self.owners.len()).filter(is).collect()
+        (0..self.owners.len()).filter(matches).collect()
     }
 
     pub(super) fn owner(&self, target: &str) -> Result<usize, String> {

@@ -31,8 +31,8 @@ const HOOK_TIMEOUT: Duration = Duration::from_secs(30);
 impl ControlPlane {
     /// Terminates a pod that is being deleted, and cleans it up.
     pub(super) async fn terminate_pod(&self, id: PodId) {
-        let (stopped, asked) = (self.stop_processes(id), self.probe_while_terminating(id));
-        select(pin!(stopped), pin!(asked)).await;
+        let (stopped, probes) = (self.stop_processes(id), self.probe_while_terminating(id));
+        select(pin!(stopped), pin!(probes)).await;
         self.when(|state| state.has_power(id)).await;
         let has_network = |pod: &ClusterPod| pod.host.is_some() && !pod.finished();
         if self.lock().pod(id).is_some_and(has_network) {
@@ -71,7 +71,7 @@ impl ControlPlane {
         });
         let Some((host, address, hook)) = target else { return ContainerExit::KILLED };
         self.note(id, "Killing: stopping container");
-        let began = Instant::now();
+        let started_at = Instant::now();
         let exit = self.manager.exit(host);
         if let Some(hook) = hook {
             let done = timeout(grace, self.hook(host, address, &hook)).await;
@@ -79,11 +79,11 @@ impl ControlPlane {
                 self.note(id, "FailedPreStopHook");
             }
         }
-        let left = (began + grace).max(Instant::now() + GRACE_MIN.min(grace));
+        let left = (started_at + grace).max(Instant::now() + GRACE_MIN.min(grace));
         self.manager.signal(host, HostSignal::Terminate);
         let mut exit = pin!(exit);
-        let over = self.grace_over(id, left);
-        let status = match select(&mut exit, pin!(over)).await {
+        let expired = self.until_grace_expires(id, left);
+        let status = match select(&mut exit, pin!(expired)).await {
             Either::Left((exit, _)) => exit.status(),
             Either::Right(_) => {
                 self.note(id, "Killing: the grace period expired, SIGKILL");
@@ -105,12 +105,12 @@ impl ControlPlane {
     }
 
     /// Waits until the pod's grace period expires. Deleting the pod again can shorten the period.
-    async fn grace_over(&self, id: PodId, mut at: Instant) {
+    async fn until_grace_expires(&self, id: PodId, mut at: Instant) {
         loop {
             let shorter = self.until(|state| {
                 let deletion = state.pod(id)?.deletion?;
-                let seen = deletion.at + self.jittered(self.parameters.watch);
-                let end = seen + deletion.grace.max(GRACE_FORCED);
+                let observed = deletion.at + self.jittered(self.parameters.watch);
+                let end = observed + deletion.grace.max(GRACE_FORCED);
                 (end < at).then_some(end)
             });
             match timeout_at(at, shorter).await {

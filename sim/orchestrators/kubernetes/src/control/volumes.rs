@@ -24,10 +24,10 @@ impl PodTemplate {
     /// would otherwise hide their image's files.
     pub(super) fn init_runs_on_host(&self) -> bool {
         let differs = |mount: &PodMount| {
-            let mut mains = self.containers.iter().take(1).flat_map(own_mounts);
+            let mut mains = self.containers.iter().take(1).flat_map(local_mounts);
             mains.any(|main| main.volume == mount.volume && main.sub_path != mount.sub_path)
         };
-        !self.init.iter().filter(|init| !init.sidecar).flat_map(own_mounts).any(differs)
+        !self.init.iter().filter(|init| !init.sidecar).flat_map(local_mounts).any(differs)
     }
 
     /// Returns the sorted backing directories of the volumes that match a predicate. They outlive
@@ -52,7 +52,7 @@ impl PodTemplate {
         &self,
         containers: impl IntoIterator<Item = &'a PodContainer>,
     ) -> Vec<(&'a PodMount, MountSource)> {
-        let mut mounts: Vec<&PodMount> = containers.into_iter().flat_map(own_mounts).collect();
+        let mut mounts: Vec<&PodMount> = containers.into_iter().flat_map(local_mounts).collect();
         mounts.sort_by_key(|mount| &mount.directory);
         mounts.dedup();
         let source = |mount| {
@@ -73,14 +73,14 @@ impl PodTemplate {
             |other: &&PodMount| other.volume == mount.volume && self.root(other) == root;
         let mut mains = self.containers.iter().take(1);
         if mains.any(|main| {
-            !main.implementation.is_real() && own_mounts(main).any(|other| is_related(&other))
+            !main.implementation.is_real() && local_mounts(main).any(|other| is_related(&other))
         }) {
             return false;
         }
         let containers = self.all_containers();
         containers.filter(|it| it.implementation.is_real()).any(|container| {
             let is_on_host = self.on_host().any(|other| other.name == container.name);
-            let mut mounts = own_mounts(container).filter(is_related);
+            let mut mounts = local_mounts(container).filter(is_related);
             mounts.any(|other| !is_on_host || self.location(other) != other.directory)
         })
     }
@@ -98,7 +98,7 @@ impl PodTemplate {
     /// that host mounts the root, its mount point is used, which avoids a bind mount.
     fn backing_dir(&self, mount: &PodMount) -> String {
         let (volume, root) = (&mount.volume, self.root(mount));
-        let mut mounts = self.on_host().flat_map(own_mounts);
+        let mut mounts = self.on_host().flat_map(local_mounts);
         match mounts.find(|other| other.volume == *volume && other.sub_path == root) {
             Some(other) => other.directory.clone(),
             None => {
@@ -115,7 +115,7 @@ impl PodTemplate {
     }
 
     fn mounts(&self) -> impl Iterator<Item = &PodMount> {
-        self.all_containers().flat_map(own_mounts)
+        self.all_containers().flat_map(local_mounts)
     }
 
     /// Returns the containers that run on the pod's host, starting with the first main container.
@@ -127,7 +127,7 @@ impl PodTemplate {
 }
 
 /// Returns a container's mounts of volumes that are not shared with other pods.
-fn own_mounts(container: &PodContainer) -> impl Iterator<Item = &PodMount> {
+fn local_mounts(container: &PodContainer) -> impl Iterator<Item = &PodMount> {
     let mounts = container.mounts.iter();
     mounts.filter(|mount| mount.shared.is_none())
 }

@@ -58,11 +58,11 @@ fn validate_manifest(text: &str) -> Result<(), String> {
 
 #[test]
 fn validation_matches_api_server() {
-    let mut wrong = Vec::new();
+    let mut failures = Vec::new();
     let mut count = 0;
     for (base, changes) in parse_cases() {
         if let Err(problems) = validate_manifest(&base) {
-            wrong.push(format!("valid manifest was rejected: {problems}\n{base}"));
+            failures.push(format!("valid manifest was rejected: {problems}\n{base}"));
         }
         for case in changes {
             let (old, new) = (case.old.join("\n"), case.new.join("\n"));
@@ -74,9 +74,9 @@ fn validation_matches_api_server() {
             }
             let output = planned.err();
             let server = case.server_error.unwrap_or("ok");
-            wrong.push(format!("{}\n  server: {server}\n  here: {output:?}", case.title));
+            failures.push(format!("{}\n  server: {server}\n  here: {output:?}", case.title));
         }
     }
     assert!(count > 100, "{count} cases");
-    assert!(wrong.is_empty(), "{} of {count}:\n{}", wrong.len(), wrong.join("\n"));
+    assert!(failures.is_empty(), "{} of {count}:\n{}", failures.len(), failures.join("\n"));
 }

@@ -88,12 +88,12 @@ async fn stateful_pod_on_lost_node_requires_force_delete() {
     assert_eq!(fake.history_matching(&["start "]), [""; 0]);
 }
 
-fn budget(leaves: DisruptionLimit) -> DisruptionBudget {
+fn budget(limit: DisruptionLimit) -> DisruptionBudget {
     DisruptionBudget {
         namespace: "demo".to_owned(),
         name: "web".to_owned(),
         selector: BTreeMap::from([("app".to_owned(), "web".to_owned())]),
-        limit: leaves,
+        limit,
     }
 }
 
@@ -101,7 +101,7 @@ fn budget(leaves: DisruptionLimit) -> DisruptionBudget {
 async fn disruption_budget_blocks_drain() {
     let mut pod = template("web");
     pod.node = Some("agent-0".to_owned());
-    for (leaves, passes) in [
+    for (limit, passes) in [
         (DisruptionLimit::Available(CountOrPercent::Count(1)), true),
         (DisruptionLimit::Available(CountOrPercent::Percent(60)), false),
         (DisruptionLimit::Unavailable(CountOrPercent::Count(0)), false),
@@ -109,11 +109,11 @@ async fn disruption_budget_blocks_drain() {
     ] {
         // The pods are pinned to the node and cannot be rescheduled.
         let mut both = plan(vec![deployment("web", 2, pod.clone())], vec![]);
-        both.budgets = vec![budget(leaves)];
+        both.budgets = vec![budget(limit)];
         let (kube, fake) = up(both).await;
-        let all = leaves == DisruptionLimit::Unavailable(CountOrPercent::Count(2));
+        let all = limit == DisruptionLimit::Unavailable(CountOrPercent::Count(2));
         let drained = tokio::time::timeout(secs(100), kube.drain("agent-0")).await;
-        assert_eq!(drained.is_ok(), all, "{leaves:?}");
+        assert_eq!(drained.is_ok(), all, "{limit:?}");
         assert_eq!(ready(&kube).len(), if all { 0 } else { 1 + usize::from(!passes) });
         if !passes {
             let notes = fake.notes_matching(&["eviction blocked"]);
@@ -195,11 +195,11 @@ async fn port_forwards_and_external_names_reach_their_targets() {
             "unpublish 127.0.0.1:8082",
         ]
     );
-    for (to, port, sentence) in [
+    for (to, port, message) in [
         ("svc/shop", 80, "no service `shop`; there are web, alias"),
         ("svc/web", 81, "service web has no port 81"),
     ] {
-        assert_eq!(kube.forward(1, to, port).unwrap_err(), sentence);
+        assert_eq!(kube.forward(1, to, port).unwrap_err(), message);
     }
 
     let far = service("far", "none", ServiceAddress::External("example.org".to_owned()));

@@ -85,8 +85,8 @@ async fn failed_init_container_is_retried_or_fails_pod() {
     fake.exit_after("one", 1000, 1);
     fake.set_last_output("one", "no database");
     let error = kube.up(secs(6)).await.unwrap_err();
-    let why = "the workloads are not ready after 6s: one (Init:CrashLoopBackOff: no database)";
-    assert_eq!(error, why);
+    let expected = "the workloads are not ready after 6s: one (Init:CrashLoopBackOff: no database)";
+    assert_eq!(error, expected);
     assert_eq!(fake.history_matching(&["start "]).len(), 2);
 
     pod.restart = PodRestartPolicy::Never;
@@ -129,8 +129,8 @@ async fn probe_timeout_counts_as_failure() {
     pod.containers[0].readiness = Some(probe("hang", 1));
     let (kube, fake) = cluster(single_pod_plan(pod));
     assert!(kube.up(secs(10)).await.is_err());
-    let asked = timestamps(&fake.history_matching(&["exec"]));
-    assert_eq!(asked[..3], [1050, 2050, 3050]);
+    let probes = timestamps(&fake.history_matching(&["exec"]));
+    assert_eq!(probes[..3], [1050, 2050, 3050]);
     assert_eq!(ready(&kube), [""; 0]);
 }
 

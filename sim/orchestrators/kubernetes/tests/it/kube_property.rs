@@ -45,13 +45,13 @@ fn steps(power: bool) -> impl Strategy<Value = Vec<Step>> {
 /// Runs the steps and waits for convergence. Checks every 50 ms that the number of live pods is at
 /// most the highest requested replica count plus `surge`.
 async fn run_steps(kube: &Kube, fake: &Fake, steps: &[Step], surge: u32) -> Result<(), String> {
-    let (mut asked, mut most) = (2, 2);
-    let mut dark: [Option<Vec<HostId>>; 3] = Default::default();
+    let (mut desired, mut max) = (2, 2);
+    let mut powered_off: [Option<Vec<HostId>>; 3] = Default::default();
     for step in steps {
         match *step {
             Step::Scale(replicas) => {
-                asked = replicas;
-                most = most.max(asked);
+                desired = replicas;
+                max = max.max(desired);
                 kube.scale("app", replicas).await.unwrap();
             }
             Step::Delete(pod, grace) => {
@@ -65,35 +65,35 @@ async fn run_steps(kube: &Kube, fake: &Fake, steps: &[Step], surge: u32) -> Resu
                 kube.set_image("app", if second { "app:2" } else { "app:1" }).unwrap();
             }
             Step::Kill(pod) => drop(kube.signal(&format!("app-{pod}"), HostSignal::Kill)),
-            Step::Power(node) => match dark[node].take() {
-                None => dark[node] = Some(power_off(kube, fake, NODES[node])),
+            Step::Power(node) => match powered_off[node].take() {
+                None => powered_off[node] = Some(power_off(kube, fake, NODES[node])),
                 Some(hosts) => restore(kube, fake, NODES[node], &hosts),
             },
             Step::Sleep(ms) => {
                 for _ in 0..ms / 50 {
                     tokio::time::sleep(Duration::from_millis(50)).await;
-                    check_pod_limit(kube, most + surge)?;
+                    check_pod_limit(kube, max + surge)?;
                 }
             }
         }
     }
-    for (node, hosts) in NODES.iter().zip(&dark) {
+    for (node, hosts) in NODES.iter().zip(&powered_off) {
         if let Some(hosts) = hosts {
             restore(kube, fake, node, hosts);
         }
     }
     for _ in 0..40_000 {
         tokio::time::sleep(Duration::from_millis(50)).await;
-        check_pod_limit(kube, most + surge)?;
+        check_pod_limit(kube, max + surge)?;
         let pods = kube.pods();
-        if pods.len() == asked as usize && pods.iter().all(|pod| pod.ready) {
+        if pods.len() == desired as usize && pods.iter().all(|pod| pod.ready) {
             let done = tokio::time::timeout(secs(1), kube.rollout_status("app")).await;
             if done == Ok(Ok(())) {
                 return Ok(());
             }
         }
     }
-    Err(format!("expected {asked} ready pods: {:?}", pod_statuses(kube)))
+    Err(format!("expected {desired} ready pods: {:?}", pod_statuses(kube)))
 }
 
 fn power_off(kube: &Kube, fake: &Fake, node: &str) -> Vec<HostId> {
@@ -112,11 +112,11 @@ fn restore(kube: &Kube, fake: &Fake, node: &str, hosts: &[HostId]) {
     kube.power_back(node).unwrap();
 }
 
-fn check_pod_limit(kube: &Kube, most: u32) -> Result<(), String> {
+fn check_pod_limit(kube: &Kube, max: u32) -> Result<(), String> {
     let pods = kube.pods().into_iter();
-    let living = pods.filter(|pod| pod.status != "Terminating").count();
-    if living > most as usize {
-        Err(format!("more than {most}: {:?}", pod_statuses(kube)))
+    let active = pods.filter(|pod| pod.status != "Terminating").count();
+    if active > max as usize {
+        Err(format!("more than {max}: {:?}", pod_statuses(kube)))
     } else {
         Ok(())
     }

@@ -20,12 +20,12 @@ async fn extremes(
     count: impl Fn(&Kube) -> usize,
     done: impl Fn(&Kube) -> bool,
 ) -> (usize, usize) {
-    let (mut least, mut most) = (usize::MAX, 0);
+    let (mut min, mut max) = (usize::MAX, 0);
     for _ in 0..100_000 {
         let now = count(kube);
-        (least, most) = (least.min(now), most.max(now));
+        (min, max) = (min.min(now), max.max(now));
         if done(kube) {
-            return (least, most);
+            return (min, max);
         }
         sleep_ms(10).await;
     }
@@ -45,8 +45,7 @@ const RECREATE: WorkloadKind = WorkloadKind::Deployment(RolloutPolicy {
 
 #[tokio::test(start_paused = true)]
 async fn rolling_update_respects_max_surge_and_max_unavailable() {
-    for (surge, unavailable, least_ready, most_living) in [(1, 0, 4, 5), (0, 1, 3, 4), (2, 2, 2, 6)]
-    {
+    for (surge, unavailable, min_ready, max_live) in [(1, 0, 4, 5), (0, 1, 3, 4), (2, 2, 2, 6)] {
         let web = workload(rollout(surge, unavailable), "web", 4, probed_template("web", 1));
         let (kube, _) = up(plan(vec![web], vec![])).await;
         let old = ready(&kube);
@@ -61,17 +60,13 @@ async fn rolling_update_respects_max_surge_and_max_unavailable() {
             extremes(&kube, |kube| ready(kube).len(), new).await.0,
             kube.rollout_status("web").await,
         );
-        assert_eq!(extremes_of, (least_ready, Ok(())), "{surge} {unavailable}");
+        assert_eq!(extremes_of, (min_ready, Ok(())), "{surge} {unavailable}");
         let old = ready(&kube);
         kube.set_image("web", "app:2").unwrap();
         let new = |kube: &Kube| {
             live_pod_count(kube) == 4 && ready(kube).iter().all(|name| !old.contains(name))
         };
-        assert_eq!(
-            extremes(&kube, live_pod_count, new).await.1,
-            most_living,
-            "{surge} {unavailable}"
-        );
+        assert_eq!(extremes(&kube, live_pod_count, new).await.1, max_live, "{surge} {unavailable}");
     }
 }
 
@@ -239,8 +234,8 @@ async fn stateful_set_updates_in_reverse_order_down_to_partition() {
         ["Terminate db-2", "start db-2", "Terminate db-1", "start db-1"]
     );
 
-    let by_hand = StatefulPolicy { on_delete: true, parallel: true, ..stateful() };
-    let (kube, fake) = up(peers(set(3, by_hand, template("db")))).await;
+    let on_delete = StatefulPolicy { on_delete: true, parallel: true, ..stateful() };
+    let (kube, fake) = up(peers(set(3, on_delete, template("db")))).await;
     let starts = timestamps(&fake.history_matching(&["start"]));
     assert!(starts.iter().all(|at| *at == starts[0]), "{starts:?}");
     let hash = |kube: &Kube, at: usize| kube.pods()[at].labels["controller-revision-hash"].clone();
@@ -276,8 +271,8 @@ async fn concurrent_pods_cannot_share_a_claim() {
     let mut pod = stateful_with_volumes().1;
     pod.claims = [("data".to_owned(), "pg-data".to_owned())].into();
     let (kube, _) = cluster(plan(vec![deployment("db", 2, pod)], vec![]));
-    let why = kube.up(secs(60)).await.unwrap_err();
-    assert!(why.contains("its volume is attached to another pod"), "{why}");
+    let error = kube.up(secs(60)).await.unwrap_err();
+    assert!(error.contains("its volume is attached to another pod"), "{error}");
     assert_eq!(ready(&kube).len(), 1);
 }
 

@@ -113,7 +113,7 @@ fn deployment_and_service_manifests_are_converted_to_a_plan() {
 fn a_container_starts_with_its_environment_and_files() {
     let plan = plan_text(WEB, &[]).unwrap();
     let nginx = &plan.workloads[0].template.containers[0];
-    let (launch, _) = nginx.start(&identity("web-1")).unwrap();
+    let (spec, _) = nginx.start(&identity("web-1")).unwrap();
     for (name, value) in [
         ("WHO", "app"),
         ("GREETING", "hello app at 10.43.0.12 $(WHO) $(NOBODY)"),
@@ -127,9 +127,9 @@ fn a_container_starts_with_its_environment_and_files() {
         ("API_PORT_53_UDP_PROTO", "udp"),
         ("API_PORT_53_UDP_ADDR", "10.43.0.12"),
     ] {
-        assert_eq!(launch.env.get(name).map(String::as_str), Some(value), "{name}");
+        assert_eq!(spec.env.get(name).map(String::as_str), Some(value), "{name}");
     }
-    let file = launch.files.read("/etc/nginx/nginx.conf").unwrap();
+    let file = spec.files.read("/etc/nginx/nginx.conf").unwrap();
     assert!(file.content.starts_with("listen 80\n"));
     assert_eq!(&*file.shown_as, "demo/all.yaml (ConfigMap web, nginx.conf)");
 }
@@ -402,13 +402,13 @@ fn container_starts_with_projected_volume_files() {
     let postgres = &plan.workloads[0].template.containers[0];
     let mut pod = identity("db-0");
     pod.annotations.insert("note".to_owned(), "a \"b\"".to_owned());
-    let (launch, _) = postgres.start(&pod).unwrap();
-    assert_eq!(launch.args, ["-c", "work_mem=4MB", "-c", "shared=$x"]);
-    assert_eq!(launch.env["SA"], "robot");
-    assert!(!launch.env.contains_key("OUTSIDE_SERVICE_HOST"));
-    let read = |path: &str| launch.files.read(path).unwrap().content.to_string();
+    let (spec, _) = postgres.start(&pod).unwrap();
+    assert_eq!(spec.args, ["-c", "work_mem=4MB", "-c", "shared=$x"]);
+    assert_eq!(spec.env["SA"], "robot");
+    assert!(!spec.env.contains_key("OUTSIDE_SERVICE_HOST"));
+    let read = |path: &str| spec.files.read(path).unwrap().content.to_string();
     assert_eq!(read("/etc/all/deep/a"), "A");
-    assert!(launch.files.read("/etc/all/b").is_err());
+    assert!(spec.files.read("/etc/all/b").is_err());
     assert_eq!(read("/etc/all/key"), "secret");
     assert_eq!(read("/etc/all/labels"), "app=\"web\"");
     assert_eq!(read("/etc/all/notes"), "note=\"a \\\"b\\\"\"");

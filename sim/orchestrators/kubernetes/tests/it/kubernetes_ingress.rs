@@ -32,7 +32,7 @@ fn plan_with_noop_programs(text: &str) -> KubePlan {
         let run = |_, _| std::future::pending::<Result<(), std::io::Error>>();
         Ok(Program::new(ProgramInfo::default(), run))
     };
-    let around = PlanningContext {
+    let context = PlanningContext {
         default_program: None,
         programs: &BTreeMap::new(),
         load: &|_| Some(load.into()),
@@ -42,7 +42,7 @@ fn plan_with_noop_programs(text: &str) -> KubePlan {
         is_real_platform: false,
     };
     let manifests = read_text("demo/all.yaml", text).unwrap();
-    plan::plan(&manifests, &around, &[]).unwrap()
+    plan::plan(&manifests, &context, &[]).unwrap()
 }
 
 /// Returns the ingress controller's generated `nginx.conf`.

@@ -26,10 +26,10 @@ async fn schedule_pods(spec: &str, parameters: ClusterParameters) -> (usize, Str
 async fn unschedulable_pod_stays_pending() {
     let apart = "affinity: {podAntiAffinity: {requiredDuringSchedulingIgnoredDuringExecution: [{topologyKey: \
                  kubernetes.io/hostname, labelSelector: {matchExpressions: [{key: app, operator: In, values: [web]}]}}]}}";
-    let (running, why) = schedule_pods(apart, exact_timing()).await;
+    let (running, error) = schedule_pods(apart, exact_timing()).await;
     assert_eq!(running, 3);
     let reason = "Pending: 0/3 nodes are available: 3 node(s) didn't match pod anti-affinity rules";
-    assert!(why.contains(reason), "{why}");
+    assert!(error.contains(reason), "{error}");
 
     let one_node = "affinity: {nodeAffinity: {requiredDuringSchedulingIgnoredDuringExecution: {nodeSelectorTerms: \
                     [{matchExpressions: [{key: kubernetes.io/hostname, operator: In, values: [nobody]}]}]}}}";
@@ -40,9 +40,9 @@ async fn unschedulable_pod_stays_pending() {
     let small = ClusterParameters { node_cores: 1, ..exact_timing() };
     assert_eq!(schedule_pods("hostNetwork: false", small).await.0, 4, "two on a node");
     let small = ClusterParameters { node_memory_gib: 1, ..exact_timing() };
-    let (running, why) = schedule_pods("hostNetwork: false", small).await;
+    let (running, error) = schedule_pods("hostNetwork: false", small).await;
     assert_eq!(running, 3);
-    assert!(why.contains("3 Insufficient memory"), "{why}");
+    assert!(error.contains("3 Insufficient memory"), "{error}");
 }
 
 #[tokio::test(start_paused = true)]

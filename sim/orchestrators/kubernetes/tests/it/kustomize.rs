@@ -57,11 +57,11 @@ fn kustomization_adds_its_resources_and_generated_secrets_and_config_maps() {
     let pod = &plan.workloads[0];
     assert_eq!(pod.namespace, "shop");
     let container = &pod.template.containers[0];
-    let (launch, _) = container.start(&common::kubernetes::identity("p")).unwrap();
-    assert_eq!(launch.env["A"], "1");
-    assert_eq!(launch.env["user"], "app");
-    assert_eq!(launch.env["password"], "x=y");
-    let file = launch.files.read("/etc/nginx/again").unwrap();
+    let (spec, _) = container.start(&common::kubernetes::identity("p")).unwrap();
+    assert_eq!(spec.env["A"], "1");
+    assert_eq!(spec.env["user"], "app");
+    assert_eq!(spec.env["password"], "x=y");
+    let file = spec.files.read("/etc/nginx/again").unwrap();
     assert_eq!(&*file.content, "listen 80\n");
     assert!(file.shown_as.ends_with("base/conf/nginx.conf"), "{}", file.shown_as);
 }

@@ -29,11 +29,11 @@ spec: {selector: {app: api}, ports: [{port: 80, targetPort: 8080}]}
 #[test]
 fn ports_of_a_pod_are_collected_from_its_service_probes_and_container_spec() {
     let plan = plan_text(API, &[("mine/api", "stub")]).unwrap();
-    let around = &plan.workloads[0].template.containers[0].topology;
+    let topology = &plan.workloads[0].template.containers[0].topology;
     let numbers = |ports: &[(u16, Origin)]| ports[0].0;
-    assert_eq!(numbers(&around.published), 8080);
-    assert_eq!(numbers(&around.health_check_ports), 8081);
-    assert_eq!(numbers(&around.exposed), 7);
+    assert_eq!(numbers(&topology.published), 8080);
+    assert_eq!(numbers(&topology.health_check_ports), 8081);
+    assert_eq!(numbers(&topology.exposed), 7);
 }
 
 #[test]

@@ -25,7 +25,7 @@ pub(crate) fn plan_manifests(
     let programs = programs.iter();
     let programs = programs.map(|(what, program)| ((*what).to_owned(), (*program).into()));
     let programs: BTreeMap<String, ChosenProgram> = programs.collect();
-    let around = PlanningContext {
+    let context = PlanningContext {
         default_program: None,
         programs: &programs,
         load: &super::find,
@@ -34,7 +34,7 @@ pub(crate) fn plan_manifests(
         stubs: Default::default(),
         is_real_platform: false,
     };
-    plan::plan(manifests, &around, &owned(images))
+    plan::plan(manifests, &context, &owned(images))
 }
 
 pub(crate) fn identity(name: &str) -> PodIdentity {
