@@ -163,15 +163,15 @@ fn document(node: &YamlNode, context: &mut DocumentContext) -> Option<ChaosDocum
     const PAUSE: &str = "experiment.chaos-mesh.org/pause";
     let kind = kind(node, context)?;
     let (head, spec) = Spec::read(kind, node, context)?;
-    let right = match kind {
+    let valid = match kind {
         "VirtualService" => &ISTIO[..],
         _ => &[CHAOS_MESH],
     };
     let version = &head.api_version;
-    if !right.contains(&version.as_str()) {
+    if !valid.contains(&version.as_str()) {
         let found = &version.value;
         let message = format!("invalid `apiVersion: {found}` for kind {kind}");
-        let help = format!("write `apiVersion: {}`", right[0]);
+        let help = format!("write `apiVersion: {}`", valid[0]);
         context.error(version.line, message, help);
     }
     for (key, value) in &head.metadata.annotations.0 {
@@ -204,7 +204,7 @@ fn kind(node: &YamlNode, context: &mut DocumentContext) -> Option<&'static str> 
     let kind = SUPPORTED_KINDS.iter().find(|kind| **kind == text);
     if kind.is_none() {
         let message = match UNSUPPORTED_KINDS.iter().find(|(kind, _)| *kind == text) {
-            Some((_, why)) => format!("`{text}` is not supported: {why}"),
+            Some((_, reason)) => format!("`{text}` is not supported: {reason}"),
             None => format!("unknown kind `{text}`"),
         };
         context.error(found.line, message, suggestion(text, &SUPPORTED_KINDS));
@@ -223,10 +223,10 @@ impl DocumentContext {
     /// Deserializes `node` as strictly as Kubernetes does. Returns `None` after reporting any
     /// error.
     pub(crate) fn read<T: DeserializeOwned>(&mut self, node: &YamlNode) -> Option<T> {
-        let mut wrong = Vec::new();
-        let value = squall_yaml::read_strictly(node, self.problems.file(), "", &mut wrong);
-        let value = value.filter(|_| wrong.is_empty());
-        self.problems.extend(Diagnostics(wrong));
+        let mut errors = Vec::new();
+        let value = squall_yaml::read_strictly(node, self.problems.file(), "", &mut errors);
+        let value = value.filter(|_| errors.is_empty());
+        self.problems.extend(Diagnostics(errors));
         value
     }
 

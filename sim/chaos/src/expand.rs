@@ -39,12 +39,12 @@ pub fn expand(
     deleted: Option<Duration>,
     end: Duration,
 ) -> Result<Vec<Injection>, TooManyInjections> {
-    let mut layout = Expander { document, end, steps: 0, injections: Vec::new() };
+    let mut expander = Expander { document, end, steps: 0, injections: Vec::new() };
     let when = Lifetime { from: at, deleted };
-    layout.body(&document.body, &document.name, when)?;
+    expander.body(&document.body, &document.name, when)?;
     // The sort is stable, so simultaneous injections keep their document order.
-    layout.injections.sort_by_key(|injection| injection.from);
-    Ok(layout.injections)
+    expander.injections.sort_by_key(|injection| injection.from);
+    Ok(expander.injections)
 }
 
 struct Expander<'a> {
@@ -80,9 +80,9 @@ impl Expander<'_> {
         Lifetime { from, deleted }: Lifetime,
     ) -> EndTime {
         self.step()?;
-        let is_at_once = chaos.fault.undo().is_none();
-        let until = earlier(chaos.duration.map(|lasts| from + lasts), deleted);
-        let until = until.filter(|_| !is_at_once);
+        let is_one_shot = chaos.fault.undo().is_none();
+        let until = earlier(chaos.duration.map(|duration| from + duration), deleted);
+        let until = until.filter(|_| !is_one_shot);
         if from < self.end && deleted.is_none_or(|deleted| from < deleted) {
             self.injections.push(Injection {
                 from,
@@ -91,20 +91,20 @@ impl Expander<'_> {
                 chaos: chaos.clone(),
             });
         }
-        Ok(if is_at_once { Some(from) } else { until })
+        Ok(if is_one_shot { Some(from) } else { until })
     }
 
     fn schedule(&mut self, schedule: &ChaosSchedule, name: &str, when: Lifetime) -> EndTime {
         let Lifetime { from, deleted } = when;
         let stop = deleted.map_or(self.end, |deleted| deleted.min(self.end));
         let mut next = schedule.when.next(from);
-        let mut last_over = Some(from);
+        let mut last_end = Some(from);
         let mut fired: Vec<Duration> = Vec::new();
         let first = self.injections.len();
         while let Some(at) = next.filter(|at| *at < stop) {
-            let is_free = last_over.is_some_and(|over| over <= at);
+            let is_free = last_end.is_some_and(|end| end <= at);
             if is_free || schedule.overlaps {
-                last_over = self.body(&schedule.body, name, Lifetime { from: at, deleted })?;
+                last_end = self.body(&schedule.body, name, Lifetime { from: at, deleted })?;
                 fired.push(at);
             } else {
                 self.step()?;
@@ -149,7 +149,7 @@ impl Expander<'_> {
                 for child in children {
                     let when = Lifetime { from: now, deleted };
                     match self.template(workflow, *child, name, when)? {
-                        Some(over) => now = over,
+                        Some(end) => now = end,
                         None => return Ok(deleted),
                     }
                     if now >= self.end || deleted.is_some_and(|deleted| now >= deleted) {
@@ -159,12 +159,12 @@ impl Expander<'_> {
                 Ok(Some(now))
             }
             WorkflowStep::Parallel(children) => {
-                let mut over = Some(from);
+                let mut end = Some(from);
                 for child in children {
                     let one = self.template(workflow, *child, name, Lifetime { from, deleted })?;
-                    over = over.zip(one).map(|(a, b)| a.max(b));
+                    end = end.zip(one).map(|(a, b)| a.max(b));
                 }
-                Ok(over.or(deleted))
+                Ok(end.or(deleted))
             }
         }
     }

@@ -65,13 +65,13 @@ macro_rules! kinds {
 }
 
 kinds! {
-    PodChaos "podChaos" Of<pod::PodChaos>;
-    NetworkChaos "networkChaos" Of<network::NetworkChaos>;
-    StressChaos "stressChaos" Of<host::StressChaos>;
-    IOChaos "ioChaos" Of<io::IoChaos>;
-    TimeChaos "timeChaos" Of<host::TimeChaos>;
-    HTTPChaos "httpChaos" Of<http::HttpChaos>;
-    DNSChaos "dnsChaos" Of<host::DnsChaos>;
+    PodChaos "podChaos" FaultSpec<pod::PodChaos>;
+    NetworkChaos "networkChaos" FaultSpec<network::NetworkChaos>;
+    StressChaos "stressChaos" FaultSpec<host::StressChaos>;
+    IOChaos "ioChaos" FaultSpec<io::IoChaos>;
+    TimeChaos "timeChaos" FaultSpec<host::TimeChaos>;
+    HTTPChaos "httpChaos" FaultSpec<http::HttpChaos>;
+    DNSChaos "dnsChaos" FaultSpec<host::DnsChaos>;
     Schedule "schedule" schedule::ScheduleSpec;
     Workflow "workflow" workflow::WorkflowSpec;
     #[serde(skip_deserializing)]
@@ -90,7 +90,7 @@ pub(crate) trait DocumentSpec {
 }
 
 /// The spec of a Chaos Mesh fault: selector, common fields and kind-specific fields.
-type Of<F> = MergedFields<PodSelectorSpec, MergedFields<Common, F>>;
+type FaultSpec<F> = MergedFields<PodSelectorSpec, MergedFields<Common, F>>;
 
 /// Fields that all Chaos Mesh faults have, other than the selector.
 #[derive(Deserialize)]
@@ -123,19 +123,19 @@ trait ChaosKind {
     fn fault(self, selection: &PodSelection, context: &mut DocumentContext) -> Option<Fault>;
 }
 
-impl<K: ChaosKind> DocumentSpec for Of<K> {
+impl<K: ChaosKind> DocumentSpec for FaultSpec<K> {
     fn body(self, kind: &'static str, context: &mut DocumentContext) -> Option<DocumentBody> {
-        let MergedFields { common: pods, own: MergedFields { common, mut own } } = self;
+        let MergedFields { common: pods, own: MergedFields { common, own: mut spec } } = self;
         if let (Some(first), false) = (common.container_names.first(), K::HAS_CONTAINERS) {
             let message = format!("{kind} targets whole pods and does not accept `containerNames`");
             context.error(first.line, message, "remove them");
         }
         let selection = pods.selection(common.container_names, context);
-        let (direction, peers) = own.links(context);
-        let fault = own.fault(&selection, context)?;
+        let (direction, peers) = spec.links(context);
+        let fault = spec.fault(&selection, context)?;
         // `duration` has no effect on one-shot faults.
-        let lasts = common.duration.filter(|_| fault.undo().is_some());
-        if let Some(zero) = lasts.filter(|lasts| lasts.value.0.is_zero()) {
+        let duration = common.duration.filter(|_| fault.undo().is_some());
+        if let Some(zero) = duration.filter(|duration| duration.value.0.is_zero()) {
             context.error(zero.line, "`duration` must be greater than 0", "write for example 30s");
         }
         Some(DocumentBody::Chaos(Arc::new(ChaosExperiment {
@@ -144,7 +144,7 @@ impl<K: ChaosKind> DocumentSpec for Of<K> {
             fault,
             direction,
             peers,
-            duration: lasts.map(|lasts| lasts.value.0),
+            duration: duration.map(|duration| duration.value.0),
         })))
     }
 }

@@ -28,13 +28,13 @@ scalar!(read SignedGoDuration, "a duration", ["-10m"], |text| {
         Some(digits) => (-1, digits),
         None => (1, text.strip_prefix('+').unwrap_or(text)),
     };
-    let why = match duration::parse(digits) {
+    let reason = match duration::parse(digits) {
         Ok(time) if time <= DURATION_MAX => return Ok(Self(sign * time.as_nanos() as i64)),
         Ok(_) => "it is longer than 100 years",
-        Err(why) => why,
+        Err(reason) => reason,
     };
     let help = "write a number with its unit, as in 300ms, 1.5s, 2m or 1h30m";
-    Err(InvalidValue::new(format!("invalid duration `{text}`: {why}"), help))
+    Err(InvalidValue::new(format!("invalid duration `{text}`: {reason}"), help))
 });
 
 /// A tc(8) rate, in bytes per second.
@@ -71,9 +71,9 @@ impl TryFrom<String> for PercentText {
     fn try_from(text: String) -> Result<Self, String> {
         let number = text.trim().parse().ok();
         let number = number.filter(|number| (0.0..=100.0).contains(number));
-        let wrong =
+        let error =
             || format!("`{text}` is not a percentage\nwrite a number from 0 to 100, as in '25'");
-        number.map(|number: f64| Self(number / 100.0)).ok_or_else(wrong)
+        number.map(|number: f64| Self(number / 100.0)).ok_or_else(error)
     }
 }
 

@@ -167,25 +167,25 @@ impl SelectionMode {
     /// (pkg/selector/generic/mode.go), whose own random choices are not reproducible.
     pub fn choose(self, count: usize, random_below: &mut dyn FnMut(u64) -> u64) -> Vec<usize> {
         let all = count as u64;
-        let many = match self {
+        let chosen = match self {
             Self::All => all,
             Self::One => 1,
-            Self::Fixed(many) => many,
+            Self::Fixed(chosen) => chosen,
             Self::FixedPercent(percent) => (all * percent).div_ceil(100),
             Self::RandomMaxPercent(percent) => (all * random_below(percent + 1)).div_ceil(100),
         }
         .min(all);
-        let mut left: Vec<usize> = (0..count).collect();
-        if many < all {
+        let mut indexes: Vec<usize> = (0..count).collect();
+        if chosen < all {
             // Partial Fisher-Yates shuffle.
-            for at in 0..many as usize {
+            for at in 0..chosen as usize {
                 let other = at + random_below((count - at) as u64) as usize;
-                left.swap(at, other);
+                indexes.swap(at, other);
             }
-            left.truncate(many as usize);
-            left.sort_unstable();
+            indexes.truncate(chosen as usize);
+            indexes.sort_unstable();
         }
-        left
+        indexes
     }
 }
 

@@ -132,12 +132,12 @@ fn step(
         context.error(kind.line, message, help);
         return None;
     }
-    let of_others = [
+    let unsupported = [
         ("task", &head.task),
         ("conditionalBranches", &head.conditional_branches),
         ("statusCheck", &head.status_check),
     ];
-    for (key, found) in of_others {
+    for (key, found) in unsupported {
         if let Some(found) = found {
             let message = format!("`{key}` is not allowed in a template of type `{}`", kind.value);
             context.error(found.line, message, "remove it");
@@ -179,18 +179,18 @@ fn children(template: &Template) -> &[usize] {
 /// Reports templates that contain themselves, and so would never end.
 fn check_cycles(workflow: &ChaosWorkflow, lines: &[u32], context: &mut DocumentContext) {
     // A template is acyclic if all of its children are. Iterate to a fixed point.
-    let mut is_sound = vec![false; workflow.templates.len()];
+    let mut is_acyclic = vec![false; workflow.templates.len()];
     loop {
-        let before = is_sound.clone();
+        let before = is_acyclic.clone();
         for (at, template) in workflow.templates.iter().enumerate() {
-            is_sound[at] |= children(template).iter().all(|child| is_sound[*child]);
+            is_acyclic[at] |= children(template).iter().all(|child| is_acyclic[*child]);
         }
-        if is_sound == before {
+        if is_acyclic == before {
             break;
         }
     }
     let templates = workflow.templates.iter().zip(lines);
-    for ((template, line), _) in templates.zip(is_sound).filter(|(_, is_sound)| !is_sound) {
+    for ((template, line), _) in templates.zip(is_acyclic).filter(|(_, is_acyclic)| !is_acyclic) {
         let message = format!(
             "the template `{template}` contains itself, directly or through other templates",
             template = template.name

@@ -161,12 +161,12 @@ struct Regex(TextRegex);
 
 scalar!(read Regex, "a regular expression", ["/api/v[0-9]+"], |text| {
     let pattern = text.parse().map(Self);
-    pattern.map_err(|why: String| format!("`{text}` is not a regular expression: {why}").into())
+    pattern.map_err(|reason: String| format!("`{text}` is not a regular expression: {reason}").into())
 });
 
 impl From<StringMatch> for TextMatch {
-    fn from(wanted: StringMatch) -> Self {
-        match wanted {
+    fn from(condition: StringMatch) -> Self {
+        match condition {
             StringMatch::Exact(text) => Self::Exact(text),
             StringMatch::Prefix(text) => Self::Prefix(text),
             StringMatch::Regex(Regex(pattern)) => Self::Regex(pattern),
@@ -206,15 +206,15 @@ struct Abort {
 
 #[derive(Default, Deserialize)]
 struct Percentage {
-    value: Option<Share>,
+    value: Option<Fraction>,
 }
 
 /// A percentage from 0 to 100, stored as a fraction.
 #[derive(Deserialize)]
 #[serde(try_from = "f64")]
-struct Share(f64);
+struct Fraction(f64);
 
-impl TryFrom<f64> for Share {
+impl TryFrom<f64> for Fraction {
     type Error = String;
 
     fn try_from(number: f64) -> Result<Self, String> {
@@ -240,11 +240,12 @@ impl DocumentSpec for VirtualService {
             let help = "write `fault: {abort: {percentage: {value: 50}, httpStatus: 503}}`";
             context.error(self.http.line, "this VirtualService has no fault", help);
         }
-        let own = context.namespace.as_ref().map(|own| own.value.clone());
+        let default_namespace =
+            context.namespace.as_ref().map(|default_namespace| default_namespace.value.clone());
         let hosts = self.hosts.into_iter().map(|host| Located {
             line: host.line,
             value: ServiceRef {
-                namespace: host.value.0.namespace.or_else(|| own.clone()),
+                namespace: host.value.0.namespace.or_else(|| default_namespace.clone()),
                 ..host.value.0
             },
         });
@@ -336,13 +337,13 @@ impl Target {
 
 impl From<Match> for HttpMatch {
     fn from(one: Match) -> Self {
-        let uri = one.uri.map(|wanted| (RequestPart::Path, wanted));
-        let method = one.method.map(|wanted| (RequestPart::Method, wanted));
+        let uri = one.uri.map(|condition| (RequestPart::Path, condition));
+        let method = one.method.map(|condition| (RequestPart::Method, condition));
         let headers = one.headers.0.into_iter();
-        let headers = headers.map(|(name, wanted)| (RequestPart::Header(name), wanted));
+        let headers = headers.map(|(name, condition)| (RequestPart::Header(name), condition));
         let parts = uri.into_iter().chain(method).chain(headers);
         Self {
-            parts: parts.map(|(part, wanted)| (part, wanted.into())).collect(),
+            parts: parts.map(|(part, condition)| (part, condition.into())).collect(),
             ..Self::default()
         }
     }
@@ -359,15 +360,15 @@ impl HttpFault {
                 context.error(fixed.line, "`fixedDelay` is too short", "write 1ms or more");
             }
             let percent = delay.percent.map(|percent| f64::from(percent.0) / 100.0);
-            let share = delay.percentage.value.map(|share| share.0).or(percent);
+            let fraction = delay.percentage.value.map(|fraction| fraction.0).or(percent);
             let effect = HttpEffect { delay: Some(fixed.value.0), ..HttpEffect::default() };
-            effects.push((affected_fraction("delay", line, share, context), effect));
+            effects.push((affected_fraction("delay", line, fraction, context), effect));
         }
         if let Some(Located { line, value: abort }) = self.abort {
-            let share = abort.percentage.value.map(|share| share.0);
+            let fraction = abort.percentage.value.map(|fraction| fraction.0);
             let effect =
                 HttpEffect { respond: Some(abort.http_status.0 as u16), ..HttpEffect::default() };
-            effects.push((affected_fraction("abort", line, share, context), effect));
+            effects.push((affected_fraction("abort", line, fraction, context), effect));
         }
         effects
     }
@@ -377,12 +378,12 @@ impl HttpFault {
 fn affected_fraction(
     what: &str,
     line: u32,
-    share: Option<f64>,
+    fraction: Option<f64>,
     context: &mut DocumentContext,
 ) -> f64 {
-    if share.is_none() {
+    if fraction.is_none() {
         let message = format!("fault.{what} has no `percentage`, so no request is affected");
         context.warn(line, message, "write `percentage: {value: 100}` for all");
     }
-    share.unwrap_or(0.0)
+    fraction.unwrap_or(0.0)
 }

@@ -73,7 +73,7 @@ struct Gap {
 }
 
 /// Declares specs whose probability field has the same name as the fault.
-macro_rules! chances {
+macro_rules! probability_specs {
     ($($spec:ident $name:ident;)+) => {$(
         #[derive(Deserialize)]
         struct $spec {
@@ -90,7 +90,7 @@ macro_rules! chances {
     )+};
 }
 
-chances! { LossSpec loss; DuplicateSpec duplicate; CorruptSpec corrupt; ReorderSpec reorder; }
+probability_specs! { LossSpec loss; DuplicateSpec duplicate; CorruptSpec corrupt; ReorderSpec reorder; }
 
 #[derive(Deserialize)]
 struct RateSpec {
@@ -131,7 +131,7 @@ impl ChaosKind for NetworkChaos {
         let action = self.action;
         let parameters = self.parameters();
         // The parameters that the action accepts, and those of which it requires at least one.
-        let (taken, wanted): (&[&str], &[&str]) = match *action {
+        let (accepted, required): (&[&str], &[&str]) = match *action {
             Action::Netem => (&NETEM, &NETEM),
             Action::Delay => (&NETEM, &["delay"]),
             Action::Loss => (&NETEM, &["loss"]),
@@ -140,13 +140,13 @@ impl ChaosKind for NetworkChaos {
             Action::Bandwidth => (&["bandwidth"], &["bandwidth"]),
             Action::Partition => (&[], &[]),
         };
-        for (name, line, _) in parameters.iter().filter(|(name, ..)| !taken.contains(name)) {
+        for (name, line, _) in parameters.iter().filter(|(name, ..)| !accepted.contains(name)) {
             let help = "tbf (`bandwidth`) and netem (the others) exclude each other, and a partition takes neither; \
                         write a document for each";
             context.error(*line, format!("`{name}` has no effect with this action"), help);
         }
-        if !wanted.is_empty() && !parameters.iter().any(|(name, ..)| wanted.contains(name)) {
-            let help = format!("write `{}`", wanted.join("` or `"));
+        if !required.is_empty() && !parameters.iter().any(|(name, ..)| required.contains(name)) {
+            let help = format!("write `{}`", required.join("` or `"));
             context.error(action.line, "this action needs a parameter", help);
         }
         let faults = parameters.into_iter().flat_map(|(.., faults)| faults);

@@ -91,7 +91,7 @@ struct Row {
     kind: String,
     path: String,
     example: String,
-    here: String,
+    support: String,
 }
 
 fn rows() -> Vec<Row> {
@@ -109,7 +109,7 @@ fn rows() -> Vec<Row> {
                 kind: kind.clone(),
                 path: code(cells[0]),
                 example: code(cells[1]),
-                here: cells[2].to_owned(),
+                support: cells[2].to_owned(),
             });
         }
     }
@@ -207,7 +207,7 @@ fn kinds(row: &Row) -> Vec<&str> {
 
 #[test]
 fn documented_field_support_matches_the_parsers() {
-    let mut wrong = Vec::new();
+    let mut failures = Vec::new();
     for row in rows() {
         for kind in kinds(&row) {
             let example = parse("example", &row.example)
@@ -233,22 +233,22 @@ fn documented_field_support_matches_the_parsers() {
                     None => format!("unclear: {diagnostics}"),
                 });
             }
-            let holds = match row.here.as_str() {
+            let passes = match row.support.as_str() {
                 "error" => !outcomes.is_empty() && outcomes.iter().all(|one| one == "error"),
-                here => outcomes.iter().any(|one| one == here),
+                support => outcomes.iter().any(|one| one == support),
             };
-            if !holds {
-                wrong.push(format!("{kind} {}: {} but {outcomes:?}", row.path, row.here));
+            if !passes {
+                failures.push(format!("{kind} {}: {} but {outcomes:?}", row.path, row.support));
             }
         }
     }
-    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+    assert!(failures.is_empty(), "{}", failures.join("\n"));
 }
 
 #[test]
 fn every_parsed_field_is_documented() {
     let rows = rows();
-    let mut wrong = Vec::new();
+    let mut failures = Vec::new();
     for (kind, _) in SPECS {
         let of_kind =
             |row: &&Row| row.kind == kind || (row.kind == "selector" && kinds(row).contains(&kind));
@@ -264,7 +264,7 @@ fn every_parsed_field_is_documented() {
             };
             let spec = specs(kind).into_iter().find(|spec| has_parent(spec, &unknown));
             let Some(mut spec) = spec else {
-                wrong.push(format!("{kind}: no example has {parent}"));
+                failures.push(format!("{kind}: no example has {parent}"));
                 continue;
             };
             put(&mut spec, &unknown, parse("x", "1").unwrap());
@@ -274,7 +274,7 @@ fn every_parsed_field_is_documented() {
                 .skip_while(|line| !line.contains("zzzzzzzzzzzz"))
                 .find_map(|line| line.split_once("expected one of: "));
             let Some((_, known)) = known else {
-                wrong.push(format!("{kind} {parent}: {diagnostics}"));
+                failures.push(format!("{kind} {parent}: {diagnostics}"));
                 continue;
             };
             for key in known.split(", ") {
@@ -282,13 +282,13 @@ fn every_parsed_field_is_documented() {
                     "" => key.to_owned(),
                     parent => format!("{parent}.{key}"),
                 };
-                let is_there =
+                let is_documented =
                     paths.contains(path.as_str()) || paths.contains(&*format!("{path}[]"));
-                if !is_there {
-                    wrong.push(format!("{kind}: the book does not have `{path}`"));
+                if !is_documented {
+                    failures.push(format!("{kind}: the book does not have `{path}`"));
                 }
             }
         }
     }
-    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+    assert!(failures.is_empty(), "{}", failures.join("\n"));
 }

@@ -17,12 +17,12 @@ fn document(kind: &str, spec: &str) -> String {
     )
 }
 
-fn good(text: &str) -> Vec<ChaosDocument> {
+fn parse_valid(text: &str) -> Vec<ChaosDocument> {
     read(&"f.yaml".into(), text).unwrap_or_else(|bad| panic!("{bad}\n{text}"))
 }
 
 fn chaos(kind: &str, spec: &str) -> ChaosExperiment {
-    (*good(&document(kind, spec))[0].body.experiments()[0]).clone()
+    (*parse_valid(&document(kind, spec))[0].body.experiments()[0]).clone()
 }
 
 fn http_rules(document: &ChaosDocument) -> Vec<HttpRule> {
@@ -46,7 +46,7 @@ fn multi_document_file_keeps_line_numbers() {
         document("TimeChaos", &format!("timeOffset: -10m\n{ALL}")),
     );
     assert!(is_chaos(&text) && !is_chaos("scenario: x\n"));
-    let documents = good(&text);
+    let documents = parse_valid(&text);
     let kinds: Vec<_> = documents.iter().map(|d| (d.kind, d.line)).collect();
     assert_eq!(kinds, [("DNSChaos", 3), ("TimeChaos", 12)]);
 }
@@ -92,7 +92,7 @@ fn istio_fault_without_port_targets_every_port() {
         hosts: [kvstore]\n  http:\n    - match: [{uri: {exact: /api/put}}]\n      \
         fault: {abort: {httpStatus: 500, percentage: {value: 33}}}\n      route: [{destination: {host: kvstore}}]\n    \
         - route: [{destination: {host: kvstore}}]\n";
-    let ports: Vec<_> = http_rules(&good(text)[0]).iter().map(|rule| rule.port).collect();
+    let ports: Vec<_> = http_rules(&parse_valid(text)[0]).iter().map(|rule| rule.port).collect();
     assert_eq!(ports, [None]);
 }
 
@@ -102,7 +102,7 @@ fn istio_fault_targets_the_destination_port() {
         hosts: [web.default.svc.cluster.local]\n  http:\n    - match: [{uri: {prefix: /api}}, {method: {exact: PUT}}]\n      \
         route: [{destination: {host: web, port: {number: 80}}}]\n      fault:\n        \
         delay: {percentage: {value: 12.5}, fixedDelay: 2s}\n        abort: {httpStatus: 503}\n";
-    let documents = good(text);
+    let documents = parse_valid(text);
     let DocumentBody::Chaos(chaos) = &documents[0].body else { panic!() };
     let ChaosTarget::Route(services) = &chaos.target else { panic!() };
     let service = &services[0].value;
@@ -134,7 +134,7 @@ fn redundant_fields_in_published_examples_are_accepted() {
     let text = "apiVersion: networking.istio.io/v1\nkind: VirtualService\nmetadata: {name: v}\nspec:\n  \
         hosts: [ratings]\n  http:\n  - fault: {delay: {percent: 10, fixedDelay: 7s}}\n    \
         route: [{destination: {host: ratings, subset: v1}}]\n";
-    let document = good(text).remove(0);
+    let document = parse_valid(text).remove(0);
     assert_eq!(http_rules(&document)[0].probability, 0.1);
     let warning = document.warnings[0].to_string();
     assert!(
@@ -505,7 +505,7 @@ fn istio_regex_is_compiled_at_parse_time() {
             route: [{{destination: {{host: web}}}}]\n"
         )
     };
-    let rules = http_rules(&good(&route("/api/v[0-9]|/x"))[0]);
+    let rules = http_rules(&parse_valid(&route("/api/v[0-9]|/x"))[0]);
     let (_, wanted) = &rules[0].matches.parts[0];
     let fitting = ["/api/v1", "/x", "/api/v10", "/xy"].map(|path| wanted.matches(path));
     assert_eq!(fitting, [true, true, false, false]);
@@ -542,10 +542,11 @@ fn api_version_kind_and_metadata_are_validated() {
 
 #[test]
 fn selector_modes_choose_the_specified_number_of_pods() {
-    let mut turn = 0_u64;
+    let mut state = 0_u64;
     let mut random_below = |below: u64| {
-        turn = turn.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
-        (turn >> 33) % below
+        state =
+            state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
+        (state >> 33) % below
     };
     for (mode, count, wanted) in [
         (SelectionMode::All, 5, 5..=5),

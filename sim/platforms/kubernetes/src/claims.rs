@@ -48,16 +48,16 @@ pub(crate) async fn provision(
     class: &str,
     fail: impl Fn(String),
 ) {
-    let mut met = BTreeSet::new();
+    let mut known = BTreeSet::new();
     let (sender, mut claims) = tokio::sync::mpsc::unbounded_channel();
     let watch = kubectl.watch("persistentvolumeclaims --all-namespaces", |claim, _| {
         let is_new = claim["spec"]["storageClassName"] == class
-            && met.insert(claim["metadata"]["uid"].to_string());
+            && known.insert(claim["metadata"]["uid"].to_string());
         if is_new {
             let _ = sender.send(claim.clone());
         }
     });
-    let make = async {
+    let provision = async {
         while let Some(claim) = claims.recv().await {
             if let Err(why) = create_volume(kubectl, owner, class, &claim).await {
                 fail(format!(
@@ -67,7 +67,7 @@ pub(crate) async fn provision(
             }
         }
     };
-    futures::join!(watch, make);
+    futures::join!(watch, provision);
 }
 
 async fn create_volume(
@@ -81,9 +81,9 @@ async fn create_volume(
         ["namespace", "name"].map(|key| metadata[key].as_str().unwrap_or_default());
     let directory = owner.directory().join(format!("{namespace}-{name}"));
     // Mode 0777, as other provisioners use, because the container's uid is unknown.
-    let made = fs::create_dir_all(&directory)
+    let created = fs::create_dir_all(&directory)
         .and_then(|()| fs::set_permissions(&directory, Permissions::from_mode(0o777)));
-    made.map_err(|error| format!("{}: {error}", directory.display()))?;
+    created.map_err(|error| format!("{}: {error}", directory.display()))?;
     let volume = json!({
         "apiVersion": "v1",
         "kind": "PersistentVolume",

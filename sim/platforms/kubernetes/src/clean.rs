@@ -66,10 +66,10 @@ async fn all(kubectl: &Kubectl) -> Result<Vec<Labelled>, String> {
 
 pub(crate) async fn remove_dead(kubectl: &Kubectl) -> Result<CleanupReport, String> {
     let all = all(kubectl).await?;
-    let is_young =
+    let is_recent =
         |one: &&Labelled| one.seen.is_some_and(|seen| now().abs_diff(seen) < HEARTBEAT_TIMEOUT);
     let seen: BTreeSet<RunOwner> =
-        all.iter().filter(is_young).filter_map(|one| one.owner.clone()).collect();
+        all.iter().filter(is_recent).filter_map(|one| one.owner.clone()).collect();
     let is_alive = |one: &Labelled| one.owner.as_ref().is_some_and(|owner| owner.is_alive(&seen));
     let (spared, dead): (Vec<_>, Vec<_>) = all.into_iter().partition(is_alive);
     for owner in dead.iter().filter_map(|one| one.owner.as_ref()) {
@@ -92,8 +92,8 @@ pub(crate) async fn remove_dead(kubectl: &Kubectl) -> Result<CleanupReport, Stri
 pub(crate) async fn remove(kubectl: &Kubectl, owner: &RunOwner) -> Result<Vec<String>, String> {
     let left = async || {
         let all = all(kubectl).await?.into_iter();
-        let own = all.filter(|one| one.owner.as_ref() == Some(owner));
-        Ok::<_, String>(own.map(|one| one.name).collect::<Vec<_>>())
+        let owned = all.filter(|one| one.owner.as_ref() == Some(owner));
+        Ok::<_, String>(owned.map(|one| one.name).collect::<Vec<_>>())
     };
     // Failures are detected by listing again below.
     let _ = delete(kubectl, &left().await?).await;
@@ -109,10 +109,10 @@ async fn delete(kubectl: &Kubectl, names: &[String]) -> Result<(), String> {
     }
     for namespace in names.iter().filter_map(|name| name.strip_prefix("namespace/")) {
         // Delete the controllers first, or they would replace the pods and delay the cleanup.
-        let keepers = format!(
+        let controllers = format!(
             "delete {CONTROLLERS} --all --cascade=orphan --wait=false --namespace {namespace} --ignore-not-found"
         );
-        kubectl.run(&keepers).await?;
+        kubectl.run(&controllers).await?;
         // A graceful shutdown is unnecessary. If a namespace is deleted while it has pods, the
         // namespace controller checks again only after half their grace period. Leftovers are
         // detected at the end.

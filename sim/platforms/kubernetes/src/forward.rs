@@ -34,15 +34,15 @@ impl ClusterPlatform {
                     || format!("localhost:{} cannot be forwarded; is the port taken?", one.port);
                 let _ = open.send(if is_open { Ok(()) } else { Err(why()) });
             }
-            let is_there = async || {
+            let until_gone = async || {
                 while self.pods().iter().any(|one| one.uid == pod.uid && !one.has_terminated()) {
                     sleep(RETRY_INTERVAL).await;
                 }
             };
-            let is_over = async { while running.line().await.is_some() {} };
+            let until_exit = async { while running.line().await.is_some() {} };
             tokio::select! {
-                () = is_there() => {}
-                () = is_over => sleep(RETRY_INTERVAL).await,
+                () = until_gone() => {}
+                () = until_exit => sleep(RETRY_INTERVAL).await,
             }
         }
     }

@@ -25,14 +25,14 @@ pub(crate) struct PodFaults {
     /// Link faults by sender and receiver.
     links: BTreeMap<(HostId, HostId), Link>,
     /// All other faults, by pod.
-    others: BTreeMap<HostId, WantedPod>,
+    others: BTreeMap<HostId, DesiredPodFaults>,
     /// The number of connection resets between each client and pod.
     resets: BTreeMap<(HostId, HostId), u64>,
 }
 
 /// All faults that a pod should have.
 #[derive(Clone, Default)]
-pub(crate) struct WantedPod {
+pub(crate) struct DesiredPodFaults {
     network: NetworkFaults,
     stress: Vec<CpuLoad>,
 }
@@ -63,7 +63,7 @@ impl PodFaults {
         &self,
         host: HostId,
         pods: &BTreeMap<HostId, ClusterPod>,
-    ) -> Option<(ClusterPod, WantedPod)> {
+    ) -> Option<(ClusterPod, DesiredPodFaults)> {
         let pod = pods.get(&host).filter(|pod| pod.is_running())?;
         let links = self.links.iter().filter(|((_, to), _)| *to == host);
         let from = links.filter_map(|((from, _), link)| Some((pods.get(from)?.address?, *link)));
@@ -104,7 +104,7 @@ impl AppliedPodFaults {
     pub(crate) async fn reconcile(
         &mut self,
         pod: &ClusterPod,
-        wanted: WantedPod,
+        wanted: DesiredPodFaults,
         system: &ClusterSystem,
         on_problem: &ProblemListener,
     ) -> Result<(), String> {
@@ -121,7 +121,7 @@ impl AppliedPodFaults {
         if wanted.network == NetworkFaults::default() && !self.networks.contains_key(&network) {
             return Ok(());
         }
-        let is = self.networks.entry(network).or_default();
+        let applied = self.networks.entry(network).or_default();
         let Some(network) = system.access.network(pod)? else { return Ok(()) };
         let name_server = match &network {
             ContainerNetwork::Local(pid) => name_server(*pid),
@@ -133,7 +133,12 @@ impl AppliedPodFaults {
             None => return Err("cannot determine the pod's DNS server".to_owned()),
         };
         let (network, name, seed) = (&network, pod.name.as_str(), system.seed);
-        is.reconcile(NetworkOwner { network, name, name_server, seed }, wanted.network, on_problem)
+        applied
+            .reconcile(
+                NetworkOwner { network, name, name_server, seed },
+                wanted.network,
+                on_problem,
+            )
             .await;
         Ok(())
     }

@@ -91,7 +91,7 @@ impl NodeAccess {
         owner: &RunOwner,
     ) -> Result<Self, String> {
         let Self::Unavailable(why) = self else { return Ok(self) };
-        let out_of_reach = |output: String| {
+        let inaccessible = |output: String| {
             format!(
                 "cannot access pod processes: {why}; and the helper pods cannot start: {output}"
             )
@@ -101,25 +101,25 @@ impl NodeAccess {
         if built.is_ok() {
             images::load(&kubectl.context, &[IMAGE.to_owned()].into())
                 .await
-                .map_err(out_of_reach)?;
+                .map_err(inaccessible)?;
         }
         let namespace = format!("squall-nodes-{owner}");
         let labels = json!({
             LABEL: owner.to_string(),
             "pod-security.kubernetes.io/enforce": "privileged",
         });
-        let space = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": namespace, "labels": labels}});
-        create(kubectl, vec![space], "").await?;
+        let namespace_object = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": namespace, "labels": labels}});
+        create(kubectl, vec![namespace_object], "").await?;
         let [pod, all] = objects(&namespace);
         // Dry-run a single pod first: creating a DaemonSet succeeds even if its pods are forbidden.
-        create(kubectl, vec![pod], DRY_RUN).await.map_err(out_of_reach)?;
+        create(kubectl, vec![pod], DRY_RUN).await.map_err(inaccessible)?;
         create(kubectl, vec![all], "").await?;
         let ready =
             format!("rollout status daemonset/{NAME} --namespace {namespace} --timeout=60s");
         if let Err(output) = kubectl.run(&ready).await {
             let pods = kubectl.get(&format!("pods --namespace {namespace}")).await?;
             let stuck = pods.iter().find_map(|pod| ClusterPod::from_json(pod).stuck_reason());
-            return Err(out_of_reach(
+            return Err(inaccessible(
                 [Some(stuck.unwrap_or(output)), built.err()].into_iter().flatten().join("; "),
             ));
         }
@@ -192,8 +192,9 @@ impl NodeAccess {
             return Ok(Some(ContainerNetwork::Remote(shell)));
         }
         let process = running.iter().find_map(|container| processes::first(&container.id));
-        let is_here = || pod.node.as_deref().is_some_and(|node| processes::kubelet(node).is_some());
-        if process.is_none() && !is_here() {
+        let is_local =
+            || pod.node.as_deref().is_some_and(|node| processes::kubelet(node).is_some());
+        if process.is_none() && !is_local() {
             return Err(format!(
                 "the node of the pod {pod} does not run on this machine",
                 pod = pod.name

@@ -67,8 +67,8 @@ impl<'a> AppliedObjects<'a> {
         let objects: Vec<_> = objects.collect();
         let namespaces = objects.iter().filter_map(|(object, value)| {
             let metadata = &value["metadata"];
-            let is_one = object.kind == "Namespace";
-            let name = if is_one { &metadata["name"] } else { &metadata["namespace"] };
+            let is_namespace = object.kind == "Namespace";
+            let name = if is_namespace { &metadata["name"] } else { &metadata["namespace"] };
             name.as_str().map(str::to_owned)
         });
         Ok(Self { kubectl, namespaces: namespaces.collect(), objects, label })
@@ -117,14 +117,14 @@ impl<'a> AppliedObjects<'a> {
         if create(self.kubectl, self.all(), DRY_RUN).await.is_ok() {
             return Vec::new();
         }
-        let mut refused = Vec::new();
+        let mut rejected = Vec::new();
         for (object, value) in self.objects.iter().filter(|(object, _)| object.kind != "Namespace")
         {
             if let Err(output) = create(self.kubectl, vec![value.clone()], DRY_RUN).await {
-                refused.push(rejection(object, &output));
+                rejected.push(rejection(object, &output));
             }
         }
-        refused
+        rejected
     }
 
     /// Returns all objects except the namespaces.
@@ -237,14 +237,14 @@ fn rejection(object: &SourceObject, output: &str) -> Diagnostic {
         let key = word.split(['.', '[']).next().unwrap_or_default();
         !key.is_empty() && object.node.get(key).is_some()
     };
-    let place = object.field_origin(words.find(is_path).unwrap_or_default());
+    let origin = object.field_origin(words.find(is_path).unwrap_or_default());
     let output = output.split_whitespace().collect::<Vec<_>>().join(" ");
     let message = format!(
         "{kind} {name}: rejected by the cluster: {output}",
         kind = object.kind,
         name = object.name
     );
-    Diagnostic::at(place, message)
+    Diagnostic::at(origin, message)
 }
 
 #[cfg(test)]
@@ -281,8 +281,8 @@ mod tests {
             ("autoscaling/v2", "autoscaling/v2beta2"),
             ("node.k8s.io/v1", "node.k8s.io/v1"),
         ];
-        for (newest, version_of_it) in wanted {
-            assert_eq!(version(newest, &known), version_of_it);
+        for (newest, expected) in wanted {
+            assert_eq!(version(newest, &known), expected);
         }
     }
 }

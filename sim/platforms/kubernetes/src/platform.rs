@@ -66,7 +66,7 @@ pub(crate) struct ClusterSystem {
     /// The seed for the randomness in faults.
     pub(crate) seed: u64,
     /// True if any step affects the links of clients.
-    pub(crate) has_disturbed_clients: bool,
+    pub(crate) has_client_link_faults: bool,
     /// The startup timeout.
     pub(crate) startup_timeout: Duration,
     /// The address of one node, used to reach NodePorts.
@@ -118,13 +118,13 @@ struct State {
 /// without holding the platform.
 struct Failures {
     journal: Arc<Journal>,
-    began: Instant,
+    started: Instant,
     all: Mutex<Vec<String>>,
 }
 
 impl Failures {
     fn add(&self, what: String) {
-        self.journal.record_event(self.began.elapsed(), "scenario", Event::Note(what.clone()));
+        self.journal.record_event(self.started.elapsed(), "scenario", Event::Note(what.clone()));
         self.all.lock().push(what);
     }
 }
@@ -141,11 +141,11 @@ impl ClusterPlatform {
         if system.provides_sdk {
             run.journal.add_note(wrapper::SDK_NOTE.to_owned());
         }
-        let (journal, began) = (run.journal.clone(), run.at);
+        let (journal, started) = (run.journal.clone(), run.at);
         let losses = SeededRandom::new(system.seed, "ways of clients");
-        let real = Self(Arc::new(Inner {
+        let platform = Self(Arc::new(Inner {
             system,
-            failures: Arc::new(Failures { journal, began, all: Mutex::default() }),
+            failures: Arc::new(Failures { journal, started, all: Mutex::default() }),
             journal: run.journal.clone(),
             started: run.at,
             epoch: run.epoch,
@@ -158,13 +158,13 @@ impl ClusterPlatform {
             applied: tokio::sync::Mutex::default(),
             state: Mutex::default(),
         }));
-        for namespace in &real.system().namespaces {
+        for namespace in &platform.system().namespaces {
             for kind in ["pods", "events"] {
-                tokio::spawn(real.clone().watch_objects(kind, namespace.clone()));
+                tokio::spawn(platform.clone().watch_objects(kind, namespace.clone()));
             }
         }
-        tokio::spawn(real.clone().provision_claims());
-        real
+        tokio::spawn(platform.clone().provision_claims());
+        platform
     }
 
     async fn provision_claims(self) {
@@ -192,18 +192,19 @@ impl ClusterPlatform {
 
     /// Spawns a task that reconciles a pod's faults.
     fn reconcile(&self, host: HostId) {
-        let real = self.clone();
+        let platform = self.clone();
         self.0.pending.spawn(async move {
-            let mut settled = real.0.applied.lock().await;
+            let mut applied = platform.0.applied.lock().await;
             let wanted = {
-                let state = real.lock();
+                let state = platform.lock();
                 state.faults.wanted(host, &state.pods)
             };
             let Some((pod, wanted)) = wanted else { return };
-            let (failures, name) = (real.0.failures.clone(), pod.name.clone());
+            let (failures, name) = (platform.0.failures.clone(), pod.name.clone());
             let on_problem: ProblemListener =
                 Arc::new(move |why| failures.add(format!("{name}: {why}")));
-            if let Err(why) = settled.reconcile(&pod, wanted, real.system(), &on_problem).await {
+            if let Err(why) = applied.reconcile(&pod, wanted, platform.system(), &on_problem).await
+            {
                 on_problem(why);
             }
         });
@@ -217,25 +218,26 @@ impl ClusterPlatform {
     /// (its Nth oldest pod, from 1) or a node (all pods on it). The first three accept a
     /// `namespace/` prefix.
     pub(crate) fn targets(&self, target: &str) -> Vec<ClusterPod> {
-        let (space, name) = target.split_once('/').unzip();
+        let (scope, name) = target.split_once('/').unzip();
         let name = name.unwrap_or(target);
         let mut pods = self.pods();
         pods.retain(|pod| {
-            !pod.has_terminated() && space.is_none_or(|space| pod.namespace == namespace(space))
+            !pod.has_terminated() && scope.is_none_or(|scope| pod.namespace == namespace(scope))
         });
         pods.sort_by(|a, b| (&a.created, &a.name).cmp(&(&b.created, &b.name)));
         let (workload, number) = name.rsplit_once('-').unwrap_or_default();
         let number = number.parse::<usize>().unwrap_or_default();
-        let living = pods.iter().filter(|pod| pod.workload == workload && !pod.is_terminating);
-        let numbered = living.skip(number.wrapping_sub(1)).take(1).cloned().collect();
-        let is: [fn(&ClusterPod, &str) -> bool; 3] = [
+        let active = pods.iter().filter(|pod| pod.workload == workload && !pod.is_terminating);
+        let numbered = active.skip(number.wrapping_sub(1)).take(1).cloned().collect();
+        let predicates: [fn(&ClusterPod, &str) -> bool; 3] = [
             |pod, name| pod.name == name,
             |pod, name| pod.workload == name,
             |pod, name| pod.node.as_deref() == Some(name),
         ];
-        let meant = is.map(|is| pods.iter().filter(|pod| is(pod, name)).cloned().collect());
-        let mut meant = meant.into_iter().chain([numbered]);
-        meant.find(|pods: &Vec<_>| !pods.is_empty()).unwrap_or_default()
+        let matches = predicates
+            .map(|predicate| pods.iter().filter(|pod| predicate(pod, name)).cloned().collect());
+        let mut matches = matches.into_iter().chain([numbered]);
+        matches.find(|pods: &Vec<_>| !pods.is_empty()).unwrap_or_default()
     }
 
     /// Returns the workload with this name, preferring the scenario's namespace. The error is a
@@ -252,7 +254,7 @@ impl ClusterPlatform {
 
     /// Runs `kubectl` commands after all previously submitted ones.
     async fn run_in_order(&self, commands: &[String]) -> Result<(), String> {
-        let _turn = self.0.command_lock.lock().await;
+        let _guard = self.0.command_lock.lock().await;
         for command in commands {
             self.system().kubectl.run(command).await?;
         }
@@ -261,9 +263,9 @@ impl ClusterPlatform {
 
     /// Runs a `kubectl` command in which `{}` is replaced by the target workload.
     fn command(&self, target: &str, command: &str) -> SystemFuture {
-        let (real, workload) = (self.clone(), self.workload(target).map(resource));
+        let (platform, workload) = (self.clone(), self.workload(target).map(resource));
         let command = workload.map(|workload| command.replace("{}", &workload));
-        Box::pin(async move { real.run_in_order(&[command?]).await })
+        Box::pin(async move { platform.run_in_order(&[command?]).await })
     }
 
     /// Deletes a target's pods and waits until their containers have exited. `grace` overrides
@@ -278,11 +280,11 @@ impl ClusterPlatform {
             let force = if grace.is_zero() { " --force" } else { "" };
             options += &format!(" --grace-period={}{force}", grace.as_secs());
         }
-        let spaces = pods.iter().map(|pod| (&pod.namespace, &pod.name)).into_group_map();
+        let namespaces = pods.iter().map(|pod| (&pod.namespace, &pod.name)).into_group_map();
         let delete = |(namespace, names): (&String, Vec<&String>)| {
             format!("delete pod {} --namespace {namespace} {options}", names.iter().join(" "))
         };
-        self.run_in_order(&spaces.into_iter().sorted().map(delete).collect::<Vec<_>>()).await?;
+        self.run_in_order(&namespaces.into_iter().sorted().map(delete).collect::<Vec<_>>()).await?;
         let runs = |pod: &ClusterPod| pods.iter().any(|one| one.uid == pod.uid) && pod.is_running();
         let ended = async {
             while self.pods().iter().any(runs) {
@@ -300,13 +302,13 @@ impl ClusterPlatform {
         self,
         target: String,
         signal: Signal,
-        is_meant: impl Fn(&PodContainer) -> bool,
+        is_selected: impl Fn(&PodContainer) -> bool,
     ) -> Result<(), String> {
-        let _turn = self.0.command_lock.lock().await;
+        let _guard = self.0.command_lock.lock().await;
         let access = &self.system().access;
         let pods = self.targets(&target);
         let sent = pods.iter().map(async |pod| {
-            let containers = pod.running().filter(|one| is_meant(one));
+            let containers = pod.running().filter(|one| is_selected(one));
             access.signal(pod, &containers.collect::<Vec<_>>(), signal).await
         });
         let was_sent = try_join_all(sent).await?.contains(&true);
@@ -315,7 +317,7 @@ impl ClusterPlatform {
 
     /// Sends a signal to the main process of the first container in each of the target's pods.
     async fn signal_main(self, target: String, signal: i32) -> Result<(), String> {
-        let _turn = self.0.command_lock.lock().await;
+        let _guard = self.0.command_lock.lock().await;
         let pods = self.targets(&target);
         let sent = pods.iter().map(async |pod| {
             let mut workloads = self.system().plan.workloads.iter();
@@ -370,13 +372,13 @@ impl ClusterPlatform {
                 }
             }
         };
-        let there = async {
+        let startup = async {
             tokio::select! {
                 all = all => all.map(drop),
                 why = stuck => Err(why),
             }
         };
-        timeout(system.startup_timeout, there).await.unwrap_or_else(|_| {
+        timeout(system.startup_timeout, startup).await.unwrap_or_else(|_| {
             let pods =
                 self.pods().into_iter().filter(|pod| !pod.is_ready() && !pod.has_terminated());
             let missing = pods.map(|pod| format!("{} ({})", pod.name, pod.status)).join(", ");
@@ -426,8 +428,8 @@ impl ClusterPlatform {
             return vec![*pod];
         }
         let mut services = self.system().plan.services.iter();
-        let leads = |one: &KubeService| one.ports.iter().any(|one| one.node_port == Some(port));
-        let pods = services.find(|one| leads(one)).map(|one| self.behind_service(one));
+        let has_port = |one: &KubeService| one.ports.iter().any(|one| one.node_port == Some(port));
+        let pods = services.find(|one| has_port(one)).map(|one| self.behind_service(one));
         let mut state = self.lock();
         pods.iter().flatten().map(|pod| state.host_id(&pod.name)).collect()
     }
@@ -435,12 +437,12 @@ impl ClusterPlatform {
     /// Returns the fault-injecting path from a client to an address, if any step affects client
     /// links.
     fn path(&self, client: HostId, to: SocketAddr) -> Option<ClientPath> {
-        let real = self.clone();
+        let platform = self.clone();
         let state = move || {
-            let pods = real.pods_behind_port(to.port());
-            real.lock().faults.path(client, &pods)
+            let pods = platform.pods_behind_port(to.port());
+            platform.lock().faults.path(client, &pods)
         };
-        (self.system().has_disturbed_clients && to.ip().is_loopback()).then(|| ClientPath {
+        (self.system().has_client_link_faults && to.ip().is_loopback()).then(|| ClientPath {
             state: Arc::new(state),
             changed: self.0.paths_changed.subscribe(),
             random: self.0.losses.lock().branch(),
@@ -488,11 +490,11 @@ impl Platform for ClusterPlatform {
     }
 
     fn start_client(&self, client: HostId, program: &Program) {
-        let (ways, paths) = (self.clone(), self.clone());
+        let (routes, paths) = (self.clone(), self.clone());
         let view = ClientView {
             // Cluster DNS names do not resolve outside the cluster.
             lookup: Arc::new(|_| vec![]),
-            route: Arc::new(move |to| ways.client_route(to)),
+            route: Arc::new(move |to| routes.client_route(to)),
             path: Arc::new(move |to| paths.path(client, to)),
         };
         let running = RunningClient::start(program, view);
@@ -525,8 +527,8 @@ impl Platform for ClusterPlatform {
     }
 
     fn check_step(&self, scenario: &Arc<Scenario>, step: &ScenarioStep) -> SystemFuture {
-        let (real, scenario, step) = (self.clone(), scenario.clone(), step.clone());
-        Box::pin(async move { preflight::check_step(real.system(), &scenario, &step).await })
+        let (platform, scenario, step) = (self.clone(), scenario.clone(), step.clone());
+        Box::pin(async move { preflight::check_step(platform.system(), &scenario, &step).await })
     }
 
     fn faults_applied(&self) -> SystemFuture {
@@ -559,14 +561,14 @@ impl Platform for ClusterPlatform {
         let Some((near, far)) = near.zip(far.and_then(|far| far.address)) else {
             return; // one of the pods no longer exists, so there are no connections
         };
-        let real = self.clone();
+        let platform = self.clone();
         self.0.pending.spawn(async move {
             let closed = async {
-                let Some(network) = real.system().access.network(&near)? else { return Ok(()) };
+                let Some(network) = platform.system().access.network(&near)? else { return Ok(()) };
                 packets::reset(&network, &[far]).await
             };
             if let Err(why) = closed.await {
-                real.fail(format!("{}: {why}", near.name));
+                platform.fail(format!("{}: {why}", near.name));
             }
         });
     }
@@ -651,9 +653,9 @@ impl SystemUnderTest for ClusterPlatform {
 
     fn kill_containers(&self, pod: &str, containers: &[String]) -> SystemFuture {
         let containers = containers.to_vec();
-        let is_meant =
+        let is_selected =
             move |one: &PodContainer| containers.is_empty() || containers.contains(&one.name);
-        Box::pin(self.clone().signal(pod.to_owned(), Signal::KILL, is_meant))
+        Box::pin(self.clone().signal(pod.to_owned(), Signal::KILL, is_selected))
     }
 
     fn stop_without_restart(&self, _: &str) -> SystemFuture {
@@ -666,9 +668,11 @@ impl SystemUnderTest for ClusterPlatform {
 
     fn kubectl(&self, KubectlCommand { verb, target }: KubectlCommand) -> SystemFuture {
         let of_node = |verb: &'static str| -> SystemFuture {
-            let (real, node) = (self.clone(), target.clone());
+            let (platform, node) = (self.clone(), target.clone());
             Box::pin(async move {
-                real.run_in_order(&[real.label_node_command(&node), format!("{verb} {node}")]).await
+                platform
+                    .run_in_order(&[platform.label_node_command(&node), format!("{verb} {node}")])
+                    .await
             })
         };
         match verb {
@@ -678,12 +682,12 @@ impl SystemUnderTest for ClusterPlatform {
                 self.command(&target, &format!("set image {{}} *={image}"))
             }
             KubectlVerb::Drain => {
-                let (real, node, closed) = (self.clone(), target.clone(), of_node("cordon"));
+                let (platform, node, closed) = (self.clone(), target.clone(), of_node("cordon"));
                 Box::pin(async move {
                     closed.await?;
                     // This is slow, so it does not take the command lock.
                     let drain = "drain --ignore-daemonsets --delete-emptydir-data --force";
-                    real.system().kubectl.run(&format!("{drain} {node}")).await.map(drop)
+                    platform.system().kubectl.run(&format!("{drain} {node}")).await.map(drop)
                 })
             }
             KubectlVerb::Cordon => of_node("cordon"),
@@ -692,20 +696,20 @@ impl SystemUnderTest for ClusterPlatform {
     }
 
     fn wait_for_rollout(&self, target: &str) -> SystemFuture {
-        let (real, target) = (self.clone(), target.to_owned());
-        Box::pin(async move { real.wait_for_workload(real.workload(&target)?).await })
+        let (platform, target) = (self.clone(), target.to_owned());
+        Box::pin(async move { platform.wait_for_workload(platform.workload(&target)?).await })
     }
 
     fn on_power_lost(&self, node: &str) {
-        let (real, node) = (self.clone(), node.to_owned());
+        let (platform, node) = (self.clone(), node.to_owned());
         self.0.pending.spawn(async move {
-            let taken = async {
+            let powered_off = async {
                 power::missing(&node).map_or(Ok(()), Err)?;
-                real.run_in_order(&[real.label_node_command(&node)]).await?;
-                power::power_off(&real.system().kubectl, &node).await
+                platform.run_in_order(&[platform.label_node_command(&node)]).await?;
+                power::power_off(&platform.system().kubectl, &node).await
             };
-            if let Err(why) = taken.await {
-                real.fail(format!("{node}: {why}"));
+            if let Err(why) = powered_off.await {
+                platform.fail(format!("{node}: {why}"));
             }
         });
     }

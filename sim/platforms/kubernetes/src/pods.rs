@@ -76,7 +76,7 @@ impl ClusterPod {
             Some("Failed") => ChaosPodPhase::Failed,
             _ => ChaosPodPhase::Pending,
         };
-        let is_ending = metadata.get("deletionTimestamp").is_some();
+        let is_terminating = metadata.get("deletionTimestamp").is_some();
         let mut conditions = list(&status["conditions"]);
         let ready = conditions.find(|one| one["type"] == "Ready" && one["status"] == "True");
         Self {
@@ -86,14 +86,14 @@ impl ClusterPod {
             node: pod["spec"]["nodeName"].as_str().map(str::to_owned),
             address: status["podIP"].as_str().and_then(|address| address.parse().ok()),
             created: text(&metadata["creationTimestamp"]),
-            status: if is_ending {
+            status: if is_terminating {
                 "Terminating".to_owned()
             } else {
                 status_column(status, &containers)
             },
             phase,
             ready_since: ready.map(|one| text(&one["lastTransitionTime"])),
-            is_terminating: is_ending,
+            is_terminating,
             containers,
             name,
             labels,
@@ -136,14 +136,14 @@ impl ClusterPod {
 
     /// Returns the reason if a container cannot start and will not recover on its own.
     pub(crate) fn stuck_reason(&self) -> Option<String> {
-        const HOPELESS: [&str; 4] = [
+        const PERMANENT: [&str; 4] = [
             "ImagePullBackOff",
             "ErrImageNeverPull",
             "InvalidImageName",
             "CreateContainerConfigError",
         ];
         let mut waiting = self.containers.iter().filter_map(|one| one.waiting.as_ref());
-        let why = waiting.find(|why| HOPELESS.iter().any(|reason| why.starts_with(reason)))?;
+        let why = waiting.find(|why| PERMANENT.iter().any(|reason| why.starts_with(reason)))?;
         Some(format!("{}: {why}", self.name))
     }
 
@@ -229,8 +229,8 @@ fn status_column(status: &Value, containers: &[PodContainer]) -> String {
             _ => format!("Init:{at}/{}", inits.len()),
         };
     }
-    let unusual = containers.iter().rev().find_map(PodContainer::not_running_reason);
-    unusual.map_or_else(|| text(&status["phase"]), str::to_owned)
+    let reason = containers.iter().rev().find_map(PodContainer::not_running_reason);
+    reason.map_or_else(|| text(&status["phase"]), str::to_owned)
 }
 
 #[cfg(test)]

@@ -67,12 +67,14 @@ impl<'a> PlannedSteps<'a> {
         let mut found: Vec<Diagnostic> = links.collect();
         for step in self.scenario.steps() {
             for (what, need) in self.requirements(step) {
-                let lacks = match need {
+                let missing = match need {
                     Ok(need) => access.missing(need).await,
                     Err(why) => Some(why),
                 };
                 let message = format!("this step {what}, which is not supported on this cluster");
-                found.extend(lacks.map(|lacks| Diagnostic::at(at(step.line), message).help(lacks)));
+                found.extend(
+                    missing.map(|missing| Diagnostic::at(at(step.line), message).help(missing)),
+                );
             }
         }
         found
@@ -265,17 +267,17 @@ pub(crate) async fn check_step(
     const UNPREPARED: &str = "add such a step to the scenario file, so that the run prepares it";
     let ClusterSystem { plan, manifests, node_names: nodes, access, .. } = system;
     let steps = PlannedSteps { scenario, system: plan, manifests, nodes };
-    let is_prepared = scenario.clients.is_empty() || system.has_disturbed_clients;
+    let is_prepared = scenario.clients.is_empty() || system.has_client_link_faults;
     if !is_prepared && steps.reaches_clients(step) {
         return Err(format!("this step affects the links of clients; {UNPREPARED}"));
     }
     for (what, need) in steps.requirements(step) {
-        let lacks = match (need, access) {
+        let missing = match (need, access) {
             (Err(why), _) => Some(why),
             (_, NodeAccess::Unavailable(_)) => Some(format!("it needs node access; {UNPREPARED}")),
             (Ok(need), _) => access.missing(need).await,
         };
-        if let Some(help) = lacks {
+        if let Some(help) = missing {
             return Err(format!(
                 "this step {what}, which is not supported on this cluster: {help}"
             ));

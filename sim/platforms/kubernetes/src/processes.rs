@@ -71,8 +71,8 @@ fn running(names: &[&str]) -> impl Iterator<Item = i32> {
 }
 
 /// Sends a signal to all processes of a container id or pod uid. Returns true if there were any.
-pub(crate) fn signal(whose: &str, signal: Signal) -> bool {
-    in_cgroup(whose).map(|pid| send(pid, signal)).count() > 0
+pub(crate) fn signal(id: &str, signal: Signal) -> bool {
+    in_cgroup(id).map(|pid| send(pid, signal)).count() > 0
 }
 
 pub(crate) fn send(pid: i32, signal: Signal) {
@@ -94,11 +94,9 @@ pub(crate) fn oldest(container: &str) -> Option<i32> {
     processes.min().map(|(_, pid)| pid)
 }
 
-fn in_cgroup(whose: &str) -> impl Iterator<Item = i32> {
+fn in_cgroup(id: &str) -> impl Iterator<Item = i32> {
     // systemd cgroup names use `_` instead of `-`.
-    all().filter(move |pid| {
-        !whose.is_empty() && read(*pid, "cgroup").replace('_', "-").contains(whose)
-    })
+    all().filter(move |pid| !id.is_empty() && read(*pid, "cgroup").replace('_', "-").contains(id))
 }
 
 fn all() -> impl Iterator<Item = i32> {

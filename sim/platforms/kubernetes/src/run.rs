@@ -40,8 +40,8 @@ pub enum Error {
 }
 
 impl From<String> for Error {
-    fn from(sentence: String) -> Self {
-        Self::Cluster(sentence)
+    fn from(message: String) -> Self {
+        Self::Cluster(message)
     }
 }
 
@@ -153,7 +153,7 @@ async fn prepare(
         namespaces: objects.namespaces,
         class,
         seed,
-        has_disturbed_clients: steps.affects_client_links(),
+        has_client_link_faults: steps.affects_client_links(),
         startup_timeout: plan.scenario.system.startup_timeout,
         node: address(nodes),
         provides_sdk: plan.provides_sdk(),

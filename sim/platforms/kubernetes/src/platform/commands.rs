@@ -162,8 +162,8 @@ impl ClusterPlatform {
             _ = join(for_each_line(stdout, on_stdout), for_each_line(stderr, on_stderr)) => {}
         }
         // The command may have printed a line that resembles the status line of `kubectl`.
-        let own_status = child.wait().await.map_err(error)?.code();
-        report.status = own_status.filter(|own| *own == 0 || report.status == Some(*own));
+        let kubectl_status = child.wait().await.map_err(error)?.code();
+        report.status = kubectl_status.filter(|code| *code == 0 || report.status == Some(*code));
         Ok(report)
     }
 

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 use squall_platform_common::split_timestamp;
-use squall_record::{Event, State as Seen};
+use squall_record::{Event, State as RecordedState};
 use squall_runner::platform::Platform;
 
 use super::{ClusterPlatform, State};
@@ -29,7 +29,7 @@ impl ClusterPlatform {
             if before.is_some_and(|before| before.uid == pod.uid) {
                 state.pods.remove(&host);
                 let name = pod.name.as_str().into();
-                self.0.journal.record_state(at, Seen::PodGone { name });
+                self.0.journal.record_state(at, RecordedState::PodGone { name });
             }
             return;
         }
@@ -38,7 +38,7 @@ impl ClusterPlatform {
             self.0.added.notify_one();
         }
         if before.as_ref().map(ClusterPod::to_record) != Some(pod.to_record()) {
-            self.0.journal.record_state(at, Seen::Pod(pod.to_record()));
+            self.0.journal.record_state(at, RecordedState::Pod(pod.to_record()));
         }
         if let Some(address) = pod.address.filter(|_| !pod.has_terminated()) {
             state.addresses.insert(address, pod.name.clone());
@@ -81,14 +81,14 @@ impl ClusterPlatform {
             self.record_event(&host, Event::ContainerStarted);
         }
         if !now.id.is_empty() && state.followed_logs.insert(now.id.clone()) {
-            let whose =
+            let selector =
                 format!("{} --container {} --namespace {}", pod.name, now.name, pod.namespace);
-            tokio::spawn(self.clone().read_logs(host, whose));
+            tokio::spawn(self.clone().read_logs(host, selector));
         }
     }
 
-    async fn read_logs(self, host: String, whose: String) {
-        let command = format!("logs --follow --timestamps {whose}");
+    async fn read_logs(self, host: String, selector: String) {
+        let command = format!("logs --follow --timestamps {selector}");
         let Ok(mut running) = self.system().kubectl.start(&command) else {
             return self.fail(format!("{host}: cannot read its logs"));
         };
@@ -103,13 +103,13 @@ impl ClusterPlatform {
     fn on_cluster_event(&self, event: &Value) {
         let [reason, message] =
             ["reason", "message"].map(|key| event[key].as_str().unwrap_or_default());
-        let of = event["involvedObject"]["name"].as_str().unwrap_or_default();
+        let object = event["involvedObject"]["name"].as_str().unwrap_or_default();
         let is_killed = reason == "Killing" && message.contains(" probe, will be restarted");
         if (is_killed || event["type"] == "Warning")
             && self.lock().recorded_events.insert(event["metadata"]["uid"].to_string())
         {
             let note = || Event::Note(format!("{reason}: {message}"));
-            self.record_event(of, if is_killed { Event::Unhealthy } else { note() });
+            self.record_event(object, if is_killed { Event::Unhealthy } else { note() });
         }
     }
 }
