@@ -5,6 +5,7 @@
 //! are the operating system's, or their simulated equivalents.
 #![allow(clippy::disallowed_types)] // this module wraps the disallowed types
 
+mod adapter;
 mod endpoint;
 
 use std::fmt;

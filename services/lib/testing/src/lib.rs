@@ -2,7 +2,6 @@
 //!
 //! | module | purpose |
 //! |---|---|
-//! | `connection` | adapts any byte stream to a `TcpStream` |
 //! | `disk` | an in-memory disk with failures and power loss |
 //! | `free` | reserves loopback ports |
 //! | `lines` | captures a program's output |
@@ -16,7 +15,6 @@
 #![allow(clippy::unwrap_used)] // A panic here fails the calling test.
 
 pub mod conformance;
-mod connection;
 mod disk;
 mod free;
 mod lines;
@@ -26,7 +24,6 @@ mod snapshot;
 mod sockets;
 mod sys;
 
-pub use connection::connection;
 pub use disk::{TestDisk, next_random};
 pub use free::{free_address, free_port};
 pub use lines::OutputLines;

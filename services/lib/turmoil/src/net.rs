@@ -13,7 +13,6 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use regex::Regex;
 use squall_host::net::{DriverListener, DriverUdp, NetDriver, TcpListener, TcpStream, UdpSocket};
-use squall_testing::connection;
 use tokio::io::ReadBuf;
 use tokio_util::sync::ReusableBoxFuture;
 use turmoil::net as theirs;
@@ -85,7 +84,7 @@ fn expect_ready<T>(call: impl Future<Output = io::Result<T>>) -> io::Result<T> {
 
 fn connected(stream: theirs::TcpStream) -> io::Result<TcpStream> {
     let (local, peer) = (stream.local_addr()?, stream.peer_addr()?);
-    Ok(connection(stream, local, peer))
+    Ok(TcpStream::from_io(stream, local, peer))
 }
 
 struct Listener {

@@ -19,7 +19,7 @@ use crate::client::cookies::CookieJar;
 use crate::client::redirect::{self, REDIRECTS_MAX};
 use crate::client::template::RequestDraft;
 #[cfg(feature = "tls")]
-use crate::client::tls::with_tls;
+pub use crate::client::tls::tls_net;
 
 /// Maximum response body size in bytes. A larger response counts as malformed.
 const BODY_BYTES_MAX: usize = 64 << 20;
@@ -64,7 +64,7 @@ pub(super) struct CallFailure {
 /// The cause of an [`io::Error`] from a failed TLS handshake.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
-pub(super) struct HandshakeError(pub(super) String);
+struct HandshakeError(String);
 
 impl RequestSender {
     pub(super) fn new(host: Host, client: Arc<ScenarioClient>) -> Self {
@@ -130,9 +130,7 @@ impl RequestSender {
         if let Some(origin) = origins.get(&key) {
             return Ok(origin.clone());
         }
-        let net = self.host.net.clone();
-        let net =
-            if url.is_https { with_tls(net, &url.host).map_err(io::Error::other)? } else { net };
+        let net = net_for(&self.host.net, url)?;
         let idle = IdlePool::new(if self.client.keep_alive { IDLE_MAX } else { 0 }, Duration::MAX);
         let origin = Arc::new((net, idle));
         if origins.len() < ORIGINS_MAX {
@@ -142,12 +140,6 @@ impl RequestSender {
     }
 }
 
-/// Returns a network whose connections use TLS with the server `host`, without verifying its
-/// certificate. The error is a user-facing message.
-pub fn tls_net(net: Net, host: &str) -> Result<Net, String> {
-    with_tls(net, host).map_err(|error| error.0)
-}
-
 /// Sends one request to the server of `url` on a new connection, without cookies and redirects.
 pub async fn send_once(
     net: &Net,
@@ -155,15 +147,11 @@ pub async fn send_once(
     request: &Request<Bytes>,
     timeout: Duration,
 ) -> Result<Response<Bytes>, Failure> {
-    let net = net.clone();
-    let net = if url.is_https { with_tls(net, &url.host).map_err(|_| Failure::Tls)? } else { net };
+    let net = net_for(net, url).map_err(|_| Failure::Tls)?;
     let pool = IdlePool::new(0, Duration::MAX);
     let response = pool.send((&net, &url.host, url.port), request, BODY_BYTES_MAX);
-    match tokio::time::timeout(timeout, response).await {
-        Ok(Err(CallError::Connect(error))) if is_handshake_error(&error) => Err(Failure::Tls),
-        Ok(result) => result.map_err(|error| failure(&error)),
-        Err(_) => Err(Failure::Timeout),
-    }
+    let result = tokio::time::timeout(timeout, response).await.map_err(|_| Failure::Timeout)?;
+    result.map_err(|error| failure(&error))
 }
 
 /// Returns the headers with which a request is sent.
@@ -183,11 +171,18 @@ pub(super) fn request_headers(draft: &RequestDraft, cookies: &CookieJar) -> Head
     headers
 }
 
+fn net_for(net: &Net, url: &HttpUrl) -> io::Result<Net> {
+    if url.is_https { tls_net(net.clone(), &url.host) } else { Ok(net.clone()) }
+}
+
+/// Always fails, because this build has no TLS.
 #[cfg(not(feature = "tls"))]
-fn with_tls(_: Net, _: &str) -> Result<Net, HandshakeError> {
-    Err(HandshakeError(
-        "this build does not support `https://`; enable the `tls` feature".to_owned(),
-    ))
+pub fn tls_net(_: Net, _: &str) -> io::Result<Net> {
+    Err(handshake_error("this build does not support `https://`; enable the `tls` feature"))
+}
+
+pub(super) fn handshake_error(cause: impl ToString) -> io::Error {
+    io::Error::other(HandshakeError(cause.to_string()))
 }
 
 fn is_handshake_error(error: &io::Error) -> bool {
@@ -197,6 +192,7 @@ fn is_handshake_error(error: &io::Error) -> bool {
 fn failure(error: &CallError) -> Failure {
     match error {
         CallError::Name(_) => Failure::NoSuchName,
+        CallError::Connect(error) if is_handshake_error(error) => Failure::Tls,
         CallError::Connect(error) => classify_io_error(error),
         CallError::Unsent(error) | CallError::Unanswered(error) => classify_http_error(error),
         CallError::Truncated { why, .. } => {

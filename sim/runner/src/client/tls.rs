@@ -5,17 +5,11 @@
 //! so it is deterministic in a simulation.
 
 use std::io;
-use std::net::{IpAddr, SocketAddr};
-use std::pin::Pin;
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
-use std::task::{Context, Poll};
-use std::time::Duration;
 
 use futures::future::BoxFuture;
-use squall_host::net::{
-    DriverStream, KeepaliveSettings, Net, NetDriver, TcpListener, TcpStream, UdpSocket,
-};
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use squall_host::net::{Net, NetDriver, TcpListener, TcpStream, UdpSocket};
 use tokio_rustls::TlsConnector;
 use tokio_rustls::rustls::client::Resumption;
 use tokio_rustls::rustls::client::danger::{
@@ -24,18 +18,18 @@ use tokio_rustls::rustls::client::danger::{
 use tokio_rustls::rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use tokio_rustls::rustls::{ClientConfig, DigitallySignedStruct, Error, SignatureScheme, crypto};
 
-use crate::client::call::HandshakeError;
+use crate::client::call::handshake_error;
 
-/// Returns a network whose connections perform a TLS handshake with the server `host`.
-pub(super) fn with_tls(net: Net, host: &str) -> Result<Net, HandshakeError> {
-    let name = ServerName::try_from(host.to_owned());
-    let name = name.map_err(|error| HandshakeError(error.to_string()))?;
+/// Returns a network whose connections use TLS with the server `host`, without verifying its
+/// certificate.
+pub fn tls_net(net: Net, host: &str) -> io::Result<Net> {
+    let name = ServerName::try_from(host.to_owned()).map_err(handshake_error)?;
     #[allow(deprecated, reason = "test clients need no post-quantum key exchange")]
     let provider = crypto::ring::default_provider();
     let verifier = AnyCertificate(provider.signature_verification_algorithms.supported_schemes());
     let mut config = ClientConfig::builder_with_provider(Arc::new(provider))
         .with_safe_default_protocol_versions()
-        .map_err(|error| HandshakeError(error.to_string()))?
+        .map_err(handshake_error)?
         .dangerous()
         .with_custom_certificate_verifier(Arc::new(verifier))
         .with_no_client_auth();
@@ -59,10 +53,11 @@ impl NetDriver for TlsNet {
     fn connect(&self, address: SocketAddr) -> BoxFuture<'static, io::Result<TcpStream>> {
         let Self { net, name, connector } = self.clone();
         Box::pin(async move {
-            match connector.connect(name, net.connect(address).await?).await {
-                Ok(stream) => Ok(TcpStream::from_driver(TlsStream(stream))),
-                Err(error) => Err(io::Error::other(HandshakeError(error.to_string()))),
-            }
+            let stream = connector.connect(name, net.connect(address).await?).await;
+            let stream = stream.map_err(handshake_error)?;
+            // HTTP clients do not read the local address.
+            let local = SocketAddr::from((Ipv4Addr::UNSPECIFIED, 0));
+            Ok(TcpStream::from_io(stream, local, address))
         })
     }
 
@@ -77,58 +72,6 @@ impl NetDriver for TlsNet {
 
     fn nameservers(&self) -> Vec<SocketAddr> {
         self.net.nameservers()
-    }
-}
-
-struct TlsStream(tokio_rustls::client::TlsStream<TcpStream>);
-
-impl AsyncRead for TlsStream {
-    fn poll_read(
-        mut self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-        buf: &mut ReadBuf<'_>,
-    ) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.0).poll_read(cx, buf)
-    }
-}
-
-impl AsyncWrite for TlsStream {
-    fn poll_write(
-        mut self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-        buf: &[u8],
-    ) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.0).poll_write(cx, buf)
-    }
-
-    fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.0).poll_flush(cx)
-    }
-
-    fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.0).poll_shutdown(cx)
-    }
-}
-
-impl DriverStream for TlsStream {
-    fn local_addr(&self) -> io::Result<SocketAddr> {
-        self.0.get_ref().0.local_addr()
-    }
-
-    fn peer_addr(&self) -> io::Result<SocketAddr> {
-        self.0.get_ref().0.peer_addr()
-    }
-
-    fn set_reset_on_drop(&mut self) {
-        self.0.get_mut().0.set_reset_on_drop();
-    }
-
-    fn set_keepalive(&self, keepalive: KeepaliveSettings) -> io::Result<()> {
-        self.0.get_ref().0.set_keepalive(keepalive)
-    }
-
-    fn set_user_timeout(&self, timeout: Duration) -> io::Result<()> {
-        self.0.get_ref().0.set_user_timeout(timeout)
     }
 }
 

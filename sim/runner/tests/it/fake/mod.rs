@@ -5,9 +5,7 @@ pub(crate) mod database;
 use std::collections::BTreeMap;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
-use std::pin::Pin;
 use std::sync::{Arc, Mutex};
-use std::task::{Context, Poll};
 use std::time::Duration;
 
 use futures::future::BoxFuture;
@@ -15,20 +13,18 @@ use squall_chaos::SelectablePod;
 use squall_container::hosts::{ContainerExit, HostId};
 use squall_fault::{HostFault, Link};
 use squall_host::command::CommandOutput;
-use squall_host::disk::{Disk, DiskDriver, DiskReply, DiskRequest};
-use squall_host::net::{
-    DriverStream, KeepaliveSettings, Net, NetDriver, TcpListener, TcpStream, UdpSocket,
-};
-use squall_host::output::{OutputDriver, StandardOutput};
+use squall_host::disk::Disk;
+use squall_host::net::{Net, NetDriver, TcpListener, TcpStream, UdpSocket};
+use squall_host::output::StandardOutput;
 use squall_host::shutdown::Trigger;
 use squall_host::{Host, Program, Shutdown};
 use squall_runner::journal::Journal;
 use squall_runner::platform::{
     CommandFuture, ContainerCommand, Platform, PodHosts, SystemFuture, SystemUnderTest,
 };
-use squall_scenario::file::KubectlCommand;
-use squall_scenario::file::{ProcessAction, Scenario, ScenarioStep};
-use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, DuplexStream, ReadBuf};
+use squall_scenario::file::{KubectlCommand, ProcessAction, Scenario, ScenarioStep};
+use squall_testing::{OutputLines, TestDisk};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::sync::watch;
 use tokio::time::Instant;
 
@@ -122,8 +118,8 @@ impl Platform for Handle {
         let host = Host::new(
             "client",
             Net::new(self.clone()),
-            Disk::new(NoDisk),
-            StandardOutput::new(NoOutput),
+            Disk::new(TestDisk::default()),
+            StandardOutput::new(OutputLines::default()),
         );
         let (trigger, shutdown) = Shutdown::new();
         let (ended, ending) = watch::channel(false);
@@ -297,7 +293,7 @@ impl NetDriver for Handle {
     fn listen(&self, _: SocketAddr, _: u32) -> io::Result<TcpListener> {
         Err(io::ErrorKind::Unsupported.into())
     }
-    fn connect(&self, _: SocketAddr) -> BoxFuture<'static, io::Result<TcpStream>> {
+    fn connect(&self, address: SocketAddr) -> BoxFuture<'static, io::Result<TcpStream>> {
         let server = self.0.next();
         let (latency, status) = {
             let state = self.0.state.lock().unwrap();
@@ -323,7 +319,7 @@ impl NetDriver for Handle {
                     log.record_line(fake.began.elapsed(), "haproxy-7d-x", &text);
                 }
             });
-            Ok(TcpStream::from_driver(Pipe(here)))
+            Ok(TcpStream::from_io(here, address, address))
         })
     }
     fn udp(&self, _: SocketAddr) -> io::Result<UdpSocket> {
@@ -342,67 +338,4 @@ impl NetDriver for Handle {
     fn nameservers(&self) -> Vec<SocketAddr> {
         vec![]
     }
-}
-
-struct Pipe(DuplexStream);
-
-impl DriverStream for Pipe {
-    fn local_addr(&self) -> io::Result<SocketAddr> {
-        Ok(([127, 0, 0, 1], 1).into())
-    }
-    fn peer_addr(&self) -> io::Result<SocketAddr> {
-        self.local_addr()
-    }
-    fn set_reset_on_drop(&mut self) {}
-    fn set_keepalive(&self, _: KeepaliveSettings) -> io::Result<()> {
-        Ok(())
-    }
-    fn set_user_timeout(&self, _: Duration) -> io::Result<()> {
-        Ok(())
-    }
-}
-
-impl AsyncRead for Pipe {
-    fn poll_read(
-        mut self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-        buf: &mut ReadBuf<'_>,
-    ) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.0).poll_read(cx, buf)
-    }
-}
-
-impl AsyncWrite for Pipe {
-    fn poll_write(
-        mut self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-        buf: &[u8],
-    ) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.0).poll_write(cx, buf)
-    }
-    fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.0).poll_flush(cx)
-    }
-    fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.0).poll_shutdown(cx)
-    }
-}
-
-struct NoDisk;
-
-impl DiskDriver for NoDisk {
-    fn execute(&self, request: DiskRequest) -> BoxFuture<'static, io::Result<DiskReply>> {
-        Box::pin(async move {
-            match request {
-                DiskRequest::List(_) => Ok(DiskReply::Names(vec![])),
-                _ => Err(io::ErrorKind::Unsupported.into()),
-            }
-        })
-    }
-}
-
-struct NoOutput;
-
-impl OutputDriver for NoOutput {
-    fn line(&self, _: &str) {}
 }

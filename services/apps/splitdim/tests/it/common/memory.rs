@@ -9,7 +9,6 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 use squall_host::net::{DriverListener, Net, NetDriver, TcpListener, TcpStream, UdpSocket};
-use squall_testing::connection;
 use tokio::io::duplex;
 use tokio::sync::mpsc;
 
@@ -56,12 +55,12 @@ impl NetDriver for MemoryNetwork {
         }
         let (ours, theirs) = duplex(PIPE_BYTES);
         let client = SocketAddr::from(([127, 0, 0, 1], 40_000));
-        let accepted = (connection(theirs, HERE, HERE), client);
+        let accepted = (TcpStream::from_io(theirs, HERE, HERE), client);
         let made = state.listeners.get(&address.port());
         let made = made.is_some_and(|backlog| backlog.try_send(accepted).is_ok());
         Box::pin(async move {
             if made {
-                Ok(connection(ours, HERE, HERE))
+                Ok(TcpStream::from_io(ours, HERE, HERE))
             } else {
                 Err(io::ErrorKind::ConnectionRefused.into())
             }

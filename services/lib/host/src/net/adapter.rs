@@ -1,4 +1,4 @@
-//! Adapts any byte stream to a `TcpStream`, for in-memory networks.
+//! Adapts any byte stream to a [`TcpStream`], for TLS and for in-memory networks.
 
 use std::io;
 use std::net::SocketAddr;
@@ -6,15 +6,18 @@ use std::pin::Pin;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
-use squall_host::net::{DriverStream, KeepaliveSettings, TcpStream};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
-/// Wraps `stream` as a connection between two addresses. Socket options are ignored.
-pub fn connection<S>(stream: S, local: SocketAddr, peer: SocketAddr) -> TcpStream
-where
-    S: AsyncRead + AsyncWrite + Send + Sync + Unpin + 'static,
-{
-    TcpStream::from_driver(Stream { stream, local, peer })
+use super::{DriverStream, KeepaliveSettings, TcpStream};
+
+impl TcpStream {
+    /// Wraps `stream` as a connection between two addresses. Socket options are ignored.
+    pub fn from_io<S>(stream: S, local: SocketAddr, peer: SocketAddr) -> Self
+    where
+        S: AsyncRead + AsyncWrite + Send + Sync + Unpin + 'static,
+    {
+        Self::from_driver(Stream { stream, local, peer })
+    }
 }
 
 struct Stream<S> {
