@@ -55,19 +55,7 @@ pub fn repair(at_s: u64) -> TimedEvent {
 }
 
 fn request(at_s: u64, outcome: HttpResult) -> RequestRecord {
-    RequestRecord {
-        request: None,
-        operation: None,
-        effect: None,
-        client: "load".into(),
-        sent_us: at_s * 1_000_000,
-        latency_us: 1000,
-        outcome,
-        backend: None,
-        database: None,
-        value: None,
-        body: None,
-    }
+    RequestRecord::new("load".into(), at_s * 1_000_000, 1000, outcome)
 }
 
 pub fn event_at(at_s: u64, event: Event) -> TimedEvent {

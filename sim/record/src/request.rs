@@ -41,6 +41,23 @@ pub struct RequestRecord {
 }
 
 impl RequestRecord {
+    /// Creates a record without extracted values or an operation.
+    pub fn new(client: Name, sent_us: u64, latency_us: u64, outcome: HttpResult) -> Self {
+        Self {
+            client,
+            sent_us,
+            latency_us,
+            outcome,
+            backend: None,
+            database: None,
+            value: None,
+            request: None,
+            body: None,
+            operation: None,
+            effect: None,
+        }
+    }
+
     /// Returns the time at which the request completed or failed.
     pub fn ended_us(&self) -> u64 {
         self.sent_us.saturating_add(self.latency_us)

@@ -345,17 +345,8 @@ mod tests {
 
     fn sample(sent_ms: u64, latency_ms: u64, outcome: HttpResult, backend: &str) -> RequestRecord {
         RequestRecord {
-            request: None,
-            operation: None,
-            effect: None,
-            client: "load".into(),
-            sent_us: sent_ms * 1000,
-            latency_us: latency_ms * 1000,
-            outcome,
             backend: Some(backend.into()),
-            database: None,
-            value: None,
-            body: None,
+            ..RequestRecord::new("load".into(), sent_ms * 1000, latency_ms * 1000, outcome)
         }
     }
 

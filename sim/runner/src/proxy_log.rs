@@ -197,19 +197,12 @@ mod tests {
     }
 
     fn sample(sent_ms: u64, latency_ms: u64, status: u16) -> RequestRecord {
-        RequestRecord {
-            request: None,
-            operation: None,
-            effect: None,
-            client: "load".into(),
-            sent_us: sent_ms * 1000,
-            latency_us: latency_ms * 1000,
-            outcome: HttpResult::Status(status),
-            backend: None,
-            database: None,
-            value: None,
-            body: None,
-        }
+        RequestRecord::new(
+            "load".into(),
+            sent_ms * 1000,
+            latency_ms * 1000,
+            HttpResult::Status(status),
+        )
     }
 
     fn attributed(samples: &[RequestRecord], lines: &[Line]) -> (Vec<String>, usize) {

@@ -106,17 +106,8 @@ impl Recorder {
         let inner = &mut *self.inner.lock();
         let index = inner.samples.len();
         inner.samples.push(RequestRecord {
-            client: client.clone(),
-            sent_us,
-            latency_us: 0,
-            outcome: HttpResult::Failure(Failure::Timeout),
-            backend: None,
-            database: None,
-            value: None,
             request,
-            body: None,
-            operation: None,
-            effect: None,
+            ..RequestRecord::new(client.clone(), sent_us, 0, HttpResult::Failure(Failure::Timeout))
         });
         inner.pending.insert(index);
         Ticket(index)

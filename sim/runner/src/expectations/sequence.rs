@@ -87,19 +87,7 @@ mod tests {
     use squall_scenario::units::{Comparison, QuantityKind};
 
     fn sample(status: u16) -> RequestRecord {
-        RequestRecord {
-            request: None,
-            operation: None,
-            effect: None,
-            client: "load".into(),
-            sent_us: 0,
-            latency_us: 0,
-            outcome: HttpResult::Status(status),
-            backend: None,
-            database: None,
-            value: None,
-            body: None,
-        }
+        RequestRecord::new("load".into(), 0, 0, HttpResult::Status(status))
     }
 
     fn run(requests: &str, status: &[u16]) -> RequestRun {

@@ -95,19 +95,8 @@ mod tests {
     fn retained(body_bytes: usize, requests: impl Iterator<Item = (u16, u64)>) -> Vec<usize> {
         let mut store = ExchangeStore::default();
         for (index, (status, latency_us)) in requests.enumerate() {
-            let request = RequestRecord {
-                client: "load".into(),
-                sent_us: 0,
-                latency_us,
-                outcome: HttpResult::Status(status),
-                backend: None,
-                database: None,
-                value: None,
-                request: None,
-                body: None,
-                operation: None,
-                effect: None,
-            };
+            let request =
+                RequestRecord::new("load".into(), 0, latency_us, HttpResult::Status(status));
             let mut exchange = HttpExchange::default();
             exchange.request.body = "x".repeat(body_bytes);
             store.add(index, &request, exchange);

@@ -76,17 +76,8 @@ impl Recorder {
                 owner: OperationOwner { earliest_end_index: Some(position), ..Default::default() },
             };
             inner.samples.push(RequestRecord {
-                client: host,
-                sent_us,
-                latency_us: 0,
-                outcome: HttpResult::Reported(Outcome::Indeterminate),
-                backend: None,
-                database: None,
-                value: None,
-                request: None,
-                body: None,
                 operation: Some(Box::new(operation)),
-                effect: None,
+                ..RequestRecord::new(host, sent_us, 0, HttpResult::Reported(Outcome::Indeterminate))
             });
             return Ok(());
         };

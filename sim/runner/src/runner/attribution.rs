@@ -103,19 +103,12 @@ mod tests {
     use super::*;
 
     fn request(sent_ms: u64, ended_ms: u64, status: u16) -> RequestRecord {
-        RequestRecord {
-            client: "load".into(),
-            sent_us: sent_ms * 1000,
-            latency_us: (ended_ms - sent_ms) * 1000,
-            outcome: HttpResult::Status(status),
-            backend: None,
-            database: None,
-            value: None,
-            request: None,
-            body: None,
-            operation: None,
-            effect: None,
-        }
+        RequestRecord::new(
+            "load".into(),
+            sent_ms * 1000,
+            (ended_ms - sent_ms) * 1000,
+            HttpResult::Status(status),
+        )
     }
 
     /// Returns the phase that counts the last request, out of three phases of one second that each
