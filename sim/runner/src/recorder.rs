@@ -124,6 +124,7 @@ impl Recorder {
         self.inner.lock().access
     }
 
+    /// Records the outcome of a request, unless the run has ended.
     pub fn record_outcome(&self, ticket: Ticket, outcome: HttpResult, servers: &ExtractedValues) {
         let now_us = self.now_us();
         let inner = &mut *self.inner.lock();
@@ -131,7 +132,7 @@ impl Recorder {
         let database = servers.database.as_deref().map(|raw| self.name(inner, raw));
         inner.pending.remove(&ticket.0);
         inner.examples.add(ticket.0, outcome, &servers.start);
-        let sample = &mut inner.samples[ticket.0];
+        let Some(sample) = inner.samples.get_mut(ticket.0) else { return };
         sample.latency_us = now_us.saturating_sub(sample.sent_us);
         sample.outcome = outcome;
         sample.backend = backend;
@@ -312,6 +313,15 @@ mod tests {
         let samples = recorder.take();
         assert_eq!(samples[1].backend.as_ref().unwrap().as_str(), "postgres-slave2");
         assert_eq!(samples[1].database.as_ref().unwrap().as_str(), "postgres-slave2");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn outcome_after_the_end_of_the_run_is_ignored() {
+        let recorder = recorder();
+        let late = recorder.record_sent(&"load".into(), None);
+        assert_eq!(recorder.take().len(), 1);
+        recorder.record_outcome(late, HttpResult::Status(200), &ExtractedValues::default());
+        assert_eq!(recorder.take(), []);
     }
 
     #[tokio::test(start_paused = true)]
