@@ -6,7 +6,6 @@ use std::fmt::{self, Debug};
 use schemars::JsonSchema;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use squall_record::RequestRecord;
 use squall_units::Time;
 use squall_yaml::{FileProblems, YamlKey, YamlNode, YamlValue};
 
@@ -101,9 +100,8 @@ impl Invariant {
 pub fn check_run(invariants: &[Invariant], run: CheckedRun<'_>) -> Vec<squall_record::Invariant> {
     let result = invariants.iter().map(|one| {
         let mut result = one.0.check(&run).unwrap_or_else(InvariantResult::inconclusive);
-        if let Some((client, sent_us)) = result.first.take().filter(|_| result.blames.is_empty()) {
-            let is_it = |one: &RequestRecord| (&one.client, one.sent_us) == (&client, sent_us);
-            result.blames.extend(run.requests.iter().position(is_it));
+        if let Some(first) = result.first.take().filter(|_| result.blames.is_empty()) {
+            result.blames.extend(run.requests.iter().position(|request| *request == *first));
         }
         squall_record::Invariant {
             name: one.name().to_owned(),

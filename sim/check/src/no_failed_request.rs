@@ -49,6 +49,13 @@ mod tests {
     }
 
     #[test]
+    fn blames_the_failed_one_of_simultaneous_requests() {
+        let record = record(vec![ok(0), status(0, 502)]);
+        let results = crate::check_run(&[NoFailedRequest.into()], CheckedRun::new(&record));
+        assert_eq!(results[0].blames, [1]);
+    }
+
+    #[test]
     fn fails_on_timeout() {
         assert_eq!(evaluate(&NoFailedRequest, &record(vec![ok(0), fails(1)])).passed, Some(false));
     }

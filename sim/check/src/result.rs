@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use squall_record::{Anomaly, Dependency, Name, RequestRecord};
+use squall_record::{Anomaly, Dependency, RequestRecord};
 
 /// The result of checking an invariant, with its metrics.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -18,8 +18,8 @@ pub struct InvariantResult {
     pub cycle: Vec<Dependency>,
     /// The confirmed violations of a history checker.
     pub anomalies: Vec<Anomaly>,
-    /// Client and send time of the first violating request, if its index is not known.
-    pub(crate) first: Option<(Name, u64)>,
+    /// The first violating request, if its index is not known.
+    pub(crate) first: Option<Box<RequestRecord>>,
 }
 
 impl InvariantResult {
@@ -57,7 +57,7 @@ impl InvariantResult {
 
     /// Marks the first violating request.
     pub fn first_violation(self, request: &RequestRecord) -> Self {
-        Self { first: Some((request.client.clone(), request.sent_us)), ..self }
+        Self { first: Some(Box::new(request.clone())), ..self }
     }
 
     /// Marks these requests (indexes into the run record) as the violating ones.
