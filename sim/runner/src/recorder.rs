@@ -202,6 +202,11 @@ impl Recorder {
         read(&mut inner.samples, range)
     }
 
+    /// Like [`Self::with_range`], without a range.
+    pub fn with_requests<T>(&self, read: impl FnOnce(&[RequestRecord]) -> T) -> T {
+        self.with_range(Duration::ZERO, Duration::ZERO, |requests, _| read(requests))
+    }
+
     /// Returns example bodies, by status, of the requests with these indices.
     pub fn response_examples(&self, requests: &[usize]) -> BTreeMap<String, Vec<String>> {
         self.inner.lock().examples.for_requests(requests.iter().copied())

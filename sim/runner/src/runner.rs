@@ -40,13 +40,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures::future::BoxFuture;
+use futures::future::{BoxFuture, join_all};
 use squall_container::hosts::{ContainerExit, HostId};
 use squall_host::Mutex;
-use squall_record::{
-    Access, Contact, Event, Invariant, Name, Origin, PhaseView, PlatformKind as Where, RunRecord,
-    Scope, Summary, Verdict,
-};
+use squall_record::{Access, Contact, Invariant, Name, Origin, PhaseView, RunRecord, Summary};
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
@@ -333,12 +330,16 @@ impl Runner {
         results
     }
 
-    /// Returns a run error if a step failed.
-    fn step_error(&self, (what, result): (String, Result<(), String>)) -> Option<Invariant> {
-        let why = result.err()?;
-        let text = format!("{what} failed: {why}");
-        self.journal.record_event(self.platform.now(), "scenario", Event::Note(text));
-        Some(run_check("every-step-is-done", None, format!("{what}: {why}")))
+    /// Waits for the programs on client hosts to exit. Returns false if one exceeds `limit`.
+    async fn wait_for_exits(&self, hosts: &[HostId], limit: Duration) -> bool {
+        let exits = join_all(hosts.iter().map(|host| self.platform.client_exit(*host)));
+        timeout(limit, exits).await.is_ok()
+    }
+
+    /// Sends SIGTERM to clients, and waits for their requests. Returns false if one does not exit.
+    async fn stop_clients(&self, hosts: &[HostId]) -> bool {
+        hosts.iter().for_each(|host| self.platform.stop_client(*host));
+        self.wait_for_exits(hosts, self.request_deadline()).await
     }
 }
 
@@ -357,51 +358,40 @@ impl RunnerOutcome {
         let mut record = RunRecord {
             summary: Summary {
                 scenario: self.scenario.name.clone(),
-                platform: Where::default(),
                 seed: measured.seed,
-                verdict: Verdict::Inconclusive,
-                scope: Scope::default(),
                 virtual_ms: millis(measured.virtual_time),
                 wall_ms: millis(measured.wall_time),
                 events: measured.events,
                 trace_hash: measured.trace_hash,
                 phases: self.phases,
                 invariants: self.run_checks,
-                unmet: Vec::new(),
-                verbose_notes: Vec::new(),
-                computation_notes: Vec::new(),
-                faults_had_no_effect: false,
-                ignored: Vec::new(),
                 notes: kept.notes,
                 startups: kept.startups,
                 unsupported: kept.unsupported,
                 nondeterminism: kept.nondeterminism,
+                ..Summary::default()
             },
             requests: self.requests,
-            request_traces: BTreeMap::new(),
-            value_traces: Vec::new(),
             exchanges: self.exchanges,
             events: kept.events,
             changes: kept.changes,
             contacts: self.contacts,
             child_failures_us: kept.children.failures_us,
             activities: kept.activities,
-            preemptions: Vec::new(),
             stacks: kept.stacks,
             log: kept.log,
-            epoch_us: measured.epoch.as_micros() as u64,
+            epoch_us: micros(measured.epoch),
             origin: Origin { description: self.scenario.description.clone(), ..Origin::default() },
+            ..RunRecord::default()
         };
         if self.access.is_some() || !record.requests.is_empty() {
             let reached_hosts = measured.reached_hosts.as_ref();
             record.summary.scope = scope::from_record(&record, self.access, reached_hosts);
         }
         notes::explain_failed_startup(&mut record);
-        let extra_notes = notes::crashed_containers(&record)
-            .into_iter()
-            .chain(notes::failures_without_faults(&record))
-            .chain(notes::not_found_clients(&self.scenario, &record));
-        let extra_notes: Vec<String> = extra_notes.collect();
+        let mut extra_notes = notes::crashed_containers(&record);
+        extra_notes.extend(notes::failures_without_faults(&record));
+        extra_notes.extend(notes::not_found_clients(&self.scenario, &record));
         record.summary.notes.extend(extra_notes);
         let mut reports = std::mem::take(&mut *journal.reports());
         let observed_us =

@@ -80,7 +80,7 @@ impl Runner {
             });
             let mut answers = recorder.response_examples(&counted);
             squall_scenario::mask_body_credentials(answers.values_mut().flatten());
-            let phase = recorder.with_range(from, to, |samples, _| {
+            let phase = recorder.with_requests(|samples| {
                 let mut phase = check(samples, &mut counted.iter().copied());
                 phase.expectations = evaluate(samples, &counted);
                 phase.off_since = off_since(&self.scenario, bounds.phase);

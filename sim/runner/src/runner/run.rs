@@ -15,10 +15,10 @@ use std::future::Future;
 use std::time::Duration;
 
 use futures::StreamExt;
-use futures::future::{BoxFuture, join_all};
+use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
 use squall_container::hosts::HostId;
-use squall_record::{Expectation, Invariant};
+use squall_record::{Event, Expectation, Invariant};
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender};
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep, sleep_until, timeout, timeout_at};
@@ -172,11 +172,16 @@ impl<'a> ScenarioRun<'a> {
             self.run_final_reads().await;
         }
         if self.runner.scenario.default_properties.services_recover {
-            self.wait_for_exits(workloads, deadline.saturating_duration_since(Instant::now()))
-                .await;
+            self.wait_for_workloads(workloads, deadline).await;
             self.wait_for_services().await;
         }
         (self.run_errors, deadline)
+    }
+
+    /// Waits until `deadline` for `workloads` to exit. The runner reports those that do not.
+    async fn wait_for_workloads(&mut self, workloads: &[HostId], deadline: Instant) {
+        let limit = deadline.saturating_duration_since(Instant::now());
+        self.runner.wait_for_exits(workloads, limit).await;
     }
 
     /// Waits for the steps that are still in progress after the last phase.
@@ -200,7 +205,7 @@ impl<'a> ScenarioRun<'a> {
         for StepInProgress { what, .. } in std::mem::take(&mut self.in_progress).into_values() {
             let why =
                 format!("the step was still running {STEP_TIMEOUT:?} after the scenario ended");
-            self.run_errors.extend(self.runner.step_error((what, Err(why))));
+            self.fail_step(&what, &why);
         }
     }
 
@@ -215,13 +220,18 @@ impl<'a> ScenarioRun<'a> {
     }
 
     fn done(&mut self, (number, result): (u32, Result<(), String>)) {
-        let Some(StepInProgress { what, waiter, .. }) = self.in_progress.remove(&number) else {
-            return;
-        };
-        if let (Some(waiter), Err(why)) = (waiter, &result) {
-            let _ = waiter.send(format!("{what}: {why}")); // the request may have timed out
+        let (Some(step), Err(why)) = (self.in_progress.remove(&number), result) else { return };
+        if let Some(waiter) = step.waiter {
+            let _ = waiter.send(format!("{}: {why}", step.what)); // the request may have timed out
         }
-        self.run_errors.extend(self.runner.step_error((what, result)));
+        self.fail_step(&step.what, &why);
+    }
+
+    /// Records the failure of a step, which makes the run inconclusive.
+    fn fail_step(&mut self, what: &str, why: &str) {
+        let note = Event::Note(format!("{what} failed: {why}"));
+        self.runner.journal.record_event(self.runner.platform.now(), "scenario", note);
+        self.run_errors.push(run_check("every-step-is-done", None, format!("{what}: {why}")));
     }
 
     async fn part(
@@ -231,13 +241,8 @@ impl<'a> ScenarioRun<'a> {
         known: &UnboundedSender<PhaseBounds>,
     ) {
         let from = self.now();
-        let events = self.branch.start_part(part, from).into_iter();
-        self.pending.extend(events.map(|event| TimelineEvent {
-            at: from + event.at,
-            due: from + event.due,
-            ..event
-        }));
-        self.sort_pending();
+        let events = self.branch.start_part(part, from);
+        self.schedule(events, from);
         self.arm_due_calls();
         let started = self.start_clients(part, from);
         let send_bounds = |phase, from, to, rollout| {
@@ -249,16 +254,9 @@ impl<'a> ScenarioRun<'a> {
                 send_bounds(phase, from + *start, from + *end, None);
             }
         }
-        let end = wait_for_part_end(
-            self.runner,
-            self.commands,
-            part,
-            self.recorder,
-            from,
-            is_last,
-            started,
-        );
-        let (rollout, silent) = self.run_until(end).await;
+        let start = self.recorder.scenario_start() + from;
+        let end = wait_for_part_end(self.runner, self.commands, part, start, is_last, &started);
+        let (rollout, have_exited) = self.run_until(end).await;
         self.disarm_all();
         if let PartEnd::Workload(_) = part.ends {
             self.cancel_failpoints();
@@ -268,7 +266,7 @@ impl<'a> ScenarioRun<'a> {
         if !matches!(part.ends, PartEnd::On(_)) {
             send_bounds(part.phases.start, from, to, rollout);
         }
-        if silent {
+        if !have_exited {
             let detail = "a client did not finish its part of the scenario".to_owned();
             self.run_errors.push(run_check("clients-end", None, detail));
         }
@@ -426,9 +424,17 @@ impl<'a> ScenarioRun<'a> {
         }
     }
 
+    /// Adds the events of a timeline segment that starts at `from` to the pending events.
+    fn schedule(&mut self, events: Vec<TimelineEvent>, from: Duration) {
+        for event in events {
+            let (at, due) = (from + event.at, from + event.due);
+            self.pending.push_back(TimelineEvent { at, due, ..event });
+        }
+        self.sort_pending();
+    }
+
     fn sort_pending(&mut self) {
-        let agenda = self.pending.make_contiguous();
-        agenda.sort_by_key(|event| (event.at, event.id, event.undo));
+        self.pending.make_contiguous().sort_by_key(|event| (event.at, event.id, event.undo));
     }
 
     fn now(&self) -> Duration {
@@ -456,36 +462,29 @@ async fn unfinished_rollouts(runner: &Runner) -> Vec<Invariant> {
 }
 
 /// Waits for the end of a timeline segment. Returns the result of the awaited rollout, if any, and
-/// a flag that is true if a client did not exit in time.
+/// a flag that is false if one of `clients` did not exit in time.
 async fn wait_for_part_end(
     runner: &Runner,
     commands: &CommandRunner<'_>,
     part: &TimelinePart,
-    recorder: &Recorder,
-    from: Duration,
+    began: Instant,
     is_last: bool,
-    started: Vec<HostId>,
+    clients: &[HostId],
 ) -> (Option<Expectation>, bool) {
-    let began = recorder.scenario_start() + from;
     let time_limit = runner.request_deadline();
-    let settled = async |time_limit: Duration| {
-        let exits = started.iter().map(|host| runner.platform.client_exit(*host));
-        timeout(time_limit, join_all(exits)).await.is_ok()
-    };
     match &part.ends {
         PartEnd::On(bounds) => {
-            let lasts = bounds.last().map_or(Duration::ZERO, |(_, end)| *end);
-            sleep_until(began + lasts).await;
+            sleep_until(began + bounds.last().map_or(Duration::ZERO, |(_, end)| *end)).await;
             // The phase check waits for the scenario's last requests.
-            let silent = !is_last && !settled(time_limit).await;
-            (None, silent)
+            (None, is_last || runner.wait_for_exits(clients, time_limit).await)
         }
         PartEnd::Workload(exec) => {
             commands.run_step(exec.clone()).await;
-            started.iter().for_each(|host| runner.platform.stop_client(*host));
-            (None, !settled(time_limit).await)
+            (None, runner.stop_clients(clients).await)
         }
-        PartEnd::Sent(at_most) => (None, !settled(*at_most + time_limit).await),
+        PartEnd::Sent(at_most) => {
+            (None, runner.wait_for_exits(clients, *at_most + time_limit).await)
+        }
         PartEnd::RolledOut { of, within } => {
             let done = timeout(*within, runner.system.wait_for_rollout(&of.value)).await;
             let holds = matches!(done, Ok(Ok(())));
@@ -500,10 +499,7 @@ async fn wait_for_part_end(
                 actual,
                 passed: Some(holds),
             };
-            for host in &started {
-                runner.platform.stop_client(*host);
-            }
-            (Some(rollout), !settled(time_limit).await)
+            (Some(rollout), runner.stop_clients(clients).await)
         }
     }
 }

@@ -78,11 +78,7 @@ impl ScenarioRun<'_> {
         if let Some(current) = parts.iter().find(|part| part.phases.end == starts.len()) {
             let from = starts[current.phases.start];
             let events = current.events.iter().filter(|event| from + event.due >= now).cloned();
-            self.pending.extend(events.map(|event| TimelineEvent {
-                at: from + event.at,
-                due: from + event.due,
-                ..event
-            }));
+            self.schedule(events.collect(), from);
         }
         self.branch.parts = parts;
         self.sort_pending();

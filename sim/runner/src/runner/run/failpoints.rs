@@ -57,10 +57,7 @@ impl ScenarioRun<'_> {
         let (step, when) = (ScenarioStep::clone(&event.step), when.clone());
         match self.faults.arm(&when, step.stall().is_some()) {
             Ok(armed) => drop(self.failpoints.armed.insert(event.id, (step, when, armed))),
-            Err(why) => {
-                let error = self.runner.step_error((format!("the failpoint {when}"), Err(why)));
-                self.run_errors.extend(error);
-            }
+            Err(why) => self.fail_step(&format!("the failpoint {when}"), &why),
         }
     }
 
@@ -137,9 +134,9 @@ impl ScenarioRun<'_> {
 
     /// Disarms all failpoints.
     pub(super) fn disarm_all(&mut self) {
-        Vec::from_iter(self.failpoints.armed.keys().copied()).into_iter().for_each(|id| {
+        while let Some(&id) = self.failpoints.armed.keys().next() {
             self.disarm(id);
-        });
+        }
     }
 
     /// Disarms all failpoints and cancels all stalls, with their actions.

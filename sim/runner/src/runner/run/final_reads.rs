@@ -3,14 +3,13 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use futures::future::join_all;
 use squall_check::{CheckedRun, DEFAULT_LAG_US, FinalReads, check_run};
 use squall_container::hosts::HostId;
 use squall_record::{HttpResult, RequestRecord, RunRecord};
 use squall_scenario::file::ScenarioClient;
 use squall_scenario::file::client::{FlowRequest, FlowStep, ResponseCheck};
 use squall_scenario::timeline::{ClientSchedule, Timeline};
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep};
 
 use super::ending::{RECOVERY_TIME, last_change_us, wait_for_recovery};
 use super::{STEP_TIMEOUT, ScenarioRun};
@@ -48,8 +47,7 @@ impl ScenarioRun<'_> {
         let schedules = timeline.parts.last().map_or(&[][..], |part| &part.schedules[..]);
         let started = self.clients.iter().zip(schedules).filter(|(_, turn)| !turn.is_empty());
         let started: Vec<HostId> = started.map(|(host, _)| *host).collect();
-        // The caller reports a workload that does not exit.
-        self.wait_for_exits(workloads, deadline.saturating_duration_since(Instant::now())).await;
+        self.wait_for_workloads(workloads, deadline).await;
         let are_idle = self.finish_clients(&started).await;
         self.sessions.finish_tallies();
         self.end_scenario().await;
@@ -83,7 +81,8 @@ impl ScenarioRun<'_> {
         let clients = self.runner.scenario.clients.iter().zip(self.clients);
         let readers: Vec<(ScenarioClient, HostId)> =
             clients.filter_map(|(client, host)| Some((to_reader(client)?, *host))).collect();
-        let has_programs = self.with_requests(|requests| requests.iter().any(is_from_main_process));
+        let has_programs =
+            self.recorder.with_requests(|requests| requests.iter().any(is_from_main_process));
         if (readers.is_empty() && !has_programs) || self.is_decided(RECOVERY_TIME) {
             return;
         }
@@ -153,7 +152,7 @@ impl ScenarioRun<'_> {
     /// process began at least `delay` after the last fault or repair.
     fn is_decided(&self, delay: Duration) -> bool {
         let from_us = last_change_us(self.runner).map_or(0, |at_us| at_us + micros(delay));
-        let are_recent = self.with_requests(|requests| {
+        let are_recent = self.recorder.with_requests(|requests| {
             let reads = requests.iter().filter_map(|request| {
                 let one = request.operation.as_deref().filter(|one| is_read(one.f.as_str()))?;
                 (one.source == request.client).then_some((&one.source, one.invoked_us))
@@ -168,32 +167,18 @@ impl ScenarioRun<'_> {
                 .all(|(passed, reads)| passed.is_some_and(|passed| passed || reads.lag.is_some()))
     }
 
-    fn with_requests<T>(&self, read: impl FnOnce(&[RequestRecord]) -> T) -> T {
-        self.recorder.with_range(Duration::ZERO, Duration::ZERO, |requests, _| read(requests))
-    }
-
     /// Waits for clients to complete their iterations. Returns false if one does not exit.
     async fn finish_clients(&mut self, hosts: &[HostId]) -> bool {
         let (runner, slack) = (self.runner, self.runner.request_deadline());
         let longest = runner.scenario.clients.iter().map(ScenarioClient::max_iteration_duration);
         let limit = longest.max().unwrap_or_default().saturating_add(slack).max(STEP_TIMEOUT);
-        if self.wait_for_exits(hosts, limit).await {
-            return true;
-        }
-        hosts.iter().for_each(|host| runner.platform.stop_client(*host));
-        self.wait_for_exits(hosts, slack).await
-    }
-
-    pub(super) async fn wait_for_exits(&mut self, hosts: &[HostId], limit: Duration) -> bool {
-        let exits: Vec<_> =
-            hosts.iter().map(|host| self.runner.platform.client_exit(*host)).collect();
-        timeout(limit, join_all(exits)).await.is_ok()
+        runner.wait_for_exits(hosts, limit).await || runner.stop_clients(hosts).await
     }
 }
 
 /// Returns the current result of each invariant that needs final reads.
 fn check(runner: &Runner, recorder: &Recorder) -> Vec<(Option<bool>, FinalReads)> {
-    let requests = recorder.with_range(Duration::ZERO, Duration::ZERO, |all, _| all.to_vec());
+    let requests = recorder.with_requests(|requests| requests.to_vec());
     let record = RunRecord { requests, ..runner.journal.timeline() };
     let results = runner.scenario.invariants.iter().filter_map(|invariant| {
         let reads = invariant.final_reads()?;
