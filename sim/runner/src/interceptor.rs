@@ -201,7 +201,7 @@ impl Interceptor {
             }
             interrupt(effect).await?;
             rules::replace_in_response(&mut head, &effect.replace);
-            rules::patch_response(&mut head, &effect.patch);
+            rules::append_headers(&mut head.headers, &effect.patch);
             body = modify_body(body, &mut head.headers, effect).await?;
         }
         Ok(Response::from_parts(head, body))

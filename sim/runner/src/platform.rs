@@ -270,13 +270,11 @@ impl ServiceBackend {
         let Some(ports) = &self.ports else {
             return rules.to_vec();
         };
-        let of_a_rule = |rule: &http::HttpRule| {
-            let port = rule.port;
-            let led = ports.iter().filter(|(of, _)| port.is_none_or(|port| port == *of));
-            let led = led.map(|(_, own)| http::HttpRule { port: Some(*own), ..rule.clone() });
-            led.collect::<Vec<_>>()
-        };
-        rules.iter().flat_map(of_a_rule).collect()
+        let mapped = rules.iter().flat_map(|rule| {
+            let matching = ports.iter().filter(|(port, _)| rule.port.is_none_or(|it| it == *port));
+            matching.map(|(_, target)| http::HttpRule { port: Some(*target), ..rule.clone() })
+        });
+        mapped.collect()
     }
 }
 

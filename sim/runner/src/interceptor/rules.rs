@@ -99,11 +99,6 @@ pub(super) fn replace_in_response(response: &mut response::Parts, by: &MessagePa
     replace_headers(&mut response.headers, by);
 }
 
-/// Adds headers to a response.
-pub(super) fn patch_response(response: &mut response::Parts, by: &MessageParts) {
-    append_headers(&mut response.headers, by);
-}
-
 /// Returns a body after applying a rule's replacement and patch, or `None` if a JSON merge is
 /// needed and the body or the patch is not valid JSON.
 pub(super) fn changed_body(
@@ -190,7 +185,7 @@ fn replace_headers(headers: &mut HeaderMap, by: &MessageParts) {
     }
 }
 
-fn append_headers(headers: &mut HeaderMap, by: &MessageParts) {
+pub(super) fn append_headers(headers: &mut HeaderMap, by: &MessageParts) {
     for (name, value) in valid(by) {
         headers.append(name, value);
     }
@@ -297,7 +292,7 @@ mod tests {
             (503, &HeaderValue::from_static("8"))
         );
         let patch = MessageParts { headers: pairs(&[("etag", "9")]), ..MessageParts::default() };
-        patch_response(&mut parts, &patch);
+        append_headers(&mut parts.headers, &patch);
         assert_eq!(parts.headers.get_all("etag").iter().count(), 2);
     }
 

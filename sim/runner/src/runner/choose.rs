@@ -5,11 +5,8 @@
 
 use std::collections::BTreeMap;
 
-use squall_chaos::PodSelection;
 use squall_fault::random::reseed_key;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
-
-use crate::platform::{PodHosts, SystemUnderTest};
 
 /// Label that separates the random stream for fault target selection from other streams derived
 /// from the seed. Changing it changes the targets that every seed selects.
@@ -48,25 +45,10 @@ impl FaultRandom {
     }
 
     /// Returns a random number less than `below`.
-    fn next_below(&mut self, below: u64) -> u64 {
+    pub(super) fn next_below(&mut self, below: u64) -> u64 {
         self.drawn += 1;
         let draw = xxh3_64_with_seed(&self.drawn.to_le_bytes(), self.seed);
         // Lemire's reduction: the bias is at most `below` in 2^64.
         ((u128::from(draw) * u128::from(below.max(1))) >> 64) as u64
-    }
-
-    /// Returns the pods that a chaos manifest's selector currently selects. `home` is the
-    /// manifest's namespace.
-    pub(super) fn select(
-        &mut self,
-        selection: &PodSelection,
-        home: &str,
-        system: &dyn SystemUnderTest,
-    ) -> Vec<PodHosts> {
-        let all = system.members().into_iter();
-        let mut matching: Vec<Option<PodHosts>> =
-            all.filter(|pod| selection.selector.matches(&pod.member, home)).map(Some).collect();
-        let places = selection.mode.choose(matching.len(), &mut |below| self.next_below(below));
-        places.into_iter().filter_map(|place| matching[place].take()).collect()
     }
 }

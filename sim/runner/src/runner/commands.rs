@@ -238,8 +238,7 @@ impl<'a> CommandRunner<'a> {
         let is_excused = exec.driver.is_some() && self.has_faults();
         let reason = match result {
             Ok(completed) => {
-                let is_enabled = self.runner.scenario.default_properties.commands_succeed;
-                if let Some(name) = exec.property_name().filter(|_| is_enabled) {
+                if let Some(name) = self.enabled_property(exec) {
                     let result = self.check(&name, completed, exec.status, None);
                     self.record(&name, PropertyKind::Command, result);
                 }
@@ -276,11 +275,15 @@ impl<'a> CommandRunner<'a> {
 
     /// Records that a driver did not complete, for a reason that is not an error.
     fn skip(&self, exec: &ExecStep, reason: String) {
-        let is_enabled = self.runner.scenario.default_properties.commands_succeed;
-        if let Some(name) = exec.property_name().filter(|_| is_enabled) {
+        if let Some(name) = self.enabled_property(exec) {
             let properties = &mut self.runner.journal.reports().properties;
             properties.entry(&name, PropertyKind::Command).skip(reason);
         }
+    }
+
+    /// Returns the name of the property that checks a command's exit status, if it is enabled.
+    fn enabled_property(&self, exec: &ExecStep) -> Option<String> {
+        exec.property_name().filter(|_| self.runner.scenario.default_properties.commands_succeed)
     }
 
     /// Runs a command in the first running container of its target, and records its stacks and kills

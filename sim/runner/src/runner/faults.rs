@@ -495,11 +495,10 @@ impl<'a> FaultInjector<'a> {
     /// Returns true if all of a target's hosts are powered off.
     fn is_powered_off(&self, target: &str) -> bool {
         let hosts = |name: &str| self.runner.system.hosts(name);
-        let dark = self.conditions.keys().filter_map(|what| match what {
-            Condition::PoweredOff(name) => Some(hosts(name)),
-            Condition::Fault(_) | Condition::Paused(_) => None,
-        });
-        let dark: Vec<HostId> = dark.flatten().collect();
+        let dark = Vec::from_iter(self.conditions.keys().flat_map(|what| match what {
+            Condition::PoweredOff(name) => hosts(name),
+            Condition::Fault(_) | Condition::Paused(_) => Vec::new(),
+        }));
         let of_target = hosts(target);
         !of_target.is_empty() && of_target.iter().all(|host| dark.contains(host))
     }

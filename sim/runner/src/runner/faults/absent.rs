@@ -45,18 +45,19 @@ fn has_finished(pod: &PodHosts, record: &RunRecord) -> bool {
 }
 
 fn has_exited(pod: &PodHosts, record: &RunRecord) -> bool {
-    let mut since_start =
-        latest_first(pod, record).take_while(|event| **event != Event::ContainerStarted);
-    since_start.any(|event| matches!(event, Event::ContainerExited(_)))
+    since_start(pod, record).any(|event| matches!(event, Event::ContainerExited(_)))
 }
 
 /// Returns true if the pod has exited and a step has requested its restart.
 fn is_restarting(pod: &PodHosts, record: &RunRecord) -> bool {
-    let since_start =
-        || latest_first(pod, record).take_while(|event| **event != Event::ContainerStarted);
-    let last_step = since_start().find(|event| event.starts_processes() || event.ends_processes());
-    last_step.is_some_and(Event::starts_processes)
-        && since_start().any(|event| matches!(event, Event::ContainerExited(_)))
+    let last_step =
+        since_start(pod, record).find(|event| event.starts_processes() || event.ends_processes());
+    last_step.is_some_and(Event::starts_processes) && has_exited(pod, record)
+}
+
+/// Returns a pod's events since its last start, latest first.
+fn since_start<'a>(pod: &PodHosts, record: &'a RunRecord) -> impl Iterator<Item = &'a Event> {
+    latest_first(pod, record).take_while(|event| **event != Event::ContainerStarted)
 }
 
 /// Returns a pod's events, latest first.

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use squall_container::hosts::HostId;
-use squall_record::{Event, Fault, TimedEvent};
+use squall_record::{Event, Fault};
 use squall_scenario::file::{Failpoint, Links};
 use squall_scenario::units::text::duration;
 
@@ -72,10 +72,8 @@ impl FaultInjector<'_> {
     }
 
     pub(in crate::runner) fn record_stall_end(&mut self, id: usize, container: &str) {
-        let ends = self.end_condition(&Condition::Fault(id));
-        let event = self.new_event(container, Event::Healed("stall over".to_owned()));
-        let targets = self.target_names([container]);
-        self.runner.journal.record(TimedEvent { ends, targets, ..event });
+        let event = Event::Healed("stall over".to_owned());
+        self.record_condition(container, event, Condition::Fault(id), false);
     }
 
     /// Reports a failpoint as an ineffective fault.

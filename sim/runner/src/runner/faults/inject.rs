@@ -125,10 +125,13 @@ impl FaultInjector<'_> {
         Some(ends)
     }
 
+    /// Returns the pods that a chaos manifest's selector currently selects.
     fn select(&self, selection: &PodSelection, stream: &mut FaultRandom) -> Vec<PodHosts> {
-        // The namespace in which the manifests are applied.
-        let home = self.runner.scenario.system.manifests.namespace();
-        stream.select(selection, home, &*self.runner.system)
+        let namespace = self.runner.scenario.system.manifests.namespace();
+        let mut pods = self.runner.system.members();
+        pods.retain(|pod| selection.selector.matches(&pod.member, namespace));
+        let indices = selection.mode.choose(pods.len(), &mut |below| stream.next_below(below));
+        indices.into_iter().map(|index| pods[index].clone()).collect()
     }
 }
 
