@@ -2,7 +2,7 @@
 //!
 //! A platform installs [`EXECUTABLES`], mounts a directory at [`MESSAGE_DIRECTORY`], and starts
 //! each command with its [`environment`]. Programs write JSON lines to files in that directory,
-//! directly or through the library. The platform collects them with a [`MessageReader`].
+//! directly or through the library. The platform collects them with a [`MessageWatcher`].
 //!
 //! | module | contents |
 //! |---|---|
@@ -17,7 +17,7 @@ use std::io;
 use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::Path;
 
-pub use reader::{MessageReader, SdkMessage};
+pub use reader::SdkMessage;
 pub use watcher::MessageWatcher;
 
 /// The container path of the directory for message files. It is under /dev, which is neither part
@@ -26,18 +26,18 @@ pub const MESSAGE_DIRECTORY: &str = "/dev/antithesis";
 /// The container path from which the SDKs load [`LIBRARY`].
 pub const LIBRARY_PATH: &str = "/usr/lib/libvoidstar.so";
 /// The container path of [`HELPER`].
-pub const HELPER_PATH: &str = "/usr/lib/antithesis-stop-faults";
+const HELPER_PATH: &str = "/usr/lib/antithesis-stop-faults";
 
 /// The SDK library. It appends messages to a file in [`MESSAGE_DIRECTORY`].
 pub const LIBRARY: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/libvoidstar.so"));
 /// The static program behind `$SQUALL` and `$ANTITHESIS_STOP_FAULTS`. It sends
 /// `{"squall_request":{"id":ID,"args":[…]}}`, and waits for [`MessageWatcher::respond`].
-pub const HELPER: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/helper"));
+const HELPER: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/helper"));
 /// The files to install with mode 0755, as (container path, contents).
 pub const EXECUTABLES: [(&str, &[u8]); 2] = [(LIBRARY_PATH, LIBRARY), (HELPER_PATH, HELPER)];
 
 /// The maximum length of a line that starts with `{`, which may be a message or an operation.
-pub const JSON_LINE_MAX_BYTES: usize = 16 << 20;
+const JSON_LINE_MAX_BYTES: usize = 16 << 20;
 /// The maximum length of any other line. Longer lines are split, as Docker does.
 pub const TEXT_LINE_MAX_BYTES: usize = 16 << 10;
 /// The capacity of a message directory. Data beyond this offset in a file is not read.
@@ -69,7 +69,7 @@ pub fn environment(command_id: u32) -> Vec<(String, String)> {
 
 /// Creates a message directory and the files in it that processes of different users share. Any
 /// user can write to them. Existing files are kept.
-pub fn create_message_directory(directory: &Path) -> io::Result<()> {
+fn create_message_directory(directory: &Path) -> io::Result<()> {
     fs::create_dir_all(directory)?;
     // No sticky bit: `fs.protected_regular` would stop users from opening each other's files.
     fs::set_permissions(directory, Permissions::from_mode(0o777))?;

@@ -30,7 +30,7 @@ pub struct SdkMessage {
 /// A file that was truncated or replaced is read again from its start. Lines that were written and
 /// removed between two reads are lost.
 #[derive(Debug)]
-pub struct MessageReader {
+pub(crate) struct MessageReader {
     directory: PathBuf,
     cursors: BTreeMap<String, FileCursor>,
 }
@@ -47,13 +47,13 @@ struct FileCursor {
 
 impl MessageReader {
     /// Creates a reader for a directory on the local machine, which need not exist yet.
-    pub fn new(directory: impl Into<PathBuf>) -> Self {
+    pub(crate) fn new(directory: impl Into<PathBuf>) -> Self {
         Self { directory: directory.into(), cursors: BTreeMap::new() }
     }
 
     /// Returns the new non-empty lines, ordered by file name and then by position. The last line of
     /// a file needs no newline if it is a complete JSON object.
-    pub fn read(&mut self) -> Vec<SdkMessage> {
+    pub(crate) fn read(&mut self) -> Vec<SdkMessage> {
         let entries = fs::read_dir(&self.directory).into_iter().flatten().flatten();
         self.read_files(entries.filter_map(|entry| entry.file_name().into_string().ok()).collect())
     }

@@ -11,9 +11,10 @@ use std::path::{Path, PathBuf};
 use rustix::fs::inotify::{self, CreateFlags, WatchFlags};
 use rustix::fs::{OFlags, fcntl_getfl, fcntl_setfl, fstat, fstatvfs};
 
-use crate::{MessageReader, SdkMessage, create_message_directory};
+use crate::create_message_directory;
+use crate::reader::{MessageReader, SdkMessage};
 
-/// A [`MessageReader`] for a directory that is the root of its own local file system. A read costs
+/// Reads the messages in a directory that is the root of its own local file system. A read costs
 /// one syscall if no file has changed.
 #[derive(Debug)]
 pub struct MessageWatcher {
@@ -27,7 +28,7 @@ pub struct MessageWatcher {
 }
 
 impl MessageWatcher {
-    /// Calls [`create_message_directory`] and starts watching the directory.
+    /// Creates a message directory, unless it exists, and starts watching it.
     pub fn create(path: &Path) -> io::Result<Self> {
         create_message_directory(path)?;
         let directory = File::open(path)?;
@@ -38,7 +39,7 @@ impl MessageWatcher {
         Ok(Self { directory, reader: MessageReader::new(path), inotify, was_full: false })
     }
 
-    /// See [`MessageReader::read`].
+    /// Returns the new non-empty lines, ordered by file name and then by position.
     pub fn read(&mut self) -> Vec<SdkMessage> {
         let changed = self.changed_files();
         if changed.as_ref().is_none_or(|names| !names.is_empty()) {

@@ -162,7 +162,7 @@ impl Fault {
     }
 
     /// Returns the disk rules that this fault consists of.
-    pub fn disk_rules(&self) -> &[DiskRule] {
+    fn disk_rules(&self) -> &[DiskRule] {
         if let Self::Host(HostFault::Disk(rules)) = self { rules } else { &[] }
     }
 

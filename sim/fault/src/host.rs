@@ -87,8 +87,7 @@ impl HostFault {
     }
 
     /// Returns a fault of the same kind that has no effect.
-    #[must_use]
-    pub fn healed(&self) -> Self {
+    fn healed(&self) -> Self {
         match self {
             Self::Stress(_) => Self::Stress(Vec::new()),
             Self::Disk(_) => Self::Disk(Vec::new()),

@@ -17,7 +17,7 @@
 //! | [`http`] | delayed, modified or aborted HTTP messages |
 //! | [`dns`] | failed or random DNS lookups |
 //! | [`failpoint`] | the syscalls at which a step can fire |
-//! | [`hit`] | tracks whether a fault affected anything |
+//! | `hit` | tracks whether a fault affected anything |
 //! | [`activity`] | what a guest was doing when a fault hit it |
 //! | `contact` | the ways in which a host depends on another |
 //! | [`random`] | a seeded random number generator |
@@ -33,7 +33,7 @@ pub mod disk;
 pub mod dns;
 pub mod failpoint;
 mod fault;
-pub mod hit;
+mod hit;
 pub mod host;
 pub mod http;
 mod kind;

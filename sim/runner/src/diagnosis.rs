@@ -72,7 +72,7 @@ pub fn unhealthy_hosts(record: &RunRecord, until_us: u64) -> Vec<Name> {
 }
 
 /// Returns the containers that logged an error until `until_us`, the most recent first.
-pub fn hosts_with_errors(record: &RunRecord, until_us: u64) -> Vec<Name> {
+pub(crate) fn hosts_with_errors(record: &RunRecord, until_us: u64) -> Vec<Name> {
     let starts = record.events.iter().filter(|timed| timed.event == Event::ContainerStarted);
     let containers = BTreeSet::from_iter(starts.map(|timed| &timed.host));
     let lines = record.log.output().rev().filter(|line| containers.contains(&line.host));

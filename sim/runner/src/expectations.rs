@@ -17,11 +17,11 @@ use squall_scenario::units::Comparison;
 
 /// Maps pod names to their workloads, including pods that no longer exist.
 #[derive(Clone, Debug, Default)]
-pub struct PodWorkloads(pub BTreeMap<Name, Name>);
+pub(crate) struct PodWorkloads(pub(crate) BTreeMap<Name, Name>);
 
 impl PodWorkloads {
     /// Returns true if the pattern `wanted` matches `name` or the name of its workload.
-    pub fn matches(&self, wanted: &str, name: &str) -> bool {
+    pub(crate) fn matches(&self, wanted: &str, name: &str) -> bool {
         let workload = || self.0.get(&Name::from(name));
         pattern::text(wanted, name)
             || workload().is_some_and(|name| pattern::text(wanted, name.as_str()))
@@ -30,7 +30,7 @@ impl PodWorkloads {
 
 /// Checks a phase that lasted from `from` to `to`. `counted` are the indices in `all` of its
 /// requests, in send order.
-pub fn check_phase(
+pub(crate) fn check_phase(
     phase: &ScenarioPhase,
     from: Duration,
     to: Duration,

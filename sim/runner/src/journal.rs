@@ -97,7 +97,7 @@ impl Journal {
     }
 
     /// Records a fully specified event.
-    pub fn record(&self, timed: TimedEvent) {
+    pub(crate) fn record(&self, timed: TimedEvent) {
         let JournalContents { events, log, .. } = &mut *self.0.lock();
         push_bounded(events, EVENTS_MAX, log, timed);
     }
@@ -219,7 +219,7 @@ impl Journal {
     }
 
     /// Returns the workload of every pod seen so far.
-    pub fn workloads(&self) -> PodWorkloads {
+    pub(crate) fn workloads(&self) -> PodWorkloads {
         let inner = self.0.lock();
         let pods = inner.changes.iter().filter_map(|change| match &change.state {
             State::Pod(pod) => Some((pod.name.clone(), pod.workload.clone())),
@@ -229,7 +229,7 @@ impl Journal {
     }
 
     /// Returns the current pods, grouped by node.
-    pub fn nodes(&self) -> BTreeMap<Name, Vec<Name>> {
+    pub(crate) fn nodes(&self) -> BTreeMap<Name, Vec<Name>> {
         let mut placed: BTreeMap<Name, Option<Name>> = BTreeMap::new();
         for change in &self.0.lock().changes {
             match &change.state {

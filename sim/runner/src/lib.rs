@@ -9,7 +9,7 @@
 //! | [`recorder`] | the outcome of each request |
 //! | [`journal`] | the events and log lines of a run |
 //! | [`diagnosis`] | the log lines that explain why a system does not work |
-//! | [`expectations`] | the metrics and expectations of a phase |
+//! | `expectations` | the metrics and expectations of a phase |
 //! | [`interceptor`] | the proxy that injects HTTP faults |
 //! | `message` | parses SDK messages and operations |
 //! | `junit` | parses the JUnit XML that commands write |
@@ -32,7 +32,7 @@ pub mod client;
 pub mod diagnosis;
 pub mod event_counts;
 mod examples;
-pub mod expectations;
+mod expectations;
 pub mod interceptor;
 pub mod journal;
 mod junit;

@@ -243,7 +243,7 @@ pub struct PodHosts {
 
 impl PodHosts {
     /// Returns the hosts of the named containers, or of the first container if `names` is empty.
-    pub fn container_hosts(&self, names: &[Located<String>]) -> Vec<HostId> {
+    pub(crate) fn container_hosts(&self, names: &[Located<String>]) -> Vec<HostId> {
         let is_named = |name: &String| names.iter().any(|wanted| wanted.value == *name);
         let containers = self.containers.iter();
         let meant = containers.filter(|(name, _)| names.is_empty() || is_named(name));

@@ -59,19 +59,19 @@ struct Inner {
 
 /// A handle to a request that has been sent and has no outcome yet.
 #[derive(Clone, Copy, Debug)]
-pub struct Ticket(pub(crate) usize);
+pub(crate) struct Ticket(pub(crate) usize);
 
 /// The values that a client extracts from a response.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct ExtractedValues {
-    pub backend: Option<String>,
-    pub database: Option<String>,
+pub(crate) struct ExtractedValues {
+    pub(crate) backend: Option<String>,
+    pub(crate) database: Option<String>,
     /// The number extracted by the client's `value` setting.
-    pub value: Option<i64>,
+    pub(crate) value: Option<i64>,
     /// The whole body, if the client has `keep_body` and it is not too long.
-    pub body: Option<String>,
+    pub(crate) body: Option<String>,
     /// The start of the body, if it may be shown as an example.
-    pub start: Bytes,
+    pub(crate) start: Bytes,
 }
 
 impl Recorder {
@@ -87,7 +87,7 @@ impl Recorder {
     }
 
     /// Sets whether clients record headers and bodies. Default: false.
-    pub fn with_exchanges(self, records_exchanges: bool) -> Self {
+    pub(crate) fn with_exchanges(self, records_exchanges: bool) -> Self {
         Self { records_exchanges, ..self }
     }
 
@@ -101,7 +101,7 @@ impl Recorder {
     }
 
     /// Records that a client sends a request now. `request` is the text to store for it.
-    pub fn record_sent(&self, client: &Name, request: Option<Name>) -> Ticket {
+    pub(crate) fn record_sent(&self, client: &Name, request: Option<Name>) -> Ticket {
         let sent_us = self.now_us();
         let inner = &mut *self.inner.lock();
         let index = inner.samples.len();
@@ -125,7 +125,12 @@ impl Recorder {
     }
 
     /// Records the outcome of a request, unless the run has ended.
-    pub fn record_outcome(&self, ticket: Ticket, outcome: HttpResult, servers: &ExtractedValues) {
+    pub(crate) fn record_outcome(
+        &self,
+        ticket: Ticket,
+        outcome: HttpResult,
+        servers: &ExtractedValues,
+    ) {
         let now_us = self.now_us();
         let inner = &mut *self.inner.lock();
         let backend = servers.backend.as_deref().map(|raw| self.name(inner, raw));
@@ -150,7 +155,7 @@ impl Recorder {
     }
 
     /// Modifies the record of a request, unless the run has ended.
-    pub fn update(&self, ticket: Ticket, change: impl FnOnce(&mut RequestRecord)) {
+    pub(crate) fn update(&self, ticket: Ticket, change: impl FnOnce(&mut RequestRecord)) {
         if let Some(record) = self.inner.lock().samples.get_mut(ticket.0) {
             change(record);
         }
@@ -170,14 +175,14 @@ impl Recorder {
     }
 
     /// Returns the next position in the run's sequence of invocations and completions.
-    pub fn next_index(&self) -> u64 {
+    pub(crate) fn next_index(&self) -> u64 {
         let inner = &mut *self.inner.lock();
         inner.next_index += 1;
         inner.next_index - 1
     }
 
     /// Returns true if every request sent before this scenario time has an outcome.
-    pub fn is_settled(&self, before: Duration) -> bool {
+    pub(crate) fn is_settled(&self, before: Duration) -> bool {
         let before_us = self.in_run_us(before);
         let inner = self.inner.lock();
         inner.pending.first().is_none_or(|index| inner.samples[*index].sent_us >= before_us)
@@ -186,7 +191,7 @@ impl Recorder {
     /// Calls `read` with all requests and the index range of those sent between two times, measured
     /// from the scenario's start. Pending requests are reported as having timed out at the current
     /// time.
-    pub fn with_range<T>(
+    pub(crate) fn with_range<T>(
         &self,
         from: Duration,
         to: Duration,
@@ -203,12 +208,12 @@ impl Recorder {
     }
 
     /// Like [`Self::with_range`], without a range.
-    pub fn with_requests<T>(&self, read: impl FnOnce(&[RequestRecord]) -> T) -> T {
+    pub(crate) fn with_requests<T>(&self, read: impl FnOnce(&[RequestRecord]) -> T) -> T {
         self.with_range(Duration::ZERO, Duration::ZERO, |requests, _| read(requests))
     }
 
     /// Returns example bodies, by status, of the requests with these indices.
-    pub fn response_examples(&self, requests: &[usize]) -> BTreeMap<String, Vec<String>> {
+    pub(crate) fn response_examples(&self, requests: &[usize]) -> BTreeMap<String, Vec<String>> {
         self.inner.lock().examples.for_requests(requests.iter().copied())
     }
 
@@ -233,14 +238,14 @@ impl Recorder {
     }
 
     /// Returns the retained exchanges by request index, with their credentials masked.
-    pub fn take_exchanges(&self) -> BTreeMap<usize, HttpExchange> {
+    pub(crate) fn take_exchanges(&self) -> BTreeMap<usize, HttpExchange> {
         let mut exchanges = std::mem::take(&mut self.inner.lock().exchanges).into_exchanges();
         squall_scenario::mask_credentials(&mut exchanges);
         exchanges
     }
 
     /// Clears the name cache, because addresses may have been reassigned, for example by scaling.
-    pub fn addresses_changed(&self) {
+    pub(crate) fn addresses_changed(&self) {
         self.inner.lock().names.clear();
     }
 
