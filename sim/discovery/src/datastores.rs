@@ -11,7 +11,7 @@ use squall_scenario::{OutlineUnit, PlannedSystem, ScenarioPlan};
 use crate::Discovery;
 use crate::faults::{FaultPlan, is_target};
 use crate::phases::FaultPhase;
-use crate::text::{quote, seconds};
+use crate::text::{list, quote, seconds};
 
 /// Time from a power loss until the next one, in addition to the measured startup, in seconds. It
 /// exceeds the timeout of a write that the power loss interrupts.
@@ -53,7 +53,7 @@ pub(crate) fn add(plan: &ScenarioPlan, found: &Discovery, unit: &OutlineUnit, to
                     |name: &str| plan.outline.unit(name).is_some_and(|it| is_target(plan, it));
                 let callers = Vec::from_iter(callers.into_iter().filter(|it| is_running(&it.name)));
                 if let Some(grace_s) = callers.iter().map(|it| seconds(it.stop_grace)).max() {
-                    let names = Vec::from_iter(callers.iter().map(|it| quote(&it.name))).join(", ");
+                    let names = list(callers.iter().map(|it| &it.name));
                     wipe = wipe.then(at_s, format!("restart: [{names}]"), grace_s);
                 }
                 replacement = Some(wipe);

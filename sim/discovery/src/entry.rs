@@ -48,7 +48,7 @@ pub(crate) fn entry_points(plan: &ScenarioPlan) -> Vec<EntryPoint> {
     };
     let mut entries: Vec<EntryPoint> = Vec::new();
     for entry in found {
-        let is_same = |other: &_| is_same_server(other, &entry);
+        let is_same = |other: &EntryPoint| other.origin == entry.origin && other.host == entry.host;
         match entries.iter().position(is_same) {
             Some(index) => entries[index].paths.extend(entry.paths),
             None => entries.push(entry),
@@ -90,10 +90,6 @@ pub(crate) fn is_valid_path(plan: &ScenarioPlan, path: &str) -> bool {
 fn is_literal(plan: &ScenarioPlan, text: &str) -> bool {
     text.chars().all(|c| c.is_ascii_graphic() && !"$*{}^\\\"'".contains(c))
         && plan.secrets.masked(text) == text
-}
-
-fn is_same_server(one: &EntryPoint, other: &EntryPoint) -> bool {
-    one.origin == other.origin && one.host == other.host
 }
 
 impl EntryPoint {

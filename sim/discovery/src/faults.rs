@@ -7,7 +7,7 @@ use squall_kubernetes::plan::WorkloadKind;
 use squall_scenario::{OutlineUnit, PlannedSystem, ScenarioPlan};
 
 use crate::phases::FaultPhase;
-use crate::text::{quote, seconds};
+use crate::text::{list, quote, seconds};
 use crate::{Discovery, datastores};
 
 /// Time until a killed container is started again, in seconds.
@@ -139,10 +139,6 @@ fn redeploy(plan: &ScenarioPlan, targets: &[&OutlineUnit]) -> (Vec<FaultPhase>, 
             rollouts.unzip()
         }
     }
-}
-
-fn list(names: &[String]) -> String {
-    Vec::from_iter(names.iter().map(|name| quote(name))).join(", ")
 }
 
 fn own_or_first<T>(mut all: Vec<T>, is_own: impl Fn(&T) -> bool) -> Vec<T> {

@@ -304,16 +304,16 @@ impl Prober<'_> {
 impl ProbeResults {
     /// Returns true if a scenario can have a client.
     pub(crate) fn has_load(&self) -> bool {
-        let DerivedWorkload { read_clients, write_clients, .. } = &self.workload;
-        self.paths.iter().any(ProbedPath::works)
-            || !read_clients.is_empty()
-            || !write_clients.is_empty()
+        self.paths.iter().any(ProbedPath::works) || self.has_derived_clients()
+    }
+
+    fn has_derived_clients(&self) -> bool {
+        !self.workload.read_clients.is_empty() || !self.workload.write_clients.is_empty()
     }
 
     /// Returns the requests that the server fails, if only trivial requests to it succeed: `/` or
     /// health checks that reach no further host. Those alone would pass despite a broken system.
     pub(crate) fn hidden_failures(&self, entries: &[EntryPoint]) -> Vec<&ProbedPath> {
-        let DerivedWorkload { read_clients, write_clients, .. } = &self.workload;
         let failed = self.paths.iter().filter(|path| {
             let is_failure = matches!(
                 path.result,
@@ -329,8 +329,7 @@ impl ProbeResults {
             (working.path == "/" || HEALTH_WORDS.iter().any(|word| working.path.contains(word)))
                 && working.traces.iter().flatten().all(|host| hosts.contains(&host))
         };
-        let is_hidden = read_clients.is_empty()
-            && write_clients.is_empty()
+        let is_hidden = !self.has_derived_clients()
             && self.paths.iter().filter(|path| path.works()).all(is_trivial);
         if is_hidden { failed } else { Vec::new() }
     }

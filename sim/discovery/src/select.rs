@@ -32,10 +32,7 @@ pub(crate) fn select(
     record: &RunRecord,
 ) -> Discovery {
     plan.secrets.mask(&mut results.workload.notes);
-    let workloads = BTreeMap::from_iter(record.changes.iter().filter_map(|one| match &one.state {
-        State::Pod(pod) => Some((pod.name.as_str(), pod.workload.as_str())),
-        _ => None,
-    }));
+    let workloads = pod_workloads(record);
     let service = |host: &Name| workloads.get(host.as_str()).map(|name| (*name).to_owned());
     let candidates = results.paths.iter().filter(|path| path.works()).map(|probed| {
         let samples = probed.traces.iter().map(|trace| distinct(trace.iter().filter_map(service)));
@@ -83,6 +80,14 @@ pub(crate) fn select(
         workload_host: results.workload_entry.and_then(|entry| entries[entry].host.clone()),
         workload: results.workload,
     }
+}
+
+/// Returns the workload of every pod that has existed.
+pub(crate) fn pod_workloads(record: &RunRecord) -> BTreeMap<&str, &str> {
+    BTreeMap::from_iter(record.changes.iter().filter_map(|change| match &change.state {
+        State::Pod(pod) => Some((pod.name.as_str(), pod.workload.as_str())),
+        _ => None,
+    }))
 }
 
 /// Repeatedly selects the request that reaches the most services that are not reached yet.

@@ -4,10 +4,11 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use squall_record::{Event, RunRecord, State};
+use squall_record::{Event, RunRecord};
 use squall_scenario::{Scenario, ScenarioPlan};
 
 use crate::Discovery;
+use crate::select::pod_workloads;
 
 /// The startup time that gives the dependencies time to listen.
 const DELAY: Duration = Duration::from_secs(8);
@@ -26,10 +27,6 @@ impl StartupRace {
     /// Returns the race, if the log of a failed discovery run shows one.
     pub fn find(record: &RunRecord) -> Option<Self> {
         let end_us = record.summary.virtual_ms * 1000;
-        let pods = record.changes.iter().filter_map(|change| match &change.state {
-            State::Pod(pod) => Some((pod.name.as_str(), pod.workload.as_str())),
-            _ => None,
-        });
         let has_stopped_trying = |host: &str| {
             let mut lines = record.log.output().filter(|line| line.host.as_str() == host);
             let refusal = lines.rfind(|line| line.text.to_ascii_lowercase().contains("refused"));
@@ -37,7 +34,7 @@ impl StartupRace {
             let exits = events.filter(|timed| matches!(timed.event, Event::ContainerExited(1..)));
             refusal.is_some_and(|line| line.at_us + IDLE_US < end_us || exits.count() == 1)
         };
-        let pods = BTreeSet::from_iter(pods).into_iter().filter(|(pod, _)| has_stopped_trying(pod));
+        let pods = pod_workloads(record).into_iter().filter(|(pod, _)| has_stopped_trying(pod));
         let services = BTreeSet::from_iter(pods.map(|(_, service)| service.to_owned()));
         (!services.is_empty()).then_some(Self { services })
     }

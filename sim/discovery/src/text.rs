@@ -140,10 +140,8 @@ invariants:
 
 /// Returns the invariants that require the workload to reach one service of each group.
 fn reach_invariants(groups: Vec<BTreeSet<String>>) -> String {
-    let entry = |key: &str, names: &BTreeSet<String>| {
-        let names = Vec::from_iter(names.iter().map(|name| quote(name))).join(", ");
-        format!("  - reaches: {{{key}: [{names}]}}\n")
-    };
+    let entry =
+        |key, names: &BTreeSet<String>| format!("  - reaches: {{{key}: [{}]}}\n", list(names));
     let (single, clusters): (Vec<_>, Vec<_>) = groups.into_iter().partition(|one| one.len() == 1);
     let all = BTreeSet::from_iter(single.into_iter().flatten());
     let mut text = if all.is_empty() { String::new() } else { entry("all", &all) };
@@ -199,6 +197,11 @@ pub(crate) fn quote(text: &str) -> String {
         && text.chars().all(|c| c.is_ascii_alphanumeric() || " -_.".contains(c))
         && !["true", "false", "null"].contains(&&*text.to_ascii_lowercase());
     if is_plain { text.to_owned() } else { serde_json::Value::from(text).to_string() }
+}
+
+/// Returns the items of a YAML flow sequence, without the brackets.
+pub(crate) fn list<'a>(names: impl IntoIterator<Item = &'a String>) -> String {
+    Vec::from_iter(names.into_iter().map(|name| quote(name))).join(", ")
 }
 
 /// Rounds up to whole seconds.
