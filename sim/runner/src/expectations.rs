@@ -335,12 +335,13 @@ mod tests {
     use squall_scenario::file::Scenario;
     use squall_scenario::units::QuantityKind;
 
-    fn expecting(expect: &str) -> ScenarioPhase {
+    /// Checks `all` as the requests of a phase of ten seconds.
+    fn check(expect: &str, all: &[RequestRecord], workloads: &PodWorkloads) -> record::Phase {
         let text = format!(
             "scenario: x\nsystem: {{compose: c}}\nclients: [{{name: load, get: 'http://x', rate: 1/s}}]\nphases: [{{phase: p, for: 10s, expect: {{{expect}}}}}]"
         );
-        let mut scenario = Scenario::read("x.yaml".into(), &text).unwrap();
-        scenario.phases.remove(0)
+        let phase = &Scenario::read("x.yaml".into(), &text).unwrap().phases[0];
+        check_phase(phase, Duration::ZERO, Duration::from_secs(10), all, 0..all.len(), workloads)
     }
 
     fn sample(sent_ms: u64, latency_ms: u64, outcome: HttpResult, backend: &str) -> RequestRecord {
@@ -358,15 +359,7 @@ mod tests {
             sample(7000, 30, HttpResult::Status(502), "b"),
             sample(8000, 500, HttpResult::Failure(Failure::Timeout), ""),
         ];
-        let (from, to) = (Duration::ZERO, Duration::from_secs(10));
-        let checked = check_phase(
-            &expecting(expect),
-            from,
-            to,
-            &samples,
-            0..samples.len(),
-            &PodWorkloads::default(),
-        );
+        let checked = check(expect, &samples, &PodWorkloads::default());
         checked.expectations.iter().map(|one| one.passed).collect()
     }
 
@@ -397,7 +390,7 @@ mod tests {
 
     #[test]
     fn expected_values_are_checked_against_every_successful_response() {
-        let check = |values: &[Option<i64>]| {
+        let passed = |values: &[Option<i64>]| {
             let samples: Vec<RequestRecord> = values
                 .iter()
                 .map(|value| RequestRecord {
@@ -406,22 +399,12 @@ mod tests {
                 })
                 .chain([sample(0, 1, HttpResult::Status(503), "a")])
                 .collect();
-            let (expecting, second) = (expecting("values: [3, 4]"), Duration::from_secs(1));
-            let workloads = PodWorkloads::default();
-            let checked = check_phase(
-                &expecting,
-                Duration::ZERO,
-                second,
-                &samples,
-                0..samples.len(),
-                &workloads,
-            );
-            checked.expectations[0].passed
+            check("values: [3, 4]", &samples, &PodWorkloads::default()).expectations[0].passed
         };
-        assert_eq!(check(&[Some(3), Some(4)]), Some(true));
-        assert_eq!(check(&[Some(3), Some(2)]), Some(false));
-        assert_eq!(check(&[Some(3), None]), Some(false));
-        assert_eq!(check(&[]), None);
+        assert_eq!(passed(&[Some(3), Some(4)]), Some(true));
+        assert_eq!(passed(&[Some(3), Some(2)]), Some(false));
+        assert_eq!(passed(&[Some(3), None]), Some(false));
+        assert_eq!(passed(&[]), None);
     }
 
     #[test]
@@ -432,14 +415,7 @@ mod tests {
             sample(2, 30, HttpResult::Status(500), "a"),
             sample(3, 900, HttpResult::Failure(Failure::Refused), ""),
         ];
-        let checked = check_phase(
-            &expecting("requests: 4"),
-            Duration::ZERO,
-            Duration::from_secs(1),
-            &samples,
-            0..samples.len(),
-            &PodWorkloads::default(),
-        );
+        let checked = check("requests: 4", &samples, &PodWorkloads::default());
         assert_eq!((checked.requests, checked.ok, checked.failed), (4, 2, 2));
         assert_eq!(checked.by_status["200"], 2);
         assert_eq!(checked.by_status["refused"], 1);
@@ -522,9 +498,7 @@ mod tests {
             ),
             ("distinct_backends: 3", true),
         ] {
-            let (from, to) = (Duration::ZERO, Duration::from_secs(1));
-            let all = 0..samples.len();
-            let checked = check_phase(&expecting(expect), from, to, &samples, all, &workloads);
+            let checked = check(expect, &samples, &workloads);
             assert_eq!(checked.expectations[0].passed, Some(holds), "{expect}");
         }
     }
@@ -537,15 +511,7 @@ mod tests {
         ];
         let expect =
             "sequence: [{requests: 1, backend: a}, {requests: '>= 1', status: 200, latency: < 1s}]";
-        let (from, to) = (Duration::ZERO, Duration::from_secs(99));
-        let checked = check_phase(
-            &expecting(expect),
-            from,
-            to,
-            &samples,
-            0..samples.len(),
-            &PodWorkloads::default(),
-        );
+        let checked = check(expect, &samples, &PodWorkloads::default());
         let one = &checked.expectations[0];
         assert_eq!(
             (one.what.as_str(), one.expected.as_str(), one.actual.as_str()),
@@ -562,14 +528,7 @@ mod tests {
         assert_eq!(run("databases: {d: 100%}"), [None]);
         assert_eq!(run("only_databases: [d]"), [None]);
         let expect = "success: 100%, max_latency: < 1s, latency: {p50: < 1s}, failed: 0";
-        let empty = check_phase(
-            &expecting(expect),
-            Duration::ZERO,
-            Duration::from_secs(1),
-            &[],
-            0..0,
-            &PodWorkloads::default(),
-        );
+        let empty = check(expect, &[], &PodWorkloads::default());
         assert!(empty.expectations.iter().all(|one| one.passed.is_none()));
         assert_eq!(empty.expectations.len(), 4);
     }

@@ -7,20 +7,48 @@ use std::time::Duration;
 
 use axum::Router;
 use axum::extract::ConnectInfo;
-use axum::http::HeaderMap;
+use axum::extract::connect_info::Connected;
+use axum::http::{HeaderMap, StatusCode};
 use axum::routing::{get, post};
+use axum::serve::IncomingStream;
+use squall_host::net::TcpListener;
 use squall_host::{Host, Shutdown};
 use squall_record::{Failure, HttpResult, RequestRecord};
 use squall_runner::client;
 use squall_runner::recorder::Recorder;
 use squall_scenario::file::{RequestPace, Scenario};
 use squall_scenario::timeline::{ClientSchedule, PaceStretch};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+
+fn listen() -> (TcpListener, SocketAddr) {
+    let listener = Host::real().net.listen("127.0.0.1:0".parse().unwrap()).unwrap();
+    let address = listener.local_addr().unwrap();
+    (listener, address)
+}
+
+fn serve(app: Router) -> SocketAddr {
+    let (listener, address) = listen();
+    let app = app.into_make_service_with_connect_info::<Peer>();
+    tokio::spawn(async move { axum::serve(listener, app).await.unwrap() });
+    address
+}
+
+/// Starts a server that writes `response` to each connection, and then closes it.
+fn serve_bytes(response: &'static [u8]) -> SocketAddr {
+    let (mut listener, address) = listen();
+    tokio::spawn(async move {
+        loop {
+            let (mut stream, _) = listener.accept().await.unwrap();
+            // The request is read first, so that closing sends FIN and not RST.
+            let _ = stream.read(&mut [0; 1024]).await.unwrap();
+            stream.write_all(response).await.unwrap();
+        }
+    });
+    address
+}
 
 /// Starts a server and returns its address and connection counter.
-async fn server() -> (SocketAddr, Arc<AtomicUsize>) {
-    let host = Host::real();
-    let listener = host.net.listen("127.0.0.1:0".parse().unwrap()).unwrap();
-    let address = listener.local_addr().unwrap();
+fn server() -> (SocketAddr, Arc<AtomicUsize>) {
     let connections = Arc::new(AtomicUsize::new(0));
     let seen = connections.clone();
     let peers = Arc::new(std::sync::Mutex::new(std::collections::BTreeSet::new()));
@@ -46,31 +74,17 @@ async fn server() -> (SocketAddr, Arc<AtomicUsize>) {
                 let fits = body == "hello"
                     && headers["x-a"] == "b"
                     && headers["host"].to_str().unwrap().starts_with("127.0.0.1:");
-                if fits {
-                    axum::http::StatusCode::CREATED
-                } else {
-                    axum::http::StatusCode::BAD_REQUEST
-                }
+                if fits { StatusCode::CREATED } else { StatusCode::BAD_REQUEST }
             }),
         );
-    tokio::spawn(async move {
-        let app = app.into_make_service_with_connect_info::<Peer>();
-        axum::serve(listener, app).await.unwrap();
-    });
-    (address, connections)
+    (serve(app), connections)
 }
 
 #[derive(Clone, Copy)]
 struct Peer(SocketAddr);
 
-impl
-    axum::extract::connect_info::Connected<
-        axum::serve::IncomingStream<'_, squall_host::net::TcpListener>,
-    > for Peer
-{
-    fn connect_info(
-        stream: axum::serve::IncomingStream<'_, squall_host::net::TcpListener>,
-    ) -> Self {
+impl Connected<IncomingStream<'_, TcpListener>> for Peer {
+    fn connect_info(stream: IncomingStream<'_, TcpListener>) -> Self {
         Self(*stream.remote_addr())
     }
 }
@@ -114,7 +128,7 @@ async fn run_schedule(
 
 #[tokio::test]
 async fn open_loop_client_records_which_backend_responded() {
-    let (address, connections) = server().await;
+    let (address, connections) = server();
     let samples = run_client(&format!(
         "get: 'http://{address}/data', rate: 100/s, backend: $.backend_id, database: '$.db[0].ip'"
     ))
@@ -133,7 +147,7 @@ async fn open_loop_client_records_which_backend_responded() {
 
 #[tokio::test]
 async fn closed_loop_waits_for_responses_and_reuses_its_connection() {
-    let (address, connections) = server().await;
+    let (address, connections) = server();
     let samples = run_client(&format!(
         "get: 'http://{address}/data', think_time: 10ms, keep_alive: true, backend: {{header: x-upstream}}"
     ))
@@ -148,7 +162,7 @@ async fn closed_loop_waits_for_responses_and_reuses_its_connection() {
 
 #[tokio::test]
 async fn each_virtual_user_sends_its_own_requests_concurrently() {
-    let (address, _) = server().await;
+    let (address, _) = server();
     let samples =
         run_client(&format!("get: 'http://{address}/data', think_time: 1s, users: 3")).await;
     assert_eq!(samples.len(), 3);
@@ -156,7 +170,7 @@ async fn each_virtual_user_sends_its_own_requests_concurrently() {
 
 #[tokio::test]
 async fn headers_and_body_are_sent() {
-    let (address, _) = server().await;
+    let (address, _) = server();
     let samples = run_client(&format!(
         "post: 'http://{address}/echo', headers: {{x-a: b}}, body: hello, think_time: 1s"
     ))
@@ -167,7 +181,7 @@ async fn headers_and_body_are_sent() {
 
 #[tokio::test]
 async fn timeout_and_refused_connection_are_recorded_as_different_failures() {
-    let (address, _) = server().await;
+    let (address, _) = server();
     let first = async |fields: String| run_client(&fields).await[0].outcome;
     let slow = first(format!("get: 'http://{address}/slow', think_time: 1s, timeout: 50ms")).await;
     assert_eq!(slow, HttpResult::Failure(Failure::Timeout));
@@ -183,15 +197,7 @@ async fn timeout_and_refused_connection_are_recorded_as_different_failures() {
 #[tokio::test]
 async fn closed_or_malformed_response_is_a_failure() {
     let answer = async |bytes: &'static [u8]| {
-        let mut listener = Host::real().net.listen("127.0.0.1:0".parse().unwrap()).unwrap();
-        let address = listener.local_addr().unwrap();
-        tokio::spawn(async move {
-            let (mut stream, _) = listener.accept().await.unwrap();
-            let mut buffer = [0; 1024];
-            // The request is read first, so that closing is FIN and not RST.
-            tokio::io::AsyncReadExt::read(&mut stream, &mut buffer).await.unwrap();
-            tokio::io::AsyncWriteExt::write_all(&mut stream, bytes).await.unwrap();
-        });
+        let address = serve_bytes(bytes);
         run_client(&format!("get: 'http://{address}/', think_time: 1s")).await[0].outcome
     };
     assert_eq!(answer(b"").await, HttpResult::Failure(Failure::Closed));
@@ -202,17 +208,7 @@ async fn closed_or_malformed_response_is_a_failure() {
 
 #[tokio::test]
 async fn idle_connection_closed_by_server_is_not_a_request_failure() {
-    let mut listener = Host::real().net.listen("127.0.0.1:0".parse().unwrap()).unwrap();
-    let address = listener.local_addr().unwrap();
-    tokio::spawn(async move {
-        loop {
-            let (mut stream, _) = listener.accept().await.unwrap();
-            let mut buffer = [0; 1024];
-            tokio::io::AsyncReadExt::read(&mut stream, &mut buffer).await.unwrap();
-            let answer = b"HTTP/1.1 200 OK\r\ncontent-length: 0\r\n\r\n";
-            tokio::io::AsyncWriteExt::write_all(&mut stream, answer).await.unwrap();
-        }
-    });
+    let address = serve_bytes(b"HTTP/1.1 200 OK\r\ncontent-length: 0\r\n\r\n");
     let samples =
         run_client(&format!("get: 'http://{address}/', think_time: 20ms, keep_alive: true")).await;
     assert!(samples.len() > 1);
@@ -221,7 +217,7 @@ async fn idle_connection_closed_by_server_is_not_a_request_failure() {
 
 #[tokio::test]
 async fn open_loop_does_not_wait_for_responses() {
-    let (address, _) = server().await;
+    let (address, _) = server();
     let samples =
         run_client(&format!("get: 'http://{address}/slow', rate: 100/s, timeout: 1s")).await;
     assert_eq!(samples.len(), 10);
@@ -232,9 +228,6 @@ async fn open_loop_does_not_wait_for_responses() {
 
 /// Sends 200 requests to a server that echoes the path, headers and body, and returns them.
 async fn sent(fields: &str) -> Vec<RequestRecord> {
-    let host = Host::real();
-    let listener = host.net.listen("127.0.0.1:0".parse().unwrap()).unwrap();
-    let address = listener.local_addr().unwrap();
     let app = Router::new().fallback(
         |request: axum::http::Uri, headers: HeaderMap, body: String| async move {
             let header = headers.get("idempotency-key");
@@ -244,10 +237,7 @@ async fn sent(fields: &str) -> Vec<RequestRecord> {
             format!("{request} {header} {kind} {body}")
         },
     );
-    tokio::spawn(async move {
-        let app = app.into_make_service_with_connect_info::<Peer>();
-        axum::serve(listener, app).await.unwrap();
-    });
+    let address = serve(app);
     let turn = |_| ClientSchedule::Requests { count: 200, pause: Duration::ZERO };
     run_schedule(&fields.replace("ADDRESS", &address.to_string()), turn).await
 }
@@ -317,15 +307,9 @@ async fn request_text_is_not_recorded_if_it_has_no_generated_values() {
 #[tokio::test]
 async fn response_body_is_stored_whole_or_not_at_all() {
     let kept = async |length: usize| {
-        let host = Host::real();
-        let listener = host.net.listen("127.0.0.1:0".parse().unwrap()).unwrap();
-        let address = listener.local_addr().unwrap();
         let page = format!("[\n{}]", " ".repeat(length - 3));
         let app = Router::new().fallback(move || async move { page });
-        tokio::spawn(async move {
-            let app = app.into_make_service_with_connect_info::<Peer>();
-            axum::serve(listener, app).await.unwrap();
-        });
+        let address = serve(app);
         let samples =
             run_client(&format!("get: 'http://{address}/', think_time: 1s, keep_body: true")).await;
         assert!(samples[0].is_ok());
@@ -362,7 +346,7 @@ async fn failed_request_is_retried_and_each_attempt_recorded() {
     let refused = HttpResult::Failure(Failure::Refused);
     let outcomes: Vec<HttpResult> = samples.iter().map(|sample| sample.outcome).collect();
     assert_eq!(outcomes, [refused; 3]);
-    let (address, _) = server().await;
+    let (address, _) = server();
     let served =
         run_client(&format!("get: 'http://{address}/data', think_time: 1s, retries: 2")).await;
     assert_eq!(served.len(), 1);

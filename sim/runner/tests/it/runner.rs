@@ -1,11 +1,11 @@
 //! Tests the runner against a fake platform, on tokio's paused clock.
 
-use squall_fault::link::PacketLoss;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use squall_fault::link::PacketLoss;
 use squall_host::{Host, Program, ProgramInfo, Shutdown};
-use squall_record::{Cause, Event, PhaseView, RunRecord, Verdict};
+use squall_record::{Cause, Event, Name, PhaseView, RunRecord, Verdict};
 use squall_runner::journal::Journal;
 use squall_runner::runner::RunMeasurements;
 use squall_runner::{ProgressListener, Runner};
@@ -45,22 +45,19 @@ clients:
     database: $.postgres_ip
 ";
 
-pub(crate) async fn run_scenario(fake: &Arc<Fake>, text: &str) -> (RunRecord, Vec<String>) {
+pub(crate) async fn run_scenario(fake: &Arc<Fake>, text: &str) -> RunRecord {
+    run_with(fake, text, Arc::new(()), Vec::new()).await
+}
+
+/// Also returns the progress notifications.
+async fn run_with_progress(fake: &Arc<Fake>, text: &str) -> (RunRecord, Vec<String>) {
     let progress = Arc::new(ProgressLog::default());
-    let record = run_with_listener(fake, text, progress.clone()).await;
+    let record = run_with(fake, text, progress.clone(), Vec::new()).await;
     let lines = progress.0.lock().unwrap().clone();
     (record, lines)
 }
 
-async fn run_with_listener(
-    fake: &Arc<Fake>,
-    text: &str,
-    progress: Arc<dyn ProgressListener>,
-) -> RunRecord {
-    run_with_workloads(fake, text, progress, Vec::new()).await
-}
-
-async fn run_with_workloads(
+async fn run_with(
     fake: &Arc<Fake>,
     text: &str,
     progress: Arc<dyn ProgressListener>,
@@ -93,7 +90,6 @@ async fn run_with_workloads(
 
 #[tokio::test(start_paused = true)]
 async fn runner_executes_each_phase_and_checks_expectations_and_invariants() {
-    let fake = Arc::new(Fake::new());
     let text = format!(
         "{HEAD}
 phases:
@@ -111,7 +107,7 @@ phases:
 invariants: [every-request-answered, {{recovers: {{within: 1s}}}}, balanced-after-recovery]
 "
     );
-    let (record, progress) = run_scenario(&fake, &text).await;
+    let (record, progress) = run_with_progress(&Fake::new(), &text).await;
     let summary = &record.summary;
     let checks: Vec<_> = summary.phases.iter().flat_map(|p| &p.expectations).collect();
     assert_eq!(checks.len(), 10);
@@ -159,7 +155,7 @@ async fn run_across_boundary(
     latency_ms: u64,
     status: u16,
 ) -> RunRecord {
-    let fake = Arc::new(Fake::new());
+    let fake = Fake::new();
     let response = (Duration::from_millis(latency_ms), status);
     fake.state.lock().unwrap().responses.insert(request + 1, response);
     let text = format!(
@@ -172,7 +168,7 @@ phases:
   - {{phase: second, for: 5s, {second}}}
 "
     );
-    let (record, _) = run_scenario(&fake, &text).await;
+    let record = run_scenario(&fake, &text).await;
     let mut counted = Vec::new();
     for phase in &record.summary.phases {
         let requests = record.phase_requests(phase);
@@ -235,7 +231,7 @@ async fn request_of_a_fault_phase_does_not_count_against_the_recovery_phase() {
 
 #[tokio::test(start_paused = true)]
 async fn link_faults_are_applied_and_healed() {
-    let fake = Arc::new(Fake::new());
+    let fake = Fake::new();
     let text = format!(
         "{HEAD}
 phases:
@@ -252,7 +248,7 @@ phases:
       - {{at: 9500ms, load: off}}
 "
     );
-    let (record, _) = run_scenario(&fake, &text).await;
+    let record = run_scenario(&fake, &text).await;
     let state = fake.state.lock().unwrap();
     let shown: Vec<String> = state
         .links
@@ -291,7 +287,6 @@ phases:
 
 #[tokio::test(start_paused = true)]
 async fn late_responses_belong_to_the_phase_of_their_request() {
-    let fake = Arc::new(Fake::new());
     let text = format!(
         "{HEAD}
 phases:
@@ -299,7 +294,7 @@ phases:
   - {{phase: two, for: 1s, load: off, expect: {{requests: 0}}}}
 "
     );
-    let (record, _) = run_scenario(&fake, &text).await;
+    let record = run_scenario(&Fake::new(), &text).await;
     let phases = &record.summary.phases;
     assert_eq!((phases[0].requests, phases[0].ok, phases[1].requests), (100, 100, 0));
     assert_eq!(record.summary.verdict, Verdict::Passed);
@@ -307,13 +302,12 @@ phases:
 
 #[tokio::test(start_paused = true)]
 async fn failed_step_makes_the_run_inconclusive() {
-    let fake = Arc::new(Fake::new());
     let text = format!(
         "{HEAD}
 phases: [{{phase: one, for: 1s, steps: [{{stop: a}}], expect: {{success: 100%}}}}]
 "
     );
-    let (record, _) = run_scenario(&fake, &text).await;
+    let record = run_scenario(&Fake::new(), &text).await;
     assert_eq!(record.summary.verdict, Verdict::Inconclusive);
     let error = &record.summary.invariants[0];
     assert_eq!((error.name.as_str(), error.passed), ("every-step-is-done", None));
@@ -322,9 +316,10 @@ phases: [{{phase: one, for: 1s, steps: [{{stop: a}}], expect: {{success: 100%}}}
 
 #[tokio::test(start_paused = true)]
 async fn run_fails_if_system_does_not_start() {
-    let fake = Arc::new(Fake { up: Err("nginx exited with status 1".to_owned()), ..Fake::new() });
+    let fake =
+        Arc::new(Fake { up: Err("nginx exited with status 1".to_owned()), ..Fake::default() });
     let text = format!("{HEAD}\nphases: [{{phase: one, for: 1s, expect: {{success: 100%}}}}]\n");
-    let (record, progress) = run_scenario(&fake, &text).await;
+    let (record, progress) = run_with_progress(&fake, &text).await;
     assert_eq!(record.summary.verdict, Verdict::Failed);
     assert_eq!(record.summary.invariants[0].detail, "nginx exited with status 1");
     assert!(progress.is_empty() && record.requests.is_empty());
@@ -332,12 +327,11 @@ async fn run_fails_if_system_does_not_start() {
 
 #[tokio::test(start_paused = true)]
 async fn unresolvable_name_is_a_failed_request() {
-    let fake = Arc::new(Fake::new());
     let head = HEAD.replace("localhost", "nowhere");
     let text = format!(
         "{head}\nphases: [{{phase: one, for: 1s, expect: {{status: {{no such name: 100%}}}}}}]\n"
     );
-    let (record, _) = run_scenario(&fake, &text).await;
+    let record = run_scenario(&Fake::new(), &text).await;
     assert_eq!(record.summary.verdict, Verdict::Passed, "{:#?}", record.summary.phases);
 }
 
@@ -345,7 +339,7 @@ async fn unresolvable_name_is_a_failed_request() {
 async fn steps(fake: &Arc<Fake>, more: &str, steps: &str) -> RunRecord {
     let head = HEAD.replace("10/s", "0.5/s");
     let text = format!("{head}{more}\nphases:\n  - phase: p\n    for: 10s\n    steps:\n{steps}");
-    run_scenario(fake, &text).await.0
+    run_scenario(fake, &text).await
 }
 
 fn event_lines(record: &RunRecord) -> Vec<String> {
@@ -355,7 +349,7 @@ fn event_lines(record: &RunRecord) -> Vec<String> {
 
 #[tokio::test(start_paused = true)]
 async fn healing_one_overlapping_fault_leaves_the_others() {
-    let fake = Arc::new(Fake::new());
+    let fake = Fake::new();
     let record = steps(
         &fake,
         "",
@@ -421,7 +415,7 @@ async fn healing_one_overlapping_fault_leaves_the_others() {
 
 #[tokio::test(start_paused = true)]
 async fn host_faults_are_applied_and_healed() {
-    let fake = Arc::new(Fake::new());
+    let fake = Fake::new();
     let record = steps(
         &fake,
         "",
@@ -471,7 +465,7 @@ fn pod_chaos(at: u32, name: &str, spec: &str) -> String {
 
 #[tokio::test(start_paused = true)]
 async fn chaos_mesh_pod_actions_kill_stop_and_restart_the_selected_pods() {
-    let fake = Arc::new(Fake::new());
+    let fake = Fake::new();
     let of_a = "mode: all, selector: {labelSelectors: {app: a}}";
     let text = [
         pod_chaos(1, "kill", &format!("action: pod-kill, {of_a}")),
@@ -509,7 +503,7 @@ async fn randomly_selected_fault_target_is_determined_by_the_seed() {
     let text: String = (0..8).map(|at| pod_chaos(at, "one", one)).collect();
     let mut seen = Vec::new();
     for seed in [1, 1, 2] {
-        let fake = Arc::new(Fake { seed, ..Fake::new() });
+        let fake = Arc::new(Fake { seed, ..Fake::default() });
         // A fault with a different name does not change these selections.
         let text = match seen.len() {
             1 => text.clone() + &pod_chaos(0, "other", one).replace("pod-kill", "pod-failure"),
@@ -529,7 +523,7 @@ async fn randomly_selected_fault_target_is_determined_by_the_seed() {
 
 #[tokio::test(start_paused = true)]
 async fn link_returns_to_its_configured_latency_and_rate_after_a_fault() {
-    let fake = Arc::new(Fake::new());
+    let fake = Fake::new();
     let more = "links:\n  - {between: a, and: b, latency: 20ms, rate: 100mbit}\n  - {from: a, to: b, mtu: 1400}\n";
     steps(&fake, more, "      - {at: 1s, partition: {from: b, to: a}, for: 1s}\n").await;
     let state = fake.state.lock().unwrap();
@@ -562,7 +556,6 @@ fn phases(record: &RunRecord) -> Vec<(String, u64, u64, u64)> {
 
 #[tokio::test(start_paused = true)]
 async fn phase_ends_when_all_its_requests_complete() {
-    let fake = Arc::new(Fake::new());
     let text = format!(
         "{}
 phases:
@@ -573,7 +566,7 @@ phases:
 ",
         closed_loop()
     );
-    let (record, progress) = run_scenario(&fake, &text).await;
+    let (record, progress) = run_with_progress(&Fake::new(), &text).await;
     // A response takes 10 ms.
     let named = |name: &str, from, lasts, requests| (name.to_owned(), from, lasts, requests);
     assert_eq!(
@@ -608,17 +601,15 @@ phases:
 
 #[tokio::test(start_paused = true)]
 async fn phase_request_count_is_divided_among_virtual_users() {
-    let fake = Arc::new(Fake::new());
     let head = closed_loop().replace("300ms", "300ms\n    users: 3");
     let text = format!("{head}\nphases: [{{phase: p, requests: 7}}]\n");
-    let (record, _) = run_scenario(&fake, &text).await;
+    let record = run_scenario(&Fake::new(), &text).await;
     // Three rounds: three, three and one request.
     assert_eq!(phases(&record), [("p".to_owned(), 0, 3 * 310, 7)]);
 }
 
 #[tokio::test(start_paused = true)]
 async fn phase_ends_when_rollout_completes() {
-    let fake = Arc::new(Fake::new());
     let text = format!(
         "{HEAD}
 phases:
@@ -629,7 +620,7 @@ phases:
   - {{phase: after, for: 1s}}
 "
     );
-    let (record, _) = run_scenario(&fake, &text).await;
+    let record = run_scenario(&Fake::new(), &text).await;
     let named = |name: &str, from, lasts, requests| (name.to_owned(), from, lasts, requests);
     assert_eq!(
         phases(&record),
@@ -661,7 +652,7 @@ phases:
 
 #[tokio::test(start_paused = true)]
 async fn start_fails_on_a_powered_off_host() {
-    let fake = Arc::new(Fake::new());
+    let fake = Fake::new();
     let record = steps(
         &fake,
         "",
@@ -682,7 +673,7 @@ async fn start_fails_on_a_powered_off_host() {
 
 #[tokio::test(start_paused = true)]
 async fn kubernetes_steps_become_kubectl_commands() {
-    let fake = Arc::new(Fake::new());
+    let fake = Fake::new();
     let record = steps(
         &fake,
         "",
@@ -736,7 +727,6 @@ async fn kubernetes_steps_become_kubectl_commands() {
 
 #[tokio::test(start_paused = true)]
 async fn database_that_served_a_request_is_read_from_proxy_log() {
-    let fake = Arc::new(Fake::new());
     // A request's log line is written while the next request is in flight.
     let head = closed_loop()
         .replace("300ms", "20ms")
@@ -752,7 +742,7 @@ phases:
       sequence: [{{requests: 1, database: pg_b}}, {{requests: 1, database: pg_a}}, {{requests: 1}}]
 "
     );
-    let (record, _) = run_scenario(&fake, &text).await;
+    let record = run_scenario(&Fake::new(), &text).await;
     assert_eq!(record.summary.verdict, Verdict::Passed, "{:#?}", record.summary.phases);
     for sample in &record.requests {
         let (backend, database) = (sample.backend.clone().unwrap(), sample.database.clone());
@@ -762,7 +752,7 @@ phases:
 
 #[tokio::test(start_paused = true)]
 async fn step_that_targets_a_role_affects_the_container_that_has_it_at_that_time() {
-    let fake = Arc::new(Fake::new());
+    let fake = Fake::new();
     let text = format!(
         "{HEAD}
 roles:
@@ -780,7 +770,7 @@ phases:
       - {{at: 8s, isolate: leader}}
 "
     );
-    let (record, _) = run_scenario(&fake, &text).await;
+    let record = run_scenario(&fake, &text).await;
     let state = fake.state.lock().unwrap();
     let acts: Vec<(&str, ProcessAction)> =
         state.acts.iter().map(|(of, act)| (of.as_str(), *act)).collect();
@@ -805,7 +795,6 @@ phases:
 
 #[tokio::test(start_paused = true)]
 async fn role_selector_can_exclude_several_other_roles() {
-    let fake = Arc::new(Fake::new());
     let text = format!(
         "{HEAD}
 roles:
@@ -815,7 +804,7 @@ roles:
 phases: [{{phase: one, for: 3s, steps: [{{at: 1s, start: b}}, {{at: 2s, kill: third}}]}}]
 "
     );
-    let (record, _) = run_scenario(&fake, &text).await;
+    let record = run_scenario(&Fake::new(), &text).await;
     let why = &record.summary.invariants[0];
     assert_eq!(why.detail, "a step: no container has the role `third`: there is only b, a");
 }
@@ -827,7 +816,7 @@ async fn container_on_both_sides_of_partition_is_reported() {
     {
         let steps = format!("[{{partition: {{between: {sides}}}}}]");
         let text = format!("{HEAD}\nphases: [{{phase: one, for: 1s, steps: {steps}}}]");
-        let (record, _) = run_scenario(&Arc::new(Fake::new()), &text).await;
+        let record = run_scenario(&Fake::new(), &text).await;
         let reported = record.summary.notes.iter().filter(|it| it.contains("on both sides"));
         let reported: Vec<&str> = reported.filter_map(|it| it.split(' ').next()).collect();
         assert_eq!(reported, if is_reported { &["b"][..] } else { &[] }, "{sides}");
@@ -836,14 +825,14 @@ async fn container_on_both_sides_of_partition_is_reported() {
 
 #[tokio::test(start_paused = true)]
 async fn unresolved_role_fails_the_step() {
-    let fake = Arc::new(Fake::new());
+    let fake = Fake::new();
     let text = format!(
         "{HEAD}
 roles: {{leader: {{among: [a, b], last_logged: I lead}}}}
 phases: [{{phase: one, for: 3s, steps: [{{at: 1s, kill: leader, for: 1s}}]}}]
 "
     );
-    let (record, _) = run_scenario(&fake, &text).await;
+    let record = run_scenario(&fake, &text).await;
     assert_eq!(record.summary.verdict, Verdict::Inconclusive);
     let why = &record.summary.invariants[0];
     assert_eq!(
@@ -855,9 +844,8 @@ phases: [{{phase: one, for: 3s, steps: [{{at: 1s, kill: leader, for: 1s}}]}}]
 
 #[tokio::test(start_paused = true)]
 async fn end_of_a_timed_pause_is_not_an_error_if_the_container_was_killed() {
-    let fake = Arc::new(Fake::new());
     let record = steps(
-        &fake,
+        &Fake::new(),
         "",
         "      - {at: 1s, pause: a, for: 4s}
       - {at: 2s, kill: a}
@@ -877,10 +865,9 @@ async fn end_of_a_timed_pause_is_not_an_error_if_the_container_was_killed() {
 
 #[tokio::test(start_paused = true)]
 async fn exec_step_is_reported_as_a_check_of_its_exit_status() {
-    let fake = Arc::new(Fake::new());
     let head = "roles: {leader: {among: [a, b], last_logged: I lead}}\n";
     let record = steps(
-        &fake,
+        &Fake::new(),
         head,
         "      - {at: 1s, kill: b, for: 1s}
       - {at: 3s, exec: {target: leader, command: [patronictl, list]}}
@@ -906,9 +893,8 @@ async fn exec_step_is_reported_as_a_check_of_its_exit_status() {
 
 #[tokio::test(start_paused = true)]
 async fn record_lists_the_targets_of_each_step() {
-    let fake = Arc::new(Fake::new());
     let record = steps(
-        &fake,
+        &Fake::new(),
         "",
         "      - {at: 1s, kill: a, for: 1s}
       - {at: 3s, isolate: a, for: 1s}
@@ -918,27 +904,17 @@ async fn record_lists_the_targets_of_each_step() {
     .await;
     let faults = record.events.iter();
     let faults = faults.filter(|one| one.is_fault());
-    let names = |names: &[squall_record::Name]| -> Vec<String> {
-        names.iter().map(ToString::to_string).collect()
-    };
-    let targets: Vec<(Vec<String>, Vec<String>)> =
-        faults.map(|one| (names(&one.targets), names(&one.peers))).collect();
-    let of = |all: &[&str]| all.iter().map(|one| (*one).to_owned()).collect::<Vec<_>>();
-    assert_eq!(
-        targets,
-        [
-            (of(&["a"]), of(&[])),
-            (of(&["a"]), of(&[])),
-            (of(&["a"]), of(&["b"])),
-            (of(&["b"]), of(&[])),
-        ]
-    );
+    let targets = faults.map(|one| {
+        [&one.targets, &one.peers]
+            .map(|names| Vec::from_iter(names.iter().map(Name::as_str)).join(", "))
+    });
+    assert_eq!(Vec::from_iter(targets), [["a", ""], ["a", ""], ["a", "b"], ["b", ""]]);
     assert!(record.events[0].event.ends_processes());
 }
 
 #[tokio::test(start_paused = true)]
 async fn requested_step_is_acknowledged_when_it_is_in_effect_and_is_undone() {
-    let fake = Arc::new(Fake::new());
+    let fake = Fake::new();
     let scenario = format!(
         "{HEAD}antithesis: {{sdk: true}}
 phases: [{{phase: one, for: 10s, steps: [{{at: 1s, isolate: a, for: 8s}}]}}]"
@@ -950,7 +926,7 @@ phases: [{{phase: one, for: 10s, steps: [{{at: 1s, isolate: a, for: 8s}}]}}]"
         let journal = fake.state.lock().unwrap().log.clone().unwrap();
         journal.record_message(fake.began.elapsed(), "a", 0, json, None);
     };
-    let ((record, _), ()) = tokio::join!(run_scenario(&fake, &scenario), request);
+    let (record, ()) = tokio::join!(run_scenario(&fake, &scenario), request);
     let intervals = record.fault_intervals();
     let lengths = Vec::from_iter(intervals.iter().map(|one| one.to_us.unwrap() - one.from_us));
     assert_eq!(lengths, [8_000_000, 2_000_000]);
@@ -961,7 +937,7 @@ phases: [{{phase: one, for: 10s, steps: [{{at: 1s, isolate: a, for: 8s}}]}}]"
 
 #[tokio::test(start_paused = true)]
 async fn flood_of_requests_is_dropped_and_reported() {
-    let fake = Arc::new(Fake::new());
+    let fake = Fake::new();
     let scenario = format!("{HEAD}antithesis: {{sdk: true}}\nphases: [{{phase: one, for: 10s}}]");
     let flood = async {
         tokio::time::sleep(Duration::from_secs(7)).await;
@@ -971,7 +947,7 @@ async fn flood_of_requests_is_dropped_and_reported() {
             journal.record_message(fake.began.elapsed(), "a", 0, json, None);
         }
     };
-    let ((record, _), ()) = tokio::join!(run_scenario(&fake, &scenario), flood);
+    let (record, ()) = tokio::join!(run_scenario(&fake, &scenario), flood);
     assert_eq!(fake.state.lock().unwrap().helper_responses.len(), 256);
     assert_eq!(record.summary.unsupported, ["a: more than 256 concurrent calls of `$SQUALL`"]);
 }
@@ -987,7 +963,7 @@ phases: [{{phase: p, for: 5s, steps: [{{at: 1s, kill: a}}], expect: {{success: 1
 invariants: [{{recovers: {{within: 1s}}}}, no-failed-request{counter}]
 "
         );
-        run_scenario(&Arc::new(Fake::new()), &text).await.0
+        run_scenario(&Fake::new(), &text).await
     };
     let without = run("").await;
     // Every read returns 10.
@@ -1020,40 +996,30 @@ invariants: [{{counter: {{from: 9, allow_duplicates: true}}}}]
     )
 }
 
-/// Runs a scenario with a partition, and a workload that never exits.
-async fn run_with_hung_workload(fake: &Arc<Fake>) -> RunRecord {
+#[tokio::test(start_paused = true)]
+async fn hung_workload_is_awaited_once_before_a_checker_heals_the_faults() {
     let program = Program::new(ProgramInfo::default(), |_: Host, _: Shutdown| {
         std::future::pending::<Result<(), std::convert::Infallible>>()
     });
     let workload = WorkloadClient { name: "hung".to_owned().into(), program };
     let text = counter_scenario("{at: 1s, partition: {between: a, and: b}}", "");
-    run_with_workloads(fake, &text, Arc::new(()), vec![workload]).await
-}
-
-#[tokio::test(start_paused = true)]
-async fn checker_does_not_heal_faults_while_a_workload_runs() {
-    let record = run_with_hung_workload(&Arc::new(Fake::new())).await;
+    let fake = Fake::new();
+    let record = run_with(&fake, &text, Arc::new(()), vec![workload]).await;
     let healed = record.events.iter().find(|one| one.is_repair()).unwrap();
     assert!(healed.at_us > 600_000_000, "{healed:?}");
-}
-
-#[tokio::test(start_paused = true)]
-async fn hung_workload_is_awaited_once() {
-    let fake = Arc::new(Fake::new());
-    let record = run_with_hung_workload(&fake).await;
     assert_eq!(record.summary.verdict, Verdict::Failed);
     assert!(fake.began.elapsed() < Duration::from_secs(1200));
 }
 
 #[tokio::test(start_paused = true)]
 async fn final_reads_do_not_complete_a_flow() {
-    let fake = Arc::new(Fake::new());
+    let fake = Fake::new();
     // Both requests of the scenario are rejected.
     let rejected = (Duration::from_millis(10), 503);
     fake.state.lock().unwrap().responses.extend([(1, rejected), (2, rejected)]);
     let text =
         counter_scenario("", "").replace("name: reader,", "name: reader, expect: {status: 200},");
-    let (record, _) = run_scenario(&fake, &text).await;
+    let record = run_scenario(&fake, &text).await;
     assert!(record.requests.last().unwrap().is_ok());
     let invariants = &record.summary.invariants;
     assert!(
@@ -1065,7 +1031,7 @@ async fn final_reads_do_not_complete_a_flow() {
 #[tokio::test(start_paused = true)]
 async fn final_healing_undoes_a_command_fault_without_a_duration() {
     let step = "{at: 1s, exec: {target: a, command: [break], affects: a, undo: [repair]}}";
-    let (record, _) = run_scenario(&Arc::new(Fake::new()), &counter_scenario(step, "")).await;
+    let record = run_scenario(&Fake::new(), &counter_scenario(step, "")).await;
     let lines = event_lines(&record);
     assert!(lines.iter().any(|line| line.ends_with(" undone")), "{lines:?}");
     assert!(lines.iter().any(|line| line.contains("`undo ")), "{lines:?}");
@@ -1074,7 +1040,7 @@ async fn final_healing_undoes_a_command_fault_without_a_duration() {
 #[tokio::test(start_paused = true)]
 async fn killed_containers_are_started_if_final_reads_fail() {
     let text = counter_scenario("{at: 1s, kill: [a, b]}", "");
-    let (record, _) = run_scenario(&Arc::new(Fake::new()), &text).await;
+    let record = run_scenario(&Fake::new(), &text).await;
     let start = record.events.iter().find(|one| one.event.is(ProcessAction::Start)).unwrap();
     let last = record.requests.last().unwrap();
     assert!(last.is_ok() && last.sent_us > start.at_us, "{last:?}");
@@ -1083,7 +1049,7 @@ async fn killed_containers_are_started_if_final_reads_fail() {
 #[tokio::test(start_paused = true)]
 async fn scenario_ends_before_the_finally_commands() {
     let properties = "properties: [{finally: done, service: a, command: [check]}]";
-    let (record, _) = run_scenario(&Arc::new(Fake::new()), &counter_scenario("", properties)).await;
+    let record = run_scenario(&Fake::new(), &counter_scenario("", properties)).await;
     let lines = event_lines(&record);
     let position = |text: &str| lines.iter().position(|line| line.contains(text)).unwrap();
     assert!(position("the final checks follow") < position("exited with status 0"), "{lines:?}");
@@ -1093,7 +1059,7 @@ async fn scenario_ends_before_the_finally_commands() {
 async fn decided_checker_needs_no_further_reads() {
     let text = counter_scenario("", "")
         .replace("think_time: 1m, operation: {f: read", "rate: 1/s, operation: {f: read");
-    let (record, _) = run_scenario(&Arc::new(Fake::new()), &text).await;
+    let record = run_scenario(&Fake::new(), &text).await;
     let end = record.events.iter().find(|one| one.event == Event::ScenarioEnded).unwrap();
     assert!(record.requests.iter().all(|one| one.sent_us <= end.at_us));
 }
@@ -1112,7 +1078,7 @@ clients:
 phases: [{phase: p, for: 5s, steps: [{at: 1s, kill: a}]}]
 invariants: [{counter: {from: 9}}]
 ";
-    let (record, _) = run_scenario(&Arc::new(Fake::new()), text).await;
+    let record = run_scenario(&Fake::new(), text).await;
     let operations = record.requests.iter().filter_map(|one| one.operation.as_deref());
     assert_eq!(Vec::from_iter(operations.map(|one| one.f.as_str())), ["add", "read", "read"]);
 }

@@ -19,14 +19,14 @@ async fn run(
     defect: Option<Defect>,
     seed: u64,
 ) -> (RunRecord, Arc<Fake>) {
-    let fake = Arc::new(Fake { seed, ..Fake::new() });
+    let fake = Arc::new(Fake { seed, ..Fake::default() });
     fake.state.lock().unwrap().database.defect = defect;
     let text = format!(
         "scenario: x\nsystem: {{compose: c.yml}}
 workload: {{client: db, service: b, nodes: [a, b], generate: {keys}}}
 phases: [{{phase: all, for: 10s, steps: [{{at: 4s, kill: a, for: {downtime}}}]}}]"
     );
-    (run_scenario(&fake, &text).await.0, fake)
+    (run_scenario(&fake, &text).await, fake)
 }
 
 fn result<'r>(record: &'r RunRecord, name: &str) -> &'r Invariant {
@@ -149,7 +149,7 @@ async fn embedded_store_may_be_slow_but_must_not_hang() {
         (Defect::HangsAt(10), "25s", 2, Some(false), "no `add` succeeded for 30s after healing"),
         (Defect::IgnoresMaintenance, "2m", 2, None, "has never responded to this function"),
     ] {
-        let fake = Arc::new(Fake::new());
+        let fake = Fake::new();
         fake.state.lock().unwrap().database.defect = Some(defect);
         let maintenance =
             if passed.is_none() { ", rate: 100/s, maintenance: [compact]" } else { "" };
@@ -158,7 +158,7 @@ async fn embedded_store_may_be_slow_but_must_not_hang() {
 workload: {{client: db, service: b, generate: set{maintenance}}}
 phases: [{{phase: all, for: 10s, steps: [{{at: 1s, kill: a, for: 1s}}]}}]"
         );
-        let (record, _) = run_scenario(&fake, &text).await;
+        let record = run_scenario(&fake, &text).await;
         let serves = result(&record, "nodes-serve");
         assert!(serves.passed == passed && serves.detail.contains(detail), "{serves:?}");
         assert_eq!(fake.state.lock().unwrap().database.client_starts, client_starts);

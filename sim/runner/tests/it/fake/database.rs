@@ -161,8 +161,7 @@ pub(super) fn run_client(fake: Arc<Fake>, command: ContainerCommand) -> CommandF
                     (&mut state.database, request["node"].as_str().unwrap_or("b"));
                 database.requests.push(request.clone());
                 let is_broken = database.defect == Some(Defect::Unrecoverable) && node == "a";
-                let is_up =
-                    !(state.dead.contains_key(node) || is_broken && database.restart.is_some());
+                let is_up = !(state.dead.contains(node) || is_broken && database.restart.is_some());
                 (database.defect, is_up.then(|| database.execute(command.id, &generate, &request)))
             };
             let response = match result {

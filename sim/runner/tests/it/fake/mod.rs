@@ -2,7 +2,7 @@
 
 pub(crate) mod database;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::{Arc, Mutex};
@@ -41,7 +41,7 @@ pub(crate) struct Fake {
 pub(crate) struct State {
     /// The journal to which the fake proxy logs.
     pub(crate) log: Option<Arc<Journal>>,
-    pub(crate) dead: BTreeMap<String, bool>,
+    pub(crate) dead: BTreeSet<String>,
     pub(crate) turn: usize,
     /// The latency and status of the response on the Nth connection, counted from 1. Default: 10 ms
     /// and 200.
@@ -64,16 +64,21 @@ pub(crate) struct State {
 
 const SERVICES: [&str; 2] = ["a", "b"];
 
-impl Fake {
-    pub(crate) fn new() -> Self {
+impl Default for Fake {
+    fn default() -> Self {
         Self { began: Instant::now(), state: Mutex::default(), up: Ok(()), seed: 3 }
+    }
+}
+
+impl Fake {
+    pub(crate) fn new() -> Arc<Self> {
+        Arc::default()
     }
 
     /// Returns the service that responds next, or `None` if all are dead.
     fn next(&self) -> Option<&'static str> {
         let mut state = self.state.lock().unwrap();
-        let alive: Vec<&str> =
-            SERVICES.into_iter().filter(|s| !state.dead.contains_key(*s)).collect();
+        let alive: Vec<&str> = SERVICES.into_iter().filter(|s| !state.dead.contains(*s)).collect();
         state.turn += 1;
         alive.get(state.turn % alive.len().max(1)).copied()
     }
@@ -87,6 +92,15 @@ impl Handle {
     fn set(&self, host: HostId, what: &dyn std::fmt::Debug) {
         let mut state = self.0.state.lock().unwrap();
         state.faults.push((host.0, format!("{what:?}")));
+    }
+
+    /// Returns a future that logs a pod operation.
+    fn log_pod_operation(&self, what: String) -> SystemFuture {
+        let fake = self.0.clone();
+        Box::pin(async move {
+            fake.state.lock().unwrap().pods.push(what);
+            Ok(())
+        })
     }
 }
 
@@ -200,7 +214,7 @@ impl SystemUnderTest for Handle {
             let mut state = fake.state.lock().unwrap();
             state.acts.push((target.clone(), process));
             match process {
-                ProcessAction::Kill => drop(state.dead.insert(target, true)),
+                ProcessAction::Kill => drop(state.dead.insert(target)),
                 ProcessAction::Start => {
                     state.dead.remove(&target);
                     state.database.restart();
@@ -208,7 +222,7 @@ impl SystemUnderTest for Handle {
                         log.record_line(fake.began.elapsed(), &target, "I lead now");
                     }
                 }
-                ProcessAction::Unpause if state.dead.contains_key(&target) => {
+                ProcessAction::Unpause if state.dead.contains(&target) => {
                     return Err(format!("{target} is not running"));
                 }
                 ProcessAction::Stop => return Err("injected failure".to_owned()),
@@ -233,18 +247,10 @@ impl SystemUnderTest for Handle {
         SERVICES.into_iter().enumerate().map(pod).collect()
     }
     fn kill_pod(&self, pod: &str, grace: Duration) -> SystemFuture {
-        let (fake, what) = (self.0.clone(), format!("{pod} killed within {grace:?}"));
-        Box::pin(async move {
-            fake.state.lock().unwrap().pods.push(what);
-            Ok(())
-        })
+        self.log_pod_operation(format!("{pod} killed within {grace:?}"))
     }
     fn kill_containers(&self, pod: &str, containers: &[String]) -> SystemFuture {
-        let (fake, what) = (self.0.clone(), format!("{pod}: {containers:?} killed"));
-        Box::pin(async move {
-            fake.state.lock().unwrap().pods.push(what);
-            Ok(())
-        })
+        self.log_pod_operation(format!("{pod}: {containers:?} killed"))
     }
     fn stop_without_restart(&self, target: &str) -> SystemFuture {
         let (fake, target) = (self.0.clone(), target.to_owned());
@@ -252,7 +258,7 @@ impl SystemUnderTest for Handle {
             let at = fake.began.elapsed();
             let mut state = fake.state.lock().unwrap();
             state.pods.push(format!("{target} hollow at {at:?}"));
-            state.dead.insert(target, true);
+            state.dead.insert(target);
             Ok(())
         })
     }
@@ -280,7 +286,7 @@ impl SystemUnderTest for Handle {
             if target == "missing" {
                 return Err("no such workload".to_owned());
             }
-            while fake.state.lock().unwrap().dead.contains_key(&target) {
+            while fake.state.lock().unwrap().dead.contains(&target) {
                 tokio::time::sleep(Duration::from_millis(100)).await;
             }
             tokio::time::sleep(Duration::from_secs(1)).await;
