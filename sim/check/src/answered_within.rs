@@ -36,17 +36,21 @@ impl InvariantCheck for AnsweredWithin {
 
     fn check(&self, run: &CheckedRun<'_>) -> Result<InvariantResult, String> {
         let (client, deadline_us) = (&self.client, us(self.deadline));
-        let gave_up = |one: &RequestRecord| one.outcome == HttpResult::Failure(Failure::Timeout);
+        let timed_out = |one: &RequestRecord| one.outcome == HttpResult::Failure(Failure::Timeout);
         let is_late = |one: &RequestRecord| {
-            if gave_up(one) { one.latency_us >= deadline_us } else { one.latency_us > deadline_us }
+            if timed_out(one) {
+                one.latency_us >= deadline_us
+            } else {
+                one.latency_us > deadline_us
+            }
         };
-        let samples = || requests::client_requests(run, client);
+        let sent = || requests::client_requests(run, client);
         let within = format!("completed within {}", seconds(deadline_us));
-        let early = samples().filter(|one| gave_up(one) && !is_late(one));
+        let early = sent().filter(|one| timed_out(one) && !is_late(one));
         let early = early.count();
-        let result = requests::check_requests(samples(), is_late, &within);
+        let result = requests::check_requests(sent(), is_late, &within);
         let result = match result.passed {
-            Some(true) if early == samples().count() => InvariantResult::fail(format!(
+            Some(true) if early == sent().count() => InvariantResult::fail(format!(
                 "{client} got no response: all {early} requests timed out before the deadline"
             )),
             Some(true) if early > 0 => InvariantResult::inconclusive(format!(
@@ -55,12 +59,12 @@ impl InvariantCheck for AnsweredWithin {
             )),
             _ => result,
         };
-        let longest_us = samples().map(|one| one.latency_us).max().unwrap_or(0);
+        let longest_us = sent().map(|one| one.latency_us).max().unwrap_or(0);
         Ok(result.metric("longest_ms", longest_us.div_ceil(1000)))
     }
 
-    fn bind(&mut self, needs: &mut InvariantRequirements<'_>) {
-        needs.client("client", &self.client);
+    fn bind(&mut self, requirements: &mut InvariantRequirements<'_>) {
+        requirements.client("client", &self.client);
     }
 }
 
@@ -72,15 +76,15 @@ mod tests {
     const DEADLINE: Duration = Duration::from_secs(12);
 
     /// Returns the request with its latency set to `ms` milliseconds.
-    fn after(ms: u64, mut sample: RequestRecord) -> RequestRecord {
-        sample.latency_us = ms * 1000;
-        sample
+    fn after(ms: u64, mut request: RequestRecord) -> RequestRecord {
+        request.latency_us = ms * 1000;
+        request
     }
 
-    fn run_check(samples: Vec<RequestRecord>) -> InvariantResult {
+    fn run_check(sent: Vec<RequestRecord>) -> InvariantResult {
         evaluate(
             &AnsweredWithin { client: "load".into(), deadline: DEADLINE.into() },
-            &record(samples),
+            &record(sent),
         )
     }
 
@@ -112,9 +116,9 @@ mod tests {
 
     #[test]
     fn early_timeout_is_inconclusive_unless_all_requests_time_out() {
-        let open = run_check(vec![ok(0), after(5000, fails(1))]);
-        assert_eq!(open.passed, None);
-        assert!(open.detail.ends_with("give load a longer `timeout`"), "{}", open.detail);
+        let result = run_check(vec![ok(0), after(5000, fails(1))]);
+        assert_eq!(result.passed, None);
+        assert!(result.detail.ends_with("give load a longer `timeout`"), "{}", result.detail);
         assert_eq!(run_check(vec![after(5000, fails(1))]).passed, Some(false));
     }
 

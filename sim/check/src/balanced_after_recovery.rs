@@ -50,14 +50,14 @@ impl InvariantCheck for BalancedAfterRecovery {
                 "{only} is the only backend that ever responded, so the load distribution cannot be checked"
             ));
         }
-        let even = 1.0 / counts.len() as f64;
+        let equal_share = 1.0 / counts.len() as f64;
         let shares = counts.iter();
         let shares = shares.map(|(name, count)| (name, *count as f64 / total as f64));
-        let is_even = |share: f64| (share - even).abs() <= self.tolerance.0;
-        let holds = shares.clone().all(|(_, share)| is_even(share));
+        let is_balanced = |share: f64| (share - equal_share).abs() <= self.tolerance.0;
+        let passed = shares.clone().all(|(_, share)| is_balanced(share));
         let shares = shares.map(|(name, share)| format!("{name} {:.1}%", 100.0 * share));
         let shares = shares.collect::<Vec<_>>().join(", ");
-        Ok(InvariantResult::new(Some(holds), format!("from {from} on: {shares}")))
+        Ok(InvariantResult::new(Some(passed), format!("from {from} on: {shares}")))
     }
 }
 
@@ -65,15 +65,15 @@ impl InvariantCheck for BalancedAfterRecovery {
 /// plus the other pods of their workloads.
 fn expected(record: &RunRecord) -> BTreeMap<&str, u64> {
     let mut pods: BTreeMap<&str, &str> = BTreeMap::new();
-    let mut gone = BTreeSet::new();
+    let mut deleted = BTreeSet::new();
     for change in &record.changes {
         match &change.state {
             State::Pod(pod) => {
-                gone.remove(pod.name.as_str());
+                deleted.remove(pod.name.as_str());
                 pods.insert(pod.name.as_str(), pod.workload.as_str());
             }
             State::PodGone { name } => {
-                gone.insert(name.as_str());
+                deleted.insert(name.as_str());
             }
             State::Endpoints { .. } => {}
         }
@@ -82,14 +82,14 @@ fn expected(record: &RunRecord) -> BTreeMap<&str, u64> {
     let workloads: BTreeSet<&str> = all.iter().filter_map(|name| pods.get(name).copied()).collect();
     let siblings = pods.iter().filter(|(_, workload)| workloads.contains(*workload));
     all.extend(siblings.map(|(name, _)| *name));
-    all.difference(&gone).map(|name| (*name, 0)).collect()
+    all.difference(&deleted).map(|name| (*name, 0)).collect()
 }
 
 fn served<'a>(
-    samples: impl IntoIterator<Item = &'a RequestRecord>,
+    requests: impl IntoIterator<Item = &'a RequestRecord>,
 ) -> impl Iterator<Item = &'a str> {
-    let ok = samples.into_iter().filter(|sample| sample.is_ok());
-    ok.filter_map(|sample| Some(sample.backend.as_ref()?.as_str()))
+    let ok = requests.into_iter().filter(|request| request.is_ok());
+    ok.filter_map(|request| Some(request.backend.as_ref()?.as_str()))
 }
 
 #[cfg(test)]
@@ -101,7 +101,8 @@ mod tests {
         BalancedAfterRecovery { within: Time(Duration::ZERO), tolerance: Share(0.1) };
 
     fn run(backends: &[(u64, &str)]) -> RunRecord {
-        let mut record = record(backends.iter().map(|(at_s, who)| by(*at_s, who)).collect());
+        let mut record =
+            record(backends.iter().map(|(at_s, backend)| by(*at_s, backend)).collect());
         record.events = vec![repair(10)];
         record
     }
@@ -109,8 +110,8 @@ mod tests {
     #[test]
     fn passes_when_backends_serve_equal_shares_of_the_requests() {
         let record = run(&[(0, "a"), (1, "b"), (11, "a"), (12, "b"), (13, "a"), (14, "b")]);
-        let InvariantResult { passed: holds, detail, .. } = evaluate(&EVEN, &record);
-        assert_eq!(holds, Some(true));
+        let InvariantResult { passed, detail, .. } = evaluate(&EVEN, &record);
+        assert_eq!(passed, Some(true));
         assert_eq!(detail, "from 10.000 s on: a 50.0%, b 50.0%");
     }
 
@@ -131,9 +132,9 @@ mod tests {
         let result = evaluate(&EVEN, &record);
         assert_eq!(result.passed, Some(false), "{}", result.detail);
         // A deleted pod needs no traffic, and the remaining pods are balanced.
-        let gone =
+        let deleted =
             squall_record::StateChange { at_us: 5, state: State::PodGone { name: "web-c".into() } };
-        record.changes.push(gone);
+        record.changes.push(deleted);
         assert_eq!(evaluate(&EVEN, &record).passed, Some(true));
     }
 

@@ -10,8 +10,8 @@ use crate::{BalancedAfterRecovery, BoundedRetries, MonotonicReads, NoFailedReque
 
 #[test]
 fn request_checks_give_the_right_result_exactly_at_time_and_tolerance_limits() {
-    let waits = RequestRecord { client: "other".into(), ..lasting(11, fails(11)) };
-    let recovered = vec![ok(0), waits, ok(22), ok(23)];
+    let blocked = RequestRecord { client: "other".into(), ..lasting(11, fails(11)) };
+    let recovered = vec![ok(0), blocked, ok(22), ok(23)];
     let three_to_one = ["a", "a", "a", "b"].map(|backend| by(1, backend)).to_vec();
     let balanced =
         BalancedAfterRecovery { within: Duration::from_secs(0).into(), tolerance: Share(0.25) };

@@ -44,12 +44,12 @@ impl InvariantCheck for BoundedRetries {
             for read in requests::client_requests(run, client).filter(|read| read.is_ok()) {
                 let Some(value) = read.value else { continue };
                 until_us = until_us.max(read.ended_us());
-                let grown = match last {
+                let increase = match last {
                     None => 0,
                     Some(last) if value < last => value,
                     Some(last) => value - last,
                 };
-                calls = calls.saturating_add(grown);
+                calls = calls.saturating_add(increase);
                 last = Some(value);
             }
             if last.is_none() {
@@ -79,19 +79,19 @@ impl InvariantCheck for BoundedRetries {
         Ok(result.metric("calls", calls).metric("calls_per_request_x100", each_x100))
     }
 
-    fn bind(&mut self, needs: &mut InvariantRequirements<'_>) {
-        needs.client("requests", &self.requests);
+    fn bind(&mut self, requirements: &mut InvariantRequirements<'_>) {
+        requirements.client("requests", &self.requests);
         if self.calls.is_empty() {
-            let names = needs.clients().iter().map(|client| client.name);
+            let names = requirements.clients().iter().map(|client| client.name);
             let calls = names.filter(|name| name.starts_with("calls"));
             self.calls = calls.map(SpannedName::from).collect();
         }
         if self.calls.is_empty() {
             let help = "add one client per instance that reads its metrics, and write `calls: [CLIENT, CLIENT]`";
-            needs.error("needs clients that read call counters, but there are none", help);
+            requirements.error("needs clients that read call counters, but there are none", help);
         }
         for client in &self.calls {
-            needs.client_with_number("calls", client);
+            requirements.client_with_number("calls", client);
         }
     }
 }
@@ -106,22 +106,22 @@ mod tests {
         RequestRecord { client: client.into(), ..read(at_s, value) }
     }
 
-    fn run_check(samples: Vec<RequestRecord>) -> InvariantResult {
+    fn run_check(all: Vec<RequestRecord>) -> InvariantResult {
         let retries = BoundedRetries {
             requests: "transfers".into(),
             calls: vec!["calls1".into(), "calls2".into()],
             at_most: 24,
         };
-        evaluate(&retries, &record(samples))
+        evaluate(&retries, &record(all))
     }
 
     fn check_one_request(first: &[i64], second: &[i64]) -> InvariantResult {
-        let mut samples = vec![empty(0, "transfers")];
+        let mut all = vec![empty(0, "transfers")];
         for (client, values) in [("calls1", first), ("calls2", second)] {
             let reads = values.iter().zip(1..);
-            samples.extend(reads.map(|(value, at_s)| counter(at_s, client, *value)));
+            all.extend(reads.map(|(value, at_s)| counter(at_s, client, *value)));
         }
-        run_check(samples)
+        run_check(all)
     }
 
     #[test]
@@ -143,10 +143,10 @@ mod tests {
     #[test]
     fn request_sent_after_the_last_counter_read_does_not_raise_the_call_limit() {
         let reads = [("calls1", 1, 0), ("calls1", 2, 25), ("calls2", 1, 0)];
-        let mut samples = vec![empty(0, "transfers")];
-        samples.extend(reads.map(|(client, at_s, value)| counter(at_s, client, value)));
-        samples.push(empty(9, "transfers"));
-        assert_eq!(run_check(samples).passed, Some(false));
+        let mut all = vec![empty(0, "transfers")];
+        all.extend(reads.map(|(client, at_s, value)| counter(at_s, client, value)));
+        all.push(empty(9, "transfers"));
+        assert_eq!(run_check(all).passed, Some(false));
     }
 
     #[test]

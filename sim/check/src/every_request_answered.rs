@@ -36,9 +36,9 @@ mod tests {
 
     #[test]
     fn fails_on_timeout() {
-        let InvariantResult { passed: holds, detail, .. } =
+        let InvariantResult { passed, detail, .. } =
             evaluate(&EveryRequestAnswered, &record(vec![ok(0), fails(1), fails(2)]));
-        assert_eq!(holds, Some(false));
+        assert_eq!(passed, Some(false));
         assert!(detail.starts_with("2 of 3 not answered; the first: load, sent at 1.000 s"));
     }
 

@@ -148,7 +148,7 @@ pub(crate) trait DynInvariant: Any + Debug + Send + Sync {
     fn checks_history(&self) -> bool;
     fn final_reads(&self) -> Option<FinalReads>;
     fn check(&self, run: &CheckedRun<'_>) -> Result<InvariantResult, String>;
-    fn bind(&mut self, needs: &mut InvariantRequirements<'_>);
+    fn bind(&mut self, requirements: &mut InvariantRequirements<'_>);
     fn changed_parameters(&self) -> YamlNode;
     fn register(&self, registry: &mut InvariantRegistry);
     fn to_invariant(&self) -> Invariant;
@@ -172,8 +172,8 @@ impl<T: InvariantCheck> DynInvariant for T {
         InvariantCheck::check(self, run)
     }
 
-    fn bind(&mut self, needs: &mut InvariantRequirements<'_>) {
-        InvariantCheck::bind(self, needs);
+    fn bind(&mut self, requirements: &mut InvariantRequirements<'_>) {
+        InvariantCheck::bind(self, requirements);
     }
 
     fn changed_parameters(&self) -> YamlNode {

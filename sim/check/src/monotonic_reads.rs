@@ -31,23 +31,23 @@ impl InvariantCheck for MonotonicReads {
         let mut seen = Vec::from_iter(reads.iter().map(|(read, value)| (read.ended_us(), *value)));
         seen.sort_unstable();
         // Replace each value with the running maximum, in response order.
-        let mut most = i64::MIN;
+        let mut max = i64::MIN;
         for (_, value) in &mut seen {
-            most = most.max(*value);
-            *value = most;
+            max = max.max(*value);
+            *value = max;
         }
-        let wrong = Vec::from_iter(reads.iter().filter_map(|&(read, value)| {
+        let violations = Vec::from_iter(reads.iter().filter_map(|&(read, value)| {
             let before = seen.partition_point(|(at, _)| *at <= read.sent_us);
-            let most = seen[..before].last()?.1;
-            (value < most).then_some((read, value, most))
+            let max = seen[..before].last()?.1;
+            (value < max).then_some((read, value, max))
         }));
-        let (count, total) = (wrong.len(), reads.len());
+        let (count, total) = (violations.len(), reads.len());
         let last_us = reads.iter().map(|(read, _)| read.sent_us).max();
         let fault_us = requests::faults_us(run).max();
-        Ok(match wrong.first() {
-            Some(&(read, value, most)) => {
+        Ok(match violations.first() {
+            Some(&(read, value, max)) => {
                 let sent = seconds(read.sent_us);
-                let first = format!("sent at {sent}, counts {value} after {most} were seen");
+                let first = format!("sent at {sent}, counts {value} after {max} were seen");
                 InvariantResult::fail(format!("{count} of {total} reads wrong; the first, {first}"))
                     .first_violation(read)
             }
@@ -62,8 +62,8 @@ impl InvariantCheck for MonotonicReads {
         })
     }
 
-    fn bind(&mut self, needs: &mut InvariantRequirements<'_>) {
-        needs.client_with_number("reads", &self.reads);
+    fn bind(&mut self, requirements: &mut InvariantRequirements<'_>) {
+        requirements.client_with_number("reads", &self.reads);
     }
 }
 
@@ -77,9 +77,8 @@ mod tests {
         let good = record(vec![read(0, 1), read(2, 1), read(4, 3)]);
         assert_eq!(evaluate(&MonotonicReads::default(), &good).passed, Some(true));
         let back = record(vec![read(0, 2), read(2, 1)]);
-        let InvariantResult { passed: holds, detail, .. } =
-            evaluate(&MonotonicReads::default(), &back);
-        assert_eq!(holds, Some(false));
+        let InvariantResult { passed, detail, .. } = evaluate(&MonotonicReads::default(), &back);
+        assert_eq!(passed, Some(false));
         assert!(detail.ends_with("counts 1 after 2 were seen"), "{detail}");
     }
 }

@@ -30,33 +30,35 @@ impl InvariantCheck for NoEmptySuccess {
     const NAME: &str = "no-empty-success";
 
     fn check(&self, run: &CheckedRun<'_>) -> Result<InvariantResult, String> {
-        let ok = || run.requests.iter().filter(|sample| sample.is_ok());
-        let mut usual: BTreeMap<&Name, [bool; 3]> = BTreeMap::new();
-        for sample in ok() {
-            let usual = usual.entry(&sample.client).or_default();
-            for (any, this) in usual.iter_mut().zip(carried(sample)) {
+        let ok = || run.requests.iter().filter(|request| request.is_ok());
+        let mut expected: BTreeMap<&Name, [bool; 3]> = BTreeMap::new();
+        for request in ok() {
+            let expected = expected.entry(&request.client).or_default();
+            for (any, this) in expected.iter_mut().zip(extracted_fields(request)) {
                 *any |= this;
             }
         }
-        for (client, usual) in &mut usual {
+        for (client, expected) in &mut expected {
             if let Some((backend, value)) = self.reads.get(client.as_str()) {
-                usual[0] |= backend;
-                usual[2] |= value;
+                expected[0] |= backend;
+                expected[2] |= value;
             }
         }
-        let is_empty = |sample: &RequestRecord| usual.get(&sample.client) != Some(&carried(sample));
+        let is_empty = |request: &RequestRecord| {
+            expected.get(&request.client) != Some(&extracted_fields(request))
+        };
         Ok(requests::check_requests(ok(), is_empty, "as complete as others"))
     }
 
-    fn bind(&mut self, needs: &mut InvariantRequirements<'_>) {
-        let clients = needs.clients().iter();
+    fn bind(&mut self, requirements: &mut InvariantRequirements<'_>) {
+        let clients = requirements.clients().iter();
         let reads = clients.map(|one| (one.name.to_owned(), (one.names_backend, one.reads_number)));
         self.reads = reads.collect();
     }
 }
 
-fn carried(sample: &RequestRecord) -> [bool; 3] {
-    [sample.backend.is_some(), sample.database.is_some(), sample.value.is_some()]
+fn extracted_fields(request: &RequestRecord) -> [bool; 3] {
+    [request.backend.is_some(), request.database.is_some(), request.value.is_some()]
 }
 
 #[cfg(test)]
@@ -66,9 +68,9 @@ mod tests {
 
     #[test]
     fn fails_when_one_successful_response_does_not_name_its_backend() {
-        let InvariantResult { passed: holds, detail, .. } =
+        let InvariantResult { passed, detail, .. } =
             evaluate(&NoEmptySuccess::default(), &record(vec![by(0, "a"), ok(1), by(2, "b")]));
-        assert_eq!(holds, Some(false));
+        assert_eq!(passed, Some(false));
         assert!(
             detail
                 .starts_with("1 of 3 not as complete as others; the first: load, sent at 1.000 s"),

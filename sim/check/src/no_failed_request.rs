@@ -41,9 +41,9 @@ mod tests {
 
     #[test]
     fn fails_on_error_status() {
-        let InvariantResult { passed: holds, detail, .. } =
+        let InvariantResult { passed, detail, .. } =
             evaluate(&NoFailedRequest, &record(vec![ok(0), status(1, 502)]));
-        assert_eq!(holds, Some(false));
+        assert_eq!(passed, Some(false));
         assert!(detail.contains("1 of 2 not successful"), "{detail}");
         assert!(detail.contains("502"), "{detail}");
     }

@@ -1,4 +1,4 @@
-//! Checks that the workload reached services. A run says nothing about the others.
+//! Checks that the workload reached services. A run does not test the others.
 
 use crate::prelude::*;
 

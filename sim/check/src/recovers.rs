@@ -29,22 +29,22 @@ impl InvariantCheck for Recovers {
     const NAME: &str = "recovers";
 
     fn check(&self, run: &CheckedRun<'_>) -> Result<InvariantResult, String> {
-        let (samples, from_us) = requests::after_last_change(run, self.within);
-        let samples = samples.filter(|one| !run.is_ignored(one));
+        let (later, from_us) = requests::after_last_change(run, self.within);
+        let later = later.filter(|one| !run.is_ignored(one));
         let from = seconds(from_us);
-        let InvariantResult { passed: holds, detail, .. } =
-            requests::check_requests(samples, |one| !one.is_ok(), "successful");
+        let InvariantResult { passed, detail, .. } =
+            requests::check_requests(later, |one| !one.is_ok(), "successful");
         Ok(match stuck(run, from_us).filter(|one| !run.is_ignored(one)) {
-            Some(stuck) if holds != Some(false) => InvariantResult::fail(format!(
+            Some(stuck) if passed != Some(false) => InvariantResult::fail(format!(
                 "{} sent nothing after {from}: it was still blocked on a request sent at {}, which ended with {}",
                 stuck.client,
                 seconds(stuck.sent_us),
                 stuck.outcome
             )),
-            _ if holds.is_none() => {
+            _ if passed.is_none() => {
                 InvariantResult::inconclusive(format!("no request was sent after {from}"))
             }
-            _ => InvariantResult::new(holds, format!("from {from} on: {detail}")),
+            _ => InvariantResult::new(passed, format!("from {from} on: {detail}")),
         })
     }
 }
@@ -67,9 +67,9 @@ mod tests {
     fn failures_before_the_deadline_are_ignored() {
         let mut record = record(vec![ok(0), fails(10), fails(21), ok(22), ok(23)]);
         record.events = vec![fault(10), repair(20)];
-        let InvariantResult { passed: holds, detail, .. } =
+        let InvariantResult { passed, detail, .. } =
             evaluate(&Recovers { within: WITHIN.into() }, &record);
-        assert_eq!(holds, Some(true));
+        assert_eq!(passed, Some(true));
         assert_eq!(detail, "from 22.000 s on: 2 of 2 successful");
     }
 

@@ -5,23 +5,24 @@ use squall_units::Time;
 
 use crate::{InvariantResult, seconds, us};
 
-/// Checks that no request is `bad`, and names the first one that is.
+/// Checks that no request is a violation, and names the first one that is. `description` describes
+/// the others, such as `successful`.
 pub fn check_requests<'a>(
     requests: impl IntoIterator<Item = &'a RequestRecord>,
-    bad: impl Fn(&RequestRecord) -> bool,
-    good_word: &str,
+    is_violation: impl Fn(&RequestRecord) -> bool,
+    description: &str,
 ) -> InvariantResult {
     let (mut total, mut count, mut first) = (0_u64, 0_u64, None);
     for request in requests {
         total += 1;
-        if bad(request) {
+        if is_violation(request) {
             count += 1;
             first = first.or(Some(request));
         }
     }
     match first {
         Some(request) => InvariantResult::fail(format!(
-            "{count} of {total} not {good_word}; the first: {}, sent at {}: {} after {}",
+            "{count} of {total} not {description}; the first: {}, sent at {}: {} after {}",
             request.client,
             seconds(request.sent_us),
             request.outcome,
@@ -29,7 +30,7 @@ pub fn check_requests<'a>(
         ))
         .first_violation(request),
         None if total == 0 => InvariantResult::inconclusive("no request was sent"),
-        None => InvariantResult::pass(format!("{total} of {total} {good_word}")),
+        None => InvariantResult::pass(format!("{total} of {total} {description}")),
     }
 }
 
@@ -88,7 +89,7 @@ pub fn after_last_change(
     let last_us = changes.map(|one| one.at_us).max();
     let from_us = last_us.unwrap_or(0).saturating_add(us(within));
     let requests = record.requests.iter();
-    (requests.filter(move |s| s.sent_us >= from_us), from_us)
+    (requests.filter(move |request| request.sent_us >= from_us), from_us)
 }
 
 /// Returns true if a fault was injected after `at_us`.

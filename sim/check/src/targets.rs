@@ -21,13 +21,13 @@ pub fn matches(pattern: &str, name: &str) -> bool {
 
 /// Returns all names of a log host, starting with its own.
 pub fn names<'a>(record: &'a RunRecord, host: &'a str) -> Vec<&'a str> {
-    let own = pod_name(host);
+    let pod_of_host = pod_name(host);
     let mut names = vec![host];
     for change in &record.changes {
         let State::Pod(pod) = &change.state else {
             continue;
         };
-        if ![&pod.name, pod.host(), &pod.workload].iter().any(|name| name.as_str() == own) {
+        if ![&pod.name, pod.host(), &pod.workload].iter().any(|name| name.as_str() == pod_of_host) {
             continue;
         }
         for name in [&pod.name, &pod.workload].into_iter().chain(&pod.node) {

@@ -5,13 +5,13 @@ use std::collections::BTreeMap;
 use serde::de::DeserializeOwned;
 use squall_record::{Line, RunRecord};
 
-/// Parses the log lines that start with `mark` into processes, by host and then start time. `begin`
+/// Parses the log lines that start with `mark` into processes, by host and then start time. `start`
 /// returns a new process for a start line. Every line is then passed to the host's latest process.
 /// The error explains why the log is unusable.
 pub fn processes<T: DeserializeOwned, P>(
     record: &RunRecord,
     mark: &str,
-    begin: impl Fn(&Line, &T) -> Option<P>,
+    start: impl Fn(&Line, &T) -> Option<P>,
     add_line: impl Fn(&mut P, T) -> Result<(), String>,
 ) -> Result<Vec<P>, String> {
     let dropped = record.log.dropped;
@@ -25,7 +25,7 @@ pub fn processes<T: DeserializeOwned, P>(
         let processes = by_host.entry(line.host.as_str()).or_default();
         let reported = serde_json::from_str(&line.text).map_err(|error| error.to_string());
         let reported = reported.and_then(|reported| {
-            processes.extend(begin(line, &reported));
+            processes.extend(start(line, &reported));
             add_line(processes.last_mut().ok_or("it precedes the `start` line")?, reported)
         });
         reported.map_err(|why| {

@@ -65,13 +65,15 @@ pub(crate) fn add(plan: &ScenarioPlan, found: &Discovery, unit: &OutlineUnit, to
             (!service.mounts.is_empty(), !service.volumes.is_empty())
         }
         PlannedSystem::Kubernetes(system, _) => {
-            let Some(own) = system.workloads.iter().find(|it| it.name == *name) else { return };
+            let Some(workload) = system.workloads.iter().find(|it| it.name == *name) else {
+                return;
+            };
             // No controller replaces a standalone pod.
-            if !is_redeployed && !matches!(own.kind, WorkloadKind::Pod) {
-                let grace_s = seconds(own.template.grace);
+            if !is_redeployed && !matches!(workload.kind, WorkloadKind::Pod) {
+                let grace_s = seconds(workload.template.grace);
                 replacement = Some(replace(&format!("delete_pod: {pod}"), grace_s));
             }
-            let mut mounts = own.template.containers.iter().flat_map(|it| &it.mounts);
+            let mut mounts = workload.template.containers.iter().flat_map(|it| &it.mounts);
             (mounts.clone().next().is_some(), mounts.any(|it| it.shared.is_some()))
         }
     };

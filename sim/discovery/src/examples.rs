@@ -107,8 +107,8 @@ impl Prober<'_> {
         };
         let mut located = BTreeMap::new();
         for origin in BTreeSet::from_iter(all.iter().map(|one| &one.origin)) {
-            let own = all.iter().filter(|one| one.origin == *origin);
-            let paths = Vec::from_iter(own.map(|one| one.request.path.clone()));
+            let selected = all.iter().filter(|one| one.origin == *origin);
+            let paths = Vec::from_iter(selected.map(|one| one.request.path.clone()));
             located.insert(origin, self.locate(origin, &paths, probed).await?);
         }
         let index = located[&main.origin];
@@ -116,8 +116,8 @@ impl Prober<'_> {
         if all.iter().any(|one| one.is_write() && located[&one.origin] != index) {
             return Err("the examples write to several entry points; test one at a time".into());
         }
-        let own = all.iter().filter(|one| located[&one.origin] == index);
-        let examples = Vec::from_iter(own.map(|one| with_origin(&one.request, entry)));
+        let selected = all.iter().filter(|one| located[&one.origin] == index);
+        let examples = Vec::from_iter(selected.map(|one| with_origin(&one.request, entry)));
         let reads = results.paths.iter().filter(|path| path.entry == index && path.works());
         let reads = Vec::from_iter(reads.map(|path| path.path.clone()));
         let (origin, variables) = (&entry.origin, self.variables);

@@ -110,12 +110,13 @@ pub(crate) fn is_target(plan: &ScenarioPlan, unit: &OutlineUnit) -> bool {
 /// the phases and the services.
 fn redeploy(plan: &ScenarioPlan, targets: &[&OutlineUnit]) -> (Vec<FaultPhase>, Vec<String>) {
     let is_target = |name: &String| targets.iter().any(|unit| unit.name == *name);
-    let is_own = |kind| matches!(kind, None | Some(ImageKind::Base));
+    let is_application = |kind| matches!(kind, None | Some(ImageKind::Base));
     match &plan.cluster {
         PlannedSystem::Compose(system) => {
             let services = system.services.iter();
             let services = services.filter(|one| is_target(&one.name) && plan.is_server(&one.name));
-            let services = own_or_first(services.collect(), |one| is_own(one.image_kind()));
+            let services =
+                applications_or_first(services.collect(), |one| is_application(one.image_kind()));
             let names = Vec::from_iter(services.iter().map(|service| service.name.clone()));
             let step = format!("recreate: [{}]", list(&names));
             let grace_s = services.iter().map(|service| seconds(service.stop_grace)).max();
@@ -127,9 +128,10 @@ fn redeploy(plan: &ScenarioPlan, targets: &[&OutlineUnit]) -> (Vec<FaultPhase>, 
             let workloads = system.workloads.iter().filter(|workload| {
                 is_target(&workload.name) && matches!(workload.kind, WorkloadKind::Deployment(_))
             });
-            let workloads = own_or_first(workloads.collect(), |workload| {
+            let workloads = applications_or_first(workloads.collect(), |workload| {
                 let mut containers = workload.template.containers.iter();
-                containers.any(|one| is_own(images::known(&one.image).map(|image| image.kind)))
+                containers
+                    .any(|one| is_application(images::known(&one.image).map(|image| image.kind)))
             });
             let rollouts = workloads.iter().take(ROLLOUTS_MAX).map(|workload| {
                 let (name, step) = (&workload.name, format!("recreate: {}", quote(&workload.name)));
@@ -141,9 +143,9 @@ fn redeploy(plan: &ScenarioPlan, targets: &[&OutlineUnit]) -> (Vec<FaultPhase>, 
     }
 }
 
-fn own_or_first<T>(mut all: Vec<T>, is_own: impl Fn(&T) -> bool) -> Vec<T> {
-    if all.iter().any(&is_own) {
-        all.retain(is_own);
+fn applications_or_first<T>(mut all: Vec<T>, is_application: impl Fn(&T) -> bool) -> Vec<T> {
+    if all.iter().any(&is_application) {
+        all.retain(is_application);
     } else {
         all.truncate(1);
     }

@@ -51,8 +51,8 @@ impl PhaseWriter<'_> {
         let (quoted, length_s) = (quote(name), self.start_s + rest_s);
         let mut text = format!("  - phase: {quoted}\n    for: {length_s}s\n    steps:\n");
         // A single writer resumes at a lower rate, which compensates for the cost of the bursts.
-        let usual = if writers.len() == 1 { "1s" } else { "on" };
-        let (burst, on) = (load(writers, "1ms"), load(writers, usual));
+        let resumed = if writers.len() == 1 { "1s" } else { "on" };
+        let (burst, on) = (load(writers, "1ms"), load(writers, resumed));
         for (offset_s, step) in &phase.steps {
             let (at_s, has_burst) = (self.start_s + offset_s, !phase.omits_burst && !on.is_empty());
             let (burst_ms, step) = (at_s * 1000 - BURST_MS, format!("- {{at: {at_s}s, {step}}}"));

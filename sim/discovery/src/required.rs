@@ -15,7 +15,7 @@ enum ServiceKind {
     Proxy,
     /// Another well-known server, such as a datastore.
     ThirdParty,
-    Own,
+    Application,
 }
 
 /// Returns groups of services. The workload must reach one service of each group.
@@ -32,9 +32,9 @@ pub(crate) fn groups(plan: &ScenarioPlan, discovery: &Discovery) -> Vec<BTreeSet
     let calls = cluster_calls(plan, discovery);
     for name in units.map(|unit| &unit.name).filter(|name| !is_exempt(name)) {
         let mut group = BTreeSet::from([name.clone()]);
-        match containers(plan, name).map(kind).max().unwrap_or(ServiceKind::Own) {
+        match containers(plan, name).map(kind).max().unwrap_or(ServiceKind::Application) {
             ServiceKind::Tool => {}
-            ServiceKind::Proxy | ServiceKind::Own => groups.push(group),
+            ServiceKind::Proxy | ServiceKind::Application => groups.push(group),
             ServiceKind::ThirdParty => {
                 let (connected, others): (Vec<_>, Vec<_>) =
                     clusters.into_iter().partition(|cluster| {
@@ -85,7 +85,7 @@ fn kind(container: &ContainerInfo) -> ServiceKind {
         Some(image) if image.kind == ImageKind::Tool || image.is_monitoring => ServiceKind::Tool,
         Some(image) if image.is_proxy => ServiceKind::Proxy,
         Some(image) if image.kind != ImageKind::Base => ServiceKind::ThirdParty,
-        _ => ServiceKind::Own,
+        _ => ServiceKind::Application,
     }
 }
 

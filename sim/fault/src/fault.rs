@@ -61,9 +61,9 @@ impl Fault {
     pub fn is_same_kind(&self, other: &Self) -> bool {
         match (self, other) {
             (Self::Process(_), Self::Process(_)) => self == other,
-            (Self::Host(own), Self::Host(other)) => own.kind() == other.kind(),
-            (Self::Link(own), Self::Link(other)) => {
-                own.iter().any(|own| other.iter().any(|other| own.kind() == other.kind()))
+            (Self::Host(this), Self::Host(other)) => this.kind() == other.kind(),
+            (Self::Link(this), Self::Link(other)) => {
+                this.iter().any(|this| other.iter().any(|other| this.kind() == other.kind()))
             }
             _ => std::mem::discriminant(self) == std::mem::discriminant(other),
         }

@@ -84,7 +84,7 @@ impl TextMatch {
         match self {
             Self::Exact(exact) => text == exact,
             Self::Prefix(start) => text.starts_with(start.as_str()),
-            Self::Regex(TextRegex(whole)) => whole.is_match(text),
+            Self::Regex(TextRegex(anchored)) => anchored.is_match(text),
         }
     }
 }
@@ -98,8 +98,8 @@ impl FromStr for TextRegex {
 
     /// Compiles `text`. The error describes the syntax problem.
     fn from_str(text: &str) -> Result<Self, String> {
-        let whole = Regex::new(text).and_then(|_| Regex::new(&format!("^(?:{text})$")));
-        whole.map(|whole| Self(Arc::new(whole))).map_err(|error| {
+        let anchored = Regex::new(text).and_then(|_| Regex::new(&format!("^(?:{text})$")));
+        anchored.map(|anchored| Self(Arc::new(anchored))).map_err(|error| {
             // Only the last line is the message; the earlier lines show the position.
             let error = error.to_string();
             let why = error.lines().last().unwrap_or_default();

@@ -75,9 +75,9 @@ impl LinkFault {
         match *self {
             Self::Loss(PacketLoss::Random(chance)) => {
                 let percents = [1, 2, 5, 10, 15, 20, 25, 30, 40, 50, 60, 70, 80, 90].map(f64::from);
-                let less = percents.into_iter().map(|percent| percent / 100.0);
-                let less = less.filter(|less| *less < chance.probability);
-                less.map(|less| Self::Loss(PacketLoss::independent(less))).collect()
+                let lower = percents.into_iter().map(|percent| percent / 100.0);
+                let lower = lower.filter(|lower| *lower < chance.probability);
+                lower.map(|lower| Self::Loss(PacketLoss::independent(lower))).collect()
             }
             Self::Latency(delay) => {
                 let steady = Some(LinkDelay::steady(delay.latency)).filter(|it| *it != delay);
@@ -90,10 +90,10 @@ impl LinkFault {
     }
 }
 
-/// Applies `faults` to the link `normal`, in the order in which they started. `Latency` faults are
+/// Applies `faults` to the link `baseline`, in the order in which they started. `Latency` faults are
 /// applied first, so that they do not overwrite a `Delay`.
-pub fn combine<'a>(normal: Link, faults: impl Iterator<Item = &'a LinkFault> + Clone) -> Link {
-    let mut link = normal;
+pub fn combine<'a>(baseline: Link, faults: impl Iterator<Item = &'a LinkFault> + Clone) -> Link {
+    let mut link = baseline;
     for fault in faults.clone() {
         if let LinkFault::Latency(delay) = fault {
             link.latency = delay.latency;
@@ -126,8 +126,8 @@ pub fn combine<'a>(normal: Link, faults: impl Iterator<Item = &'a LinkFault> + C
                 }
             }
             LinkFault::Rate(rate) => {
-                let is_wider = |other: &LinkRate| other.bytes_per_second < rate.bytes_per_second;
-                link.rate = link.rate.filter(is_wider).or(Some(*rate));
+                let is_lower = |other: &LinkRate| other.bytes_per_second < rate.bytes_per_second;
+                link.rate = link.rate.filter(is_lower).or(Some(*rate));
             }
         }
     }
@@ -215,17 +215,17 @@ mod tests {
 
     #[test]
     fn delay_faults_add_to_the_latency_set_by_a_latency_fault() {
-        let normal = Link::default();
+        let baseline = Link::default();
         let faults = [
             LinkFault::Delay(delay(10, 1)),
             LinkFault::Latency(delay(50, 0)),
             LinkFault::Delay(delay(5, 2)),
         ];
-        let all = combine(normal, faults.iter());
+        let all = combine(baseline, faults.iter());
         assert_eq!((all.latency, all.jitter), (ms(65), ms(3)));
-        let rest = combine(normal, faults[1..].iter());
+        let rest = combine(baseline, faults[1..].iter());
         assert_eq!((rest.latency, rest.jitter), (ms(55), ms(2)));
-        assert_eq!(combine(normal, [].iter()), normal);
+        assert_eq!(combine(baseline, [].iter()), baseline);
     }
 
     #[test]
