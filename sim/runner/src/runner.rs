@@ -15,7 +15,8 @@
 //! | `roles` | resolves the roles that steps target |
 //! | `fault_coverage` | detects faults that the run did not test |
 //! | `scope` | what the workload exercised |
-//! | `notes` | unsolicited diagnostics about the run |
+//! | `notes` | diagnostics that no check produces |
+//! | `unsupported` | attributes failures to rejected syscalls |
 //!
 //! Out of scope: how operations are performed (see [`Platform`] and [`SystemUnderTest`]).
 
@@ -170,7 +171,7 @@ impl Runner {
         &self,
         queue: UnboundedReceiver<requests::QueuedAction>,
     ) -> RunnerOutcome {
-        let mut reported = RunnerOutcome {
+        let mut outcome = RunnerOutcome {
             scenario: self.scenario.clone(),
             phases: Vec::new(),
             requests: Vec::new(),
@@ -189,68 +190,65 @@ impl Runner {
         let clients = self.clients().map(|name| self.platform.add_client(name));
         let clients: Vec<HostId> = clients.collect();
         // Apply the baseline link settings before anything starts.
-        let trials = Mutex::new(FaultCoverage::default());
-        let mut faults = FaultInjector::new(self, &clients, &trials);
+        let coverage = Mutex::new(FaultCoverage::default());
+        let mut faults = FaultInjector::new(self, &clients, &coverage);
         if let Err(why) = self.bring_up(&mut faults).await {
             if !queue.is_empty() {
                 let what =
                     "a step was requested during startup, but steps wait for the first phase";
                 self.journal.add_unsupported("scenario", what);
             }
-            reported.run_checks = vec![run_check(THE_SYSTEM_STARTS, Some(false), why)];
-            return reported;
+            outcome.run_checks = vec![run_check(THE_SYSTEM_STARTS, Some(false), why)];
+            return outcome;
         }
         let generated = match self.set_up().await {
             Ok(generated) => generated,
             Err(reason) => {
-                reported.run_checks = vec![run_check(SETUP_COMPLETES, None, reason)];
-                reported.end = Some(self.platform.now());
-                return reported;
+                outcome.run_checks = vec![run_check(SETUP_COMPLETES, None, reason)];
+                outcome.end = Some(self.platform.now());
+                return outcome;
             }
         };
-        let began = self.platform.now();
-        self.progress.system_is_up(began);
+        let start = self.platform.now();
+        self.progress.system_is_up(start);
         self.progress.pods_scheduled(&self.journal.nodes());
         self.progress.hosts_known(&*self.system);
         let system = self.system.clone();
-        let recorder = Recorder::new(began, Arc::new(move |address| system.service_at(address)));
+        let recorder = Recorder::new(start, Arc::new(move |address| system.service_at(address)));
         let recorder = recorder.with_exchanges(self.records_exchanges);
         self.journal.reports().attach(&recorder);
-        let (of_scenario, workloads) = clients.split_at(self.scenario.clients.len());
-        let calls: Vec<ResponseTally> =
+        let (scenario_clients, workloads) = clients.split_at(self.scenario.clients.len());
+        let tallies: Vec<ResponseTally> =
             workloads.iter().map(|_| ResponseTally::default()).collect();
-        for ((workload, host), calls) in self.workloads.iter().zip(workloads).zip(&calls) {
-            let program = calls.instrument(&workload.program);
+        for ((workload, host), tally) in self.workloads.iter().zip(workloads).zip(&tallies) {
+            let program = tally.instrument(&workload.program);
             self.platform.start_client(*host, &program);
         }
-        let (known, bounds) = unbounded_channel();
+        let (bounds_sender, bounds) = unbounded_channel();
         let commands = CommandRunner::new(self);
-        let scenario_run = ScenarioRun::new(self, &recorder, faults, &commands, of_scenario, queue);
-        reported.sessions = scenario_run.sessions.clone();
+        let scenario_run =
+            ScenarioRun::new(self, &recorder, faults, &commands, scenario_clients, queue);
+        outcome.sessions = scenario_run.sessions.clone();
         let (phases, (run_errors, workload_deadline)) = futures::join!(
             self.check_phases(bounds, &recorder),
-            scenario_run.run(&timeline, workloads, generated.as_ref(), known),
+            scenario_run.run(&timeline, workloads, generated.as_ref(), bounds_sender),
         );
-        (reported.phases, reported.run_checks) = (phases, run_errors);
-        let ends = self.await_workloads(workloads, &calls, workload_deadline).await;
-        reported.run_checks.extend(ends);
+        (outcome.phases, outcome.run_checks) = (phases, run_errors);
+        let ends = self.await_workloads(workloads, &tallies, workload_deadline).await;
+        outcome.run_checks.extend(ends);
         if self.scenario.antithesis.sdk == Some(true) && !self.platform.collects_all_messages() {
             let detail = "this platform collects SDK assertions only from commands, not from the main processes of containers";
-            reported.run_checks.push(run_check(
-                "assertions-are-collected",
-                None,
-                detail.to_owned(),
-            ));
+            outcome.run_checks.push(run_check("assertions-are-collected", None, detail.to_owned()));
         }
-        reported.coverage = std::mem::take(&mut *trials.lock()).finish(&*self.platform);
-        reported.end = Some(self.platform.now());
+        outcome.coverage = std::mem::take(&mut *coverage.lock()).finish(&*self.platform);
+        outcome.end = Some(self.platform.now());
         let has_programs = !self.workloads.is_empty() || self.journal.reports().has_commands();
-        reported.access = recorder.access().max(has_programs.then_some(Access::Unknown));
-        reported.requests = recorder.take();
-        reported.exchanges = recorder.take_exchanges();
-        reported.contacts = self.platform.contacts();
+        outcome.access = recorder.access().max(has_programs.then_some(Access::Unknown));
+        outcome.requests = recorder.take();
+        outcome.exchanges = recorder.take_exchanges();
+        outcome.contacts = self.platform.contacts();
         self.progress.hosts_known(&*self.system);
-        reported
+        outcome
     }
 
     /// Returns the names of the clients, followed by those of the workloads.
@@ -308,11 +306,11 @@ impl Runner {
     async fn await_workloads(
         &self,
         hosts: &[HostId],
-        calls: &[ResponseTally],
+        tallies: &[ResponseTally],
         end: Instant,
     ) -> Vec<Invariant> {
         let mut results = Vec::new();
-        for ((workload, host), calls) in self.workloads.iter().zip(hosts).zip(calls) {
+        for ((workload, host), tally) in self.workloads.iter().zip(hosts).zip(tallies) {
             let name = &workload.name.value;
             let ended = timeout_at(end, self.platform.client_exit(*host)).await;
             let detail = match ended {
@@ -323,9 +321,9 @@ impl Runner {
                     &format!("it is still running {WORKLOAD_TIMEOUT:?} after the scenario ended")
                 }
             };
-            let holds = matches!(ended, Ok(ContainerExit::Status(0)));
-            let detail = format!("{detail}{calls}");
-            results.push(run_check(&format!("{name} ends"), Some(holds), detail));
+            let passed = matches!(ended, Ok(ContainerExit::Status(0)));
+            let detail = format!("{detail}{tally}");
+            results.push(run_check(&format!("{name} ends"), Some(passed), detail));
         }
         results
     }
@@ -346,15 +344,15 @@ impl Runner {
 /// Name of the check that is inconclusive if no fault had any effect.
 const FAULTS_ARE_NOTICED: &str = "faults-are-noticed";
 
-pub fn run_check(name: &str, holds: Option<bool>, detail: String) -> Invariant {
-    Invariant { name: name.to_owned(), passed: holds, detail, ..Invariant::default() }
+pub fn run_check(name: &str, passed: Option<bool>, detail: String) -> Invariant {
+    Invariant { name: name.to_owned(), passed, detail, ..Invariant::default() }
 }
 
 impl RunnerOutcome {
     /// Builds the run record, checking the invariants and computing the verdict. The platform
     /// masks it after adding its own results.
     pub fn into_record(self, measured: RunMeasurements, journal: &Journal) -> RunRecord {
-        let kept = journal.take();
+        let contents = journal.take();
         let mut record = RunRecord {
             summary: Summary {
                 scenario: self.scenario.name.clone(),
@@ -365,21 +363,21 @@ impl RunnerOutcome {
                 trace_hash: measured.trace_hash,
                 phases: self.phases,
                 invariants: self.run_checks,
-                notes: kept.notes,
-                startups: kept.startups,
-                unsupported: kept.unsupported,
-                nondeterminism: kept.nondeterminism,
+                notes: contents.notes,
+                startups: contents.startups,
+                unsupported: contents.unsupported,
+                nondeterminism: contents.nondeterminism,
                 ..Summary::default()
             },
             requests: self.requests,
             exchanges: self.exchanges,
-            events: kept.events,
-            changes: kept.changes,
+            events: contents.events,
+            changes: contents.changes,
             contacts: self.contacts,
-            child_failures_us: kept.children.failures_us,
-            activities: kept.activities,
-            stacks: kept.stacks,
-            log: kept.log,
+            child_failures_us: contents.children.failures_us,
+            activities: contents.activities,
+            stacks: contents.stacks,
+            log: contents.log,
             epoch_us: micros(measured.epoch),
             origin: Origin { description: self.scenario.description.clone(), ..Origin::default() },
             ..RunRecord::default()
@@ -419,8 +417,8 @@ impl RunnerOutcome {
         results.extend(notes::unmatched_values(&self.scenario, &record));
         record.summary.invariants.extend(results);
         unsupported::attribute_failures(
-            &kept.rejected_calls,
-            &kept.command_failures_us,
+            &contents.rejected_calls,
+            &contents.command_failures_us,
             &mut record,
         );
         record.summary.verdict = record.summary.compute_verdict();

@@ -53,7 +53,7 @@ pub(super) enum ActiveTargets {
         between: LinkSet,
         pairs: Vec<(HostId, HostId)>,
         /// The suffix of the fault's description.
-        place: String,
+        suffix: String,
     },
     Hosts(Vec<(String, HostId)>),
     /// The requests to services, whichever pod handles them.
@@ -65,9 +65,9 @@ pub(super) enum ActiveTargets {
 }
 
 impl ActiveTargets {
-    /// Returns the location suffix for the fault's description. Empty unless it is a link fault.
-    pub(super) fn place(&self) -> &str {
-        if let Self::Links { place, .. } = self { place } else { "" }
+    /// Returns the suffix for the fault's description. Empty unless it is a link fault.
+    pub(super) fn suffix(&self) -> &str {
+        if let Self::Links { suffix, .. } = self { suffix } else { "" }
     }
 
     /// Returns the names of the targets. Empty for a link fault.
@@ -87,7 +87,7 @@ impl ActiveTargets {
 pub(super) struct LinkSet {
     /// The hosts at one end. `None` means all hosts, including those added later.
     pub(super) from: Option<Vec<HostId>>,
-    pub(super) towards: Option<Vec<HostId>>,
+    pub(super) to: Option<Vec<HostId>>,
     /// True if both directions are affected.
     pub(super) both_ways: bool,
 }
@@ -100,14 +100,14 @@ impl LinkSet {
         all_hosts: &[HostId],
         platform: &dyn Platform,
     ) -> Vec<(HostId, HostId)> {
-        let [from, towards] = [&self.from, &self.towards].map(|end| {
+        let [from, to] = [&self.from, &self.to].map(|end| {
             let hosts = end.as_deref().unwrap_or(all_hosts).iter();
             let networks: BTreeSet<HostId> = hosts.map(|one| platform.network_of(*one)).collect();
             networks
         });
         let mut pairs = Vec::new();
         for &a in &from {
-            for &b in towards.iter().filter(|b| **b != a) {
+            for &b in to.iter().filter(|b| **b != a) {
                 pairs.push((a, b));
                 if self.both_ways {
                     pairs.push((b, a));
@@ -120,7 +120,7 @@ impl LinkSet {
     }
 
     fn is_open(&self) -> bool {
-        self.from.is_none() || self.towards.is_none()
+        self.from.is_none() || self.to.is_none()
     }
 }
 
@@ -152,27 +152,27 @@ pub(super) struct ActiveFaults {
     /// The platform's default link.
     network: Link,
     /// Links whose baseline differs from the default.
-    normal: BTreeMap<(HostId, HostId), Link>,
+    baseline: BTreeMap<(HostId, HostId), Link>,
     /// The links whose current properties differ from the default in `network`.
     applied: BTreeMap<(HostId, HostId), Link>,
 }
 
 impl ActiveFaults {
     pub(super) fn new(network: Link) -> Self {
-        Self { all: Vec::new(), network, normal: BTreeMap::new(), applied: BTreeMap::new() }
+        Self { all: Vec::new(), network, baseline: BTreeMap::new(), applied: BTreeMap::new() }
     }
 
     /// Sets the properties that links have in the absence of faults. Active faults remain applied.
-    pub(super) fn set_normal(
+    pub(super) fn set_baseline(
         &mut self,
-        normal: BTreeMap<(HostId, HostId), Link>,
+        baseline: BTreeMap<(HostId, HostId), Link>,
         platform: &dyn Platform,
     ) {
-        if normal == self.normal {
+        if baseline == self.baseline {
             return;
         }
-        let before = std::mem::replace(&mut self.normal, normal);
-        let pairs: BTreeSet<_> = before.keys().chain(self.normal.keys()).copied().collect();
+        let before = std::mem::replace(&mut self.baseline, baseline);
+        let pairs: BTreeSet<_> = before.keys().chain(self.baseline.keys()).copied().collect();
         self.refresh_links(pairs, platform);
     }
 
@@ -229,22 +229,22 @@ impl ActiveFaults {
         let Some(fault) = self.all.iter_mut().find(|it| it.id == target.fault_id) else { return };
         match &mut fault.targets {
             ActiveTargets::Links { between, pairs, .. } => {
-                let end = if target.is_source { &mut between.from } else { &mut between.towards };
-                let Some(known) = end else { return };
-                let added = Vec::from_iter(hosts.iter().filter(|host| !known.contains(host)));
-                known.extend(added);
+                let end = if target.is_source { &mut between.from } else { &mut between.to };
+                let Some(existing) = end else { return };
+                let added = Vec::from_iter(hosts.iter().filter(|host| !existing.contains(host)));
+                existing.extend(added);
                 // Earlier pairs remain, because their packets count as affected.
                 pairs.extend(between.pairs(all_hosts, platform));
                 pairs.sort_unstable();
                 pairs.dedup();
             }
-            ActiveTargets::Hosts(known) => {
+            ActiveTargets::Hosts(existing) => {
                 let hosts = hosts.iter().map(|host| (target.name.clone(), *host));
-                let added = Vec::from_iter(hosts.filter(|host| !known.contains(host)));
+                let added = Vec::from_iter(hosts.filter(|host| !existing.contains(host)));
                 if added.is_empty() {
                     return;
                 }
-                known.extend(added);
+                existing.extend(added);
             }
             ActiveTargets::Route { .. } => return,
         }
@@ -275,16 +275,16 @@ impl ActiveFaults {
 
     /// Ends and returns all faults in the scope `healed`.
     pub(super) fn heal(&mut self, healed: HealScope, platform: &dyn Platform) -> Vec<ActiveFault> {
-        let is_meant = |kind| healed == HealScope::All || healed == HealScope::Kind(kind);
+        let is_healed = |kind| healed == HealScope::All || healed == HealScope::Kind(kind);
         let mut ended = Vec::new();
         for fault in std::mem::take(&mut self.all) {
             let is_over = match &fault.fault {
-                Fault::Host(what) => is_meant(what.kind()),
+                Fault::Host(what) => is_healed(what.kind()),
                 Fault::Link(faults) => {
                     // A netem fault combines several kinds, and only some may be healed.
-                    let (gone, stay): (Vec<_>, Vec<_>) =
-                        faults.iter().partition(|one| is_meant(one.kind()));
-                    for (faults, list) in [(gone, &mut ended), (stay, &mut self.all)] {
+                    let (removed, remaining): (Vec<_>, Vec<_>) =
+                        faults.iter().partition(|one| is_healed(one.kind()));
+                    for (faults, list) in [(removed, &mut ended), (remaining, &mut self.all)] {
                         if !faults.is_empty() {
                             list.push(ActiveFault { fault: Fault::Link(faults), ..fault.clone() });
                         }
@@ -326,14 +326,14 @@ impl ActiveFaults {
     ) {
         for (from, to) in pairs {
             let pair = (from, to);
-            let normal = *self.normal.get(&pair).unwrap_or(&self.network);
+            let baseline = *self.baseline.get(&pair).unwrap_or(&self.network);
             let faults = self.all.iter().filter_map(|fault| match &fault.targets {
                 ActiveTargets::Links { pairs, .. } if pairs.contains(&pair) => {
                     Some(fault.fault.link_faults())
                 }
                 _ => None,
             });
-            let link = network::combine(normal, faults.flatten());
+            let link = network::combine(baseline, faults.flatten());
             if *self.applied.get(&pair).unwrap_or(&self.network) != link {
                 platform.set_link(from, to, link);
             }

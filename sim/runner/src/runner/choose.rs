@@ -16,26 +16,26 @@ const LABEL: &[u8] = b"whom faults befall";
 pub(super) struct TargetChooser {
     seed: u64,
     /// The number of streams created for each fault name.
-    turns: BTreeMap<String, u64>,
+    counts: BTreeMap<String, u64>,
 }
 
 impl TargetChooser {
     pub(super) fn new(seed: u64) -> Self {
-        Self { seed: xxh3_64_with_seed(LABEL, seed), turns: BTreeMap::new() }
+        Self { seed: xxh3_64_with_seed(LABEL, seed), counts: BTreeMap::new() }
     }
 
     /// Returns the random stream for the next fault with this name.
     pub(super) fn stream(&mut self, name: &str) -> FaultRandom {
-        let turn = self.turns.entry(name.to_owned()).or_default();
-        *turn += 1;
-        let seed = xxh3_64_with_seed(name.as_bytes(), self.seed ^ *turn ^ reseed_key());
-        FaultRandom { seed, drawn: 0 }
+        let count = self.counts.entry(name.to_owned()).or_default();
+        *count += 1;
+        let seed = xxh3_64_with_seed(name.as_bytes(), self.seed ^ *count ^ reseed_key());
+        FaultRandom { seed, outputs: 0 }
     }
 }
 
 pub(super) struct FaultRandom {
     seed: u64,
-    drawn: u64,
+    outputs: u64,
 }
 
 impl FaultRandom {
@@ -46,9 +46,9 @@ impl FaultRandom {
 
     /// Returns a random number less than `below`.
     pub(super) fn next_below(&mut self, below: u64) -> u64 {
-        self.drawn += 1;
-        let draw = xxh3_64_with_seed(&self.drawn.to_le_bytes(), self.seed);
+        self.outputs += 1;
+        let bits = xxh3_64_with_seed(&self.outputs.to_le_bytes(), self.seed);
         // Lemire's reduction: the bias is at most `below` in 2^64.
-        ((u128::from(draw) * u128::from(below.max(1))) >> 64) as u64
+        ((u128::from(bits) * u128::from(below.max(1))) >> 64) as u64
     }
 }

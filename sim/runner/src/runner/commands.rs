@@ -71,7 +71,7 @@ struct Completed {
     report: TestReport,
 }
 
-/// What a command has shown, in addition to whether it met its condition.
+/// The details of a command's result, in addition to whether it met its condition.
 struct Evidence {
     example: PropertyExample,
     report: TestReport,
@@ -119,7 +119,7 @@ impl<'a> CommandRunner<'a> {
             self.run_and_check(&exec).await;
             return self.workloads.send_modify(|count| *count -= weight);
         };
-        let turn = async {
+        let acquire = async {
             match mode {
                 DriverMode::Parallel => {
                     let slot = self.driver_slots.acquire().await;
@@ -134,7 +134,7 @@ impl<'a> CommandRunner<'a> {
             () = self.reached(RunStage::Draining) => {
                 return self.skip(&exec, "the last phase ended before it could start".to_owned());
             }
-            guards = turn => guards,
+            guards = acquire => guards,
         };
         tokio::select! {
             biased;

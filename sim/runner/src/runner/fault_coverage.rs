@@ -49,7 +49,7 @@ impl FaultCoverage {
 
     /// Tracks a fault that affects only the packets or operations that it matches.
     pub(super) fn track_counted(&mut self, fault: &ActiveFault, targets: Vec<Name>, now: Duration) {
-        let what = format!("{}{}", fault.what, fault.targets.place());
+        let what = format!("{}{}", fault.what, fault.targets.suffix());
         self.track_hosts(fault.id, &what, targets, now);
         if let Some(tracked) = self.all.last_mut() {
             tracked.counted = Some(Box::new(fault.clone()));
@@ -66,9 +66,9 @@ impl FaultCoverage {
 
     /// Updates the tracked faults, whose targets may have changed.
     pub(super) fn update_targets(&mut self, active: &[ActiveFault]) {
-        for known in self.all.iter_mut().flat_map(|tracked| &mut tracked.counted) {
-            if let Some(fault) = active.iter().find(|fault| fault.id == known.id) {
-                **known = fault.clone();
+        for counted in self.all.iter_mut().flat_map(|tracked| &mut tracked.counted) {
+            if let Some(fault) = active.iter().find(|fault| fault.id == counted.id) {
+                **counted = fault.clone();
             }
         }
     }
@@ -113,9 +113,10 @@ impl FaultCoverage {
         let results = Vec::from_iter(results);
         for phase in &mut record.summary.phases {
             let [from_us, to_us] = [phase.from_ms, phase.to_ms].map(|ms| ms * 1000);
-            let own = results.iter().filter(|(it, _)| it.overlaps(from_us, to_us));
-            phase.ineffective_faults = own.clone().filter_map(|it| it.1.clone()).collect();
-            let is_untested = !allows_ineffective && phase.ineffective_faults.len() == own.count();
+            let overlapping = results.iter().filter(|(it, _)| it.overlaps(from_us, to_us));
+            phase.ineffective_faults = overlapping.clone().filter_map(|it| it.1.clone()).collect();
+            let is_untested =
+                !allows_ineffective && phase.ineffective_faults.len() == overlapping.count();
             let Some(why) = phase.ineffective_faults.first().filter(|_| is_untested) else {
                 continue;
             };

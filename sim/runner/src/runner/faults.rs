@@ -32,7 +32,7 @@ use squall_scenario::timeline::TimelineEvent;
 
 /// Delay between power-on and the container start, so that the control plane observes the previous
 /// process's exit first.
-const BOOT: Duration = Duration::from_millis(100);
+const BOOT_DELAY: Duration = Duration::from_millis(100);
 
 /// Error message for starting a container on a powered-off host.
 const NO_POWER: &str = "the host is powered off; use `power_on` first";
@@ -53,7 +53,7 @@ pub(super) struct FaultInjector<'a> {
     roles: RoleBindings,
     /// The id in the run record of each ongoing fault, pause or power outage.
     conditions: BTreeMap<Condition, u32>,
-    numbers: u32,
+    last_record_id: u32,
     /// The event ids and targets of steps whose target had no running process.
     missed: BTreeSet<(usize, String)>,
     /// The targets that a step killed or stopped, and that none has started since.
@@ -75,17 +75,17 @@ impl<'a> FaultInjector<'a> {
     pub(super) fn new(
         runner: &'a Runner,
         clients: &[HostId],
-        trials: &'a Mutex<FaultCoverage>,
+        coverage: &'a Mutex<FaultCoverage>,
     ) -> Self {
         let mut faults = Self {
             runner,
             clients: runner.clients().zip(clients.iter().copied()).collect(),
             active: ActiveFaults::new(runner.scenario.network),
-            coverage: trials,
+            coverage,
             chooser: TargetChooser::new(runner.seed),
             roles: RoleBindings::default(),
             conditions: BTreeMap::new(),
-            numbers: 0,
+            last_record_id: 0,
             missed: BTreeSet::new(),
             stopped: BTreeSet::new(),
             recurring: Vec::new(),
@@ -103,12 +103,12 @@ impl<'a> FaultInjector<'a> {
             return;
         }
         let all_hosts = self.all_hosts();
-        let mut normal: BTreeMap<(HostId, HostId), Link> = BTreeMap::new();
+        let mut baseline: BTreeMap<(HostId, HostId), Link> = BTreeMap::new();
         for entry in links {
             let pairs = self.between(&entry.links).pairs(&all_hosts, platform);
-            normal.extend(pairs.into_iter().map(|pair| (pair, entry.link)));
+            baseline.extend(pairs.into_iter().map(|pair| (pair, entry.link)));
         }
-        self.active.set_normal(normal, platform);
+        self.active.set_baseline(baseline, platform);
         let system = &*self.runner.system;
         for target in &self.recurring {
             self.active.extend(target, &system.hosts(&target.name), &all_hosts, platform);
@@ -279,15 +279,15 @@ impl<'a> FaultInjector<'a> {
         what: String,
         fault: &Fault,
         mut targets: ActiveTargets,
-        (near, peers): AffectedHosts,
+        (target_ends, peers): AffectedHosts,
     ) {
         let record_id = self.start_condition(Condition::Fault(id));
-        let description = format!("{what}{}", targets.place());
+        let description = format!("{what}{}", targets.suffix());
         let event = self.new_event(NETWORK, Event::Fault { fault: fault.clone(), description });
-        let ends = [&near[..], &peers].concat();
+        let ends = [&target_ends[..], &peers].concat();
         self.record_on(
             &targets,
-            &TimedEvent { targets: near, peers, begins: Some(record_id), ..event },
+            &TimedEvent { targets: target_ends, peers, begins: Some(record_id), ..event },
         );
         let fault = match fault.clone() {
             Fault::Host(fault) => fault.with_hits_reset().into(),
@@ -309,8 +309,8 @@ impl<'a> FaultInjector<'a> {
             let event = Event::Healed(format!("{fault} undone"));
             return self.record_condition(target, event, Condition::Fault(id), false);
         }
-        let lasts = !exec.undo.is_empty();
-        self.record_condition(target, fault.into(), Condition::Fault(id), lasts);
+        let is_lasting = !exec.undo.is_empty();
+        self.record_condition(target, fault.into(), Condition::Fault(id), is_lasting);
         self.track_instant(target);
     }
 
@@ -354,12 +354,12 @@ impl<'a> FaultInjector<'a> {
 
     fn on_fault_ended(&mut self, fault: &ActiveFault) -> Vec<RunningStep> {
         self.coverage.lock().end(fault.id, &*self.runner.platform);
-        let what = format!("{} over{}", fault.what, fault.targets.place());
-        let reported = TimedEvent {
+        let what = format!("{} over{}", fault.what, fault.targets.suffix());
+        let timed = TimedEvent {
             ends: self.end_condition(&Condition::Fault(fault.id)),
             ..self.new_event(NETWORK, Event::Healed(what))
         };
-        self.record_on(&fault.targets, &reported);
+        self.record_on(&fault.targets, &timed);
         self.recover(fault)
     }
 
@@ -370,19 +370,19 @@ impl<'a> FaultInjector<'a> {
         }
         // A pod that has been replaced is already running.
         let members = self.runner.system.members();
-        let is_there = |name: &&str| members.iter().any(|pod| pod.name == *name);
+        let exists = |name: &&str| members.iter().any(|pod| pod.name == *name);
         let recover = |name| {
             let done = self.runner.system.act(name, ProcessAction::Start);
             (format!("start {name} again"), done)
         };
-        ended.targets.names().into_iter().filter(is_there).map(recover).collect()
+        ended.targets.names().into_iter().filter(exists).map(recover).collect()
     }
 
     /// Registers the start of a fault, pause or power outage, and returns its id in the run record.
     fn start_condition(&mut self, what: Condition) -> u32 {
-        self.numbers += 1;
-        self.conditions.insert(what, self.numbers);
-        self.numbers
+        self.last_record_id += 1;
+        self.conditions.insert(what, self.last_record_id);
+        self.last_record_id
     }
 
     /// Ends a fault, pause or power outage. Returns its id in the run record, or nothing if it was
@@ -392,15 +392,15 @@ impl<'a> FaultInjector<'a> {
     }
 
     /// Records an event for each target, or once for the network.
-    fn record_on(&self, targets: &ActiveTargets, reported: &TimedEvent) {
+    fn record_on(&self, targets: &ActiveTargets, timed: &TimedEvent) {
         if let ActiveTargets::Links { .. } = targets {
-            return self.runner.journal.record(reported.clone());
+            return self.runner.journal.record(timed.clone());
         }
         for name in targets.names() {
             self.runner.journal.record(TimedEvent {
                 host: name.into(),
                 targets: self.target_names([name]),
-                ..reported.clone()
+                ..timed.clone()
             });
         }
     }
@@ -426,7 +426,7 @@ impl<'a> FaultInjector<'a> {
     ) -> Vec<RunningStep> {
         let (event, starts) = (Event::from(process), process.starts_processes());
         let needs_process = matches!(process, ProcessAction::Kill | ProcessAction::Pause);
-        let mut doing: Vec<RunningStep> = Vec::new();
+        let mut steps: Vec<RunningStep> = Vec::new();
         for service in services {
             let what = format!("{} {}", process.name(), service.value);
             if needs_process && let Some(why) = self.absence_reason(service) {
@@ -441,7 +441,7 @@ impl<'a> FaultInjector<'a> {
             if starts && self.is_powered_off(service) {
                 // When undoing a kill, the container starts later, at power-on.
                 if !undo {
-                    doing.push((what, ready(Err(NO_POWER.to_owned())).boxed()));
+                    steps.push((what, ready(Err(NO_POWER.to_owned())).boxed()));
                 }
                 continue;
             }
@@ -451,7 +451,7 @@ impl<'a> FaultInjector<'a> {
                     self.track_process_action(service, ProcessAction::Stop);
                     self.stopped.insert(service.value.clone());
                 }
-                doing.push((what, self.runner.system.act(service, process)));
+                steps.push((what, self.runner.system.act(service, process)));
                 continue;
             }
             // Any other action on a paused process also ends the pause.
@@ -467,18 +467,18 @@ impl<'a> FaultInjector<'a> {
             // A container that was killed or restarted in the meantime is no longer paused.
             let may_be_over = undo && process == ProcessAction::Unpause;
             let done = if may_be_over { done.map(|done| done.or(Ok(()))).boxed() } else { done };
-            doing.push((what, done));
+            steps.push((what, done));
         }
-        doing
+        steps
     }
 
     /// Tracks an action on a target's processes.
     fn track_process_action(&self, target: &str, process: ProcessAction) {
-        let (now, mut trials) = (self.runner.platform.now(), self.coverage.lock());
+        let (now, mut coverage) = (self.runner.platform.now(), self.coverage.lock());
         if !matches!(process, ProcessAction::Start | ProcessAction::Unpause) {
-            trials.track_hosts(INSTANT_ID, target, self.target_names([target]), now);
+            coverage.track_hosts(INSTANT_ID, target, self.target_names([target]), now);
         }
-        let lasts = match process {
+        let is_lasting = match process {
             // The kubelet restarts a killed container.
             ProcessAction::Kill => matches!(
                 self.runner.scenario.system.manifests,
@@ -487,25 +487,25 @@ impl<'a> FaultInjector<'a> {
             ProcessAction::Stop | ProcessAction::Pause => true,
             _ => false,
         };
-        if !lasts {
-            trials.end_for_target(target, now);
+        if !is_lasting {
+            coverage.end_for_target(target, now);
         }
     }
 
     /// Returns true if all of a target's hosts are powered off.
     fn is_powered_off(&self, target: &str) -> bool {
         let hosts = |name: &str| self.runner.system.hosts(name);
-        let dark = Vec::from_iter(self.conditions.keys().flat_map(|what| match what {
+        let powered_off = Vec::from_iter(self.conditions.keys().flat_map(|what| match what {
             Condition::PoweredOff(name) => hosts(name),
             Condition::Fault(_) | Condition::Paused(_) => Vec::new(),
         }));
         let of_target = hosts(target);
-        !of_target.is_empty() && of_target.iter().all(|host| dark.contains(host))
+        !of_target.is_empty() && of_target.iter().all(|host| powered_off.contains(host))
     }
 
     fn power(&mut self, services: &[Located<String>], on: bool) -> Vec<RunningStep> {
         let event = Event::from(if on { Fault::PowerOn } else { Fault::PowerOff });
-        let mut doing: Vec<RunningStep> = Vec::new();
+        let mut steps: Vec<RunningStep> = Vec::new();
         for service in services {
             self.record_condition(
                 service,
@@ -529,13 +529,13 @@ impl<'a> FaultInjector<'a> {
             if on {
                 let start = system.act(service, ProcessAction::Start);
                 let done = async move {
-                    sleep(BOOT).await;
+                    sleep(BOOT_DELAY).await;
                     start.await
                 };
-                doing.push((format!("start {}", service.value), done.boxed()));
+                steps.push((format!("start {}", service.value), done.boxed()));
             }
         }
-        doing
+        steps
     }
 
     fn kubectl(&self, verb: &KubectlVerb, target: &str) -> RunningStep {
@@ -568,8 +568,8 @@ impl<'a> FaultInjector<'a> {
                 ends.extend(self.end_condition(&Condition::Fault(fault.id)));
             }
         }
-        let reported = self.new_event(NETWORK, Event::Healed(what));
-        self.runner.journal.record(TimedEvent { ends, ..reported });
+        let timed = self.new_event(NETWORK, Event::Healed(what));
+        self.runner.journal.record(TimedEvent { ends, ..timed });
         let recovered = ended.iter().flat_map(|fault| self.recover(fault));
         recovered.collect()
     }
@@ -578,16 +578,15 @@ impl<'a> FaultInjector<'a> {
     /// resolves to it. Two identical sides get no note: they are the way to isolate the listed
     /// hosts from each other.
     fn note_overlapping_partition(&self, links: &Links) {
-        let LinkSet { from: Some(from), towards: Some(towards), both_ways: true } =
-            self.between(links)
+        let LinkSet { from: Some(from), to: Some(to), both_ways: true } = self.between(links)
         else {
             return;
         };
-        let [from, towards] = [from, towards].map(BTreeSet::from_iter);
-        if from == towards {
+        let [from, to] = [from, to].map(BTreeSet::from_iter);
+        if from == to {
             return;
         }
-        let is_on_both = |host: &HostId| from.contains(host) && towards.contains(host);
+        let is_on_both = |host: &HostId| from.contains(host) && to.contains(host);
         for pod in self.runner.system.members().iter().filter(|pod| is_on_both(&pod.host)) {
             let (name, sides) = (&pod.name, describe(links));
             let what = format!(
@@ -602,12 +601,12 @@ impl<'a> FaultInjector<'a> {
             let names = names.as_ref()?.iter();
             Some(names.flat_map(|name| self.hosts_named(name)).collect())
         };
-        LinkSet { from: end(&links.from), towards: end(&links.to), both_ways: links.both_ways }
+        LinkSet { from: end(&links.from), to: end(&links.to), both_ways: links.both_ways }
     }
 
-    fn on_links(&self, between: LinkSet, place: String) -> ActiveTargets {
+    fn on_links(&self, between: LinkSet, suffix: String) -> ActiveTargets {
         let pairs = between.pairs(&self.all_hosts(), &*self.runner.platform);
-        ActiveTargets::Links { between, pairs, place }
+        ActiveTargets::Links { between, pairs, suffix }
     }
 
     /// Returns the hosts of all clients and services, and of the API server.
@@ -636,9 +635,9 @@ impl<'a> FaultInjector<'a> {
 
     /// Returns the names at both ends of links, for the record.
     fn ends(&self, links: &Links) -> AffectedHosts {
-        let [from, towards] = [&links.from, &links.to]
+        let [from, to] = [&links.from, &links.to]
             .map(|end| self.target_names(end.iter().flatten().map(|name| name.value.as_str())));
-        if from.is_empty() { (towards, from) } else { (from, towards) }
+        if from.is_empty() { (to, from) } else { (from, to) }
     }
 
     /// Returns `names` and the names of the containers or pods that they currently match.
@@ -650,9 +649,9 @@ impl<'a> FaultInjector<'a> {
             if hosts.is_empty() {
                 continue; // not a host, such as `network`
             }
-            let meant = members.iter().filter(|pod| hosts.contains(&pod.host));
-            let meant = meant.map(|pod| Name::from(pod.member.name.as_str()));
-            for name in [Name::from(name)].into_iter().chain(meant) {
+            let matching = members.iter().filter(|pod| hosts.contains(&pod.host));
+            let matching = matching.map(|pod| Name::from(pod.member.name.as_str()));
+            for name in [Name::from(name)].into_iter().chain(matching) {
                 if !targets.contains(&name) {
                     targets.push(name);
                 }
@@ -681,12 +680,12 @@ fn describe(links: &Links) -> String {
     if links.from.is_none() && links.to.is_none() {
         return "all links".to_owned();
     }
-    let [from, towards] = [&links.from, &links.to].map(|names| match names {
+    let [from, to] = [&links.from, &links.to].map(|names| match names {
         Some(names) => texts(names).join(", "),
         None => "all hosts".to_owned(),
     });
     let arrow = if links.both_ways { "and" } else { "towards" };
-    format!("{from} {arrow} {towards}")
+    format!("{from} {arrow} {to}")
 }
 
 fn describe_load(load: LoadChange) -> String {

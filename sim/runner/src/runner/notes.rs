@@ -50,7 +50,7 @@ pub(super) fn crashed_containers(record: &RunRecord) -> Vec<String> {
             _ => {}
         }
     }
-    let failed = last.into_iter().filter(|(_, status)| !EXPECTED.contains(status));
+    let failed = last.into_iter().filter(|(_, status)| !EXPECTED_STATUSES.contains(status));
     let texts = failed.map(|(name, status)| {
         let mut lines = record.log.output().rev();
         let output = lines.find(|line| line.host == *name && !line.text.trim().is_empty());
@@ -62,16 +62,17 @@ pub(super) fn crashed_containers(record: &RunRecord) -> Vec<String> {
 }
 
 /// Exit codes for success, SIGKILL and SIGTERM.
-pub(super) const EXPECTED: [i32; 3] = [0, 137, 143];
+pub(super) const EXPECTED_STATUSES: [i32; 3] = [0, 137, 143];
 
 /// Returns a run error for each client whose `value` matched none of its successful responses.
 pub(super) fn unmatched_values(scenario: &Scenario, record: &RunRecord) -> Vec<Invariant> {
     let readers = scenario.clients.iter().filter(|client| client.value.is_some());
     let unread = readers.filter_map(|client| {
         let name = &client.name.value;
-        let own = record.requests.iter().filter(|one| one.client.as_str() == name && one.is_ok());
-        let count = own.clone().count();
-        let is_unread = count > 0 && own.clone().all(|one| one.value.is_none());
+        let requests =
+            record.requests.iter().filter(|one| one.client.as_str() == name && one.is_ok());
+        let count = requests.clone().count();
+        let is_unread = count > 0 && requests.clone().all(|one| one.value.is_none());
         let detail = format!("`value` matches none of the {count} successful responses to {name}");
         is_unread.then(|| run_check("values-are-read", None, detail))
     });
@@ -80,17 +81,17 @@ pub(super) fn unmatched_values(scenario: &Scenario, record: &RunRecord) -> Vec<I
 
 /// Returns a note for each client that received only 404 responses.
 pub(super) fn not_found_clients(scenario: &Scenario, record: &RunRecord) -> Vec<String> {
-    let astray = scenario.clients.iter().filter_map(|client| {
+    let notes = scenario.clients.iter().filter_map(|client| {
         let name = &client.name.value;
-        let own = record.requests.iter().filter(|one| one.client.as_str() == name);
-        let mut answers =
-            own.map(|one| &one.outcome).filter(|one| matches!(one, HttpResult::Status(_)));
-        let is_first_missing = answers.next() == Some(&HttpResult::Status(404));
-        let is_all = is_first_missing && answers.all(|one| *one == HttpResult::Status(404));
+        let requests = record.requests.iter().filter(|one| one.client.as_str() == name);
+        let mut statuses =
+            requests.map(|one| &one.outcome).filter(|one| matches!(one, HttpResult::Status(_)));
+        let is_first_missing = statuses.next() == Some(&HttpResult::Status(404));
+        let is_all = is_first_missing && statuses.all(|one| *one == HttpResult::Status(404));
         is_all.then(|| {
             let line = client.name.line;
             format!("every response to {name} is a 404: check its URL (line {line})")
         })
     });
-    astray.collect()
+    notes.collect()
 }

@@ -27,18 +27,18 @@ impl Runner {
     /// Checks the expectations of each phase once its start and end times are known.
     pub(super) async fn check_phases(
         &self,
-        mut known: UnboundedReceiver<PhaseBounds>,
+        mut queue: UnboundedReceiver<PhaseBounds>,
         recorder: &Recorder,
     ) -> Vec<squall_record::Phase> {
-        let began = recorder.scenario_start();
-        let offset = self.platform.now().saturating_sub(began.elapsed());
+        let start = recorder.scenario_start();
+        let offset = self.platform.now().saturating_sub(start.elapsed());
         let timeout = self.request_deadline();
         let mut checked = Vec::new();
         let mut attribution = Attribution::default();
-        while let Some(bounds) = known.recv().await {
+        while let Some(bounds) = queue.recv().await {
             let PhaseBounds { from, to, .. } = bounds;
             self.progress.phase_bounds_known(offset + from, offset + to);
-            let end = began + to;
+            let end = start + to;
             sleep_until(end).await;
             while !recorder.is_settled(to) && end.elapsed() < timeout {
                 sleep(POLL_INTERVAL).await;
@@ -52,43 +52,43 @@ impl Runner {
             let is_last = bounds.phase + 1 == self.scenario.phases.len();
             let end_us = (!is_last).then_some(micros(offset + to));
             let declared = &self.scenario.phases[bounds.phase];
-            let check = |samples: &[_], counted: &mut dyn Iterator<Item = usize>| {
+            let check = |requests: &[_], counted: &mut dyn Iterator<Item = usize>| {
                 expectations::check_phase(
                     declared,
                     offset + from,
                     offset + to,
-                    samples,
+                    requests,
                     counted,
                     &workloads,
                 )
             };
             // Requests that their client ignores appear in the metrics, but not in the expectations.
-            let evaluate = |samples: &[_], counted: &[usize]| {
+            let evaluate = |requests: &[_], counted: &[usize]| {
                 let is_checked =
-                    |index: &usize| !is_ignored(&self.scenario.clients, &samples[*index]);
-                check(samples, &mut counted.iter().copied().filter(is_checked)).expectations
+                    |index: &usize| !is_ignored(&self.scenario.clients, &requests[*index]);
+                check(requests, &mut counted.iter().copied().filter(is_checked)).expectations
             };
-            let (counted, moved) = recorder.with_range(from, to, |samples, sent| {
+            let (counted, moved) = recorder.with_range(from, to, |requests, sent| {
                 let failed = |counted: &[usize]| {
-                    let results = evaluate(samples, counted).into_iter().enumerate();
+                    let results = evaluate(requests, counted).into_iter().enumerate();
                     results.filter(|(_, one)| one.passed == Some(false)).map(|(at, _)| at).collect()
                 };
                 let moved = self.journal.with(|events, _| {
-                    attribution.next_phase(samples, sent.clone(), end_us, events, failed)
+                    attribution.next_phase(requests, sent.clone(), end_us, events, failed)
                 });
                 (moved.counted(sent), moved)
             });
             let mut answers = recorder.response_examples(&counted);
             squall_scenario::mask_body_credentials(answers.values_mut().flatten());
-            let phase = recorder.with_requests(|samples| {
-                let mut phase = check(samples, &mut counted.iter().copied());
-                phase.expectations = evaluate(samples, &counted);
+            let phase = recorder.with_requests(|requests| {
+                let mut phase = check(requests, &mut counted.iter().copied());
+                phase.expectations = evaluate(requests, &counted);
                 phase.off_since = off_since(&self.scenario, bounds.phase);
                 phase.expectations.splice(0..0, bounds.rollout);
                 phase.answers = answers;
                 phase.moved = moved;
                 self.journal.with(|events, log| {
-                    self.progress.phase_ended(PhaseView::new(&phase, samples, events, &log.lines));
+                    self.progress.phase_ended(PhaseView::new(&phase, requests, events, &log.lines));
                 });
                 phase
             });
@@ -131,13 +131,14 @@ impl Runner {
             let sessions = self
                 .journal
                 .with(|_, log| proxy_log::sessions(&log.lines, from_us, of, &pattern, workloads));
-            let open = recorder.with_range(bounds.from, bounds.to, |samples, range| {
-                let asks = |sample: &RequestRecord| clients.contains(sample.client.as_str());
-                proxy_log::attribute(samples, range, asks, &sessions)
+            let ambiguous = recorder.with_range(bounds.from, bounds.to, |requests, range| {
+                let is_selected =
+                    |request: &RequestRecord| clients.contains(request.client.as_str());
+                proxy_log::attribute(requests, range, is_selected, &sessions)
             });
-            if open > 0 {
+            if ambiguous > 0 {
                 let what = format!(
-                    "the log of the proxy {of} does not show which database served {open} requests"
+                    "the log of the proxy {of} does not show which database served {ambiguous} requests"
                 );
                 let now = self.platform.now();
                 self.journal.record_event(now, of, Event::Note(what));

@@ -74,7 +74,9 @@ fn current_node(name: &str, runner: &Runner) -> Result<String, String> {
     let hosts = runner.system.hosts(if target == name { name } else { pod_name(&target) });
     let (mut pods, mut nodes) = (runner.system.members(), runner.journal.nodes());
     pods.retain(|pod| hosts.contains(&pod.host));
-    nodes.retain(|_, own| pods.iter().any(|pod| own.contains(&pod.member.name.as_str().into())));
+    nodes.retain(|_, placed| {
+        pods.iter().any(|pod| placed.contains(&pod.member.name.as_str().into()))
+    });
     let only = nodes.keys().next().filter(|_| nodes.len() == 1).map(ToString::to_string);
     only.ok_or_else(|| format!("`{name}` has pods on {} nodes; name one running pod", nodes.len()))
 }
@@ -86,13 +88,14 @@ fn role<'a>(roles: &'a [ScenarioRole], name: &str) -> Option<&'a ScenarioRole> {
 fn resolve_role(role: &ScenarioRole, runner: &Runner) -> Result<String, String> {
     let (of, name) = (texts(&role.among), &role.name.value);
     let workloads = runner.journal.workloads();
-    let is_one = |host: &str| of.iter().any(|wanted| workloads.matches(wanted, host));
+    let is_candidate = |host: &str| of.iter().any(|pattern| workloads.matches(pattern, host));
     match &role.rule {
         RoleRule::LastLogged(output) => runner.journal.with(|_, log| {
             let mut lines = log.output().rev();
-            let is_it =
-                |line: &&Line| line.text.contains(output.as_str()) && is_one(line.host.as_str());
-            let last = lines.find(is_it).map(|line| line.host.to_string());
+            let is_match = |line: &&Line| {
+                line.text.contains(output.as_str()) && is_candidate(line.host.as_str())
+            };
+            let last = lines.find(is_match).map(|line| line.host.to_string());
             last.ok_or_else(|| {
                 let of = of.join(", ");
                 format!("no container has the role `{name}`: none of {of} has logged `{output}`")
@@ -107,7 +110,8 @@ fn resolve_role(role: &ScenarioRole, runner: &Runner) -> Result<String, String> 
             let taken: Vec<String> = taken.collect::<Result<_, _>>()?;
             let mut others = runner.system.members().into_iter().filter(|pod| {
                 let SelectablePod { name, containers, .. } = &pod.member;
-                !taken.contains(name) && containers.iter().chain([name]).any(|name| is_one(name))
+                !taken.contains(name)
+                    && containers.iter().chain([name]).any(|name| is_candidate(name))
             });
             let first = others.next().map(|pod| pod.member.name);
             first.ok_or_else(|| {

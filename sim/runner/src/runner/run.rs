@@ -39,7 +39,7 @@ pub(super) const STEP_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// If a step completes more than this long after the scenario ends, the run is considered not to
 /// have observed its effect.
-const UNSEEN_MAX: Duration = Duration::from_secs(1);
+const UNOBSERVED_MAX: Duration = Duration::from_secs(1);
 const EVERY_STEP_IS_SEEN: &str = "every-step-is-seen";
 
 /// Interval for polling the actions that programs have requested. The timers are part of the trace.
@@ -66,7 +66,7 @@ pub(super) struct ScenarioRun<'a> {
     recorder: &'a Recorder,
     faults: FaultInjector<'a>,
     commands: &'a CommandRunner<'a>,
-    /// The commands that are running or waiting for their turn.
+    /// The commands that are running or waiting to start.
     command_futures: FuturesUnordered<BoxFuture<'a, ()>>,
     /// Starts the `undo` command of each active command fault, by event id.
     undo_signals: BTreeMap<usize, oneshot::Sender<Option<ActionWaiter>>>,
@@ -76,7 +76,7 @@ pub(super) struct ScenarioRun<'a> {
     /// The futures of the steps in progress, each with its key in `in_progress`.
     step_futures: FuturesUnordered<BoxFuture<'static, (u32, Result<(), String>)>>,
     in_progress: BTreeMap<u32, StepInProgress>,
-    begun: u32,
+    steps_started: u32,
     /// The pending events, ordered by time and then by position in the file.
     pending: VecDeque<TimelineEvent>,
     /// The undo events of started faults that have `for` or `undo`, but outlast the scenario.
@@ -113,7 +113,7 @@ impl<'a> ScenarioRun<'a> {
             sessions: client::ClientSessions::default(),
             step_futures: FuturesUnordered::new(),
             in_progress: BTreeMap::new(),
-            begun: 0,
+            steps_started: 0,
             pending: VecDeque::new(),
             unscheduled_undos: Vec::new(),
             last_id: 0,
@@ -126,14 +126,14 @@ impl<'a> ScenarioRun<'a> {
         }
     }
 
-    /// Runs the whole scenario, sends the bounds of each phase to `known` in order, and returns the
-    /// run errors and the time by which `workloads` must exit.
+    /// Runs the whole scenario, sends the bounds of each phase to `bounds_sender` in order, and
+    /// returns the run errors and the time by which `workloads` must exit.
     pub(super) async fn run(
         mut self,
         timeline: &Timeline,
         workloads: &[HostId],
         generated: Option<&'a Workload<'a>>,
-        known: UnboundedSender<PhaseBounds>,
+        bounds_sender: UnboundedSender<PhaseBounds>,
     ) -> (Vec<Invariant>, Instant) {
         let events = timeline.parts.iter().flat_map(|part| &part.events);
         self.last_id = events.map(|event| event.id).max().unwrap_or_default();
@@ -147,9 +147,9 @@ impl<'a> ScenarioRun<'a> {
         }
         let last = timeline.parts.len().saturating_sub(1);
         for (number, part) in timeline.parts.iter().enumerate() {
-            self.part(part, number == last, &known).await;
+            self.part(part, number == last, &bounds_sender).await;
         }
-        drop(known);
+        drop(bounds_sender);
         generated.inspect(|generated| generated.enter(Stage::Stopped));
         self.branch = branch::BranchState::default();
         self.finish_failpoints();
@@ -190,12 +190,12 @@ impl<'a> ScenarioRun<'a> {
         let end = Instant::now() + STEP_TIMEOUT;
         while let Ok(Some(done)) = timeout_at(end, self.step_futures.next()).await {
             let late = self.now() - scenario_end;
-            let begun = &self.in_progress[&done.0];
+            let step = &self.in_progress[&done.0];
             // Faults that are healed by the end of the scenario need not be observed.
-            if late > UNSEEN_MAX && begun.from < scenario_end && !self.clients.is_empty() {
+            if late > UNOBSERVED_MAX && step.from < scenario_end && !self.clients.is_empty() {
                 let detail = format!(
                     "{}: finished {} after the scenario ended, so no request observed its effect; make the last phase longer",
-                    begun.what,
+                    step.what,
                     duration(late)
                 );
                 self.run_errors.push(run_check(EVERY_STEP_IS_SEEN, None, detail));
@@ -211,8 +211,8 @@ impl<'a> ScenarioRun<'a> {
 
     fn begin(&mut self, all: Vec<RunningStep>) {
         for (what, done) in all {
-            self.begun += 1;
-            let number = self.begun;
+            self.steps_started += 1;
+            let number = self.steps_started;
             let step = StepInProgress { what, from: self.now(), waiter: self.waiter.clone() };
             self.in_progress.insert(number, step);
             self.step_futures.push(Box::pin(async move { (number, done.await) }));
@@ -238,7 +238,7 @@ impl<'a> ScenarioRun<'a> {
         &mut self,
         part: &TimelinePart,
         is_last: bool,
-        known: &UnboundedSender<PhaseBounds>,
+        bounds_sender: &UnboundedSender<PhaseBounds>,
     ) {
         let from = self.now();
         let events = self.branch.start_part(part, from);
@@ -247,7 +247,7 @@ impl<'a> ScenarioRun<'a> {
         let started = self.start_clients(part, from);
         let send_bounds = |phase, from, to, rollout| {
             // The receiver lives until the last phase has been sent.
-            let _ = known.send(PhaseBounds { phase, from, to, rollout });
+            let _ = bounds_sender.send(PhaseBounds { phase, from, to, rollout });
         };
         if let PartEnd::On(bounds) = &part.ends {
             for (phase, (start, end)) in part.phases.clone().zip(bounds) {
@@ -276,14 +276,14 @@ impl<'a> ScenarioRun<'a> {
 
     /// Starts the clients that send requests in this timeline segment, and returns their hosts.
     fn start_clients(&self, part: &TimelinePart, from: Duration) -> Vec<HostId> {
-        let began = self.recorder.scenario_start() + from;
+        let start = self.recorder.scenario_start() + from;
         let clients = &self.runner.scenario.clients;
         let mut started = Vec::new();
-        for ((client, turn), host) in clients.iter().zip(&part.schedules).zip(self.clients) {
-            if !turn.is_empty() {
+        for ((client, schedule), host) in clients.iter().zip(&part.schedules).zip(self.clients) {
+            if !schedule.is_empty() {
                 let shift = client::ClientShift::new(self.runner.seed, &client.name, &part.ends);
                 let program =
-                    client::program(client, turn, shift, began, self.recorder, &self.sessions);
+                    client::program(client, schedule, shift, start, self.recorder, &self.sessions);
                 self.runner.platform.start_client(*host, &program);
                 started.push(*host);
             }
@@ -399,16 +399,16 @@ impl<'a> ScenarioRun<'a> {
     /// Undoes the started steps of a phase whose workload has ended, and skips its other steps.
     fn cancel_steps(&mut self, part: &TimelinePart) {
         let ids = &self.branch.event_ids(part) | &self.requested_ids;
-        let is_own = |event: &TimelineEvent| ids.contains(&event.id);
-        self.undo_started(is_own);
-        for event in self.pending.iter().filter(|event| is_own(event) && !event.undo) {
+        let is_cancelled = |event: &TimelineEvent| ids.contains(&event.id);
+        self.undo_started(is_cancelled);
+        for event in self.pending.iter().filter(|event| is_cancelled(event) && !event.undo) {
             if event.step.action.is_fault() {
                 self.faults.skip(&event.step, "skipped, because the workload had already ended");
             } else if let (None, StepAction::Exec(exec)) = (&event.step.when, &event.step.action) {
                 self.commands.cancel(exec);
             }
         }
-        self.pending.retain(|event| !is_own(event));
+        self.pending.retain(|event| !is_cancelled(event));
     }
 
     /// Ends a timeline segment. Its steps that are not yet due are executed now.
@@ -451,7 +451,7 @@ async fn unfinished_rollouts(runner: &Runner) -> Vec<Invariant> {
     let targets: BTreeSet<String> = targets.map(|name| name.value).collect();
     let mut found = Vec::new();
     for target in targets {
-        let done = timeout(UNSEEN_MAX, runner.system.wait_for_rollout(&target)).await;
+        let done = timeout(UNOBSERVED_MAX, runner.system.wait_for_rollout(&target)).await;
         if !matches!(done, Ok(Ok(()))) {
             let detail =
                 format!("the rollout of {target} had not finished when the scenario ended");
@@ -467,14 +467,14 @@ async fn wait_for_part_end(
     runner: &Runner,
     commands: &CommandRunner<'_>,
     part: &TimelinePart,
-    began: Instant,
+    start: Instant,
     is_last: bool,
     clients: &[HostId],
 ) -> (Option<Expectation>, bool) {
     let time_limit = runner.request_deadline();
     match &part.ends {
         PartEnd::On(bounds) => {
-            sleep_until(began + bounds.last().map_or(Duration::ZERO, |(_, end)| *end)).await;
+            sleep_until(start + bounds.last().map_or(Duration::ZERO, |(_, end)| *end)).await;
             // The phase check waits for the scenario's last requests.
             (None, is_last || runner.wait_for_exits(clients, time_limit).await)
         }
@@ -487,9 +487,9 @@ async fn wait_for_part_end(
         }
         PartEnd::RolledOut { of, within } => {
             let done = timeout(*within, runner.system.wait_for_rollout(&of.value)).await;
-            let holds = matches!(done, Ok(Ok(())));
+            let passed = matches!(done, Ok(Ok(())));
             let actual = match done {
-                Ok(Ok(())) => format!("after {:.3} s", began.elapsed().as_secs_f64()),
+                Ok(Ok(())) => format!("after {:.3} s", start.elapsed().as_secs_f64()),
                 Ok(Err(why)) => why,
                 Err(_) => "not done by then".to_owned(),
             };
@@ -497,7 +497,7 @@ async fn wait_for_part_end(
                 what: PhaseLength::rollout_check_name(&of.value),
                 expected: format!("within {}", duration(*within)),
                 actual,
-                passed: Some(holds),
+                passed: Some(passed),
             };
             (Some(rollout), runner.stop_clients(clients).await)
         }

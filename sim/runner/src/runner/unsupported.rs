@@ -12,7 +12,7 @@ use squall_host::output::MAIN_PROCESS;
 use squall_record::{ContactKind, Event, Name, Pods, RunRecord, TimedEvent, Verdict, pod_name};
 use squall_scenario::THE_SYSTEM_STARTS;
 
-use super::notes::EXPECTED;
+use super::notes::EXPECTED_STATUSES;
 use crate::diagnosis;
 use crate::journal::{CommandFailures, RejectedCall};
 use crate::message::CallKind;
@@ -118,13 +118,15 @@ impl Caller<'_> {
     }
 
     fn events(&self) -> impl Iterator<Item = &Event> {
-        let own = self.record.events.iter().filter(|timed| timed.host == self.call.host);
-        own.filter(move |timed| self.period_us.contains(&timed.at_us)).map(|timed| &timed.event)
+        let selected = self.record.events.iter().filter(|timed| timed.host == self.call.host);
+        selected
+            .filter(move |timed| self.period_us.contains(&timed.at_us))
+            .map(|timed| &timed.event)
     }
 
     fn has_crashed(&self) -> bool {
         self.events().any(|event| match event {
-            Event::ContainerExited(status) => !EXPECTED.contains(status),
+            Event::ContainerExited(status) => !EXPECTED_STATUSES.contains(status),
             Event::ProcessCrashed { .. } | Event::Unhealthy => true,
             _ => false,
         })
@@ -159,8 +161,8 @@ impl Caller<'_> {
         let checks = &self.record.summary.invariants;
         let failed = checks.iter().filter(|check| check.passed == Some(false));
         self.call.uses.iter().any(|call| {
-            let own = self.command_failures_us.get(&call.command_id);
-            failed.clone().filter_map(|check| own?.get(&check.name)).any(|at_us| {
+            let selected = self.command_failures_us.get(&call.command_id);
+            failed.clone().filter_map(|check| selected?.get(&check.name)).any(|at_us| {
                 (call.at_us..next_fault_us(self.record, call.at_us)).contains(at_us)
                     && (!self.is_routine()
                         || call.at_us < self.period_us.end
@@ -204,13 +206,14 @@ impl Caller<'_> {
         let later = record.requests.iter().filter(|one| one.ended_us() >= period_us.start);
         let clients = BTreeSet::from_iter(later.clone().map(|one| &one.client));
         clients.into_iter().filter(|it| may_depend(it)).any(|client| {
-            let own = later.clone().filter(|one| one.client == *client);
+            let selected = later.clone().filter(|one| one.client == *client);
             // If the fault precedes the first response, any later success shows that it works.
-            let has_responses = own.clone().any(|one| one.ended_us() < period_us.end);
-            let mut own = own.filter(|one| !has_responses || one.ended_us() < period_us.end);
-            own.clone().all(|one| !one.is_ok())
+            let has_responses = selected.clone().any(|one| one.ended_us() < period_us.end);
+            let mut selected =
+                selected.filter(|one| !has_responses || one.ended_us() < period_us.end);
+            selected.clone().all(|one| !one.is_ok())
                 || !self.is_routine()
-                    && own.any(|one| !one.is_ok() && is_in_failed_phase(one.sent_us / 1_000))
+                    && selected.any(|one| !one.is_ok() && is_in_failed_phase(one.sent_us / 1_000))
         })
     }
 

@@ -258,10 +258,10 @@ impl<'a> Workload<'a> {
     /// Performs the maintenance functions that are due, unless another client performs one.
     async fn maintain(&self, client: &mut Client, random: &mut SeededRandom) {
         // Each function has its own stream, so removing one does not change when others are due.
-        let turn = random.next();
+        let round_seed = random.next();
         for name in &self.config.maintenance {
             let rate = SeededRandom::new(self.runner.seed, name).choose(&MAINTENANCE_RATES);
-            if SeededRandom::new(turn, name).chance(rate)
+            if SeededRandom::new(round_seed, name).chance(rate)
                 && let Ok(_guard) = self.maintenance.try_lock()
             {
                 let request = Request::new(name, None, Value::Null);

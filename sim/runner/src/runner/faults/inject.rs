@@ -93,12 +93,12 @@ impl FaultInjector<'_> {
         let others = if peers.is_some() { others.join(", ") } else { "all hosts".to_owned() };
         let chosen = Some(pods.iter().map(|pod| pod.host).collect());
         let peers = peers.map(|all| all.into_iter().map(|(_, host)| host).collect());
-        let (arrow, from, towards) = match chaos.direction {
+        let (arrow, from, to) = match chaos.direction {
             LinkDirection::To => ("towards", chosen, peers),
             LinkDirection::From => ("from", peers, chosen),
             LinkDirection::Both => ("and", chosen, peers),
         };
-        let between = LinkSet { from, towards, both_ways: chaos.direction == LinkDirection::Both };
+        let between = LinkSet { from, to, both_ways: chaos.direction == LinkDirection::Both };
         (self.on_links(between, format!(": {} {arrow} {others}", names.join(", "))), ends)
     }
 

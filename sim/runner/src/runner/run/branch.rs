@@ -58,7 +58,7 @@ impl BranchState {
     }
 
     fn replacement(&self, part: &TimelinePart) -> Option<&TimelinePart> {
-        self.parts.iter().find(|own| own.phases == part.phases)
+        self.parts.iter().find(|other| other.phases == part.phases)
     }
 }
 

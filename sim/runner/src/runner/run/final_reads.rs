@@ -45,7 +45,8 @@ impl ScenarioRun<'_> {
             return false;
         }
         let schedules = timeline.parts.last().map_or(&[][..], |part| &part.schedules[..]);
-        let started = self.clients.iter().zip(schedules).filter(|(_, turn)| !turn.is_empty());
+        let started =
+            self.clients.iter().zip(schedules).filter(|(_, schedule)| !schedule.is_empty());
         let started: Vec<HostId> = started.map(|(host, _)| *host).collect();
         self.wait_for_workloads(workloads, deadline).await;
         let are_idle = self.finish_clients(&started).await;
@@ -139,9 +140,10 @@ impl ScenarioRun<'_> {
     /// Runs one iteration of each user of `clients`. Returns false if one does not exit.
     async fn run_once(&mut self, clients: &[(ScenarioClient, HostId)]) -> bool {
         for (one, host) in clients {
-            let turn = ClientSchedule::Requests { count: one.users, pause: Duration::ZERO };
+            let schedule = ClientSchedule::Requests { count: one.users, pause: Duration::ZERO };
             let (shift, now) = (client::ClientShift::default(), Instant::now());
-            let program = client::program(one, &turn, shift, now, self.recorder, &self.sessions);
+            let program =
+                client::program(one, &schedule, shift, now, self.recorder, &self.sessions);
             self.runner.platform.start_client(*host, &program);
         }
         let hosts: Vec<HostId> = clients.iter().map(|(_, host)| *host).collect();

@@ -128,7 +128,8 @@ impl Workload<'_> {
     /// Evaluates `nodes-serve`. `had_written` is true if a write succeeded during the phases.
     fn evaluate(&self, unserved: Option<Unserved>, had_written: bool) {
         let runner = self.runner;
-        let doubt = unserved.as_ref().and_then(|unserved| self.doubt(unserved, had_written));
+        let alternative_cause =
+            unserved.as_ref().and_then(|unserved| self.alternative_cause(unserved, had_written));
         let reports = &mut *runner.journal.reports();
         let state = reports.properties.entry(NODES_SERVE, PropertyKind::Default);
         let startup_timeout = runner.scenario.system.startup_timeout;
@@ -145,8 +146,8 @@ impl Workload<'_> {
         let detail = format!("no {class} succeeded{on} for {limit} after healing: {error}");
         if error.platform().is_some() {
             state.mark_inconclusive(detail);
-        } else if let Some(doubt) = doubt {
-            state.mark_inconclusive(format!("{detail}; {doubt}"));
+        } else if let Some(alternative_cause) = alternative_cause {
+            state.mark_inconclusive(format!("{detail}; {alternative_cause}"));
         } else {
             let at_us = micros(runner.platform.now());
             let container = Name::from(node.unwrap_or_else(|| self.config.service.value.clone()));
@@ -164,7 +165,7 @@ impl Workload<'_> {
     }
 
     /// Returns the reason if the client or a fault can explain `unserved`.
-    fn doubt(&self, unserved: &Unserved, had_written: bool) -> Option<&'static str> {
+    fn alternative_cause(&self, unserved: &Unserved, had_written: bool) -> Option<&'static str> {
         let faults = self.faults();
         let is_storage_fault = |it: &Fault| it.can_corrupt_data() || it.causes_disk_errors();
         match unserved {
