@@ -257,8 +257,8 @@ mod tests {
             let names = Vec::from_iter(parts.iter().map(|(a, b, c)| name(a, b, c)));
             let all = full_patterns(&names);
             for pattern in &all {
-                for (call, own) in names.iter().zip(&all) {
-                    prop_assert_eq!(call.matches(pattern), own == pattern);
+                for (call, expected) in names.iter().zip(&all) {
+                    prop_assert_eq!(call.matches(pattern), expected == pattern);
                 }
             }
         }

@@ -42,9 +42,9 @@ impl CallName {
     pub fn matches(&self, pattern: &str) -> bool {
         CallContext::ALL.into_iter().any(|context| {
             let text = self.text(context);
-            let (wanted, words) = (pattern.split(SEPARATORS), text.split(SEPARATORS));
-            wanted.clone().count() == words.clone().count()
-                && wanted.zip(words).all(|(wanted, word)| pattern::text(wanted, word))
+            let (globs, words) = (pattern.split(SEPARATORS), text.split(SEPARATORS));
+            globs.clone().count() == words.clone().count()
+                && globs.zip(words).all(|(glob, word)| pattern::text(glob, word))
         })
     }
 

@@ -32,16 +32,16 @@ pub(crate) struct ResponseTally(Arc<Mutex<BTreeMap<String, (u64, String)>>>);
 impl ResponseTally {
     /// Wraps a program so that its responses are counted.
     pub(crate) fn instrument(&self, program: &Program) -> Program {
-        let (calls, program) = (self.clone(), program.clone());
+        let (tally, program) = (self.clone(), program.clone());
         Program::new(program.info.clone(), move |mut host, shutdown| {
-            host.net = Net::new(CountingNet { net: host.net.clone(), calls: calls.clone() });
+            host.net = Net::new(CountingNet { net: host.net.clone(), tally: tally.clone() });
             program.start(host, shutdown)
         })
     }
 
     /// Wraps a connection so that its responses are counted.
     fn count(self, stream: TcpStream) -> TcpStream {
-        TcpStream::from_driver(CountingStream { stream, calls: self, has_written: false })
+        TcpStream::from_driver(CountingStream { stream, tally: self, has_written: false })
     }
 
     /// Counts a response from its first bytes, if it is HTTP/1.
@@ -52,9 +52,9 @@ impl ResponseTally {
         };
         let body = text.split_once("\r\n\r\n").map_or("", |(_, body)| body);
         let end = body.floor_char_boundary(TEXT_BYTES_MAX);
-        let mut calls = self.0.lock();
+        let mut tally = self.0.lock();
         let first = || (0, single_line(&body.as_bytes()[..end]));
-        calls.entry(status.to_owned()).or_insert_with(first).0 += 1;
+        tally.entry(status.to_owned()).or_insert_with(first).0 += 1;
     }
 }
 
@@ -62,8 +62,8 @@ impl ResponseTally {
 /// responses.
 impl fmt::Display for ResponseTally {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let calls = self.0.lock();
-        for (number, (status, (count, text))) in calls.iter().enumerate() {
+        let tally = self.0.lock();
+        for (number, (status, (count, text))) in tally.iter().enumerate() {
             let (before, s) =
                 (if number == 0 { ": " } else { ", " }, if *count == 1 { "" } else { "s" });
             write!(f, "{before}{count} response{s} {status}")?;
@@ -77,7 +77,7 @@ impl fmt::Display for ResponseTally {
 
 struct CountingNet {
     net: Net,
-    calls: ResponseTally,
+    tally: ResponseTally,
 }
 
 impl NetDriver for CountingNet {
@@ -91,14 +91,14 @@ impl NetDriver for CountingNet {
     }
 
     fn connect(&self, address: SocketAddr) -> BoxFuture<'static, io::Result<TcpStream>> {
-        let (net, calls) = (self.net.clone(), self.calls.clone());
-        Box::pin(async move { Ok(calls.count(net.connect(address).await?)) })
+        let (net, tally) = (self.net.clone(), self.tally.clone());
+        Box::pin(async move { Ok(tally.count(net.connect(address).await?)) })
     }
 
     fn start_connection(&self, local: SocketAddr, remote: SocketAddr) -> PendingConnection {
         let PendingConnection { local, stream } = self.net.start_connection(local, remote);
-        let calls = self.calls.clone();
-        PendingConnection { local, stream: Box::pin(async move { Ok(calls.count(stream.await?)) }) }
+        let tally = self.tally.clone();
+        PendingConnection { local, stream: Box::pin(async move { Ok(tally.count(stream.await?)) }) }
     }
 
     fn udp(&self, address: SocketAddr) -> io::Result<UdpSocket> {
@@ -130,7 +130,7 @@ impl NetDriver for CountingNet {
 /// A stream that treats the first bytes read after a write as the start of a response.
 struct CountingStream {
     stream: TcpStream,
-    calls: ResponseTally,
+    tally: ResponseTally,
     has_written: bool,
 }
 
@@ -142,9 +142,9 @@ impl AsyncRead for CountingStream {
     ) -> Poll<io::Result<()>> {
         let before = buf.filled().len();
         let result = Pin::new(&mut self.stream).poll_read(cx, buf);
-        let come = &buf.filled()[before..];
-        if !come.is_empty() && std::mem::take(&mut self.has_written) {
-            self.calls.record_response(come);
+        let received = &buf.filled()[before..];
+        if !received.is_empty() && std::mem::take(&mut self.has_written) {
+            self.tally.record_response(received);
         }
         result
     }
@@ -210,8 +210,8 @@ mod tests {
 
     #[test]
     fn responses_are_counted_by_status_with_an_example_body() {
-        let calls = ResponseTally::default();
-        assert_eq!(calls.to_string(), "");
+        let tally = ResponseTally::default();
+        assert_eq!(tally.to_string(), "");
         for start in [
             "HTTP/1.1 422 Unprocessable Entity\r\na: b\r\n\r\nno such\n product",
             "HTTP/1.1 422 Unprocessable Entity\r\n\r\nanother",
@@ -219,8 +219,8 @@ mod tests {
             "R\0\0\0\u{8}",
             "HTTP/1.",
         ] {
-            calls.record_response(start.as_bytes());
+            tally.record_response(start.as_bytes());
         }
-        assert_eq!(calls.to_string(), ": 1 response 204, 2 responses 422 (no such product)");
+        assert_eq!(tally.to_string(), ": 1 response 204, 2 responses 422 (no such product)");
     }
 }

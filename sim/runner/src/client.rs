@@ -59,20 +59,20 @@ pub use shift::ClientShift;
 /// system. Further iterations are recorded as [`squall_record::Failure::Overload`].
 const IN_FLIGHT_MAX: usize = 4096;
 
-/// Returns a client's program for the timeline segment that started at `began`. The program exits
+/// Returns a client's program for the timeline segment that started at `start`. The program exits
 /// when its schedule is complete and every request has an outcome.
 pub fn program(
     client: &ScenarioClient,
-    turn: &ClientSchedule,
+    schedule: &ClientSchedule,
     shift: ClientShift,
-    began: Instant,
+    start: Instant,
     recorder: &Recorder,
     sessions: &ClientSessions,
 ) -> Program {
     let (client, recorder) = (Arc::new(client.clone()), recorder.clone());
-    let (turn, sessions) = (Arc::new(turn.clone()), sessions.clone());
+    let (schedule, sessions) = (Arc::new(schedule.clone()), sessions.clone());
     Program::new(ProgramInfo::default(), move |host: Host, shutdown: Shutdown| {
-        let (client, turn, recorder) = (client.clone(), turn.clone(), recorder.clone());
+        let (client, schedule, recorder) = (client.clone(), schedule.clone(), recorder.clone());
         let (sessions, shift) = (sessions.clone(), shift.clone());
         async move {
             let user = User {
@@ -81,11 +81,11 @@ pub fn program(
                 in_flight: Arc::new(Semaphore::new(IN_FLIGHT_MAX)),
                 sent: Arc::default(),
                 shift,
-                began,
+                start,
             };
             let mut users = JoinSet::new();
             for number in 1..=client.users {
-                users.spawn(User { number, ..user.clone() }.run(turn.clone()));
+                users.spawn(User { number, ..user.clone() }.run(schedule.clone()));
             }
             while users.join_next().await.is_some() {}
             Ok::<(), std::convert::Infallible>(())
@@ -115,15 +115,15 @@ struct User {
     /// count.
     sent: Arc<AtomicU32>,
     shift: ClientShift,
-    began: Instant,
+    start: Instant,
 }
 
 impl User {
-    async fn run(self, turn: Arc<ClientSchedule>) {
+    async fn run(self, schedule: Arc<ClientSchedule>) {
         let FlowRunner { name, sessions, .. } = &*self.flow;
         let mut session = sessions.resume(name, self.number);
-        match &*turn {
-            ClientSchedule::Stretches(stretches) => self.keep_pace(stretches, &mut session).await,
+        match &*schedule {
+            ClientSchedule::Stretches(stretches) => self.run_paced(stretches, &mut session).await,
             ClientSchedule::Requests { count, pause } => {
                 self.send_all(*count, *pause, &mut session).await;
             }
@@ -141,24 +141,24 @@ impl User {
         }
     }
 
-    async fn keep_pace(&self, stretches: &[PaceStretch], session: &mut Session) {
+    async fn run_paced(&self, stretches: &[PaceStretch], session: &mut Session) {
         let mut sent = JoinSet::new();
-        let began = self.began;
-        'turn: for (index, stretch) in stretches.iter().enumerate() {
+        let start = self.start;
+        'schedule: for (index, stretch) in stretches.iter().enumerate() {
             // An iteration continues across a change of pace, but not while the client is off.
             let extend = |to, next: &PaceStretch| if next.from == to { next.to } else { to };
-            let end = began + stretches[index + 1..].iter().fold(stretch.to, extend);
+            let end = start + stretches[index + 1..].iter().fold(stretch.to, extend);
             match stretch.pace {
                 RequestPace::Open { period } if self.number == 1 => {
                     let mut at = stretch.from;
                     while at < stretch.to {
                         let shifted = at + self.shift.delay(at, period, stretch);
-                        if !self.flow.sleep_until(began + shifted).await {
-                            break 'turn;
+                        if !self.flow.sleep_until(start + shifted).await {
+                            break 'schedule;
                         }
                         // A timer fires up to 1 ms late, which may be after the end of the
                         // interval.
-                        if began.elapsed() >= stretch.to {
+                        if start.elapsed() >= stretch.to {
                             break;
                         }
                         self.send(&mut sent, end);
@@ -168,19 +168,19 @@ impl User {
                 RequestPace::Open { .. } => {}
                 RequestPace::Closed { pause } => {
                     let mut delay = Duration::ZERO;
-                    if !self.flow.sleep_until(began + stretch.from).await {
-                        break 'turn;
+                    if !self.flow.sleep_until(start + stretch.from).await {
+                        break 'schedule;
                     }
-                    while began.elapsed() < stretch.to {
+                    while start.elapsed() < stretch.to {
                         self.flow.iterate(self.number, session, Some(end)).await;
                         // The time at which the next request would be sent without the shift.
-                        let at = began.elapsed().saturating_sub(delay) + pause;
+                        let at = start.elapsed().saturating_sub(delay) + pause;
                         if at >= stretch.to {
                             break;
                         }
                         delay = self.shift.delay(at, pause, stretch);
-                        if !self.flow.sleep_until(began + at + delay).await {
-                            break 'turn;
+                        if !self.flow.sleep_until(start + at + delay).await {
+                            break 'schedule;
                         }
                     }
                 }

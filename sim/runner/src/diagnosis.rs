@@ -91,9 +91,9 @@ pub fn with_log_errors(message: &str, record: &RunRecord, hosts: &[Name], until_
     let (mut text, mut quoted) = (message.to_owned(), Vec::new());
     for (index, host) in hosts.iter().enumerate() {
         let lines = record.log.output().filter(|line| line.at_us <= until_us);
-        let is_own =
+        let is_from_host =
             |line: &&Line| line.host == *host || pod_name(line.host.as_str()) == host.as_str();
-        let lines = Vec::from_iter(lines.filter(is_own));
+        let lines = Vec::from_iter(lines.filter(is_from_host));
         let last = lines.iter().rfind(|line| index == 0 && !is_noise(&line.text));
         let (kind, line) = match (last_error(&lines), last) {
             (Some(error), _) => ("error", error),

@@ -24,21 +24,21 @@ impl ResponseExamples {
         if start.is_empty() {
             return;
         }
-        let places = self.indices.entry(status).or_default();
-        let place = match places.get(start) {
-            Some(place) => *place,
-            None if places.len() < TEXTS_MAX => {
+        let numbers = self.indices.entry(status).or_default();
+        let number = match numbers.get(start) {
+            Some(number) => *number,
+            None if numbers.len() < TEXTS_MAX => {
                 self.texts.push((status, single_line(start)));
-                let place = u16::try_from(self.texts.len()).unwrap_or(u16::MAX);
-                places.insert(start.to_vec(), place);
-                place
+                let number = u16::try_from(self.texts.len()).unwrap_or(u16::MAX);
+                numbers.insert(start.to_vec(), number);
+                number
             }
             None => return,
         };
         if self.by_request.len() <= request {
             self.by_request.resize(request + 1, 0);
         }
-        self.by_request[request] = place;
+        self.by_request[request] = number;
     }
 
     /// Returns example bodies of these requests by status.
@@ -47,9 +47,9 @@ impl ResponseExamples {
         requests: impl IntoIterator<Item = usize>,
     ) -> BTreeMap<String, Vec<String>> {
         let mut shown: BTreeMap<String, Vec<String>> = BTreeMap::new();
-        let places = requests.into_iter().filter_map(|index| self.by_request.get(index));
-        for place in places.filter(|place| **place > 0) {
-            let Some((status, text)) = self.texts.get(usize::from(*place) - 1) else {
+        let numbers = requests.into_iter().filter_map(|index| self.by_request.get(index));
+        for number in numbers.filter(|number| **number > 0) {
+            let Some((status, text)) = self.texts.get(usize::from(*number) - 1) else {
                 continue;
             };
             let texts = shown.entry(status.to_string()).or_default();
@@ -80,10 +80,10 @@ mod tests {
             examples.add(request + 100, HttpResult::Status(200), b"fine");
         }
         examples.add(300, HttpResult::Status(200), b"");
-        let wanted = ["{ \"no\": 5 }", "{ \"no\": 6 }", "{ \"no\": 7 }"];
+        let expected = ["{ \"no\": 5 }", "{ \"no\": 6 }", "{ \"no\": 7 }"];
         assert_eq!(
             examples.for_requests(5..50),
-            BTreeMap::from([("422".to_owned(), wanted.map(str::to_owned).to_vec())])
+            BTreeMap::from([("422".to_owned(), expected.map(str::to_owned).to_vec())])
         );
         assert_eq!(examples.for_requests(150..400)["200"], ["fine"]);
         assert!(examples.for_requests(300..400).is_empty());

@@ -20,11 +20,11 @@ use squall_scenario::units::Comparison;
 pub(crate) struct PodWorkloads(pub(crate) BTreeMap<Name, Name>);
 
 impl PodWorkloads {
-    /// Returns true if the pattern `wanted` matches `name` or the name of its workload.
-    pub(crate) fn matches(&self, wanted: &str, name: &str) -> bool {
+    /// Returns true if the pattern `expected` matches `name` or the name of its workload.
+    pub(crate) fn matches(&self, expected: &str, name: &str) -> bool {
         let workload = || self.0.get(&Name::from(name));
-        pattern::text(wanted, name)
-            || workload().is_some_and(|name| pattern::text(wanted, name.as_str()))
+        pattern::text(expected, name)
+            || workload().is_some_and(|name| pattern::text(expected, name.as_str()))
     }
 }
 
@@ -39,10 +39,10 @@ pub(crate) fn check_phase(
     workloads: &PodWorkloads,
 ) -> record::Phase {
     let indices = &Vec::from_iter(counted);
-    let samples = &Vec::from_iter(indices.iter().map(|index| &all[*index]));
-    let mut checked = metrics(phase, from, to, samples);
-    let seen = PhaseData { metrics: &checked, samples, indices, workloads, from };
-    let expectations = phase.expect.iter().map(|one| seen.check(one));
+    let records = &Vec::from_iter(indices.iter().map(|index| &all[*index]));
+    let mut checked = metrics(phase, from, to, records);
+    let data = PhaseData { metrics: &checked, records, indices, workloads, from };
+    let expectations = phase.expect.iter().map(|one| data.check(one));
     checked.expectations = expectations.collect();
     checked
 }
@@ -56,21 +56,21 @@ fn metrics(
     phase: &ScenarioPhase,
     from: Duration,
     to: Duration,
-    samples: &[&RequestRecord],
+    records: &[&RequestRecord],
 ) -> record::Phase {
     let mut by_outcome: BTreeMap<HttpResult, u64> = BTreeMap::new();
     let (mut by_backend, mut by_database) = (BTreeMap::new(), BTreeMap::new());
-    let mut latencies_us = Vec::with_capacity(samples.len());
+    let mut latencies_us = Vec::with_capacity(records.len());
     let mut ok = 0;
-    for sample in samples {
-        *by_outcome.entry(sample.outcome).or_default() += 1;
-        if is_answered(sample) {
-            latencies_us.push(sample.latency_us);
+    for request in records {
+        *by_outcome.entry(request.outcome).or_default() += 1;
+        if is_answered(request) {
+            latencies_us.push(request.latency_us);
         }
-        if sample.is_ok() {
+        if request.is_ok() {
             ok += 1;
             for (name, counts) in
-                [(&sample.backend, &mut by_backend), (&sample.database, &mut by_database)]
+                [(&request.backend, &mut by_backend), (&request.database, &mut by_database)]
             {
                 if let Some(name) = name {
                     // Names repeat, so allocate only for a new one.
@@ -83,9 +83,9 @@ fn metrics(
         }
     }
     let by_status = by_outcome.iter();
-    let requests = samples.len() as u64;
-    let stall_us = samples.iter().map(|s| s.latency_us).max().unwrap_or(0);
-    let outage_ms = outage_us(from, to, samples) as f64 / 1e3;
+    let requests = records.len() as u64;
+    let max_latency_us = records.iter().map(|s| s.latency_us).max().unwrap_or(0);
+    let outage_ms = outage_us(from, to, records) as f64 / 1e3;
     record::Phase {
         name: phase.name.value.clone(),
         from_ms: millis(from),
@@ -97,7 +97,7 @@ fn metrics(
         by_backend,
         by_database,
         latency_ms: latency(latencies_us),
-        max_latency_ms: stall_us as f64 / 1e3,
+        max_latency_ms: max_latency_us as f64 / 1e3,
         longest_outage_ms: (requests > 0).then_some(outage_ms),
         ..record::Phase::default()
     }
@@ -106,8 +106,8 @@ fn metrics(
 /// The data against which a phase's expectations are checked.
 struct PhaseData<'a> {
     metrics: &'a record::Phase,
-    samples: &'a [&'a RequestRecord],
-    /// The index of each of `samples` among all requests of the run.
+    records: &'a [&'a RequestRecord],
+    /// The index of each of `records` among all requests of the run.
     indices: &'a [usize],
     workloads: &'a PodWorkloads,
     from: Duration,
@@ -115,8 +115,8 @@ struct PhaseData<'a> {
 
 impl PhaseData<'_> {
     fn check(&self, expectation: &PhaseExpectation) -> record::Expectation {
-        let (expected, actual, holds) = self.evaluate(&expectation.quantity);
-        record::Expectation { what: expectation.quantity.name(), expected, actual, passed: holds }
+        let (expected, actual, passed) = self.evaluate(&expectation.quantity);
+        record::Expectation { what: expectation.quantity.name(), expected, actual, passed }
     }
 
     fn evaluate(&self, of: &ExpectedQuantity) -> CheckResult {
@@ -124,103 +124,107 @@ impl PhaseData<'_> {
         let (requests, by_status) = (metrics.requests, &metrics.by_status);
         let shown = requests > 0;
         match of {
-            ExpectedQuantity::Success(wanted) => share(wanted, metrics.ok, requests, by_status),
-            ExpectedQuantity::StatusShare(status, wanted) => {
+            ExpectedQuantity::Success(expected) => share(expected, metrics.ok, requests, by_status),
+            ExpectedQuantity::StatusShare(status, expected) => {
                 let class = status.strip_suffix("xx");
                 let matching = by_status.iter().filter(|(name, _)| {
                     *name == status || class.is_some_and(|class| name.starts_with(class))
                 });
                 let count = matching.map(|(_, count)| count).sum();
-                share(wanted, count, requests, by_status)
+                share(expected, count, requests, by_status)
             }
-            ExpectedQuantity::Share(served, name, wanted) => {
+            ExpectedQuantity::Share(served, name, expected) => {
                 let counts = self.served(*served);
-                let fits = |of: &str| self.workloads.matches(&name.value, of);
-                let of_name = counts.iter().filter(|(of, _)| fits(of));
+                let matches = |of: &str| self.workloads.matches(&name.value, of);
+                let of_name = counts.iter().filter(|(of, _)| matches(of));
                 let count = of_name.map(|(_, count)| count).sum();
-                share(wanted, count, counts.values().sum(), counts)
+                share(expected, count, counts.values().sum(), counts)
             }
-            ExpectedQuantity::OnlyStatus(wanted) => {
-                let wanted: Vec<String> = wanted.iter().map(u16::to_string).collect();
-                let holds = by_status.keys().all(|status| wanted.contains(status));
-                only(&wanted.join(", "), by_status, holds)
+            ExpectedQuantity::OnlyStatus(expected) => {
+                let expected: Vec<String> = expected.iter().map(u16::to_string).collect();
+                let passed = by_status.keys().all(|status| expected.contains(status));
+                only(&expected.join(", "), by_status, passed)
             }
-            ExpectedQuantity::Values(wanted) => {
+            ExpectedQuantity::Values(expected) => {
                 let mut counts: BTreeMap<String, u64> = BTreeMap::new();
-                for sample in self.samples.iter().filter(|sample| sample.is_ok()) {
-                    let value = sample.value.map_or("none".to_owned(), |one| one.to_string());
+                for request in self.records.iter().filter(|request| request.is_ok()) {
+                    let value = request.value.map_or("none".to_owned(), |one| one.to_string());
                     *counts.entry(value).or_default() += 1;
                 }
-                let wanted: Vec<String> = wanted.iter().map(i64::to_string).collect();
-                let holds = counts.keys().all(|value| wanted.contains(value));
-                only(&wanted.join(", "), &counts, holds)
+                let expected: Vec<String> = expected.iter().map(i64::to_string).collect();
+                let passed = counts.keys().all(|value| expected.contains(value));
+                only(&expected.join(", "), &counts, passed)
             }
-            ExpectedQuantity::Only(served, wanted) => {
+            ExpectedQuantity::Only(served, expected) => {
                 let counts = self.served(*served);
-                let mut wanted = texts(wanted);
-                wanted.sort_unstable();
-                wanted.dedup();
-                let fits = |wanted: &&str, of: &String| self.workloads.matches(wanted, of);
-                let is_wanted = |of| wanted.iter().any(|wanted| fits(wanted, of));
-                let is_there = |wanted| counts.keys().any(|of| fits(wanted, of));
-                let holds = counts.keys().all(is_wanted) && wanted.iter().all(is_there);
-                only(&wanted.join(", "), counts, holds)
+                let mut expected = texts(expected);
+                expected.sort_unstable();
+                expected.dedup();
+                let matches = |expected: &&str, of: &String| self.workloads.matches(expected, of);
+                let is_expected = |of| expected.iter().any(|expected| matches(expected, of));
+                let is_present = |expected| counts.keys().any(|of| matches(expected, of));
+                let passed = counts.keys().all(is_expected) && expected.iter().all(is_present);
+                only(&expected.join(", "), counts, passed)
             }
-            ExpectedQuantity::MaxLatency(wanted) => {
-                time(wanted, shown.then_some(metrics.max_latency_ms))
+            ExpectedQuantity::MaxLatency(expected) => {
+                time(expected, shown.then_some(metrics.max_latency_ms))
             }
-            ExpectedQuantity::LongestOutage(wanted) => time(wanted, metrics.longest_outage_ms),
-            ExpectedQuantity::Latency(which, wanted) => {
+            ExpectedQuantity::LongestOutage(expected) => time(expected, metrics.longest_outage_ms),
+            ExpectedQuantity::Latency(which, expected) => {
                 // Latency is meaningless if every request failed.
-                let answered = self.samples.iter().filter(|one| is_answered(one) && metrics.ok > 0);
+                let answered = self.records.iter().filter(|one| is_answered(one) && metrics.ok > 0);
                 let mut latencies_us = Vec::from_iter(answered.map(|one| one.latency_us));
                 latencies_us.sort_unstable();
-                time(wanted, which.select(&latencies_us).map(|us| us as f64 / 1e3))
+                time(expected, which.select(&latencies_us).map(|us| us as f64 / 1e3))
             }
-            ExpectedQuantity::Distinct(served, wanted) => {
+            ExpectedQuantity::Distinct(served, expected) => {
                 let counts = self.served(*served);
                 let count = shown.then_some(counts.len() as f64);
-                compared(wanted, counted(counts), count)
+                compared(expected, counted(counts), count)
             }
             ExpectedQuantity::Sequence(runs) => self.sequence(runs),
-            ExpectedQuantity::Requests(wanted) => {
-                compared(wanted, requests.to_string(), Some(requests as f64))
+            ExpectedQuantity::Requests(expected) => {
+                compared(expected, requests.to_string(), Some(requests as f64))
             }
-            ExpectedQuantity::Failed(wanted) => {
+            ExpectedQuantity::Failed(expected) => {
                 let count = shown.then_some(metrics.failed as f64);
-                compared(wanted, metrics.failed.to_string(), count)
+                compared(expected, metrics.failed.to_string(), count)
             }
         }
     }
 
     fn sequence(&self, runs: &[RequestRun]) -> CheckResult {
         let expected: Vec<String> = runs.iter().map(RequestRun::to_string).collect();
-        let read = sequence::match_sequence(runs, self.samples, self.workloads);
+        let read = sequence::match_sequence(runs, self.records, self.workloads);
         let actual = match &read {
             Ok(()) => "all requests in this order".to_owned(),
-            Err(misfit) => {
-                let item = &runs[misfit.item];
-                let misfit_is = match self.samples.get(misfit.at) {
-                    Some(sample) => format!("{} does not match", self.describe(misfit.at, sample)),
-                    None => format!("after {} requests, none is left for", self.samples.len()),
+            Err(mismatch) => {
+                let item = &runs[mismatch.item];
+                let description = match self.records.get(mismatch.at) {
+                    Some(request) => {
+                        format!("{} does not match", self.describe(mismatch.at, request))
+                    }
+                    None => {
+                        format!("after {} requests, none is left for", self.records.len())
+                    }
                 };
-                format!("{misfit_is} `{item}` (number {})", misfit.item + 1)
+                format!("{description} `{item}` (number {})", mismatch.item + 1)
             }
         };
-        let holds = (!self.samples.is_empty()).then_some(read.is_ok());
-        (expected.join(", then "), actual, holds)
+        let passed = (!self.records.is_empty()).then_some(read.is_ok());
+        (expected.join(", then "), actual, passed)
     }
 
-    fn describe(&self, at: usize, sample: &RequestRecord) -> String {
-        let sent_us = sample.sent_us.saturating_sub(micros(self.from));
+    fn describe(&self, at: usize, request: &RequestRecord) -> String {
+        let sent_us = request.sent_us.saturating_sub(micros(self.from));
         let mut text = format!(
             "request {} at {:.3} s: {} after {:.3} s",
             self.indices[at],
             sent_us as f64 / 1e6,
-            sample.outcome,
-            sample.latency_us as f64 / 1e6
+            request.outcome,
+            request.latency_us as f64 / 1e6
         );
-        for (word, name) in [("backend", &sample.backend), ("database", &sample.database)] {
+        for (word, name) in [("backend", &request.backend), ("database", &request.database)] {
             if let Some(name) = name {
                 text.push_str(&format!(", {word} {name}"));
             }
@@ -241,51 +245,56 @@ impl PhaseData<'_> {
 type CheckResult = (String, String, Option<bool>);
 
 /// Checks a measured value against a comparison.
-fn compared(wanted: &Comparison, shown: String, actual: Option<f64>) -> CheckResult {
-    let holds = actual.map(|actual| wanted.holds(actual));
-    (wanted.to_string(), shown, holds)
+fn compared(expected: &Comparison, shown: String, actual: Option<f64>) -> CheckResult {
+    let passed = actual.map(|actual| expected.holds(actual));
+    (expected.to_string(), shown, passed)
 }
 
 /// Builds the result of a check that only the expected values occurred.
-fn only(wanted: &str, counts: &BTreeMap<String, u64>, holds: bool) -> CheckResult {
-    let holds = (!counts.is_empty()).then_some(holds);
-    (format!("only {wanted}"), counted(counts), holds)
+fn only(expected: &str, counts: &BTreeMap<String, u64>, passed: bool) -> CheckResult {
+    let passed = (!counts.is_empty()).then_some(passed);
+    (format!("only {expected}"), counted(counts), passed)
 }
 
-fn share(wanted: &Comparison, count: u64, of: u64, counts: &BTreeMap<String, u64>) -> CheckResult {
+fn share(
+    expected: &Comparison,
+    count: u64,
+    of: u64,
+    counts: &BTreeMap<String, u64>,
+) -> CheckResult {
     let actual = (of > 0).then(|| count as f64 / of as f64);
-    let shown = match actual.map(|actual| percent(wanted, actual)) {
+    let shown = match actual.map(|actual| percent(expected, actual)) {
         Some(percent) if counts.len() > 1 => format!("{percent} ({})", counted(counts)),
         Some(percent) => percent,
         None => "nothing to count".to_owned(),
     };
-    compared(wanted, shown, actual)
+    compared(expected, shown, actual)
 }
 
-fn time(wanted: &Comparison, actual_ms: Option<f64>) -> CheckResult {
+fn time(expected: &Comparison, actual_ms: Option<f64>) -> CheckResult {
     let actual_ns = actual_ms.map(|ms| ms * 1e6);
     let shown = actual_ns.map_or("no request".to_owned(), |ns| {
         let (unit, unit_ns, decimals) = if ns < 1e9 { ("ms", 1e6, 1) } else { ("s", 1e9, 3) };
-        let is_fair = |shown| wanted.holds(shown * unit_ns) == wanted.holds(ns);
-        format!("{} {unit}", rounded(ns / unit_ns, decimals, is_fair))
+        let is_accurate = |shown| expected.holds(shown * unit_ns) == expected.holds(ns);
+        format!("{} {unit}", rounded(ns / unit_ns, decimals, is_accurate))
     });
-    compared(wanted, shown, actual_ns)
+    compared(expected, shown, actual_ns)
 }
 
 /// Formats a fraction as a percentage, with enough digits that rounding neither changes the check
 /// result nor produces 100%.
-fn percent(wanted: &Comparison, share: f64) -> String {
-    let is_fair = |shown: f64| {
-        wanted.holds(shown / 100.0) == wanted.holds(share) && (shown < 100.0 || share >= 1.0)
+fn percent(expected: &Comparison, share: f64) -> String {
+    let is_accurate = |shown: f64| {
+        expected.holds(shown / 100.0) == expected.holds(share) && (shown < 100.0 || share >= 1.0)
     };
-    format!("{}%", rounded(100.0 * share, 1, is_fair))
+    format!("{}%", rounded(100.0 * share, 1, is_accurate))
 }
 
-/// Formats a number with `decimals` digits, or more if `is_fair` rejects the rounded value.
-fn rounded(value: f64, decimals: usize, is_fair: impl Fn(f64) -> bool) -> String {
+/// Formats a number with `decimals` digits, or more if `is_accurate` rejects the rounded value.
+fn rounded(value: f64, decimals: usize, is_accurate: impl Fn(f64) -> bool) -> String {
     (decimals..=9)
         .map(|decimals| format!("{value:.decimals$}"))
-        .find(|shown| shown.parse().is_ok_and(&is_fair))
+        .find(|shown| shown.parse().is_ok_and(&is_accurate))
         .unwrap_or_else(|| value.to_string())
 }
 
@@ -315,14 +324,14 @@ fn latency(mut latencies_us: Vec<u64>) -> Option<Latency> {
 
 /// Returns the longest interval without a successful response. Responses that arrive after the end
 /// of the phase also bound the last interval.
-fn outage_us(from: Duration, to: Duration, samples: &[&RequestRecord]) -> u64 {
-    let mut answers: Vec<u64> =
-        samples.iter().filter(|s| s.is_ok()).map(|s| s.ended_us()).collect();
-    answers.sort_unstable();
+fn outage_us(from: Duration, to: Duration, records: &[&RequestRecord]) -> u64 {
+    let mut responses_us: Vec<u64> =
+        records.iter().filter(|s| s.is_ok()).map(|s| s.ended_us()).collect();
+    responses_us.sort_unstable();
     let (mut longest, mut last) = (0, micros(from));
-    for answer in answers {
-        longest = longest.max(answer.saturating_sub(last));
-        last = answer;
+    for response_us in responses_us {
+        longest = longest.max(response_us.saturating_sub(last));
+        last = response_us;
     }
     longest.max(micros(to).saturating_sub(last))
 }
@@ -344,7 +353,7 @@ mod tests {
         check_phase(phase, Duration::ZERO, Duration::from_secs(10), all, 0..all.len(), workloads)
     }
 
-    fn sample(sent_ms: u64, latency_ms: u64, outcome: HttpResult, backend: &str) -> RequestRecord {
+    fn request(sent_ms: u64, latency_ms: u64, outcome: HttpResult, backend: &str) -> RequestRecord {
         RequestRecord {
             backend: Some(backend.into()),
             ..RequestRecord::new("load".into(), sent_ms * 1000, latency_ms * 1000, outcome)
@@ -352,14 +361,14 @@ mod tests {
     }
 
     fn run(expect: &str) -> Vec<Option<bool>> {
-        let samples = [
-            sample(0, 10, HttpResult::Status(200), "a"),
-            sample(1000, 10, HttpResult::Status(200), "b"),
-            sample(2000, 4000, HttpResult::Status(200), "a"),
-            sample(7000, 30, HttpResult::Status(502), "b"),
-            sample(8000, 500, HttpResult::Failure(Failure::Timeout), ""),
+        let records = [
+            request(0, 10, HttpResult::Status(200), "a"),
+            request(1000, 10, HttpResult::Status(200), "b"),
+            request(2000, 4000, HttpResult::Status(200), "a"),
+            request(7000, 30, HttpResult::Status(502), "b"),
+            request(8000, 500, HttpResult::Failure(Failure::Timeout), ""),
         ];
-        let checked = check(expect, &samples, &PodWorkloads::default());
+        let checked = check(expect, &records, &PodWorkloads::default());
         checked.expectations.iter().map(|one| one.passed).collect()
     }
 
@@ -374,14 +383,14 @@ mod tests {
 
     #[test]
     fn displayed_metric_is_never_rounded_across_its_threshold() {
-        let share = |wanted| Comparison::read(wanted, QuantityKind::Share).unwrap();
+        let share = |expected| Comparison::read(expected, QuantityKind::Share).unwrap();
         assert_eq!(percent(&share(">= 95%"), 0.9497), "94.97%");
         assert_eq!(percent(&share(">= 95%"), 0.9503), "95.0%");
         assert_eq!(percent(&share("0%"), 0.0004), "0.04%");
-        let took = |wanted, ms| {
-            let (_, shown, holds) =
-                time(&Comparison::read(wanted, QuantityKind::Time).unwrap(), Some(ms));
-            (shown, holds.unwrap())
+        let took = |expected, ms| {
+            let (_, shown, passed) =
+                time(&Comparison::read(expected, QuantityKind::Time).unwrap(), Some(ms));
+            (shown, passed.unwrap())
         };
         assert_eq!(took("<= 300ms", 300.04), ("300.04 ms".to_owned(), false));
         assert_eq!(took("< 6s", 5_999.7), ("5.9997 s".to_owned(), true));
@@ -391,15 +400,15 @@ mod tests {
     #[test]
     fn expected_values_are_checked_against_every_successful_response() {
         let passed = |values: &[Option<i64>]| {
-            let samples: Vec<RequestRecord> = values
+            let records: Vec<RequestRecord> = values
                 .iter()
                 .map(|value| RequestRecord {
                     value: *value,
-                    ..sample(0, 1, HttpResult::Status(200), "a")
+                    ..request(0, 1, HttpResult::Status(200), "a")
                 })
-                .chain([sample(0, 1, HttpResult::Status(503), "a")])
+                .chain([request(0, 1, HttpResult::Status(503), "a")])
                 .collect();
-            check("values: [3, 4]", &samples, &PodWorkloads::default()).expectations[0].passed
+            check("values: [3, 4]", &records, &PodWorkloads::default()).expectations[0].passed
         };
         assert_eq!(passed(&[Some(3), Some(4)]), Some(true));
         assert_eq!(passed(&[Some(3), Some(2)]), Some(false));
@@ -409,13 +418,13 @@ mod tests {
 
     #[test]
     fn phase_metrics_are_computed_from_its_requests() {
-        let samples = [
-            sample(0, 10, HttpResult::Status(200), "a"),
-            sample(1, 20, HttpResult::Status(200), "a"),
-            sample(2, 30, HttpResult::Status(500), "a"),
-            sample(3, 900, HttpResult::Failure(Failure::Refused), ""),
+        let records = [
+            request(0, 10, HttpResult::Status(200), "a"),
+            request(1, 20, HttpResult::Status(200), "a"),
+            request(2, 30, HttpResult::Status(500), "a"),
+            request(3, 900, HttpResult::Failure(Failure::Refused), ""),
         ];
-        let checked = check("requests: 4", &samples, &PodWorkloads::default());
+        let checked = check("requests: 4", &records, &PodWorkloads::default());
         assert_eq!((checked.requests, checked.ok, checked.failed), (4, 2, 2));
         assert_eq!(checked.by_status["200"], 2);
         assert_eq!(checked.by_status["refused"], 1);
@@ -470,10 +479,10 @@ mod tests {
             ("failed: 2", true),
             ("failed: 0", false),
         ];
-        for (expect, holds) in cases {
+        for (expect, passed) in cases {
             let all = run(expect);
             assert!(!all.is_empty(), "{expect}");
-            assert!(all.iter().all(|one| *one == Some(holds)), "{expect}: {all:?}");
+            assert!(all.iter().all(|one| *one == Some(passed)), "{expect}: {all:?}");
         }
     }
 
@@ -481,13 +490,13 @@ mod tests {
     fn expectation_that_names_a_deployment_matches_all_its_pods() {
         let pod = |name: &str| (Name::from(name), Name::from("backend"));
         let workloads = PodWorkloads([pod("backend-7d-x"), pod("backend-7d-y")].into());
-        let samples = [
-            sample(0, 10, HttpResult::Status(200), "backend-7d-x"),
-            sample(1, 10, HttpResult::Status(200), "backend-7d-y"),
-            sample(2, 10, HttpResult::Status(200), "backendless"),
-            sample(3, 10, HttpResult::Status(502), "backend-7d-y"),
+        let records = [
+            request(0, 10, HttpResult::Status(200), "backend-7d-x"),
+            request(1, 10, HttpResult::Status(200), "backend-7d-y"),
+            request(2, 10, HttpResult::Status(200), "backendless"),
+            request(3, 10, HttpResult::Status(502), "backend-7d-y"),
         ];
-        for (expect, holds) in [
+        for (expect, passed) in [
             ("backends: {backend: 60%..70%}", true),
             ("backends: {'backend*': 100%}", true),
             ("only_backends: [backend, backendless]", true),
@@ -498,20 +507,20 @@ mod tests {
             ),
             ("distinct_backends: 3", true),
         ] {
-            let checked = check(expect, &samples, &workloads);
-            assert_eq!(checked.expectations[0].passed, Some(holds), "{expect}");
+            let checked = check(expect, &records, &workloads);
+            assert_eq!(checked.expectations[0].passed, Some(passed), "{expect}");
         }
     }
 
     #[test]
     fn failed_sequence_expectation_names_the_first_request_that_does_not_match() {
-        let samples = [
-            sample(0, 10, HttpResult::Status(200), "a"),
-            sample(300, 64_000, HttpResult::Status(502), "b"),
+        let records = [
+            request(0, 10, HttpResult::Status(200), "a"),
+            request(300, 64_000, HttpResult::Status(502), "b"),
         ];
         let expect =
             "sequence: [{requests: 1, backend: a}, {requests: '>= 1', status: 200, latency: < 1s}]";
-        let checked = check(expect, &samples, &PodWorkloads::default());
+        let checked = check(expect, &records, &PodWorkloads::default());
         let one = &checked.expectations[0];
         assert_eq!(
             (one.what.as_str(), one.expected.as_str(), one.actual.as_str()),

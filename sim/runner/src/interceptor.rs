@@ -90,8 +90,8 @@ impl Interceptor {
         let mut redirected = BTreeSet::new();
         loop {
             let rules = self.rules.borrow_and_update().clone();
-            let wanted: BTreeSet<u16> = rules.iter().filter_map(|rule| rule.port).collect();
-            for port in wanted.difference(&redirected) {
+            let faulted_ports: BTreeSet<u16> = rules.iter().filter_map(|rule| rule.port).collect();
+            for port in faulted_ports.difference(&redirected) {
                 let to = match ports.get(port) {
                     Some(to) => *to,
                     None => {
@@ -104,10 +104,10 @@ impl Interceptor {
                 };
                 (self.redirect)(*port, Some(to));
             }
-            for port in redirected.difference(&wanted) {
+            for port in redirected.difference(&faulted_ports) {
                 (self.redirect)(*port, None);
             }
-            redirected = wanted;
+            redirected = faulted_ports;
             if self.rules.changed().await.is_err() {
                 return Ok(()); // the run has ended
             }
@@ -139,7 +139,7 @@ impl Interceptor {
         let handshake = hyper::client::conn::http1::Builder::new()
             .preserve_header_case(true)
             .handshake(TokioIo::new(service));
-        let Ok((sender, link)) = handshake.await else {
+        let Ok((sender, connection)) = handshake.await else {
             return;
         };
         let sender = Arc::new(tokio::sync::Mutex::new(sender));
@@ -153,11 +153,11 @@ impl Interceptor {
             .timer(TokioTimer::new())
             .header_read_timeout(WAIT_MAX)
             .serve_connection(TokioIo::new(client), exchange);
-        tokio::pin!(served, link);
+        tokio::pin!(served, connection);
         tokio::select! {
             biased;
             _ = served.as_mut() => return,
-            _ = link.as_mut() => served.as_mut().graceful_shutdown(),
+            _ = connection.as_mut() => served.as_mut().graceful_shutdown(),
         }
         // The service has closed, so close the client's connection after the last response.
         let _ = timeout(WAIT_MAX, served).await;
@@ -170,11 +170,11 @@ impl Interceptor {
         port: u16,
     ) -> Result<Response<Body>, ProxyError> {
         let (mut head, body) = request.into_parts();
-        let asked = InterceptedRequest::from_parts(&head);
+        let intercepted = InterceptedRequest::from_parts(&head);
         let mut body: Body = body.boxed();
         for rule in self.rules_for(port, MessageSide::Request) {
             let effect = &rule.effect;
-            if !(asked.matches_rule(&rule) && self.fires(&rule)) {
+            if !(intercepted.matches_rule(&rule) && self.fires(&rule)) {
                 continue;
             }
             interrupt(effect).await?;
@@ -186,17 +186,18 @@ impl Interceptor {
             body = modify_body(body, &mut head.headers, effect).await?;
         }
         let mut sender = sender.lock().await;
-        let answered = async {
+        let response_future = async {
             sender.ready().await?;
             sender.send_request(Request::from_parts(head, body)).await
         };
-        let response = timeout(WAIT_MAX, answered).await.map_err(|_| ProxyError::Timeout)??;
+        let response =
+            timeout(WAIT_MAX, response_future).await.map_err(|_| ProxyError::Timeout)??;
         drop(sender);
         let (mut head, body) = response.into_parts();
         let mut body: Body = body.boxed();
         for rule in self.rules_for(port, MessageSide::Response) {
             let (matches, effect) = (&rule.matches, &rule.effect);
-            if !(asked.matches_response(matches, &head) && self.fires(&rule)) {
+            if !(intercepted.matches_response(matches, &head) && self.fires(&rule)) {
                 continue;
             }
             interrupt(effect).await?;
@@ -209,8 +210,8 @@ impl Interceptor {
 
     fn rules_for(&self, port: u16, side: MessageSide) -> Vec<HttpRule> {
         let rules = self.rules.borrow();
-        let concerned = |rule: &&HttpRule| rule.port == Some(port) && rule.side == side;
-        rules.iter().filter(concerned).cloned().collect()
+        let applies = |rule: &&HttpRule| rule.port == Some(port) && rule.side == side;
+        rules.iter().filter(applies).cloned().collect()
     }
 
     /// Counts a match of `rule` and returns true with the rule's probability.

@@ -207,8 +207,8 @@ impl Journal {
         let lines = lines.take_while(|line| line.at_us + LAST_LINES_WINDOW_US > end_us);
         let mut last: Vec<&str> = lines.take(LAST_LINES).map(|line| &*line.text).collect();
         last.reverse();
-        let mut happened = inner.events.iter().rev();
-        let error = happened.find_map(|timed| {
+        let mut events = inner.events.iter().rev();
+        let error = events.find_map(|timed| {
             let Event::ProcessFailed(error) = &timed.event else {
                 return None;
             };

@@ -244,10 +244,10 @@ pub struct PodHosts {
 impl PodHosts {
     /// Returns the hosts of the named containers, or of the first container if `names` is empty.
     pub(crate) fn container_hosts(&self, names: &[Located<String>]) -> Vec<HostId> {
-        let is_named = |name: &String| names.iter().any(|wanted| wanted.value == *name);
+        let is_named = |name: &String| names.iter().any(|other| other.value == *name);
         let containers = self.containers.iter();
-        let meant = containers.filter(|(name, _)| names.is_empty() || is_named(name));
-        let mut hosts: Vec<HostId> = meant.map(|(_, host)| *host).collect();
+        let selected = containers.filter(|(name, _)| names.is_empty() || is_named(name));
+        let mut hosts: Vec<HostId> = selected.map(|(_, host)| *host).collect();
         if names.is_empty() {
             hosts.truncate(1);
         }
@@ -335,14 +335,14 @@ pub trait SystemUnderTest: Send + Sync + 'static {
     /// Performs a `kubectl` command and completes when it would return. Fails if the system does
     /// not run on Kubernetes.
     fn kubectl(&self, command: KubectlCommand) -> SystemFuture {
-        let sentence = format!("{command}: the system is not defined by Kubernetes manifests");
-        Box::pin(async move { Err(sentence) })
+        let message = format!("{command}: the system is not defined by Kubernetes manifests");
+        Box::pin(async move { Err(message) })
     }
 
     /// Waits until all of a target's replicas are updated and ready, like `kubectl rollout status`.
     fn wait_for_rollout(&self, target: &str) -> SystemFuture {
-        let sentence = format!("{target}: the system is not defined by Kubernetes manifests");
-        Box::pin(async move { Err(sentence) })
+        let message = format!("{target}: the system is not defined by Kubernetes manifests");
+        Box::pin(async move { Err(message) })
     }
 
     /// Notifies the control plane that a target's hosts have lost power. A later

@@ -25,7 +25,7 @@ pub(crate) struct PropertyTable {
     overflow: Option<PropertyState>,
 }
 
-/// What is known about one property.
+/// The evaluations of one property.
 #[derive(Debug)]
 pub(crate) struct PropertyState {
     name: String,

@@ -22,7 +22,7 @@ use crate::expectations::PodWorkloads;
 pub(crate) const SLACK: Duration = Duration::from_millis(500);
 
 /// The resolution of the timers in a log line, which is 1 ms.
-const GRAIN_US: u64 = 1000;
+const RESOLUTION_US: u64 = 1000;
 
 /// A connection, as described by one log line.
 #[derive(Debug, PartialEq, Eq)]
@@ -49,9 +49,10 @@ pub(crate) fn sessions(
         .filter_map(|line| {
             let found = pattern.captures(&line.text)?;
             let database = found.get(1).or(found.get(0))?;
-            let lived_us = connection_duration_ms(&line.text[database.end()..]).unwrap_or(0) * 1000;
+            let duration_us =
+                connection_duration_ms(&line.text[database.end()..]).unwrap_or(0) * 1000;
             Some(Session {
-                from_us: line.at_us.saturating_sub(lived_us),
+                from_us: line.at_us.saturating_sub(duration_us),
                 to_us: line.at_us,
                 database: Name::from(database.as_str()),
             })
@@ -71,16 +72,16 @@ fn belongs_to(of: &str, host: &str, workloads: &PodWorkloads) -> bool {
     }
 }
 
-/// Sets the database of each request in `range` that satisfies `asks`, from the connections that
-/// the proxy logged. Returns the number of successful requests whose database remains ambiguous.
-/// `sessions` must be sorted by `from_us`.
+/// Sets the database of each request in `range` that satisfies `is_selected`, from the connections
+/// that the proxy logged. Returns the number of successful requests whose database remains
+/// ambiguous. `sessions` must be sorted by `from_us`.
 pub(crate) fn attribute(
-    samples: &mut [RequestRecord],
+    records: &mut [RequestRecord],
     range: Range<usize>,
-    asks: impl Fn(&RequestRecord) -> bool,
+    is_selected: impl Fn(&RequestRecord) -> bool,
     sessions: &[Session],
 ) -> usize {
-    let mut lines_of = candidates(samples, asks, sessions);
+    let mut lines_of = candidates(records, is_selected, sessions);
     let mut requests_of: Vec<BTreeSet<usize>> = vec![BTreeSet::new(); sessions.len()];
     for (request, lines) in &lines_of {
         for line in lines {
@@ -88,53 +89,55 @@ pub(crate) fn attribute(
         }
     }
     // Each certain match eliminates candidates, which can make further matches certain.
-    let mut own: BTreeMap<usize, BTreeSet<usize>> = BTreeMap::new();
+    let mut assigned: BTreeMap<usize, BTreeSet<usize>> = BTreeMap::new();
     let mut certain: BTreeSet<(usize, usize)> = BTreeSet::new();
     for (line, requests) in requests_of.iter().enumerate() {
         if let Some(request) = only(requests) {
             certain.insert((line, request));
         }
     }
-    let needs = |samples: &[RequestRecord], request: usize, lines: &BTreeSet<usize>| {
-        samples[request].is_ok().then(|| only(lines)).flatten()
+    let required_line = |records: &[RequestRecord], request: usize, lines: &BTreeSet<usize>| {
+        records[request].is_ok().then(|| only(lines)).flatten()
     };
     for (request, lines) in &lines_of {
-        certain.extend(needs(samples, *request, lines).map(|line| (line, *request)));
+        certain.extend(required_line(records, *request, lines).map(|line| (line, *request)));
     }
     while let Some((line, request)) = certain.pop_first() {
-        let rivals = std::mem::take(&mut requests_of[line]);
-        if !rivals.contains(&request) {
+        let competitors = std::mem::take(&mut requests_of[line]);
+        if !competitors.contains(&request) {
             continue;
         }
-        own.entry(request).or_default().insert(line);
-        for rival in rivals.into_iter().filter(|rival| *rival != request) {
-            let Some(lines) = lines_of.get_mut(&rival) else {
+        assigned.entry(request).or_default().insert(line);
+        for competitor in competitors.into_iter().filter(|competitor| *competitor != request) {
+            let Some(lines) = lines_of.get_mut(&competitor) else {
                 continue;
             };
             lines.remove(&line);
-            if !own.contains_key(&rival) {
-                certain.extend(needs(samples, rival, lines).map(|line| (line, rival)));
+            if !assigned.contains_key(&competitor) {
+                certain.extend(
+                    required_line(records, competitor, lines).map(|line| (line, competitor)),
+                );
             }
         }
     }
-    let mut open = 0;
+    let mut ambiguous = 0;
     for request in range {
         let Some(possible) = lines_of.get(&request) else {
             continue;
         };
-        let lines = own.get(&request).and_then(|own| own.last());
+        let lines = assigned.get(&request).and_then(|assigned| assigned.last());
         // The response came through the last connection.
         let reported: BTreeSet<&Name> = match lines {
             Some(last) => [&sessions[*last].database].into(),
             None => possible.iter().map(|line| &sessions[*line].database).collect(),
         };
         match (reported.first(), reported.len()) {
-            (Some(database), 1) => samples[request].database = Some((*database).clone()),
-            (Some(_), _) if samples[request].is_ok() => open += 1,
+            (Some(database), 1) => records[request].database = Some((*database).clone()),
+            (Some(_), _) if records[request].is_ok() => ambiguous += 1,
             _ => {}
         }
     }
-    open
+    ambiguous
 }
 
 fn only(all: &BTreeSet<usize>) -> Option<usize> {
@@ -147,8 +150,8 @@ fn only(all: &BTreeSet<usize>) -> Option<usize> {
 /// Returns, for each request, the logged proxy connections that could belong to it, based on their
 /// times.
 fn candidates(
-    samples: &[RequestRecord],
-    asks: impl Fn(&RequestRecord) -> bool,
+    records: &[RequestRecord],
+    is_selected: impl Fn(&RequestRecord) -> bool,
     sessions: &[Session],
 ) -> BTreeMap<usize, BTreeSet<usize>> {
     let slack_us = SLACK.as_micros() as u64;
@@ -157,9 +160,9 @@ fn candidates(
     let mut active: BTreeSet<(u64, usize)> = BTreeSet::new();
     let mut next = 0;
     for (line, session) in sessions.iter().enumerate() {
-        while let Some(sample) = samples.get(next).filter(|s| s.sent_us <= session.from_us) {
-            if asks(sample) {
-                active.insert((sample.ended_us(), next));
+        while let Some(record) = records.get(next).filter(|s| s.sent_us <= session.from_us) {
+            if is_selected(record) {
+                active.insert((record.ended_us(), next));
             }
             next += 1;
         }
@@ -171,7 +174,7 @@ fn candidates(
         }
         for (ended_us, request) in &active {
             let is_known = session.from_us < session.to_us;
-            let late_us = if is_known { GRAIN_US } else { slack_us };
+            let late_us = if is_known { RESOLUTION_US } else { slack_us };
             if session.from_us <= ended_us + late_us && session.to_us <= ended_us + slack_us {
                 found.entry(*request).or_default().insert(line);
             }
@@ -186,17 +189,17 @@ mod tests {
 
     use super::*;
 
-    fn line(at_ms: u64, host: &str, server: &str, lived_ms: u64) -> Line {
+    fn line(at_ms: u64, host: &str, server: &str, duration_ms: u64) -> Line {
         Line::new(
             at_ms * 1000,
             host,
             format!(
-                "10.42.2.9:41234 [21/Nov/2026:12:00:00.123] pg_front pg_pool/{server} 1/0/{lived_ms} 1021 -- 1/1/0/0/0 0/0"
+                "10.42.2.9:41234 [21/Nov/2026:12:00:00.123] pg_front pg_pool/{server} 1/0/{duration_ms} 1021 -- 1/1/0/0/0 0/0"
             ),
         )
     }
 
-    fn sample(sent_ms: u64, latency_ms: u64, status: u16) -> RequestRecord {
+    fn record(sent_ms: u64, latency_ms: u64, status: u16) -> RequestRecord {
         RequestRecord::new(
             "load".into(),
             sent_ms * 1000,
@@ -205,20 +208,20 @@ mod tests {
         )
     }
 
-    fn attributed(samples: &[RequestRecord], lines: &[Line]) -> (Vec<String>, usize) {
+    fn attributed(records: &[RequestRecord], lines: &[Line]) -> (Vec<String>, usize) {
         let pattern = Regex::new("pg_pool/(pg[0-9]+)").unwrap();
         let sessions = sessions(lines, 0, "haproxy", &pattern, &PodWorkloads::default());
-        let mut samples = samples.to_vec();
-        let all = 0..samples.len();
-        let open = attribute(&mut samples, all, |_| true, &sessions);
+        let mut records = records.to_vec();
+        let all = 0..records.len();
+        let ambiguous = attribute(&mut records, all, |_| true, &sessions);
         let name =
-            |sample: RequestRecord| sample.database.map_or("?".to_owned(), |name| name.to_string());
-        (samples.into_iter().map(name).collect(), open)
+            |record: RequestRecord| record.database.map_or("?".to_owned(), |name| name.to_string());
+        (records.into_iter().map(name).collect(), ambiguous)
     }
 
     #[test]
     fn proxy_log_line_is_matched_to_request_that_opened_the_connection() {
-        let samples = [sample(0, 20, 200), sample(30, 20, 200), sample(60, 20, 502)];
+        let records = [record(0, 20, 200), record(30, 20, 200), record(60, 20, 502)];
         let lines = [
             // Opened during the first request, closed during the second.
             line(35, "haproxy-7d-x", "pg1", 30),
@@ -227,39 +230,39 @@ mod tests {
             line(47, "haproxy-7d-x", "<NOSRV>", 1),
         ];
         let names = ["pg1", "pg2", "?"].map(str::to_owned).to_vec();
-        assert_eq!(attributed(&samples, &lines), (names, 0));
+        assert_eq!(attributed(&records, &lines), (names, 0));
     }
 
     #[test]
     fn request_is_attributed_to_database_of_its_last_connection() {
-        let samples = [sample(0, 100, 200)];
+        let records = [record(0, 100, 200)];
         let lines = [line(40, "haproxy", "pg1", 30), line(90, "haproxy", "pg2", 30)];
-        assert_eq!(attributed(&samples, &lines), (vec!["pg2".to_owned()], 0));
+        assert_eq!(attributed(&records, &lines), (vec!["pg2".to_owned()], 0));
     }
 
     #[test]
     fn slow_request_is_not_matched_to_log_lines_of_other_requests() {
         // The first request is in flight throughout. Each of the others has only one candidate
         // line.
-        let samples = [sample(0, 1000, 200), sample(100, 20, 200), sample(200, 20, 200)];
+        let records = [record(0, 1000, 200), record(100, 20, 200), record(200, 20, 200)];
         let lines = [
             line(110, "haproxy", "pg1", 5),
             line(210, "haproxy", "pg2", 5),
             line(900, "haproxy", "pg3", 5),
         ];
         let names = ["pg3", "pg1", "pg2"].map(str::to_owned).to_vec();
-        assert_eq!(attributed(&samples, &lines), (names, 0));
+        assert_eq!(attributed(&records, &lines), (names, 0));
     }
 
     #[test]
     fn request_that_matches_log_lines_of_two_databases_is_counted_as_ambiguous() {
-        let samples = [sample(0, 50, 200), sample(1, 50, 200)];
+        let records = [record(0, 50, 200), record(1, 50, 200)];
         let two = |a, b| [line(30, "haproxy", a, 20), line(31, "haproxy", b, 20)];
         let unknown = vec!["?".to_owned(); 2];
-        assert_eq!(attributed(&samples, &two("pg1", "pg2")), (unknown, 2));
+        assert_eq!(attributed(&records, &two("pg1", "pg2")), (unknown, 2));
         // The assignment does not matter if both lines name the same database.
         let known = vec!["pg1".to_owned(); 2];
-        assert_eq!(attributed(&samples, &two("pg1", "pg1")), (known, 0));
+        assert_eq!(attributed(&records, &two("pg1", "pg1")), (known, 0));
     }
 
     #[test]

@@ -34,7 +34,7 @@ pub type ServiceAt = Arc<dyn Fn(IpAddr) -> Option<String> + Send + Sync>;
 #[derive(Clone)]
 pub struct Recorder {
     /// The start of the scenario, as an `Instant` and as time since the start of the run.
-    began: (Instant, Duration),
+    start: (Instant, Duration),
     service_at: ServiceAt,
     records_exchanges: bool,
     inner: Arc<Mutex<Inner>>,
@@ -44,7 +44,7 @@ pub struct Recorder {
 struct Inner {
     /// Requests in the order of sending. For those in `pending`, the outcome fields are
     /// placeholders.
-    samples: Vec<RequestRecord>,
+    requests: Vec<RequestRecord>,
     pending: BTreeSet<usize>,
     /// The index of each reported operation that has no completion yet, by source and process.
     in_flight: BTreeMap<(Name, Name), usize>,
@@ -75,11 +75,11 @@ pub(crate) struct ExtractedValues {
 }
 
 impl Recorder {
-    /// Creates a recorder for a scenario that starts now. `began` is the time elapsed since the
+    /// Creates a recorder for a scenario that starts now. `start` is the time elapsed since the
     /// start of the run.
-    pub fn new(began: Duration, service_at: ServiceAt) -> Self {
+    pub fn new(start: Duration, service_at: ServiceAt) -> Self {
         Self {
-            began: (Instant::now(), began),
+            start: (Instant::now(), start),
             service_at,
             records_exchanges: false,
             inner: Arc::default(),
@@ -97,15 +97,15 @@ impl Recorder {
 
     /// Returns the start time of the scenario.
     pub fn scenario_start(&self) -> Instant {
-        self.began.0
+        self.start.0
     }
 
     /// Records that a client sends a request now. `request` is the text to store for it.
     pub(crate) fn record_sent(&self, client: &Name, request: Option<Name>) -> Ticket {
         let sent_us = self.now_us();
         let inner = &mut *self.inner.lock();
-        let index = inner.samples.len();
-        inner.samples.push(RequestRecord {
+        let index = inner.requests.len();
+        inner.requests.push(RequestRecord {
             request,
             ..RequestRecord::new(client.clone(), sent_us, 0, HttpResult::Failure(Failure::Timeout))
         });
@@ -129,34 +129,34 @@ impl Recorder {
         &self,
         ticket: Ticket,
         outcome: HttpResult,
-        servers: &ExtractedValues,
+        values: &ExtractedValues,
     ) {
         let now_us = self.now_us();
         let inner = &mut *self.inner.lock();
-        let backend = servers.backend.as_deref().map(|raw| self.name(inner, raw));
-        let database = servers.database.as_deref().map(|raw| self.name(inner, raw));
+        let backend = values.backend.as_deref().map(|raw| self.name(inner, raw));
+        let database = values.database.as_deref().map(|raw| self.name(inner, raw));
         inner.pending.remove(&ticket.0);
-        inner.examples.add(ticket.0, outcome, &servers.start);
-        let Some(sample) = inner.samples.get_mut(ticket.0) else { return };
-        sample.latency_us = now_us.saturating_sub(sample.sent_us);
-        sample.outcome = outcome;
-        sample.backend = backend;
-        sample.database = database;
-        sample.value = servers.value;
-        sample.body = servers.body.as_deref().map(Name::from);
+        inner.examples.add(ticket.0, outcome, &values.start);
+        let Some(record) = inner.requests.get_mut(ticket.0) else { return };
+        record.latency_us = now_us.saturating_sub(record.sent_us);
+        record.outcome = outcome;
+        record.backend = backend;
+        record.database = database;
+        record.value = values.value;
+        record.body = values.body.as_deref().map(Name::from);
     }
 
     /// Records the headers and bodies of a request whose outcome has been recorded.
     pub(crate) fn record_exchange(&self, ticket: Ticket, exchange: HttpExchange) {
         let inner = &mut *self.inner.lock();
-        if let Some(request) = inner.samples.get(ticket.0) {
+        if let Some(request) = inner.requests.get(ticket.0) {
             inner.exchanges.add(ticket.0, request, exchange);
         }
     }
 
     /// Modifies the record of a request, unless the run has ended.
     pub(crate) fn update(&self, ticket: Ticket, change: impl FnOnce(&mut RequestRecord)) {
-        if let Some(record) = self.inner.lock().samples.get_mut(ticket.0) {
+        if let Some(record) = self.inner.lock().requests.get_mut(ticket.0) {
             change(record);
         }
     }
@@ -185,7 +185,7 @@ impl Recorder {
     pub(crate) fn is_settled(&self, before: Duration) -> bool {
         let before_us = self.in_run_us(before);
         let inner = self.inner.lock();
-        inner.pending.first().is_none_or(|index| inner.samples[*index].sent_us >= before_us)
+        inner.pending.first().is_none_or(|index| inner.requests[*index].sent_us >= before_us)
     }
 
     /// Calls `read` with all requests and the index range of those sent between two times, measured
@@ -199,12 +199,12 @@ impl Recorder {
     ) -> T {
         let now_us = self.now_us();
         let inner = &mut *self.inner.lock();
-        let range = self.range(&inner.samples, from, to);
+        let range = self.range(&inner.requests, from, to);
         for index in &inner.pending {
-            let sample = &mut inner.samples[*index];
-            sample.latency_us = now_us.saturating_sub(sample.sent_us);
+            let record = &mut inner.requests[*index];
+            record.latency_us = now_us.saturating_sub(record.sent_us);
         }
-        read(&mut inner.samples, range)
+        read(&mut inner.requests, range)
     }
 
     /// Like [`Self::with_range`], without a range.
@@ -218,10 +218,10 @@ impl Recorder {
     }
 
     /// Returns the index range of the requests sent between two scenario times.
-    fn range(&self, samples: &[RequestRecord], from: Duration, to: Duration) -> Range<usize> {
+    fn range(&self, requests: &[RequestRecord], from: Duration, to: Duration) -> Range<usize> {
         let [start, end] = [from, to].map(|time| {
             let time_us = self.in_run_us(time);
-            samples.partition_point(|sample| sample.sent_us < time_us)
+            requests.partition_point(|record| record.sent_us < time_us)
         });
         start..end.max(start)
     }
@@ -230,11 +230,11 @@ impl Recorder {
         let inner = &mut *self.inner.lock();
         inner.pending.clear();
         for index in std::mem::take(&mut inner.in_flight).into_values() {
-            let sample = &mut inner.samples[index];
-            sample.latency_us = self.now_us().saturating_sub(sample.sent_us);
+            let record = &mut inner.requests[index];
+            record.latency_us = self.now_us().saturating_sub(record.sent_us);
         }
-        std::mem::take(&mut inner.processes).assign_owners(&mut inner.samples);
-        std::mem::take(&mut inner.samples)
+        std::mem::take(&mut inner.processes).assign_owners(&mut inner.requests);
+        std::mem::take(&mut inner.requests)
     }
 
     /// Returns the retained exchanges by request index, with their credentials masked.
@@ -274,17 +274,17 @@ impl Recorder {
     }
 
     fn in_run_us(&self, elapsed: Duration) -> u64 {
-        micros(self.began.1 + elapsed)
+        micros(self.start.1 + elapsed)
     }
 
     fn now_us(&self) -> u64 {
-        self.in_run_us(self.began.0.elapsed())
+        self.in_run_us(self.start.0.elapsed())
     }
 }
 
 impl fmt::Debug for Recorder {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Recorder").field("began", &self.began).finish_non_exhaustive()
+        f.debug_struct("Recorder").field("start", &self.start).finish_non_exhaustive()
     }
 }
 
@@ -306,23 +306,23 @@ mod tests {
         let slow = recorder.record_sent(&"load".into(), None);
         tokio::time::sleep(second).await;
         let quick = recorder.record_sent(&"load".into(), None);
-        let servers = ExtractedValues {
+        let values = ExtractedValues {
             backend: Some("172.19.0.9:5000, 172.19.0.3:5000".to_owned()),
             database: Some("172.19.0.3".to_owned()),
             ..ExtractedValues::default()
         };
-        recorder.record_outcome(quick, HttpResult::Status(200), &servers);
+        recorder.record_outcome(quick, HttpResult::Status(200), &values);
         assert!(!recorder.is_settled(second));
         tokio::time::sleep(second).await;
         recorder.record_outcome(slow, HttpResult::Status(200), &ExtractedValues::default());
         assert!(recorder.is_settled(second));
-        recorder.with_range(Duration::ZERO, second, |samples, sent| {
+        recorder.with_range(Duration::ZERO, second, |requests, sent| {
             assert_eq!(sent, 0..1);
-            assert_eq!((samples[0].sent_us, samples[0].latency_us), (5_000_000, 2_000_000));
+            assert_eq!((requests[0].sent_us, requests[0].latency_us), (5_000_000, 2_000_000));
         });
-        let samples = recorder.take();
-        assert_eq!(samples[1].backend.as_ref().unwrap().as_str(), "postgres-slave2");
-        assert_eq!(samples[1].database.as_ref().unwrap().as_str(), "postgres-slave2");
+        let requests = recorder.take();
+        assert_eq!(requests[1].backend.as_ref().unwrap().as_str(), "postgres-slave2");
+        assert_eq!(requests[1].database.as_ref().unwrap().as_str(), "postgres-slave2");
     }
 
     #[tokio::test(start_paused = true)]
@@ -339,9 +339,9 @@ mod tests {
         let recorder = recorder();
         let _never = recorder.record_sent(&"load".into(), None);
         tokio::time::sleep(Duration::from_secs(3)).await;
-        recorder.with_range(Duration::ZERO, Duration::from_secs(1), |samples, _| {
-            assert_eq!(samples[0].outcome, HttpResult::Failure(Failure::Timeout));
-            assert_eq!(samples[0].latency_us, 3_000_000);
+        recorder.with_range(Duration::ZERO, Duration::from_secs(1), |requests, _| {
+            assert_eq!(requests[0].outcome, HttpResult::Failure(Failure::Timeout));
+            assert_eq!(requests[0].latency_us, 3_000_000);
         });
     }
 }

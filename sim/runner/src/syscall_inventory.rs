@@ -183,10 +183,10 @@ fn armed(phase: &Range<Duration>) -> Range<Duration> {
     phase.start + ARM_TIME..phase.end.saturating_sub(DISARM_MARGIN)
 }
 
-fn describe_previous(previous: Option<SyscallName>, (_, own_path): &SyscallName) -> String {
+fn describe_previous(previous: Option<SyscallName>, (_, current_path): &SyscallName) -> String {
     let Some((class, path)) = previous else { return "nothing".to_owned() };
     // The directory is usually the same, and would double the width of the table.
-    let directory = own_path.trim_end_matches(|c| c != '/');
+    let directory = current_path.trim_end_matches(|c| c != '/');
     let file = path.strip_prefix(directory).filter(|file| !file.is_empty());
     format!("{class} {}", file.unwrap_or(&path))
 }
@@ -203,9 +203,10 @@ fn path_patterns<'a>(
     let paths = BTreeSet::from_iter(syscalls.iter().map(|it| it.path.as_str()));
     let shapes = Vec::from_iter(paths.into_iter().map(|path| {
         let masked = secrets.masked(path);
-        let public = path.chars().zip(masked.chars()).take_while(|(own, other)| own == other);
+        let public =
+            path.chars().zip(masked.chars()).take_while(|(original, other)| original == other);
         let rest = (masked != path).then_some('*');
-        (path, shape(&String::from_iter(public.map(|(own, _)| own).chain(rest))))
+        (path, shape(&String::from_iter(public.map(|(original, _)| original).chain(rest))))
     }));
     let patterns = generalize(shapes.iter().map(|(_, shape)| shape.as_str()).collect(), secrets);
     shapes.iter().map(|(path, shape)| (*path, patterns[shape.as_str()].clone())).collect()

@@ -164,8 +164,8 @@ pub(super) fn request_headers(draft: &RequestDraft, cookies: &CookieJar) -> Head
         headers.insert(name, value.clone());
     }
     if let Some(stored) = cookies.header(url) {
-        let own = headers.get(header::COOKIE).and_then(|own| own.to_str().ok());
-        let all = own.map_or(stored.clone(), |own| format!("{own}; {stored}"));
+        let explicit = headers.get(header::COOKIE).and_then(|explicit| explicit.to_str().ok());
+        let all = explicit.map_or(stored.clone(), |explicit| format!("{explicit}; {stored}"));
         headers.extend(HeaderValue::try_from(all).ok().map(|all| (header::COOKIE, all)));
     }
     headers

@@ -135,9 +135,9 @@ fn check_content(
     {
         return Err(format!("the body does not contain `{text}`"));
     }
-    for (path, wanted) in &request.expect.json {
-        if reader.at_path(path).map(normalize) != Some(normalize(scope.json(wanted))) {
-            return Err(format!("`{}` in the body is not {wanted}", format_path(path)));
+    for (path, expected) in &request.expect.json {
+        if reader.at_path(path).map(normalize) != Some(normalize(scope.json(expected))) {
+            return Err(format!("`{}` in the body is not {expected}", format_path(path)));
         }
     }
     let mut captured = Variables::new();

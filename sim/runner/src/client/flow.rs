@@ -31,7 +31,7 @@ use crate::recorder::{ExtractedValues, Recorder, Ticket};
 const START_BYTES_MAX: usize = 200;
 
 /// Maximum size in bytes of a stored response body: enough for more than a thousand user accounts.
-const KEPT_BYTES_MAX: usize = 64 << 10;
+const STORED_BYTES_MAX: usize = 64 << 10;
 
 /// Runs the iterations of all users of one client.
 pub(super) struct FlowRunner {
@@ -210,11 +210,11 @@ impl FlowRunner {
                 self.recorded_attempt(ticket, request, scope, session, may_have_effect).await;
             self.tally(request, ticket, &attempt);
             may_have_effect |= attempt.effect != Outcome::Failed;
-            let is_answered = matches!(
+            let is_definite = matches!(
                 attempt.result,
                 HttpResult::Status(..500) | HttpResult::Failure(Failure::Unexpected)
             );
-            let is_last = is_answered
+            let is_last = is_definite
                 || attempt.accepted.is_ok()
                 || retries == self.client.retries
                 || self.shutdown.is_requested();
@@ -358,7 +358,7 @@ impl FlowRunner {
             database: reader.scalar(client.database.as_ref()),
             value: reader.scalar(client.value.as_ref()).and_then(|text| text.parse().ok()),
             // A truncated body could be misread as complete.
-            body: (client.keep_body && body.len() <= KEPT_BYTES_MAX)
+            body: (client.keep_body && body.len() <= STORED_BYTES_MAX)
                 .then(|| String::from_utf8_lossy(body).into_owned()),
             start: Bytes::new(),
         };

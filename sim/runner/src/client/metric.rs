@@ -4,7 +4,7 @@
 //! This is not a full parser: it skips comments, types, timestamps and malformed lines.
 
 /// The bound up to which Prometheus sample values (`f64`) represent every integer exactly: 2^53.
-const WHOLE_MAX: f64 = 9_007_199_254_740_992.0;
+const EXACT_INTEGER_MAX: f64 = 9_007_199_254_740_992.0;
 
 /// Returns the sum of all series named `name`, or `None` if there are none or the sum is not an
 /// integer.
@@ -12,7 +12,7 @@ pub(super) fn sum(text: &str, name: &str) -> Option<i64> {
     let values: Vec<f64> =
         text.lines().filter_map(|line| series(line.trim_start(), name)).collect();
     let sum: f64 = values.iter().sum();
-    let is_exact = sum.fract() == 0.0 && sum.abs() <= WHOLE_MAX;
+    let is_exact = sum.fract() == 0.0 && sum.abs() <= EXACT_INTEGER_MAX;
     // The sum has been checked to be an integer in range.
     (!values.is_empty() && is_exact).then_some(sum as i64)
 }

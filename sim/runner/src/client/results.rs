@@ -84,7 +84,7 @@ impl FlowTally {
         results.collect()
     }
 
-    /// A client that repeats one request without checks may be meant to fail throughout, so only
+    /// A client that repeats one request without checks may be expected to fail throughout, so only
     /// unexpected responses count against it.
     fn is_untested(&self, client: &ScenarioClient) -> bool {
         let has_checks =

@@ -24,57 +24,57 @@ pub(super) struct Mismatch {
 /// Matches all requests, in send order, against the items of a `sequence` expectation.
 pub(super) fn match_sequence(
     runs: &[RequestRun],
-    samples: &[&RequestRecord],
+    requests: &[&RequestRecord],
     workloads: &PodWorkloads,
 ) -> Result<(), Mismatch> {
-    let all = samples.len();
-    let mut places = vec![false; all + 1];
-    places[0] = true;
-    let mut misfit = Mismatch { at: 0, item: 0 };
+    let all = requests.len();
+    let mut is_reachable = vec![false; all + 1];
+    is_reachable[0] = true;
+    let mut mismatch = Mismatch { at: 0, item: 0 };
     for (item, run) in runs.iter().enumerate() {
-        let (least, most) = run.requests.whole_numbers();
+        let (min, max) = run.requests.whole_numbers();
         // The number of consecutive matching requests from each position.
-        let mut fitting = vec![0; all + 1];
+        let mut matching_counts = vec![0; all + 1];
         for at in (0..all).rev() {
-            if matches_item(run, samples[at], workloads) {
-                fitting[at] = fitting[at + 1] + 1;
+            if matches_item(run, requests[at], workloads) {
+                matching_counts[at] = matching_counts[at + 1] + 1;
             }
         }
         // The positions at which this item can end, as a difference array: +1 at the start of a
         // range, -1 after it.
         let mut changes = vec![0_i64; all + 2];
-        for at in (0..=all).filter(|at| places[*at]) {
-            let most = fitting[at].min(most);
-            if at + most >= misfit.at {
-                misfit = Mismatch { at: at + most, item };
+        for at in (0..=all).filter(|at| is_reachable[*at]) {
+            let max = matching_counts[at].min(max);
+            if at + max >= mismatch.at {
+                mismatch = Mismatch { at: at + max, item };
             }
-            if least <= most {
-                changes[at + least] += 1;
-                changes[at + most + 1] -= 1;
+            if min <= max {
+                changes[at + min] += 1;
+                changes[at + max + 1] -= 1;
             }
         }
         let mut open = 0;
-        for (place, change) in places.iter_mut().zip(&changes) {
+        for (is_end, change) in is_reachable.iter_mut().zip(&changes) {
             open += change;
-            *place = open > 0;
+            *is_end = open > 0;
         }
     }
-    if places[all] { Ok(()) } else { Err(misfit) }
+    if is_reachable[all] { Ok(()) } else { Err(mismatch) }
 }
 
-fn matches_item(run: &RequestRun, sample: &RequestRecord, workloads: &PodWorkloads) -> bool {
-    let is_one = |wanted: &[Located<String>], name: &Option<Name>| {
-        let mut each = wanted.iter();
-        wanted.is_empty()
+fn matches_item(run: &RequestRun, request: &RequestRecord, workloads: &PodWorkloads) -> bool {
+    let matches_any = |patterns: &[Located<String>], name: &Option<Name>| {
+        let mut each = patterns.iter();
+        patterns.is_empty()
             || name.as_ref().is_some_and(|name| {
-                each.any(|wanted| workloads.matches(&wanted.value, name.as_str()))
+                each.any(|pattern| workloads.matches(&pattern.value, name.as_str()))
             })
     };
-    let nanos = sample.latency_us as f64 * 1e3;
-    (run.status.is_empty() || run.status.contains(&sample.outcome.to_string()))
-        && is_one(&run.backend, &sample.backend)
-        && is_one(&run.database, &sample.database)
-        && run.latency.as_ref().is_none_or(|stall| stall.0.holds(nanos))
+    let nanos = request.latency_us as f64 * 1e3;
+    (run.status.is_empty() || run.status.contains(&request.outcome.to_string()))
+        && matches_any(&run.backend, &request.backend)
+        && matches_any(&run.database, &request.database)
+        && run.latency.as_ref().is_none_or(|latency| latency.0.holds(nanos))
 }
 
 #[cfg(test)]
@@ -86,7 +86,7 @@ mod tests {
     use super::*;
     use squall_scenario::units::{Comparison, QuantityKind};
 
-    fn sample(status: u16) -> RequestRecord {
+    fn request(status: u16) -> RequestRecord {
         RequestRecord::new("load".into(), 0, 0, HttpResult::Status(status))
     }
 
@@ -100,24 +100,24 @@ mod tests {
         }
     }
 
-    fn reads(runs: &[RequestRun], statuses: &[u16]) -> Result<(), Mismatch> {
-        let samples: Vec<RequestRecord> = statuses.iter().map(|status| sample(*status)).collect();
-        match_sequence(runs, &Vec::from_iter(&samples), &PodWorkloads::default())
+    fn match_statuses(runs: &[RequestRun], statuses: &[u16]) -> Result<(), Mismatch> {
+        let requests: Vec<RequestRecord> = statuses.iter().map(|status| request(*status)).collect();
+        match_sequence(runs, &Vec::from_iter(&requests), &PodWorkloads::default())
     }
 
     #[test]
     fn mismatch_reports_the_first_unmatched_request() {
         let runs = [run("2", &[200]), run(">= 1", &[200, 502]), run("1", &[502])];
-        assert_eq!(reads(&runs, &[200, 200, 200, 502]), Ok(()));
-        assert_eq!(reads(&runs, &[200, 200, 502, 502, 502]), Ok(()));
-        let misfit = |at, item| Err(Mismatch { at, item });
-        assert_eq!(reads(&runs, &[200, 502, 502]), misfit(1, 0));
-        assert_eq!(reads(&runs, &[200, 200, 502, 404]), misfit(3, 2));
+        assert_eq!(match_statuses(&runs, &[200, 200, 200, 502]), Ok(()));
+        assert_eq!(match_statuses(&runs, &[200, 200, 502, 502, 502]), Ok(()));
+        let mismatch = |at, item| Err(Mismatch { at, item });
+        assert_eq!(match_statuses(&runs, &[200, 502, 502]), mismatch(1, 0));
+        assert_eq!(match_statuses(&runs, &[200, 200, 502, 404]), mismatch(3, 2));
         // Too few requests: none is left for the last item.
-        assert_eq!(reads(&runs, &[200, 200, 200]), misfit(3, 2));
-        assert_eq!(reads(&runs, &[]), misfit(0, 0));
-        assert_eq!(reads(&[run(">= 0", &[200])], &[]), Ok(()));
-        assert_eq!(reads(&[run("< 3", &[])], &[200, 200, 200]), misfit(2, 0));
+        assert_eq!(match_statuses(&runs, &[200, 200, 200]), mismatch(3, 2));
+        assert_eq!(match_statuses(&runs, &[]), mismatch(0, 0));
+        assert_eq!(match_statuses(&[run(">= 0", &[200])], &[]), Ok(()));
+        assert_eq!(match_statuses(&[run("< 3", &[])], &[200, 200, 200]), mismatch(2, 0));
     }
 
     /// A brute-force reference matcher.
@@ -127,9 +127,9 @@ mod tests {
         };
         (0..=statuses.len()).any(|count| {
             let (taken, left) = statuses.split_at(count);
-            let all_fit =
-                taken.iter().all(|s| matches_item(first, &sample(*s), &PodWorkloads::default()));
-            first.requests.holds(count as f64) && all_fit && brute_force(rest, left)
+            let all_match =
+                taken.iter().all(|s| matches_item(first, &request(*s), &PodWorkloads::default()));
+            first.requests.holds(count as f64) && all_match && brute_force(rest, left)
         })
     }
 
@@ -140,13 +140,13 @@ mod tests {
             statuses in vec(0..3_u16, 0..9),
         ) {
             let runs: Vec<RequestRun> = runs.iter().map(|(count, of)| run(count, of)).collect();
-            let read = reads(&runs, &statuses);
+            let read = match_statuses(&runs, &statuses);
             prop_assert_eq!(read.is_ok(), brute_force(&runs, &statuses));
-            if let Err(misfit) = read {
+            if let Err(mismatch) = read {
                 // The requests before the mismatch must match a prefix of the items.
-                let mut open: Vec<RequestRun> = runs[..=misfit.item].to_vec();
-                open[misfit.item].requests = Comparison::read(">= 0", QuantityKind::Count).unwrap();
-                let is_read = brute_force(&open, &statuses[..misfit.at]);
+                let mut open: Vec<RequestRun> = runs[..=mismatch.item].to_vec();
+                open[mismatch.item].requests = Comparison::read(">= 0", QuantityKind::Count).unwrap();
+                let is_read = brute_force(&open, &statuses[..mismatch.at]);
                 prop_assert!(is_read);
             }
         }

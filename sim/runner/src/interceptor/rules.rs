@@ -39,23 +39,23 @@ impl InterceptedRequest {
     }
 
     fn matches_request(&self, by: &HttpMatch) -> bool {
-        let wanted = by.path.as_deref();
-        wanted.is_none_or(|wanted| pattern::text(wanted, &self.path))
+        let expected = by.path.as_deref();
+        expected.is_none_or(|expected| pattern::text(expected, &self.path))
             && by
                 .method
                 .as_deref()
                 .is_none_or(|method| method.eq_ignore_ascii_case(self.method.as_str()))
             && has_all(&self.headers, &by.request_headers)
-            && by.parts.iter().all(|(part, wanted)| self.has(part, wanted))
+            && by.parts.iter().all(|(part, expected)| self.has(part, expected))
     }
 
-    fn has(&self, part: &RequestPart, wanted: &TextMatch) -> bool {
+    fn has(&self, part: &RequestPart, expected: &TextMatch) -> bool {
         match part {
-            RequestPart::Path => wanted.matches(&self.path),
-            RequestPart::Method => wanted.matches(self.method.as_str()),
+            RequestPart::Path => expected.matches(&self.path),
+            RequestPart::Method => expected.matches(self.method.as_str()),
             RequestPart::Header(name) => {
                 let mut values = self.headers.get_all(name.as_str()).iter();
-                values.any(|value| wanted.matches(&String::from_utf8_lossy(value.as_bytes())))
+                values.any(|value| expected.matches(&String::from_utf8_lossy(value.as_bytes())))
             }
         }
     }
@@ -68,10 +68,10 @@ impl InterceptedRequest {
     }
 }
 
-fn has_all(headers: &HeaderMap, wanted: &[(String, String)]) -> bool {
-    wanted.iter().all(|(name, value)| {
+fn has_all(headers: &HeaderMap, expected: &[(String, String)]) -> bool {
+    expected.iter().all(|(name, value)| {
         let mut values = headers.get_all(name.as_str()).iter();
-        values.any(|known| known.as_bytes() == value.as_bytes())
+        values.any(|actual| actual.as_bytes() == value.as_bytes())
     })
 }
 
@@ -222,32 +222,32 @@ mod tests {
 
     #[test]
     fn all_conditions_of_a_rule_must_match() {
-        let asked = InterceptedRequest::from_parts(&request("/api/users/1?q=2"));
-        let meant = |change: fn(&mut HttpMatch)| {
+        let intercepted = InterceptedRequest::from_parts(&request("/api/users/1?q=2"));
+        let is_matched = |change: fn(&mut HttpMatch)| {
             let mut matches = HttpMatch::default();
             change(&mut matches);
-            asked.matches_request(&matches)
+            intercepted.matches_request(&matches)
         };
-        assert!(meant(|_| ()));
-        assert!(meant(|m| m.path = Some("/api/*".to_owned())));
-        assert!(!meant(|m| m.path = Some("/api".to_owned())));
-        assert!(meant(|m| m.method = Some("post".to_owned())));
-        assert!(!meant(|m| m.method = Some("GET".to_owned())));
-        assert!(meant(|m| m.request_headers = pairs(&[("X-User", "bob")])));
-        assert!(!meant(|m| m.request_headers = pairs(&[("X-User", "bo")])));
-        assert!(!meant(|m| {
+        assert!(is_matched(|_| ()));
+        assert!(is_matched(|m| m.path = Some("/api/*".to_owned())));
+        assert!(!is_matched(|m| m.path = Some("/api".to_owned())));
+        assert!(is_matched(|m| m.method = Some("post".to_owned())));
+        assert!(!is_matched(|m| m.method = Some("GET".to_owned())));
+        assert!(is_matched(|m| m.request_headers = pairs(&[("X-User", "bob")])));
+        assert!(!is_matched(|m| m.request_headers = pairs(&[("X-User", "bo")])));
+        assert!(!is_matched(|m| {
             m.path = Some("/api/*".to_owned());
             m.method = Some("GET".to_owned());
         }));
         let status = |status| HttpMatch { status: Some(status), ..HttpMatch::default() };
-        assert!(asked.matches_response(&status(404), &response(404)));
-        assert!(!asked.matches_response(&status(404), &response(200)));
+        assert!(intercepted.matches_response(&status(404), &response(404)));
+        assert!(!intercepted.matches_response(&status(404), &response(200)));
         let headers = |value| HttpMatch {
             response_headers: pairs(&[("etag", value)]),
             ..HttpMatch::default()
         };
-        assert!(asked.matches_response(&headers("7"), &response(200)));
-        assert!(!asked.matches_response(&headers("8"), &response(200)));
+        assert!(intercepted.matches_response(&headers("7"), &response(200)));
+        assert!(!intercepted.matches_response(&headers("8"), &response(200)));
     }
 
     #[test]
@@ -255,7 +255,7 @@ mod tests {
         let mut parts = request("/a?x=1&y=2&x=3");
         let replace = MessageParts { path: Some("/b c".to_owned()), ..MessageParts::default() };
         replace_in_request(&mut parts, &replace);
-        assert_eq!(parts.uri, "/a?x=1&y=2&x=3", "that is not a path");
+        assert_eq!(parts.uri, "/a?x=1&y=2&x=3", "an invalid path is ignored");
         let replace = MessageParts {
             path: Some("/b".to_owned()),
             method: Some("PUT".to_owned()),

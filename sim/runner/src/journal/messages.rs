@@ -172,7 +172,7 @@ impl Journal {
     }
 
     /// Records a line of output from a command, without its escape sequences. A line that is a
-    /// message is not logged. `writer` is the process that wrote it, if the platform knows it.
+    /// message is not logged. `writer` is the process that wrote it, if the platform reports it.
     pub fn record_output(
         &self,
         at: Duration,

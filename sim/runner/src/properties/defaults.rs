@@ -62,8 +62,8 @@ pub(crate) fn evaluate(
             let more = more.map(|count| format!(", and {count} more")).unwrap_or_default();
             notes.push(format!("`{name}` allows that {detail}{more}"));
         }
-        if let Some(doubt) = observations.iter().find(|it| it.class == Class::Unknown) {
-            state.mark_inconclusive(doubt.detail.clone());
+        if let Some(unknown) = observations.iter().find(|it| it.class == Class::Unknown) {
+            state.mark_inconclusive(unknown.detail.clone());
         }
         observations.retain(|it| it.class == Class::Violation);
         // Report the first violation, and each crash at a new site.
@@ -107,8 +107,9 @@ fn symptom(
         }
         _ => None,
     });
-    let own = exit_status.and_then(|status| exit_signal(effects.record, container, *at_us, status));
-    let crash = own.map(|signal| (String::new(), signal)).or(child);
+    let main =
+        exit_status.and_then(|status| exit_signal(effects.record, container, *at_us, status));
+    let crash = main.map(|signal| (String::new(), signal)).or(child);
     let (class, has_message) = match (property, crash, *exit_status) {
         (NO_CRASH, Some((program, signal)), _) => match site {
             Some(site) => (format!("{signal}{program} in {service} at {site}"), false),
@@ -136,9 +137,9 @@ fn exit_signal(
     at_us: u64,
     status: i32,
 ) -> Option<&'static str> {
-    let own = record.events.iter().rev().filter(|it| it.host == *container && it.at_us <= at_us);
+    let events = record.events.iter().rev().filter(|it| it.host == *container && it.at_us <= at_us);
     let mut life =
-        own.take_while(|it| it.at_us == at_us || !matches!(it.event, Event::ContainerExited(_)));
+        events.take_while(|it| it.at_us == at_us || !matches!(it.event, Event::ContainerExited(_)));
     let is_abort = life.any(|it| it.event == Event::InitAborted);
     crash_signal(status).map(|signal| if is_abort { "SIGABRT" } else { signal })
 }

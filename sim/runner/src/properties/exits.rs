@@ -15,8 +15,8 @@ pub(super) fn observe<'a>(
     effects: &FaultEffects<'a>,
     strict: &[Located<String>],
 ) -> Vec<Observation<'a>> {
-    let own = effects.processes.iter().filter(|it| it.terminator != Some(Terminator::Step));
-    let observations = own.filter_map(|process| {
+    let unplanned = effects.processes.iter().filter(|it| it.terminator != Some(Terminator::Step));
+    let observations = unplanned.filter_map(|process| {
         let (container, exit) = (process.container, process.exit?);
         let is_strict = strict.iter().any(|it| is_called(effects.record, container.as_str(), it));
         let case = ExitCase { effects, process, exit };

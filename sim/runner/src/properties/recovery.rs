@@ -56,21 +56,22 @@ pub(crate) fn pending<'a>(effects: &FaultEffects<'a>, now_us: u64) -> Vec<Pendin
             .faults
             .iter()
             .any(|it| keeps_down(it) && effects.targets(it, pod.name.as_str()));
-        let Some(wanted) = ready_before.get(&pod.workload).filter(|_| !is_kept_down) else {
+        let Some(ready_count) = ready_before.get(&pod.workload).filter(|_| !is_kept_down) else {
             continue;
         };
-        let is_down = !pod.ready && ready_now.get(&pod.workload) < Some(wanted);
+        let is_down = !pod.ready && ready_now.get(&pod.workload) < Some(ready_count);
         let unstarted = || BTreeMap::from([(pod.host(), Vec::new())]);
-        for (container, own) in lives.remove(&pod.name).unwrap_or_else(unstarted) {
+        for (container, processes) in lives.remove(&pod.name).unwrap_or_else(unstarted) {
             // The kubelet notices a killed container after a delay.
-            let is_killed =
-                own.last().is_some_and(|it| it.terminator.is_some() && it.ended_us() <= now_us);
+            let is_killed = processes
+                .last()
+                .is_some_and(|it| it.terminator.is_some() && it.ended_us() <= now_us);
             let is_down = is_down || (is_killed && pod.ready);
-            if !pod.is_final || (pod.node.is_none() && was_stopped_in_crash_loop(&own)) {
+            if !pod.is_final || (pod.node.is_none() && was_stopped_in_crash_loop(&processes)) {
                 pending.extend(times.check(
                     effects,
                     container,
-                    &own,
+                    &processes,
                     Some(pod).filter(|_| is_down),
                 ));
             }

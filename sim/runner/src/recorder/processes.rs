@@ -49,9 +49,9 @@ impl ProcessTable {
                     self.by_id.retain(|(other, _), _| *other != host);
                 }
                 let parent = parent.and_then(|id| self.by_id.get(&(host, id)).copied());
-                let own = self.processes.len();
-                let root = parent.map_or(own, |parent| self.processes[parent].root);
-                self.by_id.insert((host, id), own);
+                let position = self.processes.len();
+                let root = parent.map_or(position, |parent| self.processes[parent].root);
+                self.by_id.insert((host, id), position);
                 self.processes.push(Process {
                     parent,
                     root,

@@ -45,20 +45,20 @@ impl Recorder {
         let previous = inner.in_flight.remove(&(source.clone(), process.clone()));
         if let Some(index) = previous {
             inner.pending.remove(&index);
-            let request = &mut inner.samples[index];
+            let request = &mut inner.requests[index];
             request.latency_us = at_us.saturating_sub(request.sent_us);
         }
         let Some(outcome) = outcome else {
-            if inner.samples.len() >= OPERATIONS_MAX {
+            if inner.requests.len() >= OPERATIONS_MAX {
                 return Err(format!(
                     "too many operations were reported: a run records at most {OPERATIONS_MAX} operations"
                 ));
             }
             // Requests are sorted by send time.
-            let sent_us = inner.samples.last().map_or(at_us, |last| last.sent_us.max(at_us));
-            inner.in_flight.insert((source.clone(), process.clone()), inner.samples.len());
-            inner.pending.insert(inner.samples.len());
-            inner.processes.record_writer(inner.samples.len(), writer);
+            let sent_us = inner.requests.last().map_or(at_us, |last| last.sent_us.max(at_us));
+            inner.in_flight.insert((source.clone(), process.clone()), inner.requests.len());
+            inner.pending.insert(inner.requests.len());
+            inner.processes.record_writer(inner.requests.len(), writer);
             let operation = Operation {
                 source,
                 process,
@@ -75,7 +75,7 @@ impl Recorder {
                 // An unknown process may end at any time.
                 owner: OperationOwner { earliest_end_index: Some(position), ..Default::default() },
             };
-            inner.samples.push(RequestRecord {
+            inner.requests.push(RequestRecord {
                 operation: Some(Box::new(operation)),
                 ..RequestRecord::new(host, sent_us, 0, HttpResult::Reported(Outcome::Indeterminate))
             });
@@ -84,7 +84,7 @@ impl Recorder {
         if let Some(index) = previous {
             inner.processes.record_writer(index, writer);
         }
-        let request = previous.map(|index| &mut inner.samples[index]);
+        let request = previous.map(|index| &mut inner.requests[index]);
         let Some(RequestRecord { operation: Some(operation), outcome: result, backend, .. }) =
             request
         else {

@@ -71,10 +71,10 @@ fn server() -> (SocketAddr, Arc<AtomicUsize>) {
         .route(
             "/echo",
             post(|headers: HeaderMap, body: String| async move {
-                let fits = body == "hello"
+                let is_expected = body == "hello"
                     && headers["x-a"] == "b"
                     && headers["host"].to_str().unwrap().starts_with("127.0.0.1:");
-                if fits { StatusCode::CREATED } else { StatusCode::BAD_REQUEST }
+                if is_expected { StatusCode::CREATED } else { StatusCode::BAD_REQUEST }
             }),
         );
     (serve(app), connections)
@@ -104,7 +104,7 @@ async fn run_client(fields: &str) -> Vec<RequestRecord> {
 /// Runs a client with these YAML fields on the given schedule.
 async fn run_schedule(
     fields: &str,
-    turn: impl FnOnce(RequestPace) -> ClientSchedule,
+    schedule: impl FnOnce(RequestPace) -> ClientSchedule,
 ) -> Vec<RequestRecord> {
     let text = format!(
         "scenario: x\nsystem: {{compose: c}}\nclients: [{{name: load, {fields}}}]\nphases: [{{phase: p, for: 1s}}]"
@@ -116,11 +116,11 @@ async fn run_schedule(
         Some(format!("service{last}"))
     };
     let recorder = Recorder::new(Duration::from_secs(7), Arc::new(service));
-    let turn = turn(client.pace);
+    let schedule = schedule(client.pace);
     let sessions = client::ClientSessions::default();
     let shift = client::ClientShift::default();
     let program =
-        client::program(client, &turn, shift, recorder.scenario_start(), &recorder, &sessions);
+        client::program(client, &schedule, shift, recorder.scenario_start(), &recorder, &sessions);
     let run = program.start(Host::real(), Shutdown::never());
     tokio::time::timeout(Duration::from_secs(30), run).await.unwrap().unwrap();
     recorder.take()
@@ -129,32 +129,32 @@ async fn run_schedule(
 #[tokio::test]
 async fn open_loop_client_records_which_backend_responded() {
     let (address, connections) = server();
-    let samples = run_client(&format!(
+    let requests = run_client(&format!(
         "get: 'http://{address}/data', rate: 100/s, backend: $.backend_id, database: '$.db[0].ip'"
     ))
     .await;
     // This test uses the real clock, and requests that are due after the interval are not sent.
-    assert!((1..=10).contains(&samples.len()), "{}", samples.len());
-    for sample in &samples {
-        assert_eq!(sample.outcome, HttpResult::Status(200));
-        assert_eq!(sample.backend.as_ref().unwrap().as_str(), "backend1");
-        assert_eq!(sample.database.as_ref().unwrap().as_str(), "service1");
-        assert!(sample.sent_us >= 7_000_000);
+    assert!((1..=10).contains(&requests.len()), "{}", requests.len());
+    for record in &requests {
+        assert_eq!(record.outcome, HttpResult::Status(200));
+        assert_eq!(record.backend.as_ref().unwrap().as_str(), "backend1");
+        assert_eq!(record.database.as_ref().unwrap().as_str(), "service1");
+        assert!(record.sent_us >= 7_000_000);
     }
     // Without keep-alive, each request uses a new connection.
-    assert_eq!(connections.load(Ordering::SeqCst), samples.len());
+    assert_eq!(connections.load(Ordering::SeqCst), requests.len());
 }
 
 #[tokio::test]
 async fn closed_loop_waits_for_responses_and_reuses_its_connection() {
     let (address, connections) = server();
-    let samples = run_client(&format!(
+    let requests = run_client(&format!(
         "get: 'http://{address}/data', think_time: 10ms, keep_alive: true, backend: {{header: x-upstream}}"
     ))
     .await;
-    assert!((2..=10).contains(&samples.len()), "{}", samples.len());
-    assert_eq!(samples[0].backend.as_ref().unwrap().as_str(), "service2");
-    for pair in samples.windows(2) {
+    assert!((2..=10).contains(&requests.len()), "{}", requests.len());
+    assert_eq!(requests[0].backend.as_ref().unwrap().as_str(), "service2");
+    for pair in requests.windows(2) {
         assert!(pair[1].sent_us >= pair[0].ended_us() + 9_000);
     }
     assert_eq!(connections.load(Ordering::SeqCst), 1);
@@ -163,20 +163,20 @@ async fn closed_loop_waits_for_responses_and_reuses_its_connection() {
 #[tokio::test]
 async fn each_virtual_user_sends_its_own_requests_concurrently() {
     let (address, _) = server();
-    let samples =
+    let requests =
         run_client(&format!("get: 'http://{address}/data', think_time: 1s, users: 3")).await;
-    assert_eq!(samples.len(), 3);
+    assert_eq!(requests.len(), 3);
 }
 
 #[tokio::test]
 async fn headers_and_body_are_sent() {
     let (address, _) = server();
-    let samples = run_client(&format!(
+    let requests = run_client(&format!(
         "post: 'http://{address}/echo', headers: {{x-a: b}}, body: hello, think_time: 1s"
     ))
     .await;
-    assert_eq!(samples[0].outcome, HttpResult::Status(201));
-    assert!(samples[0].is_ok());
+    assert_eq!(requests[0].outcome, HttpResult::Status(201));
+    assert!(requests[0].is_ok());
 }
 
 #[tokio::test]
@@ -196,34 +196,34 @@ async fn timeout_and_refused_connection_are_recorded_as_different_failures() {
 
 #[tokio::test]
 async fn closed_or_malformed_response_is_a_failure() {
-    let answer = async |bytes: &'static [u8]| {
+    let respond = async |bytes: &'static [u8]| {
         let address = serve_bytes(bytes);
         run_client(&format!("get: 'http://{address}/', think_time: 1s")).await[0].outcome
     };
-    assert_eq!(answer(b"").await, HttpResult::Failure(Failure::Closed));
-    assert_eq!(answer(b"SSH-2.0-OpenSSH\r\n\r\n").await, HttpResult::Failure(Failure::Malformed));
-    let cut = answer(b"HTTP/1.1 200 OK\r\ncontent-length: 10\r\n\r\nhalf").await;
+    assert_eq!(respond(b"").await, HttpResult::Failure(Failure::Closed));
+    assert_eq!(respond(b"SSH-2.0-OpenSSH\r\n\r\n").await, HttpResult::Failure(Failure::Malformed));
+    let cut = respond(b"HTTP/1.1 200 OK\r\ncontent-length: 10\r\n\r\nhalf").await;
     assert_eq!(cut, HttpResult::Failure(Failure::Closed));
 }
 
 #[tokio::test]
 async fn idle_connection_closed_by_server_is_not_a_request_failure() {
     let address = serve_bytes(b"HTTP/1.1 200 OK\r\ncontent-length: 0\r\n\r\n");
-    let samples =
+    let requests =
         run_client(&format!("get: 'http://{address}/', think_time: 20ms, keep_alive: true")).await;
-    assert!(samples.len() > 1);
-    assert!(samples.iter().all(RequestRecord::is_ok), "{samples:?}");
+    assert!(requests.len() > 1);
+    assert!(requests.iter().all(RequestRecord::is_ok), "{requests:?}");
 }
 
 #[tokio::test]
 async fn open_loop_does_not_wait_for_responses() {
     let (address, _) = server();
-    let samples =
+    let requests =
         run_client(&format!("get: 'http://{address}/slow', rate: 100/s, timeout: 1s")).await;
-    assert_eq!(samples.len(), 10);
-    let last = samples.last().unwrap();
-    assert!(last.sent_us - samples[0].sent_us < 1_000_000);
-    assert!(samples.iter().all(|s| s.outcome == HttpResult::Failure(Failure::Timeout)));
+    assert_eq!(requests.len(), 10);
+    let last = requests.last().unwrap();
+    assert!(last.sent_us - requests[0].sent_us < 1_000_000);
+    assert!(requests.iter().all(|s| s.outcome == HttpResult::Failure(Failure::Timeout)));
 }
 
 /// Sends 200 requests to a server that echoes the path, headers and body, and returns them.
@@ -238,8 +238,8 @@ async fn sent(fields: &str) -> Vec<RequestRecord> {
         },
     );
     let address = serve(app);
-    let turn = |_| ClientSchedule::Requests { count: 200, pause: Duration::ZERO };
-    run_schedule(&fields.replace("ADDRESS", &address.to_string()), turn).await
+    let schedule = |_| ClientSchedule::Requests { count: 200, pause: Duration::ZERO };
+    run_schedule(&fields.replace("ADDRESS", &address.to_string()), schedule).await
 }
 
 fn text(name: &Option<squall_record::Name>) -> &str {
@@ -248,23 +248,23 @@ fn text(name: &Option<squall_record::Name>) -> &str {
 
 #[tokio::test]
 async fn generated_values_are_sent_and_recorded() {
-    let samples = sent(
+    let requests = sent(
         "post: 'http://ADDRESS/x/${n}?k=${who}', headers: {content-type: application/json, \
          idempotency-key: 'key-${key}'}, body: '{\"n\":${n},\"dollar\":\"${dollar}{n}\"}', think_time: 1ms, \
          keep_body: true, generate: {n: 3..5, who: [alice, bob], key: -1..1, dollar: ['$']}",
     )
     .await;
     let (mut numbers, mut names, mut keys) = (Vec::new(), Vec::new(), Vec::new());
-    for sample in &samples {
-        let request: serde_json::Value = serde_json::from_str(text(&sample.request)).unwrap();
+    for record in &requests {
+        let request: serde_json::Value = serde_json::from_str(text(&record.request)).unwrap();
         let n = request["n"].as_i64().unwrap();
         // Substitution is single-pass: a generated `$` does not start another placeholder.
         assert_eq!(request["dollar"], "${n}");
-        let answer = text(&sample.body);
-        let (path, rest) = answer.split_once(" key-").unwrap();
+        let respond = text(&record.body);
+        let (path, rest) = respond.split_once(" key-").unwrap();
         let who = path.strip_prefix(&format!("/x/{n}?k=")).unwrap();
         let (key, rest) = rest.split_once(' ').unwrap();
-        assert_eq!(rest, format!("application/json {}", text(&sample.request)));
+        assert_eq!(rest, format!("application/json {}", text(&record.request)));
         numbers.push(n);
         names.push(who.to_owned());
         keys.push(key.parse::<i64>().unwrap());
@@ -282,51 +282,51 @@ async fn generated_values_are_sent_and_recorded() {
 
 #[tokio::test]
 async fn distinct_request_variables_get_different_values_in_all_combinations() {
-    let samples = sent(
+    let requests = sent(
         "get: 'http://ADDRESS/${a}/${b}/${c}', think_time: 1ms, generate: {a: 1..3, b: 1..2, c: 1..3}, distinct: [c, a]",
     )
     .await;
     // Without a body, the path is stored instead.
     let mut pairs = std::collections::BTreeSet::new();
-    for sample in &samples {
-        let all: Vec<&str> = text(&sample.request)[1..].split('/').collect();
+    for record in &requests {
+        let all: Vec<&str> = text(&record.request)[1..].split('/').collect();
         assert_ne!(all[0], all[2]);
         pairs.insert((all[0], all[1], all[2]));
     }
-    assert_eq!(pairs.len(), 3 * 2 * 2, "{} requests", samples.len());
+    assert_eq!(pairs.len(), 3 * 2 * 2, "{} requests", requests.len());
 }
 
 #[tokio::test]
 async fn request_text_is_not_recorded_if_it_has_no_generated_values() {
-    let samples =
+    let requests =
         sent("post: 'http://ADDRESS/x', body: a$b, think_time: 1s, keep_body: true").await;
-    assert_eq!(samples[0].request, None);
-    assert_eq!(text(&samples[0].body), "/x   a$b");
+    assert_eq!(requests[0].request, None);
+    assert_eq!(text(&requests[0].body), "/x   a$b");
 }
 
 #[tokio::test]
 async fn response_body_is_stored_whole_or_not_at_all() {
-    let kept = async |length: usize| {
+    let stored_length = async |length: usize| {
         let page = format!("[\n{}]", " ".repeat(length - 3));
         let app = Router::new().fallback(move || async move { page });
         let address = serve(app);
-        let samples =
+        let requests =
             run_client(&format!("get: 'http://{address}/', think_time: 1s, keep_body: true")).await;
-        assert!(samples[0].is_ok());
-        samples[0].body.as_ref().map(|body| body.as_str().len())
+        assert!(requests[0].is_ok());
+        requests[0].body.as_ref().map(|body| body.as_str().len())
     };
-    assert_eq!(kept(64 << 10).await, Some(64 << 10));
-    assert_eq!(kept((64 << 10) + 1).await, None);
+    assert_eq!(stored_length(64 << 10).await, Some(64 << 10));
+    assert_eq!(stored_length((64 << 10) + 1).await, None);
 }
 
 #[tokio::test]
 async fn value_is_extracted_from_a_prometheus_metric() {
-    let samples = sent(
+    let requests = sent(
         "post: 'http://ADDRESS/', think_time: 1s, value: {metric: calls_total}, \
          body: \"\\ncalls_total{to='a'} 40\\ncalls_total 2\\ncalls 7\\n\"",
     )
     .await;
-    assert_eq!(samples[0].value, Some(42));
+    assert_eq!(requests[0].value, Some(42));
 }
 
 #[tokio::test]
@@ -341,10 +341,10 @@ async fn value_is_extracted_with_a_regex() {
 #[tokio::test]
 async fn failed_request_is_retried_and_each_attempt_recorded() {
     let address = squall_testing::free_address();
-    let samples =
+    let requests =
         run_client(&format!("get: 'http://{address}/', think_time: 1s, retries: 2")).await;
     let refused = HttpResult::Failure(Failure::Refused);
-    let outcomes: Vec<HttpResult> = samples.iter().map(|sample| sample.outcome).collect();
+    let outcomes: Vec<HttpResult> = requests.iter().map(|record| record.outcome).collect();
     assert_eq!(outcomes, [refused; 3]);
     let (address, _) = server();
     let served =

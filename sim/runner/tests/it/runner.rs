@@ -24,9 +24,9 @@ impl ProgressListener for ProgressLog {
         self.0.lock().unwrap().push(format!("up at {at:?}"));
     }
     fn phase_ended(&self, view: PhaseView<'_>) {
-        let (phase, samples, events) = (view.phase, view.requests.len(), view.events.len());
+        let (phase, recorded, events) = (view.phase, view.requests.len(), view.events.len());
         let text = format!(
-            "{}: {} requests, {samples} samples, {events} events",
+            "{}: {} requests, {recorded} recorded, {events} events",
             phase.name, phase.requests
         );
         self.0.lock().unwrap().push(text);
@@ -79,13 +79,13 @@ async fn run_with(
         branch: None,
     };
     // Run the scenario as a separate task, as the engine does.
-    let reported = tokio::spawn(runner.run()).await.unwrap();
+    let actual = tokio::spawn(runner.run()).await.unwrap();
     let measured = RunMeasurements {
         seed: 3,
-        virtual_time: fake.began.elapsed(),
+        virtual_time: fake.start.elapsed(),
         ..RunMeasurements::default()
     };
-    reported.into_record(measured, &journal)
+    actual.into_record(measured, &journal)
 }
 
 #[tokio::test(start_paused = true)]
@@ -116,27 +116,35 @@ invariants: [every-request-answered, {{recovers: {{within: 1s}}}}, balanced-afte
         progress,
         [
             "up at 5s",
-            "both: 100 requests, 100 samples, 0 events",
-            "b alone: 100 requests, 100 samples, 1 events",
-            "outage: 100 requests, 100 samples, 3 events",
+            "both: 100 requests, 100 recorded, 0 events",
+            "b alone: 100 requests, 100 recorded, 1 events",
+            "outage: 100 requests, 100 recorded, 3 events",
         ]
     );
-    let holds: Vec<Option<bool>> = summary.invariants.iter().map(|one| one.passed).collect();
+    let passed: Vec<Option<bool>> = summary.invariants.iter().map(|one| one.passed).collect();
     // No requests are sent ten seconds after the last change, so the third invariant is
     // inconclusive.
-    assert_eq!(holds, [Some(false), Some(true), None], "{:#?}", summary.invariants);
+    assert_eq!(passed, [Some(false), Some(true), None], "{:#?}", summary.invariants);
     assert_eq!(summary.verdict, Verdict::Failed);
     assert_eq!(
         (summary.seed, summary.phases[1].from_ms, summary.phases[1].to_ms),
         (3, 15_000, 25_000)
     );
-    let happened: Vec<String> = record
+    let lines: Vec<String> = record
         .events
         .iter()
-        .map(|h| format!("{} {} {} {:?}", h.at_us / 1000, h.host, h.event, h.event.cause()))
+        .map(|event| {
+            format!(
+                "{} {} {} {:?}",
+                event.at_us / 1000,
+                event.host,
+                event.event,
+                event.event.cause()
+            )
+        })
         .collect();
     assert_eq!(
-        happened,
+        lines,
         [
             "15000 a killed Fault",
             "25000 b killed Fault",
@@ -279,7 +287,7 @@ phases:
     assert_eq!(state.power, [(2, false), (2, true)]);
     assert_eq!(state.acts, [("b".to_owned(), ProcessAction::Start)]);
     assert_eq!(record.summary.phases[0].requests, 95);
-    let faults = record.events.iter().filter(|h| h.is_fault()).count();
+    let faults = record.events.iter().filter(|event| event.is_fault()).count();
     assert_eq!(faults, 5);
     // Without expectations, the run is inconclusive.
     assert_eq!(record.summary.verdict, Verdict::Inconclusive);
@@ -343,8 +351,10 @@ async fn steps(fake: &Arc<Fake>, more: &str, steps: &str) -> RunRecord {
 }
 
 fn event_lines(record: &RunRecord) -> Vec<String> {
-    let reported = record.events.iter();
-    reported.map(|h| format!("{} {}: {}", h.at_us / 1_000_000 - 5, h.host, h.event)).collect()
+    let actual = record.events.iter();
+    actual
+        .map(|event| format!("{} {}: {}", event.at_us / 1_000_000 - 5, event.host, event.event))
+        .collect()
 }
 
 #[tokio::test(start_paused = true)]
@@ -399,16 +409,16 @@ async fn healing_one_overlapping_fault_leaves_the_others() {
             "1-2 200µs 0 0",
         ]
     );
-    let reported = event_lines(&record);
+    let actual = event_lines(&record);
     assert!(
-        reported.contains(
+        actual.contains(
             &"5 network: NetworkChaos slow: delay 10ms + 1ms, 1% duplicates: a towards b"
                 .to_owned()
         ),
-        "{reported:#?}"
+        "{actual:#?}"
     );
     assert_eq!(
-        reported.last().unwrap(),
+        actual.last().unwrap(),
         "9 network: NetworkChaos slow: delay 10ms + 1ms, 1% duplicates over: a towards b"
     );
 }
@@ -450,10 +460,10 @@ async fn host_faults_are_applied_and_healed() {
         ]
     );
     // A healed fault does not end a second time.
-    let reported = event_lines(&record);
-    assert_eq!(reported.last().unwrap(), "7 network: healed", "{reported:#?}");
-    assert!(reported.contains(&"1 a: stress 2 x 50%".to_owned()), "{reported:#?}");
-    assert!(reported.contains(&"4 a: stress 2 x 50% over".to_owned()), "{reported:#?}");
+    let actual = event_lines(&record);
+    assert_eq!(actual.last().unwrap(), "7 network: healed", "{actual:#?}");
+    assert!(actual.contains(&"1 a: stress 2 x 50%".to_owned()), "{actual:#?}");
+    assert!(actual.contains(&"4 a: stress 2 x 50% over".to_owned()), "{actual:#?}");
 }
 
 fn pod_chaos(at: u32, name: &str, spec: &str) -> String {
@@ -478,23 +488,23 @@ async fn chaos_mesh_pod_actions_kill_stop_and_restart_the_selected_pods() {
     let record = steps(&fake, "", &text).await;
     let state = fake.state.lock().unwrap();
     let acts: Vec<ProcessAction> = state.acts.iter().map(|(_, process)| *process).collect();
-    assert_eq!(acts, [ProcessAction::Start], "the pod that was emptied");
+    assert_eq!(acts, [ProcessAction::Start], "the pod that was stopped");
     assert_eq!(
         state.pods,
         [
             "a killed within 0ns",
             "a killed within 5s",
-            "a hollow at 8s",
+            "a stopped at 8s",
             "a: [\"a\"] killed",
             "a: [\"a\"] killed",
         ]
     );
-    let reported = event_lines(&record);
+    let actual = event_lines(&record);
     assert!(
-        reported.contains(&"1 a: PodChaos kill: killed, will be replaced".to_owned()),
-        "{reported:#?}"
+        actual.contains(&"1 a: PodChaos kill: killed, will be replaced".to_owned()),
+        "{actual:#?}"
     );
-    assert!(reported.contains(&"5 a: PodChaos fail: pod failure over".to_owned()), "{reported:#?}");
+    assert!(actual.contains(&"5 a: PodChaos fail: pod failure over".to_owned()), "{actual:#?}");
 }
 
 #[tokio::test(start_paused = true)]
@@ -510,10 +520,10 @@ async fn randomly_selected_fault_target_is_determined_by_the_seed() {
             _ => text.clone(),
         };
         let record = steps(&fake, "", &text).await;
-        let reported = event_lines(&record).into_iter();
-        let reported: Vec<String> = reported.filter(|one| one.contains("killed")).collect();
-        assert_eq!(reported.len(), 8);
-        seen.push(reported);
+        let actual = event_lines(&record).into_iter();
+        let actual: Vec<String> = actual.filter(|one| one.contains("killed")).collect();
+        assert_eq!(actual.len(), 8);
+        seen.push(actual);
     }
     assert_eq!(seen[0], seen[1]);
     assert_ne!(seen[0], seen[2]);
@@ -579,13 +589,13 @@ phases:
         ]
     );
     assert_eq!(progress.len(), 5, "{progress:?}");
-    let reported: Vec<String> = record
+    let actual: Vec<String> = record
         .events
         .iter()
-        .map(|h| format!("{} {} {}", h.at_us / 1000 - 5000, h.host, h.event))
+        .map(|event| format!("{} {} {}", event.at_us / 1000 - 5000, event.host, event.event))
         .collect();
     assert_eq!(
-        reported,
+        actual,
         [
             "3000 a killed",
             "4000 b paused",
@@ -638,7 +648,7 @@ phases:
         .map(|phase| &phase.expectations[0])
         .map(|one| (format!("{} {}: {}", one.what, one.expected, one.actual), one.passed))
         .collect();
-    let check = |text: &str, holds| (text.to_owned(), Some(holds));
+    let check = |text: &str, passed| (text.to_owned(), Some(passed));
     assert_eq!(
         checks,
         [
@@ -663,11 +673,11 @@ async fn start_fails_on_a_powered_off_host() {
     .await;
     assert_eq!(fake.state.lock().unwrap().acts, []);
     assert_eq!(record.summary.verdict, Verdict::Inconclusive);
-    let reported = record.events.iter().map(|one| one.event.to_string());
+    let actual = record.events.iter().map(|one| one.event.to_string());
     assert!(
-        reported.clone().any(|what| what.contains("`power_on`")),
+        actual.clone().any(|what| what.contains("`power_on`")),
         "{:?}",
-        reported.collect::<Vec<_>>()
+        actual.collect::<Vec<_>>()
     );
 }
 
@@ -699,18 +709,18 @@ async fn kubernetes_steps_become_kubectl_commands() {
             "uncordon agent-0 at 11s",
             "cordon agent-1 at 11.5s",
             "uncordon agent-1 at 12s",
-            "b dark, 0 off before",
+            "b lost power, 0 off before",
         ]
     );
     assert_eq!(state.power, [(2, false)]);
-    let reported: Vec<(String, Cause)> = record
+    let actual: Vec<(String, Cause)> = record
         .events
         .iter()
         .map(|one| (format!("{} {}", one.host, one.event), one.event.cause()))
         .collect();
     let one = |text: &str, kind| (text.to_owned(), kind);
     assert_eq!(
-        reported,
+        actual,
         [
             one("a deleted", Cause::Fault),
             one("b deleted", Cause::Fault),
@@ -744,8 +754,8 @@ phases:
     );
     let record = run_scenario(&Fake::new(), &text).await;
     assert_eq!(record.summary.verdict, Verdict::Passed, "{:#?}", record.summary.phases);
-    for sample in &record.requests {
-        let (backend, database) = (sample.backend.clone().unwrap(), sample.database.clone());
+    for request in &record.requests {
+        let (backend, database) = (request.backend.clone().unwrap(), request.database.clone());
         assert_eq!(database.unwrap().as_str(), format!("pg_{backend}"));
     }
 }
@@ -775,7 +785,7 @@ phases:
     let acts: Vec<(&str, ProcessAction)> =
         state.acts.iter().map(|(of, act)| (of.as_str(), *act)).collect();
     use ProcessAction::{Kill, Pause, Start, Unpause};
-    let wanted = [
+    let expected = [
         ("b", Start),
         ("b", Kill),
         ("a", Start),
@@ -786,11 +796,11 @@ phases:
         // Not b, although it is no longer the leader.
         ("a", Unpause),
     ];
-    assert_eq!(acts, wanted);
+    assert_eq!(acts, expected);
     let cut = state.links.iter().filter(|(_, _, link)| link.is_cut);
     assert!(cut.clone().count() > 0 && cut.clone().all(|(from, to, _)| *from == 1 || *to == 1));
-    let reported: Vec<&str> = record.events.iter().map(|one| one.host.as_str()).collect();
-    assert!(!reported.contains(&"leader") && !reported.contains(&"other"), "{reported:?}");
+    let actual: Vec<&str> = record.events.iter().map(|one| one.host.as_str()).collect();
+    assert!(!actual.contains(&"leader") && !actual.contains(&"other"), "{actual:?}");
 }
 
 #[tokio::test(start_paused = true)]
@@ -817,9 +827,9 @@ async fn container_on_both_sides_of_partition_is_reported() {
         let steps = format!("[{{partition: {{between: {sides}}}}}]");
         let text = format!("{HEAD}\nphases: [{{phase: one, for: 1s, steps: {steps}}}]");
         let record = run_scenario(&Fake::new(), &text).await;
-        let reported = record.summary.notes.iter().filter(|it| it.contains("on both sides"));
-        let reported: Vec<&str> = reported.filter_map(|it| it.split(' ').next()).collect();
-        assert_eq!(reported, if is_reported { &["b"][..] } else { &[] }, "{sides}");
+        let actual = record.summary.notes.iter().filter(|it| it.contains("on both sides"));
+        let actual: Vec<&str> = actual.filter_map(|it| it.split(' ').next()).collect();
+        assert_eq!(actual, if is_reported { &["b"][..] } else { &[] }, "{sides}");
     }
 }
 
@@ -924,7 +934,7 @@ phases: [{{phase: one, for: 10s, steps: [{{at: 1s, isolate: a, for: 8s}}]}}]"
         tokio::time::sleep(Duration::from_millis(7_490)).await;
         let json = r#"{"squall_request":{"id":"1","args":["step","{pause: b, for: 2s}"]}}"#;
         let journal = fake.state.lock().unwrap().log.clone().unwrap();
-        journal.record_message(fake.began.elapsed(), "a", 0, json, None);
+        journal.record_message(fake.start.elapsed(), "a", 0, json, None);
     };
     let (record, ()) = tokio::join!(run_scenario(&fake, &scenario), request);
     let intervals = record.fault_intervals();
@@ -944,7 +954,7 @@ async fn flood_of_requests_is_dropped_and_reported() {
         let json = r#"{"squall_request":{"id":"1","args":[]}}"#;
         let journal = fake.state.lock().unwrap().log.clone().unwrap();
         for _ in 0..1_000 {
-            journal.record_message(fake.began.elapsed(), "a", 0, json, None);
+            journal.record_message(fake.start.elapsed(), "a", 0, json, None);
         }
     };
     let (record, ()) = tokio::join!(run_scenario(&fake, &scenario), flood);
@@ -1008,7 +1018,7 @@ async fn hung_workload_is_awaited_once_before_a_checker_heals_the_faults() {
     let healed = record.events.iter().find(|one| one.is_repair()).unwrap();
     assert!(healed.at_us > 600_000_000, "{healed:?}");
     assert_eq!(record.summary.verdict, Verdict::Failed);
-    assert!(fake.began.elapsed() < Duration::from_secs(1200));
+    assert!(fake.start.elapsed() < Duration::from_secs(1200));
 }
 
 #[tokio::test(start_paused = true)]

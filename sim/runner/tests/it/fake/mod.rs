@@ -31,7 +31,7 @@ use tokio::time::Instant;
 /// A fake platform and system with the services `a` and `b`, which respond in round-robin order
 /// while they are alive.
 pub(crate) struct Fake {
-    pub(crate) began: Instant,
+    pub(crate) start: Instant,
     pub(crate) state: Mutex<State>,
     pub(crate) up: Result<(), String>,
     pub(crate) seed: u64,
@@ -42,7 +42,7 @@ pub(crate) struct State {
     /// The journal to which the fake proxy logs.
     pub(crate) log: Option<Arc<Journal>>,
     pub(crate) dead: BTreeSet<String>,
-    pub(crate) turn: usize,
+    pub(crate) connections: usize,
     /// The latency and status of the response on the Nth connection, counted from 1. Default: 10 ms
     /// and 200.
     pub(crate) responses: BTreeMap<usize, (Duration, u16)>,
@@ -66,7 +66,7 @@ const SERVICES: [&str; 2] = ["a", "b"];
 
 impl Default for Fake {
     fn default() -> Self {
-        Self { began: Instant::now(), state: Mutex::default(), up: Ok(()), seed: 3 }
+        Self { start: Instant::now(), state: Mutex::default(), up: Ok(()), seed: 3 }
     }
 }
 
@@ -79,8 +79,8 @@ impl Fake {
     fn next(&self) -> Option<&'static str> {
         let mut state = self.state.lock().unwrap();
         let alive: Vec<&str> = SERVICES.into_iter().filter(|s| !state.dead.contains(*s)).collect();
-        state.turn += 1;
-        alive.get(state.turn % alive.len().max(1)).copied()
+        state.connections += 1;
+        alive.get(state.connections % alive.len().max(1)).copied()
     }
 }
 
@@ -106,7 +106,7 @@ impl Handle {
 
 impl Platform for Handle {
     fn now(&self) -> Duration {
-        self.0.began.elapsed()
+        self.0.start.elapsed()
     }
     fn respond(&self, _: String, _: String, response: String) -> SystemFuture {
         self.0.state.lock().unwrap().helper_responses.push((self.now(), response));
@@ -117,7 +117,7 @@ impl Platform for Handle {
     }
     /// Faults take effect at the next whole second.
     fn faults_applied(&self) -> SystemFuture {
-        let applied = self.0.began + Duration::from_secs(self.now().as_secs() + 1);
+        let applied = self.0.start + Duration::from_secs(self.now().as_secs() + 1);
         Box::pin(async move {
             tokio::time::sleep_until(applied).await;
             Ok(())
@@ -219,7 +219,7 @@ impl SystemUnderTest for Handle {
                     state.dead.remove(&target);
                     state.database.restart();
                     if let Some(log) = &state.log {
-                        log.record_line(fake.began.elapsed(), &target, "I lead now");
+                        log.record_line(fake.start.elapsed(), &target, "I lead now");
                     }
                 }
                 ProcessAction::Unpause if state.dead.contains(&target) => {
@@ -255,9 +255,9 @@ impl SystemUnderTest for Handle {
     fn stop_without_restart(&self, target: &str) -> SystemFuture {
         let (fake, target) = (self.0.clone(), target.to_owned());
         Box::pin(async move {
-            let at = fake.began.elapsed();
+            let at = fake.start.elapsed();
             let mut state = fake.state.lock().unwrap();
-            state.pods.push(format!("{target} hollow at {at:?}"));
+            state.pods.push(format!("{target} stopped at {at:?}"));
             state.dead.insert(target);
             Ok(())
         })
@@ -268,7 +268,7 @@ impl SystemUnderTest for Handle {
     fn kubectl(&self, command: KubectlCommand) -> SystemFuture {
         let fake = self.0.clone();
         Box::pin(async move {
-            let at = fake.began.elapsed();
+            let at = fake.start.elapsed();
             let text = format!("{command} at {at:?}");
             fake.state.lock().unwrap().pods.push(text);
             Ok(())
@@ -277,7 +277,7 @@ impl SystemUnderTest for Handle {
     fn on_power_lost(&self, target: &str) {
         let mut state = self.0.state.lock().unwrap();
         let off = state.power.iter().filter(|(_, on)| !on).count();
-        state.pods.push(format!("{target} dark, {off} off before"));
+        state.pods.push(format!("{target} lost power, {off} off before"));
     }
     /// Completes one second after the target is running.
     fn wait_for_rollout(&self, target: &str) -> SystemFuture {
@@ -303,7 +303,11 @@ impl NetDriver for Handle {
         let server = self.0.next();
         let (latency, status) = {
             let state = self.0.state.lock().unwrap();
-            state.responses.get(&state.turn).copied().unwrap_or((Duration::from_millis(10), 200))
+            state
+                .responses
+                .get(&state.connections)
+                .copied()
+                .unwrap_or((Duration::from_millis(10), 200))
         };
         let fake = self.0.clone();
         Box::pin(async move {
@@ -322,7 +326,7 @@ impl NetDriver for Handle {
                 let text =
                     format!("10.0.0.9:1 [x] front pool/pg_{name} 1/0/50 99 -- 1/1/0/0/0 0/0");
                 if let Some(log) = log {
-                    log.record_line(fake.began.elapsed(), "haproxy-7d-x", &text);
+                    log.record_line(fake.start.elapsed(), "haproxy-7d-x", &text);
                 }
             });
             Ok(TcpStream::from_io(here, address, address))
