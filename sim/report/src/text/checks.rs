@@ -22,7 +22,7 @@ const EVIDENCE_CHARS_MAX: usize = 200;
 /// Maximum length of the name of a property or a fault that is aligned with those in other rows.
 pub(super) const ALIGNED_NAME_MAX: usize = 48;
 
-/// Maximum length of the list of names in a row that summarizes several properties.
+/// Maximum length of the list of names in a row that summarizes several checks.
 const NAMES_MAX: usize = 50;
 
 const UNMET: &str = "UNMET";
@@ -72,14 +72,14 @@ fn rows(summary: &Summary, is_verbose: bool) -> (Vec<Row<'_>>, usize) {
     let (defaults, properties): (Vec<_>, Vec<_>) =
         properties.into_iter().partition(|one| one.is_passed_default());
     let mut rows: Vec<Row<'_>> = others.into_iter().map(Row::from_check).collect();
-    let (mut met, mut expected) = (0, 0);
+    let (mut met, mut expected) = (Vec::new(), 0);
     for phase in &summary.phases {
         for one in &phase.expectations {
             expected += 1;
+            let name = format!("{} in \"{}\"", one.what, phase.name);
             if one.passed == Some(true) {
-                met += 1;
+                met.push(name);
             } else {
-                let name = format!("{} in \"{}\"", one.what, phase.name);
                 let detail = format!("expected {}: {}", one.expected, one.actual);
                 rows.push(Row { passed: one.passed, name, detail, check: None });
             }
@@ -104,8 +104,13 @@ fn rows(summary: &Summary, is_verbose: bool) -> (Vec<Row<'_>>, usize) {
     } else {
         rows.extend(properties.into_iter().map(Row::from_check));
     }
-    if met > 0 {
-        rows.push(Row::passed("expectations", format!("{met} of {expected} met")));
+    match met.len() {
+        0 => {}
+        count if count == expected => {
+            rows.push(Row::passed("expectations", format!("{count} of {count} met")));
+        }
+        1 => rows.push(Row::passed("1 expectation", join_names(met.iter()))),
+        count => rows.push(Row::passed(&format!("{count} expectations"), join_names(met.iter()))),
     }
     if !defaults.is_empty() {
         rows.push(Row::passed("default properties", names(&defaults)));

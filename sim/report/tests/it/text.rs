@@ -172,6 +172,20 @@ fn truncated_lists_still_show_failed_checks_and_faults_that_failed_requests() {
 }
 
 #[test]
+fn pass_row_covers_only_the_expectations_that_were_met() {
+    let pass_row = |record: &RunRecord| {
+        let text = one_screen(record);
+        let row = text.lines().find(|line| line.contains("PASS")).unwrap();
+        Vec::from_iter(row.split_whitespace()).join(" ")
+    };
+    let mut record = record();
+    assert_eq!(pass_row(&record), "PASS 1 expectation max latency in \"one database is gone\"");
+    let expectations = record.summary.phases.iter_mut().flat_map(|phase| &mut phase.expectations);
+    expectations.for_each(|expectation| expectation.passed = Some(true));
+    assert_eq!(pass_row(&record), "PASS expectations 3 of 3 met");
+}
+
+#[test]
 fn request_that_counts_in_a_later_phase_is_reported() {
     let mut record = record();
     record.summary.phases[0].moved.to_later.insert(6);
