@@ -59,7 +59,8 @@ pub fn write(out: &mut impl Write, sweep: &SweepPage<'_>) -> io::Result<()> {
     let interrupted = is_interrupted.then(|| "the sweep was interrupted".to_owned());
     let has_diverged = !summary.replays.diverged.is_empty();
     let diverged = has_diverged.then(|| "a repeated run was not reproduced".to_owned());
-    let inconclusive = diverged.or(summary.coverage_gap()).or(interrupted);
+    let no_runs = (all == 0).then(|| "no run completed".to_owned());
+    let inconclusive = diverged.or(summary.coverage_gap()).or(interrupted).or(no_runs);
     let name = match Vec::from_iter(summary.scenarios.keys())[..] {
         [one] => one.clone(),
         ref several => format!("{} scenarios", several.len()),

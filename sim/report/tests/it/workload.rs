@@ -189,6 +189,24 @@ fn exported_history_keeps_the_fields_that_the_workload_logged() {
     assert!(written(|out| edn::write(operations(&all), out)).ends_with(last));
 }
 
+fn sweep_page(tally: &SweepTally) -> String {
+    let summary = &tally.summary("0/1".to_owned(), 300, SweepEnding::Complete, 0);
+    let sweep = SweepPage {
+        report: SweepReport { summary, invocation: &Default::default() },
+        build: BuildInfo { squall: "0.1.0".to_owned(), date: "today".to_owned() },
+        seeds: "seeds 0..300".to_owned(),
+        not_passed: &[],
+        runs: Vec::new(),
+        run_indices: Default::default(),
+    };
+    written(|out| sweep::write(out, &sweep))
+}
+
+#[test]
+fn sweep_page_is_inconclusive_without_runs() {
+    assert!(sweep_page(&SweepTally::default()).contains("? inconclusive"));
+}
+
 #[test]
 fn sweep_page_is_inconclusive_if_a_property_was_never_satisfied() {
     let mut tally = SweepTally::default();
@@ -203,16 +221,7 @@ fn sweep_page_is_inconclusive_if_a_property_was_never_satisfied() {
         });
         tally.add(&serde_json::from_value(outcome).unwrap());
     }
-    let summary = &tally.summary("0/1".to_owned(), 300, SweepEnding::Complete, 0);
-    let sweep = SweepPage {
-        report: SweepReport { summary, invocation: &Default::default() },
-        build: BuildInfo { squall: "0.1.0".to_owned(), date: "today".to_owned() },
-        seeds: "seeds 0..300".to_owned(),
-        not_passed: &[],
-        runs: Vec::new(),
-        run_indices: Default::default(),
-    };
-    let page = written(|out| sweep::write(out, &sweep));
+    let page = sweep_page(&tally);
     for part in ["? inconclusive", "never satisfied: the test", "&lt;1%", "shop.yaml --seed 7"] {
         assert!(page.contains(part), "no `{part}`");
     }
