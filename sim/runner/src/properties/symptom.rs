@@ -19,6 +19,9 @@ pub(crate) fn error_message(output: &str) -> String {
             format!("{source} {last}")
         }
         (Some(start), _) => {
+            if let Some(summary) = complete_pytest_summary(lines[start], &lines[..start]) {
+                return summary;
+            }
             let count = if lines[start].ends_with(':') { 2 } else { 1 };
             let (diagnostic, rest) = lines[start..].split_at(count.min(lines.len() - start));
             let last = rest.last().filter(|line| from_keyword(line).is_none());
@@ -26,6 +29,20 @@ pub(crate) fn error_message(output: &str) -> String {
         }
         (None, all) => all.last().copied().unwrap_or_default().to_owned(),
     }
+}
+
+/// Completes a line that pytest has truncated to the terminal width, such as
+/// `FAILED a.py::test_a - KeyEr...`, with the message from the traceback in the `earlier` lines.
+fn complete_pytest_summary(line: &str, earlier: &[&str]) -> Option<String> {
+    let (test, start) = line.strip_prefix("FAILED ")?.strip_suffix("...")?.split_once(" - ")?;
+    // The message follows `E`, or the location with `--tb=line`.
+    let traceback = earlier.iter().rev().filter(|line| !line.starts_with("FAILED "));
+    let mut messages = traceback.filter_map(|line| match line.strip_prefix("E ") {
+        Some(message) => Some(message.trim_start()),
+        None => line.split_once(": ").map(|(_, message)| message),
+    });
+    let message = messages.find(|message| !start.is_empty() && message.starts_with(start))?;
+    Some(format!("FAILED {test} - {message}"))
 }
 
 /// Returns the heading and the error message of the first failed test in TAP or in the output of
@@ -64,6 +81,15 @@ mod tests {
             ("", ""),
             ("starting\norder lost\n", "order lost"),
             ("FAILED a.py::test_a - lost\n1 failed, 2 passed in 1s", "FAILED a.py::test_a - lost"),
+            (
+                "E   KeyError: 'id'\na.py:3: KeyError\nFAILED a.py::test_a - KeyError: '...\n1 failed",
+                "FAILED a.py::test_a - KeyError: 'id'",
+            ),
+            (
+                "/a.py:3: AssertionError: charged twice\nFAILED a.py::test_a - AssertionError: char...",
+                "FAILED a.py::test_a - AssertionError: charged twice",
+            ),
+            ("FAILED a.py::test_a - KeyEr...", "FAILED a.py::test_a - KeyEr..."),
             ("--- FAIL: TestA (0.1s)\nFAIL\nFAIL\tshop\t0.2s", "--- FAIL: TestA (0.1s)"),
             ("error: timeout\nKeyError: 'id'", "KeyError: 'id'"),
             ("error: timeout\nretrying\norder lost", "error: timeout order lost"),
