@@ -8,7 +8,8 @@ use squall_record::{Invariant, Property, RunRecord};
 use super::{cycle, sections};
 use crate::escape::HtmlEscaped;
 use crate::evidence::{self, LINE_CHARS_MAX, LINES_MAX};
-use crate::history::draw::{svg, violation};
+use crate::history::draw::svg;
+use crate::history::draw::violation::{self, OPERATIONS_MAX};
 use crate::time::clock;
 use crate::untrusted::{one_line, printable};
 use crate::{dump, operation, request_trace, values};
@@ -90,11 +91,11 @@ fn write_lines(out: &mut impl Write, lines: &[String]) -> io::Result<()> {
 fn write_operations(out: &mut impl Write, record: &RunRecord, check: &Invariant) -> io::Result<()> {
     let Some(mut drawing) = violation::draw(record, check) else { return Ok(()) };
     let involved = evidence::involved(record, check);
-    let lanes = drawing.lanes.iter().filter(|lane| !lane.name.starts_with("faults"));
-    let (drawn, count) = (lanes.map(|lane| lane.bars.len()).sum::<usize>(), involved.len());
-    drawing.stretch.why = match drawn {
-        _ if drawn < count => format!("The first {drawn} of {count} operations involved"),
-        _ => "The operations involved".to_owned(),
+    let count = involved.len();
+    drawing.stretch.why = if count > OPERATIONS_MAX {
+        format!("The first {OPERATIONS_MAX} of {count} operations involved")
+    } else {
+        "The operations involved".to_owned()
     };
     writeln!(out, "<div class=\"diagram\">")?;
     svg::write(&drawing, out)?;

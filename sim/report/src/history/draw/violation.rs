@@ -12,7 +12,7 @@ use crate::evidence;
 use crate::history::event_order;
 
 /// Maximum number of operations in the diagram.
-const OPERATIONS_MAX: usize = 24;
+pub(crate) const OPERATIONS_MAX: usize = 24;
 
 /// Maximum number of faults and repairs in the diagram.
 const FAULTS_MAX: usize = 6;
