@@ -357,28 +357,7 @@ mod tests {
 
     #[test]
     fn summary_json_has_documented_keys() {
-        let summary = Summary {
-            scenario: "steady".into(),
-            platform: PlatformKind::default(),
-            seed: 7,
-            verdict: Verdict::Passed,
-            virtual_ms: 1,
-            wall_ms: 1,
-            computation_notes: Vec::new(),
-            events: 1,
-            trace_hash: "ab".into(),
-            phases: vec![Phase { name: "one".into(), to_ms: 1, ..Phase::default() }],
-            invariants: vec![],
-            unmet: Vec::new(),
-            faults_had_no_effect: false,
-            scope: Default::default(),
-            verbose_notes: Vec::new(),
-            startups: Default::default(),
-            unsupported: Vec::new(),
-            nondeterminism: Vec::new(),
-            ignored: vec![],
-            notes: vec![],
-        };
+        let summary = Summary { phases: vec![Phase::default()], ..Summary::default() };
         let json = serde_json::to_value(&summary).unwrap();
         let keys: Vec<&str> = json.as_object().unwrap().keys().map(String::as_str).collect();
         let promised = [

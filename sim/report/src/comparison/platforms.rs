@@ -158,6 +158,8 @@ impl MetricRange {
 
 #[cfg(test)]
 mod tests {
+    use squall_record::Invariant;
+
     use super::*;
 
     fn pair(simulated: &[f64], real: &[f64]) -> MetricPair {
@@ -186,29 +188,21 @@ mod tests {
         assert_eq!(alone.difference(), None);
         assert_eq!(pair(&[3.0, 1.0, 2.0], &[7.0]).difference(), Some(5.0));
     }
+
     #[test]
     fn comparison_fails_without_metrics_or_if_check_fails_only_on_real_platform() {
-        let run = |name: &str, holds| {
-            let invariant = serde_json::json!({"name": name, "passed": holds, "detail": ""});
-            let summary = serde_json::json!({
-                "scenario": "s", "seed": 1, "verdict": "failed", "virtual_ms": 1, "wall_ms": 1, "events": 1,
-                "trace_hash": "", "phases": [], "invariants": [invariant],
-            });
-            serde_json::from_value::<Summary>(summary).unwrap()
+        let run = |passed| {
+            let invariant = Invariant { name: "money".to_owned(), passed, ..Invariant::default() };
+            [Summary { invariants: vec![invariant], ..Summary::default() }]
         };
         let platforms = |simulated, real| {
-            PlatformComparison::new(
-                "s",
-                String::new(),
-                &[simulated],
-                &[real],
-                MetricTolerance::default(),
-            )
+            let tolerance = MetricTolerance::default();
+            PlatformComparison::new("s", String::new(), &run(simulated), &run(real), tolerance)
         };
-        let broken = platforms(run("money", Some(true)), run("money", Some(false)));
+        let broken = platforms(Some(true), Some(false));
         assert_eq!(broken.failed_checks, ["money"]);
         assert!(!broken.is_match());
-        let alike = platforms(run("money", Some(false)), run("money", None));
+        let alike = platforms(Some(false), None);
         assert_eq!(alike.failed_checks, [""; 0]);
         assert!(!alike.is_match(), "nothing was compared");
     }

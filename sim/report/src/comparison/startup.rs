@@ -41,11 +41,7 @@ mod tests {
     use super::*;
 
     fn run(startups: Value) -> [Summary; 1] {
-        let summary = json!({
-            "scenario": "s", "seed": 1, "verdict": "passed", "virtual_ms": 1, "wall_ms": 1, "events": 1,
-            "trace_hash": "", "phases": [], "invariants": [], "startups": startups,
-        });
-        [serde_json::from_value(summary).unwrap()]
+        [Summary { startups: serde_json::from_value(startups).unwrap(), ..Summary::default() }]
     }
 
     #[test]

@@ -3,10 +3,10 @@
 use serde_json::json;
 use squall_record::text::EditText;
 use squall_record::{Line, RunRecord, Verdict};
-use squall_report::text::{TextReport, Verbosity};
+use squall_report::text::Verbosity;
 use squall_report::{activity, page};
 
-use crate::common::empty_record;
+use crate::common::{empty_record, terminal, written};
 
 const EXPECTED: &str = "  00:02.000 db: failpoint after rename of /x/log, then power lost
     threads     x-server (tid 7, x-compact): in rename of /x/log, at the failpoint
@@ -49,24 +49,16 @@ fn record() -> RunRecord {
     for (at_s, host, text) in
         [(1, "db", "x-started"), (1, "api", "other"), (2, "db", "<compacting>"), (3, "db", "later")]
     {
-        let line = Line::new(at_s * 1_000_000, host, text);
-        record.log.lines.push(line);
+        record.log.lines.push(Line::new(at_s * 1_000_000, host, text));
     }
     record
-}
-
-fn summary(record: &RunRecord) -> String {
-    let mut report = TextReport::with_layout(Vec::new(), Verbosity::Normal, 120);
-    report.summary(record).unwrap();
-    String::from_utf8(report.into_inner()).unwrap()
 }
 
 #[test]
 fn activity_has_threads_files_discarded_changes_and_the_last_lines() {
     assert_eq!(activity::text(&record().activity_excerpts()), EXPECTED);
-    let mut html = Vec::new();
-    page::write(&mut html, &record()).unwrap();
-    assert!(String::from_utf8(html).unwrap().contains("00:02.000 │ &lt;compacting&gt;</pre>"));
+    let html = written(|out| page::write(out, &record()));
+    assert!(html.contains("00:02.000 │ &lt;compacting&gt;</pre>"));
 }
 
 #[test]
@@ -74,8 +66,10 @@ fn text_report_has_the_activity_only_for_a_failed_run_with_few_faults() {
     let (mut passed, mut many) = (record(), record());
     passed.summary.verdict = Verdict::Passed;
     many.activities = vec![many.activities[0].clone(); 4];
-    assert!(summary(&record()).contains(EXPECTED), "{}", summary(&record()));
-    assert!(!(summary(&passed) + &summary(&many)).contains("ACTIVITY"));
+    let [failed, passed, many] =
+        [record(), passed, many].map(|it| terminal(&it, Verbosity::Normal));
+    assert!(failed.contains(EXPECTED), "{failed}");
+    assert!(!passed.contains("ACTIVITY") && !many.contains("ACTIVITY"));
 }
 
 #[test]

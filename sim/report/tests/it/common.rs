@@ -1,6 +1,10 @@
-//! Minimal records, whose fields the tests override.
+//! Minimal records, whose fields the tests override, and their reports as strings.
 
-use squall_record::{HttpResult, Log, RequestRecord, RunRecord, Summary, Verdict};
+use std::io;
+
+use anstream::adapter::strip_str;
+use squall_record::{HttpResult, RequestRecord, RunRecord, Summary, Verdict};
+use squall_report::text::{TextReport, Verbosity};
 
 pub(crate) fn request_record(
     client: &str,
@@ -25,42 +29,28 @@ pub(crate) fn request_record(
 
 /// Returns a failed run without phases, checks, requests or events.
 pub(crate) fn empty_record() -> RunRecord {
-    RunRecord {
-        summary: Summary {
-            scenario: "by hand".to_owned(),
-            platform: Default::default(),
-            seed: 1,
-            verdict: Verdict::Failed,
-            virtual_ms: 0,
-            wall_ms: 0,
-            computation_notes: Vec::new(),
-            events: 0,
-            trace_hash: String::new(),
-            phases: vec![],
-            invariants: vec![],
-            unmet: Vec::new(),
-            faults_had_no_effect: false,
-            scope: Default::default(),
-            verbose_notes: Vec::new(),
-            startups: Default::default(),
-            unsupported: Vec::new(),
-            nondeterminism: Vec::new(),
-            ignored: vec![],
-            notes: vec![],
-        },
-        requests: vec![],
-        request_traces: Default::default(),
-        value_traces: Vec::new(),
-        contacts: None,
-        child_failures_us: Default::default(),
-        activities: vec![],
-        preemptions: vec![],
-        stacks: vec![],
-        exchanges: Default::default(),
-        events: vec![],
-        changes: vec![],
-        log: Log::default(),
-        epoch_us: 0,
-        origin: Default::default(),
-    }
+    let summary = Summary { verdict: Verdict::Failed, ..Summary::default() };
+    RunRecord { summary, ..RunRecord::default() }
+}
+
+/// Returns the text that `write` writes.
+pub(crate) fn written(write: impl FnOnce(&mut Vec<u8>) -> io::Result<()>) -> String {
+    let mut out = Vec::new();
+    write(&mut out).unwrap();
+    String::from_utf8(out).unwrap()
+}
+
+/// Returns the terminal report with its ANSI styles.
+pub(crate) fn styled(record: &RunRecord, verbosity: Verbosity) -> String {
+    written(|out| TextReport::with_layout(out, verbosity, 120).record(record))
+}
+
+/// Returns the terminal report as plain text.
+pub(crate) fn terminal(record: &RunRecord, verbosity: Verbosity) -> String {
+    strip_str(&styled(record, verbosity)).to_string()
+}
+
+/// Returns the summary of the verbose report as plain text, without wrapping.
+pub(crate) fn verbose_summary(record: &RunRecord) -> String {
+    strip_str(&written(|out| TextReport::new(out).summary(record))).to_string()
 }

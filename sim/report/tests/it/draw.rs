@@ -9,19 +9,14 @@ use squall_record::{
 };
 use squall_report::history::draw::{DiagramWindow, draw, svg, text};
 
-use crate::common::{empty_record, request_record};
+use crate::common::{empty_record, request_record, written};
 
 fn sample(client: &str, sent_us: u64, latency_us: u64, value: Option<i64>) -> RequestRecord {
     RequestRecord { value, ..request_record(client, sent_us, latency_us, HttpResult::Status(200)) }
 }
 
 fn line(at_us: u64, host: &str, op: &str, value: i64) -> Line {
-    Line {
-        is_preemption: false,
-        at_us,
-        host: host.into(),
-        text: format!(r#"{{"counter":1,"op":"{op}","value":{value},"other":true}}"#),
-    }
+    Line::new(at_us, host, format!(r#"{{"counter":1,"op":"{op}","value":{value},"other":true}}"#))
 }
 
 fn record(samples: Vec<RequestRecord>, lines: Vec<Line>, blames: Vec<usize>) -> RunRecord {
@@ -58,12 +53,7 @@ fn lost_update() -> RunRecord {
         line(12_369_000, "counter-1", "wrote", 13),
         line(12_377_000, "counter-2", "wrote", 13),
         line(12_377_500, "counter-0", "read", 13),
-        Line {
-            is_preemption: false,
-            at_us: 12_360_000,
-            host: "counter-0".into(),
-            text: "\"counter\" is not all there is in a log".to_owned(),
-        },
+        Line::new(12_360_000, "counter-0", "a line with \"counter\" that is not JSON"),
     ];
     let mut record = record(samples, lines, vec![1, 2]);
     record.events.push(TimedEvent::new(12_352_000, "etcd0", ProcessAction::Pause.into()));
@@ -74,10 +64,7 @@ fn render(record: &RunRecord, clients: &[&str], around_us: Option<u64>) -> (Stri
     let clients: Vec<String> = clients.iter().map(|name| (*name).to_owned()).collect();
     let stretch = DiagramWindow::select(record, &clients, around_us).unwrap();
     let drawing = draw(record, &clients, stretch);
-    let (mut letters, mut picture) = (Vec::new(), Vec::new());
-    text::write(&drawing, &mut letters).unwrap();
-    svg::write(&drawing, &mut picture).unwrap();
-    (String::from_utf8(letters).unwrap(), String::from_utf8(picture).unwrap())
+    (written(|out| text::write(&drawing, out)), written(|out| svg::write(&drawing, out)))
 }
 
 #[test]

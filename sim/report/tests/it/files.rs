@@ -7,6 +7,8 @@ use squall_record::{
 use squall_report::text::TextReport;
 use squall_report::{json, junit, markdown, page, perfetto};
 
+use crate::common::written;
+
 const HOSTILE: &str = "</script><img src=x onerror=\"alert('1')\"> & | `a` \u{1b}[31m";
 
 fn hostile() -> RunRecord {
@@ -45,9 +47,12 @@ fn every_report_format_shows_the_date_and_how_each_container_was_run() {
     }];
     record.origin.build =
         Some(BuildInfo { squall: "0.1.0".to_owned(), date: "2026-12-24 18:00 UTC".to_owned() });
-    let text = |out: &mut Vec<u8>, record: &RunRecord| TextReport::new(out).record(record);
-    for write in [text, page::write, markdown::write, junit::write] {
-        let report = written(write, &record);
+    for report in [
+        written(|out| TextReport::new(out).record(&record)),
+        written(|out| page::write(out, &record)),
+        written(|out| markdown::write(out, &record)),
+        written(|out| junit::write(out, &record)),
+    ] {
         for part in [
             "cache",
             "the real redis-server 7.0.15",
@@ -58,20 +63,14 @@ fn every_report_format_shows_the_date_and_how_each_container_was_run() {
             assert!(report.contains(part), "no `{part}` in {report}");
         }
     }
-    let report: Value = serde_json::from_str(&written(json::write, &record)).unwrap();
+    let report: Value = serde_json::from_str(&written(|out| json::write(out, &record))).unwrap();
     assert_eq!(report["containers"][0]["implementation"], "real-program");
     assert_eq!(report["squall"], "0.1.0");
 }
 
-fn written(write: fn(&mut Vec<u8>, &RunRecord) -> std::io::Result<()>, of: &RunRecord) -> String {
-    let mut out = Vec::new();
-    write(&mut out, of).unwrap();
-    String::from_utf8(out).unwrap()
-}
-
 #[test]
 fn html_page_escapes_all_record_text() {
-    let page = written(page::write, &hostile());
+    let page = written(|out| page::write(out, &hostile()));
     assert!(!page.contains("<img"));
     assert_eq!(page.matches("</script>").count(), 4);
     let (_, rest) = page.split_once("class=\"data\">").unwrap();
@@ -87,12 +86,12 @@ fn html_page_escapes_all_record_text() {
 fn html_report_of_a_docker_run_does_not_suggest_the_why_command() {
     let mut record = hostile();
     record.summary.platform = squall_record::PlatformKind::Docker;
-    assert!(written(page::write, &record).contains("\"why\":null"));
+    assert!(written(|out| page::write(out, &record)).contains("\"why\":null"));
 }
 
 #[test]
 fn junit_has_one_case_per_check() {
-    let xml = written(junit::write, &hostile());
+    let xml = written(|out| junit::write(out, &hostile()));
     let document = roxmltree::Document::parse(&xml).unwrap();
     let all = |name| document.descendants().filter(move |node| node.has_tag_name(name));
     let names: Vec<_> = all("testcase").map(|node| node.attribute("name")).collect();
@@ -113,14 +112,15 @@ fn junit_reports_error_for_run_without_checks() {
     record.summary.phases.clear();
     record.summary.invariants.clear();
     record.summary.verdict = Verdict::Inconclusive;
-    let xml = written(junit::write, &record);
+    let xml = written(|out| junit::write(out, &record));
     let document = roxmltree::Document::parse(&xml).unwrap();
     assert_eq!(document.root_element().attribute("errors"), Some("1"));
 }
 
 #[test]
 fn perfetto_trace_has_one_track_per_host_and_no_overlapping_slices() {
-    let trace: Value = serde_json::from_str(&written(perfetto::write, &hostile())).unwrap();
+    let trace: Value =
+        serde_json::from_str(&written(|out| perfetto::write(out, &hostile()))).unwrap();
     let events = trace["traceEvents"].as_array().unwrap();
     let of = |ph: &'static str| events.iter().filter(move |event| event["ph"] == ph);
     let lanes: Vec<&str> = of("M").map(|one| one["args"]["name"].as_str().unwrap()).collect();
@@ -142,7 +142,7 @@ fn perfetto_trace_has_one_track_per_host_and_no_overlapping_slices() {
 
 #[test]
 fn markdown_lists_failed_checks_first() {
-    let text = written(markdown::write, &hostile());
+    let text = written(|out| markdown::write(out, &hostile()));
     let lines: Vec<&str> = text.lines().skip(1).collect();
     assert!(
         lines[0].starts_with("### ❌")

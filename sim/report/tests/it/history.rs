@@ -8,18 +8,16 @@ use proptest::prelude::*;
 use squall_record::{Failure, HttpResult, Outcome, RequestRecord};
 use squall_report::history::{EntryKind, HistoryEntry, edn, operations, write_json_lines};
 
-use crate::common::request_record;
+use crate::common::{request_record, written};
 
 fn history(samples: &[RequestRecord]) -> Vec<HistoryEntry<'_>> {
     operations(&samples.iter().collect::<Vec<_>>()).collect()
 }
 
 fn lines(samples: &[RequestRecord]) -> (String, String) {
-    let (mut json, mut clojure) = (Vec::new(), Vec::new());
-    let all: Vec<&RequestRecord> = samples.iter().collect();
-    write_json_lines(operations(&all), &mut json).unwrap();
-    edn::write(operations(&all), &mut clojure).unwrap();
-    (String::from_utf8(json).unwrap(), String::from_utf8(clojure).unwrap())
+    let all = Vec::from_iter(samples);
+    let json = written(|out| write_json_lines(operations(&all), out));
+    (json, written(|out| edn::write(operations(&all), out)))
 }
 
 /// Returns four requests: three transfers, with the outcomes ok, indeterminate and failed, and one

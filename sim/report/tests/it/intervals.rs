@@ -2,8 +2,12 @@
 
 use serde_json::{Value, json};
 use squall_record::ProcessAction::{Kill, Recreate, Restart, Signal};
-use squall_record::{Event, Fault, KubectlVerb, ProcessSignal, RunRecord, TimedEvent};
-use squall_report::text::TextReport;
+use squall_record::{
+    Event, Fault, HttpResult, KubectlVerb, ProcessSignal, RunRecord, Summary, TimedEvent, Verdict,
+};
+use squall_report::perfetto;
+
+use crate::common::{request_record, verbose_summary, written};
 
 const S: u64 = 1_000_000;
 
@@ -16,7 +20,7 @@ fn record(
 ) -> RunRecord {
     let requests = (0..20).map(|second| {
         let status = if failing(second) { 503 } else { 200 };
-        json!({"client": "load", "sent_us": second * S + 1, "latency_us": 1_000, "outcome": {"status": status}})
+        request_record("load", second * S + 1, 1_000, HttpResult::Status(status))
     });
     let initial = [(0, "a-1", Some(true)), (0, "b-1", Some(true))];
     let changes = initial.iter().chain(changes).map(|(at_s, name, ready)| {
@@ -26,15 +30,13 @@ fn record(
         };
         json!({"at_us": at_s * S, "state": state})
     });
-    let record = json!({
-        "summary": {
-            "scenario": "s", "seed": 1, "verdict": "passed", "virtual_ms": 20_000, "wall_ms": 1, "events": 1,
-            "trace_hash": "", "phases": [], "invariants": [],
-        },
-        "requests": Vec::from_iter(requests), "events": events, "changes": Vec::from_iter(changes),
-        "log": {"lines": [], "dropped": 0},
-    });
-    serde_json::from_value(record).unwrap()
+    RunRecord {
+        summary: Summary { verdict: Verdict::Passed, virtual_ms: 20_000, ..Summary::default() },
+        requests: requests.collect(),
+        events: serde_json::from_value(events).unwrap(),
+        changes: serde_json::from_value(changes.collect()).unwrap(),
+        ..RunRecord::default()
+    }
 }
 
 fn event(at_s: u64, host: &str, event: impl Into<Event>) -> Value {
@@ -43,10 +45,7 @@ fn event(at_s: u64, host: &str, event: impl Into<Event>) -> Value {
 
 /// Asserts that the text report contains each phrase, ignoring line breaks and padding.
 fn assert_reported(record: &RunRecord, phrases: &[&str]) {
-    let mut report = TextReport::new(Vec::new());
-    report.summary(record).unwrap();
-    let text = anstream::adapter::strip_bytes(&report.into_inner()).into_vec();
-    let text = Vec::from_iter(str::from_utf8(&text).unwrap().split_whitespace()).join(" ");
+    let text = Vec::from_iter(verbose_summary(record).split_whitespace()).join(" ");
     for phrase in phrases {
         assert!(text.contains(phrase), "{phrase}: {text}");
     }
@@ -155,9 +154,8 @@ fn kill_lasts_until_its_target_is_ready_again() {
 #[test]
 fn perfetto_state_slices_are_sorted_by_pod_and_end_at_deletion() {
     let changes = [(5, "a-2", Some(false)), (6, "a-1", None), (9, "a-2", Some(true))];
-    let mut bytes = Vec::new();
-    squall_report::perfetto::write(&mut bytes, &record(json!([]), &changes, |_| false)).unwrap();
-    let trace: Value = serde_json::from_slice(&bytes).unwrap();
+    let trace = written(|out| perfetto::write(out, &record(json!([]), &changes, |_| false)));
+    let trace: Value = serde_json::from_str(&trace).unwrap();
     let events = trace["traceEvents"].as_array().unwrap();
     let slices = events.iter().filter(|event| event["cat"] == "state").map(|slice| {
         let mut lanes = events.iter().filter(|event| event["name"] == "process_name");

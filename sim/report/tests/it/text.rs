@@ -8,7 +8,7 @@ use squall_record::{
 };
 use squall_report::text::{TextReport, Verbosity};
 
-use crate::common::{empty_record, request_record};
+use crate::common::{request_record, terminal, verbose_summary, written};
 
 fn sample(sent_ms: u64, latency_ms: u64, status: Option<u16>, number: usize) -> RequestRecord {
     let served = |names: [&str; 2]| status.map(|_| names[number % 2].into());
@@ -28,6 +28,12 @@ pub(crate) fn record() -> RunRecord {
     let count = |pairs: &[(&str, u64)]| -> BTreeMap<String, u64> {
         pairs.iter().map(|(name, count)| ((*name).to_owned(), *count)).collect()
     };
+    let expectation = |what: &str, expected: &str, actual: &str, passed| Expectation {
+        what: what.to_owned(),
+        expected: expected.to_owned(),
+        actual: actual.to_owned(),
+        passed,
+    };
     let phases = vec![
         Phase {
             name: "one database is gone".to_owned(),
@@ -39,51 +45,20 @@ pub(crate) fn record() -> RunRecord {
             by_status: count(&[("200", 6), ("timeout", 1)]),
             by_backend: count(&[("backend1", 3), ("backend2", 3)]),
             by_database: count(&[("postgres-slave1", 3), ("postgres-slave2", 3)]),
-            answers: Default::default(),
             latency_ms: Some(Latency { p50: 2.0, p90: 1250.0, p99: 1250.0, max: 1250.0 }),
             max_latency_ms: 3000.0,
-            longest_outage_ms: None,
-            ineffective_faults: Vec::new(),
-            off_since: BTreeMap::new(),
-            moved: Default::default(),
             expectations: vec![
-                Expectation {
-                    what: "success".to_owned(),
-                    expected: "100%".to_owned(),
-                    actual: "85.7%".to_owned(),
-                    passed: Some(false),
-                },
-                Expectation {
-                    what: "max latency".to_owned(),
-                    expected: "< 5s".to_owned(),
-                    actual: "3.000 s".to_owned(),
-                    passed: Some(true),
-                },
+                expectation("success", "100%", "85.7%", Some(false)),
+                expectation("max latency", "< 5s", "3.000 s", Some(true)),
             ],
+            ..Phase::default()
         },
         Phase {
             name: "silence".to_owned(),
             from_ms: 10_000,
             to_ms: 12_000,
-            requests: 0,
-            ok: 0,
-            failed: 0,
-            by_status: BTreeMap::new(),
-            by_backend: BTreeMap::new(),
-            by_database: BTreeMap::new(),
-            answers: Default::default(),
-            latency_ms: None,
-            max_latency_ms: 0.0,
-            longest_outage_ms: None,
-            ineffective_faults: Vec::new(),
-            off_since: BTreeMap::new(),
-            moved: Default::default(),
-            expectations: vec![Expectation {
-                what: "success".to_owned(),
-                expected: "100%".to_owned(),
-                actual: "nothing to count".to_owned(),
-                passed: None,
-            }],
+            expectations: vec![expectation("success", "100%", "nothing to count", None)],
+            ..Phase::default()
         },
     ];
     RunRecord {
@@ -110,11 +85,11 @@ pub(crate) fn record() -> RunRecord {
                 detail: "1 of 7 not answered".to_owned(),
                 ..Invariant::default()
             }],
-            ..empty_record().summary
+            ..Summary::default()
         },
         requests: samples,
         events: vec![TimedEvent::new(6_000_000, "postgres-slave2", ProcessAction::Kill.into())],
-        ..empty_record()
+        ..RunRecord::default()
     }
 }
 
@@ -122,7 +97,8 @@ fn ignored_setting(line: u32, what: &str) -> IgnoredSetting {
     IgnoredSetting { file: "docker-compose.yml".to_owned(), line, what: what.to_owned() }
 }
 
-fn written() -> Vec<u8> {
+#[test]
+fn text_report_has_colours_and_matches_snapshot() {
     let record = record();
     let mut text = TextReport::new(Vec::new());
     text.head("kill-follower", Some("One of two databases dies."), 7).unwrap();
@@ -132,20 +108,14 @@ fn written() -> Vec<u8> {
     }
     text.summary(&record).unwrap();
     text.note("replay", "squall run kill-follower.yaml --seed 7").unwrap();
-    text.into_inner()
-}
-
-#[test]
-fn plain_text_report_matches_snapshot() {
-    let plain = anstream::adapter::strip_bytes(&written()).into_vec();
-    let plain = String::from_utf8(plain).unwrap();
+    let styled = String::from_utf8(text.into_inner()).unwrap();
+    assert!(styled.contains("\u{1b}[31m"), "{styled}");
+    let plain = anstream::adapter::strip_str(&styled).to_string();
     assert_eq!(plain, include_str!("text.expected"), "\n{plain}");
 }
 
 fn one_screen(record: &RunRecord) -> String {
-    let mut text = TextReport::with_layout(Vec::new(), Verbosity::Normal, 120);
-    text.record(record).unwrap();
-    String::from_utf8(anstream::adapter::strip_bytes(&text.into_inner()).into_vec()).unwrap()
+    terminal(record, Verbosity::Normal)
 }
 
 #[test]
@@ -216,9 +186,7 @@ fn outage_is_measured_until_the_step_that_reverses_its_fault() {
         let step =
             |(at_ms, event): &(u64, Event)| TimedEvent::new(at_ms * 1000, "a", event.clone());
         record.events = steps.iter().map(step).collect();
-        let mut text = TextReport::new(Vec::new());
-        text.summary(&record).unwrap();
-        String::from_utf8(anstream::adapter::strip_bytes(&text.into_inner()).into_vec()).unwrap()
+        verbose_summary(&record)
     };
     let drain = reported(&[
         (5_000, KubectlVerb::Drain.into()),
@@ -236,18 +204,11 @@ fn outage_is_measured_until_the_step_that_reverses_its_fault() {
 }
 
 #[test]
-fn text_report_contains_ansi_colours() {
-    let written = String::from_utf8(written()).unwrap();
-    assert!(written.contains("\u{1b}[31m"), "{written}");
-}
-
-#[test]
 fn json_report_is_one_object_with_verdict() {
-    let mut out = Vec::new();
-    squall_report::json::write(&mut out, &record()).unwrap();
-    let json: serde_json::Value = serde_json::from_slice(&out).unwrap();
+    let text = written(|out| squall_report::json::write(out, &record()));
+    let json: serde_json::Value = serde_json::from_str(&text).unwrap();
     assert_eq!(json["verdict"], "failed");
     assert_eq!(json["phases"][0]["by_status"]["timeout"], 1);
     assert_eq!(json["phases"][1]["latency_ms"], serde_json::Value::Null);
-    assert_eq!(out.last(), Some(&b'\n'));
+    assert!(text.ends_with('\n'));
 }

@@ -7,25 +7,13 @@ use squall_report::history::draw::{self, violation};
 use squall_report::history::{edn, operations};
 use squall_report::page::sweep::{self, SweepPage};
 use squall_report::sweep::SweepReport;
-use squall_report::text::{TextReport, Verbosity};
+use squall_report::text::Verbosity;
 use squall_report::{junit, markdown, page};
+
+use crate::common::{styled, terminal, written};
 
 fn record() -> RunRecord {
     serde_json::from_str(include_str!("workload.json")).unwrap()
-}
-
-fn written(write: impl FnOnce(&mut Vec<u8>) -> std::io::Result<()>) -> String {
-    let mut out = Vec::new();
-    write(&mut out).unwrap();
-    String::from_utf8(out).unwrap()
-}
-
-fn styled(record: &RunRecord, verbosity: Verbosity) -> String {
-    written(|out| TextReport::with_layout(out, verbosity, 120).record(record))
-}
-
-fn terminal(record: &RunRecord, verbosity: Verbosity) -> String {
-    anstream::adapter::strip_str(&styled(record, verbosity)).to_string()
 }
 
 /// Returns the page without its styles, data and scripts.
