@@ -149,9 +149,7 @@ fn has_recovered(record: &RunRecord, exposure: &FaultExposure<'_>) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
-
-    use squall_record::{Event, ProcessAction};
+    use squall_record::{HttpResult, Invariant, ProcessAction, TimedEvent};
 
     use super::*;
 
@@ -161,24 +159,28 @@ mod tests {
         let requests = (0..100_u64).map(|second| {
             let status = if (50..55).contains(&second) || second >= 70 { 503 } else { 200 };
             let latency_us = if second == 31 { 2_000_000 } else { 10 };
-            json!({"client": "load", "sent_us": second * 1_000_000 + 1, "latency_us": latency_us,
-                   "outcome": {"status": status}})
+            RequestRecord::new(
+                "load".into(),
+                second * 1_000_000 + 1,
+                latency_us,
+                HttpResult::Status(status),
+            )
         });
-        let events = ["a", "b", "c", "d", "e"].iter().zip(0_u64..).flat_map(|(host, index)| {
-            [(10, ProcessAction::Kill), (15, ProcessAction::Start)].map(|(second, event)| {
-                json!({"at_us": (20 * index + second) * 1_000_000, "host": host, "event": Event::from(event)})
+        let hosts = ["a", "b", "c", "d", "e"];
+        let events = hosts.iter().zip(0_u64..).flat_map(|(host, index)| {
+            [(10, ProcessAction::Kill), (15, ProcessAction::Start)].map(|(second, action)| {
+                TimedEvent::new((20 * index + second) * 1_000_000, host, action.into())
             })
         });
-        let record = json!({
-            "summary": {
-                "scenario": "s", "seed": 1, "verdict": "failed", "virtual_ms": 1, "wall_ms": 1, "events": 1,
-                "trace_hash": "", "phases": [], "scope": {"reached": ["a", "b", "c", "d", "e"]},
-                "invariants": [{"name": "set", "passed": false, "detail": "", "metrics": {"lost": 1, "duplicated": 2}}],
-            },
-            "requests": Vec::from_iter(requests), "events": Vec::from_iter(events),
-            "changes": [], "log": {"lines": [], "dropped": 0},
+        let (requests, events) = (requests.collect(), events.collect());
+        let mut record = RunRecord { requests, events, ..RunRecord::default() };
+        record.summary.scope.reached = hosts.map(str::to_owned).into();
+        record.summary.invariants.push(Invariant {
+            name: "set".to_owned(),
+            passed: Some(false),
+            metrics: [("lost".to_owned(), 1), ("duplicated".to_owned(), 2)].into(),
+            ..Invariant::default()
         });
-        let mut record: RunRecord = serde_json::from_value(record).unwrap();
         let findings = ranked(&record, crate::outages::all_impacts(&record));
         let rows = findings.iter().map(|one| format!("{}: {}", one.severity.label(), one.subject));
         let expected = [

@@ -71,8 +71,7 @@ fn while_down_clause(outages: &[FaultExposure<'_>], samples: &[&RequestRecord]) 
 #[cfg(test)]
 mod tests {
     use serde_json::json;
-
-    use squall_record::{Event, ProcessAction};
+    use squall_record::{HttpResult, ProcessAction, TimedEvent};
 
     use super::*;
 
@@ -80,28 +79,22 @@ mod tests {
     /// latency is a failure. `db` is down from 3 s to 5 s.
     fn summary_for(latencies: &[i64]) -> Option<String> {
         let samples = latencies.iter().zip(0..).map(|(latency, second)| {
-            let outcome = if *latency < 0 { json!({"status": 503}) } else { json!({"status": 200}) };
-            json!({
-                "client": "load", "sent_us": second * 1_000_000, "latency_us": latency.abs() * 1_000_000,
-                "outcome": outcome,
-            })
+            let outcome = HttpResult::Status(if *latency < 0 { 503 } else { 200 });
+            let latency_us = latency.unsigned_abs() * 1_000_000;
+            RequestRecord::new("load".into(), second * 1_000_000, latency_us, outcome)
         });
         let change = |at_s: u64, ready: bool| {
             json!({"at_us": at_s * 1_000_000, "state": {
                 "kind": "pod", "name": "shop-db-1", "workload": "db", "status": "", "ready": ready, "restarts": 0,
             }})
         };
-        let record = json!({
-            "summary": {
-                "scenario": "s", "seed": 1, "verdict": "passed", "virtual_ms": 20_000, "wall_ms": 1, "events": 1,
-                "trace_hash": "", "phases": [], "invariants": [],
-            },
-            "requests": samples.collect::<Vec<_>>(),
-            "events": [{"at_us": 3_000_000, "host": "db", "event": Event::from(ProcessAction::Kill)}],
-            "changes": [change(0, true), change(3, false), change(5, true)],
-            "log": {"lines": [], "dropped": 0},
-        });
-        summarize(&serde_json::from_value(record).unwrap())
+        let changes = json!([change(0, true), change(3, false), change(5, true)]);
+        summarize(&RunRecord {
+            requests: samples.collect(),
+            events: vec![TimedEvent::new(3_000_000, "db", ProcessAction::Kill.into())],
+            changes: serde_json::from_value(changes).unwrap(),
+            ..RunRecord::default()
+        })
     }
 
     #[test]

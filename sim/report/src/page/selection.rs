@@ -92,22 +92,12 @@ mod tests {
     use super::*;
 
     fn sample(place: usize) -> RequestRecord {
-        RequestRecord {
-            client: "load".into(),
-            sent_us: place as u64 * 1000,
-            latency_us: if place == 777 { 9_000_000 } else { 500 },
-            outcome: match place % 100 {
-                0 => HttpResult::Failure(Failure::Reset),
-                _ => HttpResult::Status(200),
-            },
-            backend: None,
-            database: None,
-            value: None,
-            request: None,
-            body: None,
-            operation: None,
-            effect: None,
-        }
+        let latency_us = if place == 777 { 9_000_000 } else { 500 };
+        let outcome = match place % 100 {
+            0 => HttpResult::Failure(Failure::Reset),
+            _ => HttpResult::Status(200),
+        };
+        RequestRecord::new("load".into(), place as u64 * 1000, latency_us, outcome)
     }
 
     #[test]

@@ -1,31 +1,10 @@
-//! Minimal records, whose fields the tests override, and their reports as strings.
+//! A minimal record, whose fields the tests override, and reports as strings.
 
 use std::io;
 
 use anstream::adapter::strip_str;
-use squall_record::{HttpResult, RequestRecord, RunRecord, Summary, Verdict};
+use squall_record::{RunRecord, Summary, Verdict};
 use squall_report::text::{TextReport, Verbosity};
-
-pub(crate) fn request_record(
-    client: &str,
-    sent_us: u64,
-    latency_us: u64,
-    outcome: HttpResult,
-) -> RequestRecord {
-    RequestRecord {
-        client: client.into(),
-        sent_us,
-        latency_us,
-        outcome,
-        backend: None,
-        database: None,
-        value: None,
-        request: None,
-        body: None,
-        operation: None,
-        effect: None,
-    }
-}
 
 /// Returns a failed run without phases, checks, requests or events.
 pub(crate) fn empty_record() -> RunRecord {

@@ -9,10 +9,13 @@ use squall_record::{
 };
 use squall_report::history::draw::{DiagramWindow, draw, svg, text};
 
-use crate::common::{empty_record, request_record, written};
+use crate::common::{empty_record, written};
 
 fn sample(client: &str, sent_us: u64, latency_us: u64, value: Option<i64>) -> RequestRecord {
-    RequestRecord { value, ..request_record(client, sent_us, latency_us, HttpResult::Status(200)) }
+    RequestRecord {
+        value,
+        ..RequestRecord::new(client.into(), sent_us, latency_us, HttpResult::Status(200))
+    }
 }
 
 fn line(at_us: u64, host: &str, op: &str, value: i64) -> Line {

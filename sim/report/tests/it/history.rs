@@ -8,7 +8,7 @@ use proptest::prelude::*;
 use squall_record::{Failure, HttpResult, Outcome, RequestRecord};
 use squall_report::history::{EntryKind, HistoryEntry, edn, operations, write_json_lines};
 
-use crate::common::{request_record, written};
+use crate::common::written;
 
 fn history(samples: &[RequestRecord]) -> Vec<HistoryEntry<'_>> {
     operations(&samples.iter().collect::<Vec<_>>()).collect()
@@ -26,9 +26,9 @@ fn example_requests() -> Vec<RequestRecord> {
     let ok = HttpResult::Status(200);
     let transfer = |sent_us, latency_us, outcome| RequestRecord {
         request: Some("{\"sender\":\"u1\",\"amount\":5}".into()),
-        ..request_record("transfer", sent_us, latency_us, outcome)
+        ..RequestRecord::new("transfer".into(), sent_us, latency_us, outcome)
     };
-    let mut read = request_record("accounts", 50, 5, ok);
+    let mut read = RequestRecord::new("accounts".into(), 50, 5, ok);
     read.body = Some("[{\"holder\":\"u1\",\"balance\":-5}]\n".into());
     vec![
         transfer(10, 15, ok),
@@ -72,7 +72,7 @@ fn history_serializes_as_edn() {
 #[test]
 fn json_values_convert_to_edn() {
     let value = |text: &str| {
-        let mut one = request_record("a b", 1, 1, HttpResult::Status(200));
+        let mut one = RequestRecord::new("a b".into(), 1, 1, HttpResult::Status(200));
         one.request = Some(text.into());
         let clojure = lines(&[one]).1;
         let line = clojure.lines().next().unwrap().to_owned();
@@ -97,7 +97,7 @@ fn json_values_convert_to_edn() {
 
 #[test]
 fn extracted_value_is_used_if_body_is_not_recorded() {
-    let mut read = request_record("count", 0, 1, HttpResult::Status(200));
+    let mut read = RequestRecord::new("count".into(), 0, 1, HttpResult::Status(200));
     read.value = Some(7);
     assert_eq!(history(&[read.clone()])[1].value, 7);
     read.body = Some("{\"n\":8}".into());
@@ -109,7 +109,8 @@ fn extracted_value_is_used_if_body_is_not_recorded() {
 #[test]
 fn operations_in_same_microsecond_are_concurrent() {
     let ok = HttpResult::Status(200);
-    let samples = [request_record("a", 0, 10, ok), request_record("b", 10, 0, ok)];
+    let samples =
+        [RequestRecord::new("a".into(), 0, 10, ok), RequestRecord::new("b".into(), 10, 0, ok)];
     let order: Vec<_> =
         history(&samples).iter().map(|one| (one.f, one.kind, one.process)).collect();
     assert_eq!(
@@ -136,7 +137,7 @@ fn samples() -> impl Strategy<Value = Vec<RequestRecord>> {
             .into_iter()
             .map(|(sent_us, latency_us, outcome, request)| RequestRecord {
                 request: request.map(Into::into),
-                ..request_record("load", sent_us, latency_us, outcome)
+                ..RequestRecord::new("load".into(), sent_us, latency_us, outcome)
             })
             .collect();
         samples.sort_by_key(|sample| sample.sent_us);

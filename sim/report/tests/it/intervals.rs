@@ -3,11 +3,12 @@
 use serde_json::{Value, json};
 use squall_record::ProcessAction::{Kill, Recreate, Restart, Signal};
 use squall_record::{
-    Event, Fault, HttpResult, KubectlVerb, ProcessSignal, RunRecord, Summary, TimedEvent, Verdict,
+    Event, Fault, HttpResult, KubectlVerb, ProcessSignal, RequestRecord, RunRecord, Summary,
+    TimedEvent, Verdict,
 };
 use squall_report::perfetto;
 
-use crate::common::{request_record, verbose_summary, written};
+use crate::common::{verbose_summary, written};
 
 const S: u64 = 1_000_000;
 
@@ -20,7 +21,7 @@ fn record(
 ) -> RunRecord {
     let requests = (0..20).map(|second| {
         let status = if failing(second) { 503 } else { 200 };
-        request_record("load", second * S + 1, 1_000, HttpResult::Status(status))
+        RequestRecord::new("load".into(), second * S + 1, 1_000, HttpResult::Status(status))
     });
     let initial = [(0, "a-1", Some(true)), (0, "b-1", Some(true))];
     let changes = initial.iter().chain(changes).map(|(at_s, name, ready)| {

@@ -8,7 +8,7 @@ use squall_record::{
 };
 use squall_report::text::{TextReport, Verbosity};
 
-use crate::common::{request_record, terminal, verbose_summary, written};
+use crate::common::{terminal, verbose_summary, written};
 
 fn sample(sent_ms: u64, latency_ms: u64, status: Option<u16>, number: usize) -> RequestRecord {
     let served = |names: [&str; 2]| status.map(|_| names[number % 2].into());
@@ -16,7 +16,7 @@ fn sample(sent_ms: u64, latency_ms: u64, status: Option<u16>, number: usize) -> 
     RequestRecord {
         backend: served(["backend1", "backend2"]),
         database: served(["postgres-slave1", "postgres-slave2"]),
-        ..request_record("load", sent_ms * 1000, latency_ms * 1000, outcome)
+        ..RequestRecord::new("load".into(), sent_ms * 1000, latency_ms * 1000, outcome)
     }
 }
 

@@ -126,19 +126,8 @@ impl GuestRequests {
                 }
                 record.exchanges.insert(record.requests.len(), exchange);
             }
-            record.requests.push(RequestRecord {
-                client: client.clone(),
-                sent_us: *sent_us,
-                latency_us: ended_us - sent_us,
-                outcome,
-                backend: None,
-                database: None,
-                value: None,
-                request: None,
-                body: None,
-                operation: None,
-                effect: None,
-            });
+            let latency_us = ended_us - sent_us;
+            record.requests.push(RequestRecord::new(client.clone(), *sent_us, latency_us, outcome));
         }
         squall_scenario::mask_credentials(&mut record.exchanges);
     }
