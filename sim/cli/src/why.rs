@@ -12,7 +12,6 @@ use serde::Serialize;
 use squall_record::{ActivityExcerpt, RequestTrace, RunRecord, Signature};
 use squall_report::activity;
 use squall_report::failure::FailureExplanation;
-use squall_report::operation::is_reported;
 use squall_report::request_trace::{self, failure_request, first_failed, slowest};
 use squall_runner::RunOptions;
 use squall_view::output::OutputFormat;
@@ -134,7 +133,7 @@ impl WhyArgs {
         let requests = &record.requests;
         let (request, none) = match self.request {
             Some(RequestSelector::Number(number))
-                if requests.get(number).is_some_and(is_reported) =>
+                if requests.get(number).is_some_and(|one| one.is_reported()) =>
             {
                 (None, REPORTED)
             }
@@ -145,7 +144,9 @@ impl WhyArgs {
                 ));
             }
             Some(RequestSelector::Number(number)) => (Some(number), ""),
-            _ if !requests.is_empty() && requests.iter().all(is_reported) => (None, REPORTED),
+            _ if !requests.is_empty() && requests.iter().all(|one| one.is_reported()) => {
+                (None, REPORTED)
+            }
             Some(RequestSelector::FirstFailed) => (first_failed(requests), "no request failed"),
             Some(RequestSelector::Slowest) => (slowest(requests), "no request was sent"),
             None => (

@@ -4,7 +4,7 @@ use std::fmt;
 use std::ops::Deref;
 
 use serde_json::Value;
-use squall_record::{HttpResult, Operation, Outcome, RequestRecord};
+use squall_record::{Operation, Outcome, RequestRecord};
 
 use crate::text::{seconds, short};
 use crate::values::Interner;
@@ -36,8 +36,7 @@ impl<'a> History<'a> {
         let entries = selected.filter_map(|(id, request)| {
             let operation = request.operation.as_deref()?;
             let attempts = count_attempts(&requests[..id], request, operation);
-            let is_command = matches!(request.outcome, HttpResult::Reported(_))
-                && operation.source != request.client;
+            let is_command = request.is_reported() && operation.source != request.client;
             Some(Entry { id, operation, completed_us: request.ended_us(), attempts, is_command })
         });
         let mut entries: Vec<Entry<'a>> = entries.collect();
@@ -76,11 +75,10 @@ impl<'a> History<'a> {
 /// Counts the requests that may have applied `operation`, whose last attempt is `last`. A client's
 /// earlier attempts have the same text, and no operation.
 fn count_attempts(earlier: &[RequestRecord], last: &RequestRecord, operation: &Operation) -> usize {
-    if operation.invoked_us >= last.sent_us || matches!(last.outcome, HttpResult::Reported(_)) {
+    if operation.invoked_us >= last.sent_us || last.is_reported() {
         return 1;
     }
-    let is_reported = |one: &&RequestRecord| matches!(one.outcome, HttpResult::Reported(_));
-    let recent = earlier.iter().rev().filter(|one| !is_reported(one));
+    let recent = earlier.iter().rev().filter(|one| !one.is_reported());
     let attempts = recent.take_while(|one| one.sent_us >= operation.invoked_us).filter(|one| {
         one.operation.is_none() && (&one.client, &one.request) == (&last.client, &last.request)
     });

@@ -68,6 +68,11 @@ impl RequestRecord {
         matches!(self.outcome, HttpResult::Status(200..=399) | HttpResult::Reported(Outcome::Ok))
     }
 
+    /// Returns true if a program reported this operation. Squall did not send it, and cannot trace it.
+    pub fn is_reported(&self) -> bool {
+        matches!(self.outcome, HttpResult::Reported(_))
+    }
+
     /// Classifies the request as ok, failed or indeterminate.
     pub fn classify(&self) -> Outcome {
         self.effect.unwrap_or_else(|| self.outcome.classify())

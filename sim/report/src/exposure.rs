@@ -3,7 +3,6 @@
 
 use squall_record::{FaultInterval, Outcome, ProcessAction, RequestRecord, RunRecord};
 
-use crate::operation;
 use crate::prior_failures::PriorFailures;
 
 /// Requests within this time after the end of a fault still count towards it.
@@ -104,7 +103,7 @@ fn finds_no_process(fault: &FaultInterval<'_>, earlier: &[FaultInterval<'_>]) ->
 fn last_continuing_failure_us(record: &RunRecord, from_us: u64) -> u64 {
     let first = record.requests.partition_point(|request| request.sent_us < from_us);
     // Reported operations also fail without a fault, as in a conflict.
-    let requests = record.requests[first..].iter().filter(|one| !operation::is_reported(one));
+    let requests = record.requests[first..].iter().filter(|one| !one.is_reported());
     let (mut last_us, mut has_succeeded) = (from_us, false);
     for request in requests {
         if has_succeeded && request.sent_us >= last_us.saturating_add(GRACE_US) {

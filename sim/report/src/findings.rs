@@ -6,7 +6,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use squall_record::{FaultInterval, Name, Pods, RequestRecord, RunRecord};
 
 use crate::exposure::FaultExposure;
-use crate::operation;
 use crate::outages::FaultImpact;
 use crate::untrusted::one_line;
 
@@ -141,7 +140,7 @@ fn has_recovered(record: &RunRecord, exposure: &FaultExposure<'_>) -> bool {
     let after = record.requests.iter().filter(|one| {
         one.sent_us >= end_us.saturating_add(RECOVERY_US)
             && one.ended_us() < exposure.next_us
-            && !operation::is_reported(one)
+            && !one.is_reported()
             && !exposure.disregards(one)
     });
     BTreeMap::from_iter(after.map(|one| (&one.client, one.is_ok()))).values().all(|is_ok| *is_ok)

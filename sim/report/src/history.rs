@@ -98,7 +98,7 @@ pub fn operations<'a>(samples: &[&'a RequestRecord]) -> impl Iterator<Item = His
     for (at, sample) in samples.iter().enumerate() {
         events.push((event_order(sample, false), false, at));
         let is_pending = sample.operation.as_ref().is_some_and(|one| one.complete_index.is_none());
-        if !(is_pending && operation::is_reported(sample)) {
+        if !(is_pending && sample.is_reported()) {
             events.push((event_order(sample, true), true, at));
         }
     }

@@ -17,7 +17,6 @@
 //! | [`perfetto`] | a trace for ui.perfetto.dev |
 //! | [`history`] | Jepsen-style histories and their diagrams |
 //! | [`dump`] | the stacks of guest processes, and the commands that open a core file |
-//! | [`operation`] | labels of operations |
 //! | [`untrusted`] | makes program output safe to print |
 //! | [`replay`] | the replay command of a run |
 //! | [`request_trace`] | one request's path, as text or a space-time diagram |
@@ -46,7 +45,7 @@ pub mod json;
 pub mod junit;
 pub mod markdown;
 pub mod metrics;
-pub mod operation;
+mod operation;
 mod outages;
 pub mod page;
 pub mod perfetto;

@@ -1,7 +1,7 @@
 //! Names and labels of operations: `tests/0`, `write 3`, `read → 4`.
 
 use serde_json::Value;
-use squall_record::{HttpResult, Operation, Outcome, RequestRecord};
+use squall_record::{Operation, Outcome, RequestRecord};
 
 use crate::untrusted::one_line;
 
@@ -11,14 +11,13 @@ pub(crate) const LABEL_MAX: usize = 40;
 /// Maximum length of a process name, in characters.
 const PROCESS_MAX: usize = 60;
 
-/// Returns true if a program reported this operation. Squall did not send it, and cannot trace it.
-pub fn is_reported(request: &RequestRecord) -> bool {
-    matches!(request.outcome, HttpResult::Reported(_))
-}
-
 /// Returns `operation` if all of these are reported operations, otherwise `request`.
 pub(crate) fn noun(requests: &[RequestRecord]) -> &'static str {
-    if !requests.is_empty() && requests.iter().all(is_reported) { "operation" } else { "request" }
+    if !requests.is_empty() && requests.iter().all(RequestRecord::is_reported) {
+        "operation"
+    } else {
+        "request"
+    }
 }
 
 /// Returns the process of an operation as `source/process`, or the client of any other request.

@@ -208,7 +208,7 @@ fn describe_recovery(
     };
     // Reported operations also fail without a fault, as in a conflict, so the last failure does not
     // mark the recovery.
-    if after.iter().all(|one| operation::is_reported(one))
+    if after.iter().all(|one| one.is_reported())
         && let Some(first_us) =
             after.iter().filter(|one| one.is_ok()).map(|one| one.ended_us()).min()
     {

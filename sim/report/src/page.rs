@@ -34,7 +34,7 @@ use std::io::{self, Write};
 use squall_record::RunRecord;
 
 use crate::escape::HtmlEscaped;
-use crate::{operation, request_trace};
+use crate::request_trace;
 use data::PageContent;
 
 /// A Content-Security-Policy that blocks all network requests, whatever the page contains.
@@ -59,10 +59,7 @@ pub struct NamedRun {
 /// page shows their traces if the record has them.
 pub fn notable(record: &RunRecord) -> Vec<usize> {
     let notable = selection::notable(record).into_iter();
-    notable
-        .map(|one| one.index)
-        .filter(|at| !operation::is_reported(&record.requests[*at]))
-        .collect()
+    notable.map(|one| one.index).filter(|at| !record.requests[*at].is_reported()).collect()
 }
 
 pub fn write(out: &mut impl Write, record: &RunRecord) -> io::Result<()> {

@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 
 use squall_record::{FaultInterval, Name, RequestRecord, RunRecord};
 
-use crate::operation;
 use crate::outages::percent;
 
 /// Failures within this time after another fault may still be part of its recovery.
@@ -38,7 +37,7 @@ impl<'a> PriorFailures<'a> {
         }
         let mut by_client: BTreeMap<&Name, Vec<&RequestRecord>> = BTreeMap::new();
         // Reported operations also fail without a fault, as in a conflict.
-        for request in record.requests.iter().filter(|one| !operation::is_reported(one)) {
+        for request in record.requests.iter().filter(|one| !one.is_reported()) {
             by_client.entry(&request.client).or_default().push(request);
         }
         for (client, requests) in by_client {

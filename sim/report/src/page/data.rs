@@ -251,7 +251,7 @@ impl Names {
             served[0],
             served[1],
             label.map_or(-1, |label| self.intern(&label)),
-            i64::from(operation::is_reported(sample)),
+            i64::from(sample.is_reported()),
         ]
     }
 

@@ -201,12 +201,10 @@ pub(super) fn notable(
         let sample = &record.requests[*place];
         let served = [&sample.backend, &sample.database];
         let mut served: Vec<String> = served.into_iter().flatten().map(Name::to_string).collect();
-        served.extend(operation::is_reported(sample).then(|| operation::process(sample)));
+        served.extend(sample.is_reported().then(|| operation::process(sample)));
         let (class, symbol) = if sample.is_ok() { ("", "✓") } else { (" class=\"bad\"", "✗") };
         let outcome = match &sample.operation {
-            Some(one) if operation::is_reported(sample) => {
-                operation::label(one, operation::LABEL_MAX)
-            }
+            Some(one) if sample.is_reported() => operation::label(one, operation::LABEL_MAX),
             _ => sample.outcome.to_string(),
         };
         let outcome = HtmlEscaped(&outcome);

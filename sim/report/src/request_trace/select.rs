@@ -5,8 +5,6 @@ use squall_record::{
     Verdict,
 };
 
-use crate::operation::is_reported;
-
 /// Returns the request to suggest after a failed run. Runs on real platforms cannot be replayed, so
 /// they have none.
 pub fn suggested_request(record: &RunRecord) -> Option<usize> {
@@ -31,7 +29,7 @@ pub fn failure_request(record: &RunRecord, selected: Option<&Signature>) -> Opti
 /// Returns a request that a failed check blames, or else the error closest to its violation.
 pub(crate) fn check_request(record: &RunRecord, check: &Invariant) -> Option<usize> {
     let is_traceable =
-        |index: &usize| record.requests.get(*index).is_some_and(|one| !is_reported(one));
+        |index: &usize| record.requests.get(*index).is_some_and(|one| !one.is_reported());
     check.blames.iter().copied().find(is_traceable).or_else(|| near_violation(record, check))
 }
 
@@ -41,7 +39,7 @@ fn near_violation(record: &RunRecord, check: &Invariant) -> Option<usize> {
     let at_us = check.property.as_ref()?.example.as_ref()?.at_us;
     let errors = record.requests.iter().enumerate().filter(|(_, one)| {
         matches!(one.outcome, HttpResult::Status(500..) | HttpResult::Failure(_))
-            && !is_reported(one)
+            && !one.is_reported()
     });
     errors.min_by_key(|(_, one)| one.ended_us().abs_diff(at_us)).map(|(index, _)| index)
 }
@@ -55,12 +53,12 @@ fn in_phase(record: &RunRecord, phase: &Phase) -> Option<usize> {
 
 /// Returns the position of the first request that failed.
 pub fn first_failed<'a>(requests: impl IntoIterator<Item = &'a RequestRecord>) -> Option<usize> {
-    requests.into_iter().position(|one| !one.is_ok() && !is_reported(one))
+    requests.into_iter().position(|one| !one.is_ok() && !one.is_reported())
 }
 
 /// Returns the position of the slowest request.
 pub fn slowest<'a>(requests: impl IntoIterator<Item = &'a RequestRecord>) -> Option<usize> {
-    let sent = requests.into_iter().enumerate().filter(|(_, one)| !is_reported(one));
+    let sent = requests.into_iter().enumerate().filter(|(_, one)| !one.is_reported());
     sent.max_by_key(|(_, one)| one.latency_us).map(|(index, _)| index)
 }
 
