@@ -26,6 +26,11 @@ pub struct FaultInterval<'a> {
 }
 
 impl<'a> FaultInterval<'a> {
+    /// Returns the end of the interval, or `u64::MAX` if there is none.
+    pub fn end_us(&self) -> u64 {
+        self.to_us.unwrap_or(u64::MAX)
+    }
+
     /// Returns true if the fault stopped or paused whole hosts.
     pub fn is_outage(&self) -> bool {
         self.event.event.stops_processes()

@@ -51,7 +51,7 @@ pub(crate) fn during_faults(record: &RunRecord, starts_us: &[u64]) -> Vec<Activi
     let mut all = record.activity_excerpts();
     all.retain(|ActivityExcerpt { activity, .. }| {
         faults.iter().any(|fault| {
-            (fault.from_us..=fault.to_us.unwrap_or(u64::MAX)).contains(&activity.at_us)
+            (fault.from_us..=fault.end_us()).contains(&activity.at_us)
                 && effects.targets(fault, activity.container.as_str())
         })
     });

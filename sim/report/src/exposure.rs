@@ -46,14 +46,7 @@ pub(crate) fn exposures(record: &RunRecord) -> Vec<FaultExposure<'_>> {
     let exposure = |fault| {
         let fault: &FaultInterval<'_> = fault;
         let prior = PriorFailures::new(record, fault, &faults);
-        let Some(to_us) = fault.to_us else {
-            return FaultExposure {
-                fault: fault.clone(),
-                next_us: u64::MAX,
-                until_us: u64::MAX,
-                prior,
-            };
-        };
+        let to_us = fault.end_us();
         let mut starts = faults.iter().map(|other| other.from_us);
         let next_us = starts.find(|us| *us >= to_us && *us > fault.from_us).unwrap_or(u64::MAX);
         // During another outage, continuing failures are not evidence of a slow recovery.

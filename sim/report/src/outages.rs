@@ -78,10 +78,11 @@ fn impact(
         }
         None => {
             let others = all.iter().filter(|other| !std::ptr::eq(*other, exposure));
-            let others = others.filter(|other| other.fault.overlaps(fault.from_us, end_us(fault)));
+            let others = others.filter(|other| other.fault.overlaps(fault.from_us, fault.end_us()));
             let others = others.filter(|other| failures.iter().any(|one| other.includes(one)));
             let others = Vec::from_iter(others.map(|other| &other.fault));
-            let is_masked = others.iter().any(|other| other.overlaps(end_us(fault), end_us(fault)));
+            let is_masked =
+                others.iter().any(|other| other.overlaps(fault.end_us(), fault.end_us()));
             let effect = describe_effect(record, exposure, &requests, is_masked);
             let effect = effect + &exposure.prior.describe().unwrap_or_default();
             match others[..] {
@@ -130,10 +131,6 @@ fn name(fault: &FaultInterval<'_>) -> String {
         }
         _ => format!("{hosts}: {event}"),
     }
-}
-
-fn end_us(fault: &FaultInterval<'_>) -> u64 {
-    fault.to_us.unwrap_or(u64::MAX)
 }
 
 pub(crate) fn find_ineffective<'a>(

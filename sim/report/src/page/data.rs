@@ -121,7 +121,7 @@ impl<'a> PageContent<'a> {
         });
         let faults = record.fault_intervals().into_iter().map(|fault| Span {
             from: fault.from_us,
-            to: fault.to_us.unwrap_or(end).min(end),
+            to: fault.end_us().min(end),
             what: fault.event.event.to_string(),
             targets: fault.events().map(|one| one.host.as_str()).collect(),
         });
