@@ -25,6 +25,15 @@ impl CheckRow<'_> {
     }
 }
 
+/// Returns the label of a check's result.
+pub(crate) fn result_label(passed: Option<bool>) -> &'static str {
+    match passed {
+        Some(true) => "PASS",
+        Some(false) => "FAIL",
+        None => "INCONCLUSIVE",
+    }
+}
+
 pub(crate) fn expectations(phase: &Phase) -> impl Iterator<Item = CheckRow<'_>> {
     phase.expectations.iter().map(|one| CheckRow {
         what: &one.what,

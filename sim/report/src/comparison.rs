@@ -15,9 +15,9 @@ use std::io::{self, Write};
 
 use squall_record::Summary;
 
-use crate::checks::{self, CheckRow};
+use crate::checks::{self, CheckRow, result_label};
 use crate::metrics::{self, MetricRow, MetricTolerance};
-use crate::text::TextTable;
+use crate::text::{PLAIN, QUIET, TextTable};
 pub use platforms::PlatformComparison;
 pub use versions::{SEEDS_MIN, VersionDifferences};
 
@@ -26,8 +26,8 @@ pub use versions::{SEEDS_MIN, VersionDifferences};
 pub struct RunComparison {
     /// The checks whose results differ between the two runs, as `([name, phase], [first result,
     /// second result])`.
-    pub(crate) checks: Vec<([String; 2], [&'static str; 2])>,
-    pub(crate) metrics: Vec<MetricRow>,
+    checks: Vec<([String; 2], [&'static str; 2])>,
+    metrics: Vec<MetricRow>,
     /// Whether both runs have requests in a phase of the same name.
     has_common_phase: bool,
 }
@@ -93,9 +93,9 @@ impl RunComparison {
             return writeln!(out, "{nothing}");
         }
         let mut table = TextTable::new();
-        table.row(crate::text::QUIET, ["", "", names[0], names[1], "difference"]);
+        table.row(QUIET, ["", "", names[0], names[1], "difference"]);
         for row in self.rows() {
-            table.add(crate::text::PLAIN, row.to_vec());
+            table.add(PLAIN, row.to_vec());
         }
         table.write(out)
     }
@@ -104,12 +104,4 @@ impl RunComparison {
 fn name(one: &CheckRow<'_>) -> [String; 2] {
     let phase = one.phase.map(|phase| format!("in “{phase}”"));
     [one.what.to_owned(), phase.unwrap_or_default()]
-}
-
-fn result_label(holds: Option<bool>) -> &'static str {
-    match holds {
-        Some(true) => "PASS",
-        Some(false) => "FAIL",
-        None => "INCONCLUSIVE",
-    }
 }

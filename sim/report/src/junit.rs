@@ -12,10 +12,7 @@ use squall_record::{FailedCheck, RunRecord, Verdict};
 use crate::checks::{self, CheckRow};
 use crate::escape::HtmlEscaped;
 use crate::untrusted::printable;
-use crate::{containers, evidence, headline, replay};
-
-/// A marker near the start of the file that identifies it as Squall's output.
-const MARK: &str = "<!-- Written by Squall -->";
+use crate::{MARK, containers, evidence, headline, replay};
 
 /// Name of the test suite that holds the invariants.
 const WHOLE: &str = "the whole run";

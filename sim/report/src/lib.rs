@@ -62,3 +62,6 @@ mod timeline;
 mod values;
 
 pub use squall_record::untrusted;
+
+/// A marker near the start of a file that identifies it as Squall's output.
+const MARK: &str = "<!-- Written by Squall -->";

@@ -7,10 +7,7 @@ use squall_record::{Phase, RunRecord, Verdict};
 
 use crate::time::millis;
 use crate::untrusted::{is_unprintable, one_line};
-use crate::{checks, containers, evidence, headline, operation, outages};
-
-/// A marker near the start of the file that identifies it as Squall's output.
-const MARK: &str = "<!-- Written by Squall -->";
+use crate::{MARK, checks, containers, evidence, headline, operation, outages};
 
 /// Maximum number of checks whose evidence is shown.
 const EVIDENCE_MAX: usize = 5;
@@ -131,10 +128,7 @@ fn write_not_passed(out: &mut impl Write, record: &RunRecord) -> io::Result<()> 
     lines.sort_by_key(|one| one.passed.is_none());
     let mut evidence_left = EVIDENCE_MAX;
     for one in &lines {
-        let word = match one.passed {
-            Some(_) => "FAIL",
-            None => "INCONCLUSIVE",
-        };
+        let word = checks::result_label(one.passed);
         let phase = one.phase.map(|phase| format!(" in “{}”", Plain(phase)));
         let (phase, what, detail) = (phase.unwrap_or_default(), one.what, &one.detail);
         writeln!(out, "- **{}**{phase} {word}: {}", Plain(what), Plain(detail))?;

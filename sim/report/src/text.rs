@@ -227,9 +227,6 @@ fn verdict_line(record: &RunRecord) -> String {
 }
 
 fn mark(holds: Option<bool>) -> (Style, &'static str) {
-    match holds {
-        Some(true) => (GOOD, "PASS"),
-        Some(false) => (BAD, "FAIL"),
-        None => (OPEN, "INCONCLUSIVE"),
-    }
+    let style = holds.map_or(OPEN, |passed| if passed { GOOD } else { BAD });
+    (style, crate::checks::result_label(holds))
 }

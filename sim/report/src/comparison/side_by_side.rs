@@ -2,10 +2,10 @@
 
 use std::io::{self, Write};
 
-use anstyle::{AnsiColor, Style};
+use anstyle::AnsiColor;
 
 use super::platforms::{MetricRange, PlatformComparison};
-use crate::text::TextTable;
+use crate::text::{PLAIN, QUIET, TextTable};
 
 /// Placeholder for a metric that one platform lacks.
 const NOTHING: &str = "-";
@@ -24,7 +24,7 @@ impl PlatformComparison {
         )?;
         let mut table = TextTable::new();
         let head = ["phase", "metric", "simulated", &self.platform, "difference", ""];
-        table.row(Style::new().dimmed(), head);
+        table.row(QUIET, head);
         let mut phase = None;
         for pair in &self.metrics {
             let is_new = phase.replace(&pair.phase) != Some(&pair.phase);
@@ -33,7 +33,7 @@ impl PlatformComparison {
             };
             let difference = pair.difference().map(|by| pair.unit.show_difference(by));
             let (style, mark) = if pair.within_tolerance {
-                (Style::new(), "")
+                (PLAIN, "")
             } else {
                 (AnsiColor::Red.on_default(), "✗ out of tolerance")
             };

@@ -119,11 +119,8 @@ pub(super) fn command(out: &mut impl Write, what: &str, command: &str) -> io::Re
 
 /// Returns the CSS class and label of a check result.
 pub(super) fn mark(holds: Option<bool>) -> (&'static str, &'static str) {
-    match holds {
-        Some(true) => ("good", "PASS"),
-        Some(false) => ("bad", "FAIL"),
-        None => ("open", "INCONCLUSIVE"),
-    }
+    let class = holds.map_or("open", |passed| if passed { "good" } else { "bad" });
+    (class, checks::result_label(holds))
 }
 
 /// Writes the list of failed and inconclusive checks, which appears next to the verdict.
@@ -251,10 +248,7 @@ pub(super) fn phases(out: &mut impl Write, record: &RunRecord) -> io::Result<()>
             let latency = phase.latency_ms.as_ref();
             latency.map_or("–".to_owned(), |latency| millis(of(latency)))
         };
-        let class = match phase.failed {
-            0 => "",
-            _ => " class=\"bad\"",
-        };
+        let class = if phase.failed == 0 { "" } else { " class=\"bad\"" };
         writeln!(
             out,
             "<tr><th scope=\"row\">{}</th><td class=\"less\">{}</td><td>{}</td><td{class}>{}</td>\

@@ -2,12 +2,11 @@
 
 use std::io::{self, Write};
 
-use anstyle::Style;
 use squall_record::calls::{CallFaultKind, CallInventory, CallRow, CallTarget, DistinctCall};
 use squall_record::sweep::SweepVerdict;
 
 use super::text::style;
-use crate::text::{QUIET, TextTable};
+use crate::text::{PLAIN, QUIET, TextTable};
 use crate::untrusted::one_line;
 
 /// Maximum number of rows, and of characters in a call, unless the output is verbose.
@@ -64,10 +63,7 @@ fn table(title: &str, kinds: &[CallFaultKind], rows: &[&CallRow], chars_max: usi
             CallTarget::Storage { .. } => [caller.clone(), target.to_string()],
         };
         let names = names.map(|name| one_line(&name, chars_max));
-        table.add(
-            Style::new(),
-            names.into_iter().chain(columns().map(|it| cell(row, it))).collect(),
-        );
+        table.add(PLAIN, names.into_iter().chain(columns().map(|it| cell(row, it))).collect());
     }
     table
 }

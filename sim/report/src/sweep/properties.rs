@@ -8,8 +8,7 @@ use squall_record::PropertyKind;
 use squall_record::sweep::{ExampleSeed, PropertyTally, SweepSummary};
 
 use super::{SweepReport, run_count, share};
-use crate::text::TextTable;
-use crate::text::{BAD, GOOD, OPEN, QUIET, STRONG};
+use crate::text::{BAD, GOOD, OPEN, PLAIN, QUIET, STRONG, TextTable};
 use crate::untrusted::one_line;
 
 /// Maximum number of rows per scenario. JSON and HTML output include all properties.
@@ -117,7 +116,7 @@ fn write_table(
         };
         cells.push(seed(one.passing.as_ref()));
         cells.extend(has_failed.then(|| seed(one.failing.as_ref())));
-        table.add(Style::new(), cells);
+        table.add(PLAIN, cells);
     }
     table.write(out)?;
     if !omitted.is_empty() {

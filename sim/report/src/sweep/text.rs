@@ -10,11 +10,9 @@ use squall_record::sweep::{
     SweepSummary, SweepVerdict, VerdictCounts, metric_matches,
 };
 
-use super::run_count;
-use super::{SweepReport, per_minute, properties};
+use super::{SweepReport, per_minute, properties, run_count};
 use crate::replay::warning;
-use crate::text::TextTable;
-use crate::text::{BAD, GOOD, OPEN, QUIET, STRONG};
+use crate::text::{BAD, GOOD, OPEN, PLAIN, QUIET, STRONG, TextTable};
 use crate::untrusted::{one_line, printable};
 
 /// Maximum number of failures in text output. JSON output includes all of them.
@@ -182,15 +180,12 @@ fn table(out: &mut impl Write, summary: &SweepSummary) -> io::Result<()> {
         let mut cells = vec![name.to_owned(), format!("{:>7}", counts.runs)];
         for verdict in &verdicts {
             let count = counts.get(*verdict);
-            let style = match count {
-                0 => Style::new(),
-                _ => style(*verdict),
-            };
+            let style = if count == 0 { PLAIN } else { style(*verdict) };
             let column = verdict.as_str().len().max(7);
             cells.push(format!("{style}{count:>column$}{style:#}"));
         }
         cells.extend(share.map(|share| share.to_string()));
-        table.add(Style::new(), cells);
+        table.add(PLAIN, cells);
     };
     for (file, counts) in &summary.scenarios {
         row(file, counts, FailureRateInterval::from_counts(counts.passed, counts.failed));

@@ -1,11 +1,10 @@
 //! Formats a results table as text, Markdown, CSV or JSON.
 
-use anstyle::Style;
 use serde_json::json;
 
 use super::TableRow;
 use super::cells::{LONGEST, ResultTable};
-use crate::text::TextTable;
+use crate::text::{PLAIN, TextTable};
 
 /// Placeholder for an empty cell.
 const NOTHING: &str = "-";
@@ -30,7 +29,7 @@ fn lines(table: &ResultTable) -> Vec<Vec<String>> {
 
 pub fn plain(table: &ResultTable) -> String {
     let mut text = TextTable::new().unindented();
-    lines(table).into_iter().for_each(|cells| text.add(Style::new(), cells));
+    lines(table).into_iter().for_each(|cells| text.add(PLAIN, cells));
     text.render()
 }
 
