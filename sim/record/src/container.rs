@@ -5,6 +5,8 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
+use crate::untrusted::list_names;
+
 /// Maximum number of containers that are named next to a verdict, for each kind of substitute.
 const NAMES_MAX: usize = 8;
 
@@ -80,14 +82,9 @@ impl ReplacedContainers {
     /// Returns ` (web ran as a stub; admin was skipped)`, or an empty string if there are none.
     pub fn verdict_suffix(&self) -> String {
         let describe = |names: &BTreeSet<String>, singular: &str, plural: &str| {
-            let listed =
-                Vec::from_iter(names.iter().take(NAMES_MAX).map(String::as_str)).join(", ");
-            match names.len() {
-                0 => None,
-                1 => Some(format!("{listed} {singular}")),
-                2..=NAMES_MAX => Some(format!("{listed} {plural}")),
-                count => Some(format!("{listed} and {} more {plural}", count - NAMES_MAX)),
-            }
+            let listed = list_names(names.iter().map(String::as_str), NAMES_MAX);
+            let predicate = if names.len() == 1 { singular } else { plural };
+            (!names.is_empty()).then(|| format!("{listed} {predicate}"))
         };
         let parts = [
             describe(&self.emulators, "was emulated", "were emulated"),

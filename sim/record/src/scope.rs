@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 use crate::operation::Operation;
-use crate::untrusted::one_line;
+use crate::untrusted::{list_names, one_line};
 use crate::{ContactKind, Event, Outcome, Pods, RunRecord, State};
 
 /// Maximum number of services, and of settings, that are named next to a verdict.
@@ -132,13 +132,8 @@ impl Operation {
 }
 
 fn list(label: &str, names: &BTreeSet<String>) -> Option<String> {
-    let listed = names.iter().take(NAMES_MAX).map(|name| one_line(name, NAME_CHARS_MAX));
-    let listed = Vec::from_iter(listed).join(", ");
-    match names.len() {
-        0 => None,
-        1..=NAMES_MAX => Some(format!("{label} {listed}")),
-        count => Some(format!("{label} {listed} and {} more", count - NAMES_MAX)),
-    }
+    let listed = list_names(names.iter().map(|name| one_line(name, NAME_CHARS_MAX)), NAMES_MAX);
+    (!names.is_empty()).then(|| format!("{label} {listed}"))
 }
 
 #[cfg(test)]

@@ -1,7 +1,7 @@
 //! Makes program output safe to print: without escape sequences or CI commands, and of bounded
 //! length.
 
-use std::borrow::Cow;
+use std::borrow::{Borrow, Cow};
 
 /// Removes ANSI control sequences, replaces the characters that [`is_unprintable`] matches, and
 /// escapes CI commands.
@@ -65,6 +65,16 @@ pub fn one_line(text: &str, chars_max: usize) -> String {
         return text;
     }
     text.chars().take(chars_max.saturating_sub(1)).chain(['…']).collect()
+}
+
+/// Joins the first `count_max` names, and counts the others: `a, b and 3 more`.
+pub fn list_names<T: Borrow<str>>(
+    names: impl ExactSizeIterator<Item = T>,
+    count_max: usize,
+) -> String {
+    let omitted = names.len().saturating_sub(count_max);
+    let listed = Vec::from_iter(names.take(count_max)).join(", ");
+    if omitted == 0 { listed } else { format!("{listed} and {omitted} more") }
 }
 
 /// Returns true for control characters other than newline and tab, line and paragraph separators,

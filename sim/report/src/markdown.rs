@@ -6,7 +6,7 @@ use std::io::{self, Write};
 use squall_record::{Phase, RunRecord, Verdict};
 
 use crate::time::millis;
-use crate::untrusted::{is_unprintable, one_line};
+use crate::untrusted::{is_unprintable, list_names, one_line};
 use crate::{MARK, checks, containers, evidence, headline, operation, outages};
 
 /// Maximum number of checks whose evidence is shown.
@@ -89,14 +89,11 @@ fn write_names<'a>(
     heading: &str,
     names: impl ExactSizeIterator<Item = &'a String>,
 ) -> io::Result<()> {
-    let count = names.len();
-    let names = names.take(NAMES_MAX).map(|name| one_line(name, evidence::LINE_CHARS_MAX));
-    let names = Plain(&names.collect::<Vec<_>>().join(", ")).to_string();
-    match count {
-        0 => Ok(()),
-        1..=NAMES_MAX => writeln!(out, "\n{heading}: {names}."),
-        _ => writeln!(out, "\n{heading}: {names} and {} more.", count - NAMES_MAX),
+    if names.len() == 0 {
+        return Ok(());
     }
+    let names = list_names(names.map(|name| one_line(name, evidence::LINE_CHARS_MAX)), NAMES_MAX);
+    writeln!(out, "\n{heading}: {}.", Plain(&names))
 }
 
 /// Writes a code block inside a list item. Its fence is longer than any in the text.
