@@ -186,13 +186,19 @@ impl SweepSummary {
         self.scenarios.get(label).map_or(0, |counts| counts.runs)
     }
 
-    /// Returns true if a failure is not covered by `allow_failure`, or permitted failures exceed
-    /// their rate. With `--until-failure`, any failure counts.
+    /// Returns true if any scenario [has failed](Self::has_scenario_failed).
     pub fn has_failed(&self) -> bool {
-        let known: u64 = self.allow_failure.values().map(|known| known.runs).sum();
-        self.counts.failed > known
-            || (known > 0 && self.ended == SweepEnding::Failure)
-            || self.allow_failure.keys().any(|label| self.fails_too_often(label))
+        self.scenarios.keys().any(|label| self.has_scenario_failed(label))
+    }
+
+    /// Returns true if a failure of a scenario is not covered by `allow_failure`, or permitted
+    /// failures exceed their rate. With `--until-failure`, any failure counts.
+    pub fn has_scenario_failed(&self, label: &str) -> bool {
+        let failed = self.scenarios.get(label).map_or(0, |counts| counts.failed);
+        let allowed = self.allow_failure.get(label).map_or(0, |allowed| allowed.runs);
+        failed > allowed
+            || (allowed > 0 && self.ended == SweepEnding::Failure)
+            || self.fails_too_often(label)
     }
 
     /// Returns true if a failure is a finding that has a file.

@@ -15,7 +15,7 @@ pub(super) fn write(out: &mut impl Write, report: SweepReport<'_>) -> io::Result
     let suites = summary.scenarios.iter().map(|(scenario, counts)| {
         let own = summary.properties.iter().filter(|one| one.scenario() == *scenario);
         let runs = scenario_case(report, scenario, counts);
-        let has_failed = runs.element == Some("failure");
+        let has_failed = summary.has_scenario_failed(scenario);
         let cases = own.map(|one| property_case(report, one, counts.runs, has_failed));
         (scenario.as_str(), 0, std::iter::once(runs).chain(cases).collect())
     });
@@ -32,10 +32,6 @@ fn scenario_case(
     counts: &VerdictCounts,
 ) -> JunitCase<'static> {
     let summary = report.summary;
-    let allowed = summary.allow_failure.get(scenario).map_or(0, |allowed| allowed.runs);
-    let has_failed = counts.failed > allowed
-        || (allowed > 0 && summary.ended == SweepEnding::Failure)
-        || summary.fails_too_often(scenario);
     let mut own = summary.properties.iter().filter(|one| one.scenario() == scenario);
     let (runs, undecided) = (counts.runs, counts.not_passed() - counts.failed);
     let error = |message: &str| (Some("error"), message.to_owned());
@@ -44,7 +40,7 @@ fn scenario_case(
         diverged.filter(|run| label(&run.file, run.selection.variant.as_deref()) == scenario);
     let diverged: Vec<String> =
         diverged.map(|run| format!("not reproduced: {}", replay::describe(report, run))).collect();
-    let (element, message) = if has_failed {
+    let (element, message) = if summary.has_scenario_failed(scenario) {
         (Some("failure"), format!("{} of {runs} runs failed", counts.failed))
     } else if !diverged.is_empty() {
         error("a repeated run was not reproduced")
