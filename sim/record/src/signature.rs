@@ -58,18 +58,19 @@ impl Signature {
     /// Anomalies and crashes come first, because they often cause the other failures. Tests that failed
     /// during a fault come last. A run that depended on unsupported behaviour has no signatures.
     pub fn all(summary: &Summary) -> Vec<Self> {
+        if !summary.unsupported.is_empty() {
+            return Vec::new();
+        }
+        let expectations = FailedCheck::from_summary(summary).into_iter();
+        let expectations = expectations.filter(|check| check.phase.is_some()).map(Self::from);
+        let mut invariants = Vec::from_iter(&summary.invariants);
+        invariants.sort_by_key(|one| {
+            one.anomalies.is_empty() && !one.symptom.as_ref().is_some_and(|it| it.is_crash)
+        });
         let mut all: Vec<Self> = Vec::new();
-        if summary.unsupported.is_empty() {
-            let expectations = FailedCheck::from_summary(summary).into_iter();
-            let expectations = expectations.filter(|check| check.phase.is_some()).map(Self::from);
-            let mut invariants = Vec::from_iter(&summary.invariants);
-            invariants.sort_by_key(|one| {
-                one.anomalies.is_empty() && !one.symptom.as_ref().is_some_and(|it| it.is_crash)
-            });
-            for one in invariants.into_iter().filter_map(Self::new).chain(expectations) {
-                if !all.contains(&one) {
-                    all.push(one);
-                }
+        for one in invariants.into_iter().filter_map(Self::new).chain(expectations) {
+            if !all.contains(&one) {
+                all.push(one);
             }
         }
         all.sort_by_key(|one| one.is_during_fault);
@@ -147,7 +148,7 @@ impl Signature {
 
     /// Returns the signature that the failure has if it does not occur during a fault.
     #[must_use]
-    pub fn without_timing(&self) -> Self {
+    pub(crate) fn without_timing(&self) -> Self {
         Self { is_during_fault: false, ..self.clone() }
     }
 

@@ -139,7 +139,7 @@ pub enum Verdict {
 
 impl Verdict {
     /// Combines the results of all checks into a verdict. `None` is an inconclusive check.
-    pub fn from_results(checks: impl IntoIterator<Item = Option<bool>>) -> Self {
+    fn from_results(checks: impl IntoIterator<Item = Option<bool>>) -> Self {
         let (mut any, mut open) = (false, false);
         for result in checks {
             match result {

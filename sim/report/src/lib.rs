@@ -4,7 +4,6 @@
 //! | module | contents |
 //! |---|---|
 //! | [`text`] | terminal output: a one-screen summary, optionally with each phase |
-//! | [`sparkline`] | a phase's latency per second, as block characters |
 //! | [`activity`] | what the target of a fault was doing |
 //! | [`metrics`] | per-phase metrics and their comparison tolerance |
 //! | [`json`] | the summary and the full record as JSON |
@@ -53,7 +52,7 @@ mod prior_failures;
 mod reasons;
 pub mod replay;
 pub mod request_trace;
-pub mod sparkline;
+mod sparkline;
 pub mod sweep;
 pub mod table;
 pub mod text;

@@ -5,14 +5,13 @@
 use serde::Serialize;
 use squall_record::{Phase, Summary};
 
-#[derive(Clone, Debug, PartialEq, Serialize)]
-pub struct Metric {
+pub(crate) struct Metric {
     /// The phase name from the scenario.
-    pub phase: String,
+    pub(crate) phase: String,
     /// The metric's name: `success`, `p99`, `share of backend1`.
-    pub name: String,
-    pub unit: MetricUnit,
-    pub value: f64,
+    name: String,
+    unit: MetricUnit,
+    value: f64,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -49,7 +48,7 @@ const SHARE: f64 = 5.0;
 impl MetricTolerance {
     /// Returns the difference divided by the tolerance. At 1 or more, the values differ
     /// significantly.
-    pub fn excess_ratio(&self, unit: MetricUnit, from: f64, to: f64) -> f64 {
+    pub(crate) fn excess_ratio(&self, unit: MetricUnit, from: f64, to: f64) -> f64 {
         let (whole, amount) = match unit {
             MetricUnit::Time => (from, self.time_ms),
             MetricUnit::Success => (100.0 - from, SUCCESS),
@@ -59,14 +58,14 @@ impl MetricTolerance {
     }
 
     /// Returns true if the two values are within tolerance.
-    pub fn allows(&self, unit: MetricUnit, from: f64, to: f64) -> bool {
+    pub(crate) fn allows(&self, unit: MetricUnit, from: f64, to: f64) -> bool {
         self.excess_ratio(unit, from, to) < 1.0
     }
 }
 
 impl MetricUnit {
     /// Formats a value: `306.1 ms`, `3.01 s`, `99.8 %`.
-    pub fn show(self, value: f64) -> String {
+    pub(crate) fn show(self, value: f64) -> String {
         match self {
             Self::Time => crate::time::millis(value),
             Self::Success | Self::Share => format!("{value:.1} %"),
@@ -74,7 +73,7 @@ impl MetricUnit {
     }
 
     /// Formats a signed difference: `+2.70 s`, `-0.2 points`.
-    pub fn show_difference(self, by: f64) -> String {
+    pub(crate) fn show_difference(self, by: f64) -> String {
         let sign = if by < 0.0 { '-' } else { '+' };
         match self {
             Self::Time => format!("{sign}{}", crate::time::millis(by.abs())),
@@ -90,7 +89,7 @@ impl MetricUnit {
 }
 
 /// Returns a run's metrics in phase order. Phases without requests have none.
-pub fn from_summary(summary: &Summary) -> Vec<Metric> {
+pub(crate) fn from_summary(summary: &Summary) -> Vec<Metric> {
     let phases = summary.phases.iter().enumerate();
     let phases = phases.filter(|(_, phase)| phase.requests > 0);
     let metrics = phases.flat_map(|(at, phase)| {
@@ -131,18 +130,18 @@ fn phase_metrics(called: String, phase: &Phase) -> impl Iterator<Item = Metric> 
         .map(move |(name, unit, value)| Metric { phase: called.clone(), name, unit, value })
 }
 
-#[derive(Clone, Debug, PartialEq)]
-pub struct MetricRow {
+#[derive(Debug)]
+pub(crate) struct MetricRow {
     /// The phase name from the scenario.
-    pub phase: String,
-    pub name: String,
-    pub unit: MetricUnit,
+    pub(crate) phase: String,
+    pub(crate) name: String,
+    pub(crate) unit: MetricUnit,
     /// One value per run, or `None` if that run lacks the metric.
-    pub values: Vec<Option<f64>>,
+    pub(crate) values: Vec<Option<f64>>,
 }
 
 /// Aligns the metrics of several runs: one row per metric that any run has, grouped by phase.
-pub fn side_by_side(runs: &[Vec<Metric>]) -> Vec<MetricRow> {
+pub(crate) fn side_by_side(runs: &[Vec<Metric>]) -> Vec<MetricRow> {
     let mut rows: Vec<MetricRow> = Vec::new();
     for (number, run) in runs.iter().enumerate() {
         for measure in run {

@@ -6,11 +6,11 @@ use std::ops::Range;
 use squall_record::RequestRecord;
 
 /// The legend, printed once above the first sparkline.
-pub const LEGEND: &str = "max latency per slice: ▁ <1ms ▂ <3ms ▃ <10ms ▄ <30ms ▅ <100ms \
+pub(crate) const LEGEND: &str = "max latency per slice: ▁ <1ms ▂ <3ms ▃ <10ms ▄ <30ms ▅ <100ms \
 ▆ <300ms ▇ <1s █ 1s or more; x a failure, . no request";
 
 /// Maximum width of a sparkline, in characters.
-pub const WIDTH_MAX: u64 = 60;
+pub(crate) const WIDTH_MAX: u64 = 60;
 
 /// The sparkline's block characters, except the tallest, each with its exclusive upper latency
 /// bound in microseconds.
@@ -26,7 +26,11 @@ const HEIGHTS_US: [(u64, char); 7] = [
 
 /// Returns the sparkline of an interval, at most `width` characters long, and the milliseconds per
 /// character.
-pub fn render(requests: &[RequestRecord], interval_ms: Range<u64>, width: u64) -> (String, u64) {
+pub(crate) fn render(
+    requests: &[RequestRecord],
+    interval_ms: Range<u64>,
+    width: u64,
+) -> (String, u64) {
     let Range { start: from_ms, end: to_ms } = interval_ms;
     let seconds = to_ms.saturating_sub(from_ms).div_ceil(1000).max(1);
     let slice_ms = 1000 * seconds.div_ceil(width);

@@ -28,7 +28,7 @@ impl AllowedRuns {
     ///
     /// The observed rate alone is not enough: at a true rate of 1%, a quarter of all 100-seed
     /// sweeps have two or more failures.
-    pub fn exceeds_allowance(&self, passed: u64) -> bool {
+    pub(super) fn exceeds_allowance(&self, passed: u64) -> bool {
         FailureRateInterval::from_counts(passed, self.runs)
             .is_some_and(|share| share.low > self.allowance.rate)
     }

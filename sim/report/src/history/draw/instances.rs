@@ -17,20 +17,20 @@ use super::{BarEnd, HistoryBar};
 
 /// A counter read or write that a service instance logged.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct InstanceStep {
+pub(super) struct InstanceStep {
     /// Time of the log line, in microseconds since the start of the run.
-    pub at_us: u64,
-    pub host: String,
-    pub is_write: bool,
-    pub value: i64,
+    pub(super) at_us: u64,
+    pub(super) host: String,
+    pub(super) is_write: bool,
+    pub(super) value: i64,
     /// For a write: the previously written value and the host that wrote it.
-    pub over: Option<(i64, String)>,
+    pub(super) over: Option<(i64, String)>,
 }
 
 impl InstanceStep {
     /// Returns true if the value written is not greater than the previous value, which means that
     /// an increment was lost.
-    pub fn loses_increment(&self) -> bool {
+    pub(super) fn loses_increment(&self) -> bool {
         let over = self.over.as_ref();
         over.is_some_and(|(value, _)| *value >= self.value)
     }

@@ -6,7 +6,7 @@
 //! | here | the diagram's data model |
 //! | [`window`] | the time window; by default, around the requests that violate an invariant |
 //! | [`violation`] | a diagram of only the operations in a violation |
-//! | [`instances`] | reads and writes parsed from instance logs |
+//! | `instances` | reads and writes parsed from instance logs |
 //! | `scale` | maps time to columns |
 //! | `rows` | assigns overlapping bars to rows |
 //! | [`text`] | plain-text output |
@@ -15,7 +15,7 @@
 //! Out of scope: checking. The diagram only marks requests that an invariant reported, and
 //! overwrites that the instances logged.
 
-pub mod instances;
+mod instances;
 mod rows;
 mod scale;
 pub mod svg;
@@ -39,10 +39,10 @@ pub struct HistoryDrawing {
     /// faults.
     pub lanes: Vec<DrawingLane>,
     /// The instances' reads and writes, in log order.
-    pub steps: Vec<InstanceStep>,
+    steps: Vec<InstanceStep>,
     /// Empty if the axis is linear in time. Otherwise the times of the window and the bars are only
     /// positions, and this list has the real time in microseconds of each position.
-    pub ticks: Vec<(u64, u64)>,
+    ticks: Vec<(u64, u64)>,
 }
 
 /// The operations of one client or instance.
