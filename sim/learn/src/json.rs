@@ -18,6 +18,12 @@ impl ValuePath {
         self.0.iter().any(|step| step == "*")
     }
 
+    /// Returns the path that selects the first element of each array instead of all.
+    pub(crate) fn with_first_elements(mut self) -> Self {
+        self.0.iter_mut().filter(|step| *step == "*").for_each(|step| *step = "0".to_owned());
+        self
+    }
+
     /// Returns all values at the path, or `None` if an element lacks the rest of it.
     pub(crate) fn select<'a>(&self, json: &'a Value) -> Option<Vec<&'a Value>> {
         self.0.iter().try_fold(vec![json], |values, step| {

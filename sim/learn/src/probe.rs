@@ -6,14 +6,13 @@ use std::time::Duration;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use http::{HeaderMap, Request, header};
-use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use regex::Regex;
 use serde_json::Value;
 
 use crate::ApiTransport;
 use crate::json::to_text;
 use crate::step::{BodyEncoding, CaptureSource, FORM_TYPE, RequestStep};
-use crate::url::{decode, path_only, resolve, split_url};
+use crate::url::{decode, encode, path_only, resolve, split_url};
 
 /// The first value of `${id}`. It has as many digits as the largest value in a run, and differs from
 /// the ids that a server assigns.
@@ -293,13 +292,6 @@ pub(crate) fn digits_range(name: &str) -> Option<(u64, u64)> {
     let count: u32 =
         name.strip_prefix("digits")?.parse().ok().filter(|count| (1..=18).contains(count))?;
     Some((10_u64.pow(count - 1), 10_u64.pow(count) - 1))
-}
-
-/// Percent-encodes everything except unreserved characters (RFC 3986, 2.3).
-pub(crate) fn encode(text: &str) -> String {
-    const RESERVED: &AsciiSet =
-        &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
-    utf8_percent_encode(text, RESERVED).to_string()
 }
 
 struct Scope<'a> {

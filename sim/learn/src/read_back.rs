@@ -7,8 +7,9 @@ use serde_json::{Value, json};
 
 use crate::ApiTransport;
 use crate::json::{ValuePath, scalars, to_text};
-use crate::probe::{ApiProbe, FIRST_ID, ProbeResponse, ProbeSession, encode, fill_generated};
+use crate::probe::{ApiProbe, FIRST_ID, ProbeResponse, ProbeSession, fill_generated};
 use crate::step::{CaptureSource, RequestStep};
+use crate::url::encode;
 
 const PAGES_MAX: usize = 100;
 

@@ -17,13 +17,15 @@ use std::collections::BTreeMap;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use percent_encoding::{AsciiSet, CONTROLS, percent_decode_str, utf8_percent_encode};
+use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
 
 pub use curl::parse_curl;
 pub use har::parse_har;
 pub use wire::parse_exchange;
 
 use crate::ExampleRequest;
+use crate::names::is_in;
+use crate::url::decode;
 
 /// The name that replaces every address of the local machine.
 pub const LOCALHOST: &str = "localhost";
@@ -78,7 +80,7 @@ impl SourceRequest {
             return Err("expected a URL such as http://localhost:8000/orders".to_owned());
         }
         if !user.is_empty() && header(&headers, "authorization").is_none() {
-            headers.push(basic_auth(&percent_decode_str(user).decode_utf8_lossy()));
+            headers.push(basic_auth(&decode(user)));
         }
         let (host, port) = match address.rsplit_once(':').filter(|_| !address.ends_with(']')) {
             Some((host, port)) => (host, port.parse().unwrap_or(0)),
@@ -141,8 +143,7 @@ fn portable(headers: Vec<(String, String)>) -> Vec<(String, String)> {
     let (cookies, mut headers): (Vec<_>, Vec<_>) =
         headers.into_iter().partition(|(name, _)| name == "cookie");
     headers.retain(|(name, _)| {
-        let is_omitted = OMITTED_HEADERS.split_whitespace().any(|omitted| omitted == name);
-        !is_omitted && !name.starts_with(':') && !name.starts_with("sec-")
+        !is_in(OMITTED_HEADERS, name) && !name.starts_with(':') && !name.starts_with("sec-")
     });
     let cookies = Vec::from_iter(cookies.into_iter().map(|(_, value)| value)).join("; ");
     headers.extend((!cookies.is_empty()).then(|| ("cookie".to_owned(), cookies)));

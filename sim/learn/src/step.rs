@@ -3,13 +3,16 @@
 use http::Method;
 use serde_json::{Map, Value, json};
 
-use crate::json::ValuePath;
+use crate::json::{ValuePath, to_text};
 use crate::names::is_idempotency_key;
 use crate::probe::ProbeResponse;
-use crate::url::path_only;
+use crate::url::{encode, path_only};
 
 pub(crate) const FORM_TYPE: &str = "application/x-www-form-urlencoded";
 pub(crate) const BOUNDARY: &str = "squall-boundary";
+
+/// The template of a unique UUID.
+pub(crate) const UUID: &str = "00000000-0000-4000-8000-${digits12}";
 
 /// A step of a client's `login` or `flow`. Its strings may contain `${NAME}`.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -77,7 +80,7 @@ impl RequestStep {
     pub(crate) fn post(url: String, mut body: Value, is_form: bool) -> Self {
         for field in body.as_object_mut().filter(|_| is_form).into_iter().flat_map(Map::values_mut)
         {
-            *field = crate::json::to_text(field.get(0).unwrap_or(field)).into();
+            *field = to_text(field.get(0).unwrap_or(field)).into();
         }
         let encoding = if is_form { BodyEncoding::Form } else { BodyEncoding::Json };
         Self { method: Method::POST, url, body, encoding, ..Self::default() }
@@ -129,7 +132,7 @@ impl RequestStep {
 
     pub(crate) fn with_query(mut self, name: &str, value: &str) -> Self {
         let separator = if self.url.contains('?') { '&' } else { '?' };
-        self.url += &format!("{separator}{}={value}", crate::probe::encode(name));
+        self.url += &format!("{separator}{}={value}", encode(name));
         self
     }
 

@@ -1,6 +1,6 @@
-//! Splits and resolves URLs, which may contain placeholders.
+//! Splits, resolves and encodes URLs, which may contain placeholders.
 
-use percent_encoding::percent_decode_str;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 
 /// Returns a URL without its query.
 pub(crate) fn path_only(url: &str) -> &str {
@@ -11,6 +11,13 @@ pub(crate) fn path_only(url: &str) -> &str {
 pub(crate) fn parent(path: &str) -> String {
     let (parent, _) = path.trim_end_matches('/').rsplit_once('/').unwrap_or_default();
     format!("{parent}{}", if parent.is_empty() || path.ends_with('/') { "/" } else { "" })
+}
+
+/// Percent-encodes everything except unreserved characters (RFC 3986, 2.3).
+pub(crate) fn encode(text: &str) -> String {
+    const RESERVED: &AsciiSet =
+        &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
+    utf8_percent_encode(text, RESERVED).to_string()
 }
 
 pub(crate) fn decode(text: &str) -> String {

@@ -68,11 +68,15 @@ async fn protected_requests(
     reads.sort_by_key(|read| {
         let is_list =
             |one: &CollectionCandidate<'_>| one.lists.iter().any(|list| list.path == read.path);
-        (!collections.iter().any(|one| is_list(one) && !one.has_password()), !is_profile(read))
+        (
+            !collections.iter().any(|one| is_list(one) && !one.create.has_password()),
+            !is_profile(read),
+        )
     });
     let reads = reads.into_iter().take(READS_MAX).map(|read| RequestStep::get(document.path(read)));
-    let writes =
-        collections.iter().filter(|one| !one.create.path.contains('{') && !one.has_password());
+    let writes = collections
+        .iter()
+        .filter(|one| !one.create.path.contains('{') && !one.create.has_password());
     let writes = writes
         .take(3)
         .map(|one| generated_post(document, one.create, BodyStyle::Required, &BTreeMap::new()));
@@ -284,16 +288,11 @@ impl<T: ApiTransport> Search<'_, '_, T> {
 
 /// Returns up to two POST operations with a password whose last segment is in `names`, in that order.
 fn with_password<'a>(document: &'a ApiDocument, names: &str) -> Vec<&'a ApiOperation> {
-    let has_password = |operation: &&ApiOperation| {
-        let mut properties = operation.body.iter().flat_map(body::properties);
-        !operation.path.contains('{') && properties.any(|(name, _)| is_password(name))
-    };
     let rank = |operation: &ApiOperation| {
         names.split(' ').position(|name| name == operation.last_segment())
     };
-    let mut operations: Vec<&ApiOperation> =
-        document.with_method(Method::POST).filter(has_password).collect();
-    operations.retain(|operation| rank(operation).is_some());
+    let mut operations = Vec::from_iter(document.with_method(Method::POST));
+    operations.retain(|one| !one.path.contains('{') && one.has_password() && rank(one).is_some());
     operations.sort_by_key(|operation| rank(operation));
     operations.truncate(2);
     operations

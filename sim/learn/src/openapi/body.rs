@@ -12,6 +12,7 @@ use serde_json::{Map, Value, json};
 use super::pattern;
 use crate::names::{is_in, is_password, words};
 use crate::probe::{FIRST_ID, fill_generated};
+use crate::step::UUID;
 
 /// The texts with which generated values start. Any letters and `${id}` follow.
 pub const MARKER_PREFIXES: [&str; 6] = ["squall", "SQUALL", "Squall ", "sq", "SQ", "70"];
@@ -244,7 +245,7 @@ fn formatted(name: &str, format: &str) -> Option<&'static str> {
         "byte" => "c3F1YWxs",
         "decimal" => "1.00",
         "hostname" => "squall${id}.example.com",
-        _ if format.starts_with("uuid") => "00000000-0000-4000-8000-${digits12}",
+        _ if format.starts_with("uuid") => UUID,
         _ if format.ends_with("email") || ends_with("email mail") => "squall${id}@example.com",
         _ if format.starts_with("ur") || ends_with("url uri link website") => {
             "https://example.com/squall${id}"

@@ -4,8 +4,9 @@ use http::Method;
 use openapiv3::{Schema, SecurityScheme};
 use serde_json::{Value, json};
 
+use super::body;
 use super::schema::{self, dereference};
-use crate::names::{is_unsafe, words};
+use crate::names::{is_password, is_unsafe, words};
 use crate::url::split_url;
 
 const DOCUMENT_BYTES_MAX: usize = 16 << 20;
@@ -107,6 +108,10 @@ impl ApiOperation {
     /// Returns the last segment in lower case, without separators.
     pub(crate) fn last_segment(&self) -> String {
         words(self.segments().last().unwrap_or(&"")).concat()
+    }
+
+    pub(crate) fn has_password(&self) -> bool {
+        self.body.iter().flat_map(body::properties).any(|(name, _)| is_password(name))
     }
 
     fn read(root: &Value, method: Method, path: &str, item: &Value) -> Option<Self> {

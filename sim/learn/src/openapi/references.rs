@@ -91,14 +91,8 @@ impl References {
         for mut step in steps {
             let response = probe.send(&step, &mut self.session).await;
             let path = find_key(&response.json, keys).or_else(|| {
-                let (mut path, _) = scalars(&response.json)
-                    .into_iter()
-                    .find(|(path, _)| is_in(keys, path.key()))?;
-                path.0
-                    .iter_mut()
-                    .filter(|step| *step == "*")
-                    .for_each(|step| *step = "0".to_owned());
-                Some(path)
+                let mut paths = scalars(&response.json).into_iter().map(|(path, _)| path);
+                Some(paths.find(|path| is_in(keys, path.key()))?.with_first_elements())
             });
             if let Some(path) = path.filter(|_| response.is_success()) {
                 step.captures.push((variable.clone(), CaptureSource::Json(path)));

@@ -6,6 +6,8 @@
 use openapiv3::Schema;
 use serde_json::{Map, Value, json};
 
+use crate::url::decode;
+
 /// Maximum nesting of objects and arrays.
 const DEPTH_MAX: usize = 5;
 
@@ -30,7 +32,7 @@ pub(crate) fn dereference<'a>(root: &'a Value, mut value: &'a Value) -> &'a Valu
 
 fn target<'a>(root: &'a Value, value: &Value) -> Option<&'a Value> {
     let pointer = value["$ref"].as_str()?.strip_prefix('#')?;
-    root.pointer(&percent_encoding::percent_decode_str(pointer).decode_utf8_lossy())
+    root.pointer(&decode(pointer))
 }
 
 struct Converter<'a> {

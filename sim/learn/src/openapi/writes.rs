@@ -13,10 +13,11 @@ use super::references::{References, parameter_name};
 use crate::access::ApiAccess;
 use crate::collection::{self, TRIED_MAX, USED_MAX, VerifiedCollection};
 use crate::json::{scalars, to_text};
-use crate::names::{is_idempotency_key, is_in, is_password, words};
-use crate::probe::{ApiProbe, ProbeResponse, encode};
+use crate::names::{is_idempotency_key, is_in, words};
+use crate::probe::{ApiProbe, ProbeResponse};
 use crate::read_back::WrittenItems;
 use crate::step::RequestStep;
+use crate::url::encode;
 use crate::{ApiDocument, ApiTransport};
 
 /// Last segments that name an action on a collection, as in `POST /items/create`.
@@ -33,13 +34,6 @@ pub(crate) struct CollectionCandidate<'a> {
     /// The operation that returns one item.
     pub(crate) item: Option<&'a ApiOperation>,
     name: String,
-}
-
-impl CollectionCandidate<'_> {
-    pub(crate) fn has_password(&self) -> bool {
-        let mut properties = self.create.body.iter().flat_map(body::properties);
-        properties.any(|(name, _)| is_password(name))
-    }
 }
 
 /// Returns the possible collections in document order. Those of users come last.
@@ -64,7 +58,7 @@ pub(crate) fn candidates(document: &ApiDocument) -> Vec<CollectionCandidate<'_>>
     let mut candidates: Vec<_> =
         candidates.filter(|one| !one.lists.is_empty() || one.item.is_some()).collect();
     candidates.sort_by_cached_key(|one| {
-        (one.has_password(), one.create.path.matches('{').count(), one.lists.is_empty())
+        (one.create.has_password(), one.create.path.matches('{').count(), one.lists.is_empty())
     });
     candidates
 }
@@ -94,7 +88,7 @@ pub(crate) async fn verify_all(
     let used_max = if access.is_exclusive { 1 } else { USED_MAX };
     for (index, candidate) in candidates.iter().enumerate() {
         let name = format!("POST {}", document.path(candidate.create));
-        let is_too_slow = candidate.has_password() && !verified.is_empty();
+        let is_too_slow = candidate.create.has_password() && !verified.is_empty();
         if index >= TRIED_MAX || verified.len() == used_max || is_too_slow {
             untried.push(name);
             continue;
@@ -132,7 +126,7 @@ async fn verify(
         return Err("its items expire".to_owned());
     }
     let mut items = WrittenItems::new(&write.body, first)?;
-    let is_slow = candidate.has_password();
+    let is_slow = candidate.create.has_password();
     collection::fill(&references.login, &write, is_slow, &mut items, &mut session, probe).await?;
     let read_back =
         reads::choose(document, candidate, access, &references, &items, &mut session, probe)

@@ -7,12 +7,12 @@ use base64::engine::general_purpose::STANDARD;
 use http::{HeaderMap, HeaderName, HeaderValue, Method};
 use serde_json::Value;
 
-use super::fields::{Place, RequestField, UUID, fields, rewrite};
+use super::fields::{Place, RequestField, fields, rewrite};
 use super::flows::{ResponseValue, is_id, values};
 use crate::ExampleRequest;
 use crate::names::{is_idempotency_key, is_in, is_password, words};
 use crate::probe::ProbeResponse;
-use crate::step::{BOUNDARY, BodyEncoding, FORM_TYPE, RequestStep};
+use crate::step::{BOUNDARY, BodyEncoding, FORM_TYPE, RequestStep, UUID};
 use crate::url::{decode, resolve};
 
 #[derive(Clone)]

@@ -6,10 +6,8 @@ use serde_json::Value;
 
 use crate::json::to_text;
 use crate::names::is_password;
-use crate::step::RequestStep;
+use crate::step::{RequestStep, UUID};
 use crate::url::{decode, split_url};
-
-pub(super) const UUID: &str = "00000000-0000-4000-8000-${digits12}";
 
 /// The marker of a field that consists of digits. In a JSON number it becomes `${id}`.
 const DIGITS: &str = "7000${id}";

@@ -34,9 +34,8 @@ pub(super) fn values(response: &ProbeResponse) -> Vec<ResponseValue> {
             action: action.into(),
         });
     };
-    for (mut path, value) in scalars(&response.json).into_iter().take(VALUES_MAX) {
-        let name = path.key().to_owned();
-        path.0.iter_mut().filter(|step| *step == "*").for_each(|step| *step = "0".to_owned());
+    for (path, value) in scalars(&response.json).into_iter().take(VALUES_MAX) {
+        let (name, path) = (path.key().to_owned(), path.with_first_elements());
         if path.first(&response.json) == Some(value) {
             add(&name, &to_text(value), "", CaptureSource::Json(path));
         }

@@ -1,9 +1,11 @@
 //! Converts curl commands to the requests that curl would send, without its default headers.
 
-use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use regex::Regex;
 
 use super::{SourceRequest, basic_auth, header, shell};
+use crate::names::is_in;
+use crate::step::FORM_TYPE;
+use crate::url::encode;
 
 /// The long name of each short option.
 const SHORT_OPTIONS: &str = "#=progress-bar 4=ipv4 6=ipv6 A=user-agent D=dump-header F=form G=get \
@@ -21,8 +23,6 @@ const IGNORED: &str = "cacert connect-timeout cookie-jar dump-header max-redirs 
     retry retry-delay write-out";
 
 const BOUNDARY: &str = "squall-form-boundary";
-
-const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
 
 type ReadFile<'a> = &'a mut dyn FnMut(&str) -> Result<String, String>;
 
@@ -119,7 +119,7 @@ fn request(options: &[(&str, &str)], read: ReadFile<'_>) -> Result<SourceRequest
         headers.retain(|(name, _)| name != "content-type");
         defaults.push(pair("content-type", &format!("multipart/form-data; boundary={BOUNDARY}")));
     } else if data.is_some() {
-        defaults.push(pair("content-type", "application/x-www-form-urlencoded"));
+        defaults.push(pair("content-type", FORM_TYPE));
     }
     defaults.retain(|(name, _)| header(&headers, name).is_none());
     headers.extend(defaults);
@@ -137,7 +137,7 @@ fn data_part(option: &str, value: &str, read: ReadFile<'_>) -> Result<String, St
             (None, Some((name, file))) => (name, read(file)?),
             (None, None) => ("", value.to_owned()),
         };
-        let encoded = utf8_percent_encode(&content, RESERVED).to_string().replace("%20", "+");
+        let encoded = encode(&content).replace("%20", "+");
         let variable = Regex::new(r"%24%7B(\w+)%7D").expect("a valid pattern");
         let equals = if name.is_empty() { "" } else { "=" };
         return Ok(format!("{name}{equals}{}", variable.replace_all(&encoded, "$${${1}}")));
@@ -168,8 +168,4 @@ fn form_part(option: &str, value: &str, read: ReadFile<'_>) -> Result<String, St
 
 fn unsupported(option: &str) -> String {
     format!("the curl option `{option}` is not supported; remove it")
-}
-
-fn is_in(list: &str, name: &str) -> bool {
-    list.split_whitespace().any(|other| other == name)
 }
