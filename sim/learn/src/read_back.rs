@@ -113,10 +113,7 @@ impl MarkerPath {
             }
             Self::Pattern(_, pattern) => {
                 let regex = Regex::new(pattern).ok()?;
-                let values = Vec::from_iter(
-                    regex.captures_iter(&response.text).map(|one| one[1].to_owned()),
-                );
-                Some(values)
+                Some(regex.captures_iter(&response.text).map(|one| one[1].to_owned()).collect())
             }
         }
     }
@@ -140,14 +137,14 @@ impl Paging {
 }
 
 impl ReadBack {
-    /// Checks that the read returns each written item once. Returns the number of occurrences of all
-    /// values.
+    /// Checks that the read returns each written item once. Returns true if it also returns a marker
+    /// that a run may write.
     pub(crate) async fn verify(
         &self,
         items: &WrittenItems,
         session: &mut ProbeSession,
         probe: &mut ApiProbe<'_, impl ApiTransport>,
-    ) -> Result<BTreeMap<String, usize>, String> {
+    ) -> Result<bool, String> {
         let values = self.read(items, session, probe).await?;
         let too_long = || format!("{} has more than {PAGES_MAX} pages", self.step.name());
         self.count(values.ok_or_else(too_long)?, items, probe)
@@ -159,7 +156,7 @@ impl ReadBack {
         values: Vec<String>,
         items: &WrittenItems,
         probe: &mut ApiProbe<'_, impl ApiTransport>,
-    ) -> Result<BTreeMap<String, usize>, String> {
+    ) -> Result<bool, String> {
         let mut counts: BTreeMap<String, usize> = BTreeMap::new();
         for value in values {
             *counts.entry(value).or_default() += 1;
@@ -175,7 +172,7 @@ impl ReadBack {
                 self.paging == Paging::None || found.iter().all(|count| *count > 1);
             Err(format!("{name} returns an item more than once without any fault"))
         } else {
-            Ok(counts)
+            Ok(counts.keys().any(|value| is_marker_of_a_run(&self.marker, value)))
         }
     }
 
@@ -239,7 +236,7 @@ impl ReadBack {
 }
 
 /// Returns true if a run may write `value` too.
-pub(crate) fn is_marker_of_a_run(template: &str, value: &str) -> bool {
+fn is_marker_of_a_run(template: &str, value: &str) -> bool {
     let (prefix, suffix) = template.split_once("${id}").unwrap_or_default();
     let id = value.strip_prefix(prefix).and_then(|rest| rest.strip_suffix(suffix));
     id.and_then(|id| id.parse().ok()).is_some_and(|id| (1..FIRST_ID).contains(&id))

@@ -66,9 +66,7 @@ pub(crate) fn workload(
             &writer.collection(collection, THINK_TIME_MS * slowdown, pause_s, is_concurrent);
         workload.concurrent_writers.extend(is_concurrent.then(|| format!("concurrent-{name}")));
         workload.readers.push(format!("read-{name}"));
-        workload
-            .writers
-            .extend((!collection.is_slow).then(|| format!("write-{}", collection.name)));
+        workload.writers.extend((!collection.is_slow).then(|| format!("write-{name}")));
         workload.invariants += &invariant(collection, is_concurrent);
         workload.notes.push(note(collection));
     }

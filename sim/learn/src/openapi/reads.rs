@@ -12,7 +12,7 @@ use crate::access::ApiAccess;
 use crate::json::find_key;
 use crate::names::{is_in, words};
 use crate::probe::{ApiProbe, ProbeSession};
-use crate::read_back::{MarkerPath, Paging, ReadBack, WrittenItems, is_marker_of_a_run};
+use crate::read_back::{MarkerPath, Paging, ReadBack, WrittenItems};
 use crate::step::{CaptureSource, RequestStep};
 use crate::{ApiDocument, ApiTransport};
 
@@ -143,12 +143,7 @@ async fn choose_list(
             for count in SIZES.into_iter().take(if size.is_some() { SIZES.len() } else { 1 }) {
                 read_back.step = with_size(count);
                 match read_back.verify(items, session, probe).await {
-                    Ok(counts) => {
-                        let is_marked =
-                            |value: &String| is_marker_of_a_run(&read_back.marker, value);
-                        read_back.has_marked_items = counts.keys().any(is_marked);
-                        return Ok(read_back);
-                    }
+                    Ok(has_marked_items) => return Ok(ReadBack { has_marked_items, ..read_back }),
                     Err(reason) => error = reason,
                 }
             }

@@ -16,7 +16,7 @@ use crate::ApiTransport;
 use crate::json::{scalars, to_text};
 use crate::names::is_unsafe;
 use crate::probe::{ProbeResponse, ProbeSession};
-use crate::read_back::{MarkerPath, Paging, ReadBack, WrittenItems, is_marker_of_a_run};
+use crate::read_back::{MarkerPath, Paging, ReadBack, WrittenItems};
 use crate::step::{CaptureSource, RequestStep};
 use crate::url::{parent, path_only, resolve};
 
@@ -271,11 +271,7 @@ impl<T: ApiTransport> Search<'_, T> {
         for paging in pagings {
             read_back.paging = paging;
             match read_back.verify(items, session, &mut self.probe).await {
-                Ok(counts) => {
-                    let has_marked_items =
-                        counts.keys().any(|it| is_marker_of_a_run(&read_back.marker, it));
-                    return Ok(ReadBack { has_marked_items, ..read_back });
-                }
+                Ok(has_marked_items) => return Ok(ReadBack { has_marked_items, ..read_back }),
                 Err(reason) => error = reason,
             }
         }
