@@ -44,11 +44,8 @@ fn finds_each_class_of_anomaly() {
 
 #[test]
 fn reaching_a_limit_is_inconclusive() {
-    let operations = parse("read [5,5]; transfer; read [5,4]");
-    for limits in TINY_LIMITS {
-        let finding = check(&History::from_operations(&operations), BankOptions::default(), limits);
-        assert!(detail(finding).contains("reached its limit"));
-    }
+    let history = "read [5,5]; transfer; read [5,4]";
+    assert_reaches_limits(history, |all, limits| check(all, BankOptions::default(), limits));
 }
 
 fn calls() -> impl Strategy<Value = (&'static str, Value)> {

@@ -3,12 +3,8 @@
 use proptest::collection::vec;
 use proptest::prelude::*;
 use serde_json::Value;
-use squall_history::{Anomaly, Ending, Finding, Limits};
+use squall_history::{Anomaly, Ending, Finding, History, Limits};
 use squall_record::{Operation, Outcome};
-
-/// One limit on steps and one on memory, each of which any history reaches.
-pub(crate) const TINY_LIMITS: [Limits; 2] =
-    [Limits { steps: 1, memory_bytes: usize::MAX }, Limits { steps: u64::MAX, memory_bytes: 1 }];
 
 /// Returns the ending of a run whose last fault was healed at `at_s`.
 pub(crate) fn healed_at(at_s: u64) -> Ending {
@@ -89,6 +85,16 @@ pub(crate) fn assert_verdicts(check: impl Fn(&str) -> Finding, cases: &[(&str, &
     for (history, expected) in cases {
         let finding = check(history);
         assert_eq!(verdict(&finding), *expected, "{history}: {finding:?}");
+    }
+}
+
+/// Asserts that a checker reports reaching a limit on steps, and one on memory.
+#[track_caller]
+pub(crate) fn assert_reaches_limits(text: &str, check: impl Fn(&History<'_>, Limits) -> Finding) {
+    let (operations, default) = (parse(text), Limits::default());
+    for limits in [Limits { steps: 1, ..default }, Limits { memory_bytes: 1, ..default }] {
+        let finding = check(&History::from_operations(&operations), limits);
+        assert!(detail(finding).contains("reached its limit"), "{limits:?}");
     }
 }
 

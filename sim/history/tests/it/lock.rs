@@ -90,11 +90,7 @@ fn hold_may_continue_after_an_indeterminate_renewal() {
 
 #[test]
 fn reaching_a_limit_is_inconclusive() {
-    let operations = parse("acquire; acquire process=1");
-    for limits in TINY_LIMITS {
-        let finding = check(&History::from_operations(&operations), limits);
-        assert!(detail(finding).contains("reached its limit"));
-    }
+    assert_reaches_limits("acquire; acquire process=1", check);
 }
 
 proptest! {

@@ -90,11 +90,8 @@ fn detail_names_the_element_and_its_operations() {
 
 #[test]
 fn reaching_a_limit_is_inconclusive() {
-    let operations = parse("enqueue 1; drain []");
-    for limits in TINY_LIMITS {
-        let finding = check(&History::from_operations(&operations), ORDERED, limits);
-        assert!(detail(finding).contains("reached its limit"));
-    }
+    let history = "enqueue 1; drain []";
+    assert_reaches_limits(history, |all, limits| check(all, ORDERED, limits));
 }
 
 fn calls() -> impl Strategy<Value = (&'static str, Value)> {

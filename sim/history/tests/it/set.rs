@@ -160,11 +160,8 @@ fn every_element_of_the_scenario_needs_a_final_read() {
 
 #[test]
 fn reaching_a_limit_is_inconclusive() {
-    let operations = parse("add 1; add 2; read [1]");
-    for limits in TINY_LIMITS {
-        let finding = check(&History::from_operations(&operations), SetOptions::default(), limits);
-        assert!(detail(finding).contains("reached its limit"));
-    }
+    let history = "add 1; add 2; read [1]";
+    assert_reaches_limits(history, |all, limits| check(all, SetOptions::default(), limits));
 }
 
 fn calls() -> impl Strategy<Value = (&'static str, Value)> {
