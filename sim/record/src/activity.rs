@@ -53,9 +53,10 @@ impl RunRecord {
         let excerpt = |activity: &TargetActivity| {
             let end = lines.partition_point(|line| line.at_us <= activity.at_us);
             let is_complete = end < lines.len() || self.log.dropped == 0;
-            let own = lines[..end].iter().rev().filter(|line| line.host == activity.container);
+            let container_lines =
+                lines[..end].iter().rev().filter(|line| line.host == activity.container);
             let count = if is_complete { LAST_LINES } else { 0 };
-            let mut last_lines = Vec::from_iter(own.take(count).cloned());
+            let mut last_lines = Vec::from_iter(container_lines.take(count).cloned());
             last_lines.reverse();
             ActivityExcerpt { activity: activity.clone(), last_lines }
         };

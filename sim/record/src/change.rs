@@ -92,8 +92,9 @@ impl<'a> Pods<'a> {
     /// Returns true if `names` contains the host, or its pod, workload or node.
     pub fn is_among(&self, host: &str, names: &[Name]) -> bool {
         let pod = self.get(host).into_iter();
-        let mut own = pod.flat_map(|pod| [&pod.name, &pod.workload].into_iter().chain(&pod.node));
-        names.iter().any(|name| name.as_str() == host) || own.any(|name| names.contains(name))
+        let mut aliases =
+            pod.flat_map(|pod| [&pod.name, &pod.workload].into_iter().chain(&pod.node));
+        names.iter().any(|name| name.as_str() == host) || aliases.any(|name| names.contains(name))
     }
 }
 

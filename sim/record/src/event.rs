@@ -124,10 +124,10 @@ impl fmt::Display for Event {
             Self::InitAborted => f.write_str("the main process aborted"),
             Self::Unhealthy => f.write_str("Unhealthy: container will be restarted"),
             Self::ProcessFailed(error) => write!(f, "exited: {error}"),
-            Self::Fault { description: words, .. }
-            | Self::Healed(words)
-            | Self::ServerChanged(words)
-            | Self::Note(words) => f.write_str(words),
+            Self::Fault { description: text, .. }
+            | Self::Healed(text)
+            | Self::ServerChanged(text)
+            | Self::Note(text) => f.write_str(text),
         }
     }
 }

@@ -40,7 +40,7 @@ impl FailedCheck {
         Self::with_result(Some(true), summary)
     }
 
-    fn with_result(wanted: Option<bool>, summary: &Summary) -> Vec<Self> {
+    fn with_result(result: Option<bool>, summary: &Summary) -> Vec<Self> {
         let invariants = summary.invariants.iter();
         let invariants = invariants.map(|one| (one.passed, &one.name, None));
         let expectations = summary.phases.iter().flat_map(|phase| {
@@ -48,10 +48,10 @@ impl FailedCheck {
             expected.map(|one| (one.passed, &one.what, Some(&phase.name)))
         });
         let mut all = Vec::new();
-        for (holds, what, phase) in invariants.chain(expectations) {
-            let breach = Self { what: what.clone(), phase: phase.cloned() };
-            if holds == wanted && !all.contains(&breach) {
-                all.push(breach);
+        for (passed, what, phase) in invariants.chain(expectations) {
+            let check = Self { what: what.clone(), phase: phase.cloned() };
+            if passed == result && !all.contains(&check) {
+                all.push(check);
             }
         }
         all

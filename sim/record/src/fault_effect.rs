@@ -57,8 +57,8 @@ impl<'a> FaultEffects<'a> {
     /// Returns the last fault that can have influenced a process through any chain of contacts.
     pub fn influencing(&self, process: &ProcessLife<'_>) -> Option<&'a TimedEvent> {
         let service = self.pods.service(process.container.as_str());
-        let mut begun = self.faults.iter().rev().filter(|it| it.from_us <= process.ended_us());
-        begun.find(|fault| self.influences(fault, service)).map(|fault| fault.event)
+        let mut started = self.faults.iter().rev().filter(|it| it.from_us <= process.ended_us());
+        started.find(|fault| self.influences(fault, service)).map(|fault| fault.event)
     }
 
     /// Returns true if a fault can have influenced a service through any chain of contacts.
@@ -70,8 +70,8 @@ impl<'a> FaultEffects<'a> {
 
     /// Returns the time of the last start of a container until `at_us`, or 0.
     pub fn started_us(&self, container: &Name, at_us: u64) -> u64 {
-        let own = self.processes.iter().filter(|it| it.container == container);
-        own.map(|it| it.started_us).filter(|us| *us <= at_us).max().unwrap_or(0)
+        let processes = self.processes.iter().filter(|it| it.container == container);
+        processes.map(|it| it.started_us).filter(|us| *us <= at_us).max().unwrap_or(0)
     }
 
     /// Returns the faults on hosts that targeted a container between two times.
@@ -82,8 +82,8 @@ impl<'a> FaultEffects<'a> {
         to_us: u64,
     ) -> impl Iterator<Item = &'a Fault> {
         let active = self.faults.iter().filter(move |it| it.overlaps(from_us, to_us));
-        let own = active.filter(move |it| self.targets(it, container.as_str()));
-        own.filter_map(|it| it.event.event.fault())
+        let targeting = active.filter(move |it| self.targets(it, container.as_str()));
+        targeting.filter_map(|it| it.event.event.fault())
     }
 
     /// Returns the contacts of a process, in time order.
@@ -118,14 +118,14 @@ impl<'a> FaultEffects<'a> {
         let contacts = self.contacts(process).filter(|it| it.at_us >= fault.from_us);
         let is_unanswered = |failure: &Contact| {
             let service = self.pods.service(failure.peer.as_str());
-            let mut same =
+            let mut with_service =
                 contacts.clone().filter(|it| self.pods.service(it.peer.as_str()) == service);
-            let mut own = self.contacts(process).filter(|it| it.peer == failure.peer);
-            // A server need not hear from a failed client again.
-            if own.any(|it| it.kind == Served) {
+            let mut with_peer = self.contacts(process).filter(|it| it.peer == failure.peer);
+            // A server need not receive another request from a client that failed.
+            if with_peer.any(|it| it.kind == Served) {
                 !self.has_worked_since(process, failure.at_us)
             } else {
-                !same.any(|it| it.kind == Response && it.at_us > failure.at_us)
+                !with_service.any(|it| it.kind == Response && it.at_us > failure.at_us)
             }
         };
         let is_failure = |it: &&Contact| {
@@ -140,8 +140,8 @@ impl<'a> FaultEffects<'a> {
                 && self.depends_on_fault(fault, contacts.clone().collect(), ended_us))
     }
 
-    /// Returns true if the fault had disturbed one of `contacts` by `at_us`, or in turn a contact of
-    /// a server among them. Latency, load and clock skew disturb only a request that is unanswered.
+    /// Returns true if the fault had disrupted one of `contacts` by `at_us`, or in turn a contact of
+    /// a server among them. Latency, load and clock skew disrupt only a request that is unanswered.
     fn depends_on_fault(
         &self,
         fault: &FaultInterval<'_>,
@@ -152,7 +152,7 @@ impl<'a> FaultEffects<'a> {
             fault.event.event.fault(),
             Some(Fault::Link(_) | Fault::Host(HostFault::Clock(_) | HostFault::Stress(_)))
         );
-        let is_disturbed = |contact: &Contact| {
+        let is_disrupted = |contact: &Contact| {
             let mut later = self
                 .record
                 .contacts_of(&contact.host, contact.at_us)
@@ -164,7 +164,7 @@ impl<'a> FaultEffects<'a> {
         };
         let mut servers: BTreeSet<&Name> = BTreeSet::new();
         while let Some(contact) = contacts.pop() {
-            if self.spans(fault, contact) && is_disturbed(contact) {
+            if self.spans(fault, contact) && is_disrupted(contact) {
                 return true;
             } else if matches!(contact.kind, Request | Response | Closed)
                 && servers.insert(&contact.peer)

@@ -180,22 +180,23 @@ impl<'a> LifeBuilder<'a> {
         let (is_new, was_final) = (previous.is_none(), previous.is_some_and(|pod| pod.is_final));
         self.latest.retain(|_, index| {
             let life = &mut self.lives[*index];
-            let is_own = life.pod.is_some_and(|pod| pod.name == *name);
+            let is_same_pod = life.pod.is_some_and(|pod| pod.name == *name);
             let is_deleted = match state {
                 Some(pod) => pod.is_terminating() && life.ended_us() >= at_us,
                 None => self.removable.contains(index),
             };
-            if is_own && is_deleted {
+            if is_same_pod && is_deleted {
                 life.terminator = Some(Terminator::Step);
             }
-            if let (Some(exit), Some(pod), Some(own)) = (&mut life.exit, state, life.pod) {
+            if let (Some(exit), Some(pod), Some(life_pod)) = (&mut life.exit, state, life.pod) {
                 let is_stopped =
-                    is_own && pod.is_final && !was_final && !self.cancelled.contains(index);
-                let is_replaced = is_new && own.node.is_some() && pod.workload == own.workload;
+                    is_same_pod && pod.is_final && !was_final && !self.cancelled.contains(index);
+                let is_replaced =
+                    is_new && life_pod.node.is_some() && pod.workload == life_pod.workload;
                 exit.is_restarted = (exit.is_restarted && !is_stopped) || is_replaced;
             }
             // The exit of a deleted container can be observed later.
-            !(is_own && state.is_none() && life.exit.is_some())
+            !(is_same_pod && state.is_none() && life.exit.is_some())
         });
     }
 }

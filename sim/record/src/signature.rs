@@ -100,8 +100,8 @@ impl Signature {
     /// Returns the invariant or property that has this failure.
     pub fn invariant<'a>(&self, summary: &'a Summary) -> Option<&'a Invariant> {
         let failed = summary.invariants.iter().filter_map(|one| Some((one, Self::new(one)?)));
-        let matching = failed.filter(|(_, own)| own.matches(self));
-        matching.min_by_key(|(_, own)| own != self).map(|(one, _)| one)
+        let matching = failed.filter(|(_, signature)| signature.matches(self));
+        matching.min_by_key(|(_, signature)| signature != self).map(|(one, _)| one)
     }
 
     /// Returns the phase that has this failure, if it is that of an expectation.

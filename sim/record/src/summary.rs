@@ -140,15 +140,15 @@ pub enum Verdict {
 impl Verdict {
     /// Combines the results of all checks into a verdict. `None` is an inconclusive check.
     fn from_results(checks: impl IntoIterator<Item = Option<bool>>) -> Self {
-        let (mut any, mut open) = (false, false);
+        let (mut has_passed, mut has_inconclusive) = (false, false);
         for result in checks {
             match result {
                 Some(false) => return Self::Failed,
-                Some(true) => any = true,
-                None => open = true,
+                Some(true) => has_passed = true,
+                None => has_inconclusive = true,
             }
         }
-        if any && !open { Self::Passed } else { Self::Inconclusive }
+        if has_passed && !has_inconclusive { Self::Passed } else { Self::Inconclusive }
     }
 
     pub fn as_str(self) -> &'static str {
@@ -220,9 +220,9 @@ impl MovedRequests {
     /// Returns the indices of the requests that a phase counts, in send order, given those of the
     /// requests sent during it.
     pub fn counted(&self, sent: Range<usize>) -> Vec<usize> {
-        let own = sent
+        let unmoved = sent
             .filter(|index| !self.to_later.contains(index) && !self.from_earlier.contains(index));
-        self.from_earlier.iter().copied().chain(own).collect()
+        self.from_earlier.iter().copied().chain(unmoved).collect()
     }
 }
 
@@ -360,7 +360,7 @@ mod tests {
         let summary = Summary { phases: vec![Phase::default()], ..Summary::default() };
         let json = serde_json::to_value(&summary).unwrap();
         let keys: Vec<&str> = json.as_object().unwrap().keys().map(String::as_str).collect();
-        let promised = [
+        let documented = [
             "scenario",
             "seed",
             "verdict",
@@ -372,7 +372,7 @@ mod tests {
             "invariants",
             "ignored",
         ];
-        assert_eq!(keys, promised);
+        assert_eq!(keys, documented);
         for key in [
             "name",
             "requests",

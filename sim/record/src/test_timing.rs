@@ -18,7 +18,7 @@ pub struct TestTimes {
 /// When a test failed, relative to the faults that can have influenced its container.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum TestTiming<'a> {
-    /// No such fault had begun.
+    /// No such fault had started.
     Unaffected,
     During(&'a TimedEvent),
     AfterHealing,

@@ -19,15 +19,15 @@ impl<'a> PhaseView<'a> {
     /// Selects the entries that fall within `phase`. Each slice must be sorted by time.
     pub fn new(
         phase: &'a Phase,
-        samples: &'a [RequestRecord],
+        requests: &'a [RequestRecord],
         timed_events: &'a [TimedEvent],
         lines: &'a [Line],
     ) -> Self {
         let (from_us, to_us) = (phase.from_ms * 1000, phase.to_ms * 1000);
         Self {
             phase,
-            requests: within(samples, |sample| sample.sent_us, from_us, to_us),
-            first: samples.partition_point(|sample| sample.sent_us < from_us),
+            requests: within(requests, |request| request.sent_us, from_us, to_us),
+            first: requests.partition_point(|request| request.sent_us < from_us),
             events: within(timed_events, |event| event.at_us, from_us, to_us),
             lines: within(lines, |line| line.at_us, from_us, to_us),
         }

@@ -30,7 +30,7 @@ impl AllowedRuns {
     /// sweeps have two or more failures.
     pub(super) fn exceeds_allowance(&self, passed: u64) -> bool {
         FailureRateInterval::from_counts(passed, self.runs)
-            .is_some_and(|share| share.low > self.allowance.rate)
+            .is_some_and(|interval| interval.low > self.allowance.rate)
     }
 }
 
@@ -40,12 +40,12 @@ mod tests {
 
     #[test]
     fn failure_rate_counts_as_too_high_only_at_95_percent_confidence() {
-        let are_too_many = |runs, of: u64| {
+        let exceeds = |runs, total: u64| {
             let allowance = FailureAllowance { rate: 0.01, reason: String::new() };
-            AllowedRuns { runs, allowance }.exceeds_allowance(of - runs)
+            AllowedRuns { runs, allowance }.exceeds_allowance(total - runs)
         };
-        assert!(!are_too_many(2, 100) && are_too_many(3, 100));
-        assert!(!are_too_many(16, 1_000) && are_too_many(17, 1_000));
-        assert!(are_too_many(1, 1));
+        assert!(!exceeds(2, 100) && exceeds(3, 100));
+        assert!(!exceeds(16, 1_000) && exceeds(17, 1_000));
+        assert!(exceeds(1, 1));
     }
 }

@@ -15,20 +15,20 @@ impl FailureRateInterval {
     pub fn from_counts(passed: u64, failed: u64) -> Option<Self> {
         /// The z-score for a two-sided 95% interval.
         const Z: f64 = 1.96;
-        const ERROR: f64 = 0.05;
+        const ALPHA: f64 = 0.05;
         let runs = (passed + failed) as f64;
         // If all runs passed or all failed, use an exact one-sided interval.
-        let few = ERROR.powf(1.0 / runs);
+        let bound = ALPHA.powf(1.0 / runs);
         match (passed, failed) {
             (0, 0) => None,
-            (_, 0) => Some(Self { low: 0.0, high: 1.0 - few }),
-            (0, _) => Some(Self { low: few, high: 1.0 }),
+            (_, 0) => Some(Self { low: 0.0, high: 1.0 - bound }),
+            (0, _) => Some(Self { low: bound, high: 1.0 }),
             // The Wilson score interval, which stays accurate with few failures.
             _ => {
-                let (share, z2) = (failed as f64 / runs, Z * Z / runs);
-                let middle = share + z2 / 2.0;
-                let reach = Z * (share * (1.0 - share) / runs + z2 / (4.0 * runs)).sqrt();
-                let [low, high] = [middle - reach, middle + reach].map(|end| end / (1.0 + z2));
+                let (rate, z2) = (failed as f64 / runs, Z * Z / runs);
+                let center = rate + z2 / 2.0;
+                let margin = Z * (rate * (1.0 - rate) / runs + z2 / (4.0 * runs)).sqrt();
+                let [low, high] = [center - margin, center + margin].map(|end| end / (1.0 + z2));
                 Some(Self { low, high })
             }
         }
@@ -37,7 +37,7 @@ impl FailureRateInterval {
 
 impl fmt::Display for FailureRateInterval {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let [low, high] = [self.low, self.high].map(|share| format!("{:.1}", share * 100.0));
+        let [low, high] = [self.low, self.high].map(|rate| format!("{:.1}", rate * 100.0));
         if self.low == 0.0 {
             write!(f, "fewer than {high} % fail")
         } else if self.high == 1.0 {

@@ -50,28 +50,28 @@ fn histogram(sorted: &[f64], min: f64, max: f64) -> Vec<HistogramBin> {
         let runs = sorted.len() as u64;
         return vec![HistogramBin { from: min, to: max, runs }];
     }
-    let edge = |at: usize| match at {
+    let edge = |index: usize| match index {
         BINS => max,
-        _ => min + (max - min) * at as f64 / BINS as f64,
+        _ => min + (max - min) * index as f64 / BINS as f64,
     };
-    let below = |at: usize| match at {
+    let below = |index: usize| match index {
         BINS => sorted.len(),
-        _ => sorted.partition_point(|value| *value < edge(at)),
+        _ => sorted.partition_point(|value| *value < edge(index)),
     };
     let bins = 0..BINS;
-    bins.map(|at| HistogramBin {
-        from: edge(at),
-        to: edge(at + 1),
-        runs: (below(at + 1) - below(at)) as u64,
+    bins.map(|index| HistogramBin {
+        from: edge(index),
+        to: edge(index + 1),
+        runs: (below(index + 1) - below(index)) as u64,
     })
     .collect()
 }
 
-/// Returns true if `wanted` equals the metric's full name, or the part before or after its first
+/// Returns true if `filter` equals the metric's full name, or the part before or after its first
 /// dot.
-pub fn metric_matches(wanted: &str, metric: &str) -> bool {
+pub fn metric_matches(filter: &str, metric: &str) -> bool {
     let parts = metric.split_once('.');
-    metric == wanted || parts.is_some_and(|(first, second)| [first, second].contains(&wanted))
+    metric == filter || parts.is_some_and(|(first, second)| [first, second].contains(&filter))
 }
 
 #[cfg(test)]
@@ -81,13 +81,13 @@ mod tests {
     #[test]
     fn percentiles_use_nearest_rank() {
         let values: Vec<f64> = (1..=200).rev().map(f64::from).collect();
-        let of = MetricDistribution::from_values(&values).unwrap();
-        assert_eq!((of.runs, of.min, of.median), (200, 1.0, 100.0));
-        assert_eq!((of.p95, of.p99, of.max), (190.0, 198.0, 200.0));
-        assert_eq!(of.histogram.len(), BINS);
-        let runs: Vec<u64> = of.histogram.iter().map(|bin| bin.runs).collect();
+        let distribution = MetricDistribution::from_values(&values).unwrap();
+        assert_eq!((distribution.runs, distribution.min, distribution.median), (200, 1.0, 100.0));
+        assert_eq!((distribution.p95, distribution.p99, distribution.max), (190.0, 198.0, 200.0));
+        assert_eq!(distribution.histogram.len(), BINS);
+        let runs: Vec<u64> = distribution.histogram.iter().map(|bin| bin.runs).collect();
         assert_eq!(runs, [20; BINS]);
-        assert_eq!((of.histogram[0].from, of.histogram[9].to), (1.0, 200.0));
+        assert_eq!((distribution.histogram[0].from, distribution.histogram[9].to), (1.0, 200.0));
     }
 
     #[test]
@@ -102,8 +102,8 @@ mod tests {
 
     #[test]
     fn metric_filter_matches_full_name_or_dotted_component() {
-        for wanted in ["postgres/one-primary.failover_ms", "failover_ms", "postgres/one-primary"] {
-            assert!(metric_matches(wanted, "postgres/one-primary.failover_ms"), "{wanted}");
+        for filter in ["postgres/one-primary.failover_ms", "failover_ms", "postgres/one-primary"] {
+            assert!(metric_matches(filter, "postgres/one-primary.failover_ms"), "{filter}");
         }
         assert!(!metric_matches("failover", "postgres/one-primary.failover_ms"));
     }

@@ -96,7 +96,7 @@ impl PropertyTally {
         self.kind = self.kind.min(property.kind);
         self.location = self.location.take().into_iter().chain(property.location.clone()).min();
         let example = ExampleSeed { seed: outcome.seed, selection: outcome.selection.clone() };
-        let lowest = |known: Option<ExampleSeed>| known.into_iter().chain([example]).min();
+        let lowest = |current: Option<ExampleSeed>| current.into_iter().chain([example]).min();
         match property.result {
             SweepPropertyStatus::Unmet => self.unmet += 1,
             SweepPropertyStatus::Inconclusive => self.inconclusive += 1,

@@ -234,7 +234,7 @@ impl SweepSummary {
     /// Returns true if the scenario with this [`label`] exceeds its `allow_failure` rate.
     pub fn fails_too_often(&self, label: &str) -> bool {
         let passed = self.scenarios.get(label).map_or(0, |counts| counts.passed);
-        self.allow_failure.get(label).is_some_and(|known| known.exceeds_allowance(passed))
+        self.allow_failure.get(label).is_some_and(|allowed| allowed.exceeds_allowance(passed))
     }
 }
 

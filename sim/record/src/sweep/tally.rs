@@ -56,8 +56,8 @@ impl SweepTally {
     pub fn has_failures_of(&self, outcome: &SweepOutcome) -> bool {
         let label = outcome.label();
         outcome.findings.iter().filter_map(|it| it.signature.as_ref()).all(|signature| {
-            let own = self.failures.values().flatten().filter(|(_, it)| it.label() == label);
-            let mut seen = own.filter_map(|(_, it)| it.signature.as_ref());
+            let failures = self.failures.values().flatten().filter(|(_, it)| it.label() == label);
+            let mut seen = failures.filter_map(|(_, it)| it.signature.as_ref());
             seen.any(|it| it == signature || *it == signature.without_timing())
         })
     }
