@@ -46,7 +46,7 @@ impl RunComparison {
         let all = runs.map(metrics::from_summary);
         let mut rows = metrics::side_by_side(&all);
         let is_common = |row: &MetricRow| {
-            all.iter().all(|measures| measures.iter().any(|one| one.phase == row.phase))
+            all.iter().all(|run_metrics| run_metrics.iter().any(|one| one.phase == row.phase))
         };
         rows.retain(is_common);
         let has_common_phase = !rows.is_empty();
@@ -73,24 +73,25 @@ impl RunComparison {
 
     /// Returns the table rows: name, phase, both values and their difference.
     pub(crate) fn rows(&self) -> impl Iterator<Item = [String; 5]> {
-        let results = self.checks.iter().map(|([what, phase], words)| {
-            let [one, other] = words.map(str::to_owned);
+        let results = self.checks.iter().map(|([what, phase], labels)| {
+            let [one, other] = labels.map(str::to_owned);
             [what.clone(), phase.clone(), one, other, String::new()]
         });
-        let measures = self.metrics.iter().map(|row| {
+        let run_metrics = self.metrics.iter().map(|row| {
             let [one, other] = [row.values[0], row.values[1]];
             let show = |value: Option<f64>| value.map_or("–".to_owned(), |it| row.unit.show(it));
-            let by = one.zip(other).map(|(one, other)| row.unit.show_difference(other - one));
+            let difference =
+                one.zip(other).map(|(one, other)| row.unit.show_difference(other - one));
             let phase = format!("in “{}”", row.phase);
-            [row.name.clone(), phase, show(one), show(other), by.unwrap_or_default()]
+            [row.name.clone(), phase, show(one), show(other), difference.unwrap_or_default()]
         });
-        results.chain(measures)
+        results.chain(run_metrics)
     }
 
     /// Writes the differences as a text table, with the run names as column headings.
     pub fn write(&self, out: &mut impl Write, names: [&str; 2]) -> io::Result<()> {
-        if let Some(nothing) = self.empty_message() {
-            return writeln!(out, "{nothing}");
+        if let Some(message) = self.empty_message() {
+            return writeln!(out, "{message}");
         }
         let mut table = TextTable::new();
         table.row(QUIET, ["", "", names[0], names[1], "difference"]);

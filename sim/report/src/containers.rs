@@ -5,13 +5,13 @@ use squall_record::{BuildInfo, ContainerInfo, Implementation};
 /// Maximum number of container names listed in one group.
 const NAMED_MAX: usize = 8;
 
-pub(crate) fn describe_implementation(resolved: &ContainerInfo) -> String {
-    let program = resolved.program.rsplit('/').next().unwrap_or_default();
-    match resolved.implementation {
+pub(crate) fn describe_implementation(container: &ContainerInfo) -> String {
+    let program = container.program.rsplit('/').next().unwrap_or_default();
+    match container.implementation {
         Implementation::Emulator => "built-in emulator".to_owned(),
         Implementation::Service => format!("{program}, an in-process service"),
         Implementation::Image => "unmodified image".to_owned(),
-        Implementation::RealProgram => match &resolved.version {
+        Implementation::RealProgram => match &container.version {
             Some(version) => format!("the real {program} {version}"),
             None => format!("the real {program}"),
         },
@@ -21,56 +21,56 @@ pub(crate) fn describe_implementation(resolved: &ContainerInfo) -> String {
 }
 
 /// Describes a container's implementation and all assumptions about it.
-pub(crate) fn describe_with_assumptions(resolved: &ContainerInfo) -> String {
-    let by = std::iter::once(describe_implementation(resolved));
-    let parts: Vec<String> = by.chain(resolved.assumed.iter().cloned()).collect();
+pub(crate) fn describe_with_assumptions(container: &ContainerInfo) -> String {
+    let implementation = std::iter::once(describe_implementation(container));
+    let parts: Vec<String> = implementation.chain(container.assumed.iter().cloned()).collect();
     parts.join("; ")
 }
 
 /// Returns one line, `api1, api2: …`, per group of containers with the same description.
-pub(crate) fn lines(cast: &[ContainerInfo]) -> Vec<String> {
-    let lines = group_by_description(cast, describe_with_assumptions).into_iter();
-    lines.map(|(names, output)| format!("{}: {output}", names.join(", "))).collect()
+pub(crate) fn lines(containers: &[ContainerInfo]) -> Vec<String> {
+    let lines = group_by_description(containers, describe_with_assumptions).into_iter();
+    lines.map(|(names, description)| format!("{}: {description}", names.join(", "))).collect()
 }
 
 /// Returns container names and their implementation with its version, without assumptions: `web1,
 /// web2`, `built-in emulator of nginx:1.27`.
-pub(crate) fn implementation_groups(cast: &[ContainerInfo]) -> Vec<(String, String)> {
-    let output = |resolved: &ContainerInfo| {
-        let image = resolved.image.as_deref().and_then(|image| image.rsplit('/').next());
-        match (resolved.implementation, image) {
+pub(crate) fn implementation_groups(containers: &[ContainerInfo]) -> Vec<(String, String)> {
+    let describe = |container: &ContainerInfo| {
+        let image = container.image.as_deref().and_then(|image| image.rsplit('/').next());
+        match (container.implementation, image) {
             (Implementation::Emulator, Some(image)) => format!("built-in emulator of {image}"),
             (Implementation::Image, Some(image)) => format!("the image {image}"),
-            _ => describe_implementation(resolved),
+            _ => describe_implementation(container),
         }
     };
-    let all = group_by_description(cast, output).into_iter().map(|(names, output)| {
+    let all = group_by_description(containers, describe).into_iter().map(|(names, description)| {
         let names = match names.len().checked_sub(NAMED_MAX) {
             Some(more @ 2..) => format!("{} and {more} more", names[..NAMED_MAX].join(", ")),
             _ => names.join(", "),
         };
-        (names, output)
+        (names, description)
     });
     all.collect()
 }
 
 /// Groups container names by description, without duplicates.
 pub(crate) fn group_by_description(
-    cast: &[ContainerInfo],
-    output: fn(&ContainerInfo) -> String,
+    containers: &[ContainerInfo],
+    describe: fn(&ContainerInfo) -> String,
 ) -> Vec<(Vec<&str>, String)> {
     let mut all: Vec<(Vec<&str>, String)> = Vec::new();
-    for resolved in cast {
-        let (name, output) = (resolved.name.as_str(), output(resolved));
-        match all.iter_mut().find(|(_, other)| *other == output) {
+    for container in containers {
+        let (name, description) = (container.name.as_str(), describe(container));
+        match all.iter_mut().find(|(_, other)| *other == description) {
             Some((names, _)) if names.contains(&name) => {}
             Some((names, _)) => names.push(name),
-            None => all.push((vec![name], output)),
+            None => all.push((vec![name], description)),
         }
     }
     all
 }
 
-pub(crate) fn describe_build(made: &BuildInfo) -> String {
-    format!("{} by Squall {}", made.date, made.squall)
+pub(crate) fn describe_build(build: &BuildInfo) -> String {
+    format!("{} by Squall {}", build.date, build.squall)
 }

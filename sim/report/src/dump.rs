@@ -86,9 +86,9 @@ fn group_by_stack(process: &ProcessStacks) -> Vec<Vec<&ThreadStack>> {
 
 /// Formats a frame: `main (server+0x11a9)`.
 fn describe_frame(StackFrame { function, file, address }: &StackFrame) -> String {
-    let place = match file.as_deref().and_then(|path| path.rsplit('/').next()) {
+    let location = match file.as_deref().and_then(|path| path.rsplit('/').next()) {
         Some(name) => format!("{name}+{address:#x}"),
         None => format!("{address:#x}"),
     };
-    format!("{} ({place})", function.as_deref().unwrap_or("??"))
+    format!("{} ({location})", function.as_deref().unwrap_or("??"))
 }

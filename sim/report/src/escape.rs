@@ -9,8 +9,8 @@ pub(crate) struct HtmlEscaped<'a>(pub(crate) &'a str);
 
 impl fmt::Display for HtmlEscaped<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for letter in self.0.chars() {
-            match letter {
+        for char in self.0.chars() {
+            match char {
                 '&' => f.write_str("&amp;")?,
                 '<' => f.write_str("&lt;")?,
                 '>' => f.write_str("&gt;")?,

@@ -23,7 +23,7 @@ const COMPACT_MAX: usize = 100;
 /// Maximum length of an operation's label in a list.
 const LABEL_MAX: usize = 160;
 
-/// The usual number of lines of one traced value.
+/// The typical number of lines of one traced value.
 const VALUE_LINES: usize = 4;
 
 /// Returns the evidence for a check, with about `lines_max` lines of traced values, and at most as

@@ -89,48 +89,51 @@ fn serialize_kind<S: Serializer>(kind: &EntryKind, serializer: S) -> Result<S::O
 ///
 /// If a client has operations, its other requests are omitted: they are earlier attempts or other
 /// steps of its flow. A reported operation that never completed has only an invocation.
-pub fn operations<'a>(samples: &[&'a RequestRecord]) -> impl Iterator<Item = HistoryEntry<'a>> {
-    let with_operations = samples.iter().filter(|one| one.operation.is_some());
+pub fn operations<'a>(requests: &[&'a RequestRecord]) -> impl Iterator<Item = HistoryEntry<'a>> {
+    let with_operations = requests.iter().filter(|one| one.operation.is_some());
     let clients: BTreeSet<&Name> = with_operations.map(|one| &one.client).collect();
-    let mut samples = samples.to_vec();
-    samples.retain(|one| one.operation.is_some() || !clients.contains(&one.client));
-    let mut events = Vec::with_capacity(samples.len() * 2);
-    for (at, sample) in samples.iter().enumerate() {
-        events.push((event_order(sample, false), false, at));
-        let is_pending = sample.operation.as_ref().is_some_and(|one| one.complete_index.is_none());
-        if !(is_pending && sample.is_reported()) {
-            events.push((event_order(sample, true), true, at));
+    let mut requests = requests.to_vec();
+    requests.retain(|one| one.operation.is_some() || !clients.contains(&one.client));
+    let mut events = Vec::with_capacity(requests.len() * 2);
+    for (position, request) in requests.iter().enumerate() {
+        events.push((event_order(request, false), false, position));
+        let is_pending = request.operation.as_ref().is_some_and(|one| one.complete_index.is_none());
+        if !(is_pending && request.is_reported()) {
+            events.push((event_order(request, true), true, position));
         }
     }
     events.sort_unstable();
-    let mut processes = ProcessNumbers::new(&samples);
-    let mut doing = vec![0; samples.len()];
+    let mut processes = ProcessNumbers::new(&requests);
+    let mut process_of = vec![0; requests.len()];
     let events = events.into_iter().enumerate();
-    events.map(move |(index, ((time_us, ..), is_over, at))| {
-        let sample = samples[at];
-        let own = sample.operation.as_deref();
-        let kind = match (is_over, operation::outcome(sample)) {
+    events.map(move |(index, ((time_us, ..), is_completion, position))| {
+        let request = requests[position];
+        let logical = request.operation.as_deref();
+        let kind = match (is_completion, operation::outcome(request)) {
             (false, _) => EntryKind::Invoke,
             (true, Outcome::Ok) => EntryKind::Ok,
             (true, Outcome::Failed) => EntryKind::Fail,
             (true, Outcome::Indeterminate) => EntryKind::Info,
         };
         match kind {
-            EntryKind::Invoke => doing[at] = processes.acquire(own),
-            EntryKind::Ok | EntryKind::Fail if own.is_none() => processes.release(doing[at]),
+            EntryKind::Invoke => process_of[position] = processes.acquire(logical),
+            EntryKind::Ok | EntryKind::Fail if logical.is_none() => {
+                processes.release(process_of[position])
+            }
             _ => {}
         }
-        let renumbered = own.filter(|one| one.process.as_str() != doing[at].to_string());
+        let renumbered =
+            logical.filter(|one| one.process.as_str() != process_of[position].to_string());
         HistoryEntry {
-            process: doing[at],
+            process: process_of[position],
             kind,
-            f: own.map_or(&sample.client, |one| &one.f).as_str(),
-            value: own.map_or_else(|| value(sample, kind), |one| operation_value(one, kind)),
+            f: logical.map_or(&request.client, |one| &one.f).as_str(),
+            value: logical.map_or_else(|| value(request, kind), |one| operation_value(one, kind)),
             time_ns: time_us.saturating_mul(1000),
             index,
-            error: error(sample).filter(|_| matches!(kind, EntryKind::Fail | EntryKind::Info)),
-            key: own.map(|one| &one.key).filter(|key| !key.is_null()),
-            node: own.and_then(|one| one.node.as_ref()).map(Name::as_str),
+            error: error(request).filter(|_| matches!(kind, EntryKind::Fail | EntryKind::Info)),
+            key: logical.map(|one| &one.key).filter(|key| !key.is_null()),
+            node: logical.and_then(|one| one.node.as_ref()).map(Name::as_str),
             source: renumbered.map(|one| format!("{}/{}", one.source, one.process)),
         }
     })
@@ -154,12 +157,12 @@ pub fn write_json_lines<'a>(
 /// invocations come first and their completions last, which makes them concurrent. A checker treats
 /// a completion before an invocation as a happens-before edge, and a false edge could make a
 /// correct system fail the check.
-fn event_order(sample: &RequestRecord, is_completion: bool) -> (u64, u8, u64) {
-    match (&sample.operation, is_completion) {
-        (None, false) => (sample.sent_us, 0, 0),
-        (Some(one), false) => (operation::invoked_us(sample), 1, one.invoke_index),
-        (Some(one), true) => (sample.ended_us(), 1, one.complete_index.unwrap_or(u64::MAX)),
-        (None, true) => (sample.ended_us(), 2, 0),
+fn event_order(request: &RequestRecord, is_completion: bool) -> (u64, u8, u64) {
+    match (&request.operation, is_completion) {
+        (None, false) => (request.sent_us, 0, 0),
+        (Some(one), false) => (operation::invoked_us(request), 1, one.invoke_index),
+        (Some(one), true) => (request.ended_us(), 1, one.complete_index.unwrap_or(u64::MAX)),
+        (None, true) => (request.ended_us(), 2, 0),
     }
 }
 
@@ -170,14 +173,14 @@ fn operation_value(one: &Operation, kind: EntryKind) -> Value {
 }
 
 /// Returns an entry's `value`: the response if known, otherwise the request payload.
-fn value(sample: &RequestRecord, kind: EntryKind) -> Value {
-    let answer = match (kind, &sample.body, sample.value) {
+fn value(request: &RequestRecord, kind: EntryKind) -> Value {
+    let response = match (kind, &request.body, request.value) {
         (EntryKind::Ok, Some(body), _) => Some(json_or_text(body)),
         (EntryKind::Ok, None, Some(number)) => Some(number.into()),
         _ => None,
     };
-    let sent = || sample.request.as_ref().map(json_or_text);
-    answer.or_else(sent).unwrap_or(Value::Null)
+    let payload = || request.request.as_ref().map(json_or_text);
+    response.or_else(payload).unwrap_or(Value::Null)
 }
 
 fn json_or_text(text: &Name) -> Value {
@@ -185,9 +188,9 @@ fn json_or_text(text: &Name) -> Value {
     json.unwrap_or_else(|_| Value::from(text.as_str()))
 }
 
-fn error(sample: &RequestRecord) -> Option<String> {
-    let reported = sample.operation.as_ref().and_then(|one| one.error.clone());
-    reported.or_else(|| match sample.outcome {
+fn error(request: &RequestRecord) -> Option<String> {
+    let reported = request.operation.as_ref().and_then(|one| one.error.clone());
+    reported.or_else(|| match request.outcome {
         HttpResult::Status(status) => Some(format!("status {status}")),
         HttpResult::Failure(failure) => Some(failure.to_string()),
         HttpResult::Reported(_) => None,

@@ -12,7 +12,7 @@ use crate::time::span;
 const NAMED_MAX: usize = 3;
 
 /// Minimum latency at which a request is reported as slow.
-const LONG_US: u64 = 1_000_000;
+const SLOW_US: u64 = 1_000_000;
 
 /// Returns a summary such as `51 of 140 requests failed while db was down`. If no request failed,
 /// describes a request that was much slower than those sent while all hosts were up. Returns `None`
@@ -20,21 +20,21 @@ const LONG_US: u64 = 1_000_000;
 pub(crate) fn summarize(record: &RunRecord) -> Option<String> {
     let mut outages = exposures(record);
     outages.retain(|one| one.fault.is_outage() && find_ineffective(record, &one.fault).is_none());
-    let samples = &record.requests;
-    let noun = operation::noun(samples);
-    let failed: Vec<&RequestRecord> = samples.iter().filter(|one| !one.is_ok()).collect();
+    let requests = &record.requests;
+    let noun = operation::noun(requests);
+    let failed: Vec<&RequestRecord> = requests.iter().filter(|one| !one.is_ok()).collect();
     if failed.is_empty() {
         let (during, other): (Vec<&RequestRecord>, Vec<&RequestRecord>) =
-            samples.iter().partition(|one| outages.iter().any(|outage| outage.includes(one)));
+            requests.iter().partition(|one| outages.iter().any(|outage| outage.includes(one)));
         let slowest = during.into_iter().max_by_key(|one| one.latency_us)?;
-        let usual_us = other.iter().map(|one| one.latency_us).max().unwrap_or(0);
-        let is_long = slowest.latency_us >= LONG_US.max(2 * usual_us);
+        let baseline_us = other.iter().map(|one| one.latency_us).max().unwrap_or(0);
+        let is_slow = slowest.latency_us >= SLOW_US.max(2 * baseline_us);
         let targets = while_down_clause(&outages, &[slowest]);
         let article = if noun == "operation" { "an" } else { "a" };
-        return is_long
+        return is_slow
             .then(|| format!("{article} {noun} took {}{targets}", span(slowest.latency_us)));
     }
-    let (count, all) = (failed.len(), samples.len());
+    let (count, all) = (failed.len(), requests.len());
     let plural = if all == 1 { "" } else { "s" };
     let during = failed.iter().copied();
     let during = during.filter(|one| outages.iter().any(|outage| outage.includes(one)));
@@ -49,9 +49,9 @@ pub(crate) fn summarize(record: &RunRecord) -> Option<String> {
 
 /// Returns ` while db or cache was down`, naming the hosts that were down during any of these
 /// requests.
-fn while_down_clause(outages: &[FaultExposure<'_>], samples: &[&RequestRecord]) -> String {
+fn while_down_clause(outages: &[FaultExposure<'_>], requests: &[&RequestRecord]) -> String {
     let mut names: Vec<&str> = Vec::new();
-    for outage in outages.iter().filter(|outage| samples.iter().any(|one| outage.includes(one))) {
+    for outage in outages.iter().filter(|outage| requests.iter().any(|one| outage.includes(one))) {
         for name in outage.fault.events().map(|one| one.host.as_str()) {
             if !names.contains(&name) {
                 names.push(name);
@@ -78,7 +78,7 @@ mod tests {
     /// Returns the summary for one request per second with these latencies in seconds; a negative
     /// latency is a failure. `db` is down from 3 s to 5 s.
     fn summary_for(latencies: &[i64]) -> Option<String> {
-        let samples = latencies.iter().zip(0..).map(|(latency, second)| {
+        let requests = latencies.iter().zip(0..).map(|(latency, second)| {
             let outcome = HttpResult::Status(if *latency < 0 { 503 } else { 200 });
             let latency_us = latency.unsigned_abs() * 1_000_000;
             RequestRecord::new("load".into(), second * 1_000_000, latency_us, outcome)
@@ -90,7 +90,7 @@ mod tests {
         };
         let changes = json!([change(0, true), change(3, false), change(5, true)]);
         summarize(&RunRecord {
-            requests: samples.collect(),
+            requests: requests.collect(),
             events: vec![TimedEvent::new(3_000_000, "db", ProcessAction::Kill.into())],
             changes: serde_json::from_value(changes).unwrap(),
             ..RunRecord::default()

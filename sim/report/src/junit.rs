@@ -15,7 +15,7 @@ use crate::untrusted::printable;
 use crate::{MARK, containers, evidence, headline, replay};
 
 /// Name of the test suite that holds the invariants.
-const WHOLE: &str = "the whole run";
+const INVARIANTS: &str = "the whole run";
 
 /// Name of the test suite that holds the properties.
 const PROPERTIES: &str = "properties";
@@ -47,9 +47,9 @@ pub(crate) fn write_suites(
         writeln!(out, "  <testsuite name=\"{suite}\" time=\"{time_s:.3}\"{counts}>")?;
         write!(out, "{}", std::mem::take(&mut properties))?;
         for case in cases {
-            let (what, detail) = (HtmlEscaped(case.name), HtmlEscaped(&case.message));
-            write!(out, "    <testcase classname=\"{name}.{suite}\" name=\"{what}\"")?;
-            let Some(problem) = case.element else {
+            let (case_name, detail) = (HtmlEscaped(case.name), HtmlEscaped(&case.message));
+            write!(out, "    <testcase classname=\"{name}.{suite}\" name=\"{case_name}\"")?;
+            let Some(element) = case.element else {
                 writeln!(out, "/>")?;
                 continue;
             };
@@ -57,7 +57,7 @@ pub(crate) fn write_suites(
             let (evidence, replay) = (HtmlEscaped(&evidence), HtmlEscaped(replay));
             writeln!(
                 out,
-                ">\n      <{problem} message=\"{detail}\">{detail}{evidence}{replay}</{problem}>\n    </testcase>"
+                ">\n      <{element} message=\"{detail}\">{detail}{evidence}{replay}</{element}>\n    </testcase>"
             )?;
         }
         writeln!(out, "  </testsuite>")?;
@@ -129,21 +129,23 @@ fn suites(record: &RunRecord) -> Vec<(&str, u64, Vec<JunitCase<'_>>)> {
         evidence: one.location.iter().map(|at| format!("declared in {}", printable(at))).collect(),
     });
     let properties = properties.into_iter().map(case).chain(unmet).collect();
-    let whole =
-        [(WHOLE, summary.virtual_ms, invariants), (PROPERTIES, summary.virtual_ms, properties)];
+    let whole = [
+        (INVARIANTS, summary.virtual_ms, invariants),
+        (PROPERTIES, summary.virtual_ms, properties),
+    ];
     phases.chain(whole).filter(|(.., cases)| !cases.is_empty()).collect()
 }
 
 /// Returns the run's date and container implementations as properties. They go in the first suite,
 /// because JUnit has no top-level properties.
 fn properties(record: &RunRecord) -> String {
-    let made = record.origin.build.iter();
-    let made = made.map(|made| ("recorded".to_owned(), containers::describe_build(made)));
-    let cast = record.origin.containers.iter();
-    let cast = cast.map(|resolved| {
+    let build = record.origin.build.iter();
+    let build = build.map(|build| ("recorded".to_owned(), containers::describe_build(build)));
+    let implementations = record.origin.containers.iter();
+    let implementations = implementations.map(|container| {
         (
-            format!("{} implementation", resolved.name),
-            containers::describe_with_assumptions(resolved),
+            format!("{} implementation", container.name),
+            containers::describe_with_assumptions(container),
         )
     });
     let warning = replay::warning(&record.summary.nondeterminism);
@@ -151,7 +153,12 @@ fn properties(record: &RunRecord) -> String {
     let suffix = headline::replaced_containers(record) + &record.summary.verdict_suffix();
     let verdict = ("verdict".to_owned(), format!("{}{suffix}", record.summary.verdict.as_str()));
     properties_element(
-        (!suffix.is_empty()).then_some(verdict).into_iter().chain(made).chain(warning).chain(cast),
+        (!suffix.is_empty())
+            .then_some(verdict)
+            .into_iter()
+            .chain(build)
+            .chain(warning)
+            .chain(implementations),
     )
 }
 

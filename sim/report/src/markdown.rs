@@ -43,19 +43,19 @@ pub fn write(out: &mut impl Write, record: &RunRecord) -> io::Result<()> {
             row(out, phase)?;
         }
     }
-    let missed = outages::impacts(record);
-    if !missed.is_empty() {
+    let impacts = outages::impacts(record);
+    if !impacts.is_empty() {
         writeln!(out)?;
     }
-    for one in missed.iter().take(outages::MAX) {
+    for one in impacts.iter().take(outages::MAX) {
         let separator = if one.description.is_empty() { "" } else { ": " };
         writeln!(out, "- {}{separator}{}", Plain(&one.label), Plain(&one.description))?;
     }
-    let held = summary.invariants.iter();
-    let held = held.filter(|one| one.passed == Some(true) && one.property.is_none());
-    let held: Vec<String> = held.map(|one| Plain(&one.name).to_string()).collect();
-    if !held.is_empty() {
-        writeln!(out, "\nInvariants passed: {}.", held.join(", "))?;
+    let invariants = summary.invariants.iter();
+    let invariants = invariants.filter(|one| one.passed == Some(true) && one.property.is_none());
+    let invariants: Vec<String> = invariants.map(|one| Plain(&one.name).to_string()).collect();
+    if !invariants.is_empty() {
+        writeln!(out, "\nInvariants passed: {}.", invariants.join(", "))?;
     }
     let passed = summary.invariants.iter();
     let mut passed =
@@ -70,9 +70,9 @@ pub fn write(out: &mut impl Write, record: &RunRecord) -> io::Result<()> {
     for note in summary.notes.iter().chain(&summary.verbose_notes) {
         writeln!(out, "\nNote: {}.", Plain(note))?;
     }
-    let some = summary.ignored.len();
-    if some > 0 {
-        writeln!(out, "\nIgnored settings: {some}. The real system may behave differently.")?;
+    let ignored = summary.ignored.len();
+    if ignored > 0 {
+        writeln!(out, "\nIgnored settings: {ignored}. The real system may behave differently.")?;
     }
     write_containers(out, record)?;
     if let Some(warning) = crate::replay::warning(&summary.nondeterminism) {
@@ -108,13 +108,14 @@ fn write_containers(out: &mut impl Write, record: &RunRecord) -> io::Result<()> 
     if !record.origin.containers.is_empty() {
         writeln!(out, "\n| container | image | implementation |\n|---|---|---|")?;
     }
-    for resolved in &record.origin.containers {
-        let image = resolved.image.as_deref().unwrap_or("built");
-        let (name, by) = (Plain(&resolved.name), containers::describe_with_assumptions(resolved));
-        writeln!(out, "| {name} | {} | {} |", Plain(image), Plain(&by))?;
+    for container in &record.origin.containers {
+        let image = container.image.as_deref().unwrap_or("built");
+        let (name, implementation) =
+            (Plain(&container.name), containers::describe_with_assumptions(container));
+        writeln!(out, "| {name} | {} | {} |", Plain(image), Plain(&implementation))?;
     }
     match &record.origin.build {
-        Some(made) => writeln!(out, "\nRecorded {}.", containers::describe_build(made)),
+        Some(build) => writeln!(out, "\nRecorded {}.", containers::describe_build(build)),
         None => Ok(()),
     }
 }
@@ -125,10 +126,10 @@ fn write_not_passed(out: &mut impl Write, record: &RunRecord) -> io::Result<()> 
     lines.sort_by_key(|one| one.passed.is_none());
     let mut evidence_left = EVIDENCE_MAX;
     for one in &lines {
-        let word = checks::result_label(one.passed);
+        let label = checks::result_label(one.passed);
         let phase = one.phase.map(|phase| format!(" in “{}”", Plain(phase)));
         let (phase, what, detail) = (phase.unwrap_or_default(), one.what, &one.detail);
-        writeln!(out, "- **{}**{phase} {word}: {}", Plain(what), Plain(detail))?;
+        writeln!(out, "- **{}**{phase} {label}: {}", Plain(what), Plain(detail))?;
         let evidence = one.invariant.map(|check| evidence::lines(record, check, DETAIL_LINES_MAX));
         if let Some(evidence) = evidence.filter(|lines| !lines.is_empty() && evidence_left > 0) {
             write_code_block(out, &evidence)?;
@@ -144,7 +145,7 @@ fn row(out: &mut impl Write, phase: &Phase) -> io::Result<()> {
         None => ["–", "–"].map(str::to_owned),
     };
     let expectations = &phase.expectations;
-    let held = expectations.iter().filter(|one| one.passed == Some(true));
+    let passed = expectations.iter().filter(|one| one.passed == Some(true));
     writeln!(
         out,
         "| {} | {} | {} | {p50} | {p99} | {} | {} of {} |",
@@ -152,7 +153,7 @@ fn row(out: &mut impl Write, phase: &Phase) -> io::Result<()> {
         phase.requests,
         phase.failed,
         millis(phase.max_latency_ms),
-        held.count(),
+        passed.count(),
         expectations.len()
     )
 }
@@ -162,10 +163,10 @@ struct Plain<'a>(&'a str);
 
 impl fmt::Display for Plain<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for letter in self.0.chars() {
-            match letter {
+        for char in self.0.chars() {
+            match char {
                 '\\' | '`' | '*' | '_' | '[' | ']' | '<' | '>' | '|' | '#' | '~' | '&' | '$' => {
-                    write!(f, "\\{letter}")?;
+                    write!(f, "\\{char}")?;
                 }
                 // Prevent @-mentions.
                 '@' => f.write_str("@\u{2060}")?,

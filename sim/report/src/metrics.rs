@@ -42,19 +42,19 @@ impl Default for MetricTolerance {
 }
 
 /// Absolute tolerance for success rates, in percentage points: one request in a thousand.
-const SUCCESS: f64 = 0.1;
-const SHARE: f64 = 5.0;
+const SUCCESS_POINTS: f64 = 0.1;
+const SHARE_POINTS: f64 = 5.0;
 
 impl MetricTolerance {
     /// Returns the difference divided by the tolerance. At 1 or more, the values differ
     /// significantly.
     pub(crate) fn excess_ratio(&self, unit: MetricUnit, from: f64, to: f64) -> f64 {
-        let (whole, amount) = match unit {
+        let (base, absolute) = match unit {
             MetricUnit::Time => (from, self.time_ms),
-            MetricUnit::Success => (100.0 - from, SUCCESS),
-            MetricUnit::Share => (from, SHARE),
+            MetricUnit::Success => (100.0 - from, SUCCESS_POINTS),
+            MetricUnit::Share => (from, SHARE_POINTS),
         };
-        (to - from).abs() / (self.relative * whole).max(amount)
+        (to - from).abs() / (self.relative * base).max(absolute)
     }
 
     /// Returns true if the two values are within tolerance.
@@ -73,11 +73,11 @@ impl MetricUnit {
     }
 
     /// Formats a signed difference: `+2.70 s`, `-0.2 points`.
-    pub(crate) fn show_difference(self, by: f64) -> String {
-        let sign = if by < 0.0 { '-' } else { '+' };
+    pub(crate) fn show_difference(self, difference: f64) -> String {
+        let sign = if difference < 0.0 { '-' } else { '+' };
         match self {
-            Self::Time => format!("{sign}{}", crate::time::millis(by.abs())),
-            Self::Success | Self::Share => format!("{sign}{:.1} points", by.abs()),
+            Self::Time => format!("{sign}{}", crate::time::millis(difference.abs())),
+            Self::Success | Self::Share => format!("{sign}{:.1} points", difference.abs()),
         }
     }
 
@@ -92,9 +92,9 @@ impl MetricUnit {
 pub(crate) fn from_summary(summary: &Summary) -> Vec<Metric> {
     let phases = summary.phases.iter().enumerate();
     let phases = phases.filter(|(_, phase)| phase.requests > 0);
-    let metrics = phases.flat_map(|(at, phase)| {
+    let metrics = phases.flat_map(|(index, phase)| {
         // Phase names need not be unique.
-        let before = &summary.phases[..at];
+        let before = &summary.phases[..index];
         let name = match before.iter().filter(|one| one.name == phase.name).count() {
             0 => phase.name.clone(),
             others => format!("{} ({})", phase.name, others + 1),
@@ -104,7 +104,7 @@ pub(crate) fn from_summary(summary: &Summary) -> Vec<Metric> {
     metrics.collect()
 }
 
-fn phase_metrics(called: String, phase: &Phase) -> impl Iterator<Item = Metric> {
+fn phase_metrics(phase_name: String, phase: &Phase) -> impl Iterator<Item = Metric> {
     let success = 100.0 * phase.ok as f64 / phase.requests as f64;
     let latency = phase.latency_ms;
     let times = [
@@ -127,7 +127,7 @@ fn phase_metrics(called: String, phase: &Phase) -> impl Iterator<Item = Metric> 
     std::iter::once(("success".to_owned(), MetricUnit::Success, success))
         .chain(times)
         .chain(shares)
-        .map(move |(name, unit, value)| Metric { phase: called.clone(), name, unit, value })
+        .map(move |(name, unit, value)| Metric { phase: phase_name.clone(), name, unit, value })
 }
 
 #[derive(Debug)]
@@ -144,21 +144,21 @@ pub(crate) struct MetricRow {
 pub(crate) fn side_by_side(runs: &[Vec<Metric>]) -> Vec<MetricRow> {
     let mut rows: Vec<MetricRow> = Vec::new();
     for (number, run) in runs.iter().enumerate() {
-        for measure in run {
-            let is_it = |row: &MetricRow| row.phase == measure.phase && row.name == measure.name;
-            let at = rows.iter().position(is_it).unwrap_or_else(|| {
-                let of_phase = rows.iter().rposition(|row| row.phase == measure.phase);
-                let at = of_phase.map_or(rows.len(), |last| last + 1);
+        for metric in run {
+            let is_same = |row: &MetricRow| row.phase == metric.phase && row.name == metric.name;
+            let index = rows.iter().position(is_same).unwrap_or_else(|| {
+                let last_of_phase = rows.iter().rposition(|row| row.phase == metric.phase);
+                let index = last_of_phase.map_or(rows.len(), |last| last + 1);
                 let row = MetricRow {
-                    phase: measure.phase.clone(),
-                    name: measure.name.clone(),
-                    unit: measure.unit,
-                    values: vec![measure.unit.value_if_missing(); runs.len()],
+                    phase: metric.phase.clone(),
+                    name: metric.name.clone(),
+                    unit: metric.unit,
+                    values: vec![metric.unit.value_if_missing(); runs.len()],
                 };
-                rows.insert(at, row);
-                at
+                rows.insert(index, row);
+                index
             });
-            rows[at].values[number] = Some(measure.value);
+            rows[index].values[number] = Some(metric.value);
         }
     }
     rows

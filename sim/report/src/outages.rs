@@ -1,8 +1,8 @@
-//! The impact of each fault: how requests fared while it was active, and how quickly the system
+//! The impact of each fault: the results of requests while it was active, and how quickly the system
 //! recovered.
 //!
 //! An outage is a fault that stops a whole host. The effects of concurrent faults are included, and
-//! the description says so.
+//! the description mentions them.
 
 use squall_record::{
     AnomalyKind, Fault, FaultInterval, IneffectiveFault, RequestRecord, RunRecord,
@@ -218,10 +218,10 @@ fn describe_recovery(
 }
 
 /// Formats a percentage without rounding to 0% or 100%.
-pub(crate) fn percent(part: usize, of: usize) -> String {
-    match (100.0 * part as f64 / of as f64).round() {
+pub(crate) fn percent(part: usize, total: usize) -> String {
+    match (100.0 * part as f64 / total as f64).round() {
         0.0 => "less than 1%".to_owned(),
-        100.0 if part < of => "more than 99%".to_owned(),
+        100.0 if part < total => "more than 99%".to_owned(),
         percent => format!("{percent}%"),
     }
 }

@@ -59,7 +59,7 @@ pub struct NamedRun {
 /// page shows their traces if the record has them.
 pub fn notable(record: &RunRecord) -> Vec<usize> {
     let notable = selection::notable(record).into_iter();
-    notable.map(|one| one.index).filter(|at| !record.requests[*at].is_reported()).collect()
+    notable.map(|one| one.index).filter(|index| !record.requests[*index].is_reported()).collect()
 }
 
 pub fn write(out: &mut impl Write, record: &RunRecord) -> io::Result<()> {
@@ -80,13 +80,13 @@ fn with_overview<W: Write>(
         writeln!(out, "</div>")?;
         let points = selection::POINTS_MAX / runs.len().max(1);
         let mut runs = runs.iter().enumerate();
-        runs.try_for_each(|(place, one)| run(out, &one.record, Some((place, &one.name)), points))
+        runs.try_for_each(|(index, one)| run(out, &one.record, Some((index, &one.name)), points))
     })
 }
 
 /// Returns the anchor of the run with this index.
-fn anchor(place: usize) -> String {
-    format!("run-{}", place + 1)
+fn anchor(index: usize) -> String {
+    format!("run-{}", index + 1)
 }
 
 fn document<W: Write>(
@@ -121,35 +121,35 @@ fn run(
     let notable = selection::notable(record);
     let data = PageContent::new(record, &notable, points_max);
     // The prefix of each link to a time or request.
-    let here = named.map(|(place, _)| format!("#{}&amp;", anchor(place)));
-    let here = here.as_deref().unwrap_or("#");
+    let link_prefix = named.map(|(index, _)| format!("#{}&amp;", anchor(index)));
+    let link_prefix = link_prefix.as_deref().unwrap_or("#");
     match named {
-        Some((place, name)) => {
+        Some((index, name)) => {
             let name = HtmlEscaped(name);
-            writeln!(out, "<article id=\"{}\" data-name=\"{name}\">", anchor(place))?;
+            writeln!(out, "<article id=\"{}\" data-name=\"{name}\">", anchor(index))?;
         }
         None => writeln!(out, "<article>")?,
     }
     sections::head(out, record, named.map(|(_, name)| name))?;
     writeln!(out, "<main>\n<div class=\"content\">")?;
-    violations::write(out, record, here)?;
+    violations::write(out, record, link_prefix)?;
     sections::write_reasons(out, &record.summary)?;
     sections::write_outages(out, record)?;
     charts(out)?;
     sections::write_sampling_note(out, &record.requests, data.points())?;
-    sections::notable(out, record, &notable, here)?;
+    sections::notable(out, record, &notable, link_prefix)?;
     sections::phases(out, record)?;
     sections::write_activity(out, record)?;
-    sections::write_events(out, record, here)?;
+    sections::write_events(out, record, link_prefix)?;
     writeln!(out, "</div>\n<aside>")?;
     sections::write_checks(out, &record.summary)?;
     sections::write_notes(out, &record.summary)?;
     sections::write_containers(out, record)?;
     sections::write_ignored(out, &record.summary)?;
     writeln!(out, "</aside>\n</main>")?;
-    for (place, trace) in &record.request_traces {
+    for (index, trace) in &record.request_traces {
         let (why, drawing) = (HtmlEscaped(&trace.why), request_trace::svg(trace));
-        writeln!(out, "<template data-request=\"{place}\"><p>{why}</p>\n{drawing}</template>")?;
+        writeln!(out, "<template data-request=\"{index}\"><p>{why}</p>\n{drawing}</template>")?;
     }
     // A log line containing `</script>` would end the element, so escape `<` in the JSON.
     let json = serde_json::to_string(&data)?.replace('<', "\\u003c");

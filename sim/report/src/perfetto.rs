@@ -21,10 +21,10 @@ const STATE: &str = "state";
 
 /// The Perfetto track of an event, as `(pid, tid)`. The `pid` identifies a lane and the `tid` a row
 /// in it.
-type At = (usize, usize);
+type Track = (usize, usize);
 
 /// Returns a complete event (a slice). Times are in microseconds.
-fn slice(name: &str, cat: &str, from_us: u64, to_us: u64, (pid, tid): At) -> Value {
+fn slice(name: &str, cat: &str, from_us: u64, to_us: u64, (pid, tid): Track) -> Value {
     let dur = to_us.saturating_sub(from_us);
     json!({"name": name, "cat": cat, "ph": "X", "ts": from_us, "dur": dur, "pid": pid, "tid": tid})
 }
@@ -34,16 +34,16 @@ pub fn write(out: &mut impl Write, record: &RunRecord) -> io::Result<()> {
     for fault in record.fault_intervals() {
         let (from_us, to_us) = (fault.from_us, fault.to_us.unwrap_or(timeline::end_us(record)));
         let name = format!("{}: {}", fault.host_list(), fault.event.event);
-        let at = trace.row(FAULTS, from_us, to_us)?;
-        trace.event(&slice(&name, "fault", from_us, to_us, at))?;
+        let track = trace.row(FAULTS, from_us, to_us)?;
+        trace.event(&slice(&name, "fault", from_us, to_us, track))?;
     }
-    for sample in &record.requests {
-        request(&mut trace, sample)?;
+    for request in &record.requests {
+        write_request(&mut trace, request)?;
     }
     for (name, states) in timeline::lanes(record) {
-        let at = trace.lane(name.as_str())?;
+        let track = trace.lane(name.as_str())?;
         for (from_us, to_us, pod) in states {
-            trace.event(&slice(pod.status.as_str(), STATE, from_us, to_us, at))?;
+            trace.event(&slice(pod.status.as_str(), STATE, from_us, to_us, track))?;
         }
     }
     for one in &record.events {
@@ -61,23 +61,23 @@ pub fn write(out: &mut impl Write, record: &RunRecord) -> io::Result<()> {
     trace.end()
 }
 
-fn request(trace: &mut Trace<impl Write>, sample: &RequestRecord) -> io::Result<()> {
-    let (from_us, to_us) = (sample.sent_us, sample.ended_us());
-    let outcome = match &sample.operation {
+fn write_request(trace: &mut Trace<impl Write>, request: &RequestRecord) -> io::Result<()> {
+    let (from_us, to_us) = (request.sent_us, request.ended_us());
+    let outcome = match &request.operation {
         Some(one) => crate::operation::label(one, crate::operation::LABEL_MAX),
-        None => sample.outcome.to_string(),
+        None => request.outcome.to_string(),
     };
-    let cat = if sample.is_ok() { "ok" } else { "failed" };
+    let cat = if request.is_ok() { "ok" } else { "failed" };
     let name = |name: &Option<Name>| name.as_ref().map(|name| name.as_str().to_owned());
-    let served = [&sample.backend, &sample.database].into_iter().flatten();
-    for lane in [&sample.client].into_iter().chain(served) {
-        let at = trace.row(lane.as_str(), from_us, to_us)?;
-        let mut event = slice(&outcome, cat, from_us, to_us, at);
+    let served = [&request.backend, &request.database].into_iter().flatten();
+    for lane in [&request.client].into_iter().chain(served) {
+        let track = trace.row(lane.as_str(), from_us, to_us)?;
+        let mut event = slice(&outcome, cat, from_us, to_us, track);
         event["args"] = json!({
-            "client": sample.client.as_str(),
-            "backend": name(&sample.backend),
-            "database": name(&sample.database),
-            "request": name(&sample.request),
+            "client": request.client.as_str(),
+            "backend": name(&request.backend),
+            "database": name(&request.database),
+            "request": name(&request.request),
         });
         trace.event(&event)?;
     }
@@ -90,11 +90,11 @@ struct Trace<'a, W> {
     lanes: BTreeMap<String, Lane>,
     /// The last `pid` or `tid` assigned. Both come from one sequence, because Perfetto treats `tid
     /// == pid` as the main thread.
-    numbers: usize,
+    last_id: usize,
 }
 
 struct Lane {
-    state: At,
+    state: Track,
     /// The lane's rows other than the state row, each with the time until which it is occupied.
     rows: Vec<(usize, u64)>,
 }
@@ -102,7 +102,7 @@ struct Lane {
 impl<'a, W: Write> Trace<'a, W> {
     fn new(out: &'a mut W) -> io::Result<Self> {
         out.write_all(br#"{"displayTimeUnit":"ms","traceEvents":["#)?;
-        Ok(Self { out, is_empty: true, lanes: BTreeMap::new(), numbers: 0 })
+        Ok(Self { out, is_empty: true, lanes: BTreeMap::new(), last_id: 0 })
     }
 
     fn event(&mut self, event: &Value) -> io::Result<()> {
@@ -112,11 +112,11 @@ impl<'a, W: Write> Trace<'a, W> {
     }
 
     /// Returns a lane and its state row, creating them on first use.
-    fn lane(&mut self, name: &str) -> io::Result<At> {
+    fn lane(&mut self, name: &str) -> io::Result<Track> {
         if let Some(lane) = self.lanes.get(name) {
             return Ok(lane.state);
         }
-        let state = (self.number(), self.number());
+        let state = (self.next_id(), self.next_id());
         let rows = Vec::new();
         self.lanes.insert(name.to_owned(), Lane { state, rows });
         self.name("process_name", name, state)?;
@@ -125,9 +125,9 @@ impl<'a, W: Write> Trace<'a, W> {
     }
 
     /// Returns a row of the lane that is free from `from_us`, and reserves it until `to_us`.
-    fn row(&mut self, name: &str, from_us: u64, to_us: u64) -> io::Result<At> {
+    fn row(&mut self, name: &str, from_us: u64, to_us: u64) -> io::Result<Track> {
         let (pid, _) = self.lane(name)?;
-        let next = self.numbers + 1;
+        let next = self.last_id + 1;
         let rows = self.lanes.get_mut(name).map(|lane| &mut lane.rows);
         let rows = rows.ok_or(io::ErrorKind::NotFound)?;
         if let Some((row, end_us)) = rows.iter_mut().find(|(_, end_us)| *end_us <= from_us) {
@@ -135,23 +135,23 @@ impl<'a, W: Write> Trace<'a, W> {
             return Ok((pid, *row));
         }
         rows.push((next, to_us));
-        self.numbers = next;
-        let what = match name {
+        self.last_id = next;
+        let kind = match name {
             FAULTS => "active",
             _ => "requests",
         };
-        self.name("thread_name", what, (pid, next))?;
+        self.name("thread_name", kind, (pid, next))?;
         Ok((pid, next))
     }
 
-    fn number(&mut self) -> usize {
-        self.numbers += 1;
-        self.numbers
+    fn next_id(&mut self) -> usize {
+        self.last_id += 1;
+        self.last_id
     }
 
-    fn name(&mut self, what: &str, name: &str, (pid, tid): At) -> io::Result<()> {
+    fn name(&mut self, kind: &str, name: &str, (pid, tid): Track) -> io::Result<()> {
         self.event(&json!({
-            "name": what, "cat": "", "ph": "M", "ts": 0, "pid": pid, "tid": tid, "args": {"name": name},
+            "name": kind, "cat": "", "ph": "M", "ts": 0, "pid": pid, "tid": tid, "args": {"name": name},
         }))
     }
 

@@ -22,11 +22,11 @@ pub fn text(trace: &RequestTrace) -> String {
         let _ = writeln!(text, "\nfault  {}", describe_fault(trace, fault));
     }
     let lines = lines(trace);
-    let widest = lines.iter().map(|line| line.who.chars().count()).max();
+    let widest = lines.iter().map(|line| line.hosts.chars().count()).max();
     text.push('\n');
-    for Line { at_us, who, what } in &lines {
+    for Line { at_us, hosts, what } in &lines {
         let width = widest.unwrap_or_default();
-        let _ = writeln!(text, "  {}  {who:width$}  {what}", clock(*at_us));
+        let _ = writeln!(text, "  {}  {hosts:width$}  {what}", clock(*at_us));
     }
     text
 }
@@ -44,7 +44,7 @@ pub(crate) fn describe_fault(trace: &RequestTrace, fault: &FaultHit) -> String {
 
 struct Line {
     at_us: u64,
-    who: String,
+    hosts: String,
     what: String,
 }
 
@@ -59,13 +59,13 @@ fn lines(trace: &RequestTrace) -> Vec<Line> {
         let (from, to) = (name(trace, message.from), name(trace, message.to));
         Line {
             at_us: message.sent_us,
-            who: format!("{from} → {to}"),
+            hosts: format!("{from} → {to}"),
             what: format!("{}{again}{lost}", message.what),
         }
     });
     let notes = trace.notes.iter().map(|note| Line {
         at_us: note.at_us,
-        who: name(trace, note.host).to_owned(),
+        hosts: name(trace, note.host).to_owned(),
         what: note.what.clone(),
     });
     // At equal times, notes come first because they cause the messages.

@@ -36,21 +36,21 @@ pub(crate) fn render(
     let slice_ms = 1000 * seconds.div_ceil(width);
     let slices = to_ms.saturating_sub(from_ms).div_ceil(slice_ms);
     let mut rest = requests;
-    let mut picture = String::new();
+    let mut line = String::new();
     for slice in 1..=slices {
         let end_us = (from_ms + slice * slice_ms) * 1000;
         let (now, later) = rest.split_at(rest.partition_point(|s| s.sent_us < end_us));
-        picture.push(slice_char(now));
+        line.push(slice_char(now));
         rest = later;
     }
-    (picture, slice_ms)
+    (line, slice_ms)
 }
 
-fn slice_char(samples: &[RequestRecord]) -> char {
-    if samples.iter().any(|sample| !sample.is_ok()) {
+fn slice_char(requests: &[RequestRecord]) -> char {
+    if requests.iter().any(|request| !request.is_ok()) {
         return 'x';
     }
-    match samples.iter().map(|sample| sample.latency_us).max() {
+    match requests.iter().map(|request| request.latency_us).max() {
         None => '.',
         Some(slowest) => HEIGHTS_US
             .iter()

@@ -44,28 +44,28 @@ pub struct TableRun {
 /// Returns the request counts by outcome and the maximum latency, of one client or of all.
 pub fn count_requests(record: &RunRecord, client: Option<&str>) -> BTreeMap<String, i64> {
     let mut counts: BTreeMap<String, i64> = FIRST.map(|name| (name.to_owned(), 0)).into();
-    let of_client = |name: &str| client.is_none_or(|client| client == name);
-    let samples = record.requests.iter();
-    for sample in samples.filter(|sample| of_client(sample.client.as_str())) {
+    let is_selected = |name: &str| client.is_none_or(|client| client == name);
+    let requests = record.requests.iter();
+    for request in requests.filter(|request| is_selected(request.client.as_str())) {
         // The outcome names are also the column names.
-        for name in [FIRST[0].to_owned(), sample.classify().to_string()] {
+        for name in [FIRST[0].to_owned(), request.classify().to_string()] {
             *counts.entry(name).or_default() += 1;
         }
         let longest = counts.entry(LONGEST.to_owned()).or_default();
-        let ms = i64::try_from(sample.latency_us.div_ceil(1000)).unwrap_or(i64::MAX);
+        let ms = i64::try_from(request.latency_us.div_ceil(1000)).unwrap_or(i64::MAX);
         *longest = ms.max(*longest);
     }
     counts
 }
 
-/// Adds the invariants' metrics to `measures`. A metric whose name is already present with a
+/// Adds the invariants' metrics to `metrics`. A metric whose name is already present with a
 /// different value is prefixed with its invariant's name.
-pub fn add_metrics(measures: &mut BTreeMap<String, i64>, summary: &Summary) {
+pub fn add_metrics(metrics: &mut BTreeMap<String, i64>, summary: &Summary) {
     for invariant in &summary.invariants {
         for (name, value) in &invariant.metrics {
-            let is_taken = measures.get(name).is_some_and(|other| other != value);
+            let is_taken = metrics.get(name).is_some_and(|other| other != value);
             let name = if is_taken { format!("{}.{name}", invariant.name) } else { name.clone() };
-            measures.insert(name, *value);
+            metrics.insert(name, *value);
         }
     }
 }

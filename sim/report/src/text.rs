@@ -75,9 +75,9 @@ impl<W: Write> TextReport<W> {
     }
 
     /// Writes the title, the seed and the scenario's description.
-    pub fn head(&mut self, title: &str, about: Option<&str>, seed: u64) -> io::Result<()> {
+    pub fn head(&mut self, title: &str, description: Option<&str>, seed: u64) -> io::Result<()> {
         writeln!(self.out, "{STRONG}{title}{STRONG:#}, seed {seed}")?;
-        for line in about.unwrap_or_default().lines() {
+        for line in description.unwrap_or_default().lines() {
             self.out.write_paragraph(&format!("  {}", line.trim_end()))?;
         }
         self.out.flush()
@@ -226,7 +226,7 @@ fn verdict_line(record: &RunRecord) -> String {
     format!("{style}{}{style:#}: {scenario}{stubs}{detail}{scope}", verdict.as_str())
 }
 
-fn mark(holds: Option<bool>) -> (Style, &'static str) {
-    let style = holds.map_or(OPEN, |passed| if passed { GOOD } else { BAD });
-    (style, crate::checks::result_label(holds))
+fn mark(passed: Option<bool>) -> (Style, &'static str) {
+    let style = passed.map_or(OPEN, |passed| if passed { GOOD } else { BAD });
+    (style, crate::checks::result_label(passed))
 }

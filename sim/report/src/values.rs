@@ -23,7 +23,7 @@ pub(crate) fn affected_by<'a>(
 ) -> Option<&'a ValueTrace> {
     record.value_traces.iter().find(|value| {
         let mut events = value.faults.iter().filter_map(|index| record.events.get(*index));
-        events.any(|event| fault.events().any(|own| own == event))
+        events.any(|event| fault.events().any(|other| other == event))
     })
 }
 

@@ -58,27 +58,27 @@ impl PlatformComparison {
         tolerance: MetricTolerance,
     ) -> Self {
         let all: Vec<_> = simulated.iter().chain(real).map(metrics::from_summary).collect();
-        let place = real.first().map(|run| run.platform).unwrap_or_default();
+        let platform = real.first().map(|run| run.platform).unwrap_or_default();
         let mut rows = metrics::side_by_side(&all);
-        if place == PlatformKind::Kubernetes {
+        if platform == PlatformKind::Kubernetes {
             // Pod names change between runs, so their shares are not comparable.
-            let has_one = |value: &&Option<f64>| value.is_some_and(|value| value > 0.0);
+            let is_positive = |value: &&Option<f64>| value.is_some_and(|value| value > 0.0);
             rows.retain(|row| {
-                row.unit != MetricUnit::Share || row.values.iter().filter(has_one).count() > 1
+                row.unit != MetricUnit::Share || row.values.iter().filter(is_positive).count() > 1
             });
         }
         let rows = rows.into_iter();
         let pairs = rows.map(|row| MetricPair::new(row, simulated.len(), tolerance));
-        let [simulated_not, real_not]: [BTreeSet<String>; 2] =
+        let [simulated_not_passed, real_not_passed]: [BTreeSet<String>; 2] =
             [simulated, real].map(|runs| runs.iter().flat_map(not_passed).collect());
         Self {
             scenario: scenario.to_owned(),
             simulated_runs: simulated.len(),
             real_runs: real.len(),
-            platform: place.to_string(),
+            platform: platform.to_string(),
             machine,
             metrics: pairs.collect(),
-            failed_checks: real_not.difference(&simulated_not).cloned().collect(),
+            failed_checks: real_not_passed.difference(&simulated_not_passed).cloned().collect(),
             suggested_startup_ms: startup::suggest(simulated, real, tolerance),
         }
     }
@@ -93,10 +93,10 @@ impl PlatformComparison {
 
 /// Returns the names of a run's failed checks and inconclusive invariants.
 fn not_passed(run: &Summary) -> Vec<String> {
-    let open = run.invariants.iter().filter(|one| one.passed.is_none());
-    let open = open.map(|one| one.name.clone());
-    let broken = FailedCheck::from_summary(run).into_iter();
-    broken.map(|breach| breach.to_string()).chain(open).collect()
+    let inconclusive = run.invariants.iter().filter(|one| one.passed.is_none());
+    let inconclusive = inconclusive.map(|one| one.name.clone());
+    let failed = FailedCheck::from_summary(run).into_iter();
+    failed.map(|check| check.to_string()).chain(inconclusive).collect()
 }
 
 impl MetricPair {
@@ -104,21 +104,14 @@ impl MetricPair {
         let (simulated, real) = row.values.split_at(simulated);
         let (simulated, real) =
             (MetricRange::from_values(simulated), MetricRange::from_values(real));
-        let satisfies = match (simulated, real) {
+        let within_tolerance = match (simulated, real) {
             (Some(simulated), Some(real)) => {
                 let (near, far) = simulated.nearest(real);
                 tolerance.allows(row.unit, near, far)
             }
             (simulated, real) => simulated == real,
         };
-        Self {
-            phase: row.phase,
-            name: row.name,
-            unit: row.unit,
-            simulated,
-            real,
-            within_tolerance: satisfies,
-        }
+        Self { phase: row.phase, name: row.name, unit: row.unit, simulated, real, within_tolerance }
     }
 
     /// Returns the real median minus the simulated median.
@@ -199,11 +192,11 @@ mod tests {
             let tolerance = MetricTolerance::default();
             PlatformComparison::new("s", String::new(), &run(simulated), &run(real), tolerance)
         };
-        let broken = platforms(Some(true), Some(false));
-        assert_eq!(broken.failed_checks, ["money"]);
-        assert!(!broken.is_match());
-        let alike = platforms(Some(false), None);
-        assert_eq!(alike.failed_checks, [""; 0]);
-        assert!(!alike.is_match(), "nothing was compared");
+        let failed = platforms(Some(true), Some(false));
+        assert_eq!(failed.failed_checks, ["money"]);
+        assert!(!failed.is_match());
+        let both_failed = platforms(Some(false), None);
+        assert_eq!(both_failed.failed_checks, [""; 0]);
+        assert!(!both_failed.is_match(), "nothing was compared");
     }
 }

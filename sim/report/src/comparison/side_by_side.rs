@@ -8,7 +8,7 @@ use super::platforms::{MetricRange, PlatformComparison};
 use crate::text::{PLAIN, QUIET, TextTable};
 
 /// Placeholder for a metric that one platform lacks.
-const NOTHING: &str = "-";
+const PLACEHOLDER: &str = "-";
 
 impl PlatformComparison {
     /// Writes the metrics of both platforms as a text or Markdown table, and the result.
@@ -29,9 +29,10 @@ impl PlatformComparison {
         for pair in &self.metrics {
             let is_new = phase.replace(&pair.phase) != Some(&pair.phase);
             let shown = |range: Option<MetricRange>| {
-                range.map_or(NOTHING.to_owned(), |range| range.show(pair.unit))
+                range.map_or(PLACEHOLDER.to_owned(), |range| range.show(pair.unit))
             };
-            let difference = pair.difference().map(|by| pair.unit.show_difference(by));
+            let difference =
+                pair.difference().map(|difference| pair.unit.show_difference(difference));
             let (style, mark) = if pair.within_tolerance {
                 (PLAIN, "")
             } else {
@@ -42,7 +43,7 @@ impl PlatformComparison {
                 &pair.name,
                 &shown(pair.simulated),
                 &shown(pair.real),
-                difference.as_deref().unwrap_or(NOTHING),
+                difference.as_deref().unwrap_or(PLACEHOLDER),
                 mark,
             ];
             table.row(style, cells);
@@ -52,11 +53,11 @@ impl PlatformComparison {
         match self.metrics.iter().filter(|pair| !pair.within_tolerance).count() {
             _ if all == 0 => writeln!(out, "\nThere are no metrics to compare.")?,
             0 => writeln!(out, "\nAll {all} metrics are within tolerance.")?,
-            too_far => writeln!(out, "\n{too_far} of {all} metrics are out of tolerance.")?,
+            outside => writeln!(out, "\n{outside} of {all} metrics are out of tolerance.")?,
         }
         if !self.failed_checks.is_empty() {
-            let broken = self.failed_checks.join(", ");
-            writeln!(out, "Passed in the simulation but not {}: {broken}.", self.platform)?;
+            let checks = self.failed_checks.join(", ");
+            writeln!(out, "Passed in the simulation but not {}: {checks}.", self.platform)?;
         }
         if !self.suggested_startup_ms.is_empty() {
             let times = self.suggested_startup_ms.iter();

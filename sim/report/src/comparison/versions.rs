@@ -54,9 +54,9 @@ impl VersionDifferences {
     /// Compares the runs of two versions. Both lists must have the same seeds in the same order.
     pub fn new(runs: &[Vec<Summary>; 2], tolerance: &MetricTolerance) -> Self {
         let [old, new] = runs.each_ref().map(|runs| runs.iter().map(|run| &run.trace_hash));
-        let mut measures = metric_differences(runs, tolerance);
-        measures.sort_by(|a, b| b.weight.total_cmp(&a.weight));
-        Self { runs_are_identical: old.eq(new), checks: check_differences(runs), metrics: measures }
+        let mut metrics = metric_differences(runs, tolerance);
+        metrics.sort_by(|a, b| b.weight.total_cmp(&a.weight));
+        Self { runs_are_identical: old.eq(new), checks: check_differences(runs), metrics }
     }
 
     /// Returns the checks and the largest metric differences as a table. `seeds` is the number
@@ -97,8 +97,8 @@ fn metric_differences(runs: &[Vec<Summary>; 2], tolerance: &MetricTolerance) -> 
         let pairs = old.iter().zip(new);
         let pairs = pairs.filter_map(|(old, new)| Some(((*old)?, (*new)?)));
         let pairs: Vec<(f64, f64)> = pairs.collect();
-        let average = |of: fn(&(f64, f64)) -> f64| {
-            pairs.iter().map(of).sum::<f64>() / pairs.len().max(1) as f64
+        let average = |select: fn(&(f64, f64)) -> f64| {
+            pairs.iter().map(select).sum::<f64>() / pairs.len().max(1) as f64
         };
         let (old, new) = (average(|pair| pair.0), average(|pair| pair.1));
         let weight = tolerance.excess_ratio(row.unit, old, new);
@@ -117,33 +117,33 @@ fn metric_differences(runs: &[Vec<Summary>; 2], tolerance: &MetricTolerance) -> 
 }
 
 fn check_differences(runs: &[Vec<Summary>; 2]) -> Vec<CheckDifference> {
-    let broken = runs.each_ref().map(|runs| runs.iter().map(FailedCheck::from_summary));
-    let [old, new] = broken.map(Iterator::collect::<Vec<_>>);
+    let failed = runs.each_ref().map(|runs| runs.iter().map(FailedCheck::from_summary));
+    let [old, new] = failed.map(Iterator::collect::<Vec<_>>);
     let mut all: Vec<&FailedCheck> = Vec::new();
-    for breach in old.iter().chain(&new).flatten() {
-        if !all.contains(&breach) {
-            all.push(breach);
+    for check in old.iter().chain(&new).flatten() {
+        if !all.contains(&check) {
+            all.push(check);
         }
     }
-    let checks = all.into_iter().filter_map(|breach| {
-        let has = |broken: &Vec<FailedCheck>| broken.contains(breach);
-        let count = |runs: &[Vec<FailedCheck>]| runs.iter().filter(|broken| has(broken)).count();
+    let checks = all.into_iter().filter_map(|check| {
+        let has = |failed: &Vec<FailedCheck>| failed.contains(check);
+        let count = |runs: &[Vec<FailedCheck>]| runs.iter().filter(|failed| has(failed)).count();
         let (all_old, all_new) = (count(&old), count(&new));
         let pairs = old.iter().zip(&new);
-        let by = pairs.map(|(old, new)| f64::from(has(new)) - f64::from(has(old)));
-        agreeing(by, all_new as f64 - all_old as f64)?;
-        Some(CheckDifference { what: breach.to_string(), old: all_old, new: all_new })
+        let deltas = pairs.map(|(old, new)| f64::from(has(new)) - f64::from(has(old)));
+        agreeing(deltas, all_new as f64 - all_old as f64)?;
+        Some(CheckDifference { what: check.to_string(), old: all_old, new: all_new })
     });
     checks.collect()
 }
 
 /// Returns the number of per-seed differences that have the same sign as `average`, or `None` if
 /// the sign test is not significant. Zero differences are ignored.
-fn agreeing(by: impl Iterator<Item = f64>, average: f64) -> Option<usize> {
+fn agreeing(deltas: impl Iterator<Item = f64>, average: f64) -> Option<usize> {
     let (mut more, mut less) = (0, 0);
-    for by in by {
-        more += usize::from(by > 0.0);
-        less += usize::from(by < 0.0);
+    for delta in deltas {
+        more += usize::from(delta > 0.0);
+        less += usize::from(delta < 0.0);
     }
     let (with, against) = if average > 0.0 { (more, less) } else { (less, more) };
     (with > against && p_value(with, against) < SIGNIFICANCE_LEVEL).then_some(with)
@@ -154,11 +154,11 @@ fn p_value(most: usize, fewest: usize) -> f64 {
     let all = most + fewest;
     // Sum the binomial tail from its extreme. Use logarithms, because the terms underflow with many
     // seeds.
-    let mut this = -(all as f64) * std::f64::consts::LN_2;
+    let mut log_term = -(all as f64) * std::f64::consts::LN_2;
     let mut sum = 0.0;
     for heads in (most..=all).rev() {
-        sum += this.exp();
-        this += (heads as f64 / (all - heads + 1) as f64).ln();
+        sum += log_term.exp();
+        log_term += (heads as f64 / (all - heads + 1) as f64).ln();
     }
     2.0 * sum
 }
@@ -170,9 +170,9 @@ mod tests {
     #[test]
     fn difference_is_significant_only_if_enough_seeds_agree_on_its_sign() {
         let agree = |more: usize, less: usize, same: usize| {
-            let by = [(more, 5.0), (less, -1.0), (same, 0.0)].into_iter();
-            let by = by.flat_map(|(count, by)| std::iter::repeat_n(by, count));
-            agreeing(by, 1.0).is_some()
+            let deltas = [(more, 5.0), (less, -1.0), (same, 0.0)].into_iter();
+            let deltas = deltas.flat_map(|(count, delta)| std::iter::repeat_n(delta, count));
+            agreeing(deltas, 1.0).is_some()
         };
         assert!(agree(SEEDS_MIN, 0, 0) && !agree(SEEDS_MIN - 1, 0, 0));
         assert!(agree(18, 2, 0) && !agree(17, 3, 0));
@@ -183,8 +183,8 @@ mod tests {
 
     #[test]
     fn difference_in_means_caused_by_one_outlier_is_not_significant() {
-        let by = std::iter::repeat_n(-1.0, 19).chain([1_000.0]);
-        assert_eq!(agreeing(by, 49.0), None);
+        let deltas = std::iter::repeat_n(-1.0, 19).chain([1_000.0]);
+        assert_eq!(agreeing(deltas, 49.0), None);
     }
 
     #[test]

@@ -65,15 +65,15 @@ fn is_keyword(name: &str) -> bool {
 fn value(json: &Value, f: &mut Formatter<'_>) -> fmt::Result {
     match json {
         Value::Null => f.write_str("nil"),
-        Value::Bool(truth) => write!(f, "{truth}"),
+        Value::Bool(boolean) => write!(f, "{boolean}"),
         // EDN integers are signed 64-bit unless they have the `N` suffix.
         Value::Number(number) if number.is_u64() && !number.is_i64() => write!(f, "{number}N"),
         Value::Number(number) => write!(f, "{number}"),
         Value::String(string) => text(string, f),
         Value::Array(items) => {
             f.write_char('[')?;
-            for (at, item) in items.iter().enumerate() {
-                if at > 0 {
+            for (index, item) in items.iter().enumerate() {
+                if index > 0 {
                     f.write_char(' ')?;
                 }
                 value(item, f)?;
@@ -82,8 +82,8 @@ fn value(json: &Value, f: &mut Formatter<'_>) -> fmt::Result {
         }
         Value::Object(entries) => {
             f.write_char('{')?;
-            for (at, (key, item)) in entries.iter().enumerate() {
-                if at > 0 {
+            for (index, (key, item)) in entries.iter().enumerate() {
+                if index > 0 {
                     f.write_str(", ")?;
                 }
                 text(key, f)?;

@@ -20,12 +20,12 @@ pub fn write(
             "<header>\n<p class=\"brand\">Squall</p>\n<h1>{}</h1>\n<div class=\"side-by-side\">",
             HtmlEscaped(&scenario)
         )?;
-        for (place, run) in runs.iter().enumerate() {
-            let (anchor, name) = (anchor(place), HtmlEscaped(&run.name));
+        for (index, run) in runs.iter().enumerate() {
+            let (anchor, name) = (anchor(index), HtmlEscaped(&run.name));
             writeln!(out, "<section>\n<h2><a href=\"#{anchor}\">{name}</a></h2>")?;
             sections::headline(out, &run.record)?;
-            let resolved = sections::describe_run(&run.record);
-            writeln!(out, "<p class=\"run-info\">{}</p>\n</section>", HtmlEscaped(&resolved))?;
+            let run_info = sections::describe_run(&run.record);
+            writeln!(out, "<p class=\"run-info\">{}</p>\n</section>", HtmlEscaped(&run_info))?;
         }
         writeln!(out, "</div>\n</header>\n<main class=\"single\">\n<div class=\"content\">")?;
         differences(out, runs, comparison)?;
@@ -39,15 +39,15 @@ fn differences(
     runs: &[NamedRun; 2],
     comparison: &RunComparison,
 ) -> io::Result<()> {
-    if let Some(nothing) = comparison.empty_message() {
+    if let Some(message) = comparison.empty_message() {
         return writeln!(
             out,
-            "<section>\n<h2>Differences</h2>\n<p class=\"note\">{nothing}</p>\n</section>"
+            "<section>\n<h2>Differences</h2>\n<p class=\"note\">{message}</p>\n</section>"
         );
     }
     let [one, other] = runs.each_ref().map(|run| HtmlEscaped(&run.name).to_string());
     sections::section(out, "Differences", &["", &one, &other, "(difference)"])?;
-    for [what, phase, one, other, by] in comparison.rows() {
+    for [what, phase, one, other, difference] in comparison.rows() {
         let cell = |text: &str| {
             let class = if text == "FAIL" { " class=\"bad\"" } else { "" };
             format!("<td{class}>{}</td>", HtmlEscaped(text))
@@ -59,7 +59,7 @@ fn differences(
             HtmlEscaped(&phase),
             cell(&one),
             cell(&other),
-            HtmlEscaped(&by)
+            HtmlEscaped(&difference)
         )?;
     }
     sections::end_section(out)

@@ -98,10 +98,10 @@ impl<'a> PageContent<'a> {
         let mut names = Names::default();
         let (mut ok, mut failed) = (Vec::new(), Vec::new());
         let detailed = notable.iter().map(|one| one.index).chain(record.exchanges.keys().copied());
-        for place in selection::points(&record.requests, &Vec::from_iter(detailed), points_max) {
-            let sample = &record.requests[place];
-            let points = if sample.is_ok() { &mut ok } else { &mut failed };
-            points.push(names.point(place, sample));
+        for index in selection::points(&record.requests, &Vec::from_iter(detailed), points_max) {
+            let request = &record.requests[index];
+            let points = if request.is_ok() { &mut ok } else { &mut failed };
+            points.push(names.point(index, request));
         }
         let lanes = timeline::lanes(record).map(|(name, states)| Lane::new(name, &states));
         let mut lanes: Vec<Lane<'_>> = lanes.collect();
@@ -177,20 +177,20 @@ pub(super) fn compressed(record: &RunRecord) -> io::Result<String> {
 }
 
 fn details(one: &NotableRequest, record: &RunRecord) -> Details {
-    let sample = &record.requests[one.index];
+    let request = &record.requests[one.index];
     let text = |text: &Option<Name>| {
         // An exchange has the same text, with its credentials masked.
         let text = text.as_ref().filter(|_| !record.exchanges.contains_key(&one.index))?.as_str();
         Some(text.chars().take(TEXT_MAX).collect())
     };
-    let operation = sample.operation.as_ref().map(|one| {
+    let operation = request.operation.as_ref().map(|one| {
         let json = serde_json::to_string(one).unwrap_or_default();
         json.chars().take(TEXT_MAX).collect()
     });
     Details {
         why: one.why.clone(),
-        request: text(&sample.request),
-        response: text(&sample.body),
+        request: text(&request.request),
+        response: text(&request.body),
         operation,
     }
 }
@@ -229,39 +229,39 @@ impl Health {
 #[derive(Debug, Default)]
 struct Names {
     list: Vec<String>,
-    places: BTreeMap<String, i64>,
+    indices: BTreeMap<String, i64>,
 }
 
 impl Names {
-    fn point(&mut self, place: usize, sample: &RequestRecord) -> Point {
+    fn point(&mut self, index: usize, request: &RequestRecord) -> Point {
         let mut name = |name: &Option<Name>| match name {
             Some(name) => self.intern(name.as_str()),
             None => -1,
         };
-        let served = [name(&sample.backend), name(&sample.database)];
+        let served = [name(&request.backend), name(&request.database)];
         let label =
-            sample.operation.as_ref().map(|one| operation::label(one, operation::LABEL_MAX));
+            request.operation.as_ref().map(|one| operation::label(one, operation::LABEL_MAX));
         let number = |number: u64| i64::try_from(number).unwrap_or(i64::MAX);
         [
-            number(place as u64),
-            number(sample.sent_us),
-            number(sample.latency_us),
-            self.intern(&sample.outcome.to_string()),
-            self.intern(&operation::process(sample)),
+            number(index as u64),
+            number(request.sent_us),
+            number(request.latency_us),
+            self.intern(&request.outcome.to_string()),
+            self.intern(&operation::process(request)),
             served[0],
             served[1],
             label.map_or(-1, |label| self.intern(&label)),
-            i64::from(sample.is_reported()),
+            i64::from(request.is_reported()),
         ]
     }
 
     fn intern(&mut self, name: &str) -> i64 {
-        if let Some(place) = self.places.get(name) {
-            return *place;
+        if let Some(index) = self.indices.get(name) {
+            return *index;
         }
-        let place = self.list.len() as i64;
-        self.places.insert(name.to_owned(), place);
+        let index = self.list.len() as i64;
+        self.indices.insert(name.to_owned(), index);
         self.list.push(name.to_owned());
-        place
+        index
     }
 }

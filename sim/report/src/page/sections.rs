@@ -39,15 +39,20 @@ pub(super) fn head(out: &mut impl Write, record: &RunRecord, name: Option<&str>)
     }
     headline(out, record)?;
     write_not_passed(out, summary)?;
-    if let Some(about) = &record.origin.description {
-        writeln!(out, "<p class=\"about\">{}</p>", HtmlWithCode(about))?;
+    if let Some(description) = &record.origin.description {
+        writeln!(out, "<p class=\"about\">{}</p>", HtmlWithCode(description))?;
     }
     writeln!(out, "<p class=\"run-info\">{}</p>", HtmlEscaped(&describe_run(record)))?;
-    let cast = containers::implementation_groups(&record.origin.containers);
-    if !cast.is_empty() {
+    let groups = containers::implementation_groups(&record.origin.containers);
+    if !groups.is_empty() {
         writeln!(out, "<ul class=\"run-info\">")?;
-        for (names, by) in cast {
-            writeln!(out, "<li><b>{}:</b> {}</li>", HtmlEscaped(&names), HtmlEscaped(&by))?;
+        for (names, implementation) in groups {
+            writeln!(
+                out,
+                "<li><b>{}:</b> {}</li>",
+                HtmlEscaped(&names),
+                HtmlEscaped(&implementation)
+            )?;
         }
         writeln!(out, "</ul>")?;
     }
@@ -102,13 +107,13 @@ pub(super) fn headline(out: &mut impl Write, record: &RunRecord) -> io::Result<(
 /// Returns, for example, `Run in the simulation with seed 7, 2026-12-24 18:00 UTC by Squall 0.1.0`.
 pub(super) fn describe_run(record: &RunRecord) -> String {
     let seed = record.summary.seed;
-    let place = match record.summary.platform {
+    let platform = match record.summary.platform {
         simulated @ PlatformKind::Simulation => format!("{simulated} with seed {seed}"),
         real => real.to_string(),
     };
-    let made = record.origin.build.as_ref();
-    let made = made.map(|made| format!(", {}", containers::describe_build(made)));
-    format!("Run {place}{}", made.unwrap_or_default())
+    let build = record.origin.build.as_ref();
+    let build = build.map(|build| format!(", {}", containers::describe_build(build)));
+    format!("Run {platform}{}", build.unwrap_or_default())
 }
 
 /// Writes a labelled command for copying.
@@ -118,9 +123,9 @@ pub(super) fn command(out: &mut impl Write, what: &str, command: &str) -> io::Re
 }
 
 /// Returns the CSS class and label of a check result.
-pub(super) fn mark(holds: Option<bool>) -> (&'static str, &'static str) {
-    let class = holds.map_or("open", |passed| if passed { "good" } else { "bad" });
-    (class, checks::result_label(holds))
+pub(super) fn mark(passed: Option<bool>) -> (&'static str, &'static str) {
+    let class = passed.map_or("open", |passed| if passed { "good" } else { "bad" });
+    (class, checks::result_label(passed))
 }
 
 /// Writes the list of failed and inconclusive checks, which appears next to the verdict.
@@ -128,8 +133,8 @@ fn write_not_passed(out: &mut impl Write, summary: &Summary) -> io::Result<()> {
     let all = checks::all_checks(summary).filter(|one| one.passed != Some(true));
     let mut all: Vec<CheckRow<'_>> = all.collect();
     all.sort_by_key(|one| one.passed.is_none());
-    let nothing_of = checks::describe_untested(summary);
-    if all.is_empty() && nothing_of.is_empty() && !summary.faults_had_no_effect {
+    let untested = checks::describe_untested(summary);
+    if all.is_empty() && untested.is_empty() && !summary.faults_had_no_effect {
         return Ok(());
     }
     writeln!(out, "<ul class=\"why\">")?;
@@ -147,8 +152,8 @@ fn write_not_passed(out: &mut impl Write, summary: &Summary) -> io::Result<()> {
     if let Some(more @ 1..) = all.len().checked_sub(NOT_PASSED_MAX) {
         writeln!(out, "<li>and {more} more</li>")?;
     }
-    if !nothing_of.is_empty() {
-        let names = HtmlEscaped(&nothing_of);
+    if !untested.is_empty() {
+        let names = HtmlEscaped(&untested);
         writeln!(
             out,
             "<li><span class=\"open\">INCONCLUSIVE</span> Faults without effect: {names}.</li>"
@@ -182,7 +187,7 @@ pub(super) fn notable(
     out: &mut impl Write,
     record: &RunRecord,
     notable: &[NotableRequest],
-    here: &str,
+    link_prefix: &str,
 ) -> io::Result<()> {
     if notable.is_empty() {
         return Ok(());
@@ -194,24 +199,24 @@ pub(super) fn notable(
         &format!("Notable {noun}s"),
         &[noun, "why", "(sent)", "outcome", "latency", last],
     )?;
-    for NotableRequest { index: place, why } in notable {
-        let sample = &record.requests[*place];
-        let served = [&sample.backend, &sample.database];
+    for NotableRequest { index, why } in notable {
+        let request = &record.requests[*index];
+        let served = [&request.backend, &request.database];
         let mut served: Vec<String> = served.into_iter().flatten().map(Name::to_string).collect();
-        served.extend(sample.is_reported().then(|| operation::process(sample)));
-        let (class, symbol) = if sample.is_ok() { ("", "✓") } else { (" class=\"bad\"", "✗") };
-        let outcome = match &sample.operation {
-            Some(one) if sample.is_reported() => operation::label(one, operation::LABEL_MAX),
-            _ => sample.outcome.to_string(),
+        served.extend(request.is_reported().then(|| operation::process(request)));
+        let (class, symbol) = if request.is_ok() { ("", "✓") } else { (" class=\"bad\"", "✗") };
+        let outcome = match &request.operation {
+            Some(one) if request.is_reported() => operation::label(one, operation::LABEL_MAX),
+            _ => request.outcome.to_string(),
         };
         let outcome = HtmlEscaped(&outcome);
         writeln!(
             out,
-            "<tr><td><a class=\"button\" href=\"{here}request={place}\">{place}</a></td><td class=\"text\">{}</td>\
+            "<tr><td><a class=\"button\" href=\"{link_prefix}request={index}\">{index}</a></td><td class=\"text\">{}</td>\
              <td class=\"less\">{}</td><td{class}>{symbol} {outcome}</td><td>{}</td><td class=\"less text\">{}</td></tr>",
             HtmlEscaped(why),
-            clock(sample.sent_us),
-            span(sample.latency_us),
+            clock(request.sent_us),
+            span(request.latency_us),
             HtmlEscaped(&served.join(", "))
         )?;
     }
@@ -244,9 +249,9 @@ pub(super) fn phases(out: &mut impl Write, record: &RunRecord) -> io::Result<()>
     let columns = ["phase", "(from)", &requests, "failed", "(p50)", "(p99)", "max latency"];
     section(out, "Phases", &columns)?;
     for phase in &summary.phases {
-        let latency = |of: fn(&Latency) -> f64| {
+        let latency = |select: fn(&Latency) -> f64| {
             let latency = phase.latency_ms.as_ref();
-            latency.map_or("–".to_owned(), |latency| millis(of(latency)))
+            latency.map_or("–".to_owned(), |latency| millis(select(latency)))
         };
         let class = if phase.failed == 0 { "" } else { " class=\"bad\"" };
         writeln!(
@@ -287,8 +292,8 @@ pub(super) fn write_outages(out: &mut impl Write, record: &RunRecord) -> io::Res
     }
     section(out, "Outage impact", &["outage", "impact on clients"])?;
     for one in all.iter().take(outages::MAX) {
-        let (who, what) = (HtmlEscaped(&one.label), HtmlEscaped(&one.description));
-        writeln!(out, "<tr><th scope=\"row\">{who}</th><td class=\"text\">{what}</td></tr>")?;
+        let (label, what) = (HtmlEscaped(&one.label), HtmlEscaped(&one.description));
+        writeln!(out, "<tr><th scope=\"row\">{label}</th><td class=\"text\">{what}</td></tr>")?;
     }
     end_section(out)
 }
@@ -319,7 +324,11 @@ pub(super) fn write_activity(out: &mut impl Write, record: &RunRecord) -> io::Re
 }
 
 /// Writes the table of faults, repairs and other events.
-pub(super) fn write_events(out: &mut impl Write, record: &RunRecord, here: &str) -> io::Result<()> {
+pub(super) fn write_events(
+    out: &mut impl Write,
+    record: &RunRecord,
+    link_prefix: &str,
+) -> io::Result<()> {
     let events = &record.events;
     if events.is_empty() {
         return Ok(());
@@ -334,7 +343,7 @@ pub(super) fn write_events(out: &mut impl Write, record: &RunRecord, here: &str)
         let at = clock(one.at_us);
         writeln!(
             out,
-            "<tr><td><a href=\"{here}t={at}\">{at}</a></td><th scope=\"row\">{}</th>\
+            "<tr><td><a href=\"{link_prefix}t={at}\">{at}</a></td><th scope=\"row\">{}</th>\
              <td class=\"text {class}\">{}</td></tr>",
             HtmlEscaped(one.host.as_str()),
             HtmlEscaped(&one.event.to_string())
@@ -362,8 +371,8 @@ pub(super) fn write_checks(out: &mut impl Write, summary: &Summary) -> io::Resul
     // Groups with a check that did not pass come first, then others up to the limit.
     let (mut shown, mut rest): (Vec<_>, Vec<_>) =
         all.into_iter().partition(|(_, all)| all.iter().any(|one| one.passed != Some(true)));
-    let room = EXPANDED_MAX.saturating_sub(shown.len()).min(rest.len());
-    shown.extend(rest.drain(..room));
+    let remaining = EXPANDED_MAX.saturating_sub(shown.len()).min(rest.len());
+    shown.extend(rest.drain(..remaining));
     write_check_groups(out, shown)?;
     if !rest.is_empty() {
         let more = rest.len();
@@ -462,13 +471,13 @@ pub(super) fn write_containers(out: &mut impl Write, record: &RunRecord) -> io::
         return Ok(());
     }
     writeln!(out, "<section>\n<h2>Containers</h2>\n<ul>")?;
-    for resolved in &record.origin.containers {
-        let (name, by) =
-            (HtmlEscaped(&resolved.name), containers::describe_implementation(resolved));
-        let image = resolved.image.as_deref().map(|image| format!(" ({image})"));
+    for container in &record.origin.containers {
+        let (name, implementation) =
+            (HtmlEscaped(&container.name), containers::describe_implementation(container));
+        let image = container.image.as_deref().map(|image| format!(" ({image})"));
         let image = image.unwrap_or_default();
-        write!(out, "<li><b>{name}</b>{}: {}", HtmlEscaped(&image), HtmlEscaped(&by))?;
-        for assumed in &resolved.assumed {
+        write!(out, "<li><b>{name}</b>{}: {}", HtmlEscaped(&image), HtmlEscaped(&implementation))?;
+        for assumed in &container.assumed {
             // Collapse multi-line text, such as a failed program's output.
             match assumed.split_once('\n') {
                 Some((first, more)) => write!(

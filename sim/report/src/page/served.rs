@@ -31,27 +31,28 @@ struct Server<'a> {
     counts: Vec<u32>,
 }
 
-type NameOf = fn(&RequestRecord) -> Option<&Name>;
+type NameFn = fn(&RequestRecord) -> Option<&Name>;
 
 impl<'a> ServedCounts<'a> {
     /// Returns counts by backend and by database if the responses name them, otherwise total
     /// counts.
     pub(super) fn from_record(record: &'a RunRecord) -> Vec<Self> {
-        let kinds: [(_, NameOf); 2] = [
-            ("backend", |sample| sample.backend.as_ref()),
-            ("database", |sample| sample.database.as_ref()),
+        let kinds: [(_, NameFn); 2] = [
+            ("backend", |request| request.backend.as_ref()),
+            ("database", |request| request.database.as_ref()),
         ];
-        let is_reported = |of: &NameOf| record.requests.iter().any(|sample| of(sample).is_some());
-        let reported = kinds.iter().filter(|(_, of)| is_reported(of));
+        let is_reported =
+            |name_of: &NameFn| record.requests.iter().any(|request| name_of(request).is_some());
+        let reported = kinds.iter().filter(|(_, name_of)| is_reported(name_of));
         let mut all: Vec<Self> =
-            reported.map(|(by, of)| Self::grouped_by(record, by, *of)).collect();
+            reported.map(|(by, name_of)| Self::grouped_by(record, by, *name_of)).collect();
         if all.is_empty() && !record.requests.is_empty() {
             all.push(Self::grouped_by(record, "", |_| None));
         }
         all
     }
 
-    fn grouped_by(record: &'a RunRecord, by: &'static str, of: NameOf) -> Self {
+    fn grouped_by(record: &'a RunRecord, by: &'static str, name_of: NameFn) -> Self {
         let phases = &record.summary.phases;
         let from_ms = phases.first().map_or(0, |phase| phase.from_ms);
         let to_ms = phases.last().map_or(0, |phase| phase.to_ms);
@@ -59,32 +60,32 @@ impl<'a> ServedCounts<'a> {
         let step_ms = STEPS_MS.iter().find(long_enough).unwrap_or(&3_600_000);
         let columns = (to_ms - from_ms).div_ceil(*step_ms).max(1) as usize;
         let mut totals: BTreeMap<&str, u64> = BTreeMap::new();
-        let name = |sample: &'a RequestRecord| of(sample).map_or("ok", Name::as_str);
-        for sample in record.requests.iter().filter(|sample| sample.is_ok()) {
-            *totals.entry(name(sample)).or_default() += 1;
+        let name = |request: &'a RequestRecord| name_of(request).map_or("ok", Name::as_str);
+        for request in record.requests.iter().filter(|request| request.is_ok()) {
+            *totals.entry(name(request)).or_default() += 1;
         }
         let mut order: Vec<(&str, u64)> = totals.into_iter().collect();
         order.sort_by_key(|(_, total)| std::cmp::Reverse(*total));
-        let mut known: Vec<&str> = order.iter().map(|(name, _)| *name).collect();
-        let has_others = known.len() > SERVERS_MAX;
-        known.truncate(SERVERS_MAX - usize::from(has_others));
-        known.sort_unstable();
+        let mut names: Vec<&str> = order.iter().map(|(name, _)| *name).collect();
+        let has_others = names.len() > SERVERS_MAX;
+        names.truncate(SERVERS_MAX - usize::from(has_others));
+        names.sort_unstable();
         if has_others {
-            known.push("others");
+            names.push("others");
         }
         let mut servers: Vec<Server<'_>> =
-            known.iter().map(|name| Server { name, counts: vec![0; columns] }).collect();
+            names.iter().map(|name| Server { name, counts: vec![0; columns] }).collect();
         let mut failed = vec![0; columns];
-        for sample in &record.requests {
-            let column = sample.sent_us.saturating_sub(from_ms * 1000) / (step_ms * 1000);
+        for request in &record.requests {
+            let column = request.sent_us.saturating_sub(from_ms * 1000) / (step_ms * 1000);
             let column = (column as usize).min(columns - 1);
-            if !sample.is_ok() {
+            if !request.is_ok() {
                 failed[column] += 1;
                 continue;
             }
-            let place = known.iter().position(|known| *known == name(sample));
-            let place = place.unwrap_or(known.len() - 1);
-            servers[place].counts[column] += 1;
+            let index = names.iter().position(|other| *other == name(request));
+            let index = index.unwrap_or(names.len() - 1);
+            servers[index].counts[column] += 1;
         }
         Self { by, from: from_ms * 1000, step: step_ms * 1000, servers, failed }
     }

@@ -41,8 +41,8 @@ type Finding<'a> = (String, FindingKind, &'a str, Option<&'a Signature>);
 pub fn select_runs(summary: &SweepSummary, not_passed: &[SweepOutcome]) -> Vec<usize> {
     let causes = causes(summary, not_passed);
     let mut chosen = BTreeSet::new();
-    let most = causes.iter().map(|(runs, _)| runs.len()).max().unwrap_or(0);
-    for number in 0..most {
+    let runs_max = causes.iter().map(|(runs, _)| runs.len()).max().unwrap_or(0);
+    for number in 0..runs_max {
         for index in causes.iter().filter_map(|(runs, _)| runs.get(number)) {
             if chosen.len() < RUNS_MAX && !not_passed[*index].verdict.is_simulator_error() {
                 chosen.insert(*index);
@@ -126,10 +126,10 @@ fn write_findings(out: &mut impl Write, sweep: &SweepPage<'_>) -> io::Result<()>
         let runs = sweep.not_passed.iter().enumerate();
         let runs = runs.filter(|(_, run)| run.label() == finding.scenario);
         let examples = runs.filter_map(|(index, run)| {
-            let own = run.findings.iter().find(|one| {
+            let matching = run.findings.iter().find(|one| {
                 one.signature.as_ref().is_some_and(|it| it.matches_text(&finding.signature))
             })?;
-            Some((own.text.as_str(), run.seed, sweep.run_indices.get(&index)))
+            Some((matching.text.as_str(), run.seed, sweep.run_indices.get(&index)))
         });
         let example = examples.min_by_key(|(_, _, report)| report.is_none());
         let class = match finding.status {
@@ -247,8 +247,8 @@ fn write_cause(
     let exact_match =
         runs.iter().find(|index| sweep.not_passed[**index].findings.len() == findings.len());
     let (scenario, kind, name, signature) = &findings[0];
-    let mut own = sweep.not_passed[*exact_match.unwrap_or(&runs[0])].findings.iter();
-    let example = own.find(|one| {
+    let mut candidates = sweep.not_passed[*exact_match.unwrap_or(&runs[0])].findings.iter();
+    let example = candidates.find(|one| {
         let is_same = one.signature.as_ref().zip(*signature).is_none_or(|(a, b)| a.matches(b));
         one.kind == *kind && one.name == *name && is_same
     });
@@ -304,9 +304,11 @@ fn causes<'a>(
     for (index, outcome) in not_passed.iter().enumerate() {
         for finding in &outcome.findings {
             // The summary has `*` in place of the ids that only several runs reveal.
-            let signature = finding.signature.as_ref().map(|own| {
+            let signature = finding.signature.as_ref().map(|signature| {
                 let all = summary.failures.iter().filter_map(|it| it.signature.as_ref());
-                all.filter(|it| it.matches(own)).min_by_key(|it| *it != own).unwrap_or(own)
+                all.filter(|it| it.matches(signature))
+                    .min_by_key(|it| *it != signature)
+                    .unwrap_or(signature)
             });
             let key = (outcome.label(), finding.kind, &*finding.name, signature);
             runs.entry(key).or_default().insert(index);

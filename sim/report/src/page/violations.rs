@@ -18,8 +18,8 @@ use crate::{dump, operation, request_trace, values};
 const CHECKS_MAX: usize = 20;
 
 /// Writes one section per check that has evidence, failed checks first, and one with the stacks.
-/// `here` is the prefix of links to a time or request.
-pub(super) fn write(out: &mut impl Write, record: &RunRecord, here: &str) -> io::Result<()> {
+/// `link_prefix` is the prefix of links to a time or request.
+pub(super) fn write(out: &mut impl Write, record: &RunRecord, link_prefix: &str) -> io::Result<()> {
     let all = record.summary.invariants.iter();
     let mut all: Vec<_> = all.filter(|one| !evidence::lines(record, one, 1).is_empty()).collect();
     all.sort_by_key(|one| one.passed.is_none());
@@ -34,7 +34,7 @@ pub(super) fn write(out: &mut impl Write, record: &RunRecord, here: &str) -> io:
             HtmlEscaped(&printable(&check.detail))
         )?;
         if let Some(property) = &check.property {
-            write_example(out, property, here)?;
+            write_example(out, property, link_prefix)?;
         }
         for value in values::distinct(record, check) {
             write_lines(out, &values::lines(value))?;
@@ -59,14 +59,14 @@ pub(super) fn write(out: &mut impl Write, record: &RunRecord, here: &str) -> io:
     Ok(())
 }
 
-fn write_example(out: &mut impl Write, property: &Property, here: &str) -> io::Result<()> {
+fn write_example(out: &mut impl Write, property: &Property, link_prefix: &str) -> io::Result<()> {
     let Some(origin) = evidence::origin(property) else { return Ok(()) };
     write!(out, "<p class=\"note\">{}", HtmlEscaped(&origin))?;
     if let Some(example) = &property.example {
         let bytes = example.container.as_str().bytes();
         let container: String = bytes.map(percent_encode).collect();
         let at = clock(example.at_us);
-        write!(out, " · <a href=\"{here}t={at}&amp;log={container}\">open the log</a>")?;
+        write!(out, " · <a href=\"{link_prefix}t={at}&amp;log={container}\">open the log</a>")?;
     }
     writeln!(out, "</p>")?;
     write_lines(out, &evidence::details(property, LINES_MAX))
@@ -92,7 +92,7 @@ fn write_operations(out: &mut impl Write, record: &RunRecord, check: &Invariant)
     let Some(mut drawing) = violation::draw(record, check) else { return Ok(()) };
     let involved = evidence::involved(record, check);
     let count = involved.len();
-    drawing.stretch.why = if count > OPERATIONS_MAX {
+    drawing.window.title = if count > OPERATIONS_MAX {
         format!("The first {OPERATIONS_MAX} of {count} operations involved")
     } else {
         "The operations involved".to_owned()

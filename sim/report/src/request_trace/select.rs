@@ -48,7 +48,7 @@ fn near_violation(record: &RunRecord, check: &Invariant) -> Option<usize> {
 fn in_phase(record: &RunRecord, phase: &Phase) -> Option<usize> {
     let counted = record.phase_requests(phase);
     let requests = || counted.iter().map(|(_, request)| *request);
-    first_failed(requests()).or_else(|| slowest(requests())).map(|place| counted[place].0)
+    first_failed(requests()).or_else(|| slowest(requests())).map(|position| counted[position].0)
 }
 
 /// Returns the position of the first request that failed.

@@ -48,11 +48,11 @@ const STYLE: &str = "\
 /// Returns a request trace as one `<svg>` element, usable standalone or inside a page.
 pub fn svg(trace: &RequestTrace) -> String {
     let rows = Rows::new(trace);
-    let (wide, high) = (TIMES + LANE * trace.hosts.len(), rows.end + ROW);
+    let (width, height) = (TIMES + LANE * trace.hosts.len(), rows.end + ROW);
     let mut svg = format!(
-        "<svg xmlns=\"http://www.w3.org/2000/svg\" class=\"request-trace\" width=\"{wide}\" height=\"{high}\" \
-         viewBox=\"0 0 {wide} {high}\" role=\"img\">\n<title>{}</title>\n{STYLE}\n\
-         <rect class=\"paper\" width=\"{wide}\" height=\"{high}\"/>\n",
+        "<svg xmlns=\"http://www.w3.org/2000/svg\" class=\"request-trace\" width=\"{width}\" height=\"{height}\" \
+         viewBox=\"0 0 {width} {height}\" role=\"img\">\n<title>{}</title>\n{STYLE}\n\
+         <rect class=\"paper\" width=\"{width}\" height=\"{height}\"/>\n",
         HtmlEscaped(&trace.why)
     );
     for host in 0..trace.hosts.len() {
@@ -103,9 +103,9 @@ impl Rows {
         let arrivals = trace.messages.iter().filter_map(|message| message.arrived_us);
         let mut labels = BTreeMap::from_iter(arrivals.map(|us| (us, Vec::new())));
         // At equal times, notes come first because they cause the messages.
-        let noted = trace.notes.iter().map(|note| note.at_us).zip(&mut notes);
+        let note_times = trace.notes.iter().map(|note| note.at_us).zip(&mut notes);
         let sent = trace.messages.iter().map(|message| message.sent_us).zip(&mut messages);
-        for (us, label_y) in noted.chain(sent) {
+        for (us, label_y) in note_times.chain(sent) {
             labels.entry(us).or_default().push(label_y);
         }
         let (mut at, mut waits, mut y) = (BTreeMap::new(), Vec::new(), TOP);
@@ -146,7 +146,7 @@ fn lane(svg: &mut String, trace: &RequestTrace, host: usize, rows: &Rows) {
     let (x, top, end) = (x(host), TOP - 24, rows.end);
     let name = name(trace, host);
     // Pods of one workload differ only in their suffix.
-    text_as(svg, (x, 18), "middle", name, &elide_middle(name, letters_max(LANE)));
+    text_as(svg, (x, 18), "middle", name, &elide_middle(name, chars_max(LANE)));
     line(svg, (x, top), (x, end), "quiet", "");
     let faults = trace.faults.iter();
     let faults = faults.filter(|fault| fault.hosts.contains(&host));
@@ -167,14 +167,14 @@ fn arrow(svg: &mut String, message: &Message, sent_y: usize, rows: &Rows) {
     let (from, to) = (x(message.from), x(message.to));
     let start = (from, sent_y);
     let again = if message.is_repeated { " again" } else { "" };
-    let forth = if to >= from { 1_isize } else { -1 };
+    let direction = if to >= from { 1_isize } else { -1 };
     let (tip, class) = match message.arrived_us {
         Some(us) => ((to, rows.y(us).max(sent_y)), "ink"),
         None => ((from.midpoint(to), start.1 + ROW / 2), "bad"),
     };
     line(svg, start, tip, &format!("{class}{again}"), "");
     let (x, y) = tip;
-    let (back, up, down) = (x.saturating_add_signed(-8 * forth), y - 4, y + 4);
+    let (back, up, down) = (x.saturating_add_signed(-8 * direction), y - 4, y + 4);
     // An arrowhead, or a cross for a lost message.
     let _ = match message.arrived_us {
         Some(_) => writeln!(svg, "<path d=\"M{back} {up}L{x} {y}L{back} {down}\"/>"),
@@ -202,28 +202,28 @@ fn line(svg: &mut String, from: (usize, usize), to: (usize, usize), class: &str,
     );
 }
 
-/// Renders a label, truncated to `wide` pixels.
-fn text(svg: &mut String, x: usize, y: usize, class: &str, text: &str, wide: usize) {
-    let letters_max = letters_max(wide);
-    let shown = match text.char_indices().nth(letters_max) {
+/// Renders a label, truncated to `width` pixels.
+fn text(svg: &mut String, x: usize, y: usize, class: &str, text: &str, width: usize) {
+    let chars_max = chars_max(width);
+    let shown = match text.char_indices().nth(chars_max) {
         None => text.to_owned(),
-        Some(_) => text.chars().take(letters_max - 1).chain(['…']).collect(),
+        Some(_) => text.chars().take(chars_max - 1).chain(['…']).collect(),
     };
     text_as(svg, (x, y), class, text, &shown);
 }
 
-fn letters_max(wide: usize) -> usize {
-    (wide - GAP) * 10 / CHAR_WIDTH
+fn chars_max(width: usize) -> usize {
+    (width - GAP) * 10 / CHAR_WIDTH
 }
 
 /// Shortens a long string by replacing its middle with an ellipsis.
-fn elide_middle(text: &str, letters_max: usize) -> String {
-    let letters: Vec<char> = text.chars().collect();
-    if letters.len() <= letters_max {
+fn elide_middle(text: &str, chars_max: usize) -> String {
+    let chars: Vec<char> = text.chars().collect();
+    if chars.len() <= chars_max {
         return text.to_owned();
     }
-    let (start, end) = (letters_max / 2, letters.len() - (letters_max - 1) / 2);
-    letters[..start].iter().chain(&['…']).chain(&letters[end..]).collect()
+    let (start, end) = (chars_max / 2, chars.len() - (chars_max - 1) / 2);
+    chars[..start].iter().chain(&['…']).chain(&chars[end..]).collect()
 }
 
 /// Renders `shown`, with the full `text` as a tooltip if they differ.
@@ -231,13 +231,13 @@ fn text_as(svg: &mut String, (x, y): (usize, usize), class: &str, text: &str, sh
     if shown.is_empty() {
         return;
     }
-    let whole = match text {
+    let tooltip = match text {
         _ if text == shown => String::new(),
         text => format!("<title>{}</title>", HtmlEscaped(text)),
     };
     let shown = HtmlEscaped(shown);
     // Writing to a `String` cannot fail.
-    let _ = writeln!(svg, "<text class=\"{class}\" x=\"{x}\" y=\"{y}\">{shown}{whole}</text>");
+    let _ = writeln!(svg, "<text class=\"{class}\" x=\"{x}\" y=\"{y}\">{shown}{tooltip}</text>");
 }
 
 #[cfg(test)]
@@ -247,7 +247,7 @@ mod tests {
     #[test]
     fn shortened_pod_names_stay_distinct() {
         let names = ["postgres-replicas-5b5bd47d66-fp25z", "postgres-replicas-5b5bd47d66-vn628"];
-        let [one, other] = names.map(|name| elide_middle(name, letters_max(LANE)));
+        let [one, other] = names.map(|name| elide_middle(name, chars_max(LANE)));
         assert_eq!(one, "postgres-rep…d47d66-fp25z");
         assert_ne!(one, other);
         assert_eq!(elide_middle("db", 25), "db");

@@ -13,10 +13,10 @@ use crate::untrusted::printable;
 pub(super) fn write(out: &mut impl Write, report: SweepReport<'_>) -> io::Result<()> {
     let summary = report.summary;
     let suites = summary.scenarios.iter().map(|(scenario, counts)| {
-        let own = summary.properties.iter().filter(|one| one.scenario() == *scenario);
+        let properties = summary.properties.iter().filter(|one| one.scenario() == *scenario);
         let runs = scenario_case(report, scenario, counts);
         let has_failed = summary.has_scenario_failed(scenario);
-        let cases = own.map(|one| property_case(report, one, counts.runs, has_failed));
+        let cases = properties.map(|one| property_case(report, one, counts.runs, has_failed));
         (scenario.as_str(), 0, std::iter::once(runs).chain(cases).collect())
     });
     let suffix = summary.verdict_suffix();
@@ -32,7 +32,7 @@ fn scenario_case(
     counts: &VerdictCounts,
 ) -> JunitCase<'static> {
     let summary = report.summary;
-    let mut own = summary.properties.iter().filter(|one| one.scenario() == scenario);
+    let mut properties = summary.properties.iter().filter(|one| one.scenario() == scenario);
     let (runs, undecided) = (counts.runs, counts.not_passed() - counts.failed);
     let error = |message: &str| (Some("error"), message.to_owned());
     let diverged = summary.replays.diverged.iter();
@@ -52,7 +52,7 @@ fn scenario_case(
         error("the sweep was interrupted")
     } else if counts.has_only_no_effect() && summary.counts.has_only_no_effect() {
         error("no fault had an effect")
-    } else if !summary.is_partial() && own.any(PropertyTally::is_never_satisfied) {
+    } else if !summary.is_partial() && properties.any(PropertyTally::is_never_satisfied) {
         error("a property was never satisfied")
     } else {
         (None, String::new())

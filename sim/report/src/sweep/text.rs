@@ -53,7 +53,7 @@ pub(super) fn write(out: &mut impl Write, report: SweepReport<'_>) -> io::Result
     if more > 0 {
         writeln!(out, "\n  {QUIET}and {more} more; --format json has them all{QUIET:#}")?;
     }
-    known_failures(out, summary)?;
+    allowed_failures(out, summary)?;
     properties::write_never_satisfied(out, summary)?;
     for (label, _) in summary.scenarios.iter().filter(|(_, counts)| counts.has_only_no_effect()) {
         writeln!(out, "\n  {OPEN}no effect{OPEN:#} {label}: no run tested fault tolerance")?;
@@ -63,7 +63,7 @@ pub(super) fn write(out: &mut impl Write, report: SweepReport<'_>) -> io::Result
 }
 
 /// Prints each scenario's `allow_failure` rate and reason.
-fn known_failures(out: &mut impl Write, summary: &SweepSummary) -> io::Result<()> {
+fn allowed_failures(out: &mut impl Write, summary: &SweepSummary) -> io::Result<()> {
     for (label, AllowedRuns { runs, allowance }) in &summary.allow_failure {
         let (style, word) =
             if summary.fails_too_often(label) { (BAD, "too often") } else { (OPEN, "known") };
@@ -127,21 +127,27 @@ pub(super) fn distributions(
 ) -> io::Result<()> {
     for (label, metrics) in &summary.distributions {
         let is_wanted = |name: &str| wanted.iter().any(|wanted| metric_matches(wanted, name));
-        for (name, of) in metrics.iter().filter(|(name, _)| is_wanted(name)) {
-            let runs = run_count(of.runs);
+        for (name, distribution) in metrics.iter().filter(|(name, _)| is_wanted(name)) {
+            let runs = run_count(distribution.runs);
             writeln!(out, "\n  {STRONG}{name}{STRONG:#} in {runs} of {label}")?;
-            let [min, median, p95, p99, max] =
-                [of.min, of.median, of.p95, of.p99, of.max].map(number);
+            let [min, median, p95, p99, max] = [
+                distribution.min,
+                distribution.median,
+                distribution.p95,
+                distribution.p99,
+                distribution.max,
+            ]
+            .map(number);
             writeln!(out, "    min {min}, median {median}, p95 {p95}, p99 {p99}, max {max}")?;
-            let bins = of.histogram.iter();
+            let bins = distribution.histogram.iter();
             let bins = bins.map(|bin| (number(bin.from), number(bin.to), bin.runs));
             let bins: Vec<(String, String, u64)> = bins.collect();
             let width = bins.iter().flat_map(|(from, to, _)| [from.len(), to.len()]).max();
             let width = width.unwrap_or(0);
-            let most = bins.iter().map(|(.., runs)| *runs).max().unwrap_or(1).max(1);
+            let runs_max = bins.iter().map(|(.., runs)| *runs).max().unwrap_or(1).max(1);
             for (from, to, runs) in &bins {
                 // Round up, so that every non-empty bin is visible.
-                let length = (runs * BAR).div_ceil(most);
+                let length = (runs * BAR).div_ceil(runs_max);
                 let bar = "#".repeat(usize::try_from(length).unwrap_or(0));
                 writeln!(out, "    {from:>width$} .. {to:>width$}  {runs:>6}  {bar}")?;
             }
@@ -150,11 +156,11 @@ pub(super) fn distributions(
     for wanted in wanted {
         let names = || summary.distributions.values().flat_map(BTreeMap::keys);
         if !names().any(|name| metric_matches(wanted, name)) {
-            let mut known: Vec<&str> = names().map(String::as_str).collect();
-            known.sort_unstable();
-            known.dedup();
-            let known = known.join(", ");
-            writeln!(out, "\n  no run has a metric `{wanted}`; there are: {known}")?;
+            let mut available: Vec<&str> = names().map(String::as_str).collect();
+            available.sort_unstable();
+            available.dedup();
+            let available = available.join(", ");
+            writeln!(out, "\n  no run has a metric `{wanted}`; there are: {available}")?;
         }
     }
     out.flush()

@@ -36,17 +36,17 @@ impl ResultTable {
     /// # Errors
     ///
     /// Returns an error if no run has a requested column.
-    pub fn new(rows: &[TableRow], asked: &[String]) -> Result<Self, UnknownColumns> {
+    pub fn new(rows: &[TableRow], requested: &[String]) -> Result<Self, UnknownColumns> {
         let runs = rows.iter().flat_map(|row| &row.runs);
-        let measures = runs.flat_map(|run| run.metrics.keys()).map(String::as_str);
-        let known: BTreeSet<&str> = measures.chain(LAST).collect();
-        let unknown = asked.iter().filter(|name| !known.contains(name.as_str()));
+        let metrics = runs.flat_map(|run| run.metrics.keys()).map(String::as_str);
+        let known: BTreeSet<&str> = metrics.chain(LAST).collect();
+        let unknown = requested.iter().filter(|name| !known.contains(name.as_str()));
         let names = Vec::from_iter(unknown.cloned());
         if !names.is_empty() {
             let known = known.into_iter().map(str::to_owned).collect();
             return Err(UnknownColumns { names, known });
         }
-        let mut columns: Vec<&str> = asked.iter().map(String::as_str).collect();
+        let mut columns: Vec<&str> = requested.iter().map(String::as_str).collect();
         if columns.is_empty() {
             columns.extend(FIRST.into_iter().filter(|name| known.contains(name)));
             let others = known.iter().filter(|name| !LAST.contains(name));
@@ -98,8 +98,8 @@ fn counted(runs: &[TableRun], words: impl Fn(&TableRun) -> Vec<&str>) -> String 
 /// Formats values as `min..max`, a single value, or an empty string.
 fn range<'a>(values: impl Iterator<Item = &'a i64> + Clone) -> String {
     match (values.clone().min(), values.max()) {
-        (Some(least), Some(greatest)) if least == greatest => least.to_string(),
-        (Some(least), Some(greatest)) => format!("{least}..{greatest}"),
+        (Some(min), Some(max)) if min == max => min.to_string(),
+        (Some(min), Some(max)) => format!("{min}..{max}"),
         _ => String::new(),
     }
 }
@@ -110,13 +110,13 @@ mod tests {
 
     use super::*;
 
-    fn run(seed: u64, verdict: SweepVerdict, fails: &[&str], measures: &[(&str, i64)]) -> TableRun {
-        let measures = measures.iter().map(|(name, value)| ((*name).to_owned(), *value));
+    fn run(seed: u64, verdict: SweepVerdict, fails: &[&str], metrics: &[(&str, i64)]) -> TableRun {
+        let metrics = metrics.iter().map(|(name, value)| ((*name).to_owned(), *value));
         TableRun {
             seed,
             verdict,
             fails: fails.iter().map(|&name| name.to_owned()).collect(),
-            metrics: measures.collect(),
+            metrics: metrics.collect(),
             contradiction: None,
         }
     }
@@ -151,11 +151,11 @@ mod tests {
 
     #[test]
     fn requested_columns_keep_their_order() {
-        let asked = ["longest_ms", "sum"].map(str::to_owned);
+        let requested = ["longest_ms", "sum"].map(str::to_owned);
         let rows = [row(None, rows().remove(0).runs)];
-        let table = ResultTable::new(&rows, &asked).unwrap();
+        let table = ResultTable::new(&rows, &requested).unwrap();
         assert_eq!(table.columns, ["scenario", "longest_ms", "sum", "verdict", "fails"]);
-        let problems = ResultTable::new(&rows, &["sums".to_owned()]).unwrap_err();
-        assert_eq!(problems.names, ["sums"]);
+        let error = ResultTable::new(&rows, &["sums".to_owned()]).unwrap_err();
+        assert_eq!(error.names, ["sums"]);
     }
 }

@@ -7,7 +7,7 @@ use super::cells::{LONGEST, ResultTable};
 use crate::text::{PLAIN, TextTable};
 
 /// Placeholder for an empty cell.
-const NOTHING: &str = "-";
+const PLACEHOLDER: &str = "-";
 
 /// Returns the header and rows with human-readable labels.
 fn lines(table: &ResultTable) -> Vec<Vec<String>> {
@@ -18,7 +18,7 @@ fn lines(table: &ResultTable) -> Vec<Vec<String>> {
     let rows = table.rows.iter().map(|cells| {
         let cells = table.columns.iter().zip(cells);
         let shown = cells.map(|(column, cell)| match (column.as_str(), cell.as_str()) {
-            (_, "") => NOTHING.to_owned(),
+            (_, "") => PLACEHOLDER.to_owned(),
             (LONGEST, cell) => format!("{cell} ms"),
             (_, cell) => cell.to_owned(),
         });
@@ -51,7 +51,7 @@ pub fn markdown(table: &ResultTable) -> String {
 fn is_count(table: &ResultTable, column: usize) -> bool {
     let is_number = |text: &str| text.parse::<i64>().is_ok();
     let is_range = |cell: &str| match cell.split_once("..") {
-        Some((least, greatest)) => is_number(least) && is_number(greatest),
+        Some((min, max)) => is_number(min) && is_number(max),
         None => is_number(cell),
     };
     let mut cells = table.rows.iter().map(|cells| cells[column].as_str());

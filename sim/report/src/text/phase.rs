@@ -42,14 +42,14 @@ pub(super) fn write(
         }
     } else {
         write_metrics(out, view)?;
-        requests(out, view)?;
-        let (picture, slice_ms) =
+        write_requests(out, view)?;
+        let (line, slice_ms) =
             sparkline::render(view.requests, phase.from_ms..phase.to_ms, sparkline::WIDTH_MAX);
         if !std::mem::replace(has_legend, true) {
             writeln!(out, "  {QUIET}{}{QUIET:#}", sparkline::LEGEND)?;
         }
         let slice = span(slice_ms * 1000);
-        writeln!(out, "  |{picture}| {QUIET}{slice} each{QUIET:#}")?;
+        writeln!(out, "  |{line}| {QUIET}{slice} each{QUIET:#}")?;
     }
     let mut table = TextTable::new();
     for one in &phase.expectations {
@@ -73,8 +73,8 @@ pub(super) fn write_overview(
     let head = format!("phase,{noun}s,ok,failed,p50,max latency,expectations");
     table.add(QUIET, head.split(',').map(str::to_owned).collect());
     for phase in &summary.phases {
-        let holds = phase.expectations.iter().map(|one| one.passed);
-        let (kept, not_held): (Vec<_>, Vec<_>) = holds.partition(|it| *it == Some(true));
+        let passed = phase.expectations.iter().map(|one| one.passed);
+        let (met, not_met): (Vec<_>, Vec<_>) = passed.partition(|it| *it == Some(true));
         let p50 = phase.latency_ms.map(|latency| millis(latency.p50));
         let cells = vec![
             phase.name.clone(),
@@ -86,16 +86,16 @@ pub(super) fn write_overview(
             match (phase.expectations.len(), phase.ineffective_faults.first()) {
                 (0, Some(one)) => format!("inconclusive for {}", one.what),
                 (0, None) => "none".to_owned(),
-                (all, None) => format!("{} of {all} passed", kept.len()),
+                (all, None) => format!("{} of {all} passed", met.len()),
                 (all, Some(one)) => {
-                    let kept = kept.len();
-                    format!("{kept} of {all} passed, inconclusive for {}", one.what)
+                    let met = met.len();
+                    format!("{met} of {all} passed, inconclusive for {}", one.what)
                 }
             },
         ];
         // A failed check takes precedence over an inconclusive one.
-        let worst = not_held.into_iter().max();
-        table.add(worst.map_or(PLAIN, |holds| mark(holds).0), cells);
+        let worst = not_met.into_iter().max();
+        table.add(worst.map_or(PLAIN, |passed| mark(passed).0), cells);
     }
     table.write(out)
 }
@@ -166,8 +166,8 @@ fn write_metrics(out: &mut impl Write, view: &PhaseView<'_>) -> io::Result<()> {
         }
     }
     let latency = phase.latency_ms.map_or("no response".to_owned(), latency);
-    let stall = millis(phase.max_latency_ms);
-    row("latency", &format!("{latency}   max with failures {stall}"));
+    let max_latency = millis(phase.max_latency_ms);
+    row("latency", &format!("{latency}   max with failures {max_latency}"));
     table.write(out)
 }
 
@@ -179,17 +179,17 @@ fn latency(latency: Latency) -> String {
 
 /// Lists a phase's first few requests, its slowest request, its first failure and its last request,
 /// with the numbers that `squall why` accepts.
-fn requests(out: &mut impl Write, view: &PhaseView<'_>) -> io::Result<()> {
-    let samples = view.requests;
-    let all = 0..samples.len();
+fn write_requests(out: &mut impl Write, view: &PhaseView<'_>) -> io::Result<()> {
+    let requests = view.requests;
+    let all = 0..requests.len();
     let mut shown: Vec<usize> = all.clone().take(FIRST_REQUESTS).collect();
-    shown.extend(all.rev().max_by_key(|index| samples[*index].latency_us));
-    shown.extend(samples.iter().position(|sample| !sample.is_ok()));
-    shown.extend(samples.len().checked_sub(1));
+    shown.extend(all.rev().max_by_key(|index| requests[*index].latency_us));
+    shown.extend(requests.iter().position(|request| !request.is_ok()));
+    shown.extend(requests.len().checked_sub(1));
     shown.sort_unstable();
     shown.dedup();
-    let has_backend = samples.iter().any(|sample| sample.backend.is_some());
-    let has_database = samples.iter().any(|sample| sample.database.is_some());
+    let has_backend = requests.iter().any(|request| request.backend.is_some());
+    let has_database = requests.iter().any(|request| request.database.is_some());
     let mut table = TextTable::new().separated_by(" | ");
     let mut next = 0;
     for index in shown {
@@ -197,16 +197,17 @@ fn requests(out: &mut impl Write, view: &PhaseView<'_>) -> io::Result<()> {
             table.row(QUIET, ["..."]);
         }
         next = index + 1;
-        let sample = &samples[index];
+        let request = &requests[index];
         let name = |name: &Option<Name>| name.as_ref().map_or("unknown", Name::as_str).to_owned();
-        let mut cells = vec![format!("[{}]", view.first + index), clock(sample.sent_us)];
-        cells.extend(has_backend.then(|| format!("backend={}", name(&sample.backend))));
-        cells.extend(has_database.then(|| format!("db={}", name(&sample.database))));
-        cells.extend([sample.outcome.to_string(), span(sample.latency_us)]);
-        if let Some(one) = &sample.operation {
-            cells.extend([operation::process(sample), operation::label(one, operation::LABEL_MAX)]);
+        let mut cells = vec![format!("[{}]", view.first + index), clock(request.sent_us)];
+        cells.extend(has_backend.then(|| format!("backend={}", name(&request.backend))));
+        cells.extend(has_database.then(|| format!("db={}", name(&request.database))));
+        cells.extend([request.outcome.to_string(), span(request.latency_us)]);
+        if let Some(one) = &request.operation {
+            cells
+                .extend([operation::process(request), operation::label(one, operation::LABEL_MAX)]);
         }
-        table.add(if sample.is_ok() { PLAIN } else { BAD }, cells);
+        table.add(if request.is_ok() { PLAIN } else { BAD }, cells);
     }
     table.write(out)
 }

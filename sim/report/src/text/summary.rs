@@ -261,11 +261,11 @@ fn write_ignored(out: &mut impl Write, all: &[IgnoredSetting]) -> io::Result<()>
         let settings: Vec<String> = settings.collect();
         writeln!(out, "    {file}: {}", settings.join(", "))?;
     }
-    for (report_note, files) in notes {
-        let places = files.into_iter();
-        let places = places.map(|(file, lines)| format!("{file}:{}", lines.join(", ")));
-        let places: Vec<String> = places.collect();
-        writeln!(out, "    {report_note} ({})", places.join("; "))?;
+    for (setting, files) in notes {
+        let locations = files.into_iter();
+        let locations = locations.map(|(file, lines)| format!("{file}:{}", lines.join(", ")));
+        let locations: Vec<String> = locations.collect();
+        writeln!(out, "    {setting} ({})", locations.join("; "))?;
     }
     write!(out, "{QUIET:#}")
 }

@@ -10,12 +10,12 @@ use squall_report::history::{EntryKind, HistoryEntry, edn, operations, write_jso
 
 use crate::common::written;
 
-fn history(samples: &[RequestRecord]) -> Vec<HistoryEntry<'_>> {
-    operations(&samples.iter().collect::<Vec<_>>()).collect()
+fn history(requests: &[RequestRecord]) -> Vec<HistoryEntry<'_>> {
+    operations(&requests.iter().collect::<Vec<_>>()).collect()
 }
 
-fn lines(samples: &[RequestRecord]) -> (String, String) {
-    let all = Vec::from_iter(samples);
+fn lines(requests: &[RequestRecord]) -> (String, String) {
+    let all = Vec::from_iter(requests);
     let json = written(|out| write_json_lines(operations(&all), out));
     (json, written(|out| edn::write(operations(&all), out)))
 }
@@ -56,8 +56,8 @@ fn history_serializes_as_json_lines() {
 
 #[test]
 fn history_serializes_as_edn() {
-    let clojure = lines(&example_requests()).1;
-    let lines: Vec<&str> = clojure.lines().collect();
+    let edn_text = lines(&example_requests()).1;
+    let lines: Vec<&str> = edn_text.lines().collect();
     assert_eq!(
         lines[3],
         r#"{:process 1, :type :info, :f :transfer, :value {"sender" "u1", "amount" 5}, :time 30000, :index 3, :error "timeout"}"#
@@ -74,12 +74,12 @@ fn json_values_convert_to_edn() {
     let value = |text: &str| {
         let mut one = RequestRecord::new("a b".into(), 1, 1, HttpResult::Status(200));
         one.request = Some(text.into());
-        let clojure = lines(&[one]).1;
-        let line = clojure.lines().next().unwrap().to_owned();
+        let edn_text = lines(&[one]).1;
+        let line = edn_text.lines().next().unwrap().to_owned();
         let rest = line.strip_prefix("{:process 0, :type :invoke, :f \"a b\", :value ").unwrap();
         rest.strip_suffix(", :time 1000, :index 0}").unwrap().to_owned()
     };
-    for (json, clojure) in [
+    for (json, edn_text) in [
         ("true", "true"),
         ("null", "nil"),
         ("[]", "[]"),
@@ -91,7 +91,7 @@ fn json_values_convert_to_edn() {
         ("/x/3", r#""/x/3""#),
         ("say \"\\\"\n\t\r\u{1}\u{7f}é", r#""say \"\\\"\n\t\r\u0001\u007fé""#),
     ] {
-        assert_eq!(value(json), clojure, "{json}");
+        assert_eq!(value(json), edn_text, "{json}");
     }
 }
 
@@ -109,10 +109,10 @@ fn extracted_value_is_used_if_body_is_not_recorded() {
 #[test]
 fn operations_in_same_microsecond_are_concurrent() {
     let ok = HttpResult::Status(200);
-    let samples =
+    let requests =
         [RequestRecord::new("a".into(), 0, 10, ok), RequestRecord::new("b".into(), 10, 0, ok)];
     let order: Vec<_> =
-        history(&samples).iter().map(|one| (one.f, one.kind, one.process)).collect();
+        history(&requests).iter().map(|one| (one.f, one.kind, one.process)).collect();
     assert_eq!(
         order,
         [
@@ -124,7 +124,7 @@ fn operations_in_same_microsecond_are_concurrent() {
     );
 }
 
-fn samples() -> impl Strategy<Value = Vec<RequestRecord>> {
+fn requests() -> impl Strategy<Value = Vec<RequestRecord>> {
     let outcome = prop_oneof![
         (100..=599_u16).prop_map(HttpResult::Status),
         Just(HttpResult::Status(200)),
@@ -133,42 +133,42 @@ fn samples() -> impl Strategy<Value = Vec<RequestRecord>> {
     ];
     let one = (0..30_u64, 0..9_u64, outcome, option::of("\\PC{0,8}"));
     vec(one, 0..40).prop_map(|all| {
-        let mut samples: Vec<RequestRecord> = all
+        let mut requests: Vec<RequestRecord> = all
             .into_iter()
             .map(|(sent_us, latency_us, outcome, request)| RequestRecord {
                 request: request.map(Into::into),
                 ..RequestRecord::new("load".into(), sent_us, latency_us, outcome)
             })
             .collect();
-        samples.sort_by_key(|sample| sample.sent_us);
-        samples
+        requests.sort_by_key(|one| one.sent_us);
+        requests
     })
 }
 
 proptest! {
     #[test]
-    fn process_id_has_one_open_operation_and_is_not_reused_after_an_unknown_outcome(samples in samples()) {
-        let history = history(&samples);
-        prop_assert_eq!(history.len(), samples.len() * 2);
+    fn process_id_has_one_open_operation_and_is_not_reused_after_an_unknown_outcome(requests in requests()) {
+        let history = history(&requests);
+        prop_assert_eq!(history.len(), requests.len() * 2);
         let mut open: BTreeMap<usize, u64> = BTreeMap::new();
-        let mut gone = BTreeSet::new();
+        let mut retired = BTreeSet::new();
         let mut ended = BTreeMap::new();
         for (at, operation) in history.iter().enumerate() {
             prop_assert_eq!(operation.index, at);
             prop_assert!(at == 0 || history[at - 1].time_ns <= operation.time_ns);
             let process = operation.process;
             if operation.kind == EntryKind::Invoke {
-                prop_assert!(!gone.contains(&process), "process {} was reused after `info`", process);
+                prop_assert!(!retired.contains(&process), "process {} was reused after `info`", process);
                 // An invocation takes the lowest free process number.
                 for lower in 0..process {
-                    prop_assert!(open.contains_key(&lower) || gone.contains(&lower));
+                    prop_assert!(open.contains_key(&lower) || retired.contains(&lower));
                 }
                 prop_assert!(open.insert(process, operation.time_ns).is_none());
                 prop_assert!(operation.error.is_none());
             } else {
                 prop_assert!(open.remove(&process).is_some(), "process {} has no open invocation", process);
                 if operation.kind == EntryKind::Info {
-                    gone.insert(process);
+                    retired.insert(process);
                 }
                 prop_assert_eq!(operation.error.is_none(), operation.kind == EntryKind::Ok);
                 *ended.entry(operation.kind.as_str()).or_insert(0) += 1;
@@ -176,18 +176,18 @@ proptest! {
         }
         prop_assert!(open.is_empty());
         for (kind, outcome) in [("ok", Outcome::Ok), ("fail", Outcome::Failed), ("info", Outcome::Indeterminate)] {
-            let count = samples.iter().filter(|sample| sample.classify() == outcome).count();
+            let count = requests.iter().filter(|one| one.classify() == outcome).count();
             prop_assert_eq!(ended.get(kind).copied().unwrap_or(0), count);
         }
     }
 
     #[test]
-    fn each_entry_is_one_line(samples in samples()) {
-        let (json, clojure) = lines(&samples);
+    fn each_entry_is_one_line(requests in requests()) {
+        let (json, edn_text) = lines(&requests);
         for line in json.lines() {
             prop_assert!(serde_json::from_str::<serde_json::Value>(line).is_ok(), "{}", line);
         }
-        prop_assert_eq!(json.lines().count(), samples.len() * 2);
-        prop_assert_eq!(clojure.lines().count(), samples.len() * 2);
+        prop_assert_eq!(json.lines().count(), requests.len() * 2);
+        prop_assert_eq!(edn_text.lines().count(), requests.len() * 2);
     }
 }

@@ -10,7 +10,7 @@ use squall_report::text::{TextReport, Verbosity};
 
 use crate::common::{terminal, verbose_summary, written};
 
-fn sample(sent_ms: u64, latency_ms: u64, status: Option<u16>, number: usize) -> RequestRecord {
+fn request(sent_ms: u64, latency_ms: u64, status: Option<u16>, number: usize) -> RequestRecord {
     let served = |names: [&str; 2]| status.map(|_| names[number % 2].into());
     let outcome = status.map_or(HttpResult::Failure(Failure::Timeout), HttpResult::Status);
     RequestRecord {
@@ -21,10 +21,10 @@ fn sample(sent_ms: u64, latency_ms: u64, status: Option<u16>, number: usize) -> 
 }
 
 pub(crate) fn record() -> RunRecord {
-    let mut samples: Vec<RequestRecord> =
-        (0..6_usize).map(|n| sample(5000 + 500 * n as u64, 2, Some(200), n)).collect();
-    samples[3].latency_us = 1_250_000;
-    samples.push(sample(8000, 3000, None, 0));
+    let mut requests: Vec<RequestRecord> =
+        (0..6_usize).map(|n| request(5000 + 500 * n as u64, 2, Some(200), n)).collect();
+    requests[3].latency_us = 1_250_000;
+    requests.push(request(8000, 3000, None, 0));
     let count = |pairs: &[(&str, u64)]| -> BTreeMap<String, u64> {
         pairs.iter().map(|(name, count)| ((*name).to_owned(), *count)).collect()
     };
@@ -87,7 +87,7 @@ pub(crate) fn record() -> RunRecord {
             }],
             ..Summary::default()
         },
-        requests: samples,
+        requests,
         events: vec![TimedEvent::new(6_000_000, "postgres-slave2", ProcessAction::Kill.into())],
         ..RunRecord::default()
     }
@@ -182,7 +182,7 @@ fn outage_is_measured_until_the_step_that_reverses_its_fault() {
     // The only failing request is sent after 6.5 s.
     let reported = |steps: &[(u64, Event)]| {
         let mut record = record();
-        record.requests = vec![sample(6_100, 2, Some(200), 0), sample(7_000, 2, None, 1)];
+        record.requests = vec![request(6_100, 2, Some(200), 0), request(7_000, 2, None, 1)];
         let step =
             |(at_ms, event): &(u64, Event)| TimedEvent::new(at_ms * 1000, "a", event.clone());
         record.events = steps.iter().map(step).collect();

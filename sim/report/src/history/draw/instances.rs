@@ -24,15 +24,15 @@ pub(super) struct InstanceStep {
     pub(super) is_write: bool,
     pub(super) value: i64,
     /// For a write: the previously written value and the host that wrote it.
-    pub(super) over: Option<(i64, String)>,
+    pub(super) previous: Option<(i64, String)>,
 }
 
 impl InstanceStep {
     /// Returns true if the value written is not greater than the previous value, which means that
     /// an increment was lost.
     pub(super) fn loses_increment(&self) -> bool {
-        let over = self.over.as_ref();
-        over.is_some_and(|(value, _)| *value >= self.value)
+        let previous = self.previous.as_ref();
+        previous.is_some_and(|(value, _)| *value >= self.value)
     }
 }
 
@@ -55,15 +55,15 @@ pub(super) fn steps(log: &Log) -> Vec<InstanceStep> {
     let mut last = None;
     let lines = log.lines.iter();
     let steps = lines.filter_map(|line| {
-        let is_one = line.text.contains("\"counter\"");
-        let output: Line = is_one.then(|| serde_json::from_str(&line.text).ok())??;
+        let is_candidate = line.text.contains("\"counter\"");
+        let output: Line = is_candidate.then(|| serde_json::from_str(&line.text).ok())??;
         if output.counter != 1 {
             return None;
         }
         let is_write = output.op == Op::Wrote;
         let host = line.host.to_string();
-        let over = if is_write { last.replace((output.value, host.clone())) } else { None };
-        Some(InstanceStep { at_us: line.at_us, host, is_write, value: output.value, over })
+        let previous = if is_write { last.replace((output.value, host.clone())) } else { None };
+        Some(InstanceStep { at_us: line.at_us, host, is_write, value: output.value, previous })
     });
     steps.collect()
 }
@@ -80,13 +80,13 @@ pub(super) fn bars(steps: &[InstanceStep]) -> BTreeMap<&str, Vec<HistoryBar>> {
         let lane = lanes.entry(host).or_default();
         let read =
             if step.is_write { reads.get_mut(&(host, step.value.saturating_sub(1))) } else { None };
-        let place = match read.and_then(Vec::pop) {
-            Some(place) => {
-                let bar = &mut lane[place];
+        let index = match read.and_then(Vec::pop) {
+            Some(index) => {
+                let bar = &mut lane[index];
                 bar.to_us = step.at_us;
                 bar.end = BarEnd::Known;
                 bar.label = format!("{}→{}", step.value.saturating_sub(1), step.value);
-                place
+                index
             }
             None => {
                 lane.push(unmatched_bar(step));
@@ -94,15 +94,15 @@ pub(super) fn bars(steps: &[InstanceStep]) -> BTreeMap<&str, Vec<HistoryBar>> {
             }
         };
         if !step.is_write {
-            reads.entry((host, step.value)).or_default().push(place);
+            reads.entry((host, step.value)).or_default().push(index);
             continue;
         }
-        lane[place].is_marked = step.loses_increment();
-        let before = last_write.replace((host, place));
-        if let Some((host, place)) = before.filter(|_| step.loses_increment())
+        lane[index].is_marked = step.loses_increment();
+        let before = last_write.replace((host, index));
+        if let Some((host, index)) = before.filter(|_| step.loses_increment())
             && let Some(lane) = lanes.get_mut(host)
         {
-            lane[place].is_marked = true;
+            lane[index].is_marked = true;
         }
     }
     lanes

@@ -34,7 +34,7 @@ pub use window::DiagramWindow;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HistoryDrawing {
-    pub stretch: DiagramWindow,
+    pub window: DiagramWindow,
     /// The diagram's lanes: clients and processes, then service instances, each sorted by name, then one lane for
     /// faults.
     pub lanes: Vec<DrawingLane>,
@@ -82,14 +82,14 @@ pub enum BarEnd {
 
 /// Builds the diagram of a time window for the given clients, or for all clients if the list is
 /// empty.
-pub fn draw(record: &RunRecord, clients: &[String], stretch: DiagramWindow) -> HistoryDrawing {
+pub fn draw(record: &RunRecord, clients: &[String], window: DiagramWindow) -> HistoryDrawing {
     let blamed = record.summary.invariants.iter();
     let blamed: BTreeSet<usize> = blamed.flat_map(|one| one.blames.iter().copied()).collect();
     let mut lanes: BTreeMap<_, Vec<HistoryBar>> = BTreeMap::new();
-    for (place, sample) in record.requests.iter().enumerate() {
-        if is_selected(sample, clients) {
-            let bar = request_bar(sample, blamed.contains(&place));
-            lanes.entry(lane_key(sample)).or_default().push(bar);
+    for (index, request) in record.requests.iter().enumerate() {
+        if is_selected(request, clients) {
+            let bar = request_bar(request, blamed.contains(&index));
+            lanes.entry(lane_key(request)).or_default().push(bar);
         }
     }
     let mut steps = instances::steps(&record.log);
@@ -97,19 +97,19 @@ pub fn draw(record: &RunRecord, clients: &[String], stretch: DiagramWindow) -> H
     let reported = reported.map(|(name, bars)| (name.to_owned(), bars));
     let all = lanes.into_iter().map(|((.., name), bars)| (name, bars)).chain(reported);
     let lanes = all.map(|(name, mut bars)| {
-        bars.retain(|bar| stretch.overlaps(bar));
+        bars.retain(|bar| window.overlaps(bar));
         DrawingLane { name, bars }
     });
     let lanes = lanes.filter(|lane| !lane.bars.is_empty()).collect();
-    steps.retain(|step| (stretch.from_us..=stretch.to_us).contains(&step.at_us));
-    HistoryDrawing { lanes, steps, stretch, ticks: Vec::new() }
+    steps.retain(|step| (window.from_us..=window.to_us).contains(&step.at_us));
+    HistoryDrawing { lanes, steps, window, ticks: Vec::new() }
 }
 
 /// Returns the sort key of a request's lane, which ends with the lane's name. The length makes
 /// process 9 sort before process 10.
-fn lane_key(sample: &RequestRecord) -> (&str, usize, String) {
-    let source = sample.operation.as_ref().map_or(&sample.client, |one| &one.source);
-    let name = operation::process(sample);
+fn lane_key(request: &RequestRecord) -> (&str, usize, String) {
+    let source = request.operation.as_ref().map_or(&request.client, |one| &one.source);
+    let name = operation::process(request);
     (source.as_str(), name.len(), name)
 }
 
@@ -125,21 +125,21 @@ fn fault_bars(record: &RunRecord) -> Vec<HistoryBar> {
     bars.collect()
 }
 
-fn is_selected(sample: &RequestRecord, clients: &[String]) -> bool {
-    clients.is_empty() || clients.iter().any(|name| sample.client.as_str() == name)
+fn is_selected(request: &RequestRecord, clients: &[String]) -> bool {
+    clients.is_empty() || clients.iter().any(|name| request.client.as_str() == name)
 }
 
-fn request_bar(sample: &RequestRecord, is_marked: bool) -> HistoryBar {
-    let outcome = operation::outcome(sample);
-    let label = match (&sample.operation, outcome, sample.value) {
+fn request_bar(request: &RequestRecord, is_marked: bool) -> HistoryBar {
+    let outcome = operation::outcome(request);
+    let label = match (&request.operation, outcome, request.value) {
         (Some(one), ..) => operation::label(one, operation::LABEL_MAX),
         (_, Outcome::Ok, Some(value)) => value.to_string(),
         (_, Outcome::Indeterminate, _) => "?".to_owned(),
-        _ => sample.outcome.to_string(),
+        _ => request.outcome.to_string(),
     };
     HistoryBar {
-        from_us: operation::invoked_us(sample),
-        to_us: sample.ended_us(),
+        from_us: operation::invoked_us(request),
+        to_us: request.ended_us(),
         end: match outcome {
             Outcome::Indeterminate => BarEnd::Indeterminate,
             _ => BarEnd::Known,
@@ -156,11 +156,11 @@ fn seconds(us: u64, is_exact: bool) -> String {
 }
 
 /// Shortens a long name by dropping its start, because pod names share prefixes.
-fn short(name: &str, most: usize) -> String {
+fn short(name: &str, chars_max: usize) -> String {
     let length = name.chars().count();
-    if length <= most {
+    if length <= chars_max {
         return name.to_owned();
     }
-    let end = name.chars().skip(length - most + 1);
+    let end = name.chars().skip(length - chars_max + 1);
     "…".chars().chain(end).collect()
 }

@@ -7,17 +7,17 @@ use super::{HistoryDrawing, seconds};
 pub(super) struct TimeScale {
     from_us: u64,
     span_us: u64,
-    places: usize,
+    width: usize,
     ticks: Vec<(u64, u64)>,
 }
 
 impl TimeScale {
-    pub(super) fn new(drawing: &HistoryDrawing, places: usize) -> Self {
-        let stretch = &drawing.stretch;
+    pub(super) fn new(drawing: &HistoryDrawing, width: usize) -> Self {
+        let window = &drawing.window;
         Self {
-            from_us: stretch.from_us,
-            span_us: stretch.to_us.saturating_sub(stretch.from_us).max(1),
-            places,
+            from_us: window.from_us,
+            span_us: window.to_us.saturating_sub(window.from_us).max(1),
+            width,
             ticks: drawing.ticks.clone(),
         }
     }
@@ -29,9 +29,9 @@ impl TimeScale {
     /// Returns the position of a time, clamped to `0..places`.
     pub(super) fn at(&self, us: u64) -> usize {
         let us = us.saturating_sub(self.from_us).min(self.span_us);
-        let last = self.places - 1;
-        let place = u128::from(us) * last as u128 / u128::from(self.span_us);
-        usize::try_from(place).unwrap_or(last)
+        let last = self.width - 1;
+        let position = u128::from(us) * last as u128 / u128::from(self.span_us);
+        usize::try_from(position).unwrap_or(last)
     }
 
     /// Returns true if the time is before the window.
@@ -44,8 +44,8 @@ impl TimeScale {
     }
 
     /// Returns the duration of one position, in microseconds.
-    pub(super) fn place_us(&self) -> u64 {
-        self.span_us / self.places as u64
+    pub(super) fn position_us(&self) -> u64 {
+        self.span_us / self.width as u64
     }
 
     /// Returns the start time and axis label of each quarter of the window.
@@ -64,7 +64,7 @@ impl TimeScale {
         let mut labels: Vec<(u64, String)> = Vec::new();
         for (tick, time_us) in &self.ticks {
             let free = labels.last().map_or(0, |(last, _)| self.at(*last) + gap);
-            if (free..=self.places - gap).contains(&self.at(*tick)) {
+            if (free..=self.width - gap).contains(&self.at(*tick)) {
                 labels.push((*tick, format!("{} s", seconds(*time_us, true))));
             }
         }

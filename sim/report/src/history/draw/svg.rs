@@ -8,7 +8,7 @@ use super::scale::TimeScale;
 use super::{BarEnd, HistoryBar, HistoryDrawing, short};
 use crate::escape::HtmlEscaped;
 
-const NAMES: usize = 300;
+const NAMES_WIDTH: usize = 300;
 const WIDTH: usize = 900;
 const ROW: usize = 24;
 const MARGIN: usize = 12;
@@ -18,54 +18,57 @@ const ROWS_MAX: usize = 24;
 /// Minimum distance between two axis labels.
 const TICK_GAP: usize = 14 * CHAR_WIDTH;
 
-const INK: &str = "#24292f";
+const FOREGROUND: &str = "#24292f";
 const MARKED: &str = "#cf222e";
-const PALE: &str = "#ddf4ff";
-const PALE_MARKED: &str = "#ffebe9";
+const FILL: &str = "#ddf4ff";
+const FILL_MARKED: &str = "#ffebe9";
 
 pub fn write(drawing: &HistoryDrawing, out: &mut impl Write) -> io::Result<()> {
     let scale = TimeScale::new(drawing, WIDTH);
-    let place = |bar: &HistoryBar| place(&scale, bar);
+    let range = |bar: &HistoryBar| range(&scale, bar);
     let lanes = drawing.lanes.iter();
-    let lanes: Vec<_> = lanes.map(|lane| (lane, rows(&lane.bars, place, ROWS_MAX))).collect();
-    let height = |(rows, left_out): &(Vec<_>, usize)| rows.len() + usize::from(*left_out > 0);
+    let lanes: Vec<_> = lanes.map(|lane| (lane, rows(&lane.bars, range, ROWS_MAX))).collect();
+    let height = |(rows, omitted): &(Vec<_>, usize)| rows.len() + usize::from(*omitted > 0);
     let all: usize = lanes.iter().map(|(_, rows)| height(rows)).sum();
     let top = MARGIN + 2 * ROW;
     // Crop the part of the name column that no name uses.
     let longest = drawing.lanes.iter().map(|lane| lane.name.chars().count()).max().unwrap_or(0);
-    let left = NAMES.saturating_sub((longest + 1) * CHAR_WIDTH);
-    let (wide, high) = (NAMES - left + WIDTH + 2 * MARGIN, top + all * ROW + MARGIN);
+    let left = NAMES_WIDTH.saturating_sub((longest + 1) * CHAR_WIDTH);
+    let (width, total_height) = (NAMES_WIDTH - left + WIDTH + 2 * MARGIN, top + all * ROW + MARGIN);
     writeln!(
         out,
-        "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"{wide}\" height=\"{high}\" \
-         viewBox=\"{left} 0 {wide} {high}\" font-family=\"monospace\" font-size=\"13\">"
+        "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"{width}\" height=\"{total_height}\" \
+         viewBox=\"{left} 0 {width} {total_height}\" font-family=\"monospace\" font-size=\"13\">"
     )?;
-    writeln!(out, "<rect x=\"{left}\" width=\"{wide}\" height=\"{high}\" fill=\"white\"/>")?;
+    writeln!(
+        out,
+        "<rect x=\"{left}\" width=\"{width}\" height=\"{total_height}\" fill=\"white\"/>"
+    )?;
     let order = if drawing.ticks.is_empty() { "" } else { " (in event order, not to scale)" };
-    text(out, left + MARGIN, MARGIN + 12, INK, &format!("{}{order}", drawing.stretch.why))?;
+    text(out, left + MARGIN, MARGIN + 12, FOREGROUND, &format!("{}{order}", drawing.window.title))?;
     for (us, label) in scale.labels(TICK_GAP) {
         let x = x(&scale, us);
         writeln!(
             out,
             "<line x1=\"{x}\" y1=\"{}\" x2=\"{x}\" y2=\"{}\" stroke=\"#d0d7de\"/>",
             top - 4,
-            high - MARGIN
+            total_height - MARGIN
         )?;
         text(out, x + 2, top - 10, "#57606a", &label)?;
     }
     let mut y = top;
-    for (lane, laid) in &lanes {
-        text(out, left + MARGIN, y + 16, INK, &short(&lane.name, NAMES / CHAR_WIDTH))?;
-        let (rows, left_out) = laid;
+    for (lane, layout) in &lanes {
+        text(out, left + MARGIN, y + 16, FOREGROUND, &short(&lane.name, NAMES_WIDTH / CHAR_WIDTH))?;
+        let (rows, omitted) = layout;
         for row in rows {
             for placed in row {
                 write_bar(&scale, placed.bar, y, out)?;
             }
             y += ROW;
         }
-        if *left_out > 0 {
-            let more = format!("and {left_out} more");
-            text(out, MARGIN + NAMES, y + 16, INK, &more)?;
+        if *omitted > 0 {
+            let more = format!("and {omitted} more");
+            text(out, MARGIN + NAMES_WIDTH, y + 16, FOREGROUND, &more)?;
             y += ROW;
         }
     }
@@ -78,25 +81,25 @@ fn text(out: &mut impl Write, x: usize, y: usize, colour: &str, text: &str) -> i
 }
 
 fn x(scale: &TimeScale, us: u64) -> usize {
-    MARGIN + NAMES + scale.at(us)
+    MARGIN + NAMES_WIDTH + scale.at(us)
 }
 
 /// Returns a bar's x position and width, and whether its label fits inside.
 fn extent(scale: &TimeScale, bar: &HistoryBar) -> (usize, usize, bool) {
     let from = x(scale, bar.from_us);
-    let wide = (x(scale, bar.to_us) - from).max(3);
-    (from, wide, wide >= label_width(bar))
+    let width = (x(scale, bar.to_us) - from).max(3);
+    (from, width, width >= label_width(bar))
 }
 
 /// Returns the horizontal range of a bar and its label. A label that does not fit goes after the
 /// bar, or before it at the right edge.
-fn place(scale: &TimeScale, bar: &HistoryBar) -> (usize, usize) {
-    let (from, wide, has_room) = extent(scale, bar);
-    let label = if has_room { 0 } else { label_width(bar) };
-    if from + wide + label > MARGIN + NAMES + WIDTH {
-        (from.saturating_sub(label), from + wide)
+fn range(scale: &TimeScale, bar: &HistoryBar) -> (usize, usize) {
+    let (from, width, fits_label) = extent(scale, bar);
+    let label = if fits_label { 0 } else { label_width(bar) };
+    if from + width + label > MARGIN + NAMES_WIDTH + WIDTH {
+        (from.saturating_sub(label), from + width)
     } else {
-        (from, from + wide + label)
+        (from, from + width + label)
     }
 }
 
@@ -106,26 +109,26 @@ fn write_bar(
     y: usize,
     out: &mut impl Write,
 ) -> io::Result<()> {
-    let (from, wide, has_room) = extent(scale, bar);
-    let (ink, fill) = if bar.is_marked { (MARKED, PALE_MARKED) } else { (INK, PALE) };
+    let (from, width, fits_label) = extent(scale, bar);
+    let (colour, fill) = if bar.is_marked { (MARKED, FILL_MARKED) } else { (FOREGROUND, FILL) };
     let dashes = match bar.end {
         BarEnd::Indeterminate => " stroke-dasharray=\"4 3\"",
         BarEnd::Known | BarEnd::Instant => "",
     };
     writeln!(
         out,
-        "<rect x=\"{from}\" y=\"{}\" width=\"{wide}\" height=\"{}\" rx=\"3\" fill=\"{fill}\" \
-         stroke=\"{ink}\"{dashes}/>",
+        "<rect x=\"{from}\" y=\"{}\" width=\"{width}\" height=\"{}\" rx=\"3\" fill=\"{fill}\" \
+         stroke=\"{colour}\"{dashes}/>",
         y + 3,
         ROW - 6
     )?;
-    let (first, _) = place(scale, bar);
-    let x = match (has_room, first < from) {
-        (true, _) => from + (wide - label_width(bar)) / 2 + CHAR_WIDTH / 2,
+    let (first, _) = range(scale, bar);
+    let x = match (fits_label, first < from) {
+        (true, _) => from + (width - label_width(bar)) / 2 + CHAR_WIDTH / 2,
         (false, true) => first + CHAR_WIDTH / 2,
-        (false, false) => from + wide + CHAR_WIDTH / 2,
+        (false, false) => from + width + CHAR_WIDTH / 2,
     };
-    text(out, x, y + 16, ink, &bar.label())
+    text(out, x, y + 16, colour, &bar.label())
 }
 
 /// Returns the width of a bar's label, including padding.

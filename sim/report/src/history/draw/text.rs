@@ -35,7 +35,7 @@ const TICK_GAP: usize = 15;
 
 pub fn write(drawing: &HistoryDrawing, out: &mut impl Write) -> io::Result<()> {
     let scale = TimeScale::new(drawing, WIDTH);
-    writeln!(out, "{}", printable(&drawing.stretch.why))?;
+    writeln!(out, "{}", printable(&drawing.window.title))?;
     writeln!(out)?;
     let names = drawing.lanes.iter().map(|lane| short(&lane.name, NAME_MAX));
     let names: Vec<String> = names.collect();
@@ -61,21 +61,21 @@ fn write_lane(
     scale: &TimeScale,
     out: &mut impl Write,
 ) -> io::Result<()> {
-    let (rows, left_out) = rows(&lane.bars, |bar| place(scale, bar), ROWS_MAX);
+    let (rows, omitted) = rows(&lane.bars, |bar| range(scale, bar), ROWS_MAX);
     for (number, row) in rows.iter().enumerate() {
         let mut columns = vec![' '; WIDTH];
         for placed in row {
-            let letters = bar_chars(scale, placed.bar, placed.to - placed.from);
-            for (column, letter) in columns[placed.from..].iter_mut().zip(letters) {
-                *column = letter;
+            let chars = bar_chars(scale, placed.bar, placed.to - placed.from);
+            for (column, char) in columns[placed.from..].iter_mut().zip(chars) {
+                *column = char;
             }
         }
         let name = if number == 0 { name } else { "" };
         line(out, indent, name, &columns.into_iter().collect::<String>())?;
     }
-    match left_out {
+    match omitted {
         0 => Ok(()),
-        _ => line(out, indent, "", &format!("and {left_out} more")),
+        _ => line(out, indent, "", &format!("and {omitted} more")),
     }
 }
 
@@ -87,13 +87,13 @@ fn write_steps(steps: &[InstanceStep], scale: &TimeScale, out: &mut impl Write) 
     for step in steps.iter().take(STEPS_MAX) {
         let at = scale.seconds(step.at_us);
         let (host, value) = (&step.host, step.value);
-        let what = match &step.over {
+        let what = match &step.previous {
             _ if !step.is_write => format!("reads {value}"),
             None => format!("writes {value}"),
-            Some((over, whose)) => {
-                let whose = if whose == host { "its own" } else { whose };
+            Some((previous, writer)) => {
+                let writer = if writer == host { "its own" } else { writer };
                 let lost = if step.loses_increment() { "  ! an increment is lost" } else { "" };
-                format!("writes {value} over {over} of {whose}{lost}")
+                format!("writes {value} over {previous} of {writer}{lost}")
             }
         };
         writeln!(out, "{at} s  {host} {what}")?;
@@ -125,38 +125,38 @@ fn tick_axis(scale: &TimeScale) -> String {
 }
 
 fn column(scale: &TimeScale) -> String {
-    match scale.place_us() {
+    match scale.position_us() {
         us @ 0..1000 => format!("{us} µs"),
         us => format!("{}.{} ms", us / 1000, us / 100 % 10),
     }
 }
 
 /// Returns the half-open column range of a bar.
-fn place(scale: &TimeScale, bar: &HistoryBar) -> (usize, usize) {
-    let least = label(bar).chars().count() + if bar.end == BarEnd::Instant { 1 } else { 2 };
+fn range(scale: &TimeScale, bar: &HistoryBar) -> (usize, usize) {
+    let width_min = label(bar).chars().count() + if bar.end == BarEnd::Instant { 1 } else { 2 };
     let from = scale.at(bar.from_us);
-    if let Some(wide) = narrow_width(scale, bar) {
-        let label = least - 1;
-        return if from + wide + label <= WIDTH {
-            (from, from + wide + label)
+    if let Some(width) = narrow_width(scale, bar) {
+        let label = width_min - 1;
+        return if from + width + label <= WIDTH {
+            (from, from + width + label)
         } else {
-            (from.saturating_sub(label), from + wide)
+            (from.saturating_sub(label), from + width)
         };
     }
-    let wide = (scale.at(bar.to_us) + 1 - from).max(least).min(WIDTH);
-    let from = from.min(WIDTH - wide);
-    (from, from + wide)
+    let width = (scale.at(bar.to_us) + 1 - from).max(width_min).min(WIDTH);
+    let from = from.min(WIDTH - width);
+    (from, from + width)
 }
 
 /// Returns the width of a bar whose label goes next to it, because a longer bar would suggest an
 /// overlap that did not occur.
 fn narrow_width(scale: &TimeScale, bar: &HistoryBar) -> Option<usize> {
-    let wide = scale.at(bar.to_us) + 1 - scale.at(bar.from_us);
-    let is_narrow = bar.end != BarEnd::Instant && wide < label(bar).chars().count() + 2;
-    (is_narrow && !scale.is_linear()).then_some(wide)
+    let width = scale.at(bar.to_us) + 1 - scale.at(bar.from_us);
+    let is_narrow = bar.end != BarEnd::Instant && width < label(bar).chars().count() + 2;
+    (is_narrow && !scale.is_linear()).then_some(width)
 }
 
-fn bar_chars(scale: &TimeScale, bar: &HistoryBar, wide: usize) -> Vec<char> {
+fn bar_chars(scale: &TimeScale, bar: &HistoryBar, width: usize) -> Vec<char> {
     let label = label(bar);
     if bar.end == BarEnd::Instant {
         return ['•'].into_iter().chain(label.chars()).collect();
@@ -171,19 +171,19 @@ fn bar_chars(scale: &TimeScale, bar: &HistoryBar, wide: usize) -> Vec<char> {
     };
     if let Some(narrow) = narrow_width(scale, bar) {
         let shape = format!("{left}{}{right}", line.to_string().repeat(narrow.saturating_sub(2)));
-        let label: String = label.chars().take((wide - narrow).saturating_sub(1)).collect();
-        let is_after = place(scale, bar).0 == scale.at(bar.from_us);
+        let label: String = label.chars().take((width - narrow).saturating_sub(1)).collect();
+        let is_after = range(scale, bar).0 == scale.at(bar.from_us);
         let text = if is_after { format!("{shape} {label}") } else { format!("{label} {shape}") };
         return text.chars().collect();
     }
-    let within = wide.saturating_sub(2);
-    let empty = within.saturating_sub(label.chars().count());
-    let mut letters = vec![left];
-    letters.extend(std::iter::repeat_n(line, empty / 2));
-    letters.extend(label.chars().take(within));
-    letters.extend(std::iter::repeat_n(line, empty - empty / 2));
-    letters.push(right);
-    letters
+    let inner_width = width.saturating_sub(2);
+    let empty = inner_width.saturating_sub(label.chars().count());
+    let mut chars = vec![left];
+    chars.extend(std::iter::repeat_n(line, empty / 2));
+    chars.extend(label.chars().take(inner_width));
+    chars.extend(std::iter::repeat_n(line, empty - empty / 2));
+    chars.push(right);
+    chars
 }
 
 fn label(bar: &HistoryBar) -> String {

@@ -73,10 +73,10 @@ pub fn draw(record: &RunRecord, check: &Invariant) -> Option<HistoryDrawing> {
     }
     let lanes = lanes.into_iter().map(|((.., name), bars)| DrawingLane { name, bars });
     let faults = (!faults.is_empty()).then_some(DrawingLane { name: faults_name, bars: faults });
-    let mut why = format!("{}: {}", check.name, check.detail);
+    let mut title = format!("{}: {}", check.name, check.detail);
     if count > OPERATIONS_MAX {
-        why = format!("{OPERATIONS_MAX} of {count} operations in {why}");
+        title = format!("{OPERATIONS_MAX} of {count} operations in {title}");
     }
-    let stretch = DiagramWindow { from_us: 0, to_us: ticks.last()?.0 + STEP / 2, why };
-    Some(HistoryDrawing { stretch, lanes: lanes.chain(faults).collect(), steps: Vec::new(), ticks })
+    let window = DiagramWindow { from_us: 0, to_us: ticks.last()?.0 + STEP / 2, title };
+    Some(HistoryDrawing { window, lanes: lanes.chain(faults).collect(), steps: Vec::new(), ticks })
 }

@@ -15,7 +15,7 @@ pub struct DiagramWindow {
     /// Start of the window, in microseconds since the start of the run.
     pub from_us: u64,
     pub to_us: u64,
-    pub why: String,
+    pub title: String,
 }
 
 impl DiagramWindow {
@@ -24,20 +24,20 @@ impl DiagramWindow {
     /// clients sent no request.
     pub fn select(record: &RunRecord, clients: &[String], around_us: Option<u64>) -> Option<Self> {
         if let Some(around_us) = around_us {
-            let at = super::seconds(around_us, false);
-            return Self::around(record, clients, around_us, format!("around {at} s"));
+            let time = super::seconds(around_us, false);
+            return Self::centered_on(record, clients, around_us, format!("around {time} s"));
         }
         let mut invariants = record.summary.invariants.iter();
-        let broken = invariants.find(|one| one.passed == Some(false) && !one.blames.is_empty());
-        let Some(broken) = broken else {
-            let why =
+        let failed = invariants.find(|one| one.passed == Some(false) && !one.blames.is_empty());
+        let Some(failed) = failed else {
+            let title =
                 "no invariant violation lists a request; showing the first requests".to_owned();
-            return Self::around(record, clients, 0, why);
+            return Self::centered_on(record, clients, 0, title);
         };
-        let blamed = broken.blames.iter();
+        let blamed = failed.blames.iter();
         let blamed: Vec<&RequestRecord> =
-            blamed.filter_map(|at| record.requests.get(*at)).collect();
-        Self::covering(&blamed, 4, format!("{}: {}", broken.name, broken.detail))
+            blamed.filter_map(|index| record.requests.get(*index)).collect();
+        Self::covering(&blamed, 4, format!("{}: {}", failed.name, failed.detail))
     }
 
     /// Returns true if the bar overlaps the window.
@@ -45,29 +45,34 @@ impl DiagramWindow {
         bar.from_us <= self.to_us && bar.to_us >= self.from_us
     }
 
-    fn around(record: &RunRecord, clients: &[String], around_us: u64, why: String) -> Option<Self> {
-        let samples = record.requests.iter();
-        let mut samples: Vec<&RequestRecord> =
-            samples.filter(|sample| is_selected(sample, clients)).collect();
-        samples.sort_by_key(|sample| sample.sent_us.abs_diff(around_us));
-        samples.truncate(REQUESTS);
-        Self::covering(&samples, 20, why)
+    fn centered_on(
+        record: &RunRecord,
+        clients: &[String],
+        around_us: u64,
+        title: String,
+    ) -> Option<Self> {
+        let requests = record.requests.iter();
+        let mut requests: Vec<&RequestRecord> =
+            requests.filter(|request| is_selected(request, clients)).collect();
+        requests.sort_by_key(|request| request.sent_us.abs_diff(around_us));
+        requests.truncate(REQUESTS);
+        Self::covering(&requests, 20, title)
     }
 
-    /// Returns a window that covers these requests, with a margin of 1/`part` on each side.
+    /// Returns a window that covers these requests, with a margin of 1/`divisor` on each side.
     /// Timeouts of indeterminate requests do not extend it.
-    fn covering(samples: &[&RequestRecord], part: u64, why: String) -> Option<Self> {
-        let from_us = samples.iter().map(|sample| operation::invoked_us(sample)).min()?;
-        let ends = samples.iter().map(|sample| match operation::outcome(sample) {
-            Outcome::Indeterminate => sample.sent_us,
-            _ => sample.ended_us(),
+    fn covering(requests: &[&RequestRecord], divisor: u64, title: String) -> Option<Self> {
+        let from_us = requests.iter().map(|request| operation::invoked_us(request)).min()?;
+        let ends = requests.iter().map(|request| match operation::outcome(request) {
+            Outcome::Indeterminate => request.sent_us,
+            _ => request.ended_us(),
         });
         let to_us = ends.max()?;
-        let more_us = (to_us - from_us) / part + 10;
+        let margin_us = (to_us - from_us) / divisor + 10;
         Some(Self {
-            from_us: from_us.saturating_sub(more_us),
-            to_us: to_us.saturating_add(more_us),
-            why,
+            from_us: from_us.saturating_sub(margin_us),
+            to_us: to_us.saturating_add(margin_us),
+            title,
         })
     }
 }
