@@ -37,7 +37,7 @@ fn try_check(
 ) -> Result<Finding, String> {
     let mut wrong_total = Violations::new(AnomalyKind::WrongTotal, "wrong-total");
     let mut negative = Violations::new(AnomalyKind::NegativeBalance, "negative-balance");
-    let (mut count, mut has_transfer, mut doubt) = (0, false, None);
+    let (mut count, mut has_transfer, mut inconclusive) = (0, false, None);
     for entries in history.by_key(FUNCTIONS) {
         let (reads, transfers): (Vec<Entry<'_>>, Vec<Entry<'_>>) =
             entries.iter().filter(|one| one.is_ok()).partition(|one| one.f.as_str() == "read");
@@ -85,15 +85,17 @@ fn try_check(
         }
         has_transfer |= !transfers.is_empty();
         if let Some(transfer) = last_transfer.filter(|_| !has_final_read) {
-            doubt = Some(options.ending.unread(transfer, "read") + &read_error(&entries));
+            inconclusive = Some(options.ending.unread(transfer, "read") + &read_error(&entries));
         }
     }
     if let Some(finding) = Violations::finding([wrong_total, negative]) {
         return Ok(finding);
     }
-    match doubt {
+    match inconclusive {
         _ if !has_transfer => Err("no `transfer` was acknowledged".to_owned()),
-        Some(doubt) => Err(format!("too few reads have balances to compare: {doubt}")),
+        Some(inconclusive) => {
+            Err(format!("too few reads have balances to compare: {inconclusive}"))
+        }
         None => Ok(Finding::Valid(format!("{count} of {count} reads have the same total"))),
     }
 }

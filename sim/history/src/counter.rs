@@ -3,7 +3,7 @@
 //!
 //! Bounds count operations and not attempts, so a retry that is applied twice is a violation. A
 //! count has no identities: a lost and a duplicated increment cancel out, an indeterminate increment
-//! can hide either, and a loss cannot be told from lag while increments continue. Prefer `set` if
+//! can hide either, and a loss is indistinguishable from lag while increments continue. Prefer `set` if
 //! the system can list its elements.
 
 use std::collections::BTreeMap;
@@ -38,7 +38,7 @@ fn try_check(history: &History<'_>, options: CounterOptions) -> Result<Finding, 
     let mut low = Violations::new(AnomalyKind::LowRead, "low reads");
     let mut high = Violations::new(AnomalyKind::HighRead, "high reads");
     let (from, ending) = (i128::from(options.from), options.ending);
-    let (mut read_count, mut acknowledged, mut indeterminate, mut doubt) = (0, 0, 0, None);
+    let (mut read_count, mut acknowledged, mut indeterminate, mut inconclusive) = (0, 0, 0, None);
     for entries in history.by_key(FUNCTIONS) {
         let (mut reads, adds): (Vec<Entry<'_>>, Vec<Entry<'_>>) =
             entries.iter().partition(|one| one.f.as_str() == "read");
@@ -51,7 +51,7 @@ fn try_check(history: &History<'_>, options: CounterOptions) -> Result<Finding, 
         let mut due = adds.iter().filter(|add| add.is_ok() && ending.includes(add));
         let last_due_us = due.clone().map(|add| add.completed_us).max().unwrap_or(0);
         if let Some(add) = due.rfind(|add| final_read.is_none_or(|read| !add.precedes(read))) {
-            doubt = Some(ending.unread(add, "read") + &read_error(&entries));
+            inconclusive = Some(ending.unread(add, "read") + &read_error(&entries));
         }
         // The highest value that was read before the faults were healed.
         let mut earlier = from;
@@ -91,7 +91,7 @@ fn try_check(history: &History<'_>, options: CounterOptions) -> Result<Finding, 
                 low.add(None, &[*read], true, stale);
             } else if is_final && value < lower && !is_settled {
                 let help = "stop the writes and read again later, or set a shorter `max_lag`";
-                doubt = Some(format!("{}, which is either loss or lag; {help}", stale()));
+                inconclusive = Some(format!("{}, which is either loss or lag; {help}", stale()));
             }
         }
         acknowledged += final_read.map_or(0, |read| bounds.lower(read, 0));
@@ -99,8 +99,8 @@ fn try_check(history: &History<'_>, options: CounterOptions) -> Result<Finding, 
     if let Some(finding) = Violations::finding([low, high]) {
         return Ok(finding);
     }
-    match doubt {
-        Some(doubt) => Err(doubt),
+    match inconclusive {
+        Some(inconclusive) => Err(inconclusive),
         None if acknowledged == 0 => Err("no `add` was acknowledged".to_owned()),
         None => Ok(Finding::Valid(format!(
             "{read_count} reads are consistent with {acknowledged} acknowledged and \

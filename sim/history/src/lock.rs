@@ -24,7 +24,7 @@ struct Hold<'a> {
     release: Option<Entry<'a>>,
     earliest_end: u64,
     latest_end: u64,
-    /// Whether the holder invoked another `acquire`, which may mean that it has given up the lock.
+    /// Whether the holder invoked another `acquire`, which may mean that it has released the lock.
     is_renewed: bool,
 }
 

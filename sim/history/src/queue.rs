@@ -47,11 +47,11 @@ fn try_check(
     ];
     let [lost, duplicated, unexpected, reordered] = &mut classes;
     let (mut acknowledged, mut delivered) = (0, 0);
-    let (mut order_note, mut doubt) = (None, None);
+    let (mut order_note, mut inconclusive) = (None, None);
     for entries in history.by_key(FUNCTIONS) {
         let queue = Queue::new(&entries, budget)?;
         let reason = queue.find_lost(options.ending, lost);
-        doubt = doubt.or(reason.map(|reason| reason + &read_error(&entries)));
+        inconclusive = inconclusive.or(reason.map(|reason| reason + &read_error(&entries)));
         queue.find_extra(options, duplicated, unexpected);
         if options.ordered {
             // With redelivery, an indeterminate receive may have been any element's first delivery.
@@ -70,9 +70,9 @@ fn try_check(
         return Ok(finding);
     }
     let detail = format!("{delivered} of {acknowledged} acknowledged elements were delivered");
-    match doubt {
+    match inconclusive {
         _ if acknowledged == 0 => Err("no `enqueue` was acknowledged".to_owned()),
-        Some(doubt) => Err(format!("{detail}; {doubt}")),
+        Some(inconclusive) => Err(format!("{detail}; {inconclusive}")),
         None => Ok(Finding::Valid(detail + &order_note.unwrap_or_default())),
     }
 }

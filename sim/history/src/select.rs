@@ -1,4 +1,4 @@
-//! Runs a checker on the operations that it knows, and accounts for the others.
+//! Runs a checker on the operations that it supports, and accounts for the others.
 
 use std::collections::BTreeSet;
 
@@ -21,24 +21,25 @@ pub fn check_functions(
     let (entries, mut ignored): (Vec<_>, Vec<_>) =
         history.entries.iter().partition(|entry| functions.contains(&entry.f.as_str()));
     ignored.retain(|entry: &Entry<'_>| entry.outcome != Outcome::Failed);
-    let known = History { entries };
-    if let Some(reason) = known.entries.iter().find_map(inexact_number) {
+    let selected = History { entries };
+    if let Some(reason) = selected.entries.iter().find_map(inexact_number) {
         return Finding::Inconclusive(reason);
     }
     let unconfirmed = |reason: &str, anomaly: &Anomaly| {
         let Anomaly { count, class, detail, .. } = anomaly;
         Finding::Inconclusive(format!("{reason}; unconfirmed: {count} {class}: {detail}"))
     };
-    match checker(&known) {
-        Finding::Invalid(anomalies) if has_tuples(&known) => unconfirmed(
+    match checker(&selected) {
+        Finding::Invalid(anomalies) if has_tuples(&selected) => unconfirmed(
             "every value looks like a `[key, value]` tuple, which is not supported: report the \
              key in the field `key`, or any constant `key` if the values are plain pairs",
             &anomalies[0],
         ),
         Finding::Invalid(anomalies) => {
             ignored.retain(|entry| may_update(entry.f.as_str(), functions));
-            let (explained, confirmed): (Vec<_>, Vec<_>) =
-                anomalies.into_iter().partition(|anomaly| may_explain(&ignored, anomaly, &known));
+            let (explained, confirmed): (Vec<_>, Vec<_>) = anomalies
+                .into_iter()
+                .partition(|anomaly| may_explain(&ignored, anomaly, &selected));
             if !confirmed.is_empty() {
                 return Finding::Invalid(confirmed);
             }
@@ -86,7 +87,7 @@ fn may_update(f: &str, functions: &[&str]) -> bool {
         set::FUNCTIONS,
     ];
     if functions == lock::FUNCTIONS {
-        !data_functions.iter().any(|known| known.contains(&f))
+        !data_functions.iter().any(|names| names.contains(&f))
     } else {
         !matches!(f, "read" | "get") && !lock::FUNCTIONS.contains(&f)
     }

@@ -44,7 +44,7 @@ fn try_check(
 ) -> Result<Finding, String> {
     let mut checker = Checker {
         options,
-        doubt: None,
+        inconclusive: None,
         lost: Violations::new(AnomalyKind::Lost, "lost"),
         duplicated: Violations::new(AnomalyKind::Duplicated, "duplicated"),
         unexpected: Violations::new(AnomalyKind::Unexpected, "unexpected"),
@@ -63,7 +63,7 @@ fn try_check(
 struct Checker {
     options: SetOptions,
     /// The first reason why the history is inconclusive unless it has an anomaly.
-    doubt: Option<String>,
+    inconclusive: Option<String>,
     lost: Violations,
     duplicated: Violations,
     unexpected: Violations,
@@ -83,7 +83,7 @@ impl Checker {
         let (replicas, unread): (Vec<&Replica<'_>>, Vec<_>) =
             set.replicas.iter().partition(|one| ending.follows_faults(&one.last_read()));
         self.unread_nodes += unread.len();
-        let (had_doubt, mut unnamed_adds) = (self.doubt.is_some(), set.unnamed_adds);
+        let (was_inconclusive, mut unnamed_adds) = (self.inconclusive.is_some(), set.unnamed_adds);
         for element in &set.elements {
             if element.acknowledged.or(element.add).is_none_or(|add| ending.includes(&add)) {
                 self.check_missing(set, element, &replicas);
@@ -95,7 +95,7 @@ impl Checker {
             let mut missing = set.elements.iter().filter(|one| replica.last_count(one) == 0);
             let is_due = |add: Entry<'_>| add.precedes(&read);
             if let Some(element) = missing.find(|one| one.acknowledged.is_some_and(is_due)) {
-                self.doubt.get_or_insert_with(|| {
+                self.inconclusive.get_or_insert_with(|| {
                     let value = short(element.value);
                     format!("{value} is missing from {read}; read that node after the last fault")
                 });
@@ -108,12 +108,12 @@ impl Checker {
                 && replicas.iter().all(|one| one.last_read().node != read.node)
         });
         if let Some(read) = unanswered {
-            self.doubt.get_or_insert_with(|| {
+            self.inconclusive.get_or_insert_with(|| {
                 format!("neither {read} nor a later read of that node succeeded")
             });
         }
-        if let Some(doubt) = self.doubt.as_mut().filter(|_| !had_doubt) {
-            *doubt += &read_error(entries);
+        if let Some(inconclusive) = self.inconclusive.as_mut().filter(|_| !was_inconclusive) {
+            *inconclusive += &read_error(entries);
         }
     }
 
@@ -128,19 +128,19 @@ impl Checker {
         self.acknowledged += usize::from(element.acknowledged.is_some());
         self.present += usize::from(element.acknowledged.is_some() && holder.is_some());
         let must_exist = element.acknowledged.is_some() || holder.is_some();
-        let Some(known) = element.known_since().filter(|_| must_exist) else { return };
-        let later = replicas.iter().filter(|one| known.precedes(&one.last_read()));
+        let Some(origin) = element.known_since().filter(|_| must_exist) else { return };
+        let later = replicas.iter().filter(|one| origin.precedes(&one.last_read()));
         if holder.is_none() && later.clone().next().is_none() {
-            self.doubt.get_or_insert_with(|| self.options.ending.unread(&known, "read"));
+            self.inconclusive.get_or_insert_with(|| self.options.ending.unread(&origin, "read"));
         }
         let mut lacking = later.filter(|one| one.last_count(element) == 0);
-        let Some(replica) = lacking.find(|one| self.confirm_absence(set, element, known, one))
+        let Some(replica) = lacking.find(|one| self.confirm_absence(set, element, origin, one))
         else {
             return;
         };
         let (read, value) = (replica.last_read(), Some(element.value));
         let SetOptions { lag_us, ending, .. } = self.options;
-        let may_lag = lag_us.is_none() && ending.age_us(&known, &read) < DEFAULT_LAG_US;
+        let may_lag = lag_us.is_none() && ending.age_us(&origin, &read) < DEFAULT_LAG_US;
         let help = if may_lag { " (set `lag` if reads may be stale)" } else { "" };
         if let Some(add) = element.acknowledged {
             let earlier = replica.earlier_read(element);
@@ -158,43 +158,51 @@ impl Checker {
             });
         }
         if let Some(other) = holder.map(|replica| replica.last_read()) {
-            self.divergent.add(value, &[known, other, read], spans_sources(&[known, read]), || {
-                format!("{} is in {other} and is missing from {read}{help}", short(element.value))
-            });
+            self.divergent.add(
+                value,
+                &[origin, other, read],
+                spans_sources(&[origin, read]),
+                || {
+                    format!(
+                        "{} is in {other} and is missing from {read}{help}",
+                        short(element.value)
+                    )
+                },
+            );
         }
     }
 
     /// Returns true if neither lag nor truncation explains why the replica's final read lacks an
-    /// element that exists since `known`. Otherwise the history is inconclusive.
+    /// element that exists since `origin`. Otherwise the history is inconclusive.
     fn confirm_absence(
         &mut self,
         set: &SetIndex<'_>,
         element: &Element<'_>,
-        known: Entry<'_>,
+        origin: Entry<'_>,
         replica: &Replica<'_>,
     ) -> bool {
         let SetOptions { lag_us, ending, allow_truncated_reads, .. } = self.options;
         let read = replica.last_read();
-        let is_overdue = ending.age_us(&known, &read) >= lag_us.unwrap_or(DEFAULT_LAG_US);
+        let is_overdue = ending.age_us(&origin, &read) >= lag_us.unwrap_or(DEFAULT_LAG_US);
         let reorders = replica.reordered_add.is_some_and(|add| ending.follows_faults(&add));
-        let is_skipped = replica.has_later_element(&known) && !reorders;
+        let is_skipped = replica.has_later_element(&origin) && !reorders;
         let has_vanished = replica.earlier_read(element).is_some() && !replica.has_reappearance;
         // The last read of a workload that reads continuously need not have waited for recovery.
-        let is_lost_in_fault = !ending.follows_faults(&known) && !set.has_concurrent_reads;
+        let is_lost_in_fault = !ending.follows_faults(&origin) && !set.has_concurrent_reads;
         let is_evident = is_skipped || has_vanished || is_lost_in_fault;
         let is_lost = is_overdue || (lag_us.is_none() && is_evident);
         let reason = if ending.may_hide_writes {
             "which ran during a fault; read again after all faults are healed"
         } else if !is_lost {
             "which is either loss or lag; read again later, or set a shorter `lag`"
-        } else if allow_truncated_reads && !replica.complete_read_lacks(element, &known, lag_us) {
+        } else if allow_truncated_reads && !replica.complete_read_lacks(element, &origin, lag_us) {
             "which may be truncated, because no earlier read without the element is shorter; \
              check how the read is paginated"
         } else {
             return true;
         };
-        self.doubt.get_or_insert_with(|| {
-            let (value, at) = (short(element.value), seconds(known.completed_us));
+        self.inconclusive.get_or_insert_with(|| {
+            let (value, at) = (short(element.value), seconds(origin.completed_us));
             format!("{value} exists since {at} and is missing from {read}, {reason}")
         });
         false
@@ -261,8 +269,8 @@ impl Checker {
         }
         let mut detail =
             format!("{present} of {acknowledged} acknowledged elements were read{retry_note}");
-        if let Some(doubt) = self.doubt {
-            return Err(format!("{detail}; {doubt}"));
+        if let Some(inconclusive) = self.inconclusive {
+            return Err(format!("{detail}; {inconclusive}"));
         } else if unread_nodes > 0 {
             detail += &format!("; {unread_nodes} nodes were not read after the last fault");
         }

@@ -42,7 +42,7 @@ pub trait ApiTransport: Send {
         request: http::Request<Vec<u8>>,
     ) -> impl Future<Output = Result<http::Response<Vec<u8>>, String>> + Send;
 
-    /// Announces what the client does until the next announcement.
+    /// Reports the client's activity, which lasts until the next call.
     fn start_activity(&mut self, _: ProbeActivity) {}
 }
 

@@ -240,7 +240,7 @@ impl<'a, T: ApiTransport> ApiProbe<'a, T> {
         let cookies = session.cookies.iter().filter(|(_, (path, _))| url.starts_with(path));
         let mut cookies =
             Vec::from_iter(cookies.map(|(name, (_, value))| format!("{name}={value}")));
-        cookies.splice(0..0, step.header("cookie").map(|own| scope.text(own)));
+        cookies.splice(0..0, step.header("cookie").map(|cookie| scope.text(cookie)));
         if !cookies.is_empty() {
             request = request.header(header::COOKIE, cookies.join("; "));
         }

@@ -29,7 +29,7 @@ const RATE_LIMIT_S: u64 = 61;
 pub(crate) struct WorkloadSource<'a> {
     pub(crate) name: &'a str,
     pub(crate) origin: &'a str,
-    /// Whether the source promises that an error has a status of 400 or above.
+    /// Whether the source guarantees that an error has a status of 400 or above.
     pub(crate) is_strict: bool,
 }
 
@@ -198,7 +198,7 @@ fn lag_s(collection: &VerifiedCollection) -> u64 {
 fn invariant(collection: &VerifiedCollection, is_concurrent: bool) -> String {
     let name = &collection.name;
     let concurrent = if is_concurrent { format!(", concurrent-{name}") } else { String::new() };
-    // Status 202 does not promise when a write is applied. Queues commonly deliver a job again after
+    // Status 202 does not specify when a write is applied. Queues commonly deliver a job again after
     // up to an hour. A run waits that long only if an item is missing.
     let lag =
         if collection.is_queued { "70m".to_owned() } else { format!("{}s", lag_s(collection)) };

@@ -51,8 +51,8 @@ pub async fn derive_from_examples(
         // An update could change the items or the user of a verified collection.
         let is_last = step.method != Method::POST || search.access.is_exclusive;
         let is_last = is_last || !is_likely(&examples[index]);
-        let is_over = position >= TRIED_MAX || search.probe.request_count > REQUESTS_MAX;
-        if is_over || verified.len() >= if is_last { 1 } else { USED_MAX } {
+        let is_exhausted = position >= TRIED_MAX || search.probe.request_count > REQUESTS_MAX;
+        if is_exhausted || verified.len() >= if is_last { 1 } else { USED_MAX } {
             untried.push(step.name());
             continue;
         }

@@ -176,15 +176,16 @@ impl Run<'_> {
             next.position += 1;
         }
         next.state = self.observable(next.state, next.position);
-        let known = self.visited.entry((next.position, next.state, next.done.clone())).or_default();
+        let used_sets =
+            self.visited.entry((next.position, next.state, next.done.clone())).or_default();
         let length = next.done.len() + next.used.len();
-        self.steps += 10 + length + known.len() * (1 + next.used.len() / 8);
+        self.steps += 10 + length + used_sets.len() * (1 + next.used.len() / 8);
         let is_used = |index: &usize| next.used.binary_search(index).is_ok();
-        if known.iter().any(|used| used.iter().all(is_used)) {
+        if used_sets.iter().any(|used| used.iter().all(is_used)) {
             return;
         }
-        known.retain(|used| !next.used.iter().all(|index| used.binary_search(index).is_ok()));
-        known.push(next.used.clone());
+        used_sets.retain(|used| !next.used.iter().all(|index| used.binary_search(index).is_ok()));
+        used_sets.push(next.used.clone());
         self.memory_bytes += 320 + 2 * length * size_of::<usize>();
         self.stack.push(next);
     }

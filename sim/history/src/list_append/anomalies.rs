@@ -75,11 +75,11 @@ impl Anomalies {
 
     /// Counts a forbidden cycle. The shortest one of a class is its example.
     pub(super) fn add_cycle(&mut self, class: Class, example: Anomaly) {
-        let known = self.found.entry(class).or_default();
-        if known.count == 0 || example.cycle.len() < known.cycle.len() {
-            *known = Anomaly { class: class.name(), count: known.count, ..example };
+        let stored = self.found.entry(class).or_default();
+        if stored.count == 0 || example.cycle.len() < stored.cycle.len() {
+            *stored = Anomaly { class: class.name(), count: stored.count, ..example };
         }
-        known.count += 1;
+        stored.count += 1;
     }
 
     pub(super) fn into_sorted(self) -> Vec<Anomaly> {

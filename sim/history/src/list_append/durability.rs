@@ -41,7 +41,7 @@ pub fn check_durability(
             );
         }
     }
-    let (mut lost, mut doubt) = (Violations::new(AnomalyKind::Lost, "lost"), None);
+    let (mut lost, mut inconclusive) = (Violations::new(AnomalyKind::Lost, "lost"), None);
     for (id, append) in transactions.appends.iter().enumerate() {
         let write = transactions.entry(append.writer);
         if !write.is_ok() || !ending.includes(&write) {
@@ -50,7 +50,7 @@ pub fn check_durability(
         let reads = final_reads[append.key].iter();
         let mut reads = reads.filter(|(_, (read, _))| write.precedes(read)).peekable();
         if reads.peek().is_none() {
-            doubt.get_or_insert_with(|| ending.unread(&write, "txn"));
+            inconclusive.get_or_insert_with(|| ending.unread(&write, "txn"));
         }
         let Some((_, (read, _))) = reads.find(|(node, _)| !present.contains(&(id, **node))) else {
             continue;
@@ -63,8 +63,9 @@ pub fn check_durability(
         if ending.age_us(&write, read) >= lag_us && !ending.may_hide_writes {
             lost.add(Some(append.element), &[write, *read], spans_sources(&[write, *read]), detail);
         } else {
-            doubt.get_or_insert_with(|| format!("{}, which is either loss or lag", detail()));
+            inconclusive
+                .get_or_insert_with(|| format!("{}, which is either loss or lag", detail()));
         }
     }
-    Violations::finding([lost]).or(doubt.map(Finding::Inconclusive))
+    Violations::finding([lost]).or(inconclusive.map(Finding::Inconclusive))
 }

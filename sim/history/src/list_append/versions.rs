@@ -229,12 +229,13 @@ impl<'a> Inference<'a> {
         if key.is_incompatible {
             return;
         }
-        if let Some((&known, &found)) = key.order.iter().zip(&appends).find(|(a, b)| a != b) {
+        if let Some((&expected, &found)) = key.order.iter().zip(&appends).find(|(a, b)| a != b) {
             key.is_incompatible = true;
             let other = key.reader;
             self.report(Class::IncompatibleOrder, read, Some(other), || {
-                let [known, found] = [known, found].map(|one| transactions.appends[one].element);
-                format!("but {} read {known} in place of {found}", transactions.entry(other))
+                let [expected, found] =
+                    [expected, found].map(|one| transactions.appends[one].element);
+                format!("but {} read {expected} in place of {found}", transactions.entry(other))
             });
         } else if appends.len() > key.order.len() {
             (key.order, key.reader) = (appends, read.reader);

@@ -186,22 +186,22 @@ impl<'a> Replica<'a> {
         reads.into_iter().find(|read| read.precedes(&self.last_read()))
     }
 
-    /// Returns true if the last read contains an element that was added after `known` completed.
-    pub(super) fn has_later_element(&self, known: &Entry<'_>) -> bool {
-        self.newest_adds.last().is_some_and(|newest| *newest > known.end_index())
+    /// Returns true if the last read contains an element that was added after `origin` completed.
+    pub(super) fn has_later_element(&self, origin: &Entry<'_>) -> bool {
+        self.newest_adds.last().is_some_and(|newest| *newest > origin.end_index())
     }
 
-    /// Returns true if the element is missing from a read that follows `known` by at least `lag_us`
+    /// Returns true if the element is missing from a read that follows `origin` by at least `lag_us`
     /// and cannot have been truncated, and from all later ones.
     pub(super) fn complete_read_lacks(
         &self,
         element: &Element<'_>,
-        known: &Entry<'_>,
+        origin: &Entry<'_>,
         lag_us: Option<u64>,
     ) -> bool {
         self.complete_read.is_some_and(|index| {
-            let age_us = self.reads[index].invoked_us.saturating_sub(known.completed_us);
-            known.precedes(&self.reads[index])
+            let age_us = self.reads[index].invoked_us.saturating_sub(origin.completed_us);
+            origin.precedes(&self.reads[index])
                 && Some(age_us) >= lag_us
                 && self.presence(element).is_none_or(|presence| presence.last < index)
         })

@@ -270,7 +270,7 @@ impl<T: ApiTransport> Search<'_, '_, T> {
         None
     }
 
-    /// Finds out what happens when a second client logs in as the same user.
+    /// Records what happens when a second client logs in as the same user.
     async fn repeat_login(&mut self, access: &mut ApiAccess) {
         let (registration, login) = access.login.split_at(usize::from(access.registers));
         if let [step] = registration {

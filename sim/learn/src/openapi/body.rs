@@ -62,8 +62,8 @@ pub(crate) fn properties(schema: &Schema) -> Vec<(&str, bool)> {
     };
     let all = object.properties.iter().flat_map(|(name, property)| {
         let nested = property.as_item().map(|property| properties(property));
-        let own = || vec![(name.as_str(), object.required.contains(name))];
-        nested.filter(|nested| !nested.is_empty()).unwrap_or_else(own)
+        let leaf = || vec![(name.as_str(), object.required.contains(name))];
+        nested.filter(|nested| !nested.is_empty()).unwrap_or_else(leaf)
     });
     all.collect()
 }

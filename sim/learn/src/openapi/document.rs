@@ -67,11 +67,11 @@ impl ApiDocument {
         let schemes =
             root.pointer("/components/securitySchemes").or(root.get("securityDefinitions"));
         let schemes = schemes.and_then(Value::as_object).into_iter().flatten();
-        let (origin, own_prefix) = split_url(base_url);
+        let (origin, url_prefix) = split_url(base_url);
         Ok(Self {
             source: source.to_owned(),
             origin: origin.to_owned(),
-            prefix: base_path(&root).unwrap_or(own_prefix.to_owned()).trim_end_matches('/').into(),
+            prefix: base_path(&root).unwrap_or(url_prefix.to_owned()).trim_end_matches('/').into(),
             operations: operations.flatten().take(OPERATIONS_MAX).collect(),
             schemes: schemes.filter_map(|(_, one)| read_scheme(dereference(&root, one))).collect(),
         })

@@ -120,10 +120,10 @@ async fn choose_list(
     if !response.is_success() {
         return Err(response.describe(&step));
     }
-    let mut places = items.locate(&response.json);
-    places.retain(|(path, _)| path.is_in_array());
+    let mut locations = items.locate(&response.json);
+    locations.retain(|(path, _)| path.is_in_array());
     let mut error = format!("{} does not return the written values", step.name());
-    for (path, marker) in places.into_iter().take(3) {
+    for (path, marker) in locations.into_iter().take(3) {
         for paging in pagings(list, &response.json) {
             let (path, marker) = (MarkerPath::Json(path.clone()), marker.clone());
             let mut read_back = ReadBack {

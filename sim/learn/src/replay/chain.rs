@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use super::Search;
 use super::exchange::Exchange;
 use super::fields::{Place, RequestField, Templates, apply, markings, rewrite, uses};
-use super::flows::{self, is_about, is_id, is_token};
+use super::flows::{self, is_id, is_named_after, is_token};
 use crate::ApiTransport;
 use crate::names::{is_in, is_password, is_unsafe, words};
 use crate::probe::ProbeSession;
@@ -106,10 +106,10 @@ impl Chain {
                         one.value.len(),
                     ),
                     Place::Path if is_id(&one.value) => {
-                        (is_about(field, live), !live.is_get(), is_named, position, 0)
+                        (is_named_after(field, live), !live.is_get(), is_named, position, 0)
                     }
                     Place::Query | Place::Body if is_named => {
-                        (is_about(field, live), !live.is_get(), true, position, 0)
+                        (is_named_after(field, live), !live.is_get(), true, position, 0)
                     }
                     _ => continue,
                 };

@@ -99,13 +99,13 @@ pub(super) fn source(
         // A value that a client sent before any response had it is the client's own.
         is_sent |= is_long && is_echo && found.is_empty();
         let is_reference =
-            field.place == Place::Path || is_key(&field.name) || is_about(field, one);
+            field.place == Place::Path || is_key(&field.name) || is_named_after(field, one);
         let is_plausible =
             |name: &str| is_long || (is_id(&field.value) && is_reference && is_key(name));
         let value = one.values.iter().find(|it| it.value == field.value && is_plausible(&it.name));
         if let Some(value) = value.filter(|_| !is_echo && !is_sent) {
-            let is_usual = one.is_get() == matches!(value.source, CaptureSource::Body(_));
-            found.push(((is_about(field, one), is_usual, position), value));
+            let is_typical = one.is_get() == matches!(value.source, CaptureSource::Body(_));
+            found.push(((is_named_after(field, one), is_typical, position), value));
         }
     }
     found.into_iter().max_by_key(|(rank, _)| *rank).map(|(rank, value)| (rank.2, value.clone()))
@@ -142,7 +142,7 @@ pub(super) fn prerequisites(examples: &[Exchange], index: usize) -> BTreeSet<usi
 }
 
 /// Returns true if a field is named after the path of a request, as `list_id` after `/lists`.
-pub(super) fn is_about(field: &RequestField, exchange: &Exchange) -> bool {
+pub(super) fn is_named_after(field: &RequestField, exchange: &Exchange) -> bool {
     words(&field.name)
         .first()
         .is_some_and(|word| word.get(..4).is_some_and(|stem| exchange.route.contains(stem)))

@@ -56,7 +56,7 @@ impl<T: ApiTransport> Search<'_, T> {
         marks: &Templates,
         items: &WrittenItems,
     ) -> Vec<ReadCandidate> {
-        let (own, first, path) =
+        let (write_example, first, path) =
             (&self.examples[index], &items.responses[0], path_only(&write.url));
         let is_query = |one: &Exchange| {
             one.step.method == Method::POST
@@ -66,7 +66,7 @@ impl<T: ApiTransport> Search<'_, T> {
                 && (one.is_given() || (one.response.status == 200 && !one.response.json.is_null()))
         };
         let (mut examples, mut routes) =
-            (Vec::from_iter(self.examples), BTreeSet::from([own.route.clone()]));
+            (Vec::from_iter(self.examples), BTreeSet::from([write_example.route.clone()]));
         examples.retain(|one| (one.is_get() || is_query(one)) && !is_unsafe(&one.step.url));
         examples.sort_by_key(|one| {
             (!one.is_get(), !marks.iter().any(|it| one.response.text.contains(&it.0.value)))
@@ -74,7 +74,7 @@ impl<T: ApiTransport> Search<'_, T> {
         // GET requests with the same path may select their operation in the query.
         examples.retain(|one| {
             routes.insert(one.route.clone())
-                || (one.is_get() && one.is_given() && one.step != own.step)
+                || (one.is_get() && one.is_given() && one.step != write_example.step)
         });
         let renew = |field: RequestField| match marks.iter().find(|it| it.0.value == field.value) {
             // A search for the prefix finds all items.
@@ -103,14 +103,14 @@ impl<T: ApiTransport> Search<'_, T> {
         let urls = [path.to_owned(), write.url.clone(), parent(path)]
             .into_iter()
             .chain(location)
-            .chain(own.referer());
+            .chain(write_example.referer());
         let urls =
             urls.chain(self.known_reads.iter().take(READS_MAX).cloned()).chain(["/".to_owned()]);
         steps.extend(urls.map(|url| {
             rewrite(&write.read(&url), |field| chain.lookup(&field).filter(|it| uses(write, it)))
         }));
         // Any other URL near a GET request that writes could add items too.
-        let steps = if own.is_get() { given.clone() } else { steps };
+        let steps = if write_example.is_get() { given.clone() } else { steps };
 
         let (variable, key) = (format!("item_{index}"), format!("${{item_{index}}}"));
         let mut all = Vec::from_iter(steps.iter().map(|step| {
@@ -136,7 +136,10 @@ impl<T: ApiTransport> Search<'_, T> {
             matches!(field.place, Place::Path | Place::Query)
                 && !field.value.is_empty()
                 && !field.value.contains("${")
-                && !own.fields.iter().any(|it| it.name == field.name && it.value == field.value)
+                && !write_example
+                    .fields
+                    .iter()
+                    .any(|it| it.name == field.name && it.value == field.value)
         };
         let with_key = |step: &RequestStep| {
             let free = Vec::from_iter(fields(step).into_iter().filter(is_free));
@@ -146,7 +149,7 @@ impl<T: ApiTransport> Search<'_, T> {
             Some(apply(step, &vec![(slot.clone(), key.clone())]))
         };
         let by_key = given.iter().chain(&location).chain(&steps).filter_map(with_key).take(3);
-        for step in by_key.chain((!own.is_get()).then(|| write.read(&item))) {
+        for step in by_key.chain((!write_example.is_get()).then(|| write.read(&item))) {
             all.extend(
                 ids.iter()
                     .take(2)

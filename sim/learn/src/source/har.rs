@@ -16,8 +16,8 @@ pub fn parse_har(archive: &str) -> Option<Vec<SourceRequest>> {
     // A page may also write to other sites, such as that of an analytics service.
     let page = requests.iter().find_map(|one| header(&one.request.headers, "referer"));
     let page = page.and_then(|url| SourceRequest::new("GET", url, Vec::new(), String::new()).ok());
-    let own_site = page.as_ref().or(requests.first()).map(|one| site(&one.origin.host));
-    Some(main_requests(requests, |host| own_site == Some(site(host))))
+    let page_site = page.as_ref().or(requests.first()).map(|one| site(&one.origin.host));
+    Some(main_requests(requests, |host| page_site == Some(site(host))))
 }
 
 fn read_entry(entry: &Value) -> Option<SourceRequest> {
