@@ -1,6 +1,6 @@
 //! Generates the book's scenario key reference from the JSON schema.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 use squall_scenario::file::schema;
@@ -18,10 +18,26 @@ This page is generated from the scenario schema. `[]` denotes each list entry, a
 
 /// Builds the table rows depth first, with one row per key even if it occurs in several
 /// alternatives.
+#[derive(Default)]
 struct Rows {
     schema: Value,
-    seen: BTreeSet<String>,
-    text: String,
+    paths: BTreeSet<String>,
+    /// The first parent of each key, by the key's name, description and schema.
+    first_parents: BTreeMap<[String; 3], String>,
+    rows: Vec<Row>,
+}
+
+enum Row {
+    Key {
+        path: String,
+        description: String,
+    },
+    /// Keys of `parent` that are described under `first_parent`.
+    Repeated {
+        parent: String,
+        keys: Vec<String>,
+        first_parent: String,
+    },
 }
 
 impl Rows {
@@ -30,13 +46,6 @@ impl Rows {
             let at = at.trim_start_matches('#').replace("%3C", "<").replace("%3E", ">");
             self.schema.pointer(&at).unwrap_or_else(|| panic!("no {at}")).clone()
         });
-        // These have the same keys everywhere, so list them only once.
-        let shared = node["$ref"]
-            .as_str()
-            .filter(|at| at.starts_with("#/definitions/Flow") || *at == "#/definitions/Explore");
-        if shared.is_some_and(|at| !self.seen.insert(at.to_owned())) {
-            return;
-        }
         definition.iter().for_each(|node| self.add(node, path));
         for choice in ["allOf", "anyOf", "oneOf"] {
             let choices = node[choice].as_array().into_iter().flatten();
@@ -49,15 +58,42 @@ impl Rows {
             self.add(&node["additionalProperties"], &format!("{path}.NAME"));
         }
         for (key, value) in node["properties"].as_object().into_iter().flatten() {
-            let path = format!("{path}.{key}");
-            let path = path.trim_start_matches('.');
-            if self.seen.insert(path.to_owned()) {
-                // For an enum variant, the description is on the variant and not on its key.
-                let doc = value["description"].as_str().or(node["description"].as_str());
-                let doc = doc.unwrap_or_else(|| panic!("`{path}` has no doc comment"));
-                let doc = doc.replace('\n', " ").replace('|', "\\|");
-                self.text.push_str(&format!("| `{path}` | {doc} |\n"));
-                self.add(value, path);
+            // For an enum variant, the description is on the variant and not on its key.
+            let description = value["description"].as_str().or(node["description"].as_str());
+            self.add_key(path, key, value, description);
+        }
+    }
+
+    fn add_key(&mut self, parent: &str, key: &str, value: &Value, description: Option<&str>) {
+        let path = format!("{parent}.{key}").trim_start_matches('.').to_owned();
+        if !self.paths.insert(path.clone()) {
+            return;
+        }
+        let description = description.unwrap_or_else(|| panic!("`{path}` has no doc comment"));
+        let description = description.replace('\n', " ").replace('|', "\\|");
+        let identity = [key.to_owned(), description.clone(), value.to_string()];
+        let first = self.first_parents.entry(identity).or_insert_with(|| parent.to_owned()).clone();
+        if first == parent || first.is_empty() || parent.is_empty() {
+            self.rows.push(Row::Key { path: path.clone(), description });
+            self.add(value, &path);
+        } else if let Some(Row::Repeated { parent: last, keys, first_parent }) =
+            self.rows.last_mut()
+            && (last.as_str(), &*first_parent) == (parent, &first)
+        {
+            keys.push(key.to_owned());
+        } else {
+            let (parent, keys) = (parent.to_owned(), vec![key.to_owned()]);
+            self.rows.push(Row::Repeated { parent, keys, first_parent: first });
+        }
+    }
+}
+
+impl Row {
+    fn to_markdown(&self) -> String {
+        match self {
+            Self::Key { path, description } => format!("| `{path}` | {description} |\n"),
+            Self::Repeated { parent, keys, first_parent } => {
+                format!("| `{parent}.{}` | As in `{first_parent}`. |\n", keys.join("`, `."))
             }
         }
     }
@@ -70,8 +106,8 @@ fn documented_scenario_keys_match_the_schema() {
         &[("stub", stub), ("run", squall_guest::schema())].into(),
         &squall_check::InvariantRegistry::default(),
     );
-    let (seen, text) = (BTreeSet::new(), HEAD.to_owned());
-    let mut rows = Rows { schema: schema.clone(), seen, text };
+    let mut rows = Rows { schema: schema.clone(), ..Rows::default() };
     rows.add(&schema, "");
-    assert_snapshot(&squall_tests::root().join("docs/src/keys.md"), &rows.text);
+    let page = HEAD.to_owned() + &String::from_iter(rows.rows.iter().map(Row::to_markdown));
+    assert_snapshot(&squall_tests::root().join("docs/src/keys.md"), &page);
 }
