@@ -25,7 +25,7 @@ const DIRECTORIES_MAX: usize = 2000;
 const SYSTEM_PATHS: &[&str] = &[
     "/dev",
     "/etc/localtime",
-    "/etc/manager-id",
+    "/etc/machine-id",
     "/etc/timezone",
     "/proc",
     "/run",

@@ -70,7 +70,7 @@ const SYSTEM_ENTRIES: [&str; 12] = [
     "/etc/hostname",
     "/etc/hosts",
     "/etc/localtime",
-    "/etc/manager-id",
+    "/etc/machine-id",
     "/etc/os-release",
     "/etc/passwd",
     "/etc/resolv.conf",

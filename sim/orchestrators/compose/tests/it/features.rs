@@ -419,10 +419,10 @@ fn unset_variable_is_a_warning() {
 #[test]
 fn bind_mounts_from_outside_the_project_are_ignored_and_listed() {
     let plan = plan(
-        "services:\n  a:\n    image: nginx\n    volumes:\n      - /var/run/docker.sock:/var/run/docker.sock\n      - /etc/localtime:/etc/localtime:ro\n      - ~/data:/data\n",
+        "services:\n  a:\n    image: nginx\n    volumes:\n      - /var/run/docker.sock:/var/run/docker.sock\n      - /etc/localtime:/etc/localtime:ro\n      - ~/data:/data\n      - /etc/machine-id:/etc/machine-id:ro\n",
     );
     let reported: Vec<u32> = plan.ignored.iter().map(|(_, origin)| origin.line).collect();
-    assert_eq!(reported, [5, 6, 7], "{:?}", plan.ignored);
+    assert_eq!(reported, [5, 6, 7, 8], "{:?}", plan.ignored);
 }
 
 #[test]
