@@ -427,7 +427,10 @@ fn healthcheck(rest: &str) -> Result<Option<Healthcheck>, String> {
     for option in options {
         let parts = option.split_once('=');
         let (key, value) = parts.ok_or_else(|| format!("HEALTHCHECK: --{option} has no value"))?;
-        let duration = || values::duration(value).map(|d| d.max(Duration::from_millis(1)));
+        let duration = || match values::duration(value)? {
+            Duration::ZERO => Ok::<_, String>(Duration::ZERO),
+            duration => Ok(duration.max(Duration::from_millis(1))),
+        };
         match key {
             "interval" => check.interval = duration()?,
             "timeout" => check.timeout = duration()?,
@@ -435,7 +438,7 @@ fn healthcheck(rest: &str) -> Result<Option<Healthcheck>, String> {
             "start-interval" => check.start_interval = duration()?,
             "retries" => {
                 let bad = |_| format!("HEALTHCHECK: `{value}` is not a number");
-                check.retries = value.parse::<u32>().map_err(bad)?.max(1);
+                check.retries = value.parse().map_err(bad)?;
             }
             _ => return Err(format!("HEALTHCHECK: unknown option --{key}")),
         }
@@ -445,7 +448,8 @@ fn healthcheck(rest: &str) -> Result<Option<Healthcheck>, String> {
         _ => return Err("HEALTHCHECK must be followed by NONE or CMD".to_owned()),
     };
     check.test = command(line)?;
-    Ok(Some(check))
+    // Zero selects the default.
+    Ok(Some(check.with_defaults_from(&HEALTHCHECK_DEFAULT)))
 }
 
 #[cfg(test)]
@@ -486,6 +490,13 @@ mod tests {
         assert_eq!(check.interval, Duration::from_secs(2));
         assert_eq!(check.retries, 5);
         assert_eq!(check.test, ["sh", "-c", "curl -f http://localhost/ || exit 1"]);
+    }
+
+    #[test]
+    fn zero_healthcheck_options_select_the_defaults() {
+        let text = "FROM a\nHEALTHCHECK --interval=0s --start-period=0s --retries=0 CMD [\"x\"]\n";
+        let check = parse("Dockerfile", text, &build()).unwrap().healthcheck.flatten().unwrap();
+        assert_eq!(check.value, Healthcheck { test: vec!["x".to_owned()], ..HEALTHCHECK_DEFAULT });
     }
 
     #[test]
