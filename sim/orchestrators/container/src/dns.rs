@@ -101,18 +101,10 @@ impl DnsZone {
         }
     }
 
-    /// Returns the addresses of a name without advancing their round-robin order.
-    pub fn get(&self, name: &str) -> Vec<IpAddr> {
-        let entries = self.entries.lock();
-        let entry = entries.get(&canonical(name));
-        entry.map(|entry| entry.addresses.clone()).unwrap_or_default()
-    }
-
     /// Sets the network attachment of the host at `address`, which determines the clients that can
     /// resolve the host's name.
     pub fn set_place(&self, address: IpAddr, place: NetworkAttachment) {
-        let mut places = self.places.lock();
-        places.insert(address, place);
+        self.places.lock().insert(address, place);
     }
 
     /// Returns the addresses of `name` that are visible to the client, or `None` if there are none.
@@ -291,7 +283,7 @@ pub async fn serve(
 }
 
 /// Serves DNS on `socket` until shutdown.
-pub async fn serve_on(socket: UdpSocket, zone: Arc<DnsZone>, shutdown: Shutdown) {
+async fn serve_on(socket: UdpSocket, zone: Arc<DnsZone>, shutdown: Shutdown) {
     let mut buffer = vec![0; QUESTION_MAX];
     loop {
         let received = tokio::select! {

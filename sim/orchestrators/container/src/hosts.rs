@@ -50,7 +50,7 @@ impl NetworkAttachment {
     }
 
     /// Returns true if a host with this attachment can resolve the name of a host at `other`.
-    pub fn can_resolve(&self, other: &Self) -> bool {
+    pub(crate) fn can_resolve(&self, other: &Self) -> bool {
         match (self, other) {
             (Self::Host, Self::On(_)) => false,
             _ => self.reaches(other),
@@ -194,11 +194,8 @@ pub trait HostManager: Send + Sync + 'static {
     /// Publishes the external address `from`, forwarding each connection to a random address in
     /// `to`. If `to` is empty, connections are refused.
     fn publish(&self, from: SocketAddr, to: Vec<SocketAddr>);
-    /// Closes a published port so that connections are refused. The default implementation does
-    /// nothing.
-    fn unpublish(&self, from: SocketAddr) {
-        let _ = from;
-    }
+    /// Closes a published port so that connections are refused.
+    fn unpublish(&self, from: SocketAddr);
     /// Sets the addresses that a name resolves to. An empty list removes the name.
     fn set_name(&self, name: &str, addresses: Vec<IpAddr>);
     /// Adds a component's new state to the run record.
@@ -210,9 +207,6 @@ pub trait HostManager: Send + Sync + 'static {
     fn report_unsupported(&self, container: &str, what: String) {
         self.record_message(container, what);
     }
-    /// Records a message about a component that has no host. The default implementation does
-    /// nothing.
-    fn record_message(&self, who: &str, message: String) {
-        let _ = (who, message);
-    }
+    /// Records a message about a component that has no host.
+    fn record_message(&self, component: &str, message: String);
 }

@@ -3,12 +3,12 @@
 //! Out of scope: choosing a container's implementation; see [`crate::resolve`].
 
 pub mod bitnami;
-pub mod entry;
+pub(crate) mod entry;
 pub mod haproxy;
 mod interpreters;
 mod known;
 mod local;
-pub mod shell;
+pub(crate) mod shell;
 
 use std::collections::BTreeMap;
 
@@ -19,8 +19,8 @@ use squall_host::{Files, Origin, ProgramInfo};
 use crate::values::split_plain_args;
 use crate::{ChosenProgram, ContainerImplementation, scripts};
 pub(crate) use interpreters::{interpreter_names, is_interactive_image, runs_interpreter};
-pub use known::{ImageKind, KnownImage, known, known_executable};
-pub(crate) use known::{known_program, match_mirror, suggest_name};
+pub use known::{ImageKind, KnownImage, known};
+pub(crate) use known::{known_executable, known_program, match_mirror, suggest_name};
 pub use local::{ComposeBuild, ImageSource, ImageUnavailable, LocalImage, PullPolicy, WantedImage};
 pub use squall_host::launch::plain_image as plain;
 
@@ -31,10 +31,10 @@ const NGINX_CONFIG_DIRS: [&str; 2] = ["/etc/nginx/templates/", "/etc/nginx/conf.
 
 /// The shell emulator, whose arguments are a full command line. Used for images that run no
 /// service.
-pub const SHELL_PROGRAM: &str = "shell";
+pub(crate) const SHELL_PROGRAM: &str = "shell";
 
 /// The stub program, which infers its behaviour from the surrounding configuration.
-pub const STUB: &str = "stub";
+pub(crate) const STUB: &str = "stub";
 
 /// The program that runs a guest. As a value in `use`, it selects an installed program.
 pub const RUN: &str = "run";
@@ -59,7 +59,7 @@ const WRAPPERS: &[&str] = &[
 ];
 
 /// The help line for an unknown program name.
-pub const NO_PROGRAM: &str =
+pub(crate) const NO_PROGRAM: &str =
     "set `use` to `real`, `emulator`, or a program from `squall-service list`";
 
 /// The binary that contains all built-in programs. Its first argument selects one.
@@ -142,7 +142,7 @@ impl KnownImage {
 }
 
 /// Returns true if the file comes from the image rather than from the user.
-pub fn is_from_image(file: &MountedFile) -> bool {
+pub(crate) fn is_from_image(file: &MountedFile) -> bool {
     file.shown_as.contains(OF_IMAGE)
 }
 

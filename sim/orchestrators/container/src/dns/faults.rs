@@ -28,11 +28,10 @@ pub(super) enum QueryFault {
 
 impl QueryFaults {
     pub(super) fn set(&self, asker: IpAddr, rules: Vec<DnsRule>, draw: RandomSource) {
-        let mut faults = self.0.lock();
         if rules.is_empty() {
-            drop(faults.remove(&asker))
+            self.0.lock().remove(&asker);
         } else {
-            drop(faults.insert(asker, (rules, draw)))
+            self.0.lock().insert(asker, (rules, draw));
         }
     }
 

@@ -107,7 +107,7 @@ pub(crate) fn match_mirror(image: &str, mounted: &[&str]) -> Option<&'static Kno
 }
 
 /// Returns the well-known image that provides the executable in `argv[0]`.
-pub fn known_executable(argv: &[String]) -> Option<&'static KnownImage> {
+pub(crate) fn known_executable(argv: &[String]) -> Option<&'static KnownImage> {
     let name = file_name(argv.first()?);
     KNOWN.iter().find(|known| known.executables.contains(&name))
 }
