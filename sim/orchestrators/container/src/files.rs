@@ -14,20 +14,15 @@ use crate::ProjectBoundary;
 /// The source of a system's files: the local disk, optionally with one file or directory
 /// substituted. A [confined](Self::confined) source reads nothing outside its project.
 #[derive(Clone, Debug, Default)]
-pub struct FileSource(Arc<Reading>, Confinement, ProjectView);
-
-#[derive(Clone, Debug, Default)]
-struct Confinement {
+pub struct FileSource {
+    /// The path substitution, if any, as (original file or directory, path to read instead).
+    substitute: Option<(PathBuf, PathBuf)>,
     boundary: Option<Arc<ProjectBoundary>>,
     is_for_real_platform: bool,
-}
-
-#[derive(Debug, Default)]
-struct Reading {
-    /// The path substitution, if any, as (original file or directory, path to read instead).
-    instead: Option<(PathBuf, PathBuf)>,
-    read: Mutex<BTreeMap<String, String>>,
-    generated: Mutex<BTreeMap<String, String>>,
+    view: ProjectView,
+    /// The texts read so far. Clones share this map and `generated`.
+    read: Arc<Mutex<BTreeMap<String, String>>>,
+    generated: Arc<Mutex<BTreeMap<String, String>>>,
 }
 
 impl FileSource {
@@ -38,30 +33,26 @@ impl FileSource {
     ///
     /// Fails if `place` does not exist.
     pub fn with_substitute(place: &Path, other: &Path) -> io::Result<Self> {
-        let instead = Some((place.canonicalize()?, other.to_owned()));
-        Ok(Self(
-            Arc::new(Reading { instead, ..Reading::default() }),
-            Confinement::default(),
-            ProjectView::default(),
-        ))
+        let substitute = Some((place.canonicalize()?, other.to_owned()));
+        Ok(Self { substitute, ..Self::default() })
     }
 
     /// Reads through `view` instead of a view of its own.
     #[must_use]
     pub fn with_view(self, view: ProjectView) -> Self {
-        Self(self.0, self.1, view)
+        Self { view, ..self }
     }
 
     pub fn view(&self) -> &ProjectView {
-        &self.2
+        &self.view
     }
 
     /// Restricts this source to `boundary`, and to the substitute if there is one.
     #[must_use]
     pub fn confined(mut self, boundary: ProjectBoundary) -> Self {
-        let substitutes = self.0.instead.iter();
+        let substitutes = self.substitute.iter();
         let boundary = substitutes.fold(boundary, |boundary, (_, other)| boundary.allow(other));
-        self.1.boundary = Some(Arc::new(boundary));
+        self.boundary = Some(Arc::new(boundary));
         self
     }
 
@@ -69,25 +60,25 @@ impl FileSource {
     /// ignores.
     #[must_use]
     pub fn for_real_platform(mut self) -> Self {
-        self.1.is_for_real_platform = true;
+        self.is_for_real_platform = true;
         self
     }
 
     pub fn is_for_real_platform(&self) -> bool {
-        self.1.is_for_real_platform
+        self.is_for_real_platform
     }
 
     pub fn is_confined(&self) -> bool {
-        self.1.boundary.is_some()
+        self.boundary.is_some()
     }
 
     pub fn boundary(&self) -> Option<&ProjectBoundary> {
-        self.1.boundary.as_deref()
+        self.boundary.as_deref()
     }
 
     /// Checks that the project may use `path`. See [`ProjectBoundary::check`].
     pub fn check(&self, path: &Path) -> Result<(), String> {
-        self.1.boundary.as_ref().map_or(Ok(()), |boundary| boundary.check(path))
+        self.boundary.as_ref().map_or(Ok(()), |boundary| boundary.check(path))
     }
 
     /// Checks a file that the user named, which can leave the project only as a symlink. Links such
@@ -105,23 +96,23 @@ impl FileSource {
 
     /// Returns the text of every file read so far, keyed by its path before substitution.
     pub fn files_read(&self) -> BTreeMap<String, String> {
-        self.0.read.lock().clone()
+        self.read.lock().clone()
     }
 
     /// Records a text that a program generated from the files, such as a rendered chart.
     pub fn add_generated(&self, name: &str, text: &str) {
-        self.0.generated.lock().insert(name.to_owned(), text.to_owned());
+        self.generated.lock().insert(name.to_owned(), text.to_owned());
     }
 
     /// Returns the texts from [`Self::add_generated`] by name.
     pub fn generated(&self) -> BTreeMap<String, String> {
-        self.0.generated.lock().clone()
+        self.generated.lock().clone()
     }
 
     /// Returns the path that is actually read for `path`, after substitution.
     pub fn find(&self, path: &str) -> PathBuf {
         let path = PathBuf::from(path);
-        let Some((place, other)) = &self.0.instead else {
+        let Some((place, other)) = &self.substitute else {
             return path;
         };
         // The path may exist only in the substitute, so canonicalize its nearest existing ancestor.
@@ -149,7 +140,7 @@ impl FileSource {
     /// Reads a file as text. The error message does not include the path.
     pub fn read_text(&self, path: &str) -> Result<String, String> {
         let text = launch::text(self.read_bytes(path)?).map_err(|error| error.to_string())?;
-        self.0.read.lock().insert(path.to_owned(), text.clone());
+        self.read.lock().insert(path.to_owned(), text.clone());
         Ok(text)
     }
 
