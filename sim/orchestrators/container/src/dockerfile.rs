@@ -99,10 +99,7 @@ pub fn parse(file: &str, text: &str, build: &ImageBuild) -> Result<DockerfileIma
         }
         None => (stages.next_back(), "no FROM in this file".to_owned()),
     };
-    match stage {
-        Some((_, image)) => Ok(image),
-        None => Err(Diagnostic::at(Origin::new(file, 0), missing)),
-    }
+    stage.map(|(_, image)| image).ok_or_else(|| Diagnostic::at(Origin::new(file, 0), missing))
 }
 
 struct Reader<'a> {
@@ -165,16 +162,16 @@ impl Reader<'_> {
             }
             "HEALTHCHECK" => {
                 let check = healthcheck(rest)?;
-                image.healthcheck = Some(check.map(|check| located(check, origin)));
+                image.healthcheck = Some(check.map(|check| WithOrigin::new(check, origin)));
             }
             "EXPOSE" => {
                 let ports = replace(rest, &scope);
                 let ports = ports.split_whitespace().map(|port| port.split('/').next());
                 let ports = ports.filter_map(|port| port?.parse().ok());
-                let ports = ports.map(|port| located(port, origin));
+                let ports = ports.map(|port| WithOrigin::new(port, origin));
                 image.exposed.extend(ports);
             }
-            "USER" => image.user = Some(located(replace(rest, &scope), origin)),
+            "USER" => image.user = Some(WithOrigin::new(replace(rest, &scope), origin)),
             "STOPSIGNAL" => image.stop_signal = Some(replace(rest, &scope)),
             "RUN" => image.has_unseen_files = true,
             "VOLUME" => {
@@ -265,11 +262,6 @@ impl Reader<'_> {
             }
         }
     }
-}
-
-fn located<T>(value: T, origin: &Origin) -> WithOrigin<T> {
-    let origin = origin.clone();
-    WithOrigin { value, origin }
 }
 
 /// Expands variables. As in Docker, text with invalid variable syntax is left unchanged.

@@ -13,10 +13,13 @@ pub struct WithOrigin<T> {
 }
 
 impl<T> WithOrigin<T> {
+    pub fn new(value: T, origin: &Origin) -> Self {
+        Self { value, origin: origin.clone() }
+    }
+
     /// Returns `value` with the same source location as `self`.
     pub fn with<U>(&self, value: U) -> WithOrigin<U> {
-        let origin = self.origin.clone();
-        WithOrigin { value, origin }
+        WithOrigin::new(value, &self.origin)
     }
 }
 

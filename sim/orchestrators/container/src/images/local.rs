@@ -127,24 +127,19 @@ impl LocalImage {
         let ports = config.exposed_ports.unwrap_or_default().into_keys();
         let ports: BTreeSet<u16> =
             ports.filter_map(|port| port.split('/').next()?.parse().ok()).collect();
-        let located = |value| WithOrigin { value, origin: origin.clone() };
+        let healthcheck = config.healthcheck.map(ImageHealthcheck::read);
         let user = Some(config.user).filter(|user| !user.is_empty());
         Ok(DockerfileImage {
             env: env.map(|(name, value)| (name.to_owned(), value.to_owned())).collect(),
             labels: config.labels.unwrap_or_default(),
             entrypoint: config.entrypoint,
             cmd: config.cmd,
-            healthcheck: config.healthcheck.map(|check| {
-                check.read().map(|value| WithOrigin { value, origin: origin.clone() })
-            }),
-            exposed: ports
-                .into_iter()
-                .map(|value| WithOrigin { value, origin: origin.clone() })
-                .collect(),
+            healthcheck: healthcheck.map(|check| Some(WithOrigin::new(check?, origin))),
+            exposed: ports.into_iter().map(|port| WithOrigin::new(port, origin)).collect(),
             workdir: Some(config.working_dir)
                 .filter(|directory| !directory.is_empty())
                 .unwrap_or_else(|| "/".to_owned()),
-            user: user.map(located),
+            user: user.map(|user| WithOrigin::new(user, origin)),
             stop_signal: config.stop_signal,
             volumes: config.volumes.unwrap_or_default().into_keys().collect(),
             ..DockerfileImage::default()
