@@ -1,83 +1,24 @@
 //! Compose and Kubernetes resolve a container to the same implementation.
 
-use std::collections::BTreeMap;
+use squall_host::Diagnostics;
 
-use squall_compose::{self as compose, ComposeOptions, plan};
-use squall_container::{ChosenProgram, PlanningContext};
-use squall_host::launch::ProgramLoader;
-use squall_host::{Diagnostic, Diagnostics, ProcessSpec, Program, ProgramInfo};
-use squall_kubernetes as kubernetes;
-
-use crate::common;
-
-/// Finds a program loader, assuming that only the `installed` real programs exist.
-pub(crate) fn find(name: &str, installed: &'static [&'static str]) -> Option<ProgramLoader> {
-    if name != "run" {
-        return common::find(name);
-    }
-    let load = move |launch: &ProcessSpec| -> Result<Program, Diagnostics> {
-        let program = launch.args.first().cloned().unwrap_or_default();
-        if installed.contains(&&*program) {
-            Ok(Program::new(ProgramInfo::default(), |_, _| {
-                std::future::pending::<Result<(), std::io::Error>>()
-            }))
-        } else {
-            let message = format!("this machine has no program `{program}`");
-            Err(Diagnostic::new(message).help("INSTALL").into())
-        }
-    };
-    Some(load.into())
-}
-
-/// Calls `act` with a planning context in which the `installed` real programs exist.
-fn with_context<T>(
-    programs: &[(&str, &str)],
-    installed: &'static [&'static str],
-    act: impl FnOnce(&PlanningContext<'_>) -> T,
-) -> T {
-    let programs = programs.iter();
-    let programs =
-        programs.map(|(name, program)| ((*name).to_owned(), ChosenProgram::from(*program)));
-    act(&PlanningContext {
-        programs: &programs.collect(),
-        default_program: Some("stub"),
-        load: &|name| find(name, installed),
-        check_command: &|command| {
-            if command[0] == "nc" { Ok(()) } else { common::check_command(command) }
-        },
-        images: None,
-        stubs: Default::default(),
-        is_real_platform: false,
-    })
-}
-
-fn compose(
-    text: &str,
-    programs: &[(&str, &str)],
-    installed: &'static [&'static str],
-) -> Result<plan::ComposePlan, Diagnostics> {
-    let project = compose::read_text("a.yml", text, &BTreeMap::new(), &ComposeOptions::default());
-    with_context(programs, installed, |around| plan::plan(&project?, around))
-}
+use crate::system::Setup;
 
 /// Resolves an image under both Compose and Kubernetes and asserts that the results are equal.
 fn resolve_image(
     image: &str,
-    programs: &[(&str, &str)],
+    programs: &'static [(&'static str, &'static str)],
     installed: &'static [&'static str],
 ) -> Result<String, String> {
-    let text = format!("services: {{x: {{image: '{image}'}}}}");
-    let by_compose = compose(&text, programs, installed).map(|plan| {
+    let setup = Setup { programs, installed, ..Setup::default() };
+    let by_compose = setup.compose(&format!("x: {{image: '{image}'}}")).map(|plan| {
         let service = &plan.services[0];
         format!("{} {}", service.implementation.program(), service.launch.args.join(" "))
     });
     let text = format!(
         "apiVersion: v1\nkind: Pod\nmetadata: {{name: x}}\nspec: {{containers: [{{name: x, image: '{image}'}}]}}\n"
     );
-    let manifests = kubernetes::read_text("a.yml", &text).unwrap();
-    let by_kubernetes =
-        with_context(programs, installed, |around| kubernetes::plan::plan(&manifests, around, &[]));
-    let by_kubernetes = by_kubernetes.map(|plan| {
+    let by_kubernetes = setup.kubernetes(&text).map(|plan| {
         let container = &plan.workloads[0].template.containers[0];
         format!("{} {}", container.implementation.program(), container.args.join(" "))
     });
@@ -110,8 +51,8 @@ fn base_image_without_command_exits_immediately() {
         assert_eq!(resolve_image(image, &[], &[]).as_deref(), Ok("shell true"), "{image}");
         assert_eq!(resolve_image(image, &[("x", "worker")], &[]).as_deref(), Ok("worker "));
     }
-    let attended = compose("services: {x: {image: ubuntu, tty: true}}", &[], &[]).unwrap();
-    assert_eq!(attended.services[0].launch.args, ["sleep", "infinity"]);
+    let interactive = Setup::default().compose("x: {image: ubuntu, tty: true}").unwrap();
+    assert_eq!(interactive.services[0].launch.args, ["sleep", "infinity"]);
 }
 
 #[test]
@@ -140,29 +81,25 @@ fn installed_program_is_found_under_an_alternative_name() {
     assert_eq!(found.as_deref(), Ok("run apache2 -DFOREGROUND"));
 }
 
-const ACL: &str = "
-services:
-  lb:
-    image: haproxy
-    configs: [{source: conf, target: /usr/local/etc/haproxy/haproxy.cfg}]
-  api: {image: mine/api}
-configs:
-  conf:
-    content: |
-      server a api:3000 check
-      only-real
-";
-
 #[test]
 fn stub_port_is_read_from_a_config_that_only_the_real_program_supports() {
-    let plan = compose(ACL, &[("lb", "real")], &["haproxy"]).unwrap_or_else(|bad| panic!("{bad}"));
+    let setup = Setup {
+        programs: &[("lb", "real")],
+        installed: &["haproxy"],
+        files: &[("lb.cfg", "server a api:3000 check\nonly-real\n")],
+        ..Setup::default()
+    };
+    let services = "lb: {image: haproxy, volumes: ['./lb.cfg:/usr/local/etc/haproxy/haproxy.cfg']}, \
+        api: {image: mine/api}";
+    let plan = setup.compose(services).unwrap();
     assert_eq!(plan.services[1].launch.topology.client_ports[0].0, 3000);
 }
 
 #[test]
 fn healthcheck_whose_command_is_not_installed_is_replaced_by_a_port_check() {
-    let text = "services: {db: {image: mysql, healthcheck: {test: mysqladmin ping}}, ui: {image: adminer, healthcheck: {test: curl localhost}}}";
-    let plan = compose(text, &[], &["mysqld"]).unwrap_or_else(|bad| panic!("{bad}"));
+    let services = "db: {image: mysql, healthcheck: {test: unsupported ping}}, \
+        ui: {image: adminer, healthcheck: {test: curl localhost}}";
+    let plan = Setup { installed: &["mysqld"], ..Setup::default() }.compose(services).unwrap();
     let checks = plan.services.iter().map(|service| {
         let check = service.healthcheck.as_ref();
         check.map(|check| check.value.test.join(" "))

@@ -9,7 +9,8 @@ use squall_container::values::normalize_shell;
 use squall_container::{
     ContainerImplementation, ImageUnavailable, LocalImage, PlanningContext, StubPolicy, WantedImage,
 };
-use squall_host::{Diagnostics, Files, ProcessSpec};
+use squall_host::launch::ProgramLoader;
+use squall_host::{Diagnostic, Diagnostics, Files, ProcessSpec, Program, ProgramInfo};
 use squall_kubernetes::{self as kubernetes, KubePlan};
 
 /// The local machine and the scenario settings with which a system is planned.
@@ -18,9 +19,8 @@ pub(crate) struct Setup {
     pub(crate) images: Option<Result<(), &'static str>>,
     pub(crate) installed: &'static [&'static str],
     pub(crate) programs: &'static [(&'static str, &'static str)],
-    /// The project's files. Those in `bin/` are executable binaries.
+    /// The project's files, as (name, text).
     pub(crate) files: &'static [(&'static str, &'static str)],
-    pub(crate) is_real_platform: bool,
 }
 
 impl Setup {
@@ -32,14 +32,7 @@ impl Setup {
     pub(crate) fn compose(self, services: &str) -> Result<ComposePlan, Diagnostics> {
         let directory = tempfile::tempdir().unwrap();
         for (name, text) in self.files {
-            let path = directory.path().join(name);
-            fs::create_dir_all(path.parent().unwrap()).unwrap();
-            fs::write(&path, text).unwrap();
-            if name.starts_with("bin/") {
-                fs::write(&path, b"\x7fELF\xff").unwrap();
-                fs::set_permissions(path, std::os::unix::fs::PermissionsExt::from_mode(0o755))
-                    .unwrap();
-            }
+            fs::write(directory.path().join(name), text).unwrap();
         }
         let file = directory.path().join("compose.yaml").display().to_string();
         let text = format!("services: {{{services}}}");
@@ -81,7 +74,7 @@ impl Setup {
                     .into(),
                 )
             }
-            _ => crate::resolve::find(name, self.installed),
+            _ => find_program(name, self.installed),
         };
         let programs = self.programs.iter().map(|(key, name)| ((*key).to_owned(), (*name).into()));
         plan(&PlanningContext {
@@ -94,9 +87,28 @@ impl Setup {
             },
             images: Some(&find),
             stubs: StubPolicy::default(),
-            is_real_platform: self.is_real_platform,
+            is_real_platform: false,
         })
     }
+}
+
+/// Finds a program loader, assuming that only the `installed` real programs exist.
+fn find_program(name: &str, installed: &'static [&'static str]) -> Option<ProgramLoader> {
+    if name != "run" {
+        return crate::common::find(name);
+    }
+    let load = move |launch: &ProcessSpec| -> Result<Program, Diagnostics> {
+        let program = launch.args.first().cloned().unwrap_or_default();
+        if installed.contains(&&*program) {
+            Ok(Program::new(ProgramInfo::default(), |_, _| {
+                std::future::pending::<Result<(), std::io::Error>>()
+            }))
+        } else {
+            let message = format!("this machine has no program `{program}`");
+            Err(Diagnostic::new(message).help("INSTALL").into())
+        }
+    };
+    Some(load.into())
 }
 
 #[test]

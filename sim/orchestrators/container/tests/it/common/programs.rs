@@ -64,6 +64,7 @@ pub(crate) fn find(name: &str) -> Option<ProgramLoader> {
         .then(|| load.into())
 }
 
+#[allow(dead_code)] // only the Compose and Kubernetes tests use it
 pub(crate) fn check_command(command: &[String]) -> Result<(), String> {
     let line = command.join(" ");
     let known = ["curl", "pg_isready", "true", "probe"];
