@@ -50,15 +50,6 @@ impl Compose {
         Ok(())
     }
 
-    /// Kills the process as a crash or the OOM killer would, so the restart policy applies. Returns
-    /// immediately.
-    pub fn crash(&self, target: &str) -> Result<(), String> {
-        for host in self.running(target)? {
-            self.inner.manager.signal(host, HostSignal::Kill);
-        }
-        Ok(())
-    }
-
     /// `docker stop`: sends SIGTERM, then SIGKILL after the grace period. Skips containers that are
     /// not running.
     pub async fn stop(&self, target: &str) -> Result<(), String> {

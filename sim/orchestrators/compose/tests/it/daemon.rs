@@ -268,7 +268,7 @@ async fn restart_backoff_resets_after_ten_seconds() {
     compose.up().await.unwrap();
     fake.history();
     fake.exit_after("a", 10, 1);
-    compose.crash("a").unwrap();
+    fake.crash("a");
     sleep_ms(3_200).await;
     fake.clear_exit("a");
     sleep_ms(20_000).await;
@@ -281,7 +281,7 @@ async fn restart_backoff_resets_after_ten_seconds() {
     let status = compose.status();
     assert_eq!((status[0].phase, status[0].restarts), (ContainerPhase::Running, 4), "{status:?}");
     // The container ran for more than ten seconds, so the backoff is reset.
-    compose.crash("a").unwrap();
+    fake.crash("a");
     sleep_ms(1_000).await;
     assert_eq!(fake.history_matching(&["Kill", "start"]), ["23800 Kill a", "24400 start a"]);
 }
@@ -323,11 +323,11 @@ async fn manual_stop_suspends_restart_policy_until_next_start() {
     assert_eq!(error, "container a is not running");
     compose.start("a").await.unwrap();
     fake.history();
-    compose.crash("a").unwrap();
+    fake.crash("a");
     sleep_ms(1_000).await;
     assert_eq!(fake.history_matching(&["start"]).len(), 1);
     // A stop during the backoff cancels the restart.
-    compose.crash("a").unwrap();
+    fake.crash("a");
     sleep_ms(60).await;
     assert!(matches!(phase(&compose, "a"), ContainerPhase::Restarting(137)));
     compose.stop("a").await.unwrap();
@@ -404,9 +404,9 @@ async fn on_failure_policy_limits_restarts() {
     compose.up().await.unwrap();
     fake.history();
     fake.exit_after("a", 10, 1);
-    compose.crash("a").unwrap();
+    fake.crash("a");
     fake.exit_after("b", 10, 0);
-    compose.crash("b").unwrap();
+    fake.crash("b");
     sleep_ms(100_000).await;
     assert_eq!(fake.history_matching(&["start a"]).len(), 2);
     assert_eq!(phase(&compose, "a"), ContainerPhase::Exited(1));
@@ -544,7 +544,7 @@ async fn same_daemon_commands_produce_same_event_history() {
         ]));
         compose.up().await.unwrap();
         for target in ["web", "api", "db"] {
-            compose.crash(target).unwrap();
+            fake.crash(target);
             compose.stop("web").await.unwrap();
             sleep_ms(150).await;
             compose.start(target).await.unwrap();
@@ -567,7 +567,7 @@ async fn container_keeps_address_and_dns_name_when_only_its_process_is_killed() 
     compose.start("db").await.unwrap();
     assert_eq!(phase(&compose, "db"), ContainerPhase::Running);
     // The restart policy applies again.
-    compose.crash("db").unwrap();
+    fake.crash("db");
     sleep_ms(1_000).await;
     assert_eq!(phase(&compose, "db"), ContainerPhase::Running);
     // A container without a process stops like any other.
@@ -588,7 +588,7 @@ async fn post_start_hooks_run_before_dependents_and_after_manual_starts() {
         fake.history_matching(&["start", "exec"]),
         ["500 start db", "550 exec db probe a", "600 exec db probe b", "1100 start api"]
     );
-    compose.crash("db").unwrap();
+    fake.crash("db");
     sleep_ms(5000).await;
     assert_eq!(phase(&compose, "db"), ContainerPhase::Running);
     assert_eq!(fake.history_matching(&["exec"]).len(), 0, "the restart policy runs no hooks");

@@ -87,7 +87,7 @@ async fn events_follow_the_container_lifecycle() {
     let events = &mut subscribe(&compose, r#"filters={"type":{"container":true}}"#);
     let id = || get(&compose, "/containers/demo-app-1/json")["Id"].clone();
     let first_id = id();
-    compose.crash("app").unwrap();
+    fake.crash("app");
     sleep_ms(2000).await;
     assert_eq!(actions(events), "die, start, health_status: healthy");
     compose.pause("app").unwrap();

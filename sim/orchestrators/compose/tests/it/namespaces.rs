@@ -48,7 +48,7 @@ async fn detached_container_with_a_restart_policy_is_unsupported() {
     compose.up().await.unwrap();
     compose.recreate("vpn").await.unwrap();
     assert_eq!(fake.notes_matching(&["not simulated"]), [""; 0]);
-    compose.crash("vpn").unwrap();
+    fake.crash("vpn");
     sleep_ms(2000).await;
     assert_eq!(fake.notes_matching(&["app Docker keeps it running without a network"]).len(), 1);
 }

@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures::FutureExt;
@@ -16,7 +16,7 @@ use squall_container::hosts::{
     ContainerExit, HostConfig, HostId, HostSignal, ResolverOptions, SharedDirectory,
 };
 use squall_host::command::CommandOutput;
-use squall_host::{ProcessSpec, Program};
+use squall_host::{Mutex, ProcessSpec, Program};
 use squall_record::{Event, Pod, State as Seen};
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -68,12 +68,12 @@ impl Fake {
 
     fn log(&self, line: String) {
         let at = self.begin.elapsed();
-        self.state.lock().unwrap().log.push((at, line));
+        self.state.lock().log.push((at, line));
     }
 
     /// Drains the call log. Each line is `MILLISECONDS event`.
     pub(crate) fn history(&self) -> Vec<String> {
-        let mut state = self.state.lock().unwrap();
+        let mut state = self.state.lock();
         let log = std::mem::take(&mut state.log);
         log.iter().map(|(at, what)| format!("{} {what}", at.as_millis())).collect()
     }
@@ -88,32 +88,36 @@ impl Fake {
     /// Drains the control plane's notes and returns those that contain any of `words`, as
     /// `MILLISECONDS host message`.
     pub(crate) fn notes_matching(&self, words: &[&str]) -> Vec<String> {
-        let all = std::mem::take(&mut self.state.lock().unwrap().notes);
+        let all = std::mem::take(&mut self.state.lock().notes);
         let with = |line: &String| words.iter().any(|word| line.contains(word));
         all.into_iter().filter(with).collect()
     }
 
     pub(crate) fn exit_on_sigterm(&self, name: &str, after_ms: u64, status: i32) {
         let after = Duration::from_millis(after_ms);
-        self.state.lock().unwrap().sigterm_exits.insert(name.into(), (after, status));
+        self.state.lock().sigterm_exits.insert(name.into(), (after, status));
     }
 
     pub(crate) fn exit_after(&self, name: &str, after_ms: u64, status: i32) {
         let after = Duration::from_millis(after_ms);
-        self.state.lock().unwrap().scheduled_exits.insert(name.into(), (after, status));
+        self.state.lock().scheduled_exits.insert(name.into(), (after, status));
     }
 
     pub(crate) fn set_last_output(&self, name: &str, last_words: &str) {
-        let words = &mut self.state.lock().unwrap().last_words;
-        words.insert(name.into(), last_words.into());
+        self.state.lock().last_words.insert(name.into(), last_words.into());
     }
 
     pub(crate) fn clear_exit(&self, name: &str) {
-        self.state.lock().unwrap().scheduled_exits.remove(name);
+        self.state.lock().scheduled_exits.remove(name);
     }
 
     pub(crate) fn set_unhealthy(&self, name: &str, sick: bool) {
-        self.state.lock().unwrap().unhealthy.insert(name.into(), sick);
+        self.state.lock().unhealthy.insert(name.into(), sick);
+    }
+
+    /// Kills a host's process as the OOM killer would, without involving the control plane.
+    pub(crate) fn crash(&self, name: &str) {
+        self.signal(self.host(name), HostSignal::Kill);
     }
 
     /// Powers a host on or off. Powering off kills its process, but the exit is reported only once
@@ -121,45 +125,49 @@ impl Fake {
     pub(crate) fn power(&self, host: HostId, on: bool) {
         let name = self.name(host);
         if on {
-            let dark = self.state.lock().unwrap().powered_off.remove(&name);
+            let dark = self.state.lock().powered_off.remove(&name);
             dark.unwrap().send_replace(false);
             return;
         }
         let dark = watch::channel(true).0;
-        self.state.lock().unwrap().powered_off.insert(name, dark);
+        self.state.lock().powered_off.insert(name, dark);
         self.end_after(host, Duration::ZERO, ContainerExit::Killed);
     }
 
     /// Returns the current backends of a virtual address.
     pub(crate) fn backends(&self, address: &str) -> Vec<String> {
-        let state = self.state.lock().unwrap();
+        let state = self.state.lock();
         let led = state.balanced.get(&address.parse().unwrap());
         led.into_iter().flatten().map(ToString::to_string).collect()
     }
 
     /// Returns the pods currently in the run record.
     pub(crate) fn recorded_pods(&self) -> Vec<Pod> {
-        self.state.lock().unwrap().pods.values().cloned().collect()
+        self.state.lock().pods.values().cloned().collect()
     }
 
     pub(crate) fn resolves(&self, name: &str) -> Vec<String> {
-        let state = self.state.lock().unwrap();
+        let state = self.state.lock();
         let found = state.zone.get(name).into_iter().flatten();
         found.map(ToString::to_string).collect()
     }
 
     pub(crate) fn is_plugged(&self, name: &str) -> bool {
-        let state = self.state.lock().unwrap();
-        let host = state.names.iter().position(|n| n == name).unwrap();
-        state.plugged[&u32::try_from(host).unwrap()]
+        let host = self.host(name);
+        self.state.lock().plugged[&host.0]
+    }
+
+    fn host(&self, name: &str) -> HostId {
+        let index = self.state.lock().names.iter().position(|other| other == name).unwrap();
+        HostId(u32::try_from(index).unwrap())
     }
 
     fn name(&self, host: HostId) -> String {
-        self.state.lock().unwrap().names[host.0 as usize].clone()
+        self.state.lock().names[host.0 as usize].clone()
     }
 
     fn end_after(&self, host: HostId, after: Duration, exit: ContainerExit) {
-        let sender = self.state.lock().unwrap().exits[host.0 as usize].clone();
+        let sender = self.state.lock().exits[host.0 as usize].clone();
         if after.is_zero() {
             sender.send_replace(Some(exit));
             return;
@@ -183,7 +191,7 @@ impl HostManager for Fake {
             };
             self.log(format!("add {} {}{volumes}", spec.name, spec.address));
         }
-        let mut state = self.state.lock().unwrap();
+        let mut state = self.state.lock();
         let host = HostId(u32::try_from(state.names.len()).unwrap());
         state.names.push(spec.name);
         state.exits.push(watch::channel(None).0);
@@ -196,20 +204,19 @@ impl HostManager for Fake {
 
     fn last_output(&self, host: HostId) -> String {
         let name = self.name(host);
-        let words = &self.state.lock().unwrap().last_words;
-        words.get(&name).cloned().unwrap_or_default()
+        self.state.lock().last_words.get(&name).cloned().unwrap_or_default()
     }
 
     fn start(&self, host: HostId, _: &Program, _: &ProcessSpec) {
         let name = self.name(host);
         let plugged = {
-            let State { plugged, owners, .. } = &*self.state.lock().unwrap();
+            let State { plugged, owners, .. } = &*self.state.lock();
             plugged[&host.0] || owners.get(&host.0).is_some_and(|owner| plugged[owner])
         };
         assert!(plugged, "{name} starts without a network");
         self.log(format!("start {name}"));
         let ends = {
-            let mut state = self.state.lock().unwrap();
+            let mut state = self.state.lock();
             state.exits[host.0 as usize] = watch::channel(None).0;
             lookup_by_host(&state.scheduled_exits, &name)
         };
@@ -221,7 +228,7 @@ impl HostManager for Fake {
     fn signal(&self, host: HostId, signal: HostSignal) {
         let name = self.name(host);
         self.log(format!("{signal:?} {name}"));
-        let obeys = lookup_by_host(&self.state.lock().unwrap().sigterm_exits, &name);
+        let obeys = lookup_by_host(&self.state.lock().sigterm_exits, &name);
         match (signal, obeys) {
             (HostSignal::Kill, _) => self.end_after(host, Duration::ZERO, ContainerExit::Killed),
             (HostSignal::Terminate, Some((after, status))) => {
@@ -232,11 +239,11 @@ impl HostManager for Fake {
     }
 
     fn exit(&self, host: HostId) -> BoxFuture<'static, ContainerExit> {
-        let mut receiver = self.state.lock().unwrap().exits[host.0 as usize].subscribe();
+        let mut receiver = self.state.lock().exits[host.0 as usize].subscribe();
         let (state, name) = (self.state.clone(), self.name(host));
         async move {
             let ended = receiver.wait_for(Option::is_some).await.map(|exit| *exit);
-            let dark = state.lock().unwrap().powered_off.get(&name).cloned();
+            let dark = state.lock().powered_off.get(&name).cloned();
             if let Some(dark) = dark {
                 let _ = dark.subscribe().wait_for(|dark| !dark).await;
             }
@@ -256,7 +263,7 @@ impl HostManager for Fake {
             if command.iter().any(|word| word == "hang") {
                 std::future::pending::<()>().await;
             }
-            let sick = lookup_by_host(&state.lock().unwrap().unhealthy, &name);
+            let sick = lookup_by_host(&state.lock().unhealthy, &name);
             CommandOutput::status(i32::from(sick.unwrap_or(false)))
         }
         .boxed()
@@ -264,7 +271,7 @@ impl HostManager for Fake {
 
     fn plug(&self, host: HostId, plugged: bool) {
         let name = self.name(host);
-        let before = self.state.lock().unwrap().plugged.insert(host.0, plugged);
+        let before = self.state.lock().plugged.insert(host.0, plugged);
         if before.is_some() {
             self.log(format!("{} {name}", if plugged { "plug" } else { "unplug" }));
         }
@@ -281,7 +288,7 @@ impl HostManager for Fake {
             volumes: None,
             place: Default::default(),
         });
-        let mut state = self.state.lock().unwrap();
+        let mut state = self.state.lock();
         state.owners.insert(joined.0, host.0);
         let plugged = state.plugged.get(&host.0).copied();
         state.plugged.extend(plugged.map(|plugged| (joined.0, plugged)));
@@ -306,7 +313,7 @@ impl HostManager for Fake {
 
     fn balance(&self, address: SocketAddr, to: Option<Vec<SocketAddr>>) {
         let led = to.clone().unwrap_or_default();
-        self.state.lock().unwrap().balanced.insert(address, led);
+        self.state.lock().balanced.insert(address, led);
         self.log(format!("balance {address} {to:?}"));
     }
 
@@ -320,7 +327,7 @@ impl HostManager for Fake {
     }
 
     fn set_name(&self, name: &str, addresses: Vec<IpAddr>) {
-        self.state.lock().unwrap().zone.insert(name.to_owned(), addresses);
+        self.state.lock().zone.insert(name.to_owned(), addresses);
     }
 
     fn record_state(&self, seen: Seen) {
@@ -332,12 +339,12 @@ impl HostManager for Fake {
                 if pod.node.is_some() {
                     self.log(format!("pod {} {}{ready}", pod.name, pod.status));
                 }
-                let mut state = self.state.lock().unwrap();
+                let mut state = self.state.lock();
                 state.pods.insert(pod.name.to_string(), pod);
             }
             Seen::PodGone { name } => {
                 self.log(format!("gone {name}"));
-                self.state.lock().unwrap().pods.remove(name.as_str());
+                self.state.lock().pods.remove(name.as_str());
             }
             Seen::Endpoints { service, ready } => {
                 let ready: Vec<&str> = ready.iter().map(|line| line.as_str()).collect();
@@ -352,7 +359,7 @@ impl HostManager for Fake {
 
     fn record_message(&self, name: &str, message: String) {
         let at = self.begin.elapsed().as_millis();
-        let mut state = self.state.lock().unwrap();
+        let mut state = self.state.lock();
         state.notes.push(format!("{at} {name} {message}"));
     }
 }
