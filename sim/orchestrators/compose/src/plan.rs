@@ -63,7 +63,15 @@ pub struct ComposePlan {
 /// definition.
 #[derive(Clone, Debug)]
 pub struct ServicePlan {
-    place: ServiceNetworking,
+    /// The Compose definition, without published ports if the service uses the host network.
+    definition: ComposeService,
+    /// The names of the service's networks in the Compose file. The service's IP address is
+    /// allocated from the first.
+    pub networks: Vec<String>,
+    /// DNS names shared by all of the service's containers: its name and aliases. With a
+    /// `network_owner`, that service's names.
+    pub names: Vec<String>,
+    address: Option<WithOrigin<Ipv4Addr>>,
     pub implementation: ContainerImplementation,
     /// Whether the scenario selects the implementation.
     pub is_selected: bool,
@@ -93,37 +101,15 @@ pub struct ServicePlan {
     /// Whether neither the image nor its own emulator runs.
     lacks_image_commands: bool,
     /// The well-known image that the service uses or is built on.
-    image: Option<&'static images::KnownImage>,
+    known_image: Option<&'static images::KnownImage>,
     load: ProgramLoader,
 }
 
-/// The networks, names and address of a service. Dereferences to the service's Compose definition.
-#[derive(Clone, Debug)]
-pub struct ServiceNetworking {
-    /// The Compose definition, without published ports if the service uses the host network.
-    file: ComposeService,
-    /// The names of the service's networks in the Compose file. The service's IP address is
-    /// allocated from the first.
-    pub networks: Vec<String>,
-    /// DNS names shared by all of the service's containers: its name and aliases. With a
-    /// `network_owner`, that service's names.
-    pub names: Vec<String>,
-    address: Option<WithOrigin<Ipv4Addr>>,
-}
-
 impl Deref for ServicePlan {
-    type Target = ServiceNetworking;
-
-    fn deref(&self) -> &ServiceNetworking {
-        &self.place
-    }
-}
-
-impl Deref for ServiceNetworking {
     type Target = ComposeService;
 
     fn deref(&self) -> &ComposeService {
-        &self.file
+        &self.definition
     }
 }
 
@@ -164,7 +150,7 @@ impl ServicePlan {
 
     /// Returns the stop signal that the Compose file or the image sets, if any.
     pub(crate) fn configured_stop_signal(&self) -> Option<&str> {
-        self.launch.stop_signal.as_deref().or(self.image.and_then(|image| image.stop_signal))
+        self.launch.stop_signal.as_deref().or(self.known_image.and_then(|image| image.stop_signal))
     }
 
     /// Returns the tmpfs mount points that the host's disk provides. For an image there are none,
@@ -287,15 +273,10 @@ pub fn plan(
     let resolved = plan.services.iter().filter_map(|service| {
         let mut containers = plan.containers.iter();
         let container = containers.find(|one| one.service.name == service.name)?;
-        let image = service.place.file.image.as_ref().map(|image| image.value.clone());
-        let facts = &container.loaded.info;
-        let of = (service.name.clone(), image);
-        Some(service.implementation.container_info(
-            of,
-            service.is_skipped_job,
-            &container.launch,
-            facts,
-        ))
+        let image = service.image.as_ref().map(|image| image.value.clone());
+        let (spec, info) = (&container.launch, &container.loaded.info);
+        let names = (service.name.clone(), image);
+        Some(service.implementation.container_info(names, service.is_skipped_job, spec, info))
     });
     plan.container_info = resolved.collect();
     Ok(plan)

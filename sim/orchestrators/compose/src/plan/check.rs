@@ -208,7 +208,7 @@ pub(super) fn healthchecks(
             let found = plan.services.iter().find(|s| s.name == *wanted);
             if dependency.value.condition == DependencyCondition::Healthy
                 // An unknown image may define its own healthcheck.
-                && found.is_some_and(|s| s.healthcheck.is_none() && (!s.lacks_image_commands || s.image.is_some()))
+                && found.is_some_and(|s| s.healthcheck.is_none() && (!s.lacks_image_commands || s.known_image.is_some()))
             {
                 let message =
                     format!("{path}.depends_on: `{wanted}` has no healthcheck to wait for");

@@ -7,12 +7,11 @@ use squall_container::images::LocalImage;
 use squall_container::resolve::ResolvedContainer;
 use squall_container::{HEALTHCHECK_DEFAULT, Healthcheck, WithOrigin};
 use squall_host::launch::ImageFiles;
-use squall_host::{Files, ProcessSpec, ProgramInfo};
 
 use super::ServicePlan;
 use super::mounts::ContainerMounts;
 use super::program::Command;
-use super::service::{ServicePlanner, initial_topology, wanted_image};
+use super::service::ServicePlanner;
 use crate::project::{ComposeService, HealthcheckSetting};
 
 impl ServicePlanner<'_> {
@@ -23,7 +22,7 @@ impl ServicePlanner<'_> {
         local: &LocalImage,
         resolved: &ResolvedContainer,
     ) -> Option<ServicePlan> {
-        let reference = wanted_image(self.project, service).reference;
+        let reference = service.image_reference(&self.project.name);
         let named = service.image.as_ref().map(|image| &image.origin);
         let named = named.or(service.build.as_ref().map(|build| &build.origin));
         let named = named.unwrap_or(&service.origin);
@@ -38,41 +37,15 @@ impl ServicePlanner<'_> {
         mounts.kept_directories.clone_from(&image.volumes);
         let unbound = service.mounts.iter().filter(|it| self.bind_source(&it.value).is_none());
         unbound.for_each(|mount| mounts.mount(mount));
-        let mut env = image.env.clone();
-        env.extend(service.environment.clone());
-        let mut plan = ServicePlan {
-            launch: ProcessSpec {
-                args: Command::new(service, &image).written,
-                env,
-                files: Files::mounted(mounts.files).covering(mounts.covered),
-                directories: image.volumes.clone(),
-                working_dir: service.working_dir.clone().or(Some(image.workdir.clone())),
-                stop_signal: service.stop_signal.clone().or(image.stop_signal.clone()),
-                memory_limit_bytes: service.memory_limit_bytes,
-                cpu_limit_millis: service.cpu_limit.map(|cores| (cores * 1e3).round() as u64),
-                user: image.user.as_ref().map(|user| user.value.clone()),
-                image: Some(Arc::new(ImageFiles { root: local.root.clone() })),
-                topology: initial_topology(service, &reference, &resolved.command),
-                ..ProcessSpec::default()
-            },
-            implementation: resolved.implementation.clone(),
-            is_selected: resolved.is_selected,
-            is_skipped_job: false,
-            emulator: resolved.emulator,
-            endpoints: ProgramInfo::default(),
-            load: resolved.load.clone(),
-            command: resolved.command.clone(),
-            healthcheck: effective_healthcheck(service, &image),
-            hook_commands: self.hook_commands("post_start", &service.post_start, |_| true),
-            stop_commands: self.hook_commands("pre_stop", &service.pre_stop, |_| true),
-            image_labels: image.labels,
-            volumes: mounts.volumes,
-            kept_directories: mounts.kept_directories,
-            lacks_image_commands: false,
-            base: reference,
-            image: resolved.image,
-            place: self.networking(service, image.exposed.into_iter()),
-        };
+        let mut plan = self.common_plan(service, &image, &reference, resolved, mounts);
+        plan.healthcheck = effective_healthcheck(service, &image);
+        let spec = &mut plan.launch;
+        spec.args = Command::new(service, &image).written;
+        spec.env = service.environment_with(&image);
+        spec.directories = image.volumes;
+        spec.working_dir = service.working_dir.clone().or(Some(image.workdir));
+        spec.user = image.user.map(|user| user.value);
+        spec.image = Some(Arc::new(ImageFiles { root: local.root.clone() }));
         self.add_guest_settings(service, &mut plan);
         Some(plan)
     }

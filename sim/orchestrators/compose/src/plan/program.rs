@@ -76,7 +76,7 @@ impl<'a> ServicePlanner<'a> {
             command: written,
             command_origin: origin,
             uses_image_entrypoint: service.entrypoint.is_none() && image.entrypoint.is_none(),
-            env: image.env.clone().into_iter().chain(service.environment.clone()).collect(),
+            env: service.environment_with(image),
             has_read_only_root: service.read_only.is_some(),
             mount_points: service.mounts.iter().map(|mount| mount.value.target.clone()).collect(),
             copy_targets: image.copies.iter().map(|copy| copy.target_of(&copy.source)).collect(),

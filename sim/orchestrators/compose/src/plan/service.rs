@@ -15,9 +15,9 @@ use squall_container::{
 use squall_host::launch::ServiceTopology;
 use squall_host::{Diagnostic, Files, ProcessSpec, ProgramInfo};
 
+use super::ServicePlan;
 use super::local_image::effective_healthcheck;
 use super::mounts::{self, ContainerMounts};
-use super::{ServiceNetworking, ServicePlan};
 use crate::project::{ComposeMount, ComposeProject, ComposeService, is_remote_context};
 
 /// Plans the services of a project.
@@ -39,7 +39,6 @@ impl ServicePlanner<'_> {
             self.warn_stale_image(service, image, local);
             return self.plan_from_local_image(service, local, resolved);
         }
-        let image = image.clone();
         let is_guest = resolved.implementation.is_real();
         if let Some(user) = service.user.as_ref().filter(|_| !is_guest) {
             self.notes.note_ignored(&user.origin, "user");
@@ -55,22 +54,20 @@ impl ServicePlanner<'_> {
             let what = format!("stop_signal: {signal} is simulated as SIGTERM");
             self.notes.note_ignored(&service.origin, what);
         }
-        let mut role = resolved.clone();
-        let mut env = image.env.clone();
-        env.extend(service.environment.clone());
+        let (mut args, mut env) = (resolved.args.clone(), service.environment_with(image));
         self.warn_quoted_values(service);
-        bitnami::translate(&image.base, &mut env, &mut role.args);
+        bitnami::translate(&image.base, &mut env, &mut args);
         for name in bitnami::ignored_variables(&image.base, service.environment.keys()) {
             let what = format!("environment: {name}");
             self.notes.note_ignored(&service.origin, what);
         }
-        let implementation = &role.implementation;
+        let implementation = &resolved.implementation;
         let mounted = service.mounts.iter().map(|it| it.value.target.as_str());
         let copied = image.copies.iter().map(|copy| copy.target.as_str());
-        let from = images::file_provider(role.image, implementation, mounted.chain(copied));
+        let from = images::file_provider(resolved.image, implementation, mounted.chain(copied));
         let from = from.filter(|_| !self.context.is_real_platform).zip(Some(implementation));
         let mut mounts = ContainerMounts::new(self.project, self.notes, from);
-        mounts.copy(&image, !role.lacks_image_commands);
+        mounts.copy(image, !resolved.lacks_image_commands);
         mounts.has_binds = is_guest;
         mounts.kept_directories.extend(image.volumes.iter().cloned());
         service.mounts.iter().for_each(|mount| mounts.mount(mount));
@@ -89,7 +86,7 @@ impl ServicePlanner<'_> {
             _ if resolved.renders_templates => images::render_templates(&mut mounts.files, &env),
             _ => {}
         }
-        let healthcheck = self.healthcheck(service, &image, &role);
+        let healthcheck = self.healthcheck(service, image, resolved);
         if service.memory_limit_bytes.is_some() && !implementation.is_real() {
             let what = "mem_limit: enforced only for real programs";
             self.notes.note_ignored(&service.origin, what);
@@ -100,55 +97,25 @@ impl ServicePlanner<'_> {
             self.notes.note_ignored(&user.origin, what);
         }
         if let Some(build) = &service.build
-            && (implementation.is_real() || image.has_unseen_files && !role.lacks_image_commands)
+            && (implementation.is_real()
+                || image.has_unseen_files && !resolved.lacks_image_commands)
         {
             let what = "build: RUN and COPY --from take effect only once the image is built";
             self.notes.note_ignored(&build.origin, what);
         }
-        let (built_in, working_dir) = start_directories(service, &image);
-        let directories = role.image.iter().flat_map(|image| image.volumes);
-        let directories = directories.map(|directory| (*directory).to_owned());
-        let port = role.image.and_then(|image| image.port);
-        let place = service.image.as_ref().map_or(&service.origin, |image| &image.origin);
-        let port = port.map(|value| WithOrigin { value, origin: place.clone() });
-        let place = self.networking(service, image.exposed.iter().cloned().chain(port));
-        let runs_in_guest = |command: &[String]| is_guest && self.can_run_locally(service, command);
-        let mut plan = ServicePlan {
-            launch: ProcessSpec {
-                args: role.args,
-                env,
-                files: Files::mounted(mounts.files).covering(mounts.covered),
-                settings: role.settings,
-                directories: directories.collect(),
-                build_context: built_in,
-                working_dir,
-                stop_signal: service.stop_signal.clone().or(image.stop_signal.clone()),
-                memory_limit_bytes: service.memory_limit_bytes,
-                cpu_limit_millis: service.cpu_limit.map(|cores| (cores * 1e3).round() as u64),
-                topology: initial_topology(service, &image.base, &resolved.command),
-                ..ProcessSpec::default()
-            },
-            implementation: role.implementation,
-            is_selected: role.is_selected,
-            is_skipped_job: role.is_skipped_job,
-            emulator: role.emulator,
-            endpoints: ProgramInfo::default(),
-            load: role.load,
-            command: role.command,
-            healthcheck,
-            hook_commands: self.hook_commands("post_start", &service.post_start, runs_in_guest),
-            stop_commands: self.hook_commands("pre_stop", &service.pre_stop, runs_in_guest),
-            image_labels: image.labels.clone(),
-            volumes: mounts.volumes,
-            kept_directories: mounts.kept_directories,
-            lacks_image_commands: role.lacks_image_commands,
-            base: image.base.clone(),
-            image: role.image,
-            place,
-        };
+        let mut plan = self.common_plan(service, image, &image.base, resolved, mounts);
+        plan.healthcheck = healthcheck;
+        let origin = service.image.as_ref().map_or(&service.origin, |image| &image.origin);
+        let port = resolved.image.and_then(|image| image.port);
+        plan.definition.exposed.extend(port.map(|port| WithOrigin::new(port, origin)));
+        let spec = &mut plan.launch;
+        (spec.args, spec.env, spec.settings) = (args, env, resolved.settings.clone());
+        (spec.build_context, spec.working_dir) = start_directories(service, image);
+        let volumes = resolved.image.iter().flat_map(|image| image.volumes);
+        spec.directories = volumes.map(|directory| (*directory).to_owned()).collect();
         self.add_guest_settings(service, &mut plan);
         if is_guest {
-            super::guest::mount_build_context(&image, &mut plan);
+            super::guest::mount_build_context(image, &mut plan);
         }
         Some(plan)
     }
@@ -198,13 +165,20 @@ impl ServicePlanner<'_> {
         }
     }
 
-    /// Returns the service's networks, names and ports.
-    pub(super) fn networking(
+    /// Returns the part of a plan that is the same for an image and its substitutes. The caller sets
+    /// the healthcheck, and the arguments, environment and directories of the process.
+    pub(super) fn common_plan(
         &self,
         service: &ComposeService,
-        exposed: impl Iterator<Item = WithOrigin<u16>>,
-    ) -> ServiceNetworking {
+        image: &DockerfileImage,
+        base: &str,
+        resolved: &ResolvedContainer,
+        mounts: ContainerMounts<'_>,
+    ) -> ServicePlan {
+        let mut definition = service.clone();
+        definition.exposed.extend(image.exposed.iter().cloned());
         if service.host_network {
+            definition.ports.clear();
             let message = format!(
                 "{service}: host networking is approximated: the container has its own \
                  address and uses the host's ports, but cannot reach other programs on the \
@@ -218,16 +192,46 @@ impl ServicePlanner<'_> {
         let aliases = owner.networks.iter().flat_map(|one| &one.value.aliases);
         let names = std::iter::once(&owner.name).chain(aliases).unique();
         let first = service.networks.first();
-        let mut file = service.clone();
-        if service.host_network {
-            file.ports.clear();
-        }
-        file.exposed.extend(exposed);
-        ServiceNetworking {
+        let runs_in_guest = |command: &[String]| {
+            resolved.implementation.local_image().is_some()
+                || (resolved.implementation.is_real() && self.can_run_locally(service, command))
+        };
+        // The services that this one can reach are added later.
+        let topology = ServiceTopology {
+            name: service.name.clone(),
+            base: base.to_owned(),
+            commands: vec![resolved.command.clone()],
+            ..ServiceTopology::default()
+        };
+        ServicePlan {
+            definition,
             networks: service.networks.iter().map(|one| one.value.network.clone()).collect(),
             names: names.cloned().collect(),
             address: first.and_then(|one| Some(one.with(one.value.address?))),
-            file,
+            launch: ProcessSpec {
+                files: Files::mounted(mounts.files).covering(mounts.covered),
+                stop_signal: service.stop_signal.clone().or(image.stop_signal.clone()),
+                memory_limit_bytes: service.memory_limit_bytes,
+                cpu_limit_millis: service.cpu_limit.map(|cores| (cores * 1e3).round() as u64),
+                topology: Arc::new(topology),
+                ..ProcessSpec::default()
+            },
+            implementation: resolved.implementation.clone(),
+            is_selected: resolved.is_selected,
+            is_skipped_job: resolved.is_skipped_job,
+            emulator: resolved.emulator,
+            endpoints: ProgramInfo::default(),
+            load: resolved.load.clone(),
+            command: resolved.command.clone(),
+            healthcheck: None,
+            hook_commands: self.hook_commands("post_start", &service.post_start, runs_in_guest),
+            stop_commands: self.hook_commands("pre_stop", &service.pre_stop, runs_in_guest),
+            image_labels: image.labels.clone(),
+            volumes: mounts.volumes,
+            kept_directories: mounts.kept_directories,
+            lacks_image_commands: resolved.lacks_image_commands,
+            base: base.to_owned(),
+            known_image: resolved.image,
         }
     }
 
@@ -292,9 +296,9 @@ impl ServicePlanner<'_> {
         &self,
         service: &ComposeService,
         image: &DockerfileImage,
-        role: &ResolvedContainer,
+        resolved: &ResolvedContainer,
     ) -> Option<WithOrigin<Healthcheck>> {
-        if role.implementation.is_skipped() {
+        if resolved.implementation.is_skipped() {
             return None;
         }
         let WithOrigin { mut value, origin } = effective_healthcheck(service, image)?;
@@ -303,11 +307,12 @@ impl ServicePlanner<'_> {
         if let Some(script) = scripts::inline_scripts(&value.test, text) {
             value.test = script;
         }
-        if role.implementation.is_real() && self.can_run_locally(service, &value.test) {
+        if resolved.implementation.is_real() && self.can_run_locally(service, &value.test) {
             return Some(WithOrigin { value, origin });
         }
         let asks = |tool| value.test.iter().any(|word| word.contains(tool));
-        let asks_database = role.implementation == ContainerImplementation::Emulator("postgres")
+        let asks_database = resolved.implementation
+            == ContainerImplementation::Emulator("postgres")
             && (asks("psql") || asks("pg_isready"));
         if asks_database && (self.context.check_command)(&value.test).is_err() {
             let line = scripts::display_command(&value.test);
@@ -328,10 +333,10 @@ impl ServicePlanner<'_> {
             self.notes.note_ignored(&origin, what);
             value.test = test;
         }
-        if role.lacks_image_commands && (self.context.check_command)(&value.test).is_err() {
+        if resolved.lacks_image_commands && (self.context.check_command)(&value.test).is_err() {
             // The image's healthcheck tool is not available.
             let (test, output) =
-                role.substitute_health_check(&scripts::display_command(&value.test));
+                resolved.substitute_health_check(&scripts::display_command(&value.test));
             self.notes.note_ignored(&origin, format!("healthcheck: {output}"));
             value.test = test;
         }
@@ -339,30 +344,14 @@ impl ServicePlanner<'_> {
     }
 }
 
-/// Returns a service's `ServiceTopology` without the other services that it can reach, which are
-/// added later.
-pub(super) fn initial_topology(
-    service: &ComposeService,
-    base: &str,
-    command: &str,
-) -> Arc<ServiceTopology> {
-    Arc::new(ServiceTopology {
-        name: service.name.clone(),
-        base: base.to_owned(),
-        commands: vec![command.to_owned()],
-        ..ServiceTopology::default()
-    })
-}
-
 /// Returns the image that a service is deployed with.
 pub(super) fn wanted_image(project: &ComposeProject, service: &ComposeService) -> WantedImage {
-    let built = || format!("{}-{}", project.name, service.name);
     let build = service.build.as_ref().map(|_| ComposeBuild {
         file: PathBuf::from(&*project.file),
         project: project.name.clone(),
         service: service.name.clone(),
     });
-    let reference = service.image.as_ref().map_or_else(built, |image| image.value.clone());
+    let reference = service.image_reference(&project.name);
     WantedImage { reference, build, pull: service.pull_policy, manifest: (*project.file).into() }
 }
 

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use ipnet::Ipv4Net;
 use serde::Deserialize;
+use squall_container::dockerfile::DockerfileImage;
 use squall_container::{FileSource, Healthcheck, ImageBuild, PullPolicy, WithOrigin, images};
 use squall_host::container::{ContainerSettings, TmpfsOptions};
 use squall_host::{Diagnostic, Diagnostics, Origin};
@@ -168,6 +169,17 @@ impl ComposeService {
     pub fn image_kind(&self) -> Option<images::ImageKind> {
         let image = self.image.as_ref().filter(|_| self.build.is_none())?;
         Some(images::known(&image.value)?.kind)
+    }
+
+    /// Returns `image:`, or else the name that Compose gives to the image that it builds.
+    pub(crate) fn image_reference(&self, project: &str) -> String {
+        let built = || format!("{project}-{}", self.name);
+        self.image.as_ref().map_or_else(built, |image| image.value.clone())
+    }
+
+    /// Returns the image's variables, overridden by the service's.
+    pub(crate) fn environment_with(&self, image: &DockerfileImage) -> BTreeMap<String, String> {
+        image.env.clone().into_iter().chain(self.environment.clone()).collect()
     }
 
     /// Returns the service whose network namespace this service uses, which may be itself.

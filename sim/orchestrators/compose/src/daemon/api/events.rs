@@ -11,7 +11,7 @@ use squall_fault::random::without_reseeding;
 use tokio::sync::broadcast;
 
 use super::ApiError;
-use super::objects::{image, labels};
+use super::objects::labels;
 use super::query::Query;
 use crate::daemon::container::SupervisedContainer;
 use crate::daemon::identity::random_id;
@@ -182,7 +182,7 @@ impl EventLog {
     fn create(plan: &ComposePlan, member: &SupervisedContainer) -> ContainerRecord {
         let container = &member.container;
         let mut attributes = labels(plan, container);
-        attributes["image"] = image(plan, container).into();
+        attributes["image"] = container.service.image_reference(&plan.project).into();
         attributes["name"] = container.name.clone().into();
         ContainerRecord {
             id: member.id.clone(),

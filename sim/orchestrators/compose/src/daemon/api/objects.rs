@@ -141,7 +141,7 @@ impl<'a> ApiView<'a> {
                 "ExposedPorts": exposed,
                 "Env": spec.env.iter().map(|(name, value)| format!("{name}={value}")).collect_vec(),
                 "Cmd": spec.args,
-                "Image": image(plan, container),
+                "Image": container.service.image_reference(&plan.project),
                 "WorkingDir": spec.working_dir.as_deref().unwrap_or_default(),
                 "Labels": labels(plan, container),
             },
@@ -262,7 +262,7 @@ impl<'a> ApiView<'a> {
         json!({
             "Id": record.id,
             "Names": [format!("/{}", container.name)],
-            "Image": image(plan, container),
+            "Image": container.service.image_reference(&plan.project),
             "ImageID": self.image_id(container),
             "Command": container.launch.args.join(" "),
             "Created": nanos(record.created_at) / 1_000_000_000,
@@ -362,12 +362,6 @@ pub(super) fn labels(plan: &ComposePlan, container: &ContainerPlan) -> Value {
     labels["com.docker.compose.project"] = plan.project.clone().into();
     labels["com.docker.compose.service"] = service.name.clone().into();
     labels
-}
-
-pub(super) fn image(plan: &ComposePlan, container: &ContainerPlan) -> String {
-    let service = &container.service;
-    let built = || format!("{}-{}", plan.project, service.name);
-    service.image.as_ref().map_or_else(built, |image| image.value.clone())
 }
 
 /// Returns the keys of the networks on which a container has its own endpoint.
