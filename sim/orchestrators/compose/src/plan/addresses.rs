@@ -51,20 +51,15 @@ impl AddressPools {
         }
         let pools = (POOL_FIRST..).step_by(1 << (32 - POOL_PREFIX));
         let mut pools = pools.map(|base| Ipv4Net::new_assert(base.into(), POOL_PREFIX));
-        for name in &used {
-            if !subnets.contains_key(*name) {
-                let free = pools.find(|pool| !subnets.values().any(|other| overlap(other, pool)));
-                subnets.extend(free.map(|pool| ((*name).to_owned(), pool)));
-            }
-        }
-        // No container has an address on the remaining networks.
-        for name in ordered.iter().flat_map(|service| &service.networks) {
+        // The networks on which containers have their addresses come first.
+        let all = ordered.iter().flat_map(|service| &service.networks).map(String::as_str);
+        for name in used.iter().copied().chain(all) {
             if !subnets.contains_key(name) {
                 let declared = project.networks.get(name).and_then(|it| it.value.subnet);
                 let free =
                     || pools.find(|pool| !subnets.values().any(|other| overlap(other, pool)));
                 let subnet = declared.or_else(free);
-                subnets.extend(subnet.map(|subnet| (name.clone(), subnet)));
+                subnets.extend(subnet.map(|subnet| (name.to_owned(), subnet)));
             }
         }
         let first = used.first().and_then(|name| subnets.get(*name));

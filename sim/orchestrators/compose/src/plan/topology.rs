@@ -36,14 +36,9 @@ pub(super) fn infer_topology(services: &mut [ServicePlan]) {
 }
 
 fn assign_topology(services: &mut [ServicePlan], facts: &[ProgramInfo]) {
-    let reported: Vec<Option<ServiceTopology>> = (0..services.len())
-        .map(|at| {
-            (services[at].implementation.is_stub()).then(|| service_topology(at, services, facts))
-        })
-        .collect();
-    for (service, reported) in services.iter_mut().zip(reported) {
-        if let Some(around) = reported {
-            service.launch.topology = Arc::new(around);
+    for at in 0..services.len() {
+        if services[at].implementation.is_stub() {
+            services[at].launch.topology = Arc::new(service_topology(at, services, facts));
         }
     }
 }
@@ -65,9 +60,8 @@ fn service_topology(at: usize, services: &[ServicePlan], facts: &[ProgramInfo]) 
     let service = &services[at];
     let others = || {
         let all = services.iter().zip(facts).enumerate();
-        let all = all.map(|(other, both)| (other != at, both));
-        all.filter(|(is_other, (one, _))| *is_other && !one.implementation.is_skipped())
-            .map(|(_, both)| both)
+        all.filter(|(index, (other, _))| *index != at && !other.implementation.is_skipped())
+            .map(|(_, pair)| pair)
     };
     let is_peer = |other: &ServicePlan| other.namespace() == service.namespace();
     let connects = |other: &ServicePlan, facts: &ProgramInfo| -> Vec<(u16, Origin)> {

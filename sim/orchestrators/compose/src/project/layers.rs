@@ -119,7 +119,7 @@ impl ComposeLayers<'_> {
             }
         }
         let mut included: Option<YamlNode> = None;
-        for entry in include.iter().flat_map(items) {
+        for entry in items(include.as_ref()) {
             let root = self.include(directory, entry)?;
             included = Some(merge(included, Layer::untagged(root)));
         }
@@ -338,16 +338,16 @@ fn parent(file: &str) -> &str {
 }
 
 /// Returns the items of a list, or a single value.
-fn items(node: &YamlNode) -> &[YamlNode] {
-    match &node.value {
-        YamlValue::List(items) => items,
-        YamlValue::Null => &[],
-        _ => std::slice::from_ref(node),
+pub(super) fn items(node: Option<&YamlNode>) -> &[YamlNode] {
+    match node {
+        None | Some(YamlNode { value: YamlValue::Null, .. }) => &[],
+        Some(YamlNode { value: YamlValue::List(items), .. }) => items,
+        Some(node) => std::slice::from_ref(node),
     }
 }
 
 fn texts(node: Option<&YamlNode>) -> Vec<&str> {
-    node.into_iter().flat_map(items).filter_map(YamlNode::text).collect()
+    items(node).iter().filter_map(YamlNode::text).collect()
 }
 
 /// Prepends `directory` to the relative paths of a service, config or secret.
@@ -373,12 +373,7 @@ fn rebase(node: &mut YamlNode, directory: &str) {
         ("volumes", "source"),
         ("file", ""),
     ] {
-        let YamlValue::Map(entries) = &mut node.value else {
-            return;
-        };
-        let Some((_, value)) = entries.iter_mut().find(|(known, _)| known.text == key) else {
-            continue;
-        };
+        let Some(value) = get_mut(node, key) else { continue };
         each_path(value, inner, &mut |path| {
             let is_name = key == "volumes" && !path.starts_with('.');
             if !is_name && !path.starts_with(['/', '~']) && !super::is_remote_context(path) {
@@ -389,13 +384,15 @@ fn rebase(node: &mut YamlNode, directory: &str) {
 }
 
 /// Calls `f` on a path, on each path in a list, or on the path under `key` in a mapping.
-fn each_path(node: &mut YamlNode, key: &str, f: &mut dyn FnMut(&mut String)) {
-    match &mut node.value {
+fn each_path(value: &mut YamlValue, key: &str, f: &mut dyn FnMut(&mut String)) {
+    match value {
         YamlValue::Text(path) => f(path),
-        YamlValue::List(items) => items.iter_mut().for_each(|item| each_path(item, key, f)),
+        YamlValue::List(items) => {
+            items.iter_mut().for_each(|item| each_path(&mut item.value, key, f))
+        }
         YamlValue::Map(entries) => {
             let found = entries.iter_mut().filter(|(known, _)| known.text == key);
-            found.for_each(|(_, node)| each_path(node, key, f));
+            found.for_each(|(_, node)| each_path(&mut node.value, key, f));
         }
         YamlValue::Null | YamlValue::Bool(_) | YamlValue::Number(_) => {}
     }

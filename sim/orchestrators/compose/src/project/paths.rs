@@ -10,6 +10,8 @@ use squall_container::{BaseDirectory, FileSource, expand_home};
 use squall_host::{Diagnostic, Diagnostics, Origin};
 use squall_yaml::{YamlNode, YamlValue};
 
+use super::layers::items;
+
 /// Environment variables that Compose inherits so that it can find executables and the daemon.
 const INHERITED: [&str; 23] = [
     "CONTAINER_HOST",
@@ -157,10 +159,10 @@ fn named_paths(root: &YamlNode, service: &YamlNode) -> Vec<(&'static str, u32, S
     let mut paths = Vec::new();
     let mut add = |key, line, path: &str| paths.push((key, line, path.to_owned()));
     for key in ["env_file", "label_file"] {
-        items(service.get(key), "path").for_each(|(line, path)| add(key, line, path));
+        texts(service.get(key), "path").for_each(|(line, path)| add(key, line, path));
     }
     for key in ["volumes", "devices"] {
-        for item in list(service.get(key)) {
+        for item in items(service.get(key)) {
             let short = item.text().and_then(|text| match text.split_once(':') {
                 Some((source, _)) => Some(source),
                 None => (key == "devices").then_some(text),
@@ -184,7 +186,7 @@ fn named_paths(root: &YamlNode, service: &YamlNode) -> Vec<(&'static str, u32, S
         ("secrets", "secrets", service.get("secrets")),
         ("build.secrets", "secrets", build.and_then(|build| build.get("secrets"))),
     ] {
-        for (line, name) in items(used, "source") {
+        for (line, name) in texts(used, "source") {
             let declared = root.get(section).and_then(|all| all.get(name));
             declared.and_then(|it| text(it, "file")).into_iter().for_each(|it| add(key, line, it));
         }
@@ -199,7 +201,7 @@ fn named_paths(root: &YamlNode, service: &YamlNode) -> Vec<(&'static str, u32, S
     for key in ["build.additional_contexts", "build.ssh", "build.cache_from", "build.cache_to"] {
         let node = build.get(key.trim_start_matches("build."));
         let values = entries(node).filter_map(|(_, value)| Some((value.line, value.text()?)));
-        for (line, value) in items(node, "").chain(values) {
+        for (line, value) in texts(node, "").chain(values) {
             // The forms are `NAME=PATH`, `ID=PATH,PATH` and `type=local,dest=PATH`.
             let options = value.split(',').map(option_value);
             for path in options.chain([option_value(value), value]) {
@@ -228,18 +230,9 @@ fn text<'a>(node: &'a YamlNode, key: &str) -> Option<&'a str> {
     node.get(key)?.text()
 }
 
-/// Returns the items of a list, or a single value.
-fn list(node: Option<&YamlNode>) -> &[YamlNode] {
-    match node {
-        Some(YamlNode { value: YamlValue::List(items), .. }) => items,
-        Some(node) => std::slice::from_ref(node),
-        None => &[],
-    }
-}
-
 /// Returns the line and text of each list item. For a mapping, the text is the value of `key`.
-fn items<'a>(node: Option<&'a YamlNode>, key: &'a str) -> impl Iterator<Item = (u32, &'a str)> {
-    list(node).iter().filter_map(move |item| Some((item.line, item.text().or(text(item, key))?)))
+fn texts<'a>(node: Option<&'a YamlNode>, key: &'a str) -> impl Iterator<Item = (u32, &'a str)> {
+    items(node).iter().filter_map(move |item| Some((item.line, item.text().or(text(item, key))?)))
 }
 
 fn entries(node: Option<&YamlNode>) -> impl Iterator<Item = (&str, &YamlNode)> {
