@@ -37,7 +37,7 @@ use api::EventLog;
 use container::SupervisedContainer;
 
 pub use api::{DOCKER_API_VERSION, DockerApiBody, DockerApiResponse};
-pub use states::status;
+pub use states::pod;
 
 /// The name of the Docker host, which is created only if a container uses the host network.
 const DOCKER_HOST: &str = "docker-host";
@@ -250,12 +250,12 @@ impl ComposeSupervisor {
     }
 
     /// Waits until `done` returns a value, calling it again after every container state change.
-    /// Returns `Err` on timeout.
+    /// Returns `None` on timeout.
     async fn until<T>(
         &self,
         timeout: Duration,
         mut done: impl FnMut(&ComposeState) -> Option<T>,
-    ) -> Result<T, ()> {
+    ) -> Option<T> {
         let mut changes = self.changed.subscribe();
         let wait = async {
             loop {
@@ -268,7 +268,7 @@ impl ComposeSupervisor {
                 }
             }
         };
-        tokio::time::timeout(timeout, wait).await.map_err(|_| ())
+        tokio::time::timeout(timeout, wait).await.ok()
     }
 
     /// Updates each of the container's DNS names to resolve to all running containers with that
@@ -308,9 +308,9 @@ impl ComposeSupervisor {
         for port in container.published.iter().filter(|port| !port.udp) {
             let to = SocketAddr::new(container.address.into(), port.port);
             if open {
-                self.manager.publish(port.host, vec![to])
+                self.manager.publish(port.host, vec![to]);
             } else {
-                self.manager.unpublish(port.host)
+                self.manager.unpublish(port.host);
             }
             // Other containers reach the published port through the host's gateway address.
             if let Some(host) = state.plan.host_address()

@@ -7,8 +7,8 @@ use bollard::Docker;
 use bollard::errors::Error;
 use bollard::models::{ContainerInspectResponse, ContainerStateStatusEnum, HealthStatusEnum};
 use bollard::query_parameters::ListContainersOptionsBuilder;
-use squall_compose::daemon::{ContainerHealth, ContainerPhase};
-use squall_record::{Name, Pod};
+use squall_compose::daemon::{self, ContainerHealth, ContainerPhase};
+use squall_record::Pod;
 
 /// Labels that Compose sets on the objects that it creates.
 pub(crate) const PROJECT: &str = "com.docker.compose.project";
@@ -185,18 +185,7 @@ impl DockerContainer {
 
     /// Returns the container's `docker ps` status as an entry for the run record.
     pub(crate) fn pod(&self) -> Pod {
-        let (phase, health) = (self.phase, self.health);
-        Pod {
-            name: Name::from(self.name.as_str()),
-            hostname: None,
-            workload: Name::from(self.service.as_str()),
-            node: None,
-            status: squall_compose::daemon::status(phase, health).into(),
-            ready: phase == ContainerPhase::Running
-                && matches!(health, None | Some(ContainerHealth::Healthy)),
-            restarts: self.restarts,
-            is_final: matches!(phase, ContainerPhase::Exited(_)),
-        }
+        daemon::pod(&self.name, &self.service, self.phase, self.health, self.restarts)
     }
 }
 

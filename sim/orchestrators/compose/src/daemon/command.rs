@@ -176,10 +176,10 @@ impl Compose {
                 if numbers.contains_key(&number) {
                     continue;
                 }
-                let holds = |m: &&SupervisedContainer| {
-                    m.is_up() || m.phase == ContainerPhase::Created || to_start.contains(&m.host)
-                };
-                let others = state.members.iter().filter(holds);
+                let others = state
+                    .members
+                    .iter()
+                    .filter(|it| it.holds_address() || to_start.contains(&it.host));
                 let others: Vec<_> = others.map(|m| m.container.clone()).collect();
                 let container = state.plan.additional_container(&plan, number, &others);
                 let container = container.map_err(|problems| problems.to_string())?;
@@ -293,13 +293,10 @@ impl ComposeSupervisor {
         if !self.mark_manually_stopped(host) {
             return Ok(());
         }
-        let (phase, signal) = match self.lock().member(host) {
-            Some(member) => {
-                (Some(member.phase), member.container.service.launch.stop_signal.clone())
-            }
-            None => (None, None),
-        };
-        let signal = signal.as_deref().unwrap_or("SIGTERM");
+        let member =
+            self.lock().member(host).map(|it| (it.phase, it.container.launch.stop_signal.clone()));
+        let (phase, signal) = member.unzip();
+        let signal = signal.flatten().unwrap_or_else(|| "SIGTERM".to_owned());
         self.record_note(host, &format!("docker stop: {signal}"));
         self.publish_action(host, "kill");
         self.manager.signal(host, HostSignal::Terminate);
@@ -347,11 +344,7 @@ impl ComposeSupervisor {
                 return;
             };
             member.manually_stopped = true;
-            // Invalidate the task that waits for the process to exit.
-            member.generation += 1;
-            member.stop_monitor();
-            member.health = None;
-            member.phase = ContainerPhase::NoProcess;
+            member.discard_process();
         }
         self.manager.signal(host, HostSignal::Kill);
         self.notify_changed();
@@ -397,7 +390,7 @@ impl ComposeSupervisor {
             Some(member) if member.is_up() && Some(member.generation) == of => None,
             _ => Some(()),
         });
-        down.await.map_err(|()| {
+        down.await.ok_or_else(|| {
             let state = self.lock();
             let name = state.member(host).map_or("", |m| m.container.name.as_str());
             format!("container {name} is still running after {timeout:?}")

@@ -155,6 +155,20 @@ impl SupervisedContainer {
         }
     }
 
+    /// Marks the process as gone without running the exit handler. The caller must kill it.
+    pub(super) fn discard_process(&mut self) {
+        // Invalidate the task that waits for the process to exit.
+        self.generation += 1;
+        self.stop_monitor();
+        self.health = None;
+        self.phase = ContainerPhase::NoProcess;
+    }
+
+    /// Returns true if the container's address cannot be assigned to another container.
+    pub(super) fn holds_address(&self) -> bool {
+        self.is_up() || self.phase == ContainerPhase::Created
+    }
+
     /// Returns the backoff before the next restart, or `None` if the policy does not restart the
     /// container.
     fn restart_after(&mut self, status: i32, ran: Duration) -> Option<Duration> {
@@ -224,15 +238,7 @@ impl ComposeSupervisor {
         let is_new = match state.member(host).map(|member| member.phase) {
             Some(ContainerPhase::Created | ContainerPhase::NoProcess) => true,
             Some(ContainerPhase::Restarting(_) | ContainerPhase::Exited(_)) => false,
-            Some(
-                ContainerPhase::Starting
-                | ContainerPhase::Running
-                | ContainerPhase::Paused
-                | ContainerPhase::Ending,
-            )
-            | None => {
-                return false;
-            }
+            _ => return false,
         };
         if !is_new {
             self.assign_address(&mut state, host);
@@ -289,7 +295,7 @@ impl ComposeSupervisor {
         let has_address =
             |member: &&SupervisedContainer| member.container.service.network_owner.is_none();
         let others = state.members.iter().filter(|other| other.host != host).filter(has_address);
-        let held = others.filter(|other| other.is_up() || other.phase == ContainerPhase::Created);
+        let held = others.filter(|other| other.holds_address());
         let held: Vec<Ipv4Addr> = held.map(|other| other.container.address).collect();
         let Some(container) =
             state.member(host).filter(has_address).map(|member| &member.container)
@@ -320,12 +326,10 @@ impl ComposeSupervisor {
         };
         let (name, again) = {
             let mut state = self.lock();
-            let Some(member) = state.member_mut(host) else {
+            let Some(member) = state.member_mut(host).filter(|it| it.generation == generation)
+            else {
                 return;
             };
-            if member.generation != generation {
-                return;
-            }
             member.stop_monitor();
             member.last_output = last_words;
             member.health = None;

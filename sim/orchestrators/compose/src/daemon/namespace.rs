@@ -88,11 +88,7 @@ impl ComposeSupervisor {
                 member.has_process() || member.phase == ContainerPhase::Starting
             };
             let Some(member) = state.member_mut(host).filter(is_attached) else { continue };
-            // Invalidate the task that waits for the process to exit.
-            member.generation += 1;
-            member.stop_monitor();
-            member.health = None;
-            member.phase = ContainerPhase::NoProcess;
+            member.discard_process();
             member.is_detached = true;
             self.manager.signal(host, HostSignal::Kill);
             let owner = member.container.service.namespace();

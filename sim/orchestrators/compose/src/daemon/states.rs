@@ -2,8 +2,8 @@
 
 use squall_record::{Name, Pod, State};
 
-use super::container::SupervisedContainer;
 use super::{ComposeSupervisor, ContainerHealth, ContainerPhase};
+use crate::plan::ContainerPlan;
 
 impl ComposeSupervisor {
     /// Records the container states that changed since the last call.
@@ -16,9 +16,13 @@ impl ComposeSupervisor {
             if member.recorded.replace(current) == Some(current) {
                 continue;
             }
-            let now = pod(member);
-            if state.recorded.get(&member.container.name) != Some(&now) {
-                state.recorded.insert(member.container.name.clone(), now.clone());
+            let ContainerPlan { name, hostname, service, .. } = &member.container;
+            let now = Pod {
+                hostname: (hostname != name).then(|| hostname.as_str().into()),
+                ..pod(name, &service.name, member.phase, member.health, member.restarts)
+            };
+            if state.recorded.get(name) != Some(&now) {
+                state.recorded.insert(name.clone(), now.clone());
                 self.manager.record_state(State::Pod(now));
             }
         }
@@ -32,24 +36,29 @@ impl ComposeSupervisor {
     }
 }
 
-fn pod(member: &SupervisedContainer) -> Pod {
-    let container = &member.container;
+/// Returns a container's entry in the run record.
+pub fn pod(
+    name: &str,
+    service: &str,
+    phase: ContainerPhase,
+    health: Option<ContainerHealth>,
+    restarts: u32,
+) -> Pod {
     Pod {
-        name: Name::from(container.name.as_str()),
-        hostname: (container.hostname != container.name)
-            .then(|| container.hostname.as_str().into()),
-        workload: Name::from(container.service.name.as_str()),
+        name: Name::from(name),
+        hostname: None,
+        workload: Name::from(service),
         node: None,
-        status: status(member.phase, member.health).into(),
-        ready: member.phase == ContainerPhase::Running
-            && matches!(member.health, None | Some(ContainerHealth::Healthy)),
-        restarts: member.restarts,
-        is_final: matches!(member.phase, ContainerPhase::Exited(_)),
+        status: status(phase, health).into(),
+        ready: phase == ContainerPhase::Running
+            && matches!(health, None | Some(ContainerHealth::Healthy)),
+        restarts,
+        is_final: matches!(phase, ContainerPhase::Exited(_)),
     }
 }
 
 /// Formats a container's status like `docker ps`.
-pub fn status(phase: ContainerPhase, health: Option<ContainerHealth>) -> String {
+pub(super) fn status(phase: ContainerPhase, health: Option<ContainerHealth>) -> String {
     match (phase, health) {
         (ContainerPhase::Created, _) => "created".to_owned(),
         (ContainerPhase::Starting, _)

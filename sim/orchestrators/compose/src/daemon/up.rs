@@ -7,7 +7,8 @@ use futures::future::{join_all, try_join_all};
 use squall_container::hosts::HostId;
 use tokio::time::timeout;
 
-use super::{Compose, ComposeState, ComposeSupervisor, ContainerHealth, ContainerPhase, status};
+use super::states::status;
+use super::{Compose, ComposeState, ComposeSupervisor, ContainerHealth, ContainerPhase};
 use crate::plan::ServicePlan;
 use crate::project::{DependencyCondition, ServiceDependency};
 
@@ -56,12 +57,7 @@ impl ComposeSupervisor {
                         "starting without optional dependency: {reason}"
                     );
                 }
-                Err(reason) => {
-                    return Err(format!(
-                        "{service} cannot start: {reason}",
-                        service = service.name
-                    ));
-                }
+                Err(reason) => return Err(format!("{} cannot start: {reason}", service.name)),
             }
         }
         let hosts: Vec<HostId> = {
@@ -81,7 +77,7 @@ impl ComposeSupervisor {
             ));
         }
         let outlook = self.until(within, |state| state.dependency_status(dependency)).await;
-        outlook.unwrap_or_else(|()| Err(format!("{service} is not ready after {within:?}")))
+        outlook.unwrap_or_else(|| Err(format!("{service} is not ready after {within:?}")))
     }
 
     /// Waits until all containers are ready and none has exited or started for [`SETTLE`].
@@ -92,9 +88,9 @@ impl ComposeSupervisor {
                 None => state.is_ready().then(|| Ok(state.starts())),
             });
             let before = match ready.await {
-                Ok(result) => result?,
+                Some(result) => result?,
                 // The caller has the same deadline and reports the containers that are not ready.
-                Err(()) => std::future::pending().await,
+                None => std::future::pending().await,
             };
             tokio::time::sleep(SETTLE).await;
             let state = self.lock();
@@ -185,7 +181,6 @@ impl ComposeState {
                     Some("health: starting".to_owned())
                 }
                 (ContainerPhase::Created, _) => Some("waiting for dependencies".to_owned()),
-                (ContainerPhase::NoProcess, _) => Some("no process".to_owned()),
                 (ContainerPhase::Restarting(status), _) => {
                     let (restarts, end) = (member.restarts, member.describe_exit(status));
                     Some(format!("restarted {restarts} times so far; {end}"))
