@@ -246,12 +246,8 @@ async fn dependent_service_restarts_once_its_dependency_is_healthy() {
 
 #[tokio::test(start_paused = true)]
 async fn host_network_services_share_one_host() {
-    let of_host = ", network_mode: host";
-    let text = "name: demo\nservices:\n".to_owned()
-        + &["a", "b"]
-            .map(|name| format!("  {name}: {{image: x, hostname: {name}{of_host}}}\n"))
-            .concat();
-    let (compose, fake) = system(&text);
+    let mode = ", network_mode: host";
+    let (compose, fake) = system(&services(&[("a", mode), ("b", mode)]));
     assert_eq!(
         fake.history_matching(&["joins"]),
         ["0 a joins docker-host", "0 b joins docker-host"]

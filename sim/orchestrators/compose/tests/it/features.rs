@@ -8,6 +8,7 @@ use std::time::Duration;
 use squall_compose::plan::{ComposePlan, ContainerPlan};
 use squall_compose::{self as compose, ComposeOptions, ComposeRestartPolicy, DependencyCondition};
 use squall_container::FileSource;
+use squall_host::Diagnostics;
 
 use crate::common;
 
@@ -106,20 +107,22 @@ fn mounted_script_is_inlined_into_container_command() {
     assert!(bad.contains("unsupported command `/check.sh`"), "{bad}");
 }
 
+/// Plans a project in `directory` whose only service has `keys`.
+fn plan_in(directory: &Path, keys: &str) -> Result<ComposePlan, Diagnostics> {
+    let source = FileSource::with_substitute(Path::new("."), directory).unwrap();
+    let options = ComposeOptions { source, ..ComposeOptions::default() };
+    let text = format!("services:\n  s: {{{keys}}}\n");
+    let project = compose::read_text("compose.yml", &text, &BTreeMap::new(), &options).unwrap();
+    common::plan_project(&project, &[])
+}
+
 /// Plans a service whose build context contains `files`, and returns its container.
 fn plan_built_service(files: &[(&str, &str)], key: &str) -> ContainerPlan {
     let directory = tempfile::tempdir().unwrap();
     for (name, text) in files {
         std::fs::write(directory.path().join(name), text).unwrap();
     }
-    let options = ComposeOptions {
-        source: FileSource::with_substitute(Path::new("."), directory.path()).unwrap(),
-        ..ComposeOptions::default()
-    };
-    let text = format!("services:\n  s:\n    build: .\n    {key}\n");
-    let project = compose::read_text("compose.yml", &text, &BTreeMap::new(), &options).unwrap();
-    let plan = common::plan_project(&project, &[]);
-    plan.unwrap_or_else(|d| panic!("{d}")).containers.remove(0)
+    plan_in(directory.path(), &format!("{key}build: .")).unwrap().containers.remove(0)
 }
 
 #[test]
@@ -142,14 +145,14 @@ fn script_named_in_cmd_is_found_however_the_dockerfile_copies_it() {
 #[test]
 fn empty_entrypoint_keeps_image_command() {
     let file = "FROM nginx\nCMD [\"nginx\", \"-c\", \"/x\"]\n";
-    let container = plan_built_service(&[("Dockerfile", file)], "entrypoint: []");
+    let container = plan_built_service(&[("Dockerfile", file)], "entrypoint: [], ");
     assert_eq!(container.launch.args, ["-c", "/x"]);
 }
 
 #[test]
 fn bind_mounted_file_is_readable_in_built_container() {
     let files = [("Dockerfile", "FROM nginx\n"), ("conf", "x")];
-    let container = plan_built_service(&files, "volumes: ['./conf:/conf']");
+    let container = plan_built_service(&files, "volumes: ['./conf:/conf'], ");
     assert_eq!(&*container.launch.files.read("/conf").unwrap().content, "x");
 }
 
@@ -441,15 +444,7 @@ fn container_that_cannot_start_is_rejected() {
     std::fs::create_dir(directory.path().join("conf")).unwrap();
     std::fs::write(directory.path().join("conf/x.conf"), "events {}\n").unwrap();
     std::fs::write(directory.path().join("run.sh"), "#!/bin/sh\nprobe\n").unwrap();
-    let options = || ComposeOptions {
-        source: FileSource::with_substitute(Path::new("."), directory.path()).unwrap(),
-        ..ComposeOptions::default()
-    };
-    let planned = |keys: &str| {
-        let text = format!("services:\n  s: {{{keys}}}\n");
-        let project = compose::read_text("compose.yml", &text, &BTreeMap::new(), &options());
-        common::plan_project(&project.unwrap(), &[]).map_err(|bad| bad.to_string())
-    };
+    let planned = |keys: &str| plan_in(directory.path(), keys);
     for (keys, expected) in [
         (
             "image: nginx, volumes: ['./conf:/etc/nginx/nginx.conf']",
@@ -457,7 +452,7 @@ fn container_that_cannot_start_is_rejected() {
         ),
         ("image: nginx, volumes: ['./conf/x.conf:/etc/nginx/conf.d']", "/etc/nginx/conf.d/x.conf"),
     ] {
-        let output = planned(keys).unwrap_err();
+        let output = planned(keys).unwrap_err().to_string();
         assert!(output.contains(expected), "{keys}: {output}");
     }
     let private = std::fs::Permissions::from_mode(0o600);

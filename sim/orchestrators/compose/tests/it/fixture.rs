@@ -159,25 +159,22 @@ fn plan_without_proxy(options: &ComposeOptions) -> ComposePlan {
 fn postgres_compose_example_project_loads_without_errors() {
     let file = "../../../scenarios/postgres-compose/docker-compose.yml";
     let project = compose::read(file, &ComposeOptions::default()).unwrap_or_else(|d| panic!("{d}"));
-    let mut programs = Vec::new();
-    for service in &project.services {
-        let around = squall_container::PlanningContext {
-            default_program: None,
-            programs: &Default::default(),
-            load: &|name| {
-                let known = ["nginx", "haproxy", "postgres", "users-api"].contains(&name);
-                known.then(|| (|_: &_| Ok(noop_program())).into())
-            },
-            check_command: &common::check_command,
-            images: None,
-            stubs: Default::default(),
-            is_real_platform: false,
-        };
-        let plan = squall_compose::plan::plan(&project, &around).unwrap_or_else(|d| panic!("{d}"));
-        let container = plan.containers.iter().find(|c| c.service.name == service.name);
-        programs.push(container.unwrap().service.implementation.program().to_owned());
-    }
-    programs.sort();
+    let around = squall_container::PlanningContext {
+        default_program: None,
+        programs: &Default::default(),
+        load: &|name| {
+            let known = ["nginx", "haproxy", "postgres", "users-api"].contains(&name);
+            known.then(|| (|_: &_| Ok(noop_program())).into())
+        },
+        check_command: &common::check_command,
+        images: None,
+        stubs: Default::default(),
+        is_real_platform: false,
+    };
+    let plan = squall_compose::plan::plan(&project, &around).unwrap_or_else(|d| panic!("{d}"));
+    let mut programs =
+        Vec::from_iter(plan.containers.iter().map(|it| it.service.implementation.program()));
+    programs.sort_unstable();
     assert_eq!(programs, ["haproxy", "nginx", "postgres", "postgres", "users-api", "users-api"]);
 }
 

@@ -2,7 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use squall_compose::{self as compose, ComposeOptions, ComposeProject, ComposeService};
+use squall_compose::{
+    self as compose, ComposeOptions, ComposeProject, ComposeService, MountSource,
+};
 
 const FILE: &str = "tests/fixtures/layers/docker-compose.yml";
 
@@ -25,9 +27,12 @@ fn later_files_override_earlier_ones() {
     let command = api.command.as_ref().unwrap();
     assert_eq!(command.value, ["run"]);
     assert_eq!(command.origin.to_string(), "tests/fixtures/layers/docker-compose.override.yml:4");
-    let mounts = show::mounts(api);
+    let mounts = api.mounts.iter().map(|mount| match &mount.value.source {
+        MountSource::Path(path) => format!("{path} at {}", mount.value.target),
+        other => panic!("{other:?}"),
+    });
     assert_eq!(
-        mounts,
+        Vec::from_iter(mounts),
         ["./common/./base.txt at /etc/base.txt", "./b.txt at /etc/a.txt", "./b.txt at /etc/b.txt"]
     );
     // `extends` is resolved before override files are merged.
@@ -57,16 +62,4 @@ fn extends_cycle_is_rejected() {
     let read = compose::read_text("f.yml", text, &BTreeMap::new(), &ComposeOptions::default());
     let error = read.unwrap_err().to_string();
     assert!(error.contains("extends itself"), "{error}");
-}
-
-mod show {
-    use squall_compose::{ComposeService, MountSource};
-
-    pub(super) fn mounts(service: &ComposeService) -> Vec<String> {
-        let mounts = service.mounts.iter().map(|mount| match &mount.value.source {
-            MountSource::Path(path) => format!("{path} at {}", mount.value.target),
-            other => panic!("{other:?}"),
-        });
-        mounts.collect()
-    }
 }

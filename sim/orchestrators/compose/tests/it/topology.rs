@@ -1,12 +1,21 @@
 //! The service topology that self-configuring programs receive from Compose files.
 
-use squall_host::Origin;
-use squall_host::launch::ServiceTopology;
+use squall_compose::plan::ComposePlan;
+use squall_host::{Origin, ProcessSpec};
 
 use crate::common;
 
 fn ports(output: &[(u16, Origin)]) -> Vec<(u16, u32)> {
     output.iter().map(|(port, origin)| (*port, origin.line)).collect()
+}
+
+/// Plans a project in which the stub replaces the image `mine/api`.
+fn plan(text: &str) -> ComposePlan {
+    common::plan_text(text, &[("mine/api", "stub")]).unwrap_or_else(|errors| panic!("{errors}"))
+}
+
+fn process<'a>(plan: &'a ComposePlan, service: &str) -> &'a ProcessSpec {
+    &plan.services.iter().find(|it| it.name == service).unwrap().launch
 }
 
 #[test]
@@ -29,26 +38,14 @@ configs:
       connect other 1
       connect api 3000
 ";
-    let plan = common::plan_text(text, &[("mine/api", "stub")]).unwrap();
-    let of = |name: &str| {
-        let mut services = plan.services.iter();
-        services.find(|service| service.name == name).unwrap().launch.topology.clone()
-    };
-    let ServiceTopology {
-        name,
-        base,
-        client_ports: called,
-        health_check_ports: checked,
-        published,
-        exposed,
-        neighbours,
-        ..
-    } = &*of("api");
-    assert_eq!((&**name, &**base), ("api", "mine/api"));
-    assert_eq!(called.iter().map(|(port, _)| *port).collect::<Vec<_>>(), [3000]);
-    assert_eq!(ports(checked), [(8081, 8)]);
-    assert_eq!(ports(published), [(8080, 6)]);
-    assert_eq!(ports(exposed), [(7, 5)]);
+    let plan = plan(text);
+    let api = &process(&plan, "api").topology;
+    assert_eq!((&*api.name, &*api.base), ("api", "mine/api"));
+    assert_eq!(Vec::from_iter(api.client_ports.iter().map(|(port, _)| *port)), [3000]);
+    assert_eq!(ports(&api.health_check_ports), [(8081, 8)]);
+    assert_eq!(ports(&api.published), [(8080, 6)]);
+    assert_eq!(ports(&api.exposed), [(7, 5)]);
+    let neighbours = &api.neighbours;
     let others: Vec<(&str, &str, bool)> = neighbours
         .iter()
         .map(|other| (&*other.names[0], &*other.program, other.is_in_front))
@@ -57,7 +54,7 @@ configs:
     assert_eq!(neighbours[1].env["POSTGRES_USER"], "me");
     let needed = neighbours[1].needed.as_deref();
     assert_eq!(needed, Some("no service references it"));
-    assert!(of("web").neighbours.is_empty(), "only programs that request the topology receive it");
+    assert!(process(&plan, "web").topology.neighbours.is_empty(), "only a stub has neighbours");
 }
 
 #[test]
@@ -70,11 +67,9 @@ services:
   web: {image: mine/api, networks: [a], depends_on: [api]}
 networks: {a: {}, b: {}}
 ";
-    let plan = common::plan_text(text, &[("mine/api", "stub")]).unwrap();
+    let plan = plan(text);
     let reported = |name: &str| {
-        let service = plan.services.iter().find(|service| service.name == name);
-        let around = service.unwrap().launch.topology.clone();
-        let neighbours = around.neighbours.iter().map(|other| {
+        let neighbours = process(&plan, name).topology.neighbours.iter().map(|other| {
             let needed = if other.needed.is_some() { "!" } else { "" };
             format!("{}{needed} {:?}", other.names[0], other.ports)
         });
@@ -93,7 +88,7 @@ services:
   api: {image: mine/api}
   cache: {image: mine/api, environment: {LISTENS_AS_TOLD: 1}, expose: [8080], ports: ['6379:6379']}
 ";
-    let plan = common::plan_text(text, &[("mine/api", "stub")]).unwrap();
+    let plan = plan(text);
     let neighbours = &plan.services[0].launch.topology.neighbours;
     assert_eq!(neighbours[0].ports[0], 6379);
 }
@@ -102,8 +97,7 @@ services:
 fn password_of_another_service_is_read_from_its_secret_file() {
     let text = "services:\n  api: {image: mine/api}\n  db:\n    image: postgres\n    secrets: [pw]\n    \
                 environment: {POSTGRES_PASSWORD_FILE: /run/secrets/pw}\nsecrets: {pw: {content: \"x\\n\"}}\n";
-    let plan =
-        common::plan_text(text, &[("mine/api", "stub")]).unwrap_or_else(|bad| panic!("{bad}"));
+    let plan = plan(text);
     let around = &plan.services[0].launch.topology;
     assert_eq!(around.neighbours[0].env["POSTGRES_PASSWORD"], "x");
 }
@@ -122,9 +116,8 @@ volumes: {socks: {}}
 configs:
   conf: {content: 'tune unix:/socks/one.sock:/uri unix@/socks/two.sock /socks/two.sock unix:/socks/three.sock'}
 ";
-    let plan = common::plan_text(text, &[("mine/api", "stub")]).unwrap();
-    let web = plan.services.iter().find(|service| service.name == "web").unwrap();
-    let conf = web.launch.files.read("/etc/nginx/nginx.conf").unwrap();
+    let plan = plan(text);
+    let conf = process(&plan, "web").files.read("/etc/nginx/nginx.conf").unwrap();
     let expected = "tune one:8080/uri two:8081 two:8081 unix:/socks/three.sock";
     assert_eq!(conf.content.trim_end(), expected);
 }
@@ -136,16 +129,15 @@ services:
   db: {image: postgres}
   other: {image: postgres}
   migrate:
-    image: mine/job
+    image: mine/api
     command: sh -c 'sleep 1; psql -h db -f sql/a.sql'
     configs: [{source: a, target: /sql/a.sql}, {source: b, target: /sql/b.sql}]
 configs: {a: {content: SELECT 1}, b: {content: SELECT 2}}
 ";
-    let plan = common::plan_text(text, &[("mine/job", "stub")]).unwrap();
+    let plan = plan(text);
     let sent = |name: &str| -> Vec<String> {
-        let service = plan.services.iter().find(|service| service.name == name);
-        let around = &service.unwrap().launch.topology;
-        around.sql_files.iter().map(|file| file.content.trim_end().to_owned()).collect()
+        let files = process(&plan, name).topology.sql_files.iter();
+        files.map(|file| file.content.trim_end().to_owned()).collect()
     };
     assert_eq!(sent("db"), ["SELECT 1"]);
     assert!(sent("other").is_empty());
