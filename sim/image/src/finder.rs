@@ -34,7 +34,6 @@ pub struct ImageFinder {
     engines: Vec<PathBuf>,
     engine: OnceLock<Result<Option<Engine>, SubprocessError>>,
     known: Mutex<LookupCache>,
-    files_max: u64,
     /// The whole environment of Compose.
     build_env: Vec<(OsString, OsString)>,
     progress: ProgressFn,
@@ -59,7 +58,6 @@ impl ImageFinder {
             engines: vec!["docker".into(), "podman".into()],
             engine: OnceLock::new(),
             known: Mutex::default(),
-            files_max: FILES_MAX,
             build_env: Vec::new(),
             progress: Box::new(|_| {}),
             download_progress: Box::new(|_| {}),
@@ -246,7 +244,7 @@ impl ImageFinder {
                 let size = megabytes(image.size_bytes(&catalogue.archive));
                 (self.progress)(&format!("unpacking {name} ({size}), first use only"));
                 let fill = |root: &Path| {
-                    let budget = Budget::new(self.store.size_max_bytes(), self.files_max);
+                    let budget = Budget::new(self.store.size_max_bytes(), FILES_MAX);
                     let digests = config.layers();
                     let sizes = unpack(&catalogue.archive, &image.layers, digests, root, &budget)?;
                     Ok::<_, ArchiveError>(digests.iter().cloned().zip(sizes).collect())
