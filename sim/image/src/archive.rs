@@ -18,7 +18,7 @@ use crate::safe_open::{self, Links};
 
 /// Maximum size of a manifest or config, which is read into memory. Registries accept no larger
 /// ones.
-const TEXT_MAX_BYTES: u64 = 8 << 20;
+pub(crate) const TEXT_MAX_BYTES: u64 = 8 << 20;
 /// Maximum number of tar entries. A normal archive has a few per image.
 const MEMBERS_MAX: usize = 100_000;
 const HEADERS_MAX_BYTES: u64 = 256 << 20;

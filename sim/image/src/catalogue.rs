@@ -83,9 +83,17 @@ struct Descriptor {
 }
 
 #[derive(Deserialize)]
-struct Platform {
-    architecture: String,
-    os: String,
+pub(crate) struct Platform {
+    pub(crate) architecture: String,
+    pub(crate) os: String,
+    #[cfg_attr(not(feature = "registry"), allow(dead_code))]
+    pub(crate) variant: Option<String>,
+}
+
+impl Platform {
+    pub(crate) fn is_supported(&self) -> bool {
+        self.os == "linux" && self.architecture == crate::ARCHITECTURE
+    }
 }
 
 impl Catalogue {
@@ -185,10 +193,7 @@ fn read_index(archive: &Archive, index: &[u8], images: &mut Listed) -> Result<()
     let mut texts = 0;
     while let Some((one, mut names_of, mut digests)) = waiting.pop() {
         // This also skips `unknown/unknown` entries, which are build attestations.
-        let is_supported = |it: &Platform| {
-            (it.os.as_str(), it.architecture.as_str()) == ("linux", crate::ARCHITECTURE)
-        };
-        if !one.platform.as_ref().is_none_or(is_supported) {
+        if !one.platform.as_ref().is_none_or(Platform::is_supported) {
             continue;
         }
         texts += 1;

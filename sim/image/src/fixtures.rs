@@ -12,6 +12,10 @@ use crate::{ImageFinder, ImageStore};
 #[derive(Default)]
 pub(crate) struct LayerBuilder(Vec<u8>);
 
+pub(crate) fn layer() -> LayerBuilder {
+    LayerBuilder::default()
+}
+
 impl LayerBuilder {
     pub(crate) fn file(self, name: &str, content: &str) -> Self {
         self.entry(EntryType::Regular, name, "", 0o644, content.as_bytes())

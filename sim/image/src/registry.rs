@@ -21,7 +21,8 @@ use serde::Deserialize;
 use serde_json::json;
 
 use crate::ARCHITECTURE;
-use crate::catalogue::digest;
+use crate::archive::TEXT_MAX_BYTES;
+use crate::catalogue::{Platform, digest};
 use crate::error::{ArchiveError, invalid_data};
 use crate::name::{ImageName, is_digest};
 use client::RegistryClient;
@@ -30,8 +31,6 @@ const MANIFEST_TYPES: &str = "application/vnd.oci.image.index.v1+json, \
     application/vnd.oci.image.manifest.v1+json, \
     application/vnd.docker.distribution.manifest.list.v2+json, \
     application/vnd.docker.distribution.manifest.v2+json";
-/// Maximum size of a manifest, a config or a token response.
-const TEXT_MAX_BYTES: u64 = 8 << 20;
 /// Maximum number of manifests on the path from a tag to an image.
 const DEPTH_MAX: usize = 4;
 
@@ -71,13 +70,6 @@ struct Descriptor {
     #[serde(rename = "size")]
     size_bytes: u64,
     platform: Option<Platform>,
-}
-
-#[derive(Deserialize)]
-struct Platform {
-    os: String,
-    architecture: String,
-    variant: Option<String>,
 }
 
 impl Download {
@@ -138,12 +130,6 @@ impl Download {
             done_bytes += layer.size_bytes;
         }
         Ok(())
-    }
-}
-
-impl Platform {
-    fn is_supported(&self) -> bool {
-        self.os == "linux" && self.architecture == ARCHITECTURE
     }
 }
 

@@ -99,7 +99,7 @@ impl<'a> ImageTree<'a> {
             return Err(invalid_data("directories are nested too deeply"));
         }
         fs::mkdirat(&above.fd, name, mode | Mode::RWXU)?;
-        let made = Directory::from_fd(fs::openat(&above.fd, name, DIRECTORY, Mode::empty())?)?;
+        let made = above.open_child(name)?;
         self.new.insert(fs::fstat(&made.fd)?.st_ino);
         Ok(made)
     }
@@ -114,14 +114,13 @@ impl<'a> ImageTree<'a> {
         let directory = match above.stat_child(name)? {
             Some(it) if is_directory(&it) => {
                 self.new.insert(it.st_ino);
-                Directory::from_fd(fs::openat(&above.fd, name, DIRECTORY, Mode::empty())?)?
+                above.open_child(name)?
             }
-            it => {
-                if it.is_some() {
-                    above.remove(name)?;
-                }
+            Some(_) => {
+                above.remove(name)?;
                 self.make(above, name, Mode::RWXU)?
             }
+            None => self.make(above, name, Mode::RWXU)?,
         };
         self.set_directory_attributes(directory, about)
     }
@@ -139,7 +138,7 @@ impl<'a> ImageTree<'a> {
         // A non-root owner needs these permissions to read and remove the directory.
         let own = if self.is_privileged { 0 } else { 0o700 };
         self.set_owner_and_mode(&directory.fd, about, own)?;
-        directory.times = about.times();
+        directory.times = timestamps(about.mtime_s);
         Ok(())
     }
 
@@ -157,7 +156,7 @@ impl<'a> ImageTree<'a> {
     /// and capabilities.
     pub(crate) fn set_file_attributes(&self, file: &File, about: &Attributes) -> io::Result<()> {
         self.set_owner_and_mode(file, about, 0)?;
-        Ok(fs::futimens(file, &about.times())?)
+        Ok(fs::futimens(file, &timestamps(about.mtime_s))?)
     }
 
     pub(crate) fn add_link(
@@ -265,7 +264,7 @@ impl<'a> ImageTree<'a> {
             let (user, group) = about.owner();
             fs::chownat(&above.fd, name, user, group, flags).map_err(chown_error)?;
         }
-        fs::utimensat(&above.fd, name, &about.times(), flags)?;
+        fs::utimensat(&above.fd, name, &timestamps(about.mtime_s), flags)?;
         self.mark_new(above, name)
     }
 }
@@ -274,18 +273,11 @@ impl Attributes {
     fn owner(&self) -> (Option<Uid>, Option<Gid>) {
         (Some(Uid::from_raw(self.user)), Some(Gid::from_raw(self.group)))
     }
-
-    fn times(&self) -> Timestamps {
-        let time = Timespec { tv_sec: self.mtime_s, tv_nsec: 0 };
-        Timestamps { last_access: time, last_modification: time }
-    }
 }
 
 impl Directory {
     fn from_fd(fd: OwnedFd) -> io::Result<Self> {
-        let about = fs::fstat(&fd)?;
-        let time = Timespec { tv_sec: about.st_mtime, tv_nsec: 0 };
-        let times = Timestamps { last_access: time, last_modification: time };
+        let times = timestamps(fs::fstat(&fd)?.st_mtime);
         Ok(Self { fd, times })
     }
 
@@ -322,6 +314,11 @@ impl Drop for Directory {
     fn drop(&mut self) {
         let _ = fs::futimens(&self.fd, &self.times);
     }
+}
+
+fn timestamps(time_s: i64) -> Timestamps {
+    let time = Timespec { tv_sec: time_s, tv_nsec: 0 };
+    Timestamps { last_access: time, last_modification: time }
 }
 
 fn chown_error(error: Errno) -> io::Error {

@@ -12,7 +12,9 @@ use tar::EntryType;
 
 use crate::UnpackedImage;
 use crate::budget::Budget;
-use crate::fixtures::{Files, LayerBuilder, Layout, STORE_MAX_BYTES, TestDir, config, saved, tar};
+use crate::fixtures::{
+    Files, LayerBuilder, Layout, STORE_MAX_BYTES, TestDir, config, layer, saved, tar,
+};
 use crate::tree::ImageTree;
 
 struct Target {
@@ -46,7 +48,11 @@ impl Target {
     }
 
     fn try_unpack_layer(&self, layer: LayerBuilder) -> Result<UnpackedImage, String> {
-        self.try_unpack(self.place.write("bad.tar", tar(&saved("bad:1", vec![layer.bytes()]))))
+        self.try_unpack_tar(&saved("bad:1", vec![layer.bytes()]))
+    }
+
+    fn try_unpack_tar(&self, files: &Files) -> Result<UnpackedImage, String> {
+        self.try_unpack(self.place.write("bad.tar", tar(files)))
     }
 
     fn try_unpack_directory(&self, files: &Files) -> Result<UnpackedImage, String> {
@@ -85,10 +91,6 @@ fn assert_rejected(met: Result<UnpackedImage, String>, place: &str, reason: &str
     let error = met.unwrap_err();
     assert!(error.starts_with("bad:1: "), "{error}");
     assert!(error.contains(place) && error.contains(reason), "{error}");
-}
-
-fn layer() -> LayerBuilder {
-    LayerBuilder::default()
 }
 
 #[test]
@@ -274,7 +276,7 @@ fn unpacking_stops_at_size_and_file_limits() {
     let reason = |layer: &mut dyn Read| {
         let budget = Budget::new(1_000_000, 100);
         let mut tree = ImageTree::new(place.path(), &budget).unwrap();
-        let met = super::layer::apply(layer, &mut tree, &budget);
+        let met = crate::layer::apply(layer, &mut tree, &budget);
         met.unwrap_err().reason.to_string()
     };
     let start = layer().header(b"", |header| {
@@ -310,7 +312,7 @@ fn config_path_outside_the_archive_is_rejected() {
             &format!("{path:?}"),
             "the path escapes the archive",
         );
-        let met = target.try_unpack(target.place.write("bad.tar", tar(&files)));
+        let met = target.try_unpack_tar(&files);
         assert_rejected(met, &format!("{path:?}"), "not found in the archive");
     }
 }
@@ -330,7 +332,7 @@ fn layer_path_outside_the_archive_is_rejected() {
         "\"../layer.tar\"",
         "the path escapes the archive",
     );
-    let met = target.try_unpack(target.place.write("bad.tar", tar(&files)));
+    let met = target.try_unpack_tar(&files);
     assert_rejected(met, "\"../layer.tar\"", "not found in the archive");
 }
 
@@ -357,7 +359,7 @@ fn corrupt_and_truncated_archives_are_rejected() {
     let other = layer().file("a", "other").bytes();
     let mut files = saved("bad:1", vec![good.clone()]);
     files[1].1 = other;
-    let met = target.try_unpack(target.place.write("bad.tar", tar(&files)));
+    let met = target.try_unpack_tar(&files);
     assert_rejected(met, "layer 1 of 1", "corrupt layer: digest is sha256:");
 
     // Put the manifest first, so that truncation does not affect it.
@@ -374,7 +376,7 @@ fn corrupt_and_truncated_archives_are_rejected() {
 
     let mut short = good;
     short.truncate(1000);
-    let met = target.try_unpack(target.place.write("bad.tar", tar(&saved("bad:1", vec![short]))));
+    let met = target.try_unpack_tar(&saved("bad:1", vec![short]));
     assert_rejected(met, "\"a\"", "unexpected");
 }
 
@@ -383,10 +385,9 @@ fn oversized_config_and_layer_count_are_rejected() {
     let target = Target::new();
     let mut files = saved("bad:1", Vec::new());
     files[0].1 = vec![b' '; 9 << 20];
-    let met = target.try_unpack(target.place.write("bad.tar", tar(&files)));
+    let met = target.try_unpack_tar(&files);
     assert_rejected(met, "\"config.json\"", "the file is larger than 8 MB");
-    let met = target
-        .try_unpack(target.place.write("bad.tar", tar(&saved("bad:1", vec![Vec::new(); 501]))));
+    let met = target.try_unpack_tar(&saved("bad:1", vec![Vec::new(); 501]));
     assert_rejected(met, "manifest", "too many layers: 501");
 }
 
@@ -398,6 +399,6 @@ fn manifest_digest_mismatch_is_rejected() {
     image["annotations"] = json!({"io.containerd.image.name": "bad:1"});
     let mut files = layout.index(json!([image]));
     files[1].1.push(b' ');
-    let met = target.try_unpack(target.place.write("bad.tar", tar(&files)));
+    let met = target.try_unpack_tar(&files);
     assert!(met.unwrap_err().ends_with("corrupt manifest: digest mismatch"));
 }

@@ -6,11 +6,7 @@ use rustix::process::geteuid;
 use tar::EntryType;
 
 use crate::UnpackedImage;
-use crate::fixtures::{LayerBuilder, TestDir, saved, tar};
-
-fn layer() -> LayerBuilder {
-    LayerBuilder::default()
-}
+use crate::fixtures::{LayerBuilder, TestDir, layer, saved, tar};
 
 fn unpack(place: &TestDir, layers: impl IntoIterator<Item = LayerBuilder>) -> UnpackedImage {
     let layers = layers.into_iter().map(LayerBuilder::bytes).collect();
