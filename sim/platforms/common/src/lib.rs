@@ -12,7 +12,7 @@
 //! | [`interceptors`] | HTTP and DNS proxies in a container's network namespace |
 //! | [`namespace`] | runs commands in a local or remote network namespace |
 //! | [`packets`] | nftables rules |
-//! | [`shape`] | delay, rate limits and reordering with `tc` |
+//! | `shape` | delay, rate limits and reordering with `tc` |
 //! | [`stress`] | busy loops in a container |
 //! | [`needs`] | the tools and kernel features that faults require |
 //! | `busy` | discounts failures on an overloaded machine |
@@ -33,7 +33,7 @@ pub mod owner;
 pub mod packets;
 pub mod path;
 pub mod run;
-pub mod shape;
+mod shape;
 pub mod stress;
 
 pub use clients::{ClientView, RunningClient};

@@ -5,6 +5,7 @@
 //! Packets to a client are shaped on egress. In both directions, each peer address has its own
 //! class with a netem and a tbf qdisc.
 
+use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::net::IpAddr;
 
@@ -31,28 +32,9 @@ struct TrafficShape {
 
 impl TrafficShape {
     fn from_links(links: &ContainerLinks) -> Self {
-        let classes = |device, end, links: &mut dyn Iterator<Item = (&IpAddr, &Link)>| {
-            let mut out = String::new();
-            let shaped = links.filter_map(|(address, link)| Some((address, qdiscs(link)?)));
-            for (number, (address, qdiscs)) in (1..).zip(shaped) {
-                if number == 1 {
-                    let _ = writeln!(out, "qdisc add dev {device} root handle 1: htb");
-                }
-                class(&mut out, device, number, &qdiscs);
-                let (protocol, ip, all) = match address {
-                    IpAddr::V4(_) => ("ip", "ip", 32),
-                    IpAddr::V6(_) => ("ipv6", "ip6", 128),
-                };
-                let _ = writeln!(
-                    out,
-                    "filter add dev {device} parent 1: protocol {protocol} u32 match {ip} {end} {address}/{all} flowid 1:{number:x}"
-                );
-            }
-            out
-        };
         Self {
-            inbound: classes(INBOUND, "src", &mut links.from.iter()),
-            outbound: classes("DEV", "dst", &mut links.to.iter()),
+            inbound: classes(INBOUND, "src", &links.from),
+            outbound: classes("DEV", "dst", &links.to),
         }
     }
 
@@ -89,14 +71,14 @@ impl TrafficShape {
 
 /// The link faults that are currently applied in a container's network namespace.
 #[derive(Default)]
-pub struct AppliedLinks {
+pub(crate) struct AppliedLinks {
     current: ContainerLinks,
     shape: TrafficShape,
 }
 
 impl AppliedLinks {
     /// Applies the changes needed to reach `wanted`. The error is a user-facing message.
-    pub async fn reconcile(
+    pub(crate) async fn reconcile(
         &mut self,
         network: &ContainerNetwork,
         wanted: ContainerLinks,
@@ -123,31 +105,42 @@ fn devices(text: &str) -> Vec<String> {
     names.map(str::to_owned).collect()
 }
 
-fn class(out: &mut String, device: &str, number: u32, (netem, tbf): &(String, String)) {
-    let class = format!("1:{number:x}");
-    // The rate is high enough that the class itself is never the bottleneck.
-    let _ = writeln!(
-        out,
-        "class add dev {device} parent 1: classid {class} htb rate 100gbit quantum 60000"
-    );
-    let mut parent = class;
-    if !netem.is_empty() {
-        let handle = 0x1000 + number;
+/// Returns the commands that shape `links` on a device. `end` is `src` or `dst`.
+fn classes(device: &str, end: &str, links: &BTreeMap<IpAddr, Link>) -> String {
+    let mut out = String::new();
+    let all = links.iter().map(|(address, link)| (address, netem(link), tbf(link)));
+    let shaped = all.filter(|(_, netem, tbf)| !netem.is_empty() || !tbf.is_empty());
+    for (number, (address, netem, tbf)) in (1_u32..).zip(shaped) {
+        if number == 1 {
+            let _ = writeln!(out, "qdisc add dev {device} root handle 1: htb");
+        }
+        let mut parent = format!("1:{number:x}");
+        // The rate is high enough that the class itself is never the bottleneck.
         let _ = writeln!(
             out,
-            "qdisc add dev {device} parent {parent} handle {handle:x}: netem limit {WAITING_MAX}{netem}"
+            "class add dev {device} parent 1: classid {parent} htb rate 100gbit quantum 60000"
         );
-        parent = format!("{handle:x}:1");
+        if !netem.is_empty() {
+            let handle = 0x1000 + number;
+            let _ = writeln!(
+                out,
+                "qdisc add dev {device} parent {parent} handle {handle:x}: netem limit {WAITING_MAX}{netem}"
+            );
+            parent = format!("{handle:x}:1");
+        }
+        if !tbf.is_empty() {
+            let _ = writeln!(out, "qdisc add dev {device} parent {parent} tbf{tbf}");
+        }
+        let (protocol, ip, prefix) = match address {
+            IpAddr::V4(_) => ("ip", "ip", 32),
+            IpAddr::V6(_) => ("ipv6", "ip6", 128),
+        };
+        let _ = writeln!(
+            out,
+            "filter add dev {device} parent 1: protocol {protocol} u32 match {ip} {end} {address}/{prefix} flowid 1:{number:x}"
+        );
     }
-    if !tbf.is_empty() {
-        let _ = writeln!(out, "qdisc add dev {device} parent {parent} tbf{tbf}");
-    }
-}
-
-/// Returns the netem and tbf arguments for a link, or `None` if it needs neither.
-fn qdiscs(link: &Link) -> Option<(String, String)> {
-    let (netem, tbf) = (netem(link), tbf(link));
-    (!netem.is_empty() || !tbf.is_empty()).then_some((netem, tbf))
+    out
 }
 
 fn tbf(link: &Link) -> String {
@@ -161,7 +154,7 @@ fn tbf(link: &Link) -> String {
 fn netem(link: &Link) -> String {
     let mut out = String::new();
     let (latency, jitter) = (link.latency.as_micros(), link.jitter.as_micros());
-    let correlation = Percent(link.jitter_correlation);
+    let correlation = percent(link.jitter_correlation);
     if jitter == 0 && latency > 0 {
         let _ = write!(out, " delay {latency}us");
     } else if jitter > 0 && link.distribution == JitterDistribution::Above {
@@ -181,45 +174,34 @@ fn netem(link: &Link) -> String {
     match link.loss {
         // nftables handles uncorrelated loss.
         PacketLoss::Random(chance) if chance.correlation > 0.0 => {
-            let _ = write!(out, " loss random {}", ChanceArgs(chance));
+            let _ = write!(out, " loss random {}", chance_args(chance));
         }
         PacketLoss::Random(_) => {}
         PacketLoss::GilbertElliott(bursts) => {
-            let [to_bad, to_good] = [bursts.to_bad, bursts.to_good].map(Percent);
-            let lost = [bursts.loss_when_bad, bursts.loss_when_good].map(Percent);
-            let [bad, good] = lost;
+            let [to_bad, to_good] = [bursts.to_bad, bursts.to_good].map(percent);
+            let [bad, good] = [bursts.loss_when_bad, bursts.loss_when_good].map(percent);
             let _ = write!(out, " loss gemodel {to_bad} {to_good} {bad} {good}");
         }
     }
     for (name, chance) in [("duplicate", link.duplicate), ("corrupt", link.corrupt)] {
         if chance.probability > 0.0 {
-            let _ = write!(out, " {name} {}", ChanceArgs(chance));
+            let _ = write!(out, " {name} {}", chance_args(chance));
         }
     }
     // Reordering requires a delay.
     if link.reorder.chance.probability > 0.0 && latency + jitter > 0 {
         let gap = link.reorder.gap.max(1);
-        let _ = write!(out, " reorder {} gap {gap}", ChanceArgs(link.reorder.chance));
+        let _ = write!(out, " reorder {} gap {gap}", chance_args(link.reorder.chance));
     }
     out
 }
 
-struct Percent(f64);
-
-impl std::fmt::Display for Percent {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "{}%", (self.0 * 1e8).round() / 1e6)
-    }
+fn percent(fraction: f64) -> String {
+    format!("{}%", (fraction * 1e8).round() / 1e6)
 }
 
-struct ChanceArgs(PacketProbability);
-
-impl std::fmt::Display for ChanceArgs {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let chance = self.0;
-        let (probability, correlation) = (Percent(chance.probability), Percent(chance.correlation));
-        write!(f, "{probability} {correlation}")
-    }
+fn chance_args(chance: PacketProbability) -> String {
+    format!("{} {}", percent(chance.probability), percent(chance.correlation))
 }
 
 #[cfg(test)]
