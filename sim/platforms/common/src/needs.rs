@@ -5,7 +5,7 @@ use std::process::Command;
 
 use squall_fault::LinkFault;
 use squall_fault::link::PacketLoss;
-use squall_subprocess::Probe;
+use squall_subprocess::{Probe, installation};
 
 use crate::namespace::RemoteShell;
 
@@ -63,11 +63,7 @@ impl NetworkRequirement {
         if self != Self::Reset {
             return None;
         }
-        match shell(&["perl", "-e", RESET_OWN], "").await {
-            Ok(closed) if !closed.trim().is_empty() => None,
-            Ok(_) => Some(NO_RESET.to_owned()),
-            Err(why) => Some(why),
-        }
+        reset_error(shell(&["perl", "-e", RESET_OWN], "").await)
     }
 
     fn modules(self) -> &'static [(&'static str, &'static str)] {
@@ -105,11 +101,8 @@ pub fn missing(tools: &[&str]) -> Option<String> {
     if !rustix::process::geteuid().is_root() {
         return Some("run squall as root: only root can enter a container's network".to_owned());
     }
-    let path = std::env::var_os("PATH").unwrap_or_default();
-    let directories: Vec<_> = std::env::split_paths(&path).collect();
-    let is_there = |tool: &str| directories.iter().any(|directory| directory.join(tool).is_file());
-    let mut packages = PACKAGES.iter();
-    let (tool, package) = packages.find(|(tool, _)| tools.contains(tool) && !is_there(tool))?;
+    let is_missing = |tool: &&str| tools.contains(tool) && installation::find(tool).is_none();
+    let (tool, package) = PACKAGES.iter().find(|(tool, _)| is_missing(tool))?;
     Some(format!("`{tool}` not found in PATH; install the Debian package `{package}`"))
 }
 
@@ -122,15 +115,12 @@ fn missing_module((module, needs_it): &(&str, &str)) -> Option<String> {
     match Probe::run(Command::new(words[0]).args(&words[1..])) {
         Ok(Probe::Available) => None,
         Ok(Probe::NotInstalled) => Some(format!("`{}` not found in PATH", words[0])),
-        Ok(Probe::Failed(error)) => Some(format!("{} ({error})", no_module(module))),
+        Ok(Probe::Failed(error)) => Some(format!(
+            "the kernel has no `{module}`; try `modprobe {module}`, or use another kernel: cloud \
+             kernels omit this module ({error})"
+        )),
         Err(error) => Some(error.to_string()),
     }
-}
-
-fn no_module(module: &str) -> String {
-    format!(
-        "the kernel has no `{module}`; try `modprobe {module}`, or use another kernel: cloud kernels omit this module"
-    )
 }
 
 const NO_RESET: &str =
@@ -155,11 +145,12 @@ fn cannot_reset() -> Option<String> {
         squall_subprocess::run(&["ss", "--kill", "--tcp", "--no-header", &which], "")
             .map_err(String::from)
     };
-    match reset() {
-        Ok(closed) if !closed.trim().is_empty() => None,
-        Ok(_) => Some(NO_RESET.to_owned()),
-        Err(error) => Some(error),
-    }
+    reset_error(reset())
+}
+
+/// Returns a user-facing message unless the output of `ss --kill` lists a closed connection.
+fn reset_error(output: Result<String, String>) -> Option<String> {
+    output.map_or_else(Some, |closed| closed.trim().is_empty().then(|| NO_RESET.to_owned()))
 }
 
 #[cfg(test)]

@@ -35,7 +35,7 @@ pub enum TrafficBlock {
 }
 
 /// Installs the drop rules for `links`. The error is a user-facing message.
-pub async fn set_drop_rules(
+pub(crate) async fn set_drop_rules(
     network: &ContainerNetwork,
     links: &ContainerLinks,
 ) -> Result<(), String> {
@@ -62,7 +62,7 @@ pub async fn block_traffic(network: &ContainerNetwork, how: TrafficBlock) -> Res
 }
 
 /// Redirects incoming connections to other ports, in the calling thread's network namespace.
-pub fn redirect_ports(ports: &BTreeMap<u16, u16>) -> Result<(), String> {
+pub(crate) fn redirect_ports(ports: &BTreeMap<u16, u16>) -> Result<(), String> {
     let mut body = "chain in { type nat hook prerouting priority -100;\n".to_owned();
     for (port, to) in ports {
         let _ = writeln!(body, "iifname != \"lo\" tcp dport {port} redirect to :{to}");
@@ -72,7 +72,7 @@ pub fn redirect_ports(ports: &BTreeMap<u16, u16>) -> Result<(), String> {
 
 /// Redirects DNS queries for `server` to the port `to`, except those from the source port `asker`,
 /// in the calling thread's network namespace.
-pub fn redirect_dns(server: SocketAddr, to: u16, asker: u16) -> Result<(), String> {
+pub(crate) fn redirect_dns(server: SocketAddr, to: u16, asker: u16) -> Result<(), String> {
     let family = if server.is_ipv4() { "ip" } else { "ip6" };
     let (address, port) = (server.ip(), server.port());
     // Runs before Docker's own DNS rule, which has priority -100.

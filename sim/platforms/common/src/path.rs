@@ -57,7 +57,7 @@ const PART_BYTES: usize = 16 * 1024;
 
 impl ClientPath {
     /// Waits for the duration of a TCP handshake. The caller applies its own timeout.
-    pub async fn wait_for_handshake(&mut self) {
+    pub(crate) async fn wait_for_handshake(&mut self) {
         for direction in [THERE, BACK] {
             let link = self.wait_until_open(direction).await;
             sleep(delay(&link, HANDSHAKE_RTO, &mut self.random)).await;
@@ -68,7 +68,7 @@ impl ClientPath {
     ///
     /// # Errors
     /// Fails if the stream is no longer connected.
-    pub fn wrap_stream(mut self, mut stream: TcpStream) -> io::Result<TcpStream> {
+    pub(crate) fn wrap_stream(mut self, mut stream: TcpStream) -> io::Result<TcpStream> {
         let (near, far) = duplex(PART_BYTES);
         let is_reset = Arc::new(AtomicBool::new(false));
         let led = PathStream {
@@ -83,9 +83,7 @@ impl ClientPath {
         tokio::spawn(async move {
             let reset = async {
                 while (watched.state)().resets == began {
-                    if watched.changed.changed().await.is_err() {
-                        std::future::pending::<()>().await;
-                    }
+                    watched.wait_for_change().await;
                 }
                 is_reset.store(true, Ordering::Release);
             };
@@ -107,9 +105,13 @@ impl ClientPath {
             if !link.is_cut {
                 return link;
             }
-            if self.changed.changed().await.is_err() {
-                std::future::pending::<()>().await;
-            }
+            self.wait_for_change().await;
+        }
+    }
+
+    async fn wait_for_change(&mut self) {
+        if self.changed.changed().await.is_err() {
+            std::future::pending::<()>().await;
         }
     }
 
@@ -250,15 +252,15 @@ mod tests {
     use tokio::net::{TcpListener, TcpStream as Socket};
 
     use super::*;
-
-    fn open() -> Link {
-        Link { latency: Duration::ZERO, ..Link::default() }
-    }
+    use crate::healthy_link;
 
     /// Returns a mutable path and both ends of a connection over it.
     async fn connected() -> (Arc<Mutex<PathState>>, watch::Sender<()>, TcpStream, Socket) {
-        let state =
-            Arc::new(Mutex::new(PathState { to_server: open(), to_client: open(), resets: 0 }));
+        let state = Arc::new(Mutex::new(PathState {
+            to_server: healthy_link(),
+            to_client: healthy_link(),
+            resets: 0,
+        }));
         let (change, changed) = watch::channel(());
         let now = state.clone();
         let path = ClientPath {
@@ -307,9 +309,9 @@ mod tests {
     fn loss_adds_tcp_retransmission_delays() {
         let mut random = SeededRandom::new(1, "delay");
         let mut late = |link| delay(&link, INITIAL_RTO, &mut random);
-        let slow = Link { latency: Duration::from_millis(30), ..open() };
+        let slow = Link { latency: Duration::from_millis(30), ..healthy_link() };
         assert_eq!(late(slow), Duration::from_millis(30));
-        let lossy = Link { loss: PacketLoss::independent(0.5), ..open() };
+        let lossy = Link { loss: PacketLoss::independent(0.5), ..healthy_link() };
         let times: Vec<u128> = (0..100).map(|_| late(lossy).as_millis()).collect();
         assert!([0, 200, 600].iter().all(|time| times.contains(time)), "{times:?}");
     }
