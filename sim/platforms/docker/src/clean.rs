@@ -214,10 +214,7 @@ async fn remove(docker: &Docker, trace: &RunLeftover) -> Result<(), Error> {
     let removed = match trace.kind {
         Kind::Container => remove_container(docker, name).await,
         Kind::Network => docker.remove_network(name).await,
-        Kind::Volume => {
-            let none = None::<RemoveVolumeOptions>;
-            docker.remove_volume(name, none).await
-        }
+        Kind::Volume => docker.remove_volume(name, None::<RemoveVolumeOptions>).await,
         Kind::Directory => match &trace.owner {
             Some(owner) => remove_directory(docker, owner).await,
             None => Ok(()),
@@ -238,13 +235,12 @@ mod tests {
 
     #[test]
     fn cleanup_reads_image_names_from_saved_compose_file() {
-        let directory = std::env::temp_dir().join(format!("squall-clean-{}", std::process::id()));
-        fs::create_dir_all(&directory).unwrap();
+        let directory = tempfile::tempdir().unwrap();
+        let directory = directory.path();
+        assert_eq!(images(directory), BTreeSet::new());
         let file =
             r#"{"services": {"a": {"image": "x:1"}, "b": {"image": "x:1"}, "c": {"image": "y"}}}"#;
         fs::write(directory.join(COMPOSE), file).unwrap();
-        assert_eq!(images(&directory), ["x:1".to_owned(), "y".to_owned()].into());
-        fs::remove_dir_all(&directory).unwrap();
-        assert_eq!(images(&directory), BTreeSet::new());
+        assert_eq!(images(directory), ["x:1".to_owned(), "y".to_owned()].into());
     }
 }

@@ -4,7 +4,7 @@
 //! They are additional addresses of the local machine on Docker's bridges, and disappear with the
 //! networks. Without root, or with a remote daemon, all clients share one address.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 use std::path::Path;
 
@@ -12,7 +12,7 @@ use bollard::Docker;
 use bollard::query_parameters::ListNetworksOptionsBuilder;
 use squall_host::launch::BoxError;
 
-use crate::containers::{DockerContainer, PROJECT};
+use crate::containers::{DockerContainer, project_filter};
 use crate::preflight;
 
 /// Assigns an address to each client on each Docker network, and returns the ids of those networks.
@@ -26,10 +26,8 @@ pub(crate) async fn assign<'a>(
     if preflight::missing(&["ip"]).is_some() {
         return Ok(BTreeSet::new());
     }
-    let filters = HashMap::from([("label", vec![format!("{PROJECT}={project}")])]);
-    let options = ListNetworksOptionsBuilder::default().filters(&filters);
-    let networks = docker.list_networks(Some(options.build())).await?;
-    let networks = networks.into_iter();
+    let options = ListNetworksOptionsBuilder::default().filters(&project_filter(project));
+    let networks = docker.list_networks(Some(options.build())).await?.into_iter();
     let bridges: BTreeMap<String, String> = networks
         .filter_map(|network| {
             let id = network.id?;

@@ -11,7 +11,7 @@ use squall_compose::daemon::{self, ContainerHealth, ContainerPhase};
 use squall_record::Pod;
 
 /// Labels that Compose sets on the objects that it creates.
-pub(crate) const PROJECT: &str = "com.docker.compose.project";
+const PROJECT: &str = "com.docker.compose.project";
 const SERVICE: &str = "com.docker.compose.service";
 const NUMBER: &str = "com.docker.compose.container-number";
 const ONE_OFF: &str = "com.docker.compose.oneoff";
@@ -62,11 +62,15 @@ impl NetworkAttachment {
     }
 }
 
+/// Returns the filter that selects the objects of a Compose project.
+pub(crate) fn project_filter(project: &str) -> HashMap<&'static str, Vec<String>> {
+    HashMap::from([("label", vec![format!("{PROJECT}={project}")])])
+}
+
 /// Returns all containers of a project, sorted by name.
 pub(crate) async fn list(docker: &Docker, project: &str) -> Result<Vec<DockerContainer>, Error> {
-    let filters = HashMap::from([("label", vec![format!("{PROJECT}={project}")])]);
-    let options = ListContainersOptionsBuilder::default();
-    let options = options.all(true).filters(&filters).build();
+    let options = ListContainersOptionsBuilder::default().all(true);
+    let options = options.filters(&project_filter(project)).build();
     let mut all = Vec::new();
     for summary in docker.list_containers(Some(options)).await? {
         let id = summary.id.unwrap_or_default();
@@ -89,8 +93,7 @@ pub(crate) fn is_gone(error: &Error) -> bool {
 /// Converts an inspect response. Returns `None` unless it describes a Compose service container.
 pub(crate) fn parse_container(container: ContainerInspectResponse) -> Option<DockerContainer> {
     let labels: BTreeMap<String, String> = container.config?.labels?.into_iter().collect();
-    let is_one_off = labels.get(ONE_OFF).map(|is| is.eq_ignore_ascii_case("true"));
-    if is_one_off == Some(true) {
+    if labels.get(ONE_OFF).is_some_and(|value| value.eq_ignore_ascii_case("true")) {
         return None;
     }
     let state = container.state?;

@@ -28,6 +28,9 @@ use squall_fault::{HostFault, Link};
 use squall_host::launch::BoxError;
 use squall_host::{Mutex, Program};
 use squall_platform_common::commands::CommandTasks;
+use squall_platform_common::interceptors::ProblemListener;
+use squall_platform_common::namespace::ContainerNetwork;
+use squall_platform_common::packets::{self, TrafficBlock};
 use squall_platform_common::{ClientView, RealPlatform, RunStart, RunningClient};
 use squall_record::{Event, State as Seen};
 use squall_runner::journal::Journal;
@@ -35,21 +38,17 @@ use squall_runner::platform::{
     CommandFuture, ContainerCommand, Platform, PodHosts, SystemFuture, SystemUnderTest,
 };
 use squall_scenario::file::{ProcessAction, Scenario, ScenarioStep};
-use squall_scenario::{PlannedSystem, ScenarioPlan, members};
+use squall_scenario::members;
 use tokio::sync::Notify;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::time::{Instant, sleep};
 use tokio_util::task::TaskTracker;
 use tokio_util::task::task_tracker::TaskTrackerToken;
 
-use crate::containers::{self, DockerContainer, NetworkAttachment, PROJECT};
+use crate::containers::{self, DockerContainer, NetworkAttachment};
 use crate::reconcile::{AppliedFaults, ContainerFaults};
-use crate::sdk::SdkMounts;
 use crate::stack::ComposeStack;
 use crate::{client_addresses, logs, preflight};
-use squall_platform_common::interceptors::ProblemListener;
-use squall_platform_common::namespace::ContainerNetwork;
-use squall_platform_common::packets::{self, TrafficBlock};
 
 /// Interval for polling whether all containers are up, and whether an exited container has
 /// restarted.
@@ -67,12 +66,12 @@ struct Inner {
     docker: Docker,
     stack: Arc<ComposeStack>,
     journal: Arc<Journal>,
-    /// The run's start time, as an `Instant` and since the Unix epoch.
-    began: (Instant, Duration),
+    started_at: Instant,
+    /// The run's start time since the Unix epoch.
+    epoch: Duration,
     /// The services in file order.
     services: Vec<Arc<ServicePlan>>,
     startup_timeout: Duration,
-    sdk: Option<Arc<SdkMounts>>,
     commands: CommandTasks,
     added: Arc<Notify>,
     /// Queue of containers to reconcile.
@@ -116,12 +115,13 @@ impl State {
         let Some(client) = self.clients.get(&other) else {
             return Vec::new();
         };
-        let own = |end: &NetworkAttachment| {
-            let seat = end.client_address(client.number)?;
-            self.client_networks.contains(&end.network).then_some(seat.into())
-        };
-        let ends = container.networks.iter();
-        ends.filter_map(|end| own(end).or(end.gateway)).collect()
+        let address = |end| self.client_address(client, end).map(IpAddr::from);
+        container.networks.iter().filter_map(|end| address(end).or(end.gateway)).collect()
+    }
+
+    /// Returns a client's address on a network, if it has its own.
+    fn client_address(&self, client: &Client, end: &NetworkAttachment) -> Option<Ipv4Addr> {
+        end.client_address(client.number).filter(|_| self.client_networks.contains(&end.network))
     }
 
     fn running(&self, client: HostId) -> Option<&RunningClient> {
@@ -154,23 +154,20 @@ impl DockerPlatform {
     pub(crate) fn new(
         docker: Docker,
         stack: Arc<ComposeStack>,
-        plan: &ScenarioPlan,
+        services: Vec<Arc<ServicePlan>>,
+        scenario: &Scenario,
         run: &RunStart,
         seed: u64,
     ) -> Self {
-        let services = match &plan.cluster {
-            PlannedSystem::Compose(plan) => plan.services.clone(),
-            PlannedSystem::Kubernetes(..) => Vec::new(),
-        };
         let (unsettled, to_settle) = unbounded_channel();
         let real = Self(Arc::new(Inner {
             docker,
-            sdk: stack.sdk.clone(),
             stack,
             journal: run.journal.clone(),
-            began: (run.at, run.epoch),
+            started_at: run.at,
+            epoch: run.epoch,
             services,
-            startup_timeout: plan.scenario.system.startup_timeout,
+            startup_timeout: scenario.system.startup_timeout,
             commands: CommandTasks::default(),
             added: Arc::default(),
             reconcile_queue: unsettled,
@@ -180,7 +177,7 @@ impl DockerPlatform {
         }));
         tokio::spawn(real.clone().reconcile_loop(to_settle));
         tokio::spawn(real.clone().watch_events());
-        if real.0.sdk.is_some() {
+        if real.0.stack.sdk.is_some() {
             tokio::spawn(real.clone().poll_messages());
         }
         real
@@ -201,8 +198,8 @@ impl DockerPlatform {
 
     /// Processes the daemon's events for this project's containers.
     async fn watch_events(self) {
-        let label = format!("{PROJECT}={}", self.0.stack.project);
-        let filters = [("type", vec!["container".to_owned()]), ("label", vec![label])].into();
+        let mut filters = containers::project_filter(&self.0.stack.project);
+        filters.insert("type", vec!["container".to_owned()]);
         let options = EventsOptionsBuilder::default().filters(&filters).build();
         let mut events = std::pin::pin!(self.0.docker.events(Some(options)));
         while let Some(Ok(event)) = events.next().await {
@@ -284,7 +281,7 @@ impl DockerPlatform {
         loop {
             let names = (container.id.as_str(), container.name.as_str());
             let inner = &self.0;
-            last = logs::follow(&inner.docker, &inner.journal, names, inner.began.1, last).await;
+            last = logs::follow(&inner.docker, &inner.journal, names, inner.epoch, last).await;
             loop {
                 sleep(POLL_INTERVAL).await;
                 match self.lock().containers.get(&host) {
@@ -354,6 +351,10 @@ impl DockerPlatform {
         });
     }
 
+    fn service(&self, container: &DockerContainer) -> Option<&Arc<ServicePlan>> {
+        self.0.services.iter().find(|service| service.name == container.service)
+    }
+
     /// Returns the containers that match a step's target.
     fn matching(&self, target: &str) -> Vec<DockerContainer> {
         let state = self.lock();
@@ -367,9 +368,7 @@ impl DockerPlatform {
         process: ProcessAction,
     ) -> Result<(), BoxError> {
         let (docker, id) = (&self.0.docker, container.id.as_str());
-        let mut services = self.0.services.iter();
-        let service = services.find(|service| service.name == container.service);
-        let grace = service.map_or(10, |service| service.stop_grace.as_secs());
+        let grace = self.service(container).map_or(10, |service| service.stop_grace.as_secs());
         let grace = i32::try_from(grace).unwrap_or(i32::MAX);
         let stop = StopContainerOptionsBuilder::default().t(grace).build();
         let _turn = match process {
@@ -431,12 +430,12 @@ impl DockerPlatform {
 
     async fn bring_up(self) -> Result<(), BoxError> {
         self.0.stack.up().await?;
-        loop {
+        let containers = loop {
             self.refresh().await;
             let containers: Vec<DockerContainer> =
                 self.lock().containers.values().cloned().collect();
             let mut is_up = !containers.is_empty();
-            for container in containers {
+            for container in &containers {
                 is_up &= container.is_up().map_err(|why| {
                     match self.0.journal.last_output(&container.name) {
                         words if words.is_empty() => why,
@@ -445,17 +444,12 @@ impl DockerPlatform {
                 })?;
             }
             if is_up {
-                break;
+                break containers;
             }
             sleep(POLL_INTERVAL).await;
-        }
-        let (containers, clients) = {
-            let state = self.lock();
-            let containers: Vec<DockerContainer> = state.containers.values().cloned().collect();
-            (containers, state.clients.len())
         };
         let Inner { docker, stack, .. } = &*self.0;
-        let clients = u32::try_from(clients).unwrap_or(u32::MAX);
+        let clients = u32::try_from(self.lock().clients.len()).unwrap_or(u32::MAX);
         let seats =
             client_addresses::assign(docker, &stack.project, containers.iter(), clients).await;
         self.lock().client_networks =
@@ -467,11 +461,8 @@ impl DockerPlatform {
     /// [`ClientRoute`](squall_platform_common::clients::ClientRoute).
     fn client_route(&self, client: HostId, to: SocketAddr) -> Option<(Ipv4Addr, SocketAddr)> {
         let state = self.lock();
-        let number = state.clients.get(&client)?.number;
-        let seat = |end: &NetworkAttachment| {
-            let is_taken = state.client_networks.contains(&end.network);
-            end.client_address(number).filter(|_| is_taken)
-        };
+        let client = state.clients.get(&client)?;
+        let seat = |end| state.client_address(client, end);
         let mut containers = state.containers.values();
         if to.ip().is_loopback() {
             // A port published on all addresses is also reachable at the client's own address.
@@ -500,7 +491,7 @@ impl RealPlatform for DockerPlatform {
 
 impl Platform for DockerPlatform {
     fn now(&self) -> Duration {
-        self.0.began.0.elapsed()
+        self.0.started_at.elapsed()
     }
 
     fn add_client(&self, name: &str) -> HostId {
@@ -553,7 +544,7 @@ impl Platform for DockerPlatform {
         let container = state.containers.values().find(|container| container.name == host);
         let service = container.map_or(&host, |container| &container.service);
         let written =
-            self.0.sdk.as_ref().map_or(Ok(()), |sdk| sdk.respond(service, &id, &response));
+            self.0.stack.sdk.as_ref().map_or(Ok(()), |sdk| sdk.respond(service, &id, &response));
         Box::pin(ready(written.map_err(|error| error.to_string())))
     }
 
@@ -617,14 +608,10 @@ impl Platform for DockerPlatform {
     /// point because the preflight check rejects them.
     fn set_fault(&self, host: HostId, fault: HostFault) {
         match fault {
-            HostFault::Stress(stressors) => {
-                self.change_faults(host, |wrong| wrong.stress = stressors)
-            }
-            HostFault::Disk(rules) => {
-                self.change_faults(host, |wrong| wrong.is_full = !rules.is_empty())
-            }
-            HostFault::Http(rules) => self.change_faults(host, |wrong| wrong.network.http = rules),
-            HostFault::Dns(rules) => self.change_faults(host, |wrong| wrong.network.names = rules),
+            HostFault::Stress(loads) => self.change_faults(host, |it| it.stress = loads),
+            HostFault::Disk(rules) => self.change_faults(host, |it| it.is_full = !rules.is_empty()),
+            HostFault::Http(rules) => self.change_faults(host, |it| it.network.http = rules),
+            HostFault::Dns(rules) => self.change_faults(host, |it| it.network.names = rules),
             // Healing resets the clock even if it had no fault.
             HostFault::Clock(skew) if skew == ClockSkew::default() => {}
             HostFault::Clock(_) => self.fail("clock faults are not supported on Docker".to_owned()),

@@ -17,9 +17,6 @@ use crate::containers::DockerContainer;
 use crate::disks;
 use crate::exec;
 
-/// The result of applying a fault. The error is a user-facing message.
-type Done = Result<(), BoxError>;
-
 /// All faults that a container should have.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct ContainerFaults {
@@ -87,7 +84,7 @@ impl AppliedFaults {
         self.network.reconcile(of, wanted.network, &on_problem).await;
     }
 
-    fn fill(&mut self, disks: &[&str], is_full: bool) -> Done {
+    fn fill(&mut self, disks: &[&str], is_full: bool) -> Result<(), BoxError> {
         if self.is_full == Some(is_full) {
             return Ok(());
         }

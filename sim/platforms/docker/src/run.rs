@@ -6,7 +6,7 @@ use std::time::Duration;
 use bollard::Docker;
 use itertools::Itertools;
 use squall_host::Diagnostics;
-use squall_platform_common::{RunOwner, RunStart, unless_interrupted};
+use squall_platform_common::{RunOwner, RunStart, run_plan, unless_interrupted};
 use squall_record::{PlatformKind, RunRecord};
 use squall_runner::{ProgressListener, RunOptions};
 use squall_scenario::{PlannedSystem, ScenarioPlan};
@@ -88,7 +88,13 @@ async fn run_with_cleanup(
     let result = unless_interrupted(async {
         let stack = stack::ComposeStack::prepare(&docker, plan, compose, &owner).await?;
         let stack = prepared.insert(Arc::new(stack));
-        run_on_stack(plan, &docker, stack, options, progress).await
+        // Images are pulled and built before the clock starts.
+        stack.create(!plan.permissions.forbids_builds).await?;
+        let begin = |run: &RunStart| {
+            let (docker, services) = (docker.clone(), compose.services.clone());
+            DockerPlatform::new(docker, stack.clone(), services, &plan.scenario, run, options.seed)
+        };
+        Ok::<_, Error>(run_plan(plan, options, progress, PlatformKind::Docker, begin).await)
     });
     let result = result.await?;
     let down = match &prepared {
@@ -112,19 +118,4 @@ pub(crate) async fn daemon() -> Result<Docker, bollard::errors::Error> {
     let docker = Docker::connect_with_defaults()?;
     let docker = docker.with_timeout(Duration::from_secs(DAEMON_TIMEOUT_S));
     docker.negotiate_version().await
-}
-
-async fn run_on_stack(
-    plan: &ScenarioPlan,
-    docker: &Docker,
-    stack: &Arc<stack::ComposeStack>,
-    options: &RunOptions,
-    progress: Arc<dyn ProgressListener>,
-) -> Result<RunRecord, Error> {
-    // Images are pulled and built before the clock starts.
-    stack.create(!plan.permissions.forbids_builds).await?;
-    let begin = |run: &RunStart| {
-        DockerPlatform::new(docker.clone(), stack.clone(), plan, run, options.seed)
-    };
-    Ok(squall_platform_common::run_plan(plan, options, progress, PlatformKind::Docker, begin).await)
 }

@@ -12,10 +12,10 @@
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io;
+use std::os::unix::fs::MetadataExt;
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::sync::Arc;
 
 use bollard::Docker;
 use bollard::models::ContainerInspectResponse;
@@ -54,7 +54,7 @@ pub(crate) struct ComposeStack {
     /// The loop devices of services whose disk a step fills, by full volume name.
     disks: BTreeMap<String, LoopDisk>,
     /// The message directories, if the containers get the Antithesis SDK protocol.
-    pub(crate) sdk: Option<Arc<SdkMounts>>,
+    pub(crate) sdk: Option<SdkMounts>,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -149,7 +149,7 @@ impl ComposeStack {
         if scenario_plan.provides_sdk() {
             let directory = stack.directory.join("sdk");
             let sdk = SdkMounts::install(&directory, entries(&mut root, "services"));
-            stack.sdk = Some(Arc::new(sdk.map_err(StackError::for_path(directory))?));
+            stack.sdk = Some(sdk.map_err(StackError::for_path(directory))?);
         }
         stack.write(&stack.file, &root)?;
         Ok(stack)
@@ -526,7 +526,6 @@ fn copy_recursive(from: &Path, to: &Path, left: &mut u64) -> io::Result<()> {
         *left = after.ok_or(io::ErrorKind::FileTooLarge)?;
         std::fs::copy(from, to)?;
     }
-    use std::os::unix::fs::MetadataExt;
     let owner = std::os::unix::fs::lchown(to, Some(kind.uid()), Some(kind.gid()));
     // Without root, the copies belong to the current user.
     owner.or_else(|error| match error.kind() {

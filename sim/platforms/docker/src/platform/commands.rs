@@ -37,7 +37,7 @@ impl DockerPlatform {
         let container = container.ok_or(CommandError::NotRunning)?;
         // The cached state may predate a start or a stop.
         let start_time = self.start_time(&container).await.ok_or(CommandError::NotRunning)?;
-        if let Some(sdk) = &self.0.sdk {
+        if let Some(sdk) = &self.0.stack.sdk {
             sdk.add_command(command.id, &container.name);
         }
         let result = self.stream_command(&container, &start_time, command, dropped).await;
@@ -61,9 +61,7 @@ impl DockerPlatform {
 
     /// Runs the `post_start` hooks of a container that a step has started.
     pub(super) async fn run_hooks(&self, container: &DockerContainer) -> Result<(), BoxError> {
-        let mut services = self.0.services.iter();
-        let service = services.find(|service| service.name == container.service);
-        for hook in service.iter().flat_map(|service| &service.post_start) {
+        for hook in self.service(container).into_iter().flat_map(|service| &service.post_start) {
             let variables = hook.value.environment.iter();
             let options = CreateExecOptions {
                 cmd: Some(hook.value.command.clone()),
@@ -116,7 +114,7 @@ impl DockerPlatform {
         dropped: CancellationToken,
     ) -> Result<CommandOutput, CommandError> {
         let docker = &self.0.docker;
-        let variables = self.0.sdk.iter().flat_map(|_| squall_antithesis::environment(id));
+        let variables = self.0.stack.sdk.iter().flat_map(|_| squall_antithesis::environment(id));
         let variables = variables.map(|(name, value)| format!("{name}={value}"));
         let options = CreateExecOptions {
             attach_stdin: Some(input.is_some()),
@@ -129,7 +127,7 @@ impl DockerPlatform {
         let exec_id = docker.create_exec(&container.id, options).await.map_err(start_error)?.id;
         let started = docker.start_exec(&exec_id, None).await.map_err(start_error)?;
         let mut recorder =
-            CommandRecorder::new(self.0.journal.clone(), self.0.began.0, &container.name, id)
+            CommandRecorder::new(self.0.journal.clone(), self.0.started_at, &container.name, id)
                 .with_stdout_filter(stdout_filter);
         let copy_output = async {
             let StartExecResults::Attached { output, input: stdin } = started else { return };

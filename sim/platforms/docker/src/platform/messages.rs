@@ -27,7 +27,7 @@ impl DockerPlatform {
 
     /// Records the new messages. They get the same timestamp, because their order is unknown.
     pub(super) fn collect_messages(&self) {
-        let Some(sdk) = &self.0.sdk else { return };
+        let Some(sdk) = &self.0.stack.sdk else { return };
         let messages = sdk.read(|service| self.message_host(service));
         let now = self.now();
         for message in messages {
@@ -43,7 +43,7 @@ impl DockerPlatform {
 
     /// Adds a note for each service that has several containers.
     pub(super) fn note_shared_directories(&self) {
-        for service in self.0.services.iter().filter(|_| self.0.sdk.is_some()) {
+        for service in self.0.services.iter().filter(|_| self.0.stack.sdk.is_some()) {
             if self.matching(&service.name).len() > 1 {
                 self.0.journal.add_note(format!(
                     "the replicas of {} share a message directory on Docker: their assertions are \
