@@ -59,13 +59,13 @@ impl ProjectBoundary {
         let is_below = |base: &PathBuf| {
             real.strip_prefix(base).is_ok_and(|rest| rest.iter().all(|name| name != ".git"))
         };
-        let is_own = if self.is_shared {
+        let is_in_project = if self.is_shared {
             let is_hidden = real.file_name().is_none_or(|name| name.as_encoded_bytes()[0] == b'.');
             real.parent() == Some(&self.root) && !is_hidden && !real.is_dir()
         } else {
             is_below(&self.root)
         };
-        if is_own || self.allowed.iter().any(is_below) {
+        if is_in_project || self.allowed.iter().any(is_below) {
             return Ok(());
         }
         let root = self.root.display();
@@ -139,12 +139,12 @@ pub fn expand_home(path: &str) -> Option<PathBuf> {
 
 /// Recognizes home directories and other directories that hold unrelated files.
 struct Homes {
-    own: PathBuf,
+    user_home: PathBuf,
 }
 
 impl Homes {
     fn from_environment() -> Self {
-        Self { own: real_path(&std::env::home_dir().unwrap_or_else(|| "/".into())) }
+        Self { user_home: real_path(&std::env::home_dir().unwrap_or_else(|| "/".into())) }
     }
 
     fn boundary(&self, directory: &Path) -> ProjectBoundary {
@@ -162,7 +162,7 @@ impl Homes {
     }
 
     fn is_home(&self, directory: &Path) -> bool {
-        directory == self.own
+        directory == self.user_home
             || directory == Path::new("/root")
             || directory.parent() == Some(Path::new("/home"))
     }
@@ -171,7 +171,7 @@ impl Homes {
     fn is_shared(&self, directory: &Path) -> bool {
         let mode = fs::metadata(directory).map_or(0, |metadata| metadata.permissions().mode());
         self.is_home(directory)
-            || self.own.starts_with(directory)
+            || self.user_home.starts_with(directory)
             || directory == Path::new("/home")
             || directory.ends_with("Downloads")
             || mode & TEMPORARY_MODE == TEMPORARY_MODE
@@ -237,8 +237,8 @@ mod tests {
         for directory in directories {
             fs::create_dir_all(home.path().join(directory)).unwrap();
         }
-        let own = home.path().canonicalize().unwrap();
-        (home, Homes { own })
+        let user_home = home.path().canonicalize().unwrap();
+        (home, Homes { user_home })
     }
 
     #[test]
@@ -253,13 +253,16 @@ mod tests {
             (".local/share/archive", ".local/share/archive"),
             ("mnt/me/archive", "mnt/me/archive"),
         ] {
-            assert_eq!(homes.boundary(&homes.own.join(directory)).root, homes.own.join(root));
+            assert_eq!(
+                homes.boundary(&homes.user_home.join(directory)).root,
+                homes.user_home.join(root)
+            );
         }
         for directory in ["/opt/archive", "/tmp/archive", "/var/tmp/archive"] {
             assert_eq!(homes.boundary(Path::new(directory)).root, Path::new(directory));
         }
-        let boundary = homes.boundary(&homes.own);
-        let is_allowed = |path: &str| boundary.check(&homes.own.join(path)).is_ok();
+        let boundary = homes.boundary(&homes.user_home);
+        let is_allowed = |path: &str| boundary.check(&homes.user_home.join(path)).is_ok();
         assert!(is_allowed("nginx.conf"));
         assert_eq!([".", ".netrc", "shop", "shop/file"].map(is_allowed), [false; 4]);
     }
@@ -267,7 +270,7 @@ mod tests {
     #[test]
     fn symlinks_and_parent_components_cannot_leave_the_project() {
         let (_home, homes) = home(&["shop/.git", "shop/a/b", "shop-2", ".ssh"]);
-        let shop = homes.own.join("shop");
+        let shop = homes.user_home.join("shop");
         for (link, target) in [
             ("keys", "../.ssh"),
             ("dangling", "../missing"),
@@ -297,7 +300,7 @@ mod tests {
         ] {
             assert!(!is_allowed(path), "{path}");
         }
-        let boundary = boundary.clone().allow(&homes.own.join(".ssh"));
+        let boundary = boundary.clone().allow(&homes.user_home.join(".ssh"));
         assert_eq!(boundary.check(&shop.join("keys/id")), Ok(()));
     }
 }

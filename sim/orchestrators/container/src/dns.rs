@@ -48,23 +48,23 @@ impl Default for DnsCaching {
 /// Maximum number of cached responses (CoreDNS's `cache` holds 9,984 of each kind).
 const CACHED_MAX: usize = 9_984;
 /// Maximum query size in bytes. Longer queries are truncated and then rejected.
-const QUESTION_MAX: usize = 4096;
+const QUERY_MAX_BYTES: usize = 4096;
 /// Maximum response size in bytes without EDNS (RFC 1035, 4.2.1).
-const ANSWER_MAX: usize = 512;
+const RESPONSE_MAX_BYTES: usize = 512;
 /// Maximum response size in bytes with EDNS (RFC 6891 recommends it to avoid fragmentation).
-const ANSWER_MAX_EDNS: usize = 1232;
+const EDNS_RESPONSE_MAX_BYTES: usize = 1232;
 /// Minimum record size in bytes: name pointer, type, class, TTL, length and address.
-const RECORD_MIN: usize = 16;
+const RECORD_MIN_BYTES: usize = 16;
 /// Delay after a socket error, to avoid a busy loop if the error repeats.
 const ERROR_BACKOFF: Duration = Duration::from_millis(10);
-const HEADER: usize = 12;
+const HEADER_BYTES: usize = 12;
 
 #[derive(Default)]
 pub struct DnsZone {
     caching: DnsCaching,
     entries: Mutex<BTreeMap<String, Entry>>,
     cache: Mutex<BTreeMap<String, Cached>>,
-    places: Mutex<BTreeMap<IpAddr, NetworkAttachment>>,
+    attachments: Mutex<BTreeMap<IpAddr, NetworkAttachment>>,
     faults: QueryFaults,
     on_unknown_name: Option<UnknownNameObserver>,
 }
@@ -82,7 +82,7 @@ struct Cached {
 #[derive(Debug, Default)]
 struct Entry {
     addresses: Vec<IpAddr>,
-    turn: usize,
+    rotation: usize,
 }
 
 impl DnsZone {
@@ -103,17 +103,20 @@ impl DnsZone {
 
     /// Sets the network attachment of the host at `address`, which determines the clients that can
     /// resolve the host's name.
-    pub fn set_place(&self, address: IpAddr, place: NetworkAttachment) {
-        self.places.lock().insert(address, place);
+    pub fn set_place(&self, address: IpAddr, attachment: NetworkAttachment) {
+        self.attachments.lock().insert(address, attachment);
     }
 
     /// Returns the addresses of `name` that are visible to the client, or `None` if there are none.
-    fn visible_addresses(&self, asker: IpAddr, name: &str) -> Option<Vec<IpAddr>> {
+    fn visible_addresses(&self, client: IpAddr, name: &str) -> Option<Vec<IpAddr>> {
         let mut addresses = self.lookup(name)?;
-        let places = self.places.lock();
-        if let Some(own) = places.get(&asker) {
-            addresses
-                .retain(|address| places.get(address).is_none_or(|place| own.can_resolve(place)));
+        let attachments = self.attachments.lock();
+        if let Some(client_attachment) = attachments.get(&client) {
+            addresses.retain(|address| {
+                attachments
+                    .get(address)
+                    .is_none_or(|attachment| client_attachment.can_resolve(attachment))
+            });
         }
         Some(addresses).filter(|addresses| !addresses.is_empty())
     }
@@ -131,8 +134,8 @@ impl DnsZone {
         match cache.get_mut(name) {
             Some(cached) if cached.until > now => {
                 if let Some(addresses) = &mut cached.addresses {
-                    let turn = 1 % addresses.len().max(1);
-                    addresses.rotate_left(turn);
+                    let rotation = 1 % addresses.len().max(1);
+                    addresses.rotate_left(rotation);
                 }
                 cached.addresses.clone()
             }
@@ -156,21 +159,21 @@ impl DnsZone {
         let mut entries = self.entries.lock();
         let entry = entries.get_mut(&canonical(name))?;
         let mut addresses = entry.addresses.clone();
-        let start = entry.turn % addresses.len().max(1);
+        let start = entry.rotation % addresses.len().max(1);
         addresses.rotate_left(start);
-        entry.turn = start + 1;
+        entry.rotation = start + 1;
         Some(addresses)
     }
 
     /// Replaces the fault rules for one client's queries. The random source generates the addresses
     /// for `DnsEffect::Random`.
-    pub fn set_faults(&self, asker: IpAddr, rules: Vec<DnsRule>, draw: RandomSource) {
-        self.faults.set(asker, rules, draw);
+    pub fn set_faults(&self, client: IpAddr, rules: Vec<DnsRule>, random: RandomSource) {
+        self.faults.set(client, rules, random);
     }
 
     /// Returns the response to a DNS message, or `None` if the message is not a query.
-    pub fn answer(&self, asker: IpAddr, message: &[u8]) -> Option<Vec<u8>> {
-        let header = message.get(..HEADER)?;
+    pub fn answer(&self, client: IpAddr, message: &[u8]) -> Option<Vec<u8>> {
+        let header = message.get(..HEADER_BYTES)?;
         let id = u16::from_be_bytes([header[0], header[1]]);
         if header[2] & 0x80 != 0 {
             // Replying to a response could cause an endless loop.
@@ -186,16 +189,18 @@ impl DnsZone {
             return error_response(id, RCODE::FormatError);
         };
         let size_max = match packet.opt() {
-            Some(opt) => usize::from(opt.udp_packet_size).clamp(ANSWER_MAX, ANSWER_MAX_EDNS),
-            None => ANSWER_MAX,
+            Some(opt) => {
+                usize::from(opt.udp_packet_size).clamp(RESPONSE_MAX_BYTES, EDNS_RESPONSE_MAX_BYTES)
+            }
+            None => RESPONSE_MAX_BYTES,
         };
         let recursion = packet.has_flags(PacketFlag::RECURSION_DESIRED);
-        self.reply(asker, id, question, recursion, size_max)
+        self.reply(client, id, question, recursion, size_max)
     }
 
     fn reply(
         &self,
-        asker: IpAddr,
+        client: IpAddr,
         id: u16,
         question: &Question<'_>,
         recursion: bool,
@@ -212,8 +217,8 @@ impl DnsZone {
             return reply.build_bytes_vec_compressed().ok();
         }
         let name = canonical(&question.qname.to_string());
-        let (found, ttl_s) = match self.faults.fault_for(asker, &name) {
-            None => (self.visible_addresses(asker, &name), self.caching.ttl_s),
+        let (found, ttl_s) = match self.faults.fault_for(client, &name) {
+            None => (self.visible_addresses(client, &name), self.caching.ttl_s),
             Some(QueryFault::Error) => {
                 *reply.rcode_mut() = RCODE::ServerFailure;
                 return reply.build_bytes_vec_compressed().ok();
@@ -223,15 +228,15 @@ impl DnsZone {
         match found {
             None => {
                 *reply.rcode_mut() = RCODE::NameError;
-                self.on_unknown_name.iter().for_each(|observer| observer(asker, &name));
+                self.on_unknown_name.iter().for_each(|observer| observer(client, &name));
             }
             Some(addresses) => {
                 // A record takes at least 16 bytes, so no more than this many can fit.
-                let room = size_max / RECORD_MIN;
-                if addresses.len() > room {
+                let records_max = size_max / RECORD_MIN_BYTES;
+                if addresses.len() > records_max {
                     reply.set_flags(PacketFlag::TRUNCATION);
                 }
-                let addresses = addresses.into_iter().take(room);
+                let addresses = addresses.into_iter().take(records_max);
                 for rdata in addresses.filter_map(|ip| matching_record(ip, question.qtype)) {
                     let name = question.qname.clone();
                     let record = ResourceRecord::new(name, CLASS::IN, ttl_s, rdata);
@@ -284,7 +289,7 @@ pub async fn serve(
 
 /// Serves DNS on `socket` until shutdown.
 async fn serve_on(socket: UdpSocket, zone: Arc<DnsZone>, shutdown: Shutdown) {
-    let mut buffer = vec![0; QUESTION_MAX];
+    let mut buffer = vec![0; QUERY_MAX_BYTES];
     loop {
         let received = tokio::select! {
             biased;
@@ -337,21 +342,21 @@ mod tests {
         let (trigger, shutdown) = Shutdown::new();
         let task = tokio::spawn(serve_on(socket, zone.clone(), shutdown));
         let wait = Duration::from_secs(10);
-        let mut firsts = Vec::new();
+        let mut first_addresses = Vec::new();
         for name in ["backend", "BACKEND.", "backend", "backend"] {
             match query(&host.net, server, name, wait).await.unwrap() {
                 DnsAnswer::Addresses { addresses, ttl_s } => {
                     assert_eq!(ttl_s, 600);
                     assert_eq!(addresses.len(), 3);
-                    firsts.push(addresses[0]);
+                    first_addresses.push(addresses[0]);
                 }
                 other => panic!("{other:?}"),
             }
         }
-        assert_eq!(firsts, [ip(2), ip(3), ip(4), ip(2)]);
+        assert_eq!(first_addresses, [ip(2), ip(3), ip(4), ip(2)]);
         zone.set("backend", Vec::new());
-        let gone = query(&host.net, server, "backend", wait).await.unwrap();
-        assert_eq!(gone, DnsAnswer::NoSuchName);
+        let removed = query(&host.net, server, "backend", wait).await.unwrap();
+        assert_eq!(removed, DnsAnswer::NoSuchName);
         // Malformed messages do not stop the server.
         let noise = host.net.udp("127.0.0.1:0".parse().unwrap()).unwrap();
         for garbage in [&b"x"[..], &[0; 12], &[255; 600], &[0, 1, 0, 0, 0, 9, 0, 0, 0, 0, 0, 0, 5]]
@@ -407,7 +412,7 @@ mod tests {
         let zone = DnsZone::default();
         zone.set("many", (0..=255).map(ip).collect());
         let answer = zone.answer(ip(1), &question("many", TYPE::A)).unwrap();
-        assert!(answer.len() <= ANSWER_MAX);
+        assert!(answer.len() <= RESPONSE_MAX_BYTES);
         let packet = Packet::parse(&answer).unwrap();
         assert!(packet.has_flags(PacketFlag::TRUNCATION));
         assert!(packet.answers.len() > 20, "{}", packet.answers.len());
@@ -441,13 +446,13 @@ mod tests {
         };
         let rules = vec![rule("d?", DnsEffect::Error), rule("ran*", DnsEffect::Random)];
         let mut next = 0;
-        let draw = move || {
+        let random = move || {
             next += 1;
             next
         };
-        zone.set_faults(ip(5), rules, Box::new(draw));
-        let ask = |asker, name: &str, qtype| {
-            let answer = zone.answer(asker, &question(name, qtype)).unwrap();
+        zone.set_faults(ip(5), rules, Box::new(random));
+        let resolve = |client, name: &str, qtype| {
+            let answer = zone.answer(client, &question(name, qtype)).unwrap();
             let packet = Packet::parse(&answer).unwrap();
             let addresses = packet.answers.iter().map(|record| match &record.rdata {
                 RData::A(a) => (IpAddr::from(a.address.to_be_bytes()), record.ttl),
@@ -458,21 +463,21 @@ mod tests {
         };
         let found = (RCODE::NoError, vec![(ip(9), 600)]);
         let failed = (RCODE::ServerFailure, vec![]);
-        assert_eq!(ask(ip(1), "db", TYPE::A), found, "another host");
-        assert_eq!(ask(ip(5), "DB", TYPE::A), failed);
-        assert_eq!(ask(ip(5), "dbs", TYPE::A).0, RCODE::NameError);
-        let (rcode, drawn) = ask(ip(5), "random.example", TYPE::A);
-        assert_eq!((rcode, drawn.len(), drawn[0].1), (RCODE::NoError, 1, 10));
-        assert_ne!(ask(ip(5), "random.example", TYPE::A).1, drawn, "generated per query");
-        let (_, v6) = ask(ip(5), "random.example", TYPE::AAAA);
+        assert_eq!(resolve(ip(1), "db", TYPE::A), found, "another host");
+        assert_eq!(resolve(ip(5), "DB", TYPE::A), failed);
+        assert_eq!(resolve(ip(5), "dbs", TYPE::A).0, RCODE::NameError);
+        let (rcode, generated) = resolve(ip(5), "random.example", TYPE::A);
+        assert_eq!((rcode, generated.len(), generated[0].1), (RCODE::NoError, 1, 10));
+        assert_ne!(resolve(ip(5), "random.example", TYPE::A).1, generated, "generated per query");
+        let (_, v6) = resolve(ip(5), "random.example", TYPE::AAAA);
         assert!(v6[0].0.is_ipv6());
         // An empty pattern list matches all names. An empty rule list clears the faults.
         let all =
             vec![DnsRule { patterns: vec![], effect: DnsEffect::Error, hit: Default::default() }];
         zone.set_faults(ip(5), all, Box::new(|| 0));
-        assert_eq!(ask(ip(5), "nothing", TYPE::A), failed);
+        assert_eq!(resolve(ip(5), "nothing", TYPE::A), failed);
         zone.set_faults(ip(5), vec![], Box::new(|| 0));
-        assert_eq!(ask(ip(5), "db", TYPE::A), found);
+        assert_eq!(resolve(ip(5), "db", TYPE::A), found);
     }
 
     proptest! {
@@ -480,7 +485,7 @@ mod tests {
         fn arbitrary_messages_never_panic(message in proptest::collection::vec(any::<u8>(), 0..600)) {
             let zone = DnsZone::default();
             if let Some(answer) = zone.answer(ip(1), &message) {
-                prop_assert!(answer.len() <= ANSWER_MAX_EDNS.max(message.len() + HEADER));
+                prop_assert!(answer.len() <= EDNS_RESPONSE_MAX_BYTES.max(message.len() + HEADER_BYTES));
             }
         }
     }

@@ -81,7 +81,7 @@ pub fn parse(file: &str, text: &str, build: &ImageBuild) -> Result<DockerfileIma
     let mut reader = Reader {
         outer_args: BTreeMap::new(),
         args: BTreeMap::new(),
-        given: &build.args,
+        build_args: &build.args,
         has_cmd: false,
         stages: Vec::new(),
         budget: ExpansionBudget::default(),
@@ -107,7 +107,7 @@ struct Reader<'a> {
     outer_args: BTreeMap<String, String>,
     /// `ARG` values of the current stage.
     args: BTreeMap<String, String>,
-    given: &'a BTreeMap<String, String>,
+    build_args: &'a BTreeMap<String, String>,
     /// Whether the current stage has a `CMD` of its own.
     has_cmd: bool,
     stages: Vec<(Option<String>, DockerfileImage)>,
@@ -120,14 +120,14 @@ impl Reader<'_> {
         let (word, rest) = text.split_once(char::is_whitespace).unwrap_or((text, ""));
         let rest = rest.trim();
         let word = word.to_ascii_uppercase();
-        let documents = instruction.documents.iter().map(|document| &*document.text);
+        let heredocs = instruction.heredocs.iter().map(|heredoc| &*heredoc.text);
         let copies = match word.as_str() {
             // Each source stores the target, and may name a heredoc.
             "COPY" | "ADD" => rest.split([' ', '\t', ',']).filter(|it| !it.is_empty()).count(),
             _ => 1,
         };
         if word != "RUN" {
-            self.charge(std::iter::once(rest).chain(documents), copies)?;
+            self.charge(std::iter::once(rest).chain(heredocs), copies)?;
         }
         match word.as_str() {
             "FROM" => return self.from(rest),
@@ -140,7 +140,7 @@ impl Reader<'_> {
         };
         match word.as_str() {
             "COPY" | "ADD" => {
-                copy(image, (word.as_str(), rest), &instruction.documents, &scope, origin)?
+                copy(image, (word.as_str(), rest), &instruction.heredocs, &scope, origin)?
             }
             "ENV" => env(image, rest, &scope)?,
             "WORKDIR" => {
@@ -225,7 +225,7 @@ impl Reader<'_> {
                 Some((name, default)) => (name.to_owned(), Some(replace(default, &self.scope()))),
                 None => (word.clone(), self.outer_args.get(&word).cloned()),
             };
-            let Some(value) = self.given.get(&name).cloned().or(default) else {
+            let Some(value) = self.build_args.get(&name).cloned().or(default) else {
                 continue;
             };
             if self.stages.is_empty() {
@@ -288,12 +288,12 @@ pub fn absolute(workdir: &str, path: &str) -> String {
 fn copy(
     image: &mut DockerfileImage,
     (word, rest): (&str, &str),
-    documents: &[Heredoc],
+    heredocs: &[Heredoc],
     scope: &BTreeMap<String, String>,
     origin: &Origin,
 ) -> Result<(), String> {
-    let bad = || format!("{word} takes sources and a target");
-    let (options, rest) = options(rest).ok_or_else(bad)?;
+    let invalid = || format!("{word} takes sources and a target");
+    let (options, rest) = options(rest).ok_or_else(invalid)?;
     if options.iter().any(|option| option.starts_with("from=")) {
         // Files from another stage or image are not available.
         image.has_unseen_files = true;
@@ -304,19 +304,19 @@ fn copy(
         None => values::split_args(rest)?,
     };
     let parts = words.split_last();
-    let (target, sources) = parts.filter(|(_, s)| !s.is_empty()).ok_or_else(bad)?;
+    let (target, sources) = parts.filter(|(_, s)| !s.is_empty()).ok_or_else(invalid)?;
     let mut target = absolute(&image.workdir, &replace(target, scope));
     let below = format!("{target}/");
     let mut directories = image.directories.iter();
-    let is_there =
+    let is_directory =
         directories.any(|directory| *directory == target || directory.starts_with(&below));
-    if (sources.len() > 1 || is_there) && !target.ends_with('/') {
+    if (sources.len() > 1 || is_directory) && !target.ends_with('/') {
         target = below;
     }
     for source in sources {
-        let document = documents.iter().find(|document| document.word == *source);
-        let (source, text) = match document {
-            Some(document) => (document.name.clone(), Some(document.read(scope))),
+        let heredoc = heredocs.iter().find(|heredoc| heredoc.word == *source);
+        let (source, text) = match heredoc {
+            Some(heredoc) => (heredoc.name.clone(), Some(heredoc.read(scope))),
             None => (replace(source, scope), None),
         };
         let source = match &text {
@@ -429,8 +429,8 @@ fn healthcheck(rest: &str) -> Result<Option<Healthcheck>, String> {
             "start-period" => check.start_period = duration()?,
             "start-interval" => check.start_interval = duration()?,
             "retries" => {
-                let bad = |_| format!("HEALTHCHECK: `{value}` is not a number");
-                check.retries = value.parse().map_err(bad)?;
+                let invalid = |_| format!("HEALTHCHECK: `{value}` is not a number");
+                check.retries = value.parse().map_err(invalid)?;
             }
             _ => return Err(format!("HEALTHCHECK: unknown option --{key}")),
         }

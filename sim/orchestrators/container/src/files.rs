@@ -26,14 +26,14 @@ pub struct FileSource {
 }
 
 impl FileSource {
-    /// Returns a source that reads `other` instead of the file or directory `place`. No files are
-    /// modified.
+    /// Returns a source that reads `replacement` instead of the file or directory `original`. No
+    /// files are modified.
     ///
     /// # Errors
     ///
-    /// Fails if `place` does not exist.
-    pub fn with_substitute(place: &Path, other: &Path) -> io::Result<Self> {
-        let substitute = Some((place.canonicalize()?, other.to_owned()));
+    /// Fails if `original` does not exist.
+    pub fn with_substitute(original: &Path, replacement: &Path) -> io::Result<Self> {
+        let substitute = Some((original.canonicalize()?, replacement.to_owned()));
         Ok(Self { substitute, ..Self::default() })
     }
 
@@ -51,7 +51,8 @@ impl FileSource {
     #[must_use]
     pub fn confined(mut self, boundary: ProjectBoundary) -> Self {
         let substitutes = self.substitute.iter();
-        let boundary = substitutes.fold(boundary, |boundary, (_, other)| boundary.allow(other));
+        let boundary =
+            substitutes.fold(boundary, |boundary, (_, replacement)| boundary.allow(replacement));
         self.boundary = Some(Arc::new(boundary));
         self
     }
@@ -112,19 +113,19 @@ impl FileSource {
     /// Returns the path that is actually read for `path`, after substitution.
     pub fn find(&self, path: &str) -> PathBuf {
         let path = PathBuf::from(path);
-        let Some((place, other)) = &self.substitute else {
+        let Some((original, replacement)) = &self.substitute else {
             return path;
         };
         // The path may exist only in the substitute, so canonicalize its nearest existing ancestor.
-        let real = path.ancestors().find_map(|known| {
-            let rest = path.strip_prefix(known).ok()?;
+        let real = path.ancestors().find_map(|ancestor| {
+            let rest = path.strip_prefix(ancestor).ok()?;
             // The last ancestor of a relative path is empty, which means the current directory.
-            Some(Path::new(".").join(known).canonicalize().ok()?.join(rest))
+            Some(Path::new(".").join(ancestor).canonicalize().ok()?.join(rest))
         });
-        match real.as_deref().map(|real| real.strip_prefix(place)) {
+        match real.as_deref().map(|real| real.strip_prefix(original)) {
             // Joining an empty path would add a trailing slash, which fails for a file.
-            Some(Ok(rest)) if rest.as_os_str().is_empty() => other.clone(),
-            Some(Ok(rest)) => other.join(rest),
+            Some(Ok(rest)) if rest.as_os_str().is_empty() => replacement.clone(),
+            Some(Ok(rest)) => replacement.join(rest),
             _ => path,
         }
     }
@@ -160,15 +161,15 @@ impl FileSource {
 
     /// Returns true if the file has an execute bit set.
     pub fn is_executable(&self, path: &str) -> bool {
-        let about = std::fs::metadata(self.find(path));
-        about.is_ok_and(|about| about.permissions().mode() & 0o111 != 0)
+        let metadata = std::fs::metadata(self.find(path));
+        metadata.is_ok_and(|metadata| metadata.permissions().mode() & 0o111 != 0)
     }
 
     /// Returns true if only the file's owner can read it, and the owner is root or a regular user.
     pub fn is_private(&self, path: &str) -> bool {
-        let about = std::fs::metadata(self.find(path));
-        about.is_ok_and(|about| {
-            about.mode() & 0o044 == 0 && (about.uid() == 0 || about.uid() >= 1000)
+        let metadata = std::fs::metadata(self.find(path));
+        metadata.is_ok_and(|metadata| {
+            metadata.mode() & 0o044 == 0 && (metadata.uid() == 0 || metadata.uid() >= 1000)
         })
     }
 
@@ -259,8 +260,8 @@ mod tests {
             std::fs::write(file, text).unwrap();
         }
         let with = |name: &str| {
-            let (place, other) = (format!("now/{name}"), format!("new/{name}"));
-            FileSource::with_substitute(&root.join(place), &root.join(other)).unwrap()
+            let (original, replacement) = (format!("now/{name}"), format!("new/{name}"));
+            FileSource::with_substitute(&root.join(original), &root.join(replacement)).unwrap()
         };
         let (file, directory) = (with("main.conf"), with("conf.d"));
         let read = |source: &FileSource, name: &str| source.read_text(&path(name));
@@ -272,9 +273,9 @@ mod tests {
         assert!(directory.is_dir(&path("now/conf.d/more")));
         assert_eq!(read(&directory, "now/conf.d/more/b.conf").unwrap(), "new b");
         assert!(read(&directory, "now/conf.d/gone.conf").is_err());
-        let was_read: Vec<String> = directory.files_read().into_keys().collect();
+        let paths_read: Vec<String> = directory.files_read().into_keys().collect();
         let expected = ["now/conf.d/more/b.conf", "now/main.conf"].map(path);
-        assert_eq!(was_read, expected);
+        assert_eq!(paths_read, expected);
     }
 
     #[test]

@@ -44,7 +44,9 @@ impl NetworkAttachment {
     /// Returns true if packets from this attachment can reach `other`.
     pub fn reaches(&self, other: &Self) -> bool {
         match (self, other) {
-            (Self::On(own), Self::On(others)) => own.iter().any(|name| others.contains(name)),
+            (Self::On(networks), Self::On(others)) => {
+                networks.iter().any(|name| others.contains(name))
+            }
             _ => true,
         }
     }
@@ -151,9 +153,9 @@ pub trait HostManager: Send + Sync + 'static {
     /// Assigns an unused address to a host. The caller must reconnect the host's network
     /// afterwards.
     fn set_address(&self, host: HostId, address: Ipv4Addr);
-    /// Starts a process on a host that has none. The files in `launch` also appear on the host's
+    /// Starts a process on a host that has none. The files in `spec` also appear on the host's
     /// disk.
-    fn start(&self, host: HostId, program: &Program, launch: &ProcessSpec);
+    fn start(&self, host: HostId, program: &Program, spec: &ProcessSpec);
     /// Like [`HostManager::start`], for a container of a pod other than its first main container.
     fn start_auxiliary(&self, host: HostId, program: &Program, spec: &ProcessSpec) {
         self.start(host, program, spec);
@@ -186,7 +188,7 @@ pub trait HostManager: Send + Sync + 'static {
     fn mount(&self, host: HostId, directory: &str, shared: &SharedDirectory);
     /// Bind-mounts a directory of the same or another host at `directory`, as for a volume shared
     /// within a pod. The mount lasts until the host is removed.
-    fn bind(&self, host: HostId, directory: &str, of: HostId, inside: &str);
+    fn bind(&self, host: HostId, directory: &str, source: HostId, inside: &str);
     /// Load-balances a virtual address for all hosts and clients, picking a random backend per
     /// connection like kube-proxy. With no backends, connections are refused. `None` removes the
     /// address. Open connections are unaffected.

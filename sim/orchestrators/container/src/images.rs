@@ -79,27 +79,28 @@ pub(crate) fn real_command(
     {
         return Some([&[(*executable).to_owned()][..], &argv[2..]].concat());
     }
-    let own = image.and_then(default_command).unwrap_or_default();
+    let default = image.and_then(default_command).unwrap_or_default();
     // Options, the default subcommand and configuration files go to the program that the
     // entrypoint starts.
     let is_argument = |word: &String| {
         let is_data = || text(word).is_some_and(|text| !text.starts_with("#!"));
-        word.starts_with('-') || (!own.is_empty() && (own.get(1) == Some(word) || is_data()))
+        word.starts_with('-')
+            || (!default.is_empty() && (default.get(1) == Some(word) || is_data()))
     };
     let mut command = match argv.first() {
-        Some(word) if is_argument(word) => [own.get(..1)?, argv].concat(),
+        Some(word) if is_argument(word) => [default.get(..1)?, argv].concat(),
         Some(_) => argv.to_vec(),
-        None => own.clone(),
+        None => default.clone(),
     };
     let program = file_name(command.first()?);
     let image = image.filter(|known| known.executables.contains(&program));
-    let further = image.map_or(&[][..], |known| known.extra_args);
-    if let [option, ..] = further {
+    let extra_args = image.map_or(&[][..], |known| known.extra_args);
+    if let [option, ..] = extra_args {
         let setting = option.trim_start_matches('-');
-        let description =
+        let has_setting =
             |text: String| text.lines().any(|line| line.trim_start().starts_with(setting));
-        if !command.iter().any(|word| word == option || text(word).is_some_and(description)) {
-            command.extend(strings(further));
+        if !command.iter().any(|word| word == option || text(word).is_some_and(has_setting)) {
+            command.extend(strings(extra_args));
         }
     }
     Some(command)
@@ -147,26 +148,24 @@ pub(crate) fn is_from_image(file: &MountedFile) -> bool {
 }
 
 /// Returns the settings that a program ignores and the configured commands that cannot be emulated.
-/// Entries without a source file get the manifest location `given`. Settings from the image's own
-/// files are omitted.
+/// Entries without a source file get the manifest location `default_origin`. Settings from the
+/// image's own files are omitted.
 pub fn ignored_settings<'a>(
-    facts: &'a ProgramInfo,
+    info: &'a ProgramInfo,
     files: &'a Files,
-    given: &'a Origin,
-    knows: &'a dyn Fn(&[String]) -> Result<(), String>,
+    default_origin: &'a Origin,
+    check_command: &'a dyn Fn(&[String]) -> Result<(), String>,
 ) -> impl Iterator<Item = (String, Origin)> + 'a {
-    let unknown = facts.runs.iter().filter_map(|(command, origin)| {
-        let why = knows(command).err()?;
+    let unsupported = info.runs.iter().filter_map(|(command, origin)| {
+        let reason = check_command(command).err()?;
         let line = scripts::display_command(command);
-        Some((format!("`{line}` is not run: {why}"), origin.clone()))
+        Some((format!("`{line}` is not run: {reason}"), origin.clone()))
     });
-    let all = facts.without_effect.iter().cloned().chain(unknown);
-    let chosen = all.filter(|(_, origin)| !origin.file.contains(OF_IMAGE));
-    chosen.map(
-        |(what, origin)| {
-            if files.is_shown(&origin.file) { (what, origin) } else { (what, given.clone()) }
-        },
-    )
+    let all = info.without_effect.iter().cloned().chain(unsupported);
+    let from_user = all.filter(|(_, origin)| !origin.file.contains(OF_IMAGE));
+    from_user.map(|(what, origin)| {
+        if files.is_shown(&origin.file) { (what, origin) } else { (what, default_origin.clone()) }
+    })
 }
 
 /// Returns the well-known image whose default files a container gets. A custom image gets the
@@ -182,12 +181,12 @@ pub fn file_provider<'a>(
     if let Some(known) = image.filter(|it| it.kind != ImageKind::Base || is_shell) {
         return Some(known);
     }
-    let is_part = |path: &str| {
+    let is_included = |path: &str| {
         let path = format!("{path}/");
         NGINX_CONFIG_DIRS.iter().any(|directory| path.starts_with(directory))
     };
     let is_nginx = *implementation == ContainerImplementation::Emulator(NGINX);
-    known_program(NGINX).filter(|_| is_nginx && mounted.any(is_part))
+    known_program(NGINX).filter(|_| is_nginx && mounted.any(is_included))
 }
 
 /// Returns true if nginx templates are rendered into this directory.
@@ -202,18 +201,18 @@ pub fn has_templates(files: &BTreeMap<String, MountedFile>) -> bool {
 /// Renders templates as the nginx image's entrypoint script does before it starts nginx.
 pub fn render_templates(files: &mut BTreeMap<String, MountedFile>, env: &BTreeMap<String, String>) {
     let [from, to] = NGINX_CONFIG_DIRS;
-    let filled = files.iter().filter_map(|(path, template)| {
+    let rendered = files.iter().filter_map(|(path, template)| {
         let name = path.strip_prefix(from)?.strip_suffix(".template")?;
-        let filled = MountedFile {
+        let rendered = MountedFile {
             shown_as: template.shown_as.clone(),
             // Undefined variables are left unchanged.
             content: expand_variables(&template.content, |name| env.get(name).map(String::as_str))
                 .into(),
         };
-        Some((format!("{to}{name}"), filled))
+        Some((format!("{to}{name}"), rendered))
     });
-    let filled: Vec<_> = filled.collect();
-    files.extend(filled);
+    let rendered: Vec<_> = rendered.collect();
+    files.extend(rendered);
 }
 
 /// The key in `use` that matches the containers without another entry.
@@ -259,8 +258,8 @@ pub fn arguments(implementation: &ContainerImplementation, argv: &[String]) -> O
     };
     let name = file_name(first);
     if name == SERVICE_BINARY {
-        let own = rest.split_first().filter(|(word, _)| *word == program);
-        return own.map(|(_, rest)| rest.to_vec());
+        let args = rest.split_first().filter(|(word, _)| *word == program);
+        return args.map(|(_, rest)| rest.to_vec());
     }
     if *implementation == ContainerImplementation::Shell {
         return Some(argv.to_vec());
@@ -268,8 +267,9 @@ pub fn arguments(implementation: &ContainerImplementation, argv: &[String]) -> O
     if first.starts_with('-') && known.is_some_and(|known| known.takes_options) {
         return Some(argv.to_vec());
     }
-    let is_own = name == program || known.is_some_and(|known| known.executables.contains(&name));
-    is_own.then(|| rest.to_vec())
+    let is_same_program =
+        name == program || known.is_some_and(|known| known.executables.contains(&name));
+    is_same_program.then(|| rest.to_vec())
 }
 
 /// Returns `PROGRAM` if the command line is `squall-service PROGRAM …`.
@@ -292,41 +292,40 @@ mod tests {
         crate::values::split_args(text).unwrap()
     }
 
-    fn nothing(_: &str) -> Option<String> {
+    fn no_files(_: &str) -> Option<String> {
         None
     }
 
     #[test]
     fn emulator_command_line_is_converted_to_that_of_the_real_program() {
         let real =
-            real_command(known("patroni"), &words("squall-service patroni /p.yml"), &nothing);
+            real_command(known("patroni"), &words("squall-service patroni /p.yml"), &no_files);
         assert_eq!(real, Some(words("patroni /p.yml")));
-        let own = real_command(None, &words("squall-service users-api"), &nothing);
-        assert_eq!(own, Some(words("squall-service users-api")));
+        let service = real_command(None, &words("squall-service users-api"), &no_files);
+        assert_eq!(service, Some(words("squall-service users-api")));
     }
 
     #[test]
     fn real_program_is_started_with_the_default_arguments_of_its_image() {
-        let text =
-            |path: &str| (path == "/said").then(|| "bind *\nprotected-mode yes\n".to_owned());
+        let text = |path: &str| (path == "/set").then(|| "bind *\nprotected-mode yes\n".to_owned());
         for (image, argv, expected) in [
             ("redis:7", "", "redis-server --protected-mode no"),
             ("redis:7", "--port 1", "redis-server --port 1 --protected-mode no"),
             ("redis:7", "redis-server /x", "redis-server /x --protected-mode no"),
-            ("redis:7", "redis-server /said", "redis-server /said"),
+            ("redis:7", "redis-server /set", "redis-server /set"),
             ("redis:7", "sleep 1", "sleep 1"),
             ("memcached", "-m 128", "memcached -m 128 -u nobody"),
             ("memcached", "memcached -u me", "memcached -u me"),
             ("nginx", "", "nginx -g 'daemon off;'"),
             ("minio/minio", "server /disk", "minio server /disk"),
-            ("redis:7", "/said", "redis-server /said"),
+            ("redis:7", "/set", "redis-server /set"),
             ("mysql", "--user=x", "mariadbd --user=x"),
         ] {
             let command = real_command(known(image), &words(argv), &text);
             assert_eq!(command, Some(words(expected)), "{argv}");
         }
-        assert_eq!(real_command(None, &words("--port 1"), &nothing), None);
-        assert_eq!(real_command(known("busybox"), &[], &nothing), None);
+        assert_eq!(real_command(None, &words("--port 1"), &no_files), None);
+        assert_eq!(real_command(known("busybox"), &[], &no_files), None);
     }
 
     #[test]

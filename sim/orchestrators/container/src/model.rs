@@ -67,14 +67,14 @@ impl Healthcheck {
         if self.retries == 0 {
             self.retries = image.retries;
         }
-        for (own, image) in [
+        for (value, image) in [
             (&mut self.interval, image.interval),
             (&mut self.timeout, image.timeout),
             (&mut self.start_period, image.start_period),
             (&mut self.start_interval, image.start_interval),
         ] {
-            if own.is_zero() {
-                *own = image;
+            if value.is_zero() {
+                *value = image;
             }
         }
         self

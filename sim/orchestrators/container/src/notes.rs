@@ -17,10 +17,10 @@ pub struct PlanningNotes {
 
 impl PlanningNotes {
     /// Creates a collector that starts with earlier warnings and ignored settings.
-    pub fn with_existing(warnings: &[Diagnostic], without_effect: &[(String, Origin)]) -> Self {
+    pub fn with_existing(warnings: &[Diagnostic], ignored: &[(String, Origin)]) -> Self {
         Self {
             warnings: warnings.to_vec().into(),
-            ignored: without_effect.to_vec().into(),
+            ignored: ignored.to_vec().into(),
             ..Self::default()
         }
     }
@@ -56,26 +56,26 @@ fn diagnostic(at: &Origin, what: impl Into<String>, help: impl Into<String>) -> 
     }
 }
 
-/// Gives a diagnostic that has no source location the location `by`, and prefixes its message with
-/// `name`.
-pub fn with_default_origin(output: Diagnostic, by: &Origin, name: &str) -> Diagnostic {
-    match output.origin {
-        Some(_) => output,
+/// Gives a diagnostic that has no source location the location `origin`, and prefixes its message
+/// with `name`.
+pub fn with_default_origin(diagnostic: Diagnostic, origin: &Origin, name: &str) -> Diagnostic {
+    match diagnostic.origin {
+        Some(_) => diagnostic,
         None => Diagnostic {
-            origin: Some(by.clone()),
-            message: format!("{name}: {}", output.message),
-            ..output
+            origin: Some(origin.clone()),
+            message: format!("{name}: {}", diagnostic.message),
+            ..diagnostic
         },
     }
 }
 
 /// Removes duplicates, preserving order. Replicas and YAML anchors produce repeated diagnostics.
 pub fn distinct<T: PartialEq>(list: Vec<T>) -> Vec<T> {
-    let mut kept = Vec::new();
+    let mut unique = Vec::new();
     for item in list {
-        if !kept.contains(&item) {
-            kept.push(item);
+        if !unique.contains(&item) {
+            unique.push(item);
         }
     }
-    kept
+    unique
 }

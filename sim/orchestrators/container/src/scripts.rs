@@ -44,8 +44,8 @@ fn inline_command(
             match split_plain_args(line.strip_suffix("|| exit 1").unwrap_or(line)) {
                 Some(words) => words,
                 None => {
-                    let whole = inline_calls(line, text, depth)?;
-                    return Some([shell, flag, &whole, line].map(str::to_owned).into());
+                    let inlined = inline_calls(line, text, depth)?;
+                    return Some([shell, flag, &inlined, line].map(str::to_owned).into());
                 }
             }
         }
@@ -70,9 +70,9 @@ fn inline_command(
         _ => return None,
     };
     let flags = if flags.contains('e') { "-ec" } else { "-c" };
-    let whole = inline_calls(&content, text, depth);
-    let begin = [shell, flags, whole.as_ref().unwrap_or(&content)].map(str::to_owned);
-    Some([&begin[..], script].concat())
+    let inlined = inline_calls(&content, text, depth);
+    let prefix = [shell, flags, inlined.as_ref().unwrap_or(&content)].map(str::to_owned);
+    Some([&prefix[..], script].concat())
 }
 
 /// Inlines each script that `line` calls. Returns `None` if it calls none.
@@ -88,8 +88,8 @@ fn inline_calls(line: &str, text: &dyn Fn(&str) -> Option<String>, depth: usize)
         }
         Piece::Other(word) => word.to_owned(),
     });
-    let whole: String = parts.collect();
-    calls.then_some(whole)
+    let inlined: String = parts.collect();
+    calls.then_some(inlined)
 }
 
 /// Joins words into a line for a POSIX shell, and quotes those that need it.

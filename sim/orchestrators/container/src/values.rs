@@ -16,25 +16,25 @@ pub fn duration(text: &str) -> Result<Duration, String> {
 
 /// Parses a size such as `512m`, `1gb`, `64k` or `1024` into bytes.
 pub fn size_bytes(text: &str) -> Result<u64, String> {
-    let bad = || {
+    let invalid = || {
         format!(
             "`{text}` is not a size: expected a value such as `512m`, `1g` or a number of bytes"
         )
     };
     let lower = text.trim().to_ascii_lowercase();
     let digits = lower.find(|c: char| !c.is_ascii_digit() && c != '.').unwrap_or(lower.len());
-    let number: f64 = lower[..digits].parse().map_err(|_| bad())?;
+    let number: f64 = lower[..digits].parse().map_err(|_| invalid())?;
     let factor: f64 = match lower[digits..].trim() {
         "" | "b" => 1.0,
         "k" | "kb" | "kib" => 1024.0,
         "m" | "mb" | "mib" => 1024.0 * 1024.0,
         "g" | "gb" | "gib" => 1024.0 * 1024.0 * 1024.0,
         "t" | "tb" | "tib" => 1024.0 * 1024.0 * 1024.0 * 1024.0,
-        _ => return Err(bad()),
+        _ => return Err(invalid()),
     };
     let bytes = number * factor;
     if !bytes.is_finite() || bytes > 9e18 {
-        return Err(bad());
+        return Err(invalid());
     }
     // Checked above: finite, not negative, below 2^63.
     Ok(bytes as u64)
@@ -104,7 +104,7 @@ pub fn normalize_shell(command: &[String]) -> Vec<String> {
 }
 
 /// An invalid line in an env file: its 1-based number and the error message.
-pub(crate) type BadLine = (u32, String);
+pub(crate) type InvalidLine = (u32, String);
 
 /// Parses a `.env` file or an `env_file:`. A key without `=` takes its value from `outer`.
 ///
@@ -114,7 +114,7 @@ pub(crate) type BadLine = (u32, String);
 pub fn env_file(
     text: &str,
     outer: &BTreeMap<String, String>,
-) -> Result<BTreeMap<String, String>, BadLine> {
+) -> Result<BTreeMap<String, String>, InvalidLine> {
     let (mut values, mut visible) = (BTreeMap::new(), outer.clone());
     let budget = ExpansionBudget::default();
     for (number, line) in env_entries(text) {

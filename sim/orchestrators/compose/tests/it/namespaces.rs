@@ -64,7 +64,7 @@ fn joined_container_cannot_publish_ports() {
 fn stub_listens_on_the_port_that_its_owner_publishes_and_does_not_use() {
     let text = "services:
   web: {image: nginx, ports: ['80:80', '3000:3000'], configs: [{source: conf, target: /etc/nginx/nginx.conf}]}
-  app: {image: x, network_mode: 'service:web', environment: {LISTENS_AS_TOLD: 1}}
+  app: {image: x, network_mode: 'service:web', environment: {LISTENS_ON_PUBLISHED: 1}}
 configs: {conf: {content: listen 80}}";
     let plan = common::plan_text(text, &[("app", "stub")]).unwrap();
     let ports = plan.containers[1].loaded.info.listens.iter().map(|(address, _)| address.port());

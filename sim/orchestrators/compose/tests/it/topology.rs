@@ -86,7 +86,7 @@ fn port_of_a_neighbouring_service_is_inferred_from_its_published_ports() {
     let text = "
 services:
   api: {image: mine/api}
-  cache: {image: mine/api, environment: {LISTENS_AS_TOLD: 1}, expose: [8080], ports: ['6379:6379']}
+  cache: {image: mine/api, environment: {LISTENS_ON_PUBLISHED: 1}, expose: [8080], ports: ['6379:6379']}
 ";
     let plan = plan(text);
     let neighbours = &plan.services[0].launch.topology.neighbours;
@@ -106,8 +106,8 @@ fn password_of_another_service_is_read_from_its_secret_file() {
 fn unix_socket_path_in_a_shared_volume_is_rewritten_to_the_port_of_its_service() {
     let text = "
 services:
-  one: {image: mine/api, ports: ['81:8080'], command: 'serve -u=/run/own/one.sock', volumes: ['socks:/run/own'], environment: {LISTENS_AS_TOLD: 1}}
-  two: {image: mine/api, ports: ['82:8081'], volumes: ['socks:/tmp'], environment: {LISTENS_AS_TOLD: 1, SOCKET: 'unix:///tmp/two.sock'}}
+  one: {image: mine/api, ports: ['81:8080'], command: 'serve -u=/run/own/one.sock', volumes: ['socks:/run/own'], environment: {LISTENS_ON_PUBLISHED: 1}}
+  two: {image: mine/api, ports: ['82:8081'], volumes: ['socks:/tmp'], environment: {LISTENS_ON_PUBLISHED: 1, SOCKET: 'unix:///tmp/two.sock'}}
   web:
     image: nginx
     volumes: ['socks:/socks/']

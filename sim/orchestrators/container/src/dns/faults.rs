@@ -27,27 +27,27 @@ pub(super) enum QueryFault {
 }
 
 impl QueryFaults {
-    pub(super) fn set(&self, asker: IpAddr, rules: Vec<DnsRule>, draw: RandomSource) {
+    pub(super) fn set(&self, client: IpAddr, rules: Vec<DnsRule>, random: RandomSource) {
         if rules.is_empty() {
-            self.0.lock().remove(&asker);
+            self.0.lock().remove(&client);
         } else {
-            self.0.lock().insert(asker, (rules, draw));
+            self.0.lock().insert(client, (rules, random));
         }
     }
 
     /// Returns the fault for a query, from the first matching rule. `name` must be lowercase.
-    pub(super) fn fault_for(&self, asker: IpAddr, name: &str) -> Option<QueryFault> {
+    pub(super) fn fault_for(&self, client: IpAddr, name: &str) -> Option<QueryFault> {
         let mut faults = self.0.lock();
-        let (rules, draw) = faults.get_mut(&asker)?;
-        let is_meant = |wanted: &String| pattern::text(&wanted.to_ascii_lowercase(), name);
-        let is_concerned =
-            |rule: &&DnsRule| rule.patterns.is_empty() || rule.patterns.iter().any(is_meant);
-        let rule = rules.iter().find(is_concerned)?;
+        let (rules, random) = faults.get_mut(&client)?;
+        let matches_name = |glob: &String| pattern::text(&glob.to_ascii_lowercase(), name);
+        let applies =
+            |rule: &&DnsRule| rule.patterns.is_empty() || rule.patterns.iter().any(matches_name);
+        let rule = rules.iter().find(applies)?;
         rule.hit.set();
         match rule.effect {
             DnsEffect::Error => Some(QueryFault::Error),
             DnsEffect::Random => {
-                let [high, low] = [draw(), draw()];
+                let [high, low] = [random(), random()];
                 let v4 = (high as u32).to_be_bytes();
                 let v6 = (u128::from(high) << 64 | u128::from(low)).to_be_bytes();
                 Some(QueryFault::Addresses(vec![v4.into(), v6.into()]))

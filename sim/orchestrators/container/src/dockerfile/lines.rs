@@ -5,7 +5,7 @@
 pub(super) struct DockerfileInstruction {
     pub(super) line: u32,
     pub(super) text: String,
-    pub(super) documents: Vec<Heredoc>,
+    pub(super) heredocs: Vec<Heredoc>,
 }
 
 #[derive(Debug)]
@@ -37,16 +37,16 @@ pub(super) fn instructions(text: &str) -> Vec<DockerfileInstruction> {
             continue;
         }
         instruction.text.push_str(line);
-        instruction.documents = opened_heredocs(&instruction.text);
-        for document in &mut instruction.documents {
-            let strips = document.word.starts_with("<<-");
+        instruction.heredocs = opened_heredocs(&instruction.text);
+        for heredoc in &mut instruction.heredocs {
+            let strips_tabs = heredoc.word.starts_with("<<-");
             for (_, line) in lines.by_ref() {
-                let line = if strips { line.trim_start_matches('\t') } else { line };
-                if line == document.name {
+                let line = if strips_tabs { line.trim_start_matches('\t') } else { line };
+                if line == heredoc.name {
                     break;
                 }
-                document.text.push_str(line);
-                document.text.push('\n');
+                heredoc.text.push_str(line);
+                heredoc.text.push('\n');
             }
         }
         all.push(instruction);
@@ -58,11 +58,12 @@ pub(super) fn instructions(text: &str) -> Vec<DockerfileInstruction> {
 /// Returns the heredocs that an instruction opens, with empty bodies.
 fn opened_heredocs(text: &str) -> Vec<Heredoc> {
     let mut words = text.split_whitespace();
-    let may = |word: &&str| ["RUN", "COPY", "ADD"].iter().any(|one| word.eq_ignore_ascii_case(one));
-    if words.next().filter(may).is_none() {
+    let allows_heredocs =
+        |word: &&str| ["RUN", "COPY", "ADD"].iter().any(|one| word.eq_ignore_ascii_case(one));
+    if words.next().filter(allows_heredocs).is_none() {
         return Vec::new();
     }
-    let document = |word: &str| {
+    let heredoc = |word: &str| {
         let rest = word.trim_start_matches(|c: char| c.is_ascii_digit());
         let quoted = rest.strip_prefix("<<")?.trim_start_matches('-');
         let name = quoted.trim_matches(['\'', '"']);
@@ -73,5 +74,5 @@ fn opened_heredocs(text: &str) -> Vec<Heredoc> {
             text: String::new(),
         })
     };
-    words.filter_map(document).collect()
+    words.filter_map(heredoc).collect()
 }

@@ -40,7 +40,8 @@ const REDIS: [(&str, &str, &str); 3] = [
 const SHARED: [&str; 4] = ["DATABASE", "PASSWORD", "ROOT_PASSWORD", "USER"];
 
 /// Prefixes of the environment variables that configure the server in a Bitnami image.
-const OWN: [&str; 6] = ["MARIADB_", "MONGODB_", "MYSQL_", "POSTGRESQL_", "RABBITMQ_", "REDIS_"];
+const SERVER_PREFIXES: [&str; 6] =
+    ["MARIADB_", "MONGODB_", "MYSQL_", "POSTGRESQL_", "RABBITMQ_", "REDIS_"];
 
 fn is_bitnami(image: &str) -> bool {
     let mut parts = plain(image).rsplit('/');
@@ -52,9 +53,9 @@ pub fn translate(image: &str, env: &mut BTreeMap<String, String>, args: &mut Vec
     if !is_bitnami(image) {
         return;
     }
-    for (theirs, official) in VARIABLES {
+    for (bitnami, official) in VARIABLES {
         for end in ["", "_FILE"] {
-            if let Some(value) = env.get(&format!("{theirs}{end}")).cloned() {
+            if let Some(value) = env.get(&format!("{bitnami}{end}")).cloned() {
                 env.insert(format!("{official}{end}"), value);
             }
         }
@@ -64,16 +65,17 @@ pub fn translate(image: &str, env: &mut BTreeMap<String, String>, args: &mut Vec
             env.entry(name.to_owned()).or_insert_with(|| value.to_owned());
         }
     }
-    let is_given = |name: &&str| env.get(*name).is_some_and(|value| !value.is_empty());
-    let has_password = |names: [&str; 2]| names.iter().any(is_given);
-    let may_lack_it = env.get("ALLOW_EMPTY_PASSWORD").is_some_and(|it| is_yes(it));
-    let is_open = may_lack_it && !has_password(["POSTGRES_PASSWORD", "POSTGRES_PASSWORD_FILE"]);
+    let is_set = |name: &&str| env.get(*name).is_some_and(|value| !value.is_empty());
+    let has_password = |names: [&str; 2]| names.iter().any(is_set);
+    let allows_empty_password = env.get("ALLOW_EMPTY_PASSWORD").is_some_and(|it| is_yes(it));
+    let uses_trust =
+        allows_empty_password && !has_password(["POSTGRES_PASSWORD", "POSTGRES_PASSWORD_FILE"]);
     let is_redis = known(image).is_some_and(|known| known.name() == "redis");
-    if may_lack_it {
+    if allows_empty_password {
         let name = "MARIADB_ALLOW_EMPTY_ROOT_PASSWORD";
         env.insert(name.to_owned(), "yes".to_owned());
     }
-    if is_open {
+    if uses_trust {
         env.insert("POSTGRES_HOST_AUTH_METHOD".to_owned(), "trust".to_owned());
     }
     for (name, option, default) in REDIS.iter().filter(|_| is_redis) {
@@ -99,15 +101,15 @@ pub fn ignored_variables<'a>(
     image: &str,
     names: impl Iterator<Item = &'a String>,
 ) -> impl Iterator<Item = &'a String> {
-    let is_one = is_bitnami(image);
+    let is_bitnami_image = is_bitnami(image);
     names.filter(move |name| {
         let plain = name.strip_suffix("_FILE").unwrap_or(name);
-        let own = OWN.iter().find_map(|start| plain.strip_prefix(start));
+        let suffix = SERVER_PREFIXES.iter().find_map(|start| plain.strip_prefix(start));
         let is_read =
-            VARIABLES.iter().any(|(theirs, official)| [*theirs, *official].contains(&plain))
-                || REDIS.iter().any(|(theirs, ..)| *theirs == **name)
-                || own.is_some_and(|rest| plain.starts_with('M') && SHARED.contains(&rest));
-        is_one && own.is_some() && !is_read
+            VARIABLES.iter().any(|(bitnami, official)| [*bitnami, *official].contains(&plain))
+                || REDIS.iter().any(|(bitnami, ..)| *bitnami == **name)
+                || suffix.is_some_and(|rest| plain.starts_with('M') && SHARED.contains(&rest));
+        is_bitnami_image && suffix.is_some() && !is_read
     })
 }
 

@@ -10,14 +10,18 @@ use super::{NGINX, file_name, is_script, is_wrapper, shell};
 const INFO_OPTIONS: [&str; 5] = ["-?", "-V", "--describe-config", "--help", "--version"];
 
 /// Returns whether the image's entrypoint script runs its setup steps before `executable` starts,
-/// or `None` if `argv` does not start `executable`. `is_first` is true if `argv` is passed to that
-/// script.
-pub(crate) fn initializes(executable: &str, mut is_first: bool, argv: &[String]) -> Option<bool> {
+/// or `None` if `argv` does not start `executable`. `uses_entrypoint` is true if `argv` is passed
+/// to that script.
+pub(crate) fn initializes(
+    executable: &str,
+    mut uses_entrypoint: bool,
+    argv: &[String],
+) -> Option<bool> {
     let mut argv = argv;
     while let [word, inner @ ..] = argv
         && is_wrapper(word)
     {
-        is_first |= word.contains("entrypoint");
+        uses_entrypoint |= word.contains("entrypoint");
         argv = inner;
     }
     if is_script(argv) {
@@ -26,26 +30,25 @@ pub(crate) fn initializes(executable: &str, mut is_first: bool, argv: &[String])
         return commands.find_map(|command| {
             let words = command.split_whitespace();
             let words = words.map(|word| word.trim_matches(['"', '\'']).to_owned());
-            let is_before =
+            let is_prefix =
                 |word: &String| shell::COMMAND_PREFIXES.contains(&&**word) || word.contains('=');
-            let words: Vec<String> = words.skip_while(is_before).collect();
+            let words: Vec<String> = words.skip_while(is_prefix).collect();
             initializes(executable, false, &words)
         });
     }
     match argv.first() {
         Some(word) if !word.starts_with('-') => {
-            let reports = argv.get(1).is_some_and(|word| INFO_OPTIONS.contains(&&**word));
-            (file_name(word) == executable && !reports).then_some(is_first)
+            let prints_info = argv.get(1).is_some_and(|word| INFO_OPTIONS.contains(&&**word));
+            (file_name(word) == executable && !prints_info).then_some(uses_entrypoint)
         }
         // The script prepends the program to bare options.
-        _ => is_first.then_some(true),
+        _ => uses_entrypoint.then_some(true),
     }
 }
 
 /// Returns true if nginx configuration templates are rendered.
-pub(crate) fn renders_templates(program: &str, is_first: bool, argv: &[String]) -> bool {
-    let prepared = initializes(NGINX, is_first, argv);
-    prepared.unwrap_or(is_first && program == NGINX)
+pub(crate) fn renders_templates(program: &str, uses_entrypoint: bool, argv: &[String]) -> bool {
+    initializes(NGINX, uses_entrypoint, argv).unwrap_or(uses_entrypoint && program == NGINX)
 }
 
 #[cfg(test)]
@@ -54,7 +57,7 @@ mod tests {
 
     #[test]
     fn postgres_entrypoint_runs_initdb_only_if_first_argument_is_postgres() {
-        for (is_first, line, expected) in [
+        for (uses_entrypoint, line, expected) in [
             (true, "", Some(true)),
             (true, "-c a=b", Some(true)),
             (true, "postgres -c a=b", Some(true)),
@@ -73,7 +76,7 @@ mod tests {
             (true, "pg_isready", None),
         ] {
             let argv = crate::values::split_args(line).unwrap();
-            assert_eq!(initializes("postgres", is_first, &argv), expected, "{line}");
+            assert_eq!(initializes("postgres", uses_entrypoint, &argv), expected, "{line}");
         }
     }
 }

@@ -57,13 +57,13 @@ mod tests {
     #[test]
     fn only_official_images_are_recognized_as_language_runtimes() {
         let command = ["python", "app.py"].map(str::to_owned);
-        for (image, is_one) in [
+        for (image, expected) in [
             ("python:3.12-slim", true),
             ("docker.io/library/python", true),
             ("mine/python:3", false),
             ("node:20", false),
         ] {
-            assert_eq!(runs_interpreter(image, &command), is_one, "{image}");
+            assert_eq!(runs_interpreter(image, &command), expected, "{image}");
         }
         assert!(!runs_interpreter("python", &["sh".to_owned()]));
     }

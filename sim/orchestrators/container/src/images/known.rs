@@ -87,10 +87,12 @@ pub fn known(image: &str) -> Option<&'static KnownImage> {
 /// Returns the official image of which `image` is probably a misspelling. Names that end in a
 /// digit, such as `redis2`, are assumed to be intended.
 pub(crate) fn suggest_name(image: &str) -> Option<&'static str> {
-    let wrong = plain(image);
+    let written = plain(image);
     let names = KNOWN.iter().flat_map(|known| known.names.iter().copied());
     let mut names = names.filter(|name| name.len() >= 5 && !name.contains('/'));
-    names.find(|name| is_typo(wrong, name) && !wrong.ends_with(|last: char| last.is_ascii_digit()))
+    names.find(|name| {
+        is_typo(written, name) && !written.ends_with(|last: char| last.is_ascii_digit())
+    })
 }
 
 /// Matches an image in a private registry to a well-known image by its last path segment, as in
@@ -209,7 +211,7 @@ const NGINX_PLACEHOLDERS: &[&str] =
     &["/etc/nginx/fastcgi_params", "/etc/nginx/scgi_params", "/etc/nginx/uwsgi_params"];
 
 /// The default files of nginx images.
-macro_rules! of_nginx {
+macro_rules! nginx_files {
     ($default:literal) => {
         &[
             ("/etc/nginx/nginx.conf", include_str!("nginx/nginx.conf")),
@@ -229,7 +231,7 @@ const KNOWN: &[KnownImage] = &[
         is_proxy: true,
         executables: &["nginx", "openresty"],
         default_args: FOREGROUND_ARGS,
-        files: of_nginx!("nginx/default.conf"),
+        files: nginx_files!("nginx/default.conf"),
         placeholders: NGINX_PLACEHOLDERS,
         stop_signal: Some("SIGQUIT"),
         ..BARE
@@ -240,7 +242,7 @@ const KNOWN: &[KnownImage] = &[
         is_proxy: true,
         executables: &["nginx"],
         default_args: FOREGROUND_ARGS,
-        files: of_nginx!("nginx/unprivileged.conf"),
+        files: nginx_files!("nginx/unprivileged.conf"),
         placeholders: NGINX_PLACEHOLDERS,
         stop_signal: Some("SIGQUIT"),
         ..BARE

@@ -51,8 +51,8 @@ impl WantedImage {
     /// Returns the name that the legacy `docker-compose` gives to the built image.
     pub fn older_reference(&self) -> Option<String> {
         let build = self.build.as_ref()?;
-        let own = format!("{}-{}", build.project, build.service);
-        (self.reference == own).then(|| format!("{}_{}", build.project, build.service))
+        let default_name = format!("{}-{}", build.project, build.service);
+        (self.reference == default_name).then(|| format!("{}_{}", build.project, build.service))
     }
 }
 
@@ -157,7 +157,7 @@ impl ImageHealthcheck {
             [kind, words @ ..] if kind == "CMD" => words.to_vec(),
             _ => return None,
         };
-        let own = Healthcheck {
+        let check = Healthcheck {
             test,
             interval: Duration::from_nanos(self.interval),
             timeout: Duration::from_nanos(self.timeout),
@@ -165,7 +165,7 @@ impl ImageHealthcheck {
             start_period: Duration::from_nanos(self.start_period),
             start_interval: Duration::from_nanos(self.start_interval),
         };
-        Some(own.with_defaults_from(&HEALTHCHECK_DEFAULT))
+        Some(check.with_defaults_from(&HEALTHCHECK_DEFAULT))
     }
 }
 

@@ -97,12 +97,13 @@ impl<'a> Selection<'a> {
             );
             return Err(ResolveError::Image(message, help));
         }
-        let own = spec.chosen.as_ref().or(spec.declared.as_ref().filter(|_| entry.is_none()));
+        let for_container =
+            spec.chosen.as_ref().or(spec.declared.as_ref().filter(|_| entry.is_none()));
         Ok(Self {
             spec,
             selected,
             settings: chosen.and_then(|chosen| chosen.settings.clone()),
-            names_program: own.is_some_and(|it| it.name != EMULATOR),
+            names_program: for_container.is_some_and(|it| it.name != EMULATOR),
             known,
             emulator,
             image,
@@ -248,8 +249,8 @@ impl<'a> Selection<'a> {
         let spec = self.spec;
         let image = spec.known_image();
         let runs_image = implementation.local_image().is_some();
-        let is_own_program = image.map(KnownImage::implementation).is_some_and(|own| {
-            own.is_emulator() && (own == implementation || implementation == Shell)
+        let is_image_emulator = image.map(KnownImage::implementation).is_some_and(|default| {
+            default.is_emulator() && (default == implementation || implementation == Shell)
         });
         let command::Invocation { implementation, args, notes, ignored, is_skipped_job } =
             command::invocation(self, implementation, context)?;
@@ -301,7 +302,7 @@ impl<'a> Selection<'a> {
                 && images::entry::renders_templates(program, spec.uses_image_entrypoint, &line),
             has_inlined_script: spec.script().is_some() && args.get(1..) == line.get(1..),
             command: line.join(" "),
-            lacks_image_commands: !runs_image && !is_own_program,
+            lacks_image_commands: !runs_image && !is_image_emulator,
             is_skipped_job,
             is_selected: self.selected.is_some(),
             settings: self.settings.clone(),

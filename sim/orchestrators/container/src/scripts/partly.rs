@@ -16,7 +16,7 @@ const TRIVIAL: [&str; 5] = ["true", "false", "exit", "echo", ":"];
 /// nothing useful remains.
 pub fn partly(
     command: &[String],
-    knows: &dyn Fn(&[String]) -> Result<(), String>,
+    check_command: &dyn Fn(&[String]) -> Result<(), String>,
 ) -> Option<(Vec<String>, Vec<String>)> {
     let [shell, flags, line, args @ ..] = command else {
         return None;
@@ -25,8 +25,8 @@ pub fn partly(
         return None;
     }
     let with = |line: &str| {
-        let begin = [shell.as_str(), flags, line].map(str::to_owned);
-        [&begin, args].concat()
+        let prefix = [shell.as_str(), flags, line].map(str::to_owned);
+        [&prefix, args].concat()
     };
     let (mut resolved, mut ignored) = (String::new(), Vec::new());
     let mut count = 0;
@@ -34,8 +34,8 @@ pub fn partly(
     let mut until = None;
     let mut negated = false;
     for piece in pieces(line) {
-        let (command, runs_on) = match piece {
-            Piece::Command { text, runs_on } => (text, runs_on),
+        let (command, is_background) = match piece {
+            Piece::Command { text, is_background } => (text, is_background),
             // Background commands run in the foreground.
             Piece::Other("&") => {
                 resolved.push(';');
@@ -53,23 +53,23 @@ pub fn partly(
             }
         };
         let word = command.split_whitespace().next().unwrap_or_default();
-        let inside = || partly(&split_args(command).ok()?, knows);
-        if !runs_on && knows(&with(command)).is_ok() {
+        let inside = || partly(&split_args(command).ok()?, check_command);
+        if !is_background && check_command(&with(command)).is_ok() {
             resolved.push_str(command);
             count += usize::from(!TRIVIAL.contains(&word));
-        } else if let Some((inner, rest)) = inside().filter(|_| !runs_on) {
+        } else if let Some((inner, rest)) = inside().filter(|_| !is_background) {
             resolved.push_str(&quoted(&inner));
             ignored.extend(rest);
             count += 1;
         } else {
-            let ends = until.is_none_or(|until| until != negated);
-            resolved.push_str(if ends { "true" } else { "false" });
+            let succeeds = until.is_none_or(|until| until != negated);
+            resolved.push_str(if succeeds { "true" } else { "false" });
             ignored.push(command.to_owned());
         }
         negated = false;
     }
     let resolved = with(&resolved);
-    (count > 0 && knows(&resolved).is_ok()).then_some((resolved, ignored))
+    (count > 0 && check_command(&resolved).is_ok()).then_some((resolved, ignored))
 }
 
 #[cfg(test)]
@@ -84,11 +84,11 @@ mod tests {
         let inner = KEYWORDS.iter().chain(&["!"]);
         let inner: Vec<&str> = inner.copied().collect();
         let mut words = command[2].split([';', '&', '|', '\n']);
-        let is_good = words.all(|part| {
+        let is_supported = words.all(|part| {
             let mut words = part.split_whitespace().skip_while(|word| inner.contains(word));
             words.next().is_none_or(|name| known.contains(&name)) && !part.contains('>')
         });
-        is_good.then_some(()).ok_or_else(|| "unknown".to_owned())
+        is_supported.then_some(()).ok_or_else(|| "unknown".to_owned())
     }
 
     #[test]

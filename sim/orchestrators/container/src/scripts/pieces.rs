@@ -10,7 +10,7 @@ pub(super) enum Piece<'a> {
     Command {
         text: &'a str,
         /// Whether the command runs in the background (`&`).
-        runs_on: bool,
+        is_background: bool,
     },
     /// Whitespace, a separator or a keyword.
     Other(&'a str),
@@ -43,8 +43,8 @@ pub(super) fn pieces(mut rest: &str) -> impl Iterator<Item = Piece<'_>> {
         });
         let text = command.trim_end();
         rest = &rest[text.len()..];
-        let runs_on = after.starts_with('&') && !after.starts_with("&&");
-        Some(Piece::Command { text, runs_on })
+        let is_background = after.starts_with('&') && !after.starts_with("&&");
+        Some(Piece::Command { text, is_background })
     })
 }
 

@@ -97,8 +97,8 @@ fn find_program(name: &str, installed: &'static [&'static str]) -> Option<Progra
     if name != "run" {
         return crate::common::find(name);
     }
-    let load = move |launch: &ProcessSpec| -> Result<Program, Diagnostics> {
-        let program = launch.args.first().cloned().unwrap_or_default();
+    let load = move |spec: &ProcessSpec| -> Result<Program, Diagnostics> {
+        let program = spec.args.first().cloned().unwrap_or_default();
         if installed.contains(&&*program) {
             Ok(Program::new(ProgramInfo::default(), |_, _| {
                 std::future::pending::<Result<(), std::io::Error>>()

@@ -17,7 +17,7 @@ use squall_container::hosts::{
 };
 use squall_host::command::CommandOutput;
 use squall_host::{Mutex, ProcessSpec, Program};
-use squall_record::{Event, Pod, State as Seen};
+use squall_record::{Event, Pod, State as RecordedState};
 use tokio::sync::watch;
 use tokio::time::Instant;
 
@@ -37,7 +37,7 @@ struct State {
     unhealthy: BTreeMap<String, bool>,
     /// Run time and exit status of processes that exit on their own, by host.
     scheduled_exits: BTreeMap<String, (Duration, i32)>,
-    last_words: BTreeMap<String, String>,
+    last_output: BTreeMap<String, String>,
     /// Powered-off hosts. Their process exits are not reported until power returns.
     powered_off: BTreeMap<String, watch::Sender<bool>>,
     /// The backends of each virtual address.
@@ -47,27 +47,27 @@ struct State {
 }
 
 /// Looks up a host's setting by exact name, then by `PREFIX*` pattern.
-fn lookup_by_host<T: Clone>(of: &BTreeMap<String, T>, name: &str) -> Option<T> {
-    let begins = |(key, _): &(&String, &T)| {
+fn lookup_by_host<T: Clone>(settings: &BTreeMap<String, T>, name: &str) -> Option<T> {
+    let has_prefix = |(key, _): &(&String, &T)| {
         let start = key.strip_suffix('*');
         start.is_some_and(|start| name.starts_with(start))
     };
-    let exact = of.get(name);
-    exact.or_else(|| of.iter().find(begins).map(|(_, value)| value)).cloned()
+    let exact = settings.get(name);
+    exact.or_else(|| settings.iter().find(has_prefix).map(|(_, value)| value)).cloned()
 }
 
 pub(crate) struct Fake {
     state: Arc<Mutex<State>>,
-    begin: Instant,
+    start: Instant,
 }
 
 impl Fake {
     pub(crate) fn new() -> Arc<Self> {
-        Arc::new(Self { state: Arc::default(), begin: Instant::now() })
+        Arc::new(Self { state: Arc::default(), start: Instant::now() })
     }
 
     fn log(&self, line: String) {
-        let at = self.begin.elapsed();
+        let at = self.start.elapsed();
         self.state.lock().log.push((at, line));
     }
 
@@ -81,16 +81,16 @@ impl Fake {
     /// Drains the call log and returns the lines that contain any of `words`.
     pub(crate) fn history_matching(&self, words: &[&str]) -> Vec<String> {
         let all = self.history();
-        let with = |line: &String| words.iter().any(|word| line.contains(word));
-        all.into_iter().filter(with).collect()
+        let has_word = |line: &String| words.iter().any(|word| line.contains(word));
+        all.into_iter().filter(has_word).collect()
     }
 
     /// Drains the control plane's notes and returns those that contain any of `words`, as
     /// `MILLISECONDS host message`.
     pub(crate) fn notes_matching(&self, words: &[&str]) -> Vec<String> {
         let all = std::mem::take(&mut self.state.lock().notes);
-        let with = |line: &String| words.iter().any(|word| line.contains(word));
-        all.into_iter().filter(with).collect()
+        let has_word = |line: &String| words.iter().any(|word| line.contains(word));
+        all.into_iter().filter(has_word).collect()
     }
 
     pub(crate) fn exit_on_sigterm(&self, name: &str, after_ms: u64, status: i32) {
@@ -103,16 +103,16 @@ impl Fake {
         self.state.lock().scheduled_exits.insert(name.into(), (after, status));
     }
 
-    pub(crate) fn set_last_output(&self, name: &str, last_words: &str) {
-        self.state.lock().last_words.insert(name.into(), last_words.into());
+    pub(crate) fn set_last_output(&self, name: &str, last_output: &str) {
+        self.state.lock().last_output.insert(name.into(), last_output.into());
     }
 
     pub(crate) fn clear_exit(&self, name: &str) {
         self.state.lock().scheduled_exits.remove(name);
     }
 
-    pub(crate) fn set_unhealthy(&self, name: &str, sick: bool) {
-        self.state.lock().unhealthy.insert(name.into(), sick);
+    pub(crate) fn set_unhealthy(&self, name: &str, is_unhealthy: bool) {
+        self.state.lock().unhealthy.insert(name.into(), is_unhealthy);
     }
 
     /// Kills a host's process as the OOM killer would, without involving the control plane.
@@ -125,20 +125,20 @@ impl Fake {
     pub(crate) fn power(&self, host: HostId, on: bool) {
         let name = self.name(host);
         if on {
-            let dark = self.state.lock().powered_off.remove(&name);
-            dark.unwrap().send_replace(false);
+            let is_off = self.state.lock().powered_off.remove(&name);
+            is_off.unwrap().send_replace(false);
             return;
         }
-        let dark = watch::channel(true).0;
-        self.state.lock().powered_off.insert(name, dark);
-        self.end_after(host, Duration::ZERO, ContainerExit::Killed);
+        let is_off = watch::channel(true).0;
+        self.state.lock().powered_off.insert(name, is_off);
+        self.schedule_exit(host, Duration::ZERO, ContainerExit::Killed);
     }
 
     /// Returns the current backends of a virtual address.
     pub(crate) fn backends(&self, address: &str) -> Vec<String> {
         let state = self.state.lock();
-        let led = state.balanced.get(&address.parse().unwrap());
-        led.into_iter().flatten().map(ToString::to_string).collect()
+        let backends = state.balanced.get(&address.parse().unwrap());
+        backends.into_iter().flatten().map(ToString::to_string).collect()
     }
 
     /// Returns the pods currently in the run record.
@@ -166,7 +166,7 @@ impl Fake {
         self.state.lock().names[host.0 as usize].clone()
     }
 
-    fn end_after(&self, host: HostId, after: Duration, exit: ContainerExit) {
+    fn schedule_exit(&self, host: HostId, after: Duration, exit: ContainerExit) {
         let sender = self.state.lock().exits[host.0 as usize].clone();
         if after.is_zero() {
             sender.send_replace(Some(exit));
@@ -186,7 +186,9 @@ impl HostManager for Fake {
     fn add_host(&self, spec: HostConfig) -> HostId {
         if spec.address != Ipv4Addr::UNSPECIFIED && spec.resolver.ndots > 0 {
             let volumes = match &spec.volumes {
-                Some(of) => format!(" with {:?} of {}", of.directories, self.name(of.from)),
+                Some(source) => {
+                    format!(" with {:?} of {}", source.directories, self.name(source.from))
+                }
                 None => String::new(),
             };
             self.log(format!("add {} {}{volumes}", spec.name, spec.address));
@@ -204,7 +206,7 @@ impl HostManager for Fake {
 
     fn last_output(&self, host: HostId) -> String {
         let name = self.name(host);
-        self.state.lock().last_words.get(&name).cloned().unwrap_or_default()
+        self.state.lock().last_output.get(&name).cloned().unwrap_or_default()
     }
 
     fn start(&self, host: HostId, _: &Program, _: &ProcessSpec) {
@@ -215,24 +217,26 @@ impl HostManager for Fake {
         };
         assert!(plugged, "{name} starts without a network");
         self.log(format!("start {name}"));
-        let ends = {
+        let scheduled_exit = {
             let mut state = self.state.lock();
             state.exits[host.0 as usize] = watch::channel(None).0;
             lookup_by_host(&state.scheduled_exits, &name)
         };
-        if let Some((after, status)) = ends {
-            self.end_after(host, after, ContainerExit::Status(status));
+        if let Some((after, status)) = scheduled_exit {
+            self.schedule_exit(host, after, ContainerExit::Status(status));
         }
     }
 
     fn signal(&self, host: HostId, signal: HostSignal) {
         let name = self.name(host);
         self.log(format!("{signal:?} {name}"));
-        let obeys = lookup_by_host(&self.state.lock().sigterm_exits, &name);
-        match (signal, obeys) {
-            (HostSignal::Kill, _) => self.end_after(host, Duration::ZERO, ContainerExit::Killed),
+        let sigterm_exit = lookup_by_host(&self.state.lock().sigterm_exits, &name);
+        match (signal, sigterm_exit) {
+            (HostSignal::Kill, _) => {
+                self.schedule_exit(host, Duration::ZERO, ContainerExit::Killed)
+            }
             (HostSignal::Terminate, Some((after, status))) => {
-                self.end_after(host, after, ContainerExit::Status(status));
+                self.schedule_exit(host, after, ContainerExit::Status(status));
             }
             _ => {}
         }
@@ -243,9 +247,9 @@ impl HostManager for Fake {
         let (state, name) = (self.state.clone(), self.name(host));
         async move {
             let ended = receiver.wait_for(Option::is_some).await.map(|exit| *exit);
-            let dark = state.lock().powered_off.get(&name).cloned();
-            if let Some(dark) = dark {
-                let _ = dark.subscribe().wait_for(|dark| !dark).await;
+            let is_off = state.lock().powered_off.get(&name).cloned();
+            if let Some(is_off) = is_off {
+                let _ = is_off.subscribe().wait_for(|is_off| !is_off).await;
             }
             match ended {
                 Ok(exit) => exit.expect("waited for"),
@@ -263,8 +267,8 @@ impl HostManager for Fake {
             if command.iter().any(|word| word == "hang") {
                 std::future::pending::<()>().await;
             }
-            let sick = lookup_by_host(&state.lock().unhealthy, &name);
-            CommandOutput::status(i32::from(sick.unwrap_or(false)))
+            let is_unhealthy = lookup_by_host(&state.lock().unhealthy, &name);
+            CommandOutput::status(i32::from(is_unhealthy.unwrap_or(false)))
         }
         .boxed()
     }
@@ -306,14 +310,14 @@ impl HostManager for Fake {
         self.log(format!("mount {volume}:{inside} at {directory} of {name}"));
     }
 
-    fn bind(&self, host: HostId, directory: &str, of: HostId, inside: &str) {
-        let (name, of) = (self.name(host), self.name(of));
-        self.log(format!("bind {directory} of {name} to {inside} of {of}"));
+    fn bind(&self, host: HostId, directory: &str, source: HostId, inside: &str) {
+        let (name, source) = (self.name(host), self.name(source));
+        self.log(format!("bind {directory} of {name} to {inside} of {source}"));
     }
 
     fn balance(&self, address: SocketAddr, to: Option<Vec<SocketAddr>>) {
-        let led = to.clone().unwrap_or_default();
-        self.state.lock().balanced.insert(address, led);
+        let backends = to.clone().unwrap_or_default();
+        self.state.lock().balanced.insert(address, backends);
         self.log(format!("balance {address} {to:?}"));
     }
 
@@ -330,9 +334,9 @@ impl HostManager for Fake {
         self.state.lock().zone.insert(name.to_owned(), addresses);
     }
 
-    fn record_state(&self, seen: Seen) {
-        match seen {
-            Seen::Pod(pod) => {
+    fn record_state(&self, recorded: RecordedState) {
+        match recorded {
+            RecordedState::Pod(pod) => {
                 let ready = if pod.ready { " ready" } else { "" };
                 // Compose containers have no node. Their tests assert on calls, not on status
                 // changes.
@@ -342,11 +346,11 @@ impl HostManager for Fake {
                 let mut state = self.state.lock();
                 state.pods.insert(pod.name.to_string(), pod);
             }
-            Seen::PodGone { name } => {
+            RecordedState::PodGone { name } => {
                 self.log(format!("gone {name}"));
                 self.state.lock().pods.remove(name.as_str());
             }
-            Seen::Endpoints { service, ready } => {
+            RecordedState::Endpoints { service, ready } => {
                 let ready: Vec<&str> = ready.iter().map(|line| line.as_str()).collect();
                 self.log(format!("endpoints {service} [{}]", ready.join(" ")));
             }
@@ -358,7 +362,7 @@ impl HostManager for Fake {
     }
 
     fn record_message(&self, name: &str, message: String) {
-        let at = self.begin.elapsed().as_millis();
+        let at = self.start.elapsed().as_millis();
         let mut state = self.state.lock();
         state.notes.push(format!("{at} {name} {message}"));
     }

@@ -8,14 +8,14 @@ use squall_host::{Diagnostic, Diagnostics, Origin, ProcessSpec, Program, Program
 
 /// Loads a fake program from the config file in its arguments, if any. Directives: `listen PORT`,
 /// `server NAME`, `connect NAME PORT`, `tune WHAT`, `run COMMAND`, `only-real`, `bad`. If
-/// `LISTENS_AS_TOLD` is set in its environment, the program listens on its published ports.
-fn load(launch: &ProcessSpec) -> Result<Program, Diagnostics> {
-    let mut facts = ProgramInfo::default();
-    let path = match launch.args.iter().position(|arg| arg == "-f") {
-        Some(at) => launch.args[at + 1].clone(),
+/// `LISTENS_ON_PUBLISHED` is set in its environment, the program listens on its published ports.
+fn load(spec: &ProcessSpec) -> Result<Program, Diagnostics> {
+    let mut info = ProgramInfo::default();
+    let path = match spec.args.iter().position(|arg| arg == "-f") {
+        Some(at) => spec.args[at + 1].clone(),
         None => "/etc/nginx/nginx.conf".to_owned(),
     };
-    let text = launch.files.read(&path).ok();
+    let text = spec.files.read(&path).ok();
     // Skip the image's default config, which uses real nginx syntax.
     if let Some(text) = text.filter(|text| !text.shown_as.contains(" of the image ")) {
         let mut problems = Vec::new();
@@ -25,16 +25,16 @@ fn load(launch: &ProcessSpec) -> Result<Program, Diagnostics> {
                 ("", _) => {}
                 ("listen", port) => {
                     let address: SocketAddr = format!("0.0.0.0:{port}").parse().unwrap();
-                    facts.listens.push((address, Some(origin)));
+                    info.listens.push((address, Some(origin)));
                 }
-                ("server", name) => facts.names_required.push((name.to_owned(), Some(origin))),
-                ("connect", place) => {
-                    let (name, port) = place.split_once(' ').unwrap();
+                ("server", name) => info.names_required.push((name.to_owned(), Some(origin))),
+                ("connect", address) => {
+                    let (name, port) = address.split_once(' ').unwrap();
                     let port = port.parse().unwrap();
-                    facts.connects.push((name.to_owned(), port, Some(origin)));
+                    info.connects.push((name.to_owned(), port, Some(origin)));
                 }
-                ("tune", what) => facts.without_effect.push((what.to_owned(), origin)),
-                ("run", command) => facts.runs.push((vec![command.to_owned()], origin)),
+                ("tune", what) => info.without_effect.push((what.to_owned(), origin)),
+                ("run", command) => info.runs.push((vec![command.to_owned()], origin)),
                 ("only-real", _) => {
                     let problem = Diagnostic::at(origin, "`only-real` is not supported");
                     problems.push(problem.unsupported());
@@ -44,15 +44,15 @@ fn load(launch: &ProcessSpec) -> Result<Program, Diagnostics> {
         }
         Diagnostics::check(problems)?;
     }
-    if launch.env.contains_key("LISTENS_AS_TOLD") {
-        let reported = launch.topology.published.iter();
-        let listens = reported.map(|(port, _)| (([0, 0, 0, 0], *port).into(), None));
-        facts.listens.extend(listens);
+    if spec.env.contains_key("LISTENS_ON_PUBLISHED") {
+        let published = spec.topology.published.iter();
+        let listens = published.map(|(port, _)| (([0, 0, 0, 0], *port).into(), None));
+        info.listens.extend(listens);
     }
-    if launch.env.contains_key("BROKEN") {
+    if spec.env.contains_key("BROKEN") {
         return Err(Diagnostic::new("BROKEN is set").into());
     }
-    Ok(Program::new(facts, |_, shutdown| async move {
+    Ok(Program::new(info, |_, shutdown| async move {
         shutdown.requested().await;
         Ok::<(), std::io::Error>(())
     }))
