@@ -166,7 +166,7 @@ impl Test {
             services: self.services.clone(),
             inactive: Vec::new(),
             networks: BTreeMap::new(),
-            without_effect: Vec::new(),
+            ignored: Vec::new(),
             warnings: Vec::new(),
             outside_paths: Vec::new(),
         }

@@ -276,8 +276,8 @@ impl ComposeSupervisor {
     fn refresh_names(&self, state: &ComposeState, container: &ContainerPlan) {
         let mut names: BTreeMap<String, Vec<IpAddr>> = BTreeMap::new();
         for name in &container.names {
-            let is_meant = |m: &&SupervisedContainer| m.is_up() && m.container.names.contains(name);
-            let members = state.members.iter().filter(is_meant);
+            let has_name = |m: &&SupervisedContainer| m.is_up() && m.container.names.contains(name);
+            let members = state.members.iter().filter(has_name);
             let addresses: Vec<IpAddr> = members.map(|m| m.container.address.into()).collect();
             for network in &container.service.networks {
                 let full = format!("{name}.{}_{network}", state.plan.project);

@@ -211,12 +211,12 @@ const PORT_EPHEMERAL_FIRST: u16 = 32768;
 /// Plans a Compose project. Errors for all services are reported together.
 pub fn plan(
     project: &ComposeProject,
-    around: &PlanningContext<'_>,
+    context: &PlanningContext<'_>,
 ) -> Result<ComposePlan, Diagnostics> {
     project.check_paths()?;
     check::network_owners(project)?;
-    let notes = PlanningNotes::with_existing(&project.warnings, &project.without_effect);
-    let services = services::plan_services(project, around, &notes);
+    let notes = PlanningNotes::with_existing(&project.warnings, &project.ignored);
+    let services = services::plan_services(project, context, &notes);
     note_unshared_volumes(&services, &notes);
     // Address and name checks would be misleading if a service failed to plan.
     notes.check()?;
@@ -248,12 +248,12 @@ pub fn plan(
         }
     }
     for container in &plan.containers {
-        let (facts, service) = (&container.loaded.info, &container.service);
+        let (info, service) = (&container.loaded.info, &container.service);
         let files = &container.launch.files;
         let unsupported =
-            images::ignored_settings(facts, files, &service.origin, around.check_command);
+            images::ignored_settings(info, files, &service.origin, context.check_command);
         notes.ignored.borrow_mut().extend(unsupported);
-        let warnings = facts.warnings.iter().cloned();
+        let warnings = info.warnings.iter().cloned();
         let warnings =
             warnings.map(|one| with_default_origin(one, &service.origin, &service.path()));
         notes.warnings.borrow_mut().extend(warnings);
@@ -262,8 +262,8 @@ pub fn plan(
     check::names(&plan.containers, &notes);
     check::listens(&plan.containers, &notes);
     check::names_required(&plan, &failed, &notes);
-    if !around.is_real_platform {
-        check::healthchecks(&plan, &failed, around.check_command, &notes);
+    if !context.is_real_platform {
+        check::healthchecks(&plan, &failed, context.check_command, &notes);
         unsupported::report(project, &plan.services, &notes);
     }
     notes.check()?;
@@ -287,10 +287,11 @@ pub fn plan(
 fn note_unshared_volumes(services: &[ServicePlan], notes: &PlanningNotes) {
     let (real, emulators): (Vec<_>, Vec<_>) =
         services.iter().partition(|service| service.implementation.is_real());
-    let theirs: Vec<&(String, String)> = emulators.iter().flat_map(|one| &one.volumes).collect();
+    let emulated_volumes: Vec<&(String, String)> =
+        emulators.iter().flat_map(|one| &one.volumes).collect();
     for service in real {
         for (_, name) in &service.volumes {
-            if theirs.iter().any(|(_, other)| other == name) {
+            if emulated_volumes.iter().any(|(_, other)| other == name) {
                 let why = "a volume cannot be shared between a real program and an emulator";
                 let what = format!("{service}.volumes: {name} ({why})", service = service.path());
                 notes.note_ignored(&service.origin, what);
@@ -346,19 +347,19 @@ impl ComposePlan {
     /// the host network.
     pub(crate) fn host_address(&self) -> Option<Ipv4Addr> {
         let gateway = self.pools.gateway;
-        let is_asked = self.hosts.values().any(|address| *address == gateway);
+        let is_referenced = self.hosts.values().any(|address| *address == gateway);
         let is_shared = self.services.iter().any(|service| service.host_network);
-        (is_asked || is_shared).then_some(gateway)
+        (is_referenced || is_shared).then_some(gateway)
     }
 
     /// Returns the services to restart after `target`, each with the dependency it must wait for.
     pub(crate) fn restart_dependents(&self, target: &str) -> Vec<(String, ServiceDependency)> {
-        let followers = self.services.iter().flat_map(|service| {
+        let dependents = self.services.iter().flat_map(|service| {
             let dependencies = service.depends_on.iter().map(|on| &on.value);
-            let mut meant = dependencies.filter(|on| on.restart && on.service == target);
-            meant.next().map(|on| (service.name.clone(), on.clone()))
+            let mut matching = dependencies.filter(|on| on.restart && on.service == target);
+            matching.next().map(|on| (service.name.clone(), on.clone()))
         });
-        followers.collect()
+        dependents.collect()
     }
 
     fn container(
@@ -414,22 +415,22 @@ impl ComposePlan {
     /// Returns the host ports forwarded to a container. On the host network, these are the ports it
     /// listens on.
     fn published(&self, service: &ServicePlan, loaded: &Program) -> Vec<PublishedPort> {
-        let every = Ipv4Addr::UNSPECIFIED.into();
+        let any_address = Ipv4Addr::UNSPECIFIED.into();
         let mut published = Vec::new();
         for WithOrigin { value, origin } in &service.ports {
             let host = value.published;
             let host = host.unwrap_or_else(|| self.free_host_port(&published));
             published.push(PublishedPort {
-                host: SocketAddr::new(value.host_ip.unwrap_or(every), host),
+                host: SocketAddr::new(value.host_ip.unwrap_or(any_address), host),
                 port: value.target,
                 udp: value.udp,
                 origin: origin.clone(),
             });
         }
         let listens = loaded.info.listens.iter().chain(&service.endpoints.listens);
-        let own = listens.filter(|_| service.host_network);
-        published.extend(own.map(|(listen, origin)| PublishedPort {
-            host: SocketAddr::new(every, listen.port()),
+        let on_host_network = listens.filter(|_| service.host_network);
+        published.extend(on_host_network.map(|(listen, origin)| PublishedPort {
+            host: SocketAddr::new(any_address, listen.port()),
             port: listen.port(),
             udp: false,
             origin: origin.clone().unwrap_or_else(|| service.origin.clone()),
@@ -437,9 +438,9 @@ impl ComposePlan {
         published
     }
 
-    fn free_host_port(&self, own: &[PublishedPort]) -> u16 {
+    fn free_host_port(&self, allocated: &[PublishedPort]) -> u16 {
         let others = self.containers.iter().flat_map(|c| &c.published);
-        let taken: Vec<u16> = own.iter().chain(others).map(|p| p.host.port()).collect();
+        let taken: Vec<u16> = allocated.iter().chain(others).map(|p| p.host.port()).collect();
         let mut ports = PORT_EPHEMERAL_FIRST..=u16::MAX;
         let free = ports.find(|port| !taken.contains(port));
         free.unwrap_or(PORT_EPHEMERAL_FIRST)
@@ -473,10 +474,10 @@ fn hosts(
             notes.warn(origin, message, help);
         }
         let address = address.unwrap_or(pools.gateway.into());
-        let (first, place) = *hosts.entry(name.clone()).or_insert((address, origin));
+        let (first, first_origin) = *hosts.entry(name.clone()).or_insert((address, origin));
         if first != address {
             let message = format!(
-                "conflicting addresses for `{name}` in `extra_hosts`: {address} here and {first} at {place}"
+                "conflicting addresses for `{name}` in `extra_hosts`: {address} here and {first} at {first_origin}"
             );
             let help =
                 "in simulation, an `extra_hosts` name must have the same address in all services";

@@ -29,7 +29,7 @@ use ipnet::{IpNet, Ipv4Net};
 use squall_container::limits::ExpansionBudget;
 use squall_container::{BaseDirectory, FileSource, WithOrigin, interpolate, values};
 use squall_host::{Diagnostic, Diagnostics, Origin};
-use squall_yaml::{Either, FileProblems, Located as InFile, OrderedMap, YamlNode};
+use squall_yaml::{Either, FileProblems, Located, OrderedMap, YamlNode};
 
 pub use model::*;
 pub use paths::{check_merged_paths, inherited_environment};
@@ -38,7 +38,7 @@ pub use tags::parse_yaml;
 
 use file::File;
 use layers::{ComposeLayers, LineOrigins, merge};
-use scalars::Truth;
+use scalars::Boolean;
 use service::{BRIDGE, ServiceReader};
 use tags::Layer;
 
@@ -140,8 +140,8 @@ pub fn read_text(
 
 /// Returns the project's files in merge order, as they would be passed to `docker compose -f`.
 pub fn files(path: &str, options: &ComposeOptions) -> Vec<String> {
-    let further = override_files(path, options);
-    std::iter::once(path.to_owned()).chain(further).collect()
+    let overrides = override_files(path, options);
+    std::iter::once(path.to_owned()).chain(overrides).collect()
 }
 
 /// Returns the override files that are merged into the main file.
@@ -176,7 +176,7 @@ fn project(
         sources,
         directory,
         variables,
-        without_effect: ignored_keys(problems, sources),
+        ignored: ignored_keys(problems, sources),
         problems,
         volumes: file.volumes.0.into_iter().map(|(name, _)| name).collect(),
         contents: BTreeMap::new(),
@@ -196,30 +196,30 @@ fn project(
         services: Vec::new(),
         inactive: Vec::new(),
         networks: networks(&mut reader, file.networks),
-        without_effect: Vec::new(),
+        ignored: Vec::new(),
         warnings: Vec::new(),
         outside_paths,
     };
     let active = active_profiles(variables, options);
     let mut links = Vec::new();
-    for (name, mut own) in services.value.0 {
-        let profiles = std::mem::take(&mut own.profiles);
-        let own_links = std::mem::take(&mut own.links);
-        let namespaces = [&own.ipc, &own.pid].into_iter().flatten();
+    for (name, mut raw) in services.value.0 {
+        let profiles = std::mem::take(&mut raw.profiles);
+        let service_links = std::mem::take(&mut raw.links);
+        let namespaces = [&raw.ipc, &raw.pid].into_iter().flatten();
         let owners = namespaces.filter_map(|it| Some((it.line, it.strip_prefix("service:")?)));
         let owners: Vec<_> = owners.map(|(line, name)| reader.at(line, name.to_owned())).collect();
-        let mut service = reader.service(&name, own);
+        let mut service = reader.service(&name, raw);
         owners.into_iter().for_each(|owner| service.add_implicit_dependency(owner, true));
         let is_active = |profile: &String| active.iter().any(|a| a == profile || a == "*");
         if profiles.is_empty() || profiles.iter().any(is_active) {
-            let own_links = own_links.into_iter().map(|link| reader.located(link));
-            links.extend(own_links.map(|link| (name.value.clone(), link)));
+            let service_links = service_links.into_iter().map(|link| reader.located(link));
+            links.extend(service_links.map(|link| (name.value.clone(), link)));
             project.services.push(service);
         } else {
             project.inactive.push(service);
         }
     }
-    project.without_effect = reader.without_effect;
+    project.ignored = reader.ignored;
     for (service, link) in links {
         add_link(&mut project, &service, link, problems);
     }
@@ -260,8 +260,8 @@ fn project_name(
     let given = options.project_name.as_ref().or(variables.get("COMPOSE_PROJECT_NAME")).cloned();
     let given = given.or(in_file).unwrap_or_else(|| BaseDirectory::from_file(path).name());
     let lower = given.to_lowercase();
-    let is_good = |c: &char| c.is_ascii_lowercase() || c.is_ascii_digit() || "_-".contains(*c);
-    let name: String = lower.chars().filter(is_good).collect();
+    let is_allowed = |c: &char| c.is_ascii_lowercase() || c.is_ascii_digit() || "_-".contains(*c);
+    let name: String = lower.chars().filter(is_allowed).collect();
     match name.trim_start_matches(['_', '-']) {
         "" => "compose".to_owned(),
         name => name.to_owned(),
@@ -271,27 +271,27 @@ fn project_name(
 /// Returns the top-level networks and Docker's default bridge.
 fn networks(
     reader: &mut ServiceReader<'_>,
-    OrderedMap(all): OrderedMap<InFile<String>, file::Network>,
+    OrderedMap(all): OrderedMap<Located<String>, file::Network>,
 ) -> BTreeMap<String, WithOrigin<ComposeNetwork>> {
     let subnet = Some(Ipv4Net::new_assert(Ipv4Addr::new(172, 17, 0, 0), 16));
     let bridge = ComposeNetwork { name: Some("bridge".to_owned()), subnet, ipv4_disabled: None };
     let mut networks = BTreeMap::from([(BRIDGE.to_owned(), reader.at(0, bridge))]);
-    for (key, own) in all {
-        let disabled = own.enable_ipv4.filter(|is_enabled| !is_enabled.value.0);
+    for (key, raw) in all {
+        let disabled = raw.enable_ipv4.filter(|is_enabled| !is_enabled.value.0);
         let ipv4_disabled = disabled.map(|disabled| reader.sources.origin(disabled.line));
-        let mut network = ComposeNetwork { name: own.name, subnet: None, ipv4_disabled };
-        for InFile { line, value } in own.ipam.config.into_iter().filter_map(|it| it.subnet) {
+        let mut network = ComposeNetwork { name: raw.name, subnet: None, ipv4_disabled };
+        for Located { line, value } in raw.ipam.config.into_iter().filter_map(|it| it.subnet) {
             match value.0 {
                 IpNet::V4(subnet) => network.subnet = network.subnet.or(Some(subnet)),
                 IpNet::V6(subnet) => reader.note_ignored(line, format!("the IPv6 subnet {subnet}")),
             }
         }
         let bridges = ["bridge", "default", "overlay"];
-        if let Some(driver) = own.driver.filter(|driver| !bridges.contains(&driver.as_str())) {
+        if let Some(driver) = raw.driver.filter(|driver| !bridges.contains(&driver.as_str())) {
             reader.note_ignored(driver.line, "driver: the network is simulated as a bridge");
         }
-        if let Some(InFile { line, value }) = own.external
-            && !matches!(value, Either::Left(Truth(false)))
+        if let Some(Located { line, value }) = raw.external
+            && !matches!(value, Either::Left(Boolean(false)))
         {
             reader.note_ignored(line, "external");
             if let Either::Right(legacy) = value {

@@ -58,7 +58,7 @@ impl Compose {
 
     /// `docker stop --time`: as [`Compose::stop`], with this grace period.
     pub async fn stop_within(&self, target: &str, grace: Duration) -> Result<(), String> {
-        self.each(target, |host| self.inner.stop_in(host, grace)).await
+        self.each(target, |host| self.inner.stop_within(host, grace)).await
     }
 
     /// `docker start`. Skips running containers. A container that is still stopping starts after it
@@ -110,9 +110,9 @@ impl Compose {
     }
 
     fn restart_dependents(&self, target: &str) -> BoxFuture<'_, Result<(), String>> {
-        let followers = self.inner.lock().plan.restart_dependents(target);
+        let dependents = self.inner.lock().plan.restart_dependents(target);
         Box::pin(async move {
-            for (service, dependency) in followers {
+            for (service, dependency) in dependents {
                 if let Err(reason) = self.inner.wait_for(&dependency).await {
                     return Err(format!("{service} cannot start: {reason}"));
                 }
@@ -163,8 +163,8 @@ impl Compose {
             let members = state.service_members(service);
             let numbers = members.map(|member| (member.container.number, member.host));
             let numbers: BTreeMap<u32, HostId> = numbers.collect();
-            let beyond = numbers.range(replicas.saturating_add(1)..);
-            let removed: Vec<HostId> = beyond.map(|(_, host)| *host).collect();
+            let excess = numbers.range(replicas.saturating_add(1)..);
+            let removed: Vec<HostId> = excess.map(|(_, host)| *host).collect();
             let kept = state.service_members(service).filter(|it| !removed.contains(&it.host));
             let stopped = kept.filter(|member| match member.phase {
                 ContainerPhase::Exited(_) => true,
@@ -199,8 +199,8 @@ impl Compose {
         };
         try_join_all(to_start.into_iter().map(|host| self.inner.start_manually(host))).await?;
         try_join_all(removed.iter().map(|&host| self.inner.stop(host))).await?;
-        let is_left = |member: &SupervisedContainer| !removed.contains(&member.host);
-        self.inner.lock().members.retain(is_left);
+        let is_retained = |member: &SupervisedContainer| !removed.contains(&member.host);
+        self.inner.lock().members.retain(is_retained);
         self.inner.notify_changed();
         Ok(())
     }
@@ -285,11 +285,11 @@ impl ComposeSupervisor {
         match grace {
             None => Ok(()),
             Some((_, true)) => self.kill(host).await,
-            Some((grace, false)) => self.stop_in(host, grace).await,
+            Some((grace, false)) => self.stop_within(host, grace).await,
         }
     }
 
-    async fn stop_in(&self, host: HostId, grace: Duration) -> Result<(), String> {
+    async fn stop_within(&self, host: HostId, grace: Duration) -> Result<(), String> {
         if !self.mark_manually_stopped(host) {
             return Ok(());
         }
@@ -384,10 +384,10 @@ impl ComposeSupervisor {
     }
 
     async fn until_down(&self, host: HostId, timeout: Duration) -> Result<(), String> {
-        let of = self.lock().member(host).map(|member| member.generation);
+        let generation = self.lock().member(host).map(|member| member.generation);
         let down = self.until(timeout, |state| match state.member(host) {
             // Another task may already have restarted the container.
-            Some(member) if member.is_up() && Some(member.generation) == of => None,
+            Some(member) if member.is_up() && Some(member.generation) == generation => None,
             _ => Some(()),
         });
         down.await.ok_or_else(|| {

@@ -179,14 +179,14 @@ impl SupervisedContainer {
             self.backoff = Duration::ZERO;
         }
         self.backoff = (self.backoff * 2).clamp(BACKOFF_FIRST, BACKOFF_LAST);
-        let again = match self.container.service.restart {
+        let restarts = match self.container.service.restart {
             ComposeRestartPolicy::No => false,
             ComposeRestartPolicy::Always | ComposeRestartPolicy::UnlessStopped => true,
             ComposeRestartPolicy::OnFailure { retries_max } => {
                 status != 0 && retries_max.is_none_or(|max| self.restarts < max)
             }
         };
-        again.then_some(self.backoff)
+        restarts.then_some(self.backoff)
     }
 
     /// Resets the restart state for a manual start.
@@ -203,11 +203,13 @@ impl ComposeSupervisor {
     /// DNS names exist before the process does, so connections are refused in between. A stop
     /// during the delay cancels the start. Returns true if this call started the process.
     pub(super) async fn start(self: &Arc<Self>, host: HostId) -> bool {
-        let Some(begun) = self.generation(host) else {
+        let Some(initial) = self.generation(host) else {
             return false;
         };
         tokio::time::sleep(NETWORK_SETUP).await;
-        if self.generation(host) != Some(begun) || !self.join_namespace(host) || !self.connect(host)
+        if self.generation(host) != Some(initial)
+            || !self.join_namespace(host)
+            || !self.connect(host)
         {
             return false;
         }
@@ -223,8 +225,8 @@ impl ComposeSupervisor {
     fn process_start(&self, host: HostId) -> Duration {
         let (shortest, longest) = self.daemon.process_start;
         let mut state = self.lock();
-        let drawn = state.member_mut(host).map(|member| member.random.unit());
-        shortest + (longest - shortest).mul_f64(drawn.unwrap_or_default())
+        let fraction = state.member_mut(host).map(|member| member.random.unit());
+        shortest + (longest - shortest).mul_f64(fraction.unwrap_or_default())
     }
 
     fn generation(&self, host: HostId) -> Option<u64> {
@@ -320,18 +322,18 @@ impl ComposeSupervisor {
     async fn handle_exit(self: &Arc<Self>, host: HostId, generation: u64, exit: ContainerExit) {
         let ended_at = Instant::now();
         let status = exit.status();
-        let last_words = match exit {
+        let last_output = match exit {
             ContainerExit::Status(0) | ContainerExit::Killed => String::new(),
             ContainerExit::Status(_) => self.manager.last_output(host),
         };
-        let (name, again) = {
+        let (name, backoff) = {
             let mut state = self.lock();
             let Some(member) = state.member_mut(host).filter(|it| it.generation == generation)
             else {
                 return;
             };
             member.stop_monitor();
-            member.last_output = last_words;
+            member.last_output = last_output;
             member.health = None;
             member.phase = ContainerPhase::Ending;
             let ran = member.started_at.map_or(Duration::ZERO, |start| ended_at - start);
@@ -340,42 +342,42 @@ impl ComposeSupervisor {
         self.note(host, &name, Event::ContainerExited(status));
         self.notify_changed();
         tokio::time::sleep(NETWORK_TEARDOWN).await;
-        self.take_down(host, status, again.is_some());
-        let is_wanted = match self.lock().member_mut(host) {
+        self.take_down(host, status, backoff.is_some());
+        let is_start_requested = match self.lock().member_mut(host) {
             Some(member) if member.generation == generation && member.start_again => {
                 member.reset_restart_state();
                 true
             }
             _ => false,
         };
-        if is_wanted {
+        if is_start_requested {
             // The command that requested the start has already returned.
-            if let Err(why) = self.start_with_hooks(host).await {
-                self.note(host, &name, Event::Note(why));
+            if let Err(reason) = self.start_with_hooks(host).await {
+                self.note(host, &name, Event::Note(reason));
             }
             return;
         }
-        if let Some(wait) = again {
+        if let Some(wait) = backoff {
             let event = Event::Note(format!("restart {} ms after the exit", wait.as_millis()));
             self.note(host, &name, event);
             tokio::time::sleep_until(ended_at + wait).await;
-            let still = self.lock().member(host).is_some_and(|member| {
+            let is_current = self.lock().member(host).is_some_and(|member| {
                 member.generation == generation
                     && matches!(member.phase, ContainerPhase::Restarting(_))
             });
-            if still {
+            if is_current {
                 self.start(host).await;
             }
         }
     }
 
-    pub(super) fn take_down(&self, host: HostId, status: i32, again: bool) {
+    pub(super) fn take_down(&self, host: HostId, status: i32, restarts: bool) {
         let mut state = self.lock();
         let Some(member) = state.member_mut(host) else {
             return;
         };
         // A command may have stopped the container in the meantime.
-        if again && !member.manually_stopped {
+        if restarts && !member.manually_stopped {
             member.restarts += 1;
             member.phase = ContainerPhase::Restarting(status);
         } else {

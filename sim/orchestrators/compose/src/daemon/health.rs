@@ -37,14 +37,14 @@ impl ComposeSupervisor {
                 let shift = member.healthcheck_shift.take_if(|_| is_healthy);
                 (member.started_at.unwrap_or_else(Instant::now), starting, shift)
             };
-            let is_early = started.elapsed() < check.start_period && starting;
-            let interval = if is_early { check.start_interval } else { check.interval };
+            let uses_start_interval = started.elapsed() < check.start_period && starting;
+            let interval = if uses_start_interval { check.start_interval } else { check.interval };
             tokio::time::sleep(shift.map_or(interval, |shift| interval.mul_f64(shift))).await;
-            let forgiven = started.elapsed() < check.start_period;
+            let is_in_start_period = started.elapsed() < check.start_period;
             let run = self.manager.exec(host, check.test.clone());
-            let ran = tokio::time::timeout(check.timeout, run).await;
-            let passed = ran.is_ok_and(|output| output.status == 0);
-            if !self.record(host, generation, check, passed, forgiven) {
+            let result = tokio::time::timeout(check.timeout, run).await;
+            let passed = result.is_ok_and(|output| output.status == 0);
+            if !self.record(host, generation, check, passed, is_in_start_period) {
                 return;
             }
         }
@@ -58,7 +58,7 @@ impl ComposeSupervisor {
         generation: u64,
         check: &Healthcheck,
         passed: bool,
-        forgiven: bool,
+        is_in_start_period: bool,
     ) -> bool {
         let mut state = self.lock();
         let Some(member) = state.member_mut(host) else {
@@ -72,7 +72,7 @@ impl ComposeSupervisor {
         if passed {
             member.failures = 0;
             member.health = Some(ContainerHealth::Healthy);
-        } else if !(forgiven && before == Some(ContainerHealth::Starting)) {
+        } else if !(is_in_start_period && before == Some(ContainerHealth::Starting)) {
             member.failures = member.failures.saturating_add(1);
             if member.failures >= check.retries {
                 member.health = Some(ContainerHealth::Unhealthy);

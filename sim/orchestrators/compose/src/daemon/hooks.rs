@@ -62,7 +62,7 @@ impl ComposeSupervisor {
         };
         let (name, limit) = (&container.name, self.daemon.startup_timeout);
         for hook in hooks(&container.service) {
-            let error = |why| format!("the {key} hook of {name} at {} {why}", hook.origin);
+            let error = |reason| format!("the {key} hook of {name} at {} {reason}", hook.origin);
             sleep(EXEC_DELAY).await;
             if !self.lock().member(host).is_some_and(SupervisedContainer::has_process) {
                 return Err(error("cannot run: the container has exited".to_owned()));

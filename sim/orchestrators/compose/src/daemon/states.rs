@@ -17,20 +17,20 @@ impl ComposeSupervisor {
                 continue;
             }
             let ContainerPlan { name, hostname, service, .. } = &member.container;
-            let now = Pod {
+            let entry = Pod {
                 hostname: (hostname != name).then(|| hostname.as_str().into()),
                 ..pod(name, &service.name, member.phase, member.health, member.restarts)
             };
-            if state.recorded.get(name) != Some(&now) {
-                state.recorded.insert(name.clone(), now.clone());
-                self.manager.record_state(State::Pod(now));
+            if state.recorded.get(name) != Some(&entry) {
+                state.recorded.insert(name.clone(), entry.clone());
+                self.manager.record_state(State::Pod(entry));
             }
         }
         if state.recorded.len() == state.members.len() {
             return;
         }
-        let is_there = |name: &str| state.members.iter().any(|m| m.container.name == name);
-        for (name, _) in state.recorded.extract_if(.., |name, _| !is_there(name)) {
+        let exists = |name: &str| state.members.iter().any(|m| m.container.name == name);
+        for (name, _) in state.recorded.extract_if(.., |name, _| !exists(name)) {
             self.manager.record_state(State::PodGone { name: name.into() });
         }
     }

@@ -27,11 +27,11 @@ impl Compose {
         let inner = &self.inner;
         let services = inner.lock().plan.services.clone();
         let all = services.iter().map(|service| inner.bring_up(service));
-        let whole = async {
+        let startup = async {
             try_join_all(all).await?;
             inner.until_ready().await
         };
-        let done = timeout(inner.daemon.startup_timeout, whole).await;
+        let done = timeout(inner.daemon.startup_timeout, startup).await;
         done.unwrap_or_else(|_| {
             let waiting = inner.lock().not_settled().join("; ");
             Err(format!(
@@ -70,14 +70,14 @@ impl ComposeSupervisor {
     }
 
     pub(super) async fn wait_for(&self, dependency: &ServiceDependency) -> Result<(), String> {
-        let (service, within) = (&dependency.service, self.daemon.startup_timeout);
+        let (service, limit) = (&dependency.service, self.daemon.startup_timeout);
         if !self.lock().plan.services.iter().any(|known| known.name == *service) {
             return Err(format!(
                 "the service {service} is not in an active profile of the Compose project"
             ));
         }
-        let outlook = self.until(within, |state| state.dependency_status(dependency)).await;
-        outlook.unwrap_or_else(|| Err(format!("{service} is not ready after {within:?}")))
+        let result = self.until(limit, |state| state.dependency_status(dependency)).await;
+        result.unwrap_or_else(|| Err(format!("{service} is not ready after {limit:?}")))
     }
 
     /// Waits until all containers are ready and none has exited or started for [`SETTLE`].
@@ -110,8 +110,7 @@ impl ComposeState {
                 return None;
             }
             let name = &member.container.name;
-            let hopeless =
-                |failure_state: &str| Some(Err(format!("container {name} {failure_state}")));
+            let fail = |failure_state: &str| Some(Err(format!("container {name} {failure_state}")));
             match (dependency.condition, member.phase, member.health) {
                 (
                     DependencyCondition::Started,
@@ -123,11 +122,11 @@ impl ComposeState {
                 (DependencyCondition::Healthy, ContainerPhase::Running, None) => {}
                 (DependencyCondition::Healthy, _, Some(ContainerHealth::Healthy)) => {}
                 (DependencyCondition::Healthy, _, Some(ContainerHealth::Unhealthy)) => {
-                    return hopeless("is unhealthy");
+                    return fail("is unhealthy");
                 }
                 (DependencyCondition::CompletedSuccessfully, ContainerPhase::Exited(0), _) => {}
                 (_, ContainerPhase::Exited(status), _) => {
-                    return hopeless(&member.describe_exit(status));
+                    return fail(&member.describe_exit(status));
                 }
                 _ => return None,
             }
@@ -171,7 +170,7 @@ impl ComposeState {
     /// Describes each container that is not ready, with its state.
     fn not_ready(&self) -> impl Iterator<Item = String> {
         self.members.iter().filter_map(|member| {
-            let how = match (member.phase, member.health) {
+            let description = match (member.phase, member.health) {
                 (ContainerPhase::Running, _) if member.has_pending_hooks => {
                     Some("running its post_start hooks".to_owned())
                 }
@@ -188,7 +187,7 @@ impl ComposeState {
                 (ContainerPhase::Exited(status), _) => Some(member.describe_exit(status)),
                 (phase, health) => Some(status(phase, health)),
             };
-            Some(format!("{} ({})", member.container.name, how?))
+            Some(format!("{} ({})", member.container.name, description?))
         })
     }
 }

@@ -113,9 +113,9 @@ fn fixed(
             );
             notes.report_error(&fixed.origin, message, help);
         }
-        if let Some((owner, place)) = owners.insert(address, (&service.name, &fixed.origin)) {
+        if let Some((owner, origin)) = owners.insert(address, (&service.name, &fixed.origin)) {
             let message = format!(
-                "{service}: the address {address} is already assigned to `{owner}` at {place}",
+                "{service}: the address {address} is already assigned to `{owner}` at {origin}",
                 service = service.path()
             );
             notes.report_error(&fixed.origin, message, "");

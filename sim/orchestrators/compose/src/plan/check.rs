@@ -44,12 +44,12 @@ pub(super) fn ports(containers: &[ContainerPlan], notes: &PlanningNotes) {
                 );
                 // The port of a stub or a real program on the host network is only inferred, so
                 // the file may be correct.
-                let is_guess = |one: &ContainerPlan| {
+                let is_inferred = |one: &ContainerPlan| {
                     let implementation = &one.service.implementation;
                     one.service.host_network
                         && (implementation.is_stub() || implementation.is_real())
                 };
-                if is_guess(container) || is_guess(other) {
+                if is_inferred(container) || is_inferred(other) {
                     let help = "set each port in the scenario file: `use: {SERVICE: {stub: {port: 8081}}}`";
                     notes.warn(&port.origin, message, help);
                 } else {
@@ -74,13 +74,13 @@ pub(super) fn names(containers: &[ContainerPlan], notes: &PlanningNotes) {
     for container in containers {
         let (name, service) = (&container.name, &container.service);
         let named = service.container_name.as_ref();
-        let place = named.map_or(&service.origin, |name| &name.origin);
-        if let Some((other, first)) = seen.insert(name, (&service.name, place)) {
+        let location = named.map_or(&service.origin, |name| &name.origin);
+        if let Some((other, first)) = seen.insert(name, (&service.name, location)) {
             let path = service.path();
             let message = format!(
                 "{path}: the container name `{name}` is already used by service {other} at {first}"
             );
-            notes.report_error(place, message, "");
+            notes.report_error(location, message, "");
         }
     }
 }
@@ -129,20 +129,20 @@ pub(super) fn names_required(
     failed: &[Arc<ServicePlan>],
     notes: &PlanningNotes,
 ) {
-    let would_be_there = |name: &str| {
-        let mut own = failed.iter().flat_map(|service| {
+    let is_failed_service = |name: &str| {
+        let mut names = failed.iter().flat_map(|service| {
             let container = service.container_name.as_ref().map(|name| &name.value);
             service.names.iter().chain(container)
         });
-        own.any(|own| own.eq_ignore_ascii_case(name))
+        names.any(|other| other.eq_ignore_ascii_case(name))
     };
     for container in plan.containers.iter().filter(|c| c.number == 1) {
         for (name, origin) in &container.loaded.info.names_required {
             if let Some(help) = unresolved(plan, container, name)
-                && !would_be_there(name)
+                && !is_failed_service(name)
             {
-                let place = origin.as_ref().unwrap_or(&container.service.origin);
-                notes.report_error(place, format!("host not found: `{name}`"), help);
+                let location = origin.as_ref().unwrap_or(&container.service.origin);
+                notes.report_error(location, format!("host not found: `{name}`"), help);
             }
         }
     }
@@ -150,7 +150,7 @@ pub(super) fn names_required(
 
 /// Returns a help message if `name` does not resolve from the container.
 fn unresolved(plan: &ComposePlan, from: &ContainerPlan, name: &str) -> Option<String> {
-    let own = &from.service;
+    let service = &from.service;
     let name = name.trim_end_matches('.').to_ascii_lowercase();
     let is_itself = name == "localhost" || name == from.hostname.to_ascii_lowercase();
     if is_itself || name.parse::<IpAddr>().is_ok() || plan.hosts.contains_key(&name) {
@@ -165,21 +165,21 @@ fn unresolved(plan: &ComposePlan, from: &ContainerPlan, name: &str) -> Option<St
         names.any(|known| endings.iter().any(|end| format!("{known}{end}") == name))
     };
     let named: Vec<&ContainerPlan> = plan.containers.iter().filter(is_named).collect();
-    let is_near = |other: &&ContainerPlan| {
+    let shares_network = |other: &&ContainerPlan| {
         let mut networks = other.service.networks.iter();
-        networks.any(|network| own.networks.contains(network))
+        networks.any(|network| service.networks.contains(network))
     };
     let known = plan.containers.iter().flat_map(|container| &container.names);
     let known = known.chain(plan.hosts.keys()).sorted_unstable().dedup();
     match named.last() {
-        _ if named.iter().any(is_near) => None,
+        _ if named.iter().any(shares_network) => None,
         Some(other) => Some(format!(
             "service {} has this name but shares no network with {}",
-            other.service.name, own.name
+            other.service.name, service.name
         )),
         None => Some(format!(
             "{} must resolve it to start; known names are {}",
-            own.name,
+            service.name,
             known.format(", ")
         )),
     }
@@ -189,7 +189,7 @@ fn unresolved(plan: &ComposePlan, from: &ContainerPlan, name: &str) -> Option<St
 pub(super) fn healthchecks(
     plan: &ComposePlan,
     failed: &[Arc<ServicePlan>],
-    knows: &dyn Fn(&[String]) -> Result<(), String>,
+    check_command: &dyn Fn(&[String]) -> Result<(), String>,
     notes: &PlanningNotes,
 ) {
     for service in &plan.services {
@@ -197,7 +197,7 @@ pub(super) fn healthchecks(
         if let Some(check) = &service.healthcheck
             && !service.implementation.is_real() // a guest runs real programs
             && !failed.iter().any(|other| other.name == service.name)
-            && let Err(reason) = knows(&check.value.test)
+            && let Err(reason) = check_command(&check.value.test)
         {
             let line = scripts::display_command(&check.value.test);
             let message = format!("{path}.healthcheck: unsupported command `{line}`");

@@ -23,13 +23,13 @@ impl ServicePlanner<'_> {
         resolved: &ResolvedContainer,
     ) -> Option<ServicePlan> {
         let reference = service.image_reference(&self.project.name);
-        let named = service.image.as_ref().map(|image| &image.origin);
-        let named = named.or(service.build.as_ref().map(|build| &build.origin));
-        let named = named.unwrap_or(&service.origin);
-        let image = match local.read(named) {
+        let origin = service.image.as_ref().map(|image| &image.origin);
+        let origin = origin.or(service.build.as_ref().map(|build| &build.origin));
+        let origin = origin.unwrap_or(&service.origin);
+        let image = match local.read(origin) {
             Ok(image) => image,
-            Err(why) => {
-                self.notes.report_error(named, format!("{}: {why}", service.path()), "");
+            Err(reason) => {
+                self.notes.report_error(origin, format!("{}: {reason}", service.path()), "");
                 return None;
             }
         };
@@ -57,13 +57,13 @@ pub(super) fn effective_healthcheck(
     service: &ComposeService,
     image: &DockerfileImage,
 ) -> Option<WithOrigin<Healthcheck>> {
-    let of_image = image.healthcheck.clone().flatten();
+    let from_image = image.healthcheck.clone().flatten();
     let check = match &service.healthcheck {
         HealthcheckSetting::Disabled => None,
-        HealthcheckSetting::Image => of_image,
-        HealthcheckSetting::Given(own) => {
-            let below = of_image.map_or(HEALTHCHECK_DEFAULT, |check| check.value);
-            Some(own.with(own.value.clone().with_defaults_from(&below)))
+        HealthcheckSetting::Image => from_image,
+        HealthcheckSetting::Given(given) => {
+            let defaults = from_image.map_or(HEALTHCHECK_DEFAULT, |check| check.value);
+            Some(given.with(given.value.clone().with_defaults_from(&defaults)))
         }
     };
     check.filter(|check| !check.value.test.is_empty())

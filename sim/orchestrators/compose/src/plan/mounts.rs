@@ -89,7 +89,7 @@ impl<'a> ContainerMounts<'a> {
             MountSource::Path(path) => path,
             MountSource::Content(text) => {
                 let shown = format!("{} ({target})", self.project.file);
-                return self.put(target, &shown, text);
+                return self.add_file(target, &shown, text);
             }
             MountSource::Memory(_) => return self.cover(target, origin),
             MountSource::Volume(name)
@@ -121,24 +121,24 @@ impl<'a> ContainerMounts<'a> {
         let is_directory = self.project.source.is_dir(&path);
         // Docker creates a directory for a missing source, even if it looks like a file name.
         // Programs fail if they find a directory in place of a configuration file.
-        let is_there = self.project.source.exists(&path);
+        let exists = self.project.source.exists(&path);
         let is_configuration = || {
             (self.configured.iter())
                 .any(|directory| target.rsplit_once('/').is_some_and(|it| it.0 == directory))
         };
-        let is_made =
-            !is_there && value.create && (is_directory_name(target) || !is_configuration());
-        if is_directory || is_made {
+        let is_created =
+            !exists && value.create && (is_directory_name(target) || !is_configuration());
+        if is_directory || is_created {
             self.cover(target, origin);
         }
         if is_directory {
-            self.tree(&path, target, origin);
-        } else if is_made && !is_directory_name(target) {
+            self.add_directory(&path, target, origin);
+        } else if is_created && !is_directory_name(target) {
             let message =
                 format!("{path}: no such file, so Docker mounts an empty directory at {target}");
             let help = "put the file there, or correct the path";
             self.notes.warn(origin, message, help);
-        } else if is_made {
+        } else if is_created {
             let what = format!(
                 "{path}: mounted at {target} as an empty directory, because the path does not exist"
             );
@@ -153,7 +153,7 @@ impl<'a> ContainerMounts<'a> {
                     let name = path.rsplit('/').next().unwrap_or_default();
                     self.notes.report_error(origin, message, format!("mount it at {below}{name}"));
                 }
-                Ok(text) => self.put(target, &path, &text),
+                Ok(text) => self.add_file(target, &path, &text),
                 Err(_) if self.has_binds && self.project.source.find(&path).is_file() => {
                     self.files.remove(target);
                 }
@@ -179,13 +179,14 @@ impl<'a> ContainerMounts<'a> {
                 && !path.starts_with("/etc/nginx/")
                 && self.project.source.is_private(&file.shown_as)
         };
-        let is_closed = self.project.source.is_private(source) && !target.starts_with("/etc/nginx");
-        let closed = is_closed.then(|| (source.to_owned(), target.to_owned()));
-        let closed = closed.or_else(|| {
+        let is_source_private =
+            self.project.source.is_private(source) && !target.starts_with("/etc/nginx");
+        let unreadable = is_source_private.then(|| (source.to_owned(), target.to_owned()));
+        let unreadable = unreadable.or_else(|| {
             let (path, file) = self.files.iter().find(is_private)?;
             Some((file.shown_as.to_string(), path.clone()))
         });
-        if let Some((name, path)) = closed.filter(|_| self.has_user) {
+        if let Some((name, path)) = unreadable.filter(|_| self.has_user) {
             let message = format!(
                 "{name}: readable only by its owner; the image's program runs as another user and cannot read {path}"
             );
@@ -223,13 +224,13 @@ impl<'a> ContainerMounts<'a> {
             }
             if let Some(text) = &copy.text {
                 let shown = format!("{} ({})", copy.origin.file, copy.source);
-                self.put(&copy.target_of(&copy.source), &shown, text);
+                self.add_file(&copy.target_of(&copy.source), &shown, text);
                 continue;
             }
             for source in matches(context, &self.project.source, &copy.source) {
                 let path = context.resolve(&source);
                 if self.project.source.is_dir(&path) {
-                    self.tree(&path, copy.target.trim_end_matches('/'), &copy.origin);
+                    self.add_directory(&path, copy.target.trim_end_matches('/'), &copy.origin);
                 } else if copy.unpacks && is_archive(&source) {
                     let what = format!(
                         "ADD: the archive {path} is not extracted to {destination} in simulation",
@@ -237,7 +238,7 @@ impl<'a> ContainerMounts<'a> {
                     );
                     self.notes.note_ignored(&copy.origin, what);
                 } else if let Ok(text) = self.project.source.read_text(&path) {
-                    self.put(&copy.target_of(&source), &path, &text);
+                    self.add_file(&copy.target_of(&source), &path, &text);
                 } else if is_implemented && !self.project.source.exists(&path) {
                     // Most sources are build artifacts, which a fresh clone lacks. A program
                     // reports any missing file that it needs.
@@ -248,45 +249,51 @@ impl<'a> ContainerMounts<'a> {
         }
     }
 
-    fn put(&mut self, target: &str, shown_as: &str, text: &str) {
+    fn add_file(&mut self, target: &str, shown_as: &str, text: &str) {
         let file = MountedFile { shown_as: shown_as.into(), content: text.into() };
         self.files.insert(target.to_owned(), file);
     }
 
     /// Adds every text file in a directory, with one warning for all skipped entries.
-    fn tree(&mut self, path: &str, target: &str, origin: &Origin) {
-        let mut room = FILES_MAX;
-        let left_out = self.descend(path, target, DEPTH_MAX, &mut room);
-        if left_out > 0 && !self.has_binds {
+    fn add_directory(&mut self, path: &str, target: &str, origin: &Origin) {
+        let mut files_left = FILES_MAX;
+        let skipped = self.add_entries(path, target, DEPTH_MAX, &mut files_left);
+        if skipped > 0 && !self.has_binds {
             let message = format!(
-                "{path}: {left_out} entries were skipped (hidden, binary, too large or too \
+                "{path}: {skipped} entries were skipped (hidden, binary, too large or too \
                  many) and are missing at {target} in the container"
             );
             self.notes.warn(origin, message, "");
         }
     }
 
-    /// Recursively adds at most `room` files from a directory. Returns the number of skipped
+    /// Recursively adds at most `files_left` files from a directory. Returns the number of skipped
     /// entries.
-    fn descend(&mut self, path: &str, target: &str, depth: usize, room: &mut usize) -> usize {
-        let mut left_out = 0;
+    fn add_entries(
+        &mut self,
+        path: &str,
+        target: &str,
+        depth: usize,
+        files_left: &mut usize,
+    ) -> usize {
+        let mut skipped = 0;
         for name in self.project.source.list(path) {
             let (inner, inside) = (format!("{path}/{name}"), format!("{target}/{name}"));
             let is_directory = self.project.source.is_dir(&inner);
             let is_skipped = depth == 0 || self.directories_left == 0 || name.starts_with('.');
-            if (is_directory && is_skipped) || *room == 0 {
-                left_out += 1;
+            if (is_directory && is_skipped) || *files_left == 0 {
+                skipped += 1;
             } else if is_directory {
                 self.directories_left -= 1;
-                left_out += self.descend(&inner, &inside, depth - 1, room);
+                skipped += self.add_entries(&inner, &inside, depth - 1, files_left);
             } else if let Ok(text) = self.project.source.read_text(&inner) {
-                *room -= 1;
-                self.put(&inside, &inner, &text);
+                *files_left -= 1;
+                self.add_file(&inside, &inner, &text);
             } else {
-                left_out += 1;
+                skipped += 1;
             }
         }
-        left_out
+        skipped
     }
 }
 
@@ -306,8 +313,8 @@ pub(super) fn file(
         let below = path.strip_prefix(mount.value.target.trim_end_matches('/'))?;
         match &mount.value.source {
             MountSource::Content(text) if below.is_empty() => Some(text.clone()),
-            MountSource::Path(own) if below.is_empty() || below.starts_with('/') => {
-                read(&format!("{}{below}", directory.resolve(own)))
+            MountSource::Path(local) if below.is_empty() || below.starts_with('/') => {
+                read(&format!("{}{below}", directory.resolve(local)))
             }
             _ => None,
         }
@@ -322,11 +329,11 @@ pub(super) fn file(
             let below = below.trim_start_matches('/');
             let mut sources = matches(context, source, &copy.source).into_iter();
             sources.find_map(|one| {
-                let own = context.resolve(&one);
-                let inside = match (source.is_dir(&own), below) {
-                    (true, below) => format!("{own}/{below}"),
-                    (false, "") => own,
-                    (false, name) if Path::new(&own).ends_with(name) => own,
+                let local = context.resolve(&one);
+                let inside = match (source.is_dir(&local), below) {
+                    (true, below) => format!("{local}/{below}"),
+                    (false, "") => local,
+                    (false, name) if Path::new(&local).ends_with(name) => local,
                     _ => return None,
                 };
                 read(&inside)
@@ -381,8 +388,8 @@ fn is_archive(path: &str) -> bool {
 }
 
 pub(super) fn is_system_path(path: &str) -> bool {
-    let is_in = |own: &&str| {
-        let below = path.strip_prefix(*own);
+    let is_in = |prefix: &&str| {
+        let below = path.strip_prefix(*prefix);
         below.is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
     };
     path == "/" || SYSTEM_PATHS.iter().any(is_in)

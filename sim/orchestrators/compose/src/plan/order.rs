@@ -31,10 +31,10 @@ fn visit(
     for dependency in &service.depends_on {
         let wanted = &dependency.value.service;
         if let Some(start) = path.iter().position(|name| name == wanted) {
-            let circle = [&path[start..], std::slice::from_ref(wanted)].concat();
+            let cycle = [&path[start..], std::slice::from_ref(wanted)].concat();
             return Err(Diagnostic::at(
                 dependency.origin.clone(),
-                format!("dependency cycle: {}", circle.join(" -> ")),
+                format!("dependency cycle: {}", cycle.join(" -> ")),
             )
             .help("remove one `depends_on` to break the cycle"));
         }

@@ -143,8 +143,8 @@ impl ServicePlanner<'_> {
         image: &DockerfileImage,
         local: &LocalImage,
     ) {
-        let unheard = PlanningNotes::default();
-        let mut copied = ContainerMounts::new(self.project, &unheard, None);
+        let discarded = PlanningNotes::default();
+        let mut copied = ContainerMounts::new(self.project, &discarded, None);
         copied.copy(image, false);
         let is_mounted = |path: &str| {
             let mut mounts = service.mounts.iter();
@@ -310,11 +310,11 @@ impl ServicePlanner<'_> {
         if resolved.implementation.is_real() && self.can_run_locally(service, &value.test) {
             return Some(WithOrigin { value, origin });
         }
-        let asks = |tool| value.test.iter().any(|word| word.contains(tool));
-        let asks_database = resolved.implementation
+        let mentions = |tool| value.test.iter().any(|word| word.contains(tool));
+        let is_database_check = resolved.implementation
             == ContainerImplementation::Emulator("postgres")
-            && (asks("psql") || asks("pg_isready"));
-        if asks_database && (self.context.check_command)(&value.test).is_err() {
+            && (mentions("psql") || mentions("pg_isready"));
+        if is_database_check && (self.context.check_command)(&value.test).is_err() {
             let line = scripts::display_command(&value.test);
             let what = format!(
                 "healthcheck: the unsupported command `{line}` is replaced by `pg_isready`"
@@ -326,9 +326,9 @@ impl ServicePlanner<'_> {
             && let Some((test, unsupported)) =
                 scripts::partly(&value.test, self.context.check_command)
         {
-            let left = unsupported.join("`, `");
+            let skipped = unsupported.join("`, `");
             let what = format!(
-                "healthcheck: the unsupported command `{left}` is skipped and treated as successful"
+                "healthcheck: the unsupported command `{skipped}` is skipped and treated as successful"
             );
             self.notes.note_ignored(&origin, what);
             value.test = test;
@@ -362,8 +362,8 @@ fn start_directories(
     service: &ComposeService,
     image: &DockerfileImage,
 ) -> (Option<String>, Option<String>) {
-    let of_image = images::known(&image.base).and_then(|image| image.workdir);
-    let wanted = service.working_dir.clone().or(of_image.map(str::to_owned));
+    let from_image = images::known(&image.base).and_then(|image| image.workdir);
+    let wanted = service.working_dir.clone().or(from_image.map(str::to_owned));
     let Some(context) = image.context.as_ref().map(|context| context.resolve(".")) else {
         return (None, wanted);
     };

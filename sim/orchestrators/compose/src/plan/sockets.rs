@@ -36,7 +36,7 @@ pub(super) fn redirect_to_ports(services: &mut [ServicePlan], notes: &PlanningNo
             }
         }
     }
-    let mut is_led = false;
+    let mut has_changed = false;
     for (at, path, socket) in changes {
         let service = &mut services[at];
         let files: Vec<String> = service.launch.files.all().map(|(name, _)| name).collect();
@@ -48,20 +48,20 @@ pub(super) fn redirect_to_ports(services: &mut [ServicePlan], notes: &PlanningNo
             // bare path.
             let forms = [format!("unix:{path}:"), format!("unix:{path}"), format!("unix@{path}")];
             let forms = forms.iter().chain([&path]);
-            let led =
+            let rewritten =
                 forms.fold(content.to_string(), |text, form| text.replace(form, &socket.address));
-            if led != *content {
+            if rewritten != *content {
                 let what = format!(
                     "{shown_as}: the Unix socket {path} is replaced by the TCP address {address} in simulation",
                     address = socket.address
                 );
                 notes.note_ignored(&service.origin, what);
-                service.launch.files.add(&name, SourceFile { shown_as, content: led.into() });
-                is_led = true;
+                service.launch.files.add(&name, SourceFile { shown_as, content: rewritten.into() });
+                has_changed = true;
             }
         }
     }
-    is_led
+    has_changed
 }
 
 /// Returns the Unix sockets that a stub service's command or environment names, if they are in
@@ -70,10 +70,10 @@ fn sockets(owner: usize, service: &ServicePlan) -> Vec<SharedSocket> {
     if !service.implementation.is_stub() {
         return Vec::new();
     }
-    let reported: Vec<&String> = service.launch.env.values().chain([&service.command]).collect();
+    let texts: Vec<&String> = service.launch.env.values().chain([&service.command]).collect();
     let named = service.mounts.iter().flat_map(|mount| {
         let directory = format!("{}/", mount.value.target.trim_end_matches('/'));
-        let paths = reported.iter().flat_map(move |text| {
+        let paths = texts.iter().flat_map(move |text| {
             let found =
                 text.match_indices(&directory).map(|(at, _)| &text[at + directory.len() - 1..]);
             found.map(path).map(str::to_owned).collect::<Vec<_>>()
@@ -84,8 +84,8 @@ fn sockets(owner: usize, service: &ServicePlan) -> Vec<SharedSocket> {
     if named.is_empty() {
         return Vec::new();
     }
-    let facts = program_info(service);
-    let port = facts.listens.first().map(|(address, _)| address.port());
+    let info = program_info(service);
+    let port = info.listens.first().map(|(address, _)| address.port());
     let sockets = named.into_iter().filter_map(|(source, inside)| {
         let address = format!("{}:{}", service.namespace(), port?);
         Some(SharedSocket { owner, source, inside, address })

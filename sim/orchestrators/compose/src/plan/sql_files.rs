@@ -18,12 +18,12 @@ pub(super) fn assign_sql_files(services: &mut [ServicePlan]) {
     let mut emulators: Vec<&mut ServicePlan> = services.iter_mut().filter(is_emulator).collect();
     let is_only = emulators.len() == 1;
     for emulator in &mut emulators {
-        let is_meant = |command: &str| {
+        let is_target = |command: &str| {
             is_only || split_tokens(command).any(|word| names(emulator).any(|name| name == word))
         };
-        let meant = sent.iter().filter(|(command, _)| is_meant(command));
-        let meant = meant.map(|(_, file)| file.clone()).collect();
-        Arc::make_mut(&mut emulator.launch.topology).sql_files = meant;
+        let sql_files = sent.iter().filter(|(command, _)| is_target(command));
+        let sql_files = sql_files.map(|(_, file)| file.clone()).collect();
+        Arc::make_mut(&mut emulator.launch.topology).sql_files = sql_files;
     }
 }
 

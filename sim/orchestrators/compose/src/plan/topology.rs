@@ -23,22 +23,22 @@ pub(super) fn infer_topology(services: &mut [ServicePlan]) {
     if !services.iter().any(|service| service.implementation.is_stub()) {
         return;
     }
-    let mut facts: Vec<ProgramInfo> = services.iter().map(program_info).collect();
-    assign_topology(services, &facts);
+    let mut infos: Vec<ProgramInfo> = services.iter().map(program_info).collect();
+    assign_topology(services, &infos);
     // A stub's listen ports depend on its topology, and its neighbours need them, so run a second
     // pass.
-    for (service, facts) in services.iter().zip(&mut facts) {
+    for (service, info) in services.iter().zip(&mut infos) {
         if service.implementation.is_stub() {
-            *facts = program_info(service);
+            *info = program_info(service);
         }
     }
-    assign_topology(services, &facts);
+    assign_topology(services, &infos);
 }
 
-fn assign_topology(services: &mut [ServicePlan], facts: &[ProgramInfo]) {
+fn assign_topology(services: &mut [ServicePlan], infos: &[ProgramInfo]) {
     for at in 0..services.len() {
         if services[at].implementation.is_stub() {
-            services[at].launch.topology = Arc::new(service_topology(at, services, facts));
+            services[at].launch.topology = Arc::new(service_topology(at, services, infos));
         }
     }
 }
@@ -56,40 +56,40 @@ pub(super) fn program_info(service: &ServicePlan) -> ProgramInfo {
     }
 }
 
-fn service_topology(at: usize, services: &[ServicePlan], facts: &[ProgramInfo]) -> ServiceTopology {
+fn service_topology(at: usize, services: &[ServicePlan], infos: &[ProgramInfo]) -> ServiceTopology {
     let service = &services[at];
     let others = || {
-        let all = services.iter().zip(facts).enumerate();
+        let all = services.iter().zip(infos).enumerate();
         all.filter(|(index, (other, _))| *index != at && !other.implementation.is_skipped())
             .map(|(_, pair)| pair)
     };
     let is_peer = |other: &ServicePlan| other.namespace() == service.namespace();
-    let connects = |other: &ServicePlan, facts: &ProgramInfo| -> Vec<(u16, Origin)> {
-        let connects = facts.connects.iter();
-        let to_it = connects.filter(|(host, ..)| {
+    let connects = |other: &ServicePlan, info: &ProgramInfo| -> Vec<(u16, Origin)> {
+        let connects = info.connects.iter();
+        let matching = connects.filter(|(host, ..)| {
             is_named(service, host) || (is_peer(other) && LOOPBACK.contains(&host.as_str()))
         });
-        let placed = to_it.map(|(_, port, origin)| {
+        let located = matching.map(|(_, port, origin)| {
             let origin = origin.as_ref().unwrap_or(&other.origin);
             (*port, origin.clone())
         });
-        placed.collect()
+        located.collect()
     };
-    let mut called: Vec<(u16, Origin)> =
-        others().flat_map(|(other, facts)| connects(other, facts)).collect();
+    let mut client_ports: Vec<(u16, Origin)> =
+        others().flat_map(|(other, info)| connects(other, info)).collect();
     // Stubs on the host network that have no configured port must get distinct ports.
-    let mut last = None;
+    let mut fallback_port = None;
     if service.host_network {
-        let is_such = |one: &&ServicePlan| one.host_network && one.implementation.is_stub();
-        let number = services[..at].iter().filter(is_such).count();
+        let is_host_stub = |one: &&ServicePlan| one.host_network && one.implementation.is_stub();
+        let number = services[..at].iter().filter(is_host_stub).count();
         // Ports of other programs are not the stub's: `localhost:5432` refers to the database.
         let known =
             others().filter(|(other, _)| other.host_network && !other.implementation.is_stub());
-        let theirs: Vec<u16> = known.flat_map(|(other, facts)| ports(other, facts)).collect();
-        called.retain(|(port, _)| !theirs.contains(port));
-        called = nth_host_port(number, called).into_iter().collect();
+        let other_ports: Vec<u16> = known.flat_map(|(other, info)| ports(other, info)).collect();
+        client_ports.retain(|(port, _)| !other_ports.contains(port));
+        client_ports = nth_host_port(number, client_ports).into_iter().collect();
         let free = u16::try_from(number).ok().and_then(|number| number.checked_add(8080));
-        last = free.map(|port| (port, service.origin.clone()));
+        fallback_port = free.map(|port| (port, service.origin.clone()));
     }
     let owner = services.iter().find(|it| it.name == service.namespace()).unwrap_or(service);
     let published = owner.ports.iter().filter(|port| !port.value.udp);
@@ -99,44 +99,44 @@ fn service_topology(at: usize, services: &[ServicePlan], facts: &[ProgramInfo]) 
         // Of several stubs in a namespace, only the owner listens on the ports that clients use.
         let is_secondary = service.network_owner.is_some()
             && peers.iter().any(|(peer, _)| peer.implementation.is_stub());
-        let listens = || peers.iter().flat_map(|(_, facts)| &facts.listens);
-        for ports in [&mut called, &mut published] {
+        let listens = || peers.iter().flat_map(|(_, info)| &info.listens);
+        for ports in [&mut client_ports, &mut published] {
             ports.retain(|(port, _)| !is_secondary && listens().all(|(it, _)| it.port() != *port));
         }
         let number = services[..at].iter().filter(|other| is_peer(other)).count();
         let free = u16::try_from(number).ok().and_then(|it| it.checked_add(SHARED_PORT_FIRST));
-        last =
+        fallback_port =
             free.filter(|_| service.exposed.is_empty()).map(|port| (port, service.origin.clone()));
     }
-    called.extend(traefik_ports(service).map(|port| (port, service.origin.clone())));
+    client_ports.extend(traefik_ports(service).map(|port| (port, service.origin.clone())));
     let waits_for = waits_for(service, services);
     let needed = |other: &ServicePlan| {
         if waits_for.contains(&&*other.name) {
             return Some("`depends_on` names it".to_owned());
         }
-        let connects = facts.iter().flat_map(|facts| &facts.connects);
+        let connects = infos.iter().flat_map(|info| &info.connects);
         let mut named = connects.map(|(host, ..)| host);
         let mut waits = services.iter().flat_map(|one| &one.depends_on);
         let is_used = named.any(|host| is_named(other, host))
             || waits.any(|dependency| dependency.value.service == other.name);
         (!is_used).then(|| "no service references it".to_owned())
     };
-    let (reached, cut_off): (Vec<_>, Vec<_>) =
+    let (reachable, unreachable): (Vec<_>, Vec<_>) =
         others().partition(|(other, _)| shares_a_network(service, other));
-    let of_others = cut_off.into_iter().flat_map(|(other, _)| names(other));
-    let own = LOOPBACK.into_iter().filter(|_| !service.host_network && peers.is_empty());
+    let unreachable_names = unreachable.into_iter().flat_map(|(other, _)| names(other));
+    let loopback = LOOPBACK.into_iter().filter(|_| !service.host_network && peers.is_empty());
     let unreached =
-        of_others.filter(|name| !reached.iter().any(|(other, _)| is_named(other, name)));
-    let unreached = unreached.chain(own).map(str::to_owned).collect();
-    let neighbours = reached.into_iter().map(|(other, facts)| NeighbourService {
+        unreachable_names.filter(|name| !reachable.iter().any(|(other, _)| is_named(other, name)));
+    let unreached = unreached.chain(loopback).map(str::to_owned).collect();
+    let neighbours = reachable.into_iter().map(|(other, info)| NeighbourService {
         names: names(other)
             .chain(LOOPBACK.into_iter().filter(|_| is_peer(other)))
             .map(str::to_owned)
             .collect(),
         program: other.implementation.program().to_owned(),
         env: environment(other),
-        is_in_front: !other.implementation.is_stub() && !connects(other, facts).is_empty(),
-        ports: ports(other, facts).collect(),
+        is_in_front: !other.implementation.is_stub() && !connects(other, info).is_empty(),
+        ports: ports(other, info).collect(),
         needed: needed(other),
     });
     let check = service.healthcheck.iter();
@@ -144,14 +144,14 @@ fn service_topology(at: usize, services: &[ServicePlan], facts: &[ProgramInfo]) 
         let ports = check.value.test.iter().flat_map(|word| local_ports(word));
         ports.map(|port| (port, check.origin.clone()))
     });
-    let placed = |port: &WithOrigin<u16>| (port.value, port.origin.clone());
+    let located = |port: &WithOrigin<u16>| (port.value, port.origin.clone());
     ServiceTopology {
         name: service.name.clone(),
         base: service.base.clone(),
-        client_ports: called,
+        client_ports,
         health_check_ports: checked.collect(),
         published,
-        exposed: service.exposed.iter().map(placed).chain(last).collect(),
+        exposed: service.exposed.iter().map(located).chain(fallback_port).collect(),
         neighbours: neighbours.collect(),
         unreached,
         commands: services.iter().map(|one| one.command.clone()).collect(),
@@ -193,12 +193,12 @@ pub(super) fn shares_a_network(one: &ServicePlan, other: &ServicePlan) -> bool {
 }
 
 /// Returns the service's listen ports, according to its files and image.
-fn ports(service: &ServicePlan, facts: &ProgramInfo) -> impl Iterator<Item = u16> {
-    let listens = facts.listens.iter().map(|(address, _)| address.port());
+fn ports(service: &ServicePlan, info: &ProgramInfo) -> impl Iterator<Item = u16> {
+    let listens = info.listens.iter().map(|(address, _)| address.port());
     let exposed = service.exposed.iter().map(|port| port.value);
     let published = service.ports.iter().filter(|port| !port.value.udp);
-    let reported = exposed.chain(published.map(|port| port.value.target));
-    listens.chain(reported)
+    let declared = exposed.chain(published.map(|port| port.value.target));
+    listens.chain(declared)
 }
 
 /// Returns the service's environment with `*_FILE` variables resolved, as official images do for
@@ -215,10 +215,10 @@ fn environment(service: &ServicePlan) -> BTreeMap<String, String> {
 
 /// Returns the DNS names of a service, excluding generated per-replica container names.
 pub(super) fn names(service: &ServicePlan) -> impl Iterator<Item = &str> {
-    let own = service.names.iter().map(String::as_str);
+    let shared = service.names.iter().map(String::as_str);
     let container = service.container_name.as_ref();
     let container = container.map(|name| name.value.as_str());
-    own.chain(container).chain(service.hostname.as_deref())
+    shared.chain(container).chain(service.hostname.as_deref())
 }
 
 fn is_named(service: &ServicePlan, host: &str) -> bool {
@@ -229,11 +229,11 @@ fn is_named(service: &ServicePlan, host: &str) -> bool {
 }
 
 /// Returns the listen port for the Nth stub on the host network: the Nth lowest of the ports in
-/// `called`, which other services connect to.
-fn nth_host_port(number: usize, mut called: Vec<(u16, Origin)>) -> Option<(u16, Origin)> {
-    called.sort_by_key(|(port, _)| *port);
-    called.dedup_by_key(|(port, _)| *port);
-    called.into_iter().nth(number)
+/// `client_ports`, which other services connect to.
+fn nth_host_port(number: usize, mut client_ports: Vec<(u16, Origin)>) -> Option<(u16, Origin)> {
+    client_ports.sort_by_key(|(port, _)| *port);
+    client_ports.dedup_by_key(|(port, _)| *port);
+    client_ports.into_iter().nth(number)
 }
 
 /// Returns the local ports in a command argument such as `http://localhost:8080/health`.
@@ -243,8 +243,8 @@ fn local_ports(word: &str) -> Vec<u16> {
         let rest = part.split_once("://").map_or(part, |(_, rest)| rest);
         let authority = rest.split(['/', '?']).next()?;
         let (host, port) = authority.rsplit_once(':')?;
-        let is_own = LOCAL_HOSTS.contains(&host);
-        is_own.then(|| port.parse().ok())?
+        let is_local = LOCAL_HOSTS.contains(&host);
+        is_local.then(|| port.parse().ok())?
     });
     ports.collect()
 }

@@ -11,8 +11,8 @@ use squall_yaml::{Either, Located, OrderedMap, SingleOrMany, WithoutEffect};
 use super::forms::{CommandWords, HealthcheckTest, NamedEntries, PortEntries, VolumeEntry};
 use super::model::{ComposeRestartPolicy, DependencyCondition};
 use super::scalars::{
-    Address, Cores, FileMode, Limit, NetworkMode, Pause, Pull, Size, StopSignal, Subnet, Time,
-    Truth, VariableValue,
+    Address, Boolean, CheckDuration, Cores, FileMode, Limit, NetworkMode, Pull, Size, StopSignal,
+    Subnet, Time, VariableValue,
 };
 
 /// A key that cannot hide a failure, and is ignored without a note. Other ignored keys are named
@@ -26,18 +26,18 @@ macro_rules! mappings {
     (@type) => { WithoutEffect };
     (@type $type:ident) => { $type };
     ($(
-        $(#[$about:meta])*
-        $name:ident $(($($must:ident: $must_type:ty),*))? {
-            $($(#[$attribute:meta])* $can:ident: $can_type:ty,)*
-            $(.. $($other:ident $(: $good:ident)?)*)?
+        $(#[$doc:meta])*
+        $name:ident $(($($required:ident: $required_type:ty),*))? {
+            $($(#[$attribute:meta])* $optional:ident: $optional_type:ty,)*
+            $(.. $($ignored:ident $(: $ignored_type:ident)?)*)?
         }
     )*) => {$(
-        $(#[$about])*
+        $(#[$doc])*
         #[derive(Debug, Default, Deserialize)]
         pub(super) struct $name {
-            $($(pub(super) $must: $must_type,)*)?
-            $(#[serde(default)] $(#[$attribute])* pub(super) $can: $can_type,)*
-            $($(#[serde(default)] #[allow(dead_code)] $other: mappings!(@type $($good)?),)*)?
+            $($(pub(super) $required: $required_type,)*)?
+            $(#[serde(default)] $(#[$attribute])* pub(super) $optional: $optional_type,)*
+            $($(#[serde(default)] #[allow(dead_code)] $ignored: mappings!(@type $($ignored_type)?),)*)?
             #[serde(default, rename = "x-*")]
             _extensions: WithoutEffect,
         }
@@ -48,7 +48,7 @@ macro_rules! mappings {
 type Present = Option<Located<Irrelevant>>;
 
 /// `external: true`, or the legacy `external: {name: NAME}`.
-pub(super) type External = Option<Located<Either<Truth, ExternalName>>>;
+pub(super) type External = Option<Located<Either<Boolean, ExternalName>>>;
 
 squall_yaml::unsupported! {
     Provider = "every service must be a container";
@@ -87,7 +87,7 @@ mappings! {
         healthcheck: Option<Located<Healthcheck>>,
         hostname: Option<String>,
         image: Option<Located<String>>,
-        init: Option<Located<Truth>>,
+        init: Option<Located<Boolean>>,
         ipc: Option<Located<String>>,
         label_file: SingleOrMany<Located<String>>,
         labels: NamedEntries<Option<String>>,
@@ -102,23 +102,23 @@ mappings! {
         post_start: Vec<Located<Hook>>,
         pre_start: Present,
         pre_stop: Vec<Located<Hook>>,
-        privileged: Option<Located<Truth>>,
+        privileged: Option<Located<Boolean>>,
         profiles: Vec<String>,
         pull_policy: Option<Pull>,
-        read_only: Option<Located<Truth>>,
+        read_only: Option<Located<Boolean>>,
         restart: Option<ComposeRestartPolicy>,
         scale: Option<Located<u32>>,
         secrets: Vec<Located<Either<String, ContentMount>>>,
         security_opt: Option<Located<Vec<String>>>,
         shm_size: Option<Located<Size>>,
-        stdin_open: Option<Truth>,
+        stdin_open: Option<Boolean>,
         stop_grace_period: Option<Time>,
         stop_signal: Option<StopSignal>,
         sysctls: NamedEntries<Option<String>>,
         tmpfs: SingleOrMany<Located<String>>,
-        tty: Option<Located<Truth>>,
+        tty: Option<Located<Boolean>>,
         ulimits: OrderedMap<Located<String>, Either<Limit, Ulimit>>,
-        use_api_socket: Option<Located<Truth>>,
+        use_api_socket: Option<Located<Boolean>>,
         user: Option<Located<String>>,
         volumes: Vec<Located<VolumeEntry>>,
         volumes_from: Vec<Located<String>>,
@@ -150,20 +150,20 @@ mappings! {
 
     Dependency {
         condition: Option<DependencyCondition>,
-        required: Option<Truth>,
-        restart: Option<Truth>,
+        required: Option<Boolean>,
+        restart: Option<Boolean>,
     }
 
     /// One entry of `post_start:` or `pre_stop:`.
     Hook(command: CommandWords) {
         environment: NamedEntries<VariableValue>,
-        privileged: Option<Truth>,
+        privileged: Option<Boolean>,
         user: Option<String>,
         working_dir: Option<String>,
     }
 
     EnvFile(path: String) {
-        required: Option<Truth>,
+        required: Option<Boolean>,
         format: Option<EnvFormat>,
     }
 
@@ -200,13 +200,13 @@ mappings! {
 
     /// `healthcheck:`. Missing and zero values are inherited from the image.
     Healthcheck {
-        disable: Option<Truth>,
+        disable: Option<Boolean>,
         test: Option<Located<HealthcheckTest>>,
-        interval: Pause,
-        timeout: Pause,
+        interval: CheckDuration,
+        timeout: CheckDuration,
         retries: u32,
-        start_period: Pause,
-        start_interval: Pause,
+        start_period: CheckDuration,
+        start_interval: CheckDuration,
     }
 
     Attachment {
@@ -237,7 +237,7 @@ mappings! {
     Network {
         ipam: Ipam,
         driver: Option<Located<String>>,
-        enable_ipv4: Option<Located<Truth>>,
+        enable_ipv4: Option<Located<Boolean>>,
         external: External,
         name: Option<String>,
         .. driver_opts labels attachable enable_ipv6 internal
@@ -267,7 +267,7 @@ mappings! {
     LongVolume(r#type: VolumeType, target: String) {
         source: Option<String>,
         bind: Option<Bind>,
-        read_only: Option<Truth>,
+        read_only: Option<Boolean>,
         volume: VolumeOptions,
         tmpfs: Tmpfs,
         .. image consistency
@@ -284,7 +284,7 @@ mappings! {
     }
 
     Bind {
-        create_host_path: Option<Truth>,
+        create_host_path: Option<Boolean>,
         .. propagation selinux recursive
     }
 }
@@ -297,7 +297,7 @@ impl EnvFile {
 }
 
 /// Declares keyword enums whose first variant is the default.
-macro_rules! words {
+macro_rules! keywords {
     ($($name:ident { $first:ident $($word:ident)* })*) => {$(
         #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
         #[serde(rename_all = "kebab-case")]
@@ -305,7 +305,7 @@ macro_rules! words {
     )*};
 }
 
-words! {
+keywords! {
     EnvFormat { Raw }
     Mode { Replicated Global ReplicatedJob GlobalJob }
     RestartCondition { Any OnFailure None }

@@ -265,15 +265,15 @@ fn merge_value(below: &mut YamlNode, mut above: YamlNode, key: &str) {
         (YamlValue::Map(below), YamlValue::Map(above)) => {
             for (name, node) in above {
                 let has_variables = matches!(key, "args" | "environment" | "labels");
-                match below.iter_mut().find(|(known, _)| known.text == name.text) {
-                    Some(known) if has_variables && !is_collection(&node) => {
-                        *known = (name, node);
+                match below.iter_mut().find(|(existing, _)| existing.text == name.text) {
+                    Some(existing) if has_variables && !is_collection(&node) => {
+                        *existing = (name, node);
                     }
-                    Some((key, known)) => {
+                    Some((key, existing)) => {
                         if !matches!(node.value, YamlValue::Map(_) | YamlValue::Null) {
                             key.line = name.line;
                         }
-                        merge_value(known, node, &name.text);
+                        merge_value(existing, node, &name.text);
                     }
                     None => below.push((name, node)),
                 }
@@ -391,7 +391,7 @@ fn each_path(value: &mut YamlValue, key: &str, f: &mut dyn FnMut(&mut String)) {
             items.iter_mut().for_each(|item| each_path(&mut item.value, key, f))
         }
         YamlValue::Map(entries) => {
-            let found = entries.iter_mut().filter(|(known, _)| known.text == key);
+            let found = entries.iter_mut().filter(|(existing, _)| existing.text == key);
             found.for_each(|(_, node)| each_path(&mut node.value, key, f));
         }
         YamlValue::Null | YamlValue::Bool(_) | YamlValue::Number(_) => {}
@@ -402,7 +402,7 @@ fn take(node: &mut YamlNode, key: &str) -> Option<YamlNode> {
     let YamlValue::Map(entries) = &mut node.value else {
         return None;
     };
-    let at = entries.iter().position(|(known, _)| known.text == key)?;
+    let at = entries.iter().position(|(existing, _)| existing.text == key)?;
     Some(entries.remove(at).1)
 }
 
@@ -410,7 +410,7 @@ fn get_mut<'n>(node: &'n mut YamlNode, key: &str) -> Option<&'n mut YamlValue> {
     let YamlValue::Map(entries) = &mut node.value else {
         return None;
     };
-    let found = entries.iter_mut().find(|(known, _)| known.text == key);
+    let found = entries.iter_mut().find(|(existing, _)| existing.text == key);
     found.map(|(_, node)| &mut node.value)
 }
 

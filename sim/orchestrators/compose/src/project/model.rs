@@ -29,7 +29,7 @@ pub struct ComposeProject {
     /// The top-level networks, and Docker's default bridge.
     pub networks: BTreeMap<String, WithOrigin<ComposeNetwork>>,
     /// Keys that are accepted but ignored.
-    pub without_effect: Vec<(String, Origin)>,
+    pub ignored: Vec<(String, Origin)>,
     /// Warnings about likely errors, such as an unset variable.
     pub warnings: Vec<Diagnostic>,
     /// An error for each path outside the project, with the name of the service that uses it.

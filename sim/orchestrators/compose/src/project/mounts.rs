@@ -3,13 +3,13 @@
 use std::path::Path;
 
 use squall_container::{WithOrigin, expand_home};
-use squall_yaml::{Either, InvalidValue, Located as InFile, OrderedMap};
+use squall_yaml::{Either, InvalidValue, Located, OrderedMap};
 
 use super::file::{Content, ContentMount};
 use super::forms::VolumeEntry;
 use super::model::*;
 use super::paths::is_system_path;
-use super::scalars::Truth;
+use super::scalars::Boolean;
 use super::service::ServiceReader;
 
 /// The path at which `use_api_socket:` mounts the Docker socket.
@@ -20,14 +20,14 @@ impl ServiceReader<'_> {
     pub(super) fn declare(
         &mut self,
         key: &'static str,
-        OrderedMap(all): OrderedMap<InFile<String>, Content>,
+        OrderedMap(all): OrderedMap<Located<String>, Content>,
     ) {
-        for (name, own) in all {
-            if own.external.is_some_and(|it| !matches!(it.value, Either::Left(Truth(false)))) {
+        for (name, raw) in all {
+            if raw.external.is_some_and(|it| !matches!(it.value, Either::Left(Boolean(false)))) {
                 self.contents.insert((key, name.value), None);
                 continue;
             }
-            let source = match (own.file, own.content, own.environment) {
+            let source = match (raw.file, raw.content, raw.environment) {
                 (Some(file), None, None) => Ok(MountSource::Path(file)),
                 (None, Some(content), None) => Ok(MountSource::Content(content)),
                 (None, None, Some(variable)) => match self.variables.get(&variable) {
@@ -49,10 +49,10 @@ impl ServiceReader<'_> {
     pub(super) fn volumes(
         &mut self,
         path: &str,
-        volumes: Vec<InFile<VolumeEntry>>,
+        volumes: Vec<Located<VolumeEntry>>,
     ) -> (Vec<WithOrigin<ComposeMount>>, Vec<WithOrigin<String>>) {
         let (mut mounts, mut sockets) = (Vec::new(), Vec::new());
-        for InFile { line, value: VolumeEntry { mut mount, unsupported } } in volumes {
+        for Located { line, value: VolumeEntry { mut mount, unsupported } } in volumes {
             if let Some(setting) = unsupported {
                 let target = &mount.target;
                 self.note_unsupported(
@@ -107,13 +107,13 @@ impl ServiceReader<'_> {
         path: &str,
         key: &'static str,
         directory: &str,
-        all: Vec<InFile<Either<String, ContentMount>>>,
+        all: Vec<Located<Either<String, ContentMount>>>,
     ) -> Vec<WithOrigin<ComposeMount>> {
         let mut mounts = Vec::new();
-        for InFile { line, value } in all {
+        for Located { line, value } in all {
             let (name, target) = match value {
                 Either::Left(name) => (name, None),
-                Either::Right(own) => (own.source, own.target),
+                Either::Right(raw) => (raw.source, raw.target),
             };
             let target = match target.unwrap_or_else(|| name.clone()) {
                 target if target.starts_with('/') => target,

@@ -73,7 +73,7 @@ fn copy_mounts(project: &mut ComposeProject, from: usize, to: usize, is_read_onl
     let service = &mut project.services[to];
     mounts.retain(|mount| {
         matches!(mount.value.source, MountSource::Path(_) | MountSource::Volume(_))
-            && service.mounts.iter().all(|own| own.value.target != mount.value.target)
+            && service.mounts.iter().all(|other| other.value.target != mount.value.target)
     });
     mounts.iter_mut().for_each(|mount| mount.value.is_read_only |= is_read_only);
     // The service's own mounts may be inside the inherited ones.
@@ -108,7 +108,7 @@ fn find_service(
     let found =
         project.services.iter().find(|service| match (container, &service.container_name) {
             (None, _) => service.name == name,
-            (Some(_), Some(own)) => own.value == name,
+            (Some(_), Some(other)) => other.value == name,
             (Some(_), None) => format!("{}-{}-1", project.name, service.name) == name,
         });
     let found = found.map(|service| service.name.clone());

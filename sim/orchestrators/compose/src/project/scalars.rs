@@ -15,8 +15,8 @@ use super::model::ComposeRestartPolicy;
 /// Declares scalar types, each with a parse function, and a description and an example for error
 /// messages.
 macro_rules! scalars {
-    ($($(#[$about:meta])* $name:ident($value:ty) = $read:expr, $what:literal, $example:literal;)*) => {$(
-        $(#[$about])*
+    ($($(#[$doc:meta])* $name:ident($value:ty) = $read:expr, $what:literal, $example:literal;)*) => {$(
+        $(#[$doc])*
         #[derive(Clone, Debug, PartialEq)]
         pub(super) struct $name(pub(super) $value);
 
@@ -36,7 +36,7 @@ scalars! {
     Time(Duration) = values::duration, "a duration", "10s";
     /// A health check duration.
     #[derive(Default)]
-    Pause(Duration) = parse_check_duration, "a duration", "10s";
+    CheckDuration(Duration) = parse_check_duration, "a duration", "10s";
     Size(u64) = values::size_bytes, "a size", "512m";
     /// A maximum, or `None` for no limit.
     #[derive(Default)]
@@ -46,7 +46,7 @@ scalars! {
     Cores(Option<f64>) = cores, "a number of cores", "0.5";
     /// A boolean. Accepts Compose's string spellings, because a quoted value may come from a
     /// variable.
-    Truth(bool) = parse_bool, "a boolean", "true";
+    Boolean(bool) = parse_bool, "a boolean", "true";
     Pull(PullPolicy) = pull_policy, "a pull policy", "missing";
     StopSignal(String) = stop_signal, "a signal", "SIGTERM";
     Subnet(IpNet) = subnet, "a subnet", "172.18.0.0/16";
@@ -96,7 +96,7 @@ impl FromStr for ComposeRestartPolicy {
 fn parse_check_duration(text: &str) -> Result<Duration, String> {
     match values::duration(text)? {
         // Zero selects the default. Docker rejects other values below 1 ms.
-        pause if pause.is_zero() || pause >= Duration::from_millis(1) => Ok(pause),
+        duration if duration.is_zero() || duration >= Duration::from_millis(1) => Ok(duration),
         _ => Err(format!("invalid duration `{text}`: must be at least 1 ms")),
     }
 }

@@ -8,7 +8,7 @@ use itertools::Itertools;
 use squall_container::limits::{ExpansionBudget, REPLICAS_MAX};
 use squall_container::{BaseDirectory, FileSource, Healthcheck, ImageBuild, WithOrigin, values};
 use squall_host::{Diagnostic, Origin};
-use squall_yaml::{Either, FileProblems, Located as InFile, SingleOrMany};
+use squall_yaml::{Either, FileProblems, Located, SingleOrMany};
 
 use super::file::{self, EnvFile, RestartCondition};
 use super::forms::{NamedEntries, PortEntries};
@@ -35,7 +35,7 @@ pub(super) struct ServiceReader<'a> {
     pub(super) directory: BaseDirectory,
     pub(super) variables: &'a BTreeMap<String, String>,
     pub(super) problems: &'a mut FileProblems,
-    pub(super) without_effect: Vec<(String, Origin)>,
+    pub(super) ignored: Vec<(String, Origin)>,
     /// The names in the top-level `volumes:`.
     pub(super) volumes: Vec<String>,
     /// The top-level configs and secrets, keyed by section (`configs` or `secrets`) and name.
@@ -51,13 +51,13 @@ impl ServiceReader<'_> {
         WithOrigin { value, origin }
     }
 
-    pub(super) fn located<T>(&self, InFile { line, value }: InFile<T>) -> WithOrigin<T> {
+    pub(super) fn located<T>(&self, Located { line, value }: Located<T>) -> WithOrigin<T> {
         self.at(line, value)
     }
 
     pub(super) fn note_ignored(&mut self, line: u32, what: impl Into<String>) {
         let origin = self.sources.origin(line);
-        self.without_effect.push((what.into(), origin));
+        self.ignored.push((what.into(), origin));
     }
 
     pub(super) fn note_unsupported(&mut self, line: u32, what: impl Into<String>) {
@@ -65,41 +65,41 @@ impl ServiceReader<'_> {
         self.unsupported.push(what);
     }
 
-    pub(super) fn service(&mut self, name: &InFile<String>, own: file::Service) -> ComposeService {
+    pub(super) fn service(&mut self, name: &Located<String>, raw: file::Service) -> ComposeService {
         let (line, path) = (name.line, format!("services.{}", name.value));
-        self.note_unsimulated_keys(&own);
-        let runtime = self.runtime_settings(&own);
-        let limits = own.deploy.resources.limits;
-        let memory = own.mem_limit.or(limits.memory);
-        if own.image.is_none() && own.build.is_none() {
+        self.note_unsimulated_keys(&raw);
+        let runtime = self.runtime_settings(&raw);
+        let limits = raw.deploy.resources.limits;
+        let memory = raw.mem_limit.or(limits.memory);
+        if raw.image.is_none() && raw.build.is_none() {
             let message = format!("{path}: either `image:` or `build:` must be set");
             self.problems.add(line, message);
         }
         // Container names become directory names in the cache of warm starts.
-        for name in std::iter::once(name).chain(&own.container_name) {
+        for name in std::iter::once(name).chain(&raw.container_name) {
             if name.value.contains('/') || name.value == ".." {
                 let message = format!("{path}: the name `{}` must not be a path", name.value);
                 self.problems.add(name.line, message);
             }
         }
-        let replicas = own.scale.or(own.deploy.replicas);
-        let replicas = replicas.unwrap_or(InFile { line, value: 1 });
-        self.check_replicas(&path, line, replicas.value, own.container_name.as_deref());
-        let (mut mounts, mut docker_sockets) = self.volumes(&path, own.volumes);
-        if let Some(key) = own.use_api_socket.filter(|key| key.value.0) {
+        let replicas = raw.scale.or(raw.deploy.replicas);
+        let replicas = replicas.unwrap_or(Located { line, value: 1 });
+        self.check_replicas(&path, line, replicas.value, raw.container_name.as_deref());
+        let (mut mounts, mut docker_sockets) = self.volumes(&path, raw.volumes);
+        if let Some(key) = raw.use_api_socket.filter(|key| key.value.0) {
             self.note_ignored(key.line, "use_api_socket: the simulated Docker API is read-only");
             docker_sockets.push(self.at(key.line, DOCKER_SOCKET.to_owned()));
         }
-        mounts.extend(own.tmpfs.0.iter().map(|entry| self.tmpfs_mount(entry)));
-        mounts.extend(self.contents(&path, "configs", "/", own.configs));
-        mounts.extend(self.contents(&path, "secrets", "/run/secrets/", own.secrets));
+        mounts.extend(raw.tmpfs.0.iter().map(|entry| self.tmpfs_mount(entry)));
+        mounts.extend(self.contents(&path, "configs", "/", raw.configs));
+        mounts.extend(self.contents(&path, "secrets", "/run/secrets/", raw.secrets));
         // Of several mounts with the same target, the last one applies.
         let unique = mounts.into_iter().rev().unique_by(|mount| mount.value.target.clone());
         let mut mounts: Vec<_> = unique.collect();
         mounts.reverse();
-        let [command, entrypoint] = [own.command, own.entrypoint]
+        let [command, entrypoint] = [raw.command, raw.entrypoint]
             .map(|words| words.map(|words| self.at(words.line, words.value.0)));
-        let policy = own.deploy.restart_policy;
+        let policy = raw.deploy.restart_policy;
         if let Some(policy) = &policy
             && policy.max_attempts > 0
             && !matches!(policy.condition, None | Some(RestartCondition::OnFailure))
@@ -107,38 +107,37 @@ impl ServiceReader<'_> {
             let message = format!("{path}: `max_attempts` requires `condition: on-failure`");
             self.problems.add(line, message);
         }
-        let mut build = own.build;
+        let mut build = raw.build;
         let inline_dockerfile =
             build.as_mut().and_then(|build| self.inline_dockerfile(&path, build));
-        let mode = own.network_mode.map(|mode| InFile { line: mode.line, value: mode.value.0 });
-        let mode = mode.unwrap_or(InFile { line, value: NetworkModeKind::Networks });
-        let (networks, extra_addresses) = self.networks(&path, line, &mode, own.networks);
-        let mut ports = self.ports(own.ports);
+        let mode = raw.network_mode.map(|mode| Located { line: mode.line, value: mode.value.0 });
+        let mode = mode.unwrap_or(Located { line, value: NetworkModeKind::Networks });
+        let (networks, extra_addresses) = self.networks(&path, line, &mode, raw.networks);
+        let mut ports = self.ports(raw.ports);
         if let Some(port) = ports.first().filter(|_| mode.value == NetworkModeKind::None) {
-            self.without_effect
-                .push(("ports: the service has no network".into(), port.origin.clone()));
+            self.ignored.push(("ports: the service has no network".into(), port.origin.clone()));
             ports.clear();
         }
-        let dns_servers = own.dns.0.iter();
+        let dns_servers = raw.dns.0.iter();
         let dns_servers =
             dns_servers.filter_map(|it| Some(self.at(it.line, it.value.parse().ok()?)));
         let dns_servers = dns_servers.collect();
         ComposeService {
             name: name.value.clone(),
             origin: self.sources.origin(line),
-            image: own.image.map(|image| self.located(image)),
+            image: raw.image.map(|image| self.located(image)),
             build: build.map(|build| self.at(build.line, self.build(build.value))),
-            implementation_name: own.x_squall.map(|extension| extension.r#use),
+            implementation_name: raw.x_squall.map(|extension| extension.r#use),
             command,
             entrypoint,
-            environment: self.environment(&path, own.env_file, own.environment),
+            environment: self.environment(&path, raw.env_file, raw.environment),
             inline_dockerfile,
-            labels: self.labels(&path, own.label_file, own.labels),
+            labels: self.labels(&path, raw.label_file, raw.labels),
             ports,
-            exposed: self.exposed(own.expose),
-            depends_on: self.dependencies(own.depends_on),
-            healthcheck: self.healthcheck(own.healthcheck),
-            restart: policy.map(restart).or(own.restart).unwrap_or(ComposeRestartPolicy::No),
+            exposed: self.exposed(raw.expose),
+            depends_on: self.dependencies(raw.depends_on),
+            healthcheck: self.healthcheck(raw.healthcheck),
+            restart: policy.map(restart).or(raw.restart).unwrap_or(ComposeRestartPolicy::No),
             networks,
             host_network: mode.value == NetworkModeKind::Host,
             // `references::resolve` replaces the references in these two fields with service names.
@@ -146,7 +145,7 @@ impl ServiceReader<'_> {
                 NetworkModeKind::Shared(reference) => Some(self.at(mode.line, reference)),
                 _ => None,
             },
-            volumes_from: own
+            volumes_from: raw
                 .volumes_from
                 .iter()
                 .map(|it| self.at(it.line, volumes_from(it)))
@@ -155,44 +154,44 @@ impl ServiceReader<'_> {
             dns_servers,
             mounts,
             docker_sockets,
-            cpu_limit: own.cpus.or(limits.cpus).and_then(|cores| cores.0),
+            cpu_limit: raw.cpus.or(limits.cpus).and_then(|cores| cores.0),
             memory_limit_bytes: memory.map(|size| size.0).filter(|bytes| *bytes > 0),
             replicas: self.located(replicas),
-            container_name: own.container_name.map(|name| self.located(name)),
-            hostname: own.hostname,
-            stop_grace: own.stop_grace_period.map_or(STOP_GRACE, |time| time.0),
-            pull_policy: own.pull_policy.map(|policy| policy.0).unwrap_or_default(),
-            stop_signal: own.stop_signal.map(|signal| signal.0),
-            extra_hosts: self.hosts(own.extra_hosts),
-            user: own.user.map(|user| self.located(user)),
-            read_only: own.read_only.filter(|it| it.value.0).map(|it| self.sources.origin(it.line)),
+            container_name: raw.container_name.map(|name| self.located(name)),
+            hostname: raw.hostname,
+            stop_grace: raw.stop_grace_period.map_or(STOP_GRACE, |time| time.0),
+            pull_policy: raw.pull_policy.map(|policy| policy.0).unwrap_or_default(),
+            stop_signal: raw.stop_signal.map(|signal| signal.0),
+            extra_hosts: self.hosts(raw.extra_hosts),
+            user: raw.user.map(|user| self.located(user)),
+            read_only: raw.read_only.filter(|it| it.value.0).map(|it| self.sources.origin(it.line)),
             runtime,
-            working_dir: own.working_dir,
-            post_start: own
+            working_dir: raw.working_dir,
+            post_start: raw
                 .post_start
                 .into_iter()
                 .map(|it| self.hook(&path, "post_start", it))
                 .collect(),
-            pre_stop: own.pre_stop.into_iter().map(|it| self.hook(&path, "pre_stop", it)).collect(),
+            pre_stop: raw.pre_stop.into_iter().map(|it| self.hook(&path, "pre_stop", it)).collect(),
             unsupported: std::mem::take(&mut self.unsupported),
         }
     }
 
     /// Reports the keys that are not simulated and whose value determines whether that can decide a
     /// verdict.
-    fn note_unsimulated_keys(&mut self, own: &file::Service) {
-        for (key, value) in [("models", &own.models), ("pre_start", &own.pre_start)] {
+    fn note_unsimulated_keys(&mut self, raw: &file::Service) {
+        for (key, value) in [("models", &raw.models), ("pre_start", &raw.pre_start)] {
             if let Some(value) = value {
                 self.note_unsupported(value.line, format!("{key}: this key is not simulated"));
             }
         }
-        for InFile { line, value } in &own.external_links {
+        for Located { line, value } in &raw.external_links {
             let what = format!("external_links: the container `{value}` is not in the project");
             self.note_unsupported(*line, what);
         }
-        for (key, mode) in [("ipc", &own.ipc), ("pid", &own.pid)] {
+        for (key, mode) in [("ipc", &raw.ipc), ("pid", &raw.pid)] {
             match mode {
-                Some(InFile { line, value }) if value.contains(':') => {
+                Some(Located { line, value }) if value.contains(':') => {
                     let what =
                         format!("{key}: {value} is not simulated: the namespace is not shared");
                     self.note_unsupported(*line, what);
@@ -201,10 +200,10 @@ impl ServiceReader<'_> {
                 None => {}
             }
         }
-        if let Some(server) = own.dns.0.first() {
+        if let Some(server) = raw.dns.0.first() {
             self.note_ignored(server.line, "dns");
         }
-        for (InFile { line, value: name }, _) in &own.sysctls.0 {
+        for (Located { line, value: name }, _) in &raw.sysctls.0 {
             // These determine when a connection to an unreachable host fails.
             let timeouts = ["keepalive_", "retries2", "syn_retries"];
             if timeouts.iter().any(|timeout| name.starts_with(&format!("net.ipv4.tcp_{timeout}"))) {
@@ -218,20 +217,25 @@ impl ServiceReader<'_> {
     fn inline_dockerfile(
         &mut self,
         path: &str,
-        build: &mut InFile<Either<String, file::Build>>,
+        build: &mut Located<Either<String, file::Build>>,
     ) -> Option<String> {
-        let Either::Right(own) = &mut build.value else { return None };
-        if own.dockerfile.is_some() && own.dockerfile_inline.is_some() {
+        let Either::Right(raw) = &mut build.value else { return None };
+        if raw.dockerfile.is_some() && raw.dockerfile_inline.is_some() {
             let message = format!(
                 "{path}.build: `dockerfile` and `dockerfile_inline` are mutually exclusive"
             );
             self.problems.add(build.line, message);
         }
-        own.dockerfile_inline.take()
+        raw.dockerfile_inline.take()
     }
 
-    fn hook(&mut self, path: &str, key: &str, hook: InFile<file::Hook>) -> WithOrigin<ComposeHook> {
-        let InFile { line, value: hook } = hook;
+    fn hook(
+        &mut self,
+        path: &str,
+        key: &str,
+        hook: Located<file::Hook>,
+    ) -> WithOrigin<ComposeHook> {
+        let Located { line, value: hook } = hook;
         if hook.command.0.is_empty() {
             self.problems.add(line, format!("{path}.{key}: `command` is empty"));
         }
@@ -258,9 +262,9 @@ impl ServiceReader<'_> {
         }
     }
 
-    fn ports(&mut self, all: Vec<InFile<PortEntries>>) -> Vec<WithOrigin<PortMapping>> {
+    fn ports(&mut self, all: Vec<Located<PortEntries>>) -> Vec<WithOrigin<PortMapping>> {
         let mut ports = Vec::new();
-        for InFile { line, value: entries } in all {
+        for Located { line, value: entries } in all {
             let was_within_limit = self.port_count <= PORTS_MAX;
             self.port_count += u64::from(entries.count);
             if self.port_count <= PORTS_MAX {
@@ -274,7 +278,7 @@ impl ServiceReader<'_> {
         ports.into_iter().unique_by(|port| key(&port.value)).collect()
     }
 
-    fn exposed(&mut self, all: Vec<InFile<PortEntries>>) -> Vec<WithOrigin<u16>> {
+    fn exposed(&mut self, all: Vec<Located<PortEntries>>) -> Vec<WithOrigin<u16>> {
         let all = self.ports(all);
         all.iter().map(|port| port.with(port.value.target)).collect()
     }
@@ -305,12 +309,12 @@ impl ServiceReader<'_> {
         &self,
         NamedEntries(all): NamedEntries<file::Dependency>,
     ) -> Vec<WithOrigin<ServiceDependency>> {
-        let one = |(service, own): (InFile<String>, file::Dependency)| {
+        let one = |(service, raw): (Located<String>, file::Dependency)| {
             let dependency = ServiceDependency {
                 service: service.value,
-                condition: own.condition.unwrap_or(DependencyCondition::Started),
-                required: own.required.is_none_or(|required| required.0),
-                restart: own.restart.is_some_and(|restart| restart.0),
+                condition: raw.condition.unwrap_or(DependencyCondition::Started),
+                required: raw.required.is_none_or(|required| required.0),
+                restart: raw.restart.is_some_and(|restart| restart.0),
             };
             self.at(service.line, dependency)
         };
@@ -322,7 +326,7 @@ impl ServiceReader<'_> {
         &mut self,
         path: &str,
         line: u32,
-        mode: &InFile<NetworkModeKind>,
+        mode: &Located<NetworkModeKind>,
         NamedEntries(mut networks): NamedEntries<file::Attachment>,
     ) -> (Vec<WithOrigin<ServiceNetwork>>, Vec<WithOrigin<IpAddr>>) {
         if mode.value != NetworkModeKind::Networks && !networks.is_empty() {
@@ -335,22 +339,22 @@ impl ServiceReader<'_> {
             _ => return (Vec::new(), Vec::new()),
         };
         // The container's address is on its first network.
-        networks.sort_by_key(|(_, own)| own.ipv4_address.is_none());
-        let extra = networks.iter().enumerate().flat_map(|(index, (network, own))| {
-            let ipv4 = own.ipv4_address.filter(|_| index > 0).map(IpAddr::from);
-            let addresses = ipv4.into_iter().chain(own.ipv6_address.map(IpAddr::from));
+        networks.sort_by_key(|(_, raw)| raw.ipv4_address.is_none());
+        let extra = networks.iter().enumerate().flat_map(|(index, (network, raw))| {
+            let ipv4 = raw.ipv4_address.filter(|_| index > 0).map(IpAddr::from);
+            let addresses = ipv4.into_iter().chain(raw.ipv6_address.map(IpAddr::from));
             addresses.map(|address| self.at(network.line, address))
         });
         let extra = extra.collect();
         if networks.is_empty() {
             let value = only.to_owned();
-            networks.push((InFile { line, value }, file::Attachment::default()));
+            networks.push((Located { line, value }, file::Attachment::default()));
         }
-        let one = |(network, own): (InFile<String>, file::Attachment)| {
+        let one = |(network, raw): (Located<String>, file::Attachment)| {
             let attachment = ServiceNetwork {
                 network: network.value,
-                aliases: own.aliases,
-                address: own.ipv4_address,
+                aliases: raw.aliases,
+                address: raw.ipv4_address,
             };
             self.at(network.line, attachment)
         };
@@ -371,16 +375,16 @@ impl ServiceReader<'_> {
     }
 
     fn build(&self, build: Either<String, file::Build>) -> ImageBuild {
-        let (context, own) = match build {
+        let (context, raw) = match build {
             Either::Left(context) => (Some(context), file::Build::default()),
-            Either::Right(mut own) => (own.context.take(), own),
+            Either::Right(mut raw) => (raw.context.take(), raw),
         };
-        let args = self.resolved(own.args);
+        let args = self.resolved(raw.args);
         ImageBuild {
             context: context.unwrap_or_else(|| ".".to_owned()),
-            dockerfile: own.dockerfile.unwrap_or_else(|| "Dockerfile".to_owned()),
+            dockerfile: raw.dockerfile.unwrap_or_else(|| "Dockerfile".to_owned()),
             args: args.filter_map(|(name, value)| Some((name, value?))).collect(),
-            target: own.target,
+            target: raw.target,
         }
     }
 
@@ -388,18 +392,18 @@ impl ServiceReader<'_> {
     fn environment(
         &mut self,
         path: &str,
-        SingleOrMany(files): SingleOrMany<InFile<Either<String, EnvFile>>>,
-        own: NamedEntries<VariableValue>,
+        SingleOrMany(files): SingleOrMany<Located<Either<String, EnvFile>>>,
+        raw: NamedEntries<VariableValue>,
     ) -> BTreeMap<String, String> {
         let mut environment = BTreeMap::new();
-        for InFile { line, value } in files {
+        for Located { line, value } in files {
             let file = match value {
                 Either::Left(path) => EnvFile::new(path),
                 Either::Right(file) => file,
             };
             environment.extend(self.read_env_file(&format!("{path}.env_file"), line, &file));
         }
-        for (name, value) in self.resolved(own) {
+        for (name, value) in self.resolved(raw) {
             match value {
                 Some(value) => environment.insert(name, value),
                 None => environment.remove(&name),
@@ -412,14 +416,14 @@ impl ServiceReader<'_> {
     fn labels(
         &mut self,
         path: &str,
-        SingleOrMany(files): SingleOrMany<InFile<String>>,
-        NamedEntries(own): NamedEntries<Option<String>>,
+        SingleOrMany(files): SingleOrMany<Located<String>>,
+        NamedEntries(raw): NamedEntries<Option<String>>,
     ) -> BTreeMap<String, String> {
         let (mut labels, key) = (BTreeMap::new(), format!("{path}.label_file"));
-        for InFile { line, value } in files {
+        for Located { line, value } in files {
             labels.extend(self.read_env_file(&key, line, &EnvFile::new(value)));
         }
-        labels.extend(own.into_iter().map(|(key, value)| (key.value, value.unwrap_or_default())));
+        labels.extend(raw.into_iter().map(|(key, value)| (key.value, value.unwrap_or_default())));
         labels
     }
 
@@ -453,23 +457,23 @@ impl ServiceReader<'_> {
         values
     }
 
-    fn healthcheck(&self, own: Option<InFile<file::Healthcheck>>) -> HealthcheckSetting {
-        let Some(InFile { line, value: own }) = own else {
+    fn healthcheck(&self, raw: Option<Located<file::Healthcheck>>) -> HealthcheckSetting {
+        let Some(Located { line, value: raw }) = raw else {
             return HealthcheckSetting::Image;
         };
-        let line = own.test.as_ref().map_or(line, |test| test.line);
-        let test = own.test.map_or(Some(Vec::new()), |test| test.value.0);
-        let is_disabled = own.disable.is_some_and(|disable| disable.0);
+        let line = raw.test.as_ref().map_or(line, |test| test.line);
+        let test = raw.test.map_or(Some(Vec::new()), |test| test.value.0);
+        let is_disabled = raw.disable.is_some_and(|disable| disable.0);
         let Some(test) = test.filter(|_| !is_disabled) else {
             return HealthcheckSetting::Disabled;
         };
         let check = Healthcheck {
             test,
-            interval: own.interval.0,
-            timeout: own.timeout.0,
-            retries: own.retries,
-            start_period: own.start_period.0,
-            start_interval: own.start_interval.0,
+            interval: raw.interval.0,
+            timeout: raw.timeout.0,
+            retries: raw.retries,
+            start_period: raw.start_period.0,
+            start_interval: raw.start_interval.0,
         };
         HealthcheckSetting::Given(self.at(line, check))
     }

@@ -76,12 +76,12 @@ pub(super) fn explain(
     });
     for problem in &mut problems.0 {
         let path = problem.message.split(": ").next();
-        let is_here = |warning: &&Diagnostic| {
+        let has_same_location = |warning: &&Diagnostic| {
             warning.origin == problem.origin && warning.message.split(": ").next() == path
         };
-        if let Some(warning) = warnings.iter().find(is_here) {
-            let why = warning.message.split_once(": ");
-            problem.help = why.map(|(_, why)| why.to_owned());
+        if let Some(warning) = warnings.iter().find(has_same_location) {
+            let reason = warning.message.split_once(": ");
+            problem.help = reason.map(|(_, reason)| reason.to_owned());
         }
     }
     problems

@@ -69,13 +69,13 @@ async fn tmpfs_is_empty_at_each_start() {
     compose.up().await.unwrap();
     compose.restart("a").await.unwrap();
     let lines = fake.history_matching(&["bind"]);
-    let places: Vec<&str> = lines
+    let directories: Vec<&str> = lines
         .iter()
         .filter_map(|line| line.split_once("bind /data of a to "))
-        .map(|(_, place)| place)
+        .map(|(_, directory)| directory)
         .collect();
-    assert_eq!(places.len(), 2, "{lines:?}");
-    assert_ne!(places[0], places[1]);
+    assert_eq!(directories.len(), 2, "{lines:?}");
+    assert_ne!(directories[0], directories[1]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -234,8 +234,9 @@ async fn recreated_container_keeps_only_its_volumes() {
 
 #[tokio::test(start_paused = true)]
 async fn dependent_service_restarts_once_its_dependency_is_healthy() {
-    let follows = ", depends_on: {db: {condition: service_healthy, restart: true}}";
-    let (compose, fake) = system(&services(&[("api", follows), ("other", HEALTHY), ("db", CHECK)]));
+    let dependency = ", depends_on: {db: {condition: service_healthy, restart: true}}";
+    let (compose, fake) =
+        system(&services(&[("api", dependency), ("other", HEALTHY), ("db", CHECK)]));
     fake.exit_on_sigterm("*", 10, 0);
     compose.up().await.unwrap();
     fake.history();
@@ -379,18 +380,18 @@ async fn start_during_stop_waits_for_exit() {
 
 #[tokio::test(start_paused = true)]
 async fn start_during_stop_waits_for_grace_period() {
-    let (compose, fake) = system(&services(&[("deaf", ", stop_grace_period: 3s")]));
+    let (compose, fake) = system(&services(&[("slow", ", stop_grace_period: 3s")]));
     compose.up().await.unwrap();
     fake.history();
     let start = async {
         sleep_ms(1_000).await;
-        compose.start("deaf").await
+        compose.start("slow").await
     };
-    let (stopped, started) = futures::future::join(compose.stop("deaf"), start).await;
+    let (stopped, started) = futures::future::join(compose.stop("slow"), start).await;
     assert_eq!((stopped, started), (Ok(()), Ok(())));
     sleep_ms(600).await;
-    assert_eq!(phase(&compose, "deaf"), ContainerPhase::Running);
-    assert_eq!(fake.history_matching(&["Kill", "start"]), ["3600 Kill deaf", "4150 start deaf"]);
+    assert_eq!(phase(&compose, "slow"), ContainerPhase::Running);
+    assert_eq!(fake.history_matching(&["Kill", "start"]), ["3600 Kill slow", "4150 start slow"]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -413,28 +414,28 @@ async fn on_failure_policy_limits_restarts() {
 #[tokio::test(start_paused = true)]
 async fn stop_sends_sigterm_before_sigkill() {
     let (compose, fake) = system(&services(&[
-        ("good", ""),
-        ("deaf", ", stop_grace_period: 3s"),
-        ("hasty", ", stop_signal: SIGKILL"),
+        ("graceful", ""),
+        ("slow", ", stop_grace_period: 3s"),
+        ("sigkill", ", stop_signal: SIGKILL"),
     ]));
-    fake.exit_on_sigterm("good", 500, 0);
+    fake.exit_on_sigterm("graceful", 500, 0);
     compose.up().await.unwrap();
     fake.history();
-    compose.stop("good").await.unwrap();
-    assert_eq!(phase(&compose, "good"), ContainerPhase::Exited(0));
-    compose.stop("deaf").await.unwrap();
-    assert_eq!(phase(&compose, "deaf"), ContainerPhase::Exited(137));
-    compose.stop("hasty").await.unwrap();
+    compose.stop("graceful").await.unwrap();
+    assert_eq!(phase(&compose, "graceful"), ContainerPhase::Exited(0));
+    compose.stop("slow").await.unwrap();
+    assert_eq!(phase(&compose, "slow"), ContainerPhase::Exited(137));
+    compose.stop("sigkill").await.unwrap();
     assert_eq!(
         fake.history_matching(&["Terminate", "Kill"]),
-        ["600 Terminate good", "1150 Terminate deaf", "4150 Kill deaf", "4200 Kill hasty"]
+        ["600 Terminate graceful", "1150 Terminate slow", "4150 Kill slow", "4200 Kill sigkill"]
     );
-    compose.stop("good").await.unwrap();
-    compose.restart("good").await.unwrap();
-    compose.restart("good").await.unwrap();
+    compose.stop("graceful").await.unwrap();
+    compose.restart("graceful").await.unwrap();
+    compose.restart("graceful").await.unwrap();
     assert_eq!(
         fake.history_matching(&["Terminate", "start"]),
-        ["4750 start good", "4750 Terminate good", "5800 start good"]
+        ["4750 start graceful", "4750 Terminate graceful", "5800 start graceful"]
     );
 }
 

@@ -21,9 +21,9 @@ fn assert_errors_with(text: &str, programs: &[(&str, &str)], expected: &[(u32, &
             origin.is_some_and(|o| o.line == *line && &*o.file == "demo/docker-compose.yml")
                 && diagnostic.to_string().contains(part)
         });
-        assert!(found, "line {line}: {part}\nin\n{diagnostics}\nabout\n{text}");
+        assert!(found, "line {line}: {part}\nin\n{diagnostics}\nfor\n{text}");
     }
-    assert_eq!(list.len(), expected.len(), "{diagnostics}\nabout\n{text}");
+    assert_eq!(list.len(), expected.len(), "{diagnostics}\nfor\n{text}");
 }
 
 #[test]
@@ -287,7 +287,7 @@ fn config_diagnostics(conf: &[&str]) -> String {
 
 #[test]
 fn hosts_and_ports_in_a_mounted_config_must_exist_in_the_compose_project() {
-    let place = "demo/docker-compose.yml (/etc/nginx/nginx.conf)";
+    let location = "demo/docker-compose.yml (/etc/nginx/nginx.conf)";
     for (conf, expected) in [
         (&["listen 80", "server nowhere"][..], ":2: host not found: `nowhere`"),
         (&["listen 80", "server b"], "service b has this name but shares no network with a"),
@@ -298,7 +298,7 @@ fn hosts_and_ports_in_a_mounted_config_must_exist_in_the_compose_project() {
         (&["wrong line"], ":1: unknown `wrong`"),
     ] {
         let text = config_diagnostics(conf);
-        assert!(text.starts_with(place) && text.contains(expected), "{expected}: {text}");
+        assert!(text.starts_with(location) && text.contains(expected), "{expected}: {text}");
     }
     assert_eq!(
         config_diagnostics(&["listen 80", "server a", "server demo-a-1", "server 10.0.0.1"]),

@@ -82,7 +82,7 @@ fn unsupported_postgres_healthcheck_is_replaced_by_pg_isready() {
 fn stub_exposes_the_same_port_as_the_official_image_it_replaces() {
     let text = "services:\n  s: {image: 'redis:7'}\n";
     let plan =
-        common::plan_text(text, &[("redis", "worker")]).unwrap_or_else(|bad| panic!("{bad}"));
+        common::plan_text(text, &[("redis", "worker")]).unwrap_or_else(|error| panic!("{error}"));
     let exposed = plan.services[0].exposed.iter().map(|port| port.value);
     assert_eq!(exposed.collect::<Vec<_>>(), [6379]);
 }
@@ -102,9 +102,9 @@ fn mounted_script_is_inlined_into_container_command() {
     assert_eq!(container.launch.args, script);
     let check = container.service.healthcheck.clone().unwrap().value;
     assert_eq!(check.test[2..], ["#!/bin/sh\ncurl localhost\n", "/check.sh"]);
-    let bad = common::plan_text(&text("mysqladmin ping"), &[]).unwrap_err();
-    let bad = bad.to_string();
-    assert!(bad.contains("unsupported command `/check.sh`"), "{bad}");
+    let error = common::plan_text(&text("mysqladmin ping"), &[]).unwrap_err();
+    let error = error.to_string();
+    assert!(error.contains("unsupported command `/check.sh`"), "{error}");
 }
 
 /// Plans a project in `directory` whose only service has `keys`.
@@ -184,8 +184,8 @@ fn official_image_provides_default_files() {
         keys.lines().map(|line| format!("    {line}\n")).collect::<String>()
     );
     let container = plan(&text).containers.remove(0);
-    let filled = container.launch.files.read("/etc/nginx/conf.d/a.conf").unwrap();
-    assert_eq!(&*filled.content, "listen 81;");
+    let rendered = container.launch.files.read("/etc/nginx/conf.d/a.conf").unwrap();
+    assert_eq!(&*rendered.content, "listen 81;");
 }
 
 #[test]
@@ -241,7 +241,7 @@ fn hostname_is_a_container_dns_name() {
 fn extra_cmd_shell_arguments_are_passed_to_shell() {
     let text =
         "services: {a: {image: postgres, healthcheck: {test: [CMD-SHELL, pg_isready, -U, x]}}}";
-    let plan = common::plan_text(text, &[]).unwrap_or_else(|bad| panic!("{bad}"));
+    let plan = common::plan_text(text, &[]).unwrap_or_else(|error| panic!("{error}"));
     let check = plan.services[0].healthcheck.as_ref().unwrap();
     assert_eq!(check.value.test.join(" "), "sh -c pg_isready -U x");
 }
@@ -251,7 +251,7 @@ fn inferred_ports_of_host_network_services_do_not_conflict() {
     let service = "{image: mine/api, network_mode: host}";
     let text = format!("services: {{a: {service}, b: {service}}}");
     let plan = common::plan_text(&text, &[("mine/api", "stub")]);
-    let plan = plan.unwrap_or_else(|bad| panic!("{bad}"));
+    let plan = plan.unwrap_or_else(|error| panic!("{error}"));
     let ports = plan.services.iter().map(|service| {
         let exposed = &service.launch.topology.exposed;
         exposed.last().map(|(port, _)| *port)
@@ -457,11 +457,11 @@ fn container_that_cannot_start_is_rejected() {
     }
     let private = std::fs::Permissions::from_mode(0o600);
     std::fs::set_permissions(directory.path().join("run.sh"), private).unwrap();
-    for (target, is_doubted) in [("/etc/nginx/x", false), ("/usr/share/nginx/html/x", true)] {
+    for (target, has_warning) in [("/etc/nginx/x", false), ("/usr/share/nginx/html/x", true)] {
         let plan = planned(&format!("image: nginx, volumes: ['./run.sh:{target}']")).unwrap();
         assert_eq!(
             plan.warnings.iter().any(|it| it.message.contains("readable only by its owner")),
-            is_doubted
+            has_warning
         );
     }
     let plan = planned("image: nginx, volumes: ['./conf:/etc/nginx']").unwrap();

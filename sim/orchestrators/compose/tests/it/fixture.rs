@@ -159,7 +159,7 @@ fn plan_without_proxy(options: &ComposeOptions) -> ComposePlan {
 fn postgres_compose_example_project_loads_without_errors() {
     let file = "../../../scenarios/postgres-compose/docker-compose.yml";
     let project = compose::read(file, &ComposeOptions::default()).unwrap_or_else(|d| panic!("{d}"));
-    let around = squall_container::PlanningContext {
+    let context = squall_container::PlanningContext {
         default_program: None,
         programs: &Default::default(),
         load: &|name| {
@@ -171,7 +171,7 @@ fn postgres_compose_example_project_loads_without_errors() {
         stubs: Default::default(),
         is_real_platform: false,
     };
-    let plan = squall_compose::plan::plan(&project, &around).unwrap_or_else(|d| panic!("{d}"));
+    let plan = squall_compose::plan::plan(&project, &context).unwrap_or_else(|d| panic!("{d}"));
     let mut programs =
         Vec::from_iter(plan.containers.iter().map(|it| it.service.implementation.program()));
     programs.sort_unstable();

@@ -13,8 +13,8 @@ fn service<'p>(project: &'p ComposeProject, name: &str) -> &'p ComposeService {
     services.find(|service| service.name == name).unwrap()
 }
 
-fn environment(of: &[(&str, &str)]) -> BTreeMap<String, String> {
-    let entries = of.iter();
+fn environment(pairs: &[(&str, &str)]) -> BTreeMap<String, String> {
+    let entries = pairs.iter();
     entries.map(|(k, v)| ((*k).to_owned(), (*v).to_owned())).collect()
 }
 
@@ -44,15 +44,15 @@ fn later_files_override_earlier_ones() {
 
 #[test]
 fn scenario_overrides_compose_file_and_errors_point_to_the_scenario() {
-    let over = |text: &str| ComposeOptions {
+    let with_override = |text: &str| ComposeOptions {
         inline_override: Some(("scenario.yaml".into(), squall_yaml::parse("", text).unwrap())),
         ..ComposeOptions::default()
     };
     let text = "\n\nservices: {api: {environment: {PORT: 4}}}";
-    let project = compose::read(FILE, &over(text)).unwrap();
+    let project = compose::read(FILE, &with_override(text)).unwrap();
     assert_eq!(service(&project, "api").environment["PORT"], "4");
-    let wrong = "\n\nservices: {api: {imagee: x}}";
-    let error = compose::read(FILE, &over(wrong)).unwrap_err().to_string();
+    let invalid = "\n\nservices: {api: {imagee: x}}";
+    let error = compose::read(FILE, &with_override(invalid)).unwrap_err().to_string();
     assert!(error.starts_with("scenario.yaml:3: services.api.imagee: unknown key"), "{error}");
 }
 

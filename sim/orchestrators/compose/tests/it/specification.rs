@@ -57,11 +57,14 @@ fn projects_match_docker_compose_config() {
             let (text, options) =
                 (String::from_utf8(output.stdout).unwrap(), ComposeOptions::default());
             let variables = case.dotenv();
-            let theirs = compose::read_text(&case.file, &text, &variables, &options);
-            let [ours, theirs] = [compose::read(&case.file, &options), theirs]
+            let from_compose = compose::read_text(&case.file, &text, &variables, &options);
+            let [from_files, from_compose] = [compose::read(&case.file, &options), from_compose]
                 .map(|project| project.map(|it| resolved(&it)).map_err(|it| it.to_string()));
-            if ours != theirs {
-                failures.push(format!("{}:\n  Squall  {ours:?}\n  Compose {theirs:?}", case.name));
+            if from_files != from_compose {
+                failures.push(format!(
+                    "{}:\n  Squall  {from_files:?}\n  Compose {from_compose:?}",
+                    case.name
+                ));
             }
         }
     }
@@ -164,9 +167,10 @@ fn resolved(project: &ComposeProject) -> BTreeMap<String, String> {
         ("services".to_owned(), sorted(project.services.iter().map(|it| it.name.clone()))),
     ]);
     for service in &project.services {
-        let own = service_values(service, &BaseDirectory::from_file(&project.file));
-        values
-            .extend(own.into_iter().map(|(key, value)| (format!("{}.{key}", service.name), value)));
+        let entries = service_values(service, &BaseDirectory::from_file(&project.file));
+        values.extend(
+            entries.into_iter().map(|(key, value)| (format!("{}.{key}", service.name), value)),
+        );
     }
     values.retain(|_, value| !value.is_empty());
     values

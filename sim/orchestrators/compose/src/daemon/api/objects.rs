@@ -319,7 +319,7 @@ impl<'a> ApiView<'a> {
     /// network to which the client is not attached is unreachable, so an unused address is reported.
     fn address(&self, container: &ContainerPlan, key: &str) -> Option<(Ipv4Addr, u8)> {
         let (subnet, client) = (self.state.plan.subnet(key)?, &self.client.service);
-        let is_shared = |network: &str| client.networks.iter().any(|own| own == network);
+        let is_shared = |network: &str| client.networks.iter().any(|other| other == network);
         let is_reachable = container.service.networks.iter().any(|network| is_shared(network));
         let address = if is_reachable && !is_shared(key) {
             subnet.hosts().next_back()?

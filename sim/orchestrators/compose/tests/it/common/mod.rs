@@ -31,7 +31,7 @@ pub(crate) fn plan_project(
     programs: &[(&str, &str)],
 ) -> Result<ComposePlan, Diagnostics> {
     let programs = programs.iter().map(|(k, v)| ((*k).to_owned(), (*v).into())).collect();
-    let around = PlanningContext {
+    let context = PlanningContext {
         default_program: None,
         programs: &programs,
         load: &find,
@@ -40,5 +40,5 @@ pub(crate) fn plan_project(
         stubs: Default::default(),
         is_real_platform: false,
     };
-    plan::plan(project, &around)
+    plan::plan(project, &context)
 }
