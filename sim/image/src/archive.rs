@@ -99,11 +99,11 @@ impl Archive {
                     rustix::io::Errno::XDEV => invalid_data("the path escapes the archive"),
                     error => error.into(),
                 })?);
-                let about = file.metadata()?;
-                if !about.is_file() {
+                let metadata = file.metadata()?;
+                if !metadata.is_file() {
                     return Err(invalid_data("not a regular file"));
                 }
-                Ok(MemberReader { file: Arc::new(file), at: 0, end: about.len() })
+                Ok(MemberReader { file: Arc::new(file), at: 0, end: metadata.len() })
             }
             Self::Tar { file, members } => {
                 let mut name = normalize_path(Path::new(name));

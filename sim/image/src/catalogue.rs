@@ -137,16 +137,17 @@ impl Catalogue {
     }
 
     pub(crate) fn config(&self, image: &ListedImage) -> Result<ImageConfig, ArchiveError> {
-        let place = || format!("{:?}", image.config);
+        let location = || format!("{:?}", image.config);
         let text =
-            self.archive.read_metadata_file(&image.config).map_err(ArchiveError::at(place()))?;
-        let mut config: ImageConfig = json(&text).map_err(ArchiveError::at(place()))?;
+            self.archive.read_metadata_file(&image.config).map_err(ArchiveError::at(location()))?;
+        let mut config: ImageConfig = json(&text).map_err(ArchiveError::at(location()))?;
         config.digest = digest(&text);
-        let (named, there) = (image.layers.len(), config.rootfs.diff_ids.len());
-        if named != there {
-            let reason =
-                format!("the image config lists {there} layers, but the manifest lists {named}");
-            return Err(ArchiveError::at(place())(invalid_data(reason)));
+        let (in_manifest, in_config) = (image.layers.len(), config.rootfs.diff_ids.len());
+        if in_manifest != in_config {
+            let reason = format!(
+                "the image config lists {in_config} layers, but the manifest lists {in_manifest}"
+            );
+            return Err(ArchiveError::at(location())(invalid_data(reason)));
         }
         Ok(config)
     }
@@ -188,44 +189,46 @@ pub(crate) fn format_digest(hash: &[u8]) -> String {
 fn read_index(archive: &Archive, index: &[u8], images: &mut Listed) -> Result<(), ArchiveError> {
     let index: IndexOrManifest = json(index).map_err(ArchiveError::at("index.json"))?;
     let top = |one| (one, Vec::new(), Vec::new());
-    let mut waiting: Vec<_> = index.manifests.into_iter().map(top).collect();
-    waiting.reverse();
-    let mut texts = 0;
-    while let Some((one, mut names_of, mut digests)) = waiting.pop() {
+    let mut pending: Vec<_> = index.manifests.into_iter().map(top).collect();
+    pending.reverse();
+    let mut count = 0;
+    while let Some((one, mut image_names, mut digests)) = pending.pop() {
         // This also skips `unknown/unknown` entries, which are build attestations.
         if !one.platform.as_ref().is_none_or(Platform::is_supported) {
             continue;
         }
-        texts += 1;
-        if texts > MANIFESTS_MAX {
+        count += 1;
+        if count > MANIFESTS_MAX {
             let reason =
                 invalid_data(format!("the index refers to more than {MANIFESTS_MAX} manifests"));
             return Err(ArchiveError::at("index.json")(reason));
         }
-        let place = blob(&one.digest).map_err(ArchiveError::at("index.json"))?;
+        let location = blob(&one.digest).map_err(ArchiveError::at("index.json"))?;
         // Docker lists the manifests of all platforms but saves only those it has.
-        let Some(text) = optional(archive, &place)? else {
+        let Some(text) = optional(archive, &location)? else {
             continue;
         };
         if digest(&text) != one.digest {
-            return Err(ArchiveError::at(place)(invalid_data("corrupt manifest: digest mismatch")));
+            return Err(ArchiveError::at(location)(invalid_data(
+                "corrupt manifest: digest mismatch",
+            )));
         }
         // The second annotation is often a bare tag, so prefer the first.
         let keys = ["io.containerd.image.name", "org.opencontainers.image.ref.name"];
-        if names_of.is_empty() {
-            names_of = names(keys.iter().find_map(|key| one.annotations.get(*key)));
+        if image_names.is_empty() {
+            image_names = names(keys.iter().find_map(|key| one.annotations.get(*key)));
         }
         digests.push(one.digest);
-        let node: IndexOrManifest = json(&text).map_err(ArchiveError::at(&place))?;
+        let node: IndexOrManifest = json(&text).map_err(ArchiveError::at(&location))?;
         for inner in node.manifests.into_iter().rev() {
-            waiting.push((inner, names_of.clone(), digests.clone()));
+            pending.push((inner, image_names.clone(), digests.clone()));
         }
         if let Some(config) = node.config {
             let layers = node.layers.iter().map(|layer| blob(&layer.digest));
-            let layers = layers.collect::<io::Result<_>>().map_err(ArchiveError::at(&place))?;
-            let config = blob(&config.digest).map_err(ArchiveError::at(place))?;
+            let layers = layers.collect::<io::Result<_>>().map_err(ArchiveError::at(&location))?;
+            let config = blob(&config.digest).map_err(ArchiveError::at(location))?;
             let image = listed(images, config);
-            image.names.extend(names_of);
+            image.names.extend(image_names);
             image.digests.extend(digests);
             image.layers = layers;
         }

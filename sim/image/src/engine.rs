@@ -58,12 +58,12 @@ impl Engine {
 
     pub(crate) fn image(&self, name: &str) -> Result<Option<EngineImage>, ImageError> {
         let mut command = self.command(&["image", "inspect", "--format", "{{json .}}", name]);
-        let ended = run(&mut command, None, QUERY_TIMEOUT)?;
-        let errors = ended.stderr.to_lowercase();
+        let result = run(&mut command, None, QUERY_TIMEOUT)?;
+        let errors = result.stderr.to_lowercase();
         if ["no such image", "image not known"].iter().any(|error| errors.contains(error)) {
             return Ok(None);
         }
-        let text = ended.into_text()?;
+        let text = result.into_text()?;
         let failed = |reason| ImageError::Program {
             command: format!("{} image inspect {name}", self.name()),
             reason: format!("cannot parse its output: {reason}"),
@@ -137,10 +137,10 @@ impl Engine {
 
     /// Returns the Compose command: `docker compose`, or else `docker-compose`.
     fn compose(&self) -> Result<Command, ImageError> {
-        let mut older = self.program.clone().into_os_string();
-        older.push("-compose");
+        let mut standalone = self.program.clone().into_os_string();
+        standalone.push("-compose");
         let mut reasons = Vec::new();
-        for (program, args) in [(self.program.as_os_str(), &["compose"][..]), (&older, &[])] {
+        for (program, args) in [(self.program.as_os_str(), &["compose"][..]), (&standalone, &[])] {
             let compose = || {
                 let mut command = Command::new(program);
                 command.args(args);

@@ -16,8 +16,8 @@ pub enum ImageError {
     )]
     Platform { image: String, platform: String },
     /// The archive is corrupt, too large, or tries to escape the image directory.
-    #[error("{image}: {place}: {reason}")]
-    InvalidArchive { image: String, place: String, reason: io::Error },
+    #[error("{image}: {location}: {reason}")]
+    InvalidArchive { image: String, location: String, reason: io::Error },
     /// The registry is unreachable, denies access, or does not have the image.
     #[error("cannot pull {image}: {reason}")]
     Pull { image: String, reason: String },
@@ -47,9 +47,9 @@ pub(crate) struct ArchiveError {
 }
 
 impl ArchiveError {
-    pub(crate) fn at(place: impl Into<String>) -> impl FnOnce(io::Error) -> Self {
-        let place = place.into();
-        move |reason| Self { location: place, reason }
+    pub(crate) fn at(location: impl Into<String>) -> impl FnOnce(io::Error) -> Self {
+        let location = location.into();
+        move |reason| Self { location, reason }
     }
 
     pub(crate) fn within(self, outer: &str) -> Self {
@@ -57,8 +57,8 @@ impl ArchiveError {
     }
 
     pub(crate) fn for_image(self, image: impl ToString) -> ImageError {
-        let Self { location: place, reason } = self;
-        ImageError::InvalidArchive { image: image.to_string(), place, reason }
+        let Self { location, reason } = self;
+        ImageError::InvalidArchive { image: image.to_string(), location, reason }
     }
 }
 

@@ -33,7 +33,7 @@ pub struct ImageFinder {
     /// The container engine programs to try, in order.
     engines: Vec<PathBuf>,
     engine: OnceLock<Result<Option<Engine>, SubprocessError>>,
-    known: Mutex<LookupCache>,
+    cache: Mutex<LookupCache>,
     /// The whole environment of Compose.
     build_env: Vec<(OsString, OsString)>,
     progress: ProgressFn,
@@ -57,7 +57,7 @@ impl ImageFinder {
             sources,
             engines: vec!["docker".into(), "podman".into()],
             engine: OnceLock::new(),
-            known: Mutex::default(),
+            cache: Mutex::default(),
             build_env: Vec::new(),
             progress: Box::new(|_| {}),
             download_progress: Box::new(|_| {}),
@@ -88,14 +88,14 @@ impl ImageFinder {
         files: &[PathBuf],
         project: &str,
     ) -> Result<Option<String>, ImageError> {
-        let engine = self.reach_engine()?;
+        let engine = self.available_engine()?;
         engine.map(|engine| engine.merged_files(files, project, &self.build_env)).transpose()
     }
 
     /// Sets a callback that receives a progress message before each slow operation.
     #[must_use]
-    pub fn with_progress(mut self, say: impl Fn(&str) + Send + Sync + 'static) -> Self {
-        self.progress = Box::new(say);
+    pub fn with_progress(mut self, report: impl Fn(&str) + Send + Sync + 'static) -> Self {
+        self.progress = Box::new(report);
         self
     }
 
@@ -105,12 +105,12 @@ impl ImageFinder {
     /// Fails if the name is invalid, or if the image exists but cannot be unpacked.
     pub fn find(&self, reference: &str) -> Result<Option<UnpackedImage>, ImageError> {
         let name = ImageName::parse(reference)?;
-        let mut known = self.known();
-        if let Some(image) = known.images.get(&name) {
+        let mut cache = self.cache();
+        if let Some(image) = cache.images.get(&name) {
             return Ok(image.clone());
         }
         let pulled = || self.store.get_pulled(&name).map_err(|reason| self.store.failed(reason));
-        let image = match self.in_sources(&name, &mut known.sources)? {
+        let image = match self.in_sources(&name, &mut cache.sources)? {
             None => match self.in_engine(&name, reference) {
                 Ok(None) => pulled()?,
                 Err(error @ ImageError::EngineUnknown(_)) => Some(pulled()?.ok_or(error)?),
@@ -118,7 +118,7 @@ impl ImageFinder {
             },
             found => found,
         };
-        known.images.insert(name, image.clone());
+        cache.images.insert(name, image.clone());
         Ok(image)
     }
 
@@ -127,7 +127,7 @@ impl ImageFinder {
     /// # Errors
     /// Fails if no engine is available or the build fails.
     pub fn build(&self, files: &[PathBuf], project: &str, service: &str) -> Result<(), ImageError> {
-        let engine = self.reach_engine()?.ok_or_else(|| ImageError::Program {
+        let engine = self.available_engine()?.ok_or_else(|| ImageError::Program {
             command: format!("docker compose build {service}"),
             reason: "neither Docker nor Podman is available on this machine".to_owned(),
         })?;
@@ -136,7 +136,7 @@ impl ImageFinder {
             engine.name()
         ));
         let built = engine.build(files, project, service, &self.build_env);
-        self.known().images.clear(); // names may now refer to different images
+        self.cache().images.clear(); // names may now refer to different images
         built
     }
 
@@ -145,30 +145,30 @@ impl ImageFinder {
     /// # Errors
     /// Fails if an installed engine times out or crashes.
     pub fn engine(&self) -> Result<Option<&str>, ImageError> {
-        Ok(self.reach_engine()?.map(Engine::name))
+        Ok(self.available_engine()?.map(Engine::name))
     }
 
-    fn reach_engine(&self) -> Result<Option<&Engine>, ImageError> {
+    fn available_engine(&self) -> Result<Option<&Engine>, ImageError> {
         match self.engine.get_or_init(|| Engine::first(&self.engines)) {
             Ok(engine) => Ok(engine.as_ref()),
             Err(error) => Err(ImageError::EngineUnknown(error.clone())),
         }
     }
 
-    fn known(&self) -> MutexGuard<'_, LookupCache> {
-        self.known.lock().unwrap_or_else(PoisonError::into_inner)
+    fn cache(&self) -> MutexGuard<'_, LookupCache> {
+        self.cache.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn in_sources(
         &self,
         name: &ImageName,
-        known: &mut BTreeMap<PathBuf, Catalogue>,
+        catalogues: &mut BTreeMap<PathBuf, Catalogue>,
     ) -> Result<Option<UnpackedImage>, ImageError> {
         for source in &self.sources {
-            if !known.contains_key(source) {
-                known.insert(source.clone(), self.read_source(source)?);
+            if !catalogues.contains_key(source) {
+                catalogues.insert(source.clone(), self.read_source(source)?);
             }
-            let catalogue = &known[source];
+            let catalogue = &catalogues[source];
             if let Some(image) = self.unpack_for_platform(name, catalogue, catalogue.named(name))? {
                 return Ok(Some(image));
             }
@@ -179,7 +179,7 @@ impl ImageFinder {
     fn read_source(&self, source: &Path) -> Result<Catalogue, ImageError> {
         let archive = Archive::open(source, self.store.size_max_bytes(), || self.store.scratch());
         let archive = archive.map_err(|reason| ImageError::File { path: source.into(), reason })?;
-        Catalogue::from_archive(archive).map_err(|refusal| refusal.for_image(source.display()))
+        Catalogue::from_archive(archive).map_err(|error| error.for_image(source.display()))
     }
 
     /// Looks up an image in the engine by its reference as written, since engines distinguish
@@ -189,7 +189,7 @@ impl ImageFinder {
         name: &ImageName,
         reference: &str,
     ) -> Result<Option<UnpackedImage>, ImageError> {
-        let Some(engine) = self.reach_engine()? else {
+        let Some(engine) = self.available_engine()? else {
             return Ok(None);
         };
         let Some(image) = engine.image(reference)? else {
@@ -204,10 +204,10 @@ impl ImageFinder {
         (self.progress)(&format!("saving {name} ({size}) from {}, first use only", engine.name()));
         let archive = self.store.scratch().map_err(failed)?;
         engine.save(reference, &archive)?;
-        let of_engine = |refusal: ArchiveError| refusal.for_image(name);
+        let invalid = |error: ArchiveError| error.for_image(name);
         let archive =
-            Archive::tar(archive).map_err(ArchiveError::at("saved archive")).map_err(of_engine)?;
-        let catalogue = Catalogue::from_archive(archive).map_err(of_engine)?;
+            Archive::tar(archive).map_err(ArchiveError::at("saved archive")).map_err(invalid)?;
+        let catalogue = Catalogue::from_archive(archive).map_err(invalid)?;
         self.unpack_for_platform(name, &catalogue, catalogue.all())
     }
 
@@ -220,7 +220,7 @@ impl ImageFinder {
     ) -> Result<Option<UnpackedImage>, ImageError> {
         let mut other_platform = None;
         for image in images {
-            let config = catalogue.config(image).map_err(|refusal| refusal.for_image(name))?;
+            let config = catalogue.config(image).map_err(|error| error.for_image(name))?;
             if config.platform() == native_platform() {
                 return self.unpack_image(name, catalogue, image, config).map(Some);
             }
@@ -249,9 +249,10 @@ impl ImageFinder {
                     let sizes = unpack(&catalogue.archive, &image.layers, digests, root, &budget)?;
                     Ok::<_, ArchiveError>(digests.iter().cloned().zip(sizes).collect())
                 };
-                let (digest, how_to_run) = (&config.digest, config.runtime_config());
-                let unpacked = self.store.add_layers(digest, &name.to_string(), how_to_run, fill);
-                unpacked.map_err(|refusal| refusal.for_image(name))?
+                let (digest, runtime_config) = (&config.digest, config.runtime_config());
+                let unpacked =
+                    self.store.add_layers(digest, &name.to_string(), runtime_config, fill);
+                unpacked.map_err(|error| error.for_image(name))?
             }
         };
         // An engine may identify the image by any of these digests.

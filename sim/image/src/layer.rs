@@ -65,39 +65,39 @@ fn add(
     }
     let path = normalize_path(&entry.path_bytes())?;
     let Some(name) = path.file_name() else {
-        let about = attributes(entry)?;
+        let attributes = read_attributes(entry)?;
         return match kind {
-            EntryType::Directory => tree.set_root_attributes(&about),
+            EntryType::Directory => tree.set_root_attributes(&attributes),
             _ => Err(invalid_data("the entry would replace the root directory")),
         };
     };
-    let above = tree.directory(path.parent().unwrap_or(Path::new("")))?;
+    let parent = tree.directory(path.parent().unwrap_or(Path::new("")))?;
     if name.as_bytes() == OPAQUE {
-        return tree.apply_opaque_whiteout(&above);
+        return tree.apply_opaque_whiteout(&parent);
     }
-    if let Some(gone) = name.as_bytes().strip_prefix(WHITEOUT) {
-        return match gone {
+    if let Some(removed) = name.as_bytes().strip_prefix(WHITEOUT) {
+        return match removed {
             b"" | b"." | b".." => Err(invalid_data("the whiteout would remove a parent directory")),
-            gone => tree.apply_whiteout(&above, OsStr::from_bytes(gone)),
+            removed => tree.apply_whiteout(&parent, OsStr::from_bytes(removed)),
         };
     }
-    let about = attributes(entry)?;
+    let attributes = read_attributes(entry)?;
     match kind {
-        EntryType::Directory => tree.add_directory(&above, name, &about),
+        EntryType::Directory => tree.add_directory(&parent, name, &attributes),
         EntryType::Regular | EntryType::Continuous | EntryType::GNUSparse => {
-            add_file(entry, tree, &above, name, &about, budget)
+            add_file(entry, tree, &parent, name, &attributes, budget)
         }
         EntryType::Symlink => {
             let target =
                 entry.link_name_bytes().ok_or_else(|| invalid_data("the link has no target"))?;
-            tree.add_link(&above, name, OsStr::from_bytes(&target), &about)
+            tree.add_link(&parent, name, OsStr::from_bytes(&target), &attributes)
         }
         EntryType::Link => {
             let target =
                 entry.link_name_bytes().ok_or_else(|| invalid_data("the link has no target"))?;
-            tree.add_hard_link(&above, name, &normalize_path(&target)?)
+            tree.add_hard_link(&parent, name, &normalize_path(&target)?)
         }
-        EntryType::Fifo => tree.add_pipe(&above, name, &about),
+        EntryType::Fifo => tree.add_pipe(&parent, name, &attributes),
         kind => Err(invalid_data(format!("unsupported entry type {kind:?}"))),
     }
 }
@@ -105,45 +105,45 @@ fn add(
 fn add_file(
     entry: &mut Entry<'_, impl Read>,
     tree: &mut ImageTree<'_>,
-    above: &Directory,
+    parent: &Directory,
     name: &OsStr,
-    about: &Attributes,
+    attributes: &Attributes,
     budget: &Budget,
 ) -> io::Result<()> {
     if entry.header().entry_type() == EntryType::GNUSparse {
         // Count the holes too, which take no space in the archive.
         budget.take_bytes(entry.size())?;
     }
-    let mut file = tree.add_file(above, name)?;
+    let mut file = tree.add_file(parent, name)?;
     write_sparsely(entry, &mut file)?;
-    tree.set_file_attributes(&file, about)
+    tree.set_file_attributes(&file, attributes)
 }
 
 /// Copies a file, leaving holes for blocks of zeros. Some images contain gigabytes of zeros, for
 /// example in `/var/log/lastlog`.
 fn write_sparsely(content: &mut impl Read, file: &mut File) -> io::Result<()> {
-    let mut piece = Vec::with_capacity(CHUNK_BYTES);
+    let mut chunk = Vec::with_capacity(CHUNK_BYTES);
     let mut length = 0;
-    while content.take(CHUNK_BYTES as u64).read_to_end(&mut piece)? > 0 {
-        length += piece.len() as u64;
-        if piece.iter().any(|&byte| byte != 0) {
-            file.write_all(&piece)?;
+    while content.take(CHUNK_BYTES as u64).read_to_end(&mut chunk)? > 0 {
+        length += chunk.len() as u64;
+        if chunk.iter().any(|&byte| byte != 0) {
+            file.write_all(&chunk)?;
         } else {
             file.seek(SeekFrom::Start(length))?;
         }
-        piece.clear();
+        chunk.clear();
     }
     file.set_len(length)
 }
 
-fn attributes(entry: &mut Entry<'_, impl Read>) -> io::Result<Attributes> {
+fn read_attributes(entry: &mut Entry<'_, impl Read>) -> io::Result<Attributes> {
     let header = entry.header();
     // `chown` treats the maximum ID as "leave unchanged".
     let id = |id: u64| u32::try_from(id).ok().filter(|&id| id != u32::MAX);
     let id =
         |value| id(value).ok_or_else(|| invalid_data(format!("owner {value} is not a valid ID")));
     let (user, group) = (id(header.uid()?)?, id(header.gid()?)?);
-    let (mode, changed_s) = (header.mode()? & 0o7777, header.mtime()?);
+    let (mode, mtime_s) = (header.mode()? & 0o7777, header.mtime()?);
     let mut capability = None;
     for extension in entry.pax_extensions()?.into_iter().flatten() {
         let extension = extension?;
@@ -157,8 +157,8 @@ fn attributes(entry: &mut Entry<'_, impl Read>) -> io::Result<Attributes> {
             _ => {}
         }
     }
-    let changed_s = i64::try_from(changed_s).unwrap_or(0);
-    Ok(Attributes { user, group, mode, mtime_s: changed_s, capability })
+    let mtime_s = i64::try_from(mtime_s).unwrap_or(0);
+    Ok(Attributes { user, group, mode, mtime_s, capability })
 }
 
 /// Normalizes an entry name relative to the image root. Rejects `..` and NUL bytes.

@@ -56,13 +56,13 @@ impl ImageName {
         } else {
             path.to_owned()
         };
-        let is_good = is_registry_name(registry)
+        let is_valid = is_registry_name(registry)
             && path.split('/').all(is_path_part)
             && is_tag(tag)
             && digest.is_none_or(is_digest);
         let repository = format!("{registry}/{path}");
         let digest = digest.map(str::to_owned);
-        is_good.then(|| Self { repository, tag: tag.to_owned(), digest })
+        is_valid.then(|| Self { repository, tag: tag.to_owned(), digest })
     }
 
     pub(crate) fn digest(&self) -> Option<&str> {
@@ -105,8 +105,8 @@ pub(crate) fn is_digest(text: &str) -> bool {
 }
 
 fn is_registry_name(text: &str) -> bool {
-    let is_good = |c: char| c.is_ascii_alphanumeric() || "-.:[]".contains(c);
-    text.starts_with(|c: char| c.is_ascii_alphanumeric() || c == '[') && text.chars().all(is_good)
+    let is_valid = |c: char| c.is_ascii_alphanumeric() || "-.:[]".contains(c);
+    text.starts_with(|c: char| c.is_ascii_alphanumeric() || c == '[') && text.chars().all(is_valid)
 }
 
 fn is_path_part(text: &str) -> bool {

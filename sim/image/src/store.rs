@@ -105,9 +105,9 @@ impl ImageStore {
 
     /// Returns `$SQUALL_IMAGES`, or else `squall/images` in the user's cache directory.
     pub fn default_directory() -> PathBuf {
-        let own = std::env::var_os("SQUALL_IMAGES").filter(|it| !it.is_empty());
+        let configured = std::env::var_os("SQUALL_IMAGES").filter(|it| !it.is_empty());
         let cache = || cache::directory().unwrap_or_else(|| std::env::temp_dir().join("squall"));
-        own.map_or_else(|| cache().join("images"), PathBuf::from)
+        configured.map_or_else(|| cache().join("images"), PathBuf::from)
     }
 
     /// Returns the [digest](UnpackedImage::digest) of the image with this root directory.
@@ -150,14 +150,14 @@ impl ImageStore {
         if lock.try_lock_shared()? { self.use_image(&hex, lock) } else { Ok(None) }
     }
 
-    pub(crate) fn add_alias(&self, other: &str, image: &UnpackedImage) -> io::Result<()> {
-        let (other, own) = (hex(other), hex(&image.digest));
-        if other == own {
+    pub(crate) fn add_alias(&self, alias: &str, image: &UnpackedImage) -> io::Result<()> {
+        let (alias, target) = (hex(alias), hex(&image.digest));
+        if alias == target {
             return Ok(());
         }
-        match symlink(own, self.entry_path(other, ".is")) {
+        match symlink(target, self.entry_path(alias, ".is")) {
             Err(error) if error.kind() == io::ErrorKind::AlreadyExists => Ok(()),
-            made => made,
+            result => result,
         }
     }
 
@@ -257,14 +257,14 @@ impl ImageStore {
     }
 
     fn use_image(&self, hex: &str, lock: LockFile) -> io::Result<Option<UnpackedImage>> {
-        let Some(about) = self.read_metadata(hex) else {
+        let Some(metadata) = self.read_metadata(hex) else {
             return Ok(None);
         };
         lock.set_modified(SystemTime::now())?;
         Ok(Some(UnpackedImage {
             digest: format!("sha256:{hex}"),
             root: self.entry_path(hex, "").join("root"),
-            config: about.config,
+            config: metadata.config,
             _in_use: Arc::new(lock),
         }))
     }
@@ -275,14 +275,14 @@ impl ImageStore {
         serde_json::from_slice(&text).ok()
     }
 
-    /// Evicts unused images in LRU order until `is_good` accepts the total size. Also removes the
+    /// Evicts unused images in LRU order until `fits` accepts the total size. Also removes the
     /// leftovers of interrupted processes.
-    fn remove_until(&self, is_good: impl Fn(u64) -> bool) -> io::Result<Cleaned> {
+    fn remove_until(&self, fits: impl Fn(u64) -> bool) -> io::Result<Cleaned> {
         let mut images = Vec::new();
         for hex in &self.entries()? {
-            if let Some(about) = self.read_metadata(hex) {
+            if let Some(metadata) = self.read_metadata(hex) {
                 let last_used = fs::metadata(self.entry_path(hex, ".lock"))?.modified()?;
-                images.push(Stored { hex: hex.to_owned(), metadata: about, last_used });
+                images.push(Stored { hex: hex.to_owned(), metadata, last_used });
             } else {
                 self.remove_unused(hex)?;
             }
@@ -292,7 +292,7 @@ impl ImageStore {
         let mut cleaned = Cleaned::default();
         // The images before this index are in use.
         let mut index = 0;
-        while index < images.len() && !is_good(size_bytes) {
+        while index < images.len() && !fits(size_bytes) {
             if self.remove_unused(&images[index].hex)? {
                 images.remove(index);
                 let remaining_bytes = total_size_bytes(&images);
@@ -382,11 +382,11 @@ fn remove(directory: &Path) -> io::Result<()> {
 /// root-only files.
 fn make_private(directory: &Path) -> io::Result<()> {
     DirBuilder::new().recursive(true).mode(0o700).create(directory)?;
-    let about = fs::metadata(directory)?;
-    if about.uid() != rustix::process::geteuid().as_raw() {
+    let metadata = fs::metadata(directory)?;
+    if metadata.uid() != rustix::process::geteuid().as_raw() {
         return Err(invalid_data("owned by another user: set SQUALL_IMAGES to another directory"));
     }
-    if about.mode() & 0o077 == 0 {
+    if metadata.mode() & 0o077 == 0 {
         return Ok(());
     }
     if fs::read_dir(directory)?.next().is_some() {

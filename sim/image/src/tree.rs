@@ -75,13 +75,13 @@ impl<'a> ImageTree<'a> {
             Err(Errno::NOENT) => {}
             found => return Directory::from_fd(found?),
         }
-        let (Some(above), Some(name)) = (path.parent(), path.file_name()) else {
+        let (Some(parent), Some(name)) = (path.parent(), path.file_name()) else {
             return Err(invalid_data("the path contains a dangling symlink"));
         };
-        let directory = self.make_directory(above, links_left)?;
+        let directory = self.make_directory(parent, links_left)?;
         if let Ok(target) = fs::readlinkat(&directory.fd, name, Vec::new()) {
             let links_left = links_left.checked_sub(1).ok_or(Errno::LOOP)?;
-            let target = above.join(OsStr::from_bytes(target.as_bytes()));
+            let target = parent.join(OsStr::from_bytes(target.as_bytes()));
             return self.make_directory(&target, links_left);
         }
         self.make(&directory, name, Mode::from_raw_mode(0o755))
@@ -92,125 +92,129 @@ impl<'a> ImageTree<'a> {
         safe_open::open(&self.root, path, flags, Links::AsInContainer)
     }
 
-    fn make(&mut self, above: &Directory, name: &OsStr, mode: Mode) -> io::Result<Directory> {
+    fn make(&mut self, parent: &Directory, name: &OsStr, mode: Mode) -> io::Result<Directory> {
         self.budget.take_file()?;
-        let path = std::fs::read_link(format!("/proc/self/fd/{}", above.fd.as_raw_fd()))?;
+        let path = std::fs::read_link(format!("/proc/self/fd/{}", parent.fd.as_raw_fd()))?;
         if path.components().count() > DEPTH_MAX {
             return Err(invalid_data("directories are nested too deeply"));
         }
-        fs::mkdirat(&above.fd, name, mode | Mode::RWXU)?;
-        let made = above.open_child(name)?;
-        self.new.insert(fs::fstat(&made.fd)?.st_ino);
-        Ok(made)
+        fs::mkdirat(&parent.fd, name, mode | Mode::RWXU)?;
+        let created = parent.open_child(name)?;
+        self.new.insert(fs::fstat(&created.fd)?.st_ino);
+        Ok(created)
     }
 
     /// Adds a directory entry from the archive. An existing directory keeps its contents.
     pub(crate) fn add_directory(
         &mut self,
-        above: &Directory,
+        parent: &Directory,
         name: &OsStr,
-        about: &Attributes,
+        attributes: &Attributes,
     ) -> io::Result<()> {
-        let directory = match above.stat_child(name)? {
+        let directory = match parent.stat_child(name)? {
             Some(it) if is_directory(&it) => {
                 self.new.insert(it.st_ino);
-                above.open_child(name)?
+                parent.open_child(name)?
             }
             Some(_) => {
-                above.remove(name)?;
-                self.make(above, name, Mode::RWXU)?
+                parent.remove(name)?;
+                self.make(parent, name, Mode::RWXU)?
             }
-            None => self.make(above, name, Mode::RWXU)?,
+            None => self.make(parent, name, Mode::RWXU)?,
         };
-        self.set_directory_attributes(directory, about)
+        self.set_directory_attributes(directory, attributes)
     }
 
-    pub(crate) fn set_root_attributes(&mut self, about: &Attributes) -> io::Result<()> {
+    pub(crate) fn set_root_attributes(&mut self, attributes: &Attributes) -> io::Result<()> {
         let root = self.directory(Path::new(""))?;
-        self.set_directory_attributes(root, about)
+        self.set_directory_attributes(root, attributes)
     }
 
     fn set_directory_attributes(
         &self,
         mut directory: Directory,
-        about: &Attributes,
+        attributes: &Attributes,
     ) -> io::Result<()> {
         // A non-root owner needs these permissions to read and remove the directory.
-        let own = if self.is_privileged { 0 } else { 0o700 };
-        self.set_owner_and_mode(&directory.fd, about, own)?;
-        directory.times = timestamps(about.mtime_s);
+        let extra_mode = if self.is_privileged { 0 } else { 0o700 };
+        self.set_owner_and_mode(&directory.fd, attributes, extra_mode)?;
+        directory.times = timestamps(attributes.mtime_s);
         Ok(())
     }
 
     /// Creates an empty file, replacing any existing entry of that name.
-    pub(crate) fn add_file(&mut self, above: &Directory, name: &OsStr) -> io::Result<File> {
-        self.remove_existing(above, name)?;
+    pub(crate) fn add_file(&mut self, parent: &Directory, name: &OsStr) -> io::Result<File> {
+        self.remove_existing(parent, name)?;
         let flags = OFlags::WRONLY | OFlags::CREATE | OFlags::EXCL | OFlags::NOFOLLOW;
         let mode = Mode::RUSR | Mode::WUSR;
-        let file = fs::openat(&above.fd, name, flags | OFlags::CLOEXEC, mode)?;
+        let file = fs::openat(&parent.fd, name, flags | OFlags::CLOEXEC, mode)?;
         self.new.insert(fs::fstat(&file)?.st_ino);
         Ok(file.into())
     }
 
     /// Sets a file's owner, mode and mtime. Call this after writing, which clears the setuid bit
     /// and capabilities.
-    pub(crate) fn set_file_attributes(&self, file: &File, about: &Attributes) -> io::Result<()> {
-        self.set_owner_and_mode(file, about, 0)?;
-        Ok(fs::futimens(file, &timestamps(about.mtime_s))?)
+    pub(crate) fn set_file_attributes(
+        &self,
+        file: &File,
+        attributes: &Attributes,
+    ) -> io::Result<()> {
+        self.set_owner_and_mode(file, attributes, 0)?;
+        Ok(fs::futimens(file, &timestamps(attributes.mtime_s))?)
     }
 
     pub(crate) fn add_link(
         &mut self,
-        above: &Directory,
+        parent: &Directory,
         name: &OsStr,
         target: &OsStr,
-        about: &Attributes,
+        attributes: &Attributes,
     ) -> io::Result<()> {
-        self.remove_existing(above, name)?;
-        fs::symlinkat(target, &above.fd, name)?;
-        self.set_attributes_at(above, name, about)
+        self.remove_existing(parent, name)?;
+        fs::symlinkat(target, &parent.fd, name)?;
+        self.set_attributes_at(parent, name, attributes)
     }
 
     pub(crate) fn add_pipe(
         &mut self,
-        above: &Directory,
+        parent: &Directory,
         name: &OsStr,
-        about: &Attributes,
+        attributes: &Attributes,
     ) -> io::Result<()> {
-        self.remove_existing(above, name)?;
-        fs::mknodat(&above.fd, name, FileType::Fifo, Mode::from_raw_mode(about.mode), 0)?;
-        self.set_attributes_at(above, name, about)
+        self.remove_existing(parent, name)?;
+        fs::mknodat(&parent.fd, name, FileType::Fifo, Mode::from_raw_mode(attributes.mode), 0)?;
+        self.set_attributes_at(parent, name, attributes)
     }
 
     /// Adds a hard link to an existing file, which keeps its owner and mode.
     pub(crate) fn add_hard_link(
         &mut self,
-        above: &Directory,
+        parent: &Directory,
         name: &OsStr,
         other: &Path,
     ) -> io::Result<()> {
-        let (Some(other_above), Some(other_name)) = (other.parent(), other.file_name()) else {
+        let (Some(other_parent), Some(other_name)) = (other.parent(), other.file_name()) else {
             return Err(invalid_data("hard link to a directory"));
         };
-        let other_above = Directory::from_fd(self.open(other_above)?)?;
-        self.remove_existing(above, name)?;
-        fs::linkat(&other_above.fd, other_name, &above.fd, name, AtFlags::empty())?;
-        self.mark_new(above, name)
+        let other_parent = Directory::from_fd(self.open(other_parent)?)?;
+        self.remove_existing(parent, name)?;
+        fs::linkat(&other_parent.fd, other_name, &parent.fd, name, AtFlags::empty())?;
+        self.mark_new(parent, name)
     }
 
     /// Applies a whiteout: removes what lower layers created under this name.
-    pub(crate) fn apply_whiteout(&self, above: &Directory, name: &OsStr) -> io::Result<()> {
-        let Some(about) = above.stat_child(name)? else {
+    pub(crate) fn apply_whiteout(&self, parent: &Directory, name: &OsStr) -> io::Result<()> {
+        let Some(stat) = parent.stat_child(name)? else {
             return Ok(());
         };
-        if is_directory(&about) {
-            self.apply_opaque_whiteout(&above.open_child(name)?)?;
+        if is_directory(&stat) {
+            self.apply_opaque_whiteout(&parent.open_child(name)?)?;
         }
-        if self.new.contains(&about.st_ino) {
+        if self.new.contains(&stat.st_ino) {
             return Ok(());
         }
-        let kind = if is_directory(&about) { AtFlags::REMOVEDIR } else { AtFlags::empty() };
-        match fs::unlinkat(&above.fd, name, kind) {
+        let kind = if is_directory(&stat) { AtFlags::REMOVEDIR } else { AtFlags::empty() };
+        match fs::unlinkat(&parent.fd, name, kind) {
             Err(Errno::NOTEMPTY) => Ok(()), // it contains entries from the current layer
             removed => Ok(removed?),
         }
@@ -220,28 +224,33 @@ impl<'a> ImageTree<'a> {
         directory.names()?.iter().try_for_each(|name| self.apply_whiteout(directory, name))
     }
 
-    fn remove_existing(&self, above: &Directory, name: &OsStr) -> io::Result<()> {
+    fn remove_existing(&self, parent: &Directory, name: &OsStr) -> io::Result<()> {
         self.budget.take_file()?;
-        match above.stat_child(name)? {
-            Some(_) => above.remove(name),
+        match parent.stat_child(name)? {
+            Some(_) => parent.remove(name),
             None => Ok(()),
         }
     }
 
-    fn mark_new(&mut self, above: &Directory, name: &OsStr) -> io::Result<()> {
-        let about = fs::statat(&above.fd, name, AtFlags::SYMLINK_NOFOLLOW)?;
-        self.new.insert(about.st_ino);
+    fn mark_new(&mut self, parent: &Directory, name: &OsStr) -> io::Result<()> {
+        let stat = fs::statat(&parent.fd, name, AtFlags::SYMLINK_NOFOLLOW)?;
+        self.new.insert(stat.st_ino);
         Ok(())
     }
 
-    fn set_owner_and_mode(&self, file: impl AsFd, about: &Attributes, own: u32) -> io::Result<()> {
+    fn set_owner_and_mode(
+        &self,
+        file: impl AsFd,
+        attributes: &Attributes,
+        extra_mode: u32,
+    ) -> io::Result<()> {
         if self.is_privileged {
-            let (user, group) = about.owner();
+            let (user, group) = attributes.owner();
             fs::fchown(&file, user, group).map_err(chown_error)?;
         }
         // Set the mode after `chown`, which clears the setuid bit.
-        fs::fchmod(&file, Mode::from_raw_mode(about.mode | own))?;
-        if let Some(capability) = about.capability.as_ref().filter(|_| self.is_privileged) {
+        fs::fchmod(&file, Mode::from_raw_mode(attributes.mode | extra_mode))?;
+        if let Some(capability) = attributes.capability.as_ref().filter(|_| self.is_privileged) {
             let set = fs::fsetxattr(&file, "security.capability", capability, XattrFlags::empty());
             // Root in a container may lack the capability, and some file systems lack xattrs. The
             // image works without it.
@@ -255,17 +264,17 @@ impl<'a> ImageTree<'a> {
     /// Sets the owner and mtime of a symlink or FIFO, which cannot be opened.
     fn set_attributes_at(
         &mut self,
-        above: &Directory,
+        parent: &Directory,
         name: &OsStr,
-        about: &Attributes,
+        attributes: &Attributes,
     ) -> io::Result<()> {
         let flags = AtFlags::SYMLINK_NOFOLLOW;
         if self.is_privileged {
-            let (user, group) = about.owner();
-            fs::chownat(&above.fd, name, user, group, flags).map_err(chown_error)?;
+            let (user, group) = attributes.owner();
+            fs::chownat(&parent.fd, name, user, group, flags).map_err(chown_error)?;
         }
-        fs::utimensat(&above.fd, name, &timestamps(about.mtime_s), flags)?;
-        self.mark_new(above, name)
+        fs::utimensat(&parent.fd, name, &timestamps(attributes.mtime_s), flags)?;
+        self.mark_new(parent, name)
     }
 }
 
@@ -288,7 +297,7 @@ impl Directory {
     fn stat_child(&self, name: &OsStr) -> io::Result<Option<Stat>> {
         match fs::statat(&self.fd, name, AtFlags::SYMLINK_NOFOLLOW) {
             Err(Errno::NOENT) => Ok(None),
-            about => Ok(Some(about?)),
+            stat => Ok(Some(stat?)),
         }
     }
 
@@ -328,6 +337,6 @@ fn chown_error(error: Errno) -> io::Error {
     }
 }
 
-fn is_directory(about: &Stat) -> bool {
-    FileType::from_raw_mode(about.st_mode).is_dir()
+fn is_directory(stat: &Stat) -> bool {
+    FileType::from_raw_mode(stat.st_mode).is_dir()
 }

@@ -30,15 +30,15 @@ pub(crate) fn unpack(
     let mut sizes_bytes = Vec::new();
     for (index, (layer, digest)) in layers.iter().zip(digests).enumerate() {
         let start_bytes = budget.taken_bytes();
-        let place = format!("layer {} of {count}", index + 1);
+        let location = format!("layer {} of {count}", index + 1);
         let file = archive.file(layer).and_then(compression::decompress);
-        let file = file.map_err(ArchiveError::at(format!("{place}, {layer:?}")))?;
+        let file = file.map_err(ArchiveError::at(format!("{location}, {layer:?}")))?;
         let found = layer::apply(file, &mut tree, budget);
-        let found = found.map_err(|refusal| refusal.within(&place))?;
+        let found = found.map_err(|error| error.within(&location))?;
         if found != *digest {
             let reason =
                 invalid_data(format!("corrupt layer: digest is {found}, expected {digest}"));
-            return Err(ArchiveError::at(place)(reason));
+            return Err(ArchiveError::at(location)(reason));
         }
         sizes_bytes.push(budget.taken_bytes() - start_bytes);
     }

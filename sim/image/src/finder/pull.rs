@@ -52,7 +52,7 @@ impl ImageFinder {
             image: reference.to_owned(),
             reason: reason.to_owned(),
         };
-        if let Some(image) = self.in_sources(&name, &mut self.known().sources)? {
+        if let Some(image) = self.in_sources(&name, &mut self.cache().sources)? {
             return Ok(image);
         }
         let mut pulls = self.pulls.lock().unwrap_or_else(PoisonError::into_inner);
@@ -61,7 +61,7 @@ impl ImageFinder {
             {
                 return Err(failed(reason));
             }
-            let result = match self.reach_engine()? {
+            let result = match self.available_engine()? {
                 Some(engine) => self.pull_with_engine(engine, &name),
                 None => self.pull_directly(&name, refresh),
             };
@@ -84,7 +84,7 @@ impl ImageFinder {
     fn pull_with_engine(&self, engine: &Engine, name: &ImageName) -> Result<(), PullFailure> {
         (self.progress)(&format!("pulling {name} with {}", engine.name()));
         match engine.pull(&name.qualified(), &native_platform()) {
-            Ok(()) => drop(self.known().images.remove(name)),
+            Ok(()) => drop(self.cache().images.remove(name)),
             Err(ImageError::Program { reason, .. }) => {
                 let cause = reason.lines().last().unwrap_or_default();
                 let reason = format!("{}: {cause}", engine.name());
@@ -140,7 +140,7 @@ impl ImageFinder {
                 (self.progress)(&format!("pulled {name}, digest {}", download.digest()));
             }
         }
-        self.known().images.insert(name.clone(), image);
+        self.cache().images.insert(name.clone(), image);
         Ok(())
     }
 }

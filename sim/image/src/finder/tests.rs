@@ -35,18 +35,18 @@ fn text_of(image: Option<UnpackedImage>) -> String {
 
 /// Finds an image in a directory, a tar file and a gzipped tar file.
 fn found_everywhere(files: &Files, name: &str) -> Vec<String> {
-    let place = TestDir::new();
+    let directory = TestDir::new();
     for (name, content) in files {
-        place.write(&format!("directory/{name}"), content);
+        directory.write(&format!("directory/{name}"), content);
     }
     let sources = [
-        place.path().join("directory"),
-        place.write("plain.tar", tar(files)),
-        place.write("packed.tar.gz", gzip(&tar(files))),
+        directory.path().join("directory"),
+        directory.write("plain.tar", tar(files)),
+        directory.write("packed.tar.gz", gzip(&tar(files))),
     ];
     let find = |source: PathBuf| {
-        let place = TestDir::new(); // a fresh store, so each source is unpacked
-        text_of(place.finder(vec![source]).find(name).unwrap())
+        let directory = TestDir::new(); // a fresh store, so each source is unpacked
+        text_of(directory.finder(vec![source]).find(name).unwrap())
     };
     sources.map(find).to_vec()
 }
@@ -63,11 +63,11 @@ fn finds_image_in_oci_layout_by_name_digest_and_platform() {
     let ours = hello("ours");
     let mut native = layout.image(vec![(ours.clone(), gzip(&ours))], crate::ARCHITECTURE);
     let mut foreign = layout.image(vec![(hello("theirs"), hello("theirs"))], "s390x");
-    let mut statement = layout.json(&json!({"layers": []}));
+    let mut attestation = layout.json(&json!({"layers": []}));
     native["platform"] = json!({"os": "linux", "architecture": crate::ARCHITECTURE});
     foreign["platform"] = json!({"os": "linux", "architecture": "s390x"});
-    statement["platform"] = json!({"os": "unknown", "architecture": "unknown"});
-    let all = [statement, foreign, native];
+    attestation["platform"] = json!({"os": "unknown", "architecture": "unknown"});
+    let all = [attestation, foreign, native];
     let mut index = layout.json(&json!({"manifests": all}));
     index["annotations"] = json!({"io.containerd.image.name": "docker.io/library/redis:7"});
     let digest = index["digest"].as_str().unwrap().to_owned();
@@ -88,27 +88,27 @@ fn unpacks_zstd_layer() {
 
 #[test]
 fn missing_image_is_not_an_error() {
-    let place = TestDir::new();
-    let finder = place.finder(vec![place.write("a.tar", tar(&saved("a", vec![])))]);
+    let directory = TestDir::new();
+    let finder = directory.finder(vec![directory.write("a.tar", tar(&saved("a", vec![])))]);
     assert!(finder.find("b").unwrap().is_none());
     assert_eq!(finder.engine().unwrap(), None);
 }
 
 #[test]
 fn killed_engine_probe_is_an_error_instead_of_a_missing_image() {
-    let place = TestDir::new();
-    let docker = fake_docker(&place, "kill -KILL $$");
-    let finder = ImageFinder::new(place.store(), Vec::new()).with_engines(vec![docker]);
+    let directory = TestDir::new();
+    let docker = fake_docker(&directory, "kill -KILL $$");
+    let finder = ImageFinder::new(directory.store(), Vec::new()).with_engines(vec![docker]);
     assert!(matches!(finder.find("redis"), Err(ImageError::EngineUnknown(_))));
 }
 
 #[test]
 #[cfg(feature = "registry")]
 fn pulled_image_is_found_although_the_engine_probe_is_killed() {
-    let place = TestDir::new();
-    let docker = fake_docker(&place, "kill -KILL $$");
-    let archive = place.write("a.tar", tar(&saved("a", vec![hello("pulled")])));
-    let finder = ImageFinder::new(place.store(), vec![archive]).with_engines(vec![docker]);
+    let directory = TestDir::new();
+    let docker = fake_docker(&directory, "kill -KILL $$");
+    let archive = directory.write("a.tar", tar(&saved("a", vec![hello("pulled")])));
+    let finder = ImageFinder::new(directory.store(), vec![archive]).with_engines(vec![docker]);
     let (image, name) = (finder.find("a").unwrap().unwrap(), ImageName::parse("b").unwrap());
     let _pull = finder.store.begin_pull(&name).unwrap();
     finder.store.finish_pull(&name, &image).unwrap();
@@ -117,10 +117,10 @@ fn pulled_image_is_found_although_the_engine_probe_is_killed() {
 
 #[test]
 fn image_for_other_architecture_is_rejected() {
-    let place = TestDir::new();
+    let directory = TestDir::new();
     let mut files = saved("a", vec![]);
     files[0].1 = crate::fixtures::config(&[], "s390x");
-    let finder = place.finder(vec![place.write("a.tar", tar(&files))]);
+    let finder = directory.finder(vec![directory.write("a.tar", tar(&files))]);
     let error = finder.find("a").unwrap_err().to_string();
     assert!(
         error.starts_with("a:latest is for linux/s390x; this machine can run only linux/"),
@@ -129,15 +129,15 @@ fn image_for_other_architecture_is_rejected() {
 }
 
 /// Writes a fake `docker` script that logs its arguments and then runs `script`.
-fn fake_docker(place: &TestDir, script: &str) -> PathBuf {
-    let directory = place.path().display();
+fn fake_docker(directory: &TestDir, script: &str) -> PathBuf {
+    let cwd = directory.path().display();
     let path =
-        place.write("docker", format!("#!/bin/sh\ncd {directory}\necho $* >> asked\n{script}"));
+        directory.write("docker", format!("#!/bin/sh\ncd {cwd}\necho $* >> calls\n{script}"));
     fs::set_permissions(&path, Permissions::from_mode(0o755)).unwrap();
     path
 }
 
-const ANSWERS: &str = r#"
+const RESPONSES: &str = r#"
 case "$1 $2" in
 "version ") ;;
 "image inspect")
@@ -153,26 +153,28 @@ esac
 
 /// Asserts that the engine saves the image only once when it reports `id` as the image ID.
 fn saved_once(files: &Files, id: &str) {
-    let place = TestDir::new();
-    place.write("saved.tar", tar(files));
+    let directory = TestDir::new();
+    directory.write("saved.tar", tar(files));
     let docker =
-        fake_docker(&place, &ANSWERS.replace("ID", id).replace("ARCH", crate::ARCHITECTURE));
+        fake_docker(&directory, &RESPONSES.replace("ID", id).replace("ARCH", crate::ARCHITECTURE));
     let output: Arc<Mutex<Vec<String>>> = Arc::default();
     for _ in 0..2 {
-        let hear = output.clone();
-        let finder = ImageFinder::new(place.store(), Vec::new()).with_engines(vec![docker.clone()]);
-        let finder = finder.with_progress(move |text| hear.lock().unwrap().push(text.to_owned()));
+        let messages = output.clone();
+        let finder =
+            ImageFinder::new(directory.store(), Vec::new()).with_engines(vec![docker.clone()]);
+        let finder =
+            finder.with_progress(move |text| messages.lock().unwrap().push(text.to_owned()));
         for _ in 0..2 {
             assert!(finder.find("redis").unwrap().is_none());
             assert_eq!(text_of(finder.find("redis:7").unwrap()), "saved");
         }
         assert_eq!(finder.engine().unwrap(), Some("docker"));
     }
-    let asked = fs::read_to_string(place.path().join("asked")).unwrap();
-    let look = |name| format!("image inspect --format {{{{json .}}}} {name}");
-    let (latest, seven) = (look("redis"), look("redis:7"));
+    let calls = fs::read_to_string(directory.path().join("calls")).unwrap();
+    let inspect = |name| format!("image inspect --format {{{{json .}}}} {name}");
+    let (latest, seven) = (inspect("redis"), inspect("redis:7"));
     let expected = ["version", &latest, &seven, "save redis:7", "version", &latest, &seven];
-    assert_eq!(asked.lines().collect::<Vec<_>>(), expected);
+    assert_eq!(calls.lines().collect::<Vec<_>>(), expected);
     let expected = [
         "saving redis:7 (450 MB) from docker, first use only",
         "unpacking redis:7 (1 MB), first use only",
@@ -200,9 +202,9 @@ fn docker_image_id_may_be_the_digest_of_an_oci_index() {
 
 #[test]
 fn unreachable_container_engine_is_ignored() {
-    let place = TestDir::new();
-    let docker = fake_docker(&place, "echo Cannot connect to the Docker daemon >&2; exit 1");
+    let directory = TestDir::new();
+    let docker = fake_docker(&directory, "echo Cannot connect to the Docker daemon >&2; exit 1");
     let finder =
-        ImageFinder::new(place.store(), Vec::new()).with_engines(vec![docker, "none".into()]);
+        ImageFinder::new(directory.store(), Vec::new()).with_engines(vec![docker, "none".into()]);
     assert!(finder.find("redis:7").unwrap().is_none());
 }

@@ -36,24 +36,24 @@ struct Linker {
 }
 
 impl Linker {
-    fn share_directory(&mut self, own: &Directory, other: &OwnedFd) -> io::Result<()> {
-        for name in own.names()? {
-            let Some(stat) = own.stat_child(&name)? else { continue };
+    fn share_directory(&mut self, new: &Directory, other: &OwnedFd) -> io::Result<()> {
+        for name in new.names()? {
+            let Some(stat) = new.stat_child(&name)? else { continue };
             if is_directory(&stat) {
                 if let Ok(child) = fs::openat(other, &name, DIRECTORY, Mode::empty()) {
-                    self.share_directory(&own.open_child(&name)?, &child)?;
+                    self.share_directory(&new.open_child(&name)?, &child)?;
                 }
-            } else if self.link_if_identical(own, other, &name, &stat).unwrap_or(false) {
-                fs::renameat(fs::CWD, &self.temporary, &own.fd, &name)?;
+            } else if self.link_if_identical(new, other, &name, &stat).unwrap_or(false) {
+                fs::renameat(fs::CWD, &self.temporary, &new.fd, &name)?;
             }
         }
         Ok(())
     }
 
-    /// Creates the temporary link to the file `name` in `other`, if it equals the one in `own`.
+    /// Creates the temporary link to the file `name` in `other`, if it equals the one in `new`.
     fn link_if_identical(
         &mut self,
-        own: &Directory,
+        new: &Directory,
         other: &OwnedFd,
         name: &OsStr,
         stat: &Stat,
@@ -70,7 +70,7 @@ impl Linker {
         }
         let flags = OFlags::RDONLY | OFlags::NOFOLLOW | OFlags::NOATIME | OFlags::CLOEXEC;
         let open = |directory| fs::openat(directory, name, flags, Mode::empty()).map(File::from);
-        let (file, other_file) = (open(&own.fd)?, open(other)?);
+        let (file, other_file) = (open(&new.fd)?, open(other)?);
         if capability(&file) != capability(&other_file)
             || !has_same_contents(&file, &other_file)?
             || !self.used.insert(other_stat.st_ino)

@@ -18,30 +18,30 @@ use crate::fixtures::{
 use crate::tree::ImageTree;
 
 struct Target {
-    place: TestDir,
+    temp: TestDir,
     before: BTreeMap<PathBuf, String>,
 }
 
 impl Target {
     fn new() -> Self {
-        let place = TestDir::new();
-        place.write("outside/file", "precious");
-        place.write("outside/directory/inner", "precious");
+        let temp = TestDir::new();
+        temp.write("outside/file", "precious");
+        temp.write("outside/directory/inner", "precious");
         // A valid image config, outside the archive.
-        place.write("outside/config", config(&[], crate::ARCHITECTURE));
-        let before = all_files(&place.path().join("outside"));
-        Self { place, before }
+        temp.write("outside/config", config(&[], crate::ARCHITECTURE));
+        let before = all_files(&temp.path().join("outside"));
+        Self { temp, before }
     }
 
     fn outside(&self) -> String {
-        self.place.path().join("outside").display().to_string()
+        self.temp.path().join("outside").display().to_string()
     }
 
     /// Unpacks an archive and asserts that nothing outside the store has changed.
     fn try_unpack(&self, archive: PathBuf) -> Result<UnpackedImage, String> {
-        let found = self.place.finder(vec![archive]).find("bad:1");
+        let found = self.temp.finder(vec![archive]).find("bad:1");
         assert_eq!(all_files(Path::new(&self.outside())), self.before);
-        let left = fs::read_dir(self.place.path().join("store")).unwrap();
+        let left = fs::read_dir(self.temp.path().join("store")).unwrap();
         let left = left.map(|entry| entry.unwrap().file_name().into_string().unwrap());
         assert_eq!(left.filter(|name| name.ends_with(".part")).count(), 0);
         found.map(Option::unwrap).map_err(|error| error.to_string())
@@ -52,34 +52,34 @@ impl Target {
     }
 
     fn try_unpack_tar(&self, files: &Files) -> Result<UnpackedImage, String> {
-        self.try_unpack(self.place.write("bad.tar", tar(files)))
+        self.try_unpack(self.temp.write("bad.tar", tar(files)))
     }
 
     fn try_unpack_directory(&self, files: &Files) -> Result<UnpackedImage, String> {
         for (name, content) in files {
-            self.place.write(&format!("bad/{name}"), content);
+            self.temp.write(&format!("bad/{name}"), content);
         }
-        self.try_unpack(self.place.path().join("bad"))
+        self.try_unpack(self.temp.path().join("bad"))
     }
 }
 
 /// Returns the metadata and contents of everything in a directory.
 fn all_files(directory: &Path) -> BTreeMap<PathBuf, String> {
     let mut found = BTreeMap::new();
-    let mut waiting = vec![directory.to_owned()];
-    while let Some(path) = waiting.pop() {
-        let about = fs::symlink_metadata(&path).unwrap();
-        if about.is_dir() {
-            waiting.extend(fs::read_dir(&path).unwrap().map(|entry| entry.unwrap().path()));
+    let mut pending = vec![directory.to_owned()];
+    while let Some(path) = pending.pop() {
+        let metadata = fs::symlink_metadata(&path).unwrap();
+        if metadata.is_dir() {
+            pending.extend(fs::read_dir(&path).unwrap().map(|entry| entry.unwrap().path()));
         }
         let content = fs::read(&path).unwrap_or_default();
         let shown = format!(
             "{:o} {} {} {} {} {content:?}",
-            about.mode(),
-            about.uid(),
-            about.nlink(),
-            about.mtime(),
-            about.mtime_nsec()
+            metadata.mode(),
+            metadata.uid(),
+            metadata.nlink(),
+            metadata.mtime(),
+            metadata.mtime_nsec()
         );
         found.insert(path, shown);
     }
@@ -87,18 +87,18 @@ fn all_files(directory: &Path) -> BTreeMap<PathBuf, String> {
 }
 
 #[track_caller]
-fn assert_rejected(met: Result<UnpackedImage, String>, place: &str, reason: &str) {
-    let error = met.unwrap_err();
+fn assert_rejected(result: Result<UnpackedImage, String>, location: &str, reason: &str) {
+    let error = result.unwrap_err();
     assert!(error.starts_with("bad:1: "), "{error}");
-    assert!(error.contains(place) && error.contains(reason), "{error}");
+    assert!(error.contains(location) && error.contains(reason), "{error}");
 }
 
 #[test]
 fn parent_components_in_names_are_rejected() {
     let target = Target::new();
     for name in ["../../../outside/file", "a/../../../../outside/file", "..", "/.."] {
-        let met = target.try_unpack_layer(layer().directory("a", 0o755).file(name, "bad"));
-        assert_rejected(met, &format!("layer 1 of 1, {name:?}"), "`..` escapes the image");
+        let result = target.try_unpack_layer(layer().directory("a", 0o755).file(name, "bad"));
+        assert_rejected(result, &format!("layer 1 of 1, {name:?}"), "`..` escapes the image");
     }
 }
 
@@ -172,8 +172,8 @@ fn whiteouts_through_symlinks_remove_nothing_outside() {
 fn whiteouts_of_parent_directories_are_rejected() {
     let target = Target::new();
     for name in [".wh.", ".wh..", ".wh...", "a/.wh...", "a/.wh.."] {
-        let met = target.try_unpack_layer(layer().directory("a", 0o755).file(name, ""));
-        assert_rejected(met, &format!("{name:?}"), "would remove a parent directory");
+        let result = target.try_unpack_layer(layer().directory("a", 0o755).file(name, ""));
+        assert_rejected(result, &format!("{name:?}"), "would remove a parent directory");
     }
 }
 
@@ -191,8 +191,8 @@ fn device_nodes_are_skipped() {
 fn entry_replacing_the_root_is_rejected() {
     let target = Target::new();
     for name in ["", ".", "/", "./"] {
-        let met = target.try_unpack_layer(layer().link(name, &target.outside()));
-        assert_rejected(met, &format!("{name:?}"), "would replace the root");
+        let result = target.try_unpack_layer(layer().link(name, &target.outside()));
+        assert_rejected(result, &format!("{name:?}"), "would replace the root");
     }
 }
 
@@ -272,12 +272,12 @@ fn oversized_files_and_names_are_rejected() {
 /// The limits are needed because a small compressed layer can expand to any size.
 #[test]
 fn unpacking_stops_at_size_and_file_limits() {
-    let place = TestDir::new();
+    let temp = TestDir::new();
     let reason = |layer: &mut dyn Read| {
         let budget = Budget::new(1_000_000, 100);
-        let mut tree = ImageTree::new(place.path(), &budget).unwrap();
-        let met = crate::layer::apply(layer, &mut tree, &budget);
-        met.unwrap_err().reason.to_string()
+        let mut tree = ImageTree::new(temp.path(), &budget).unwrap();
+        let result = crate::layer::apply(layer, &mut tree, &budget);
+        result.unwrap_err().reason.to_string()
     };
     let start = layer().header(b"", |header| {
         header.set_path("large").unwrap();
@@ -287,7 +287,7 @@ fn unpacking_stops_at_size_and_file_limits() {
     let start = start.bytes();
     let mut endless = start[..512].chain(io::repeat(1));
     assert_eq!(reason(&mut endless), "the image is larger than 1 MB");
-    assert!(fs::metadata(place.path().join("large")).unwrap().len() <= 1_000_000);
+    assert!(fs::metadata(temp.path().join("large")).unwrap().len() <= 1_000_000);
 
     let files = (0..200).fold(layer(), |all, number| all.file(&format!("{number}"), ""));
     assert_eq!(reason(&mut &*files.bytes()), "the image has more than 100 files");
@@ -305,15 +305,15 @@ fn config_path_outside_the_archive_is_rejected() {
     for path in [parent, format!("{outside}/config"), "link".to_owned()] {
         let manifest = json!([{"Config": path, "RepoTags": ["bad:1"], "Layers": []}]);
         let files = vec![("manifest.json".to_owned(), manifest.to_string().into_bytes())];
-        let _ = fs::create_dir(target.place.path().join("bad"));
-        let _ = symlink("../outside/config", target.place.path().join("bad/link"));
+        let _ = fs::create_dir(target.temp.path().join("bad"));
+        let _ = symlink("../outside/config", target.temp.path().join("bad/link"));
         assert_rejected(
             target.try_unpack_directory(&files),
             &format!("{path:?}"),
             "the path escapes the archive",
         );
-        let met = target.try_unpack_tar(&files);
-        assert_rejected(met, &format!("{path:?}"), "not found in the archive");
+        let result = target.try_unpack_tar(&files);
+        assert_rejected(result, &format!("{path:?}"), "not found in the archive");
     }
 }
 
@@ -321,7 +321,7 @@ fn config_path_outside_the_archive_is_rejected() {
 fn layer_path_outside_the_archive_is_rejected() {
     let target = Target::new();
     let layer = layer().file("secret", "").bytes();
-    target.place.write("layer.tar", &layer);
+    target.temp.write("layer.tar", &layer);
     let mut files = saved("bad:1", vec![layer]);
     let manifest = json!([
         {"Config": "config.json", "RepoTags": ["bad:1"], "Layers": ["../layer.tar"]}
@@ -332,15 +332,15 @@ fn layer_path_outside_the_archive_is_rejected() {
         "\"../layer.tar\"",
         "the path escapes the archive",
     );
-    let met = target.try_unpack_tar(&files);
-    assert_rejected(met, "\"../layer.tar\"", "not found in the archive");
+    let result = target.try_unpack_tar(&files);
+    assert_rejected(result, "\"../layer.tar\"", "not found in the archive");
 }
 
 #[test]
 fn fifo_as_config_is_rejected() {
     let target = Target::new();
     let files = saved("bad:1", Vec::new());
-    let pipe = target.place.path().join("bad/config.json");
+    let pipe = target.temp.path().join("bad/config.json");
     fs::create_dir(pipe.parent().unwrap()).unwrap();
     let kind = rustix::fs::FileType::Fifo;
     let mode = rustix::fs::Mode::RUSR;
@@ -359,8 +359,8 @@ fn corrupt_and_truncated_archives_are_rejected() {
     let other = layer().file("a", "other").bytes();
     let mut files = saved("bad:1", vec![good.clone()]);
     files[1].1 = other;
-    let met = target.try_unpack_tar(&files);
-    assert_rejected(met, "layer 1 of 1", "corrupt layer: digest is sha256:");
+    let result = target.try_unpack_tar(&files);
+    assert_rejected(result, "layer 1 of 1", "corrupt layer: digest is sha256:");
 
     // Put the manifest first, so that truncation does not affect it.
     let mut files = saved("bad:1", vec![good.clone()]);
@@ -369,15 +369,15 @@ fn corrupt_and_truncated_archives_are_rejected() {
     let mut short = tar(&files);
     short.truncate(short.len() - 2000);
     assert_rejected(
-        target.try_unpack(target.place.write("bad.tar", short)),
+        target.try_unpack(target.temp.write("bad.tar", short)),
         "layer 1 of 1",
         "is truncated",
     );
 
     let mut short = good;
     short.truncate(1000);
-    let met = target.try_unpack_tar(&saved("bad:1", vec![short]));
-    assert_rejected(met, "\"a\"", "unexpected");
+    let result = target.try_unpack_tar(&saved("bad:1", vec![short]));
+    assert_rejected(result, "\"a\"", "unexpected");
 }
 
 #[test]
@@ -385,10 +385,10 @@ fn oversized_config_and_layer_count_are_rejected() {
     let target = Target::new();
     let mut files = saved("bad:1", Vec::new());
     files[0].1 = vec![b' '; 9 << 20];
-    let met = target.try_unpack_tar(&files);
-    assert_rejected(met, "\"config.json\"", "the file is larger than 8 MB");
-    let met = target.try_unpack_tar(&saved("bad:1", vec![Vec::new(); 501]));
-    assert_rejected(met, "manifest", "too many layers: 501");
+    let result = target.try_unpack_tar(&files);
+    assert_rejected(result, "\"config.json\"", "the file is larger than 8 MB");
+    let result = target.try_unpack_tar(&saved("bad:1", vec![Vec::new(); 501]));
+    assert_rejected(result, "manifest", "too many layers: 501");
 }
 
 #[test]
@@ -399,6 +399,6 @@ fn manifest_digest_mismatch_is_rejected() {
     image["annotations"] = json!({"io.containerd.image.name": "bad:1"});
     let mut files = layout.index(json!([image]));
     files[1].1.push(b' ');
-    let met = target.try_unpack_tar(&files);
-    assert!(met.unwrap_err().ends_with("corrupt manifest: digest mismatch"));
+    let result = target.try_unpack_tar(&files);
+    assert!(result.unwrap_err().ends_with("corrupt manifest: digest mismatch"));
 }

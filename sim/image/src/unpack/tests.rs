@@ -8,10 +8,10 @@ use tar::EntryType;
 use crate::UnpackedImage;
 use crate::fixtures::{LayerBuilder, TestDir, layer, saved, tar};
 
-fn unpack(place: &TestDir, layers: impl IntoIterator<Item = LayerBuilder>) -> UnpackedImage {
+fn unpack(temp: &TestDir, layers: impl IntoIterator<Item = LayerBuilder>) -> UnpackedImage {
     let layers = layers.into_iter().map(LayerBuilder::bytes).collect();
-    let archive = place.write("a.tar", tar(&saved("a", layers)));
-    place.finder(vec![archive]).find("a").unwrap().unwrap()
+    let archive = temp.write("a.tar", tar(&saved("a", layers)));
+    temp.finder(vec![archive]).find("a").unwrap().unwrap()
 }
 
 /// Recursively lists a directory's files as `path=content`.
@@ -38,8 +38,8 @@ fn whiteouts_affect_only_lower_layers() {
     // Whiteouts can appear in any order within a layer.
     let above = above.file("b/c/new", "2").file("b/new", "2").file("b/.wh..wh..opq", "");
     let above = above.directory("d", 0o755).file("d/new", "2").file(".wh.d", "").file("e", "2");
-    let place = TestDir::new();
-    let image = unpack(&place, [below, above]);
+    let temp = TestDir::new();
+    let image = unpack(&temp, [below, above]);
     let expected = ["a/kept=1", "b/c/new=2", "b/new=2", "d/new=2", "e=2"];
     assert_eq!(listing(&image.root), expected);
 }
@@ -53,16 +53,16 @@ fn files_and_directories_replace_each_other() {
         .directory("d", 0o755)
         .file("d/e", "2")
         .file("b", "2");
-    let place = TestDir::new();
-    assert_eq!(listing(&unpack(&place, [below, above]).root), ["a/b=2", "b=2", "d/e=2"]);
+    let temp = TestDir::new();
+    assert_eq!(listing(&unpack(&temp, [below, above]).root), ["a/b=2", "b=2", "d/e=2"]);
 }
 
 #[test]
 fn symlinks_in_parent_directories_resolve_inside_the_image() {
     let below = layer().link("var/run", "/run").link("up", "../../etc").link("var/lib", "../lib");
     let above = layer().file("var/run/a", "1").file("up/b", "1").file("var/lib/c", "1");
-    let place = TestDir::new();
-    let root = unpack(&place, [below, above]).root;
+    let temp = TestDir::new();
+    let root = unpack(&temp, [below, above]).root;
     for (name, inner) in [("run", "a"), ("etc", "b"), ("lib", "c")] {
         assert_eq!(listing(&root.join(name)), [format!("{inner}=1")]);
     }
@@ -71,65 +71,66 @@ fn symlinks_in_parent_directories_resolve_inside_the_image() {
 #[test]
 fn gnu_and_pax_long_names_are_supported() {
     let (gnu, pax) = ("g/".repeat(80), "p/".repeat(80));
-    let made = layer().long_name(format!("{gnu}a").as_bytes()).file("short", "1");
-    let made = made.pax("path", format!("{pax}b").as_bytes()).file("short", "2");
-    let made = made.pax("linkpath", format!("{pax}b").as_bytes()).hard_link("c", "short");
-    let place = TestDir::new();
+    let builder = layer().long_name(format!("{gnu}a").as_bytes()).file("short", "1");
+    let builder = builder.pax("path", format!("{pax}b").as_bytes()).file("short", "2");
+    let builder = builder.pax("linkpath", format!("{pax}b").as_bytes()).hard_link("c", "short");
+    let temp = TestDir::new();
     let expected = ["c=2".to_owned(), format!("{gnu}a=1"), format!("{pax}b=2")];
-    assert_eq!(listing(&unpack(&place, [made]).root), expected);
+    assert_eq!(listing(&unpack(&temp, [builder]).root), expected);
 }
 
 #[test]
 fn modes_and_mtimes_come_from_the_archive() {
-    let place = TestDir::new();
-    let made =
+    let temp = TestDir::new();
+    let builder =
         layer().directory("directory", 0o1777).directory("locked", 0).file("locked/file", "");
-    let made = made.entry(EntryType::Regular, "program", "", 0o4755, b"run");
-    let made = made.hard_link("other", "program").directory("directory/later", 0o755);
-    let root = unpack(&place, [made, layer().file("directory/much/later", "")]).root;
-    let about = |name: &str| fs::metadata(root.join(name)).unwrap();
-    let mode = |name| about(name).mode() & 0o7777;
+    let builder = builder.entry(EntryType::Regular, "program", "", 0o4755, b"run");
+    let builder = builder.hard_link("other", "program").directory("directory/later", 0o755);
+    let root = unpack(&temp, [builder, layer().file("directory/much/later", "")]).root;
+    let metadata = |name: &str| fs::metadata(root.join(name)).unwrap();
+    let mode = |name| metadata(name).mode() & 0o7777;
     assert_eq!((mode("directory"), mode("program")), (0o1777, 0o4755));
     // A non-root user needs access to read and remove the directory.
     assert_eq!(mode("locked"), if geteuid().is_root() { 0 } else { 0o700 });
-    assert_eq!(about("other").ino(), about("program").ino());
+    assert_eq!(metadata("other").ino(), metadata("program").ino());
     // Directories keep their mtime even when entries are added later.
     for name in ["directory", "locked", "program"] {
-        assert_eq!(about(name).mtime(), 1_000_000_000, "{name}");
+        assert_eq!(metadata(name).mtime(), 1_000_000_000, "{name}");
     }
     assert_eq!(root.parent().unwrap().metadata().unwrap().permissions().mode() & 0o777, 0o700);
 }
 
 #[test]
 fn owners_and_capabilities_are_preserved_as_root() {
-    let place = TestDir::new();
+    let temp = TestDir::new();
     // Version 2, `cap_net_raw+ep`.
     let capability = [1, 0, 0, 2, 0, 32, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0];
-    let made = layer().pax("SCHILY.xattr.security.capability", &capability).header(b"", |header| {
-        header.set_path("ping").unwrap();
-        header.set_mode(0o755);
-        header.set_uid(33);
-        header.set_gid(44);
-    });
-    let ping = unpack(&place, [made]).root.join("ping");
-    let about = fs::metadata(&ping).unwrap();
+    let builder =
+        layer().pax("SCHILY.xattr.security.capability", &capability).header(b"", |header| {
+            header.set_path("ping").unwrap();
+            header.set_mode(0o755);
+            header.set_uid(33);
+            header.set_gid(44);
+        });
+    let ping = unpack(&temp, [builder]).root.join("ping");
+    let metadata = fs::metadata(&ping).unwrap();
     let mut found = [0; 64];
     let length = rustix::fs::getxattr(&ping, "security.capability", &mut found);
     if geteuid().is_root() {
-        assert_eq!((about.uid(), about.gid()), (33, 44));
+        assert_eq!((metadata.uid(), metadata.gid()), (33, 44));
         assert_eq!(found[..length.unwrap()], capability);
     } else {
-        assert_eq!(about.uid(), geteuid().as_raw());
+        assert_eq!(metadata.uid(), geteuid().as_raw());
         assert!(length.is_err());
     }
 }
 
 #[test]
 fn zero_blocks_are_unpacked_as_sparse_file_holes() {
-    let place = TestDir::new();
+    let temp = TestDir::new();
     let content = [vec![0; 1 << 20], vec![1], vec![0; 1 << 20]].concat();
-    let made = layer().entry(EntryType::Regular, "log", "", 0o644, &content);
-    let log = unpack(&place, [made]).root.join("log");
+    let builder = layer().entry(EntryType::Regular, "log", "", 0o644, &content);
+    let log = unpack(&temp, [builder]).root.join("log");
     assert!(fs::read(&log).unwrap() == content);
     assert!(fs::metadata(&log).unwrap().blocks() * 512 < 1 << 18);
 }
