@@ -54,8 +54,8 @@ fn mark_inconclusive(summary: &mut Summary, waiting: f64) {
     let expectations = expectations.map(|expectation| &mut expectation.passed);
     let invariants = summary.invariants.iter_mut();
     let results = expectations.chain(invariants.map(|invariant| &mut invariant.passed));
-    for holds in results.filter(|holds| **holds == Some(false)) {
-        *holds = None;
+    for passed in results.filter(|passed| **passed == Some(false)) {
+        *passed = None;
     }
     summary.invariants.push(Invariant {
         name: "machine-not-overloaded".to_owned(),
@@ -94,7 +94,7 @@ mod tests {
         .unwrap();
         mark_inconclusive(&mut summary, 3.0);
         assert_eq!(summary.verdict, Verdict::Inconclusive);
-        let holds = summary.invariants.iter().map(|invariant| invariant.passed);
-        assert!(holds.eq([Some(true), None, None]));
+        let passed = summary.invariants.iter().map(|invariant| invariant.passed);
+        assert!(passed.eq([Some(true), None, None]));
     }
 }

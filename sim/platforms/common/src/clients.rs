@@ -37,7 +37,7 @@ pub struct ClientView {
 
 pub struct RunningClient {
     stop: Trigger,
-    ended: watch::Receiver<Option<ContainerExit>>,
+    exit: watch::Receiver<Option<ContainerExit>>,
 }
 
 impl RunningClient {
@@ -46,14 +46,14 @@ impl RunningClient {
         let mut host = Host::real();
         host.net = Net::new(ClientNet { real: host.net.clone(), view });
         let (stop, shutdown) = Shutdown::new();
-        let (exit_sender, ended) = watch::channel(None);
+        let (exit_sender, exit) = watch::channel(None);
         let run = program.start(host, shutdown);
         tokio::spawn(async move {
             let status = i32::from(run.await.is_err());
             // There may be no receiver left.
             let _ = exit_sender.send(Some(ContainerExit::Status(status)));
         });
-        Self { stop, ended }
+        Self { stop, exit }
     }
 
     pub fn stop(&self) {
@@ -61,9 +61,9 @@ impl RunningClient {
     }
 
     pub fn exit(&self) -> BoxFuture<'static, ContainerExit> {
-        let mut ended = self.ended.clone();
+        let mut exit = self.exit.clone();
         Box::pin(async move {
-            let exit = ended.wait_for(Option::is_some).await;
+            let exit = exit.wait_for(Option::is_some).await;
             // A task that was dropped with its runtime counts as killed.
             exit.ok().and_then(|exit| *exit).unwrap_or(ContainerExit::Killed)
         })
@@ -83,12 +83,12 @@ impl NetDriver for ClientNet {
     }
 
     fn connect(&self, address: SocketAddr) -> BoxFuture<'static, io::Result<TcpStream>> {
-        let (real, way, path) =
+        let (real, route, path) =
             (self.real.clone(), (self.view.route)(address), (self.view.path)(address));
         Box::pin(async move {
-            let Some(mut path) = path else { return connect(real, address, way).await };
+            let Some(mut path) = path else { return connect(real, address, route).await };
             path.wait_for_handshake().await;
-            path.wrap_stream(connect(real, address, way).await?)
+            path.wrap_stream(connect(real, address, route).await?)
         })
     }
 
@@ -112,9 +112,9 @@ impl NetDriver for ClientNet {
 async fn connect(
     real: Net,
     address: SocketAddr,
-    way: Option<(Ipv4Addr, SocketAddr)>,
+    route: Option<(Ipv4Addr, SocketAddr)>,
 ) -> io::Result<TcpStream> {
-    let Some((from, to)) = way else { return real.connect(address).await };
+    let Some((from, to)) = route else { return real.connect(address).await };
     let socket = TcpSocket::new_v4()?;
     socket.bind(SocketAddr::new(from.into(), 0))?;
     let stream = socket.connect(to).await?;

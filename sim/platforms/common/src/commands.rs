@@ -87,8 +87,8 @@ where
     let mut error = "it is still running".to_owned();
     let kill = async {
         loop {
-            if let Err(why) = shell(kill_script(command_id)).await {
-                error = why;
+            if let Err(reason) = shell(kill_script(command_id)).await {
+                error = reason;
             }
             if timeout(Duration::from_secs(1), &mut exit).await.is_ok() {
                 break;

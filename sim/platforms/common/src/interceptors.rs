@@ -66,7 +66,7 @@ impl NamespaceThread {
             runtime.block_on(async {
                 tokio::select! {
                     biased;
-                    ended = run() => ended,
+                    result = run() => result,
                     () = stopped => Ok(()),
                 }
             })
@@ -142,16 +142,16 @@ impl DnsInterceptor {
         on_problem: ProblemListener,
     ) -> Result<Self, BoxError> {
         let zone = Arc::<DnsZone>::default();
-        let asked = zone.clone();
+        let served = zone.clone();
         Ok(Self {
-            thread: NamespaceThread::start(network, on_problem, move || serve_dns(asked, server))?,
+            thread: NamespaceThread::start(network, on_problem, move || serve_dns(served, server))?,
             zone,
         })
     }
 
     pub async fn set(&self, rules: Vec<dns::DnsRule>, mut random: SeededRandom) {
-        let draw = Box::new(move || random.next());
-        self.zone.set_faults(DNS_CLIENT, rules, draw);
+        let source = Box::new(move || random.next());
+        self.zone.set_faults(DNS_CLIENT, rules, source);
         self.thread.synchronize().await;
     }
 }
@@ -162,33 +162,33 @@ const DNS_CLIENT: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
 const MESSAGE_MAX: usize = 4096;
 
 async fn serve_dns(zone: Arc<DnsZone>, server: SocketAddr) -> Result<(), BoxError> {
-    let own = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).await?;
-    let outside = UdpSocket::bind((Ipv4Addr::UNSPECIFIED, 0)).await?;
-    packets::redirect_dns(server, own.local_addr()?.port(), outside.local_addr()?.port())?;
+    let listener = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).await?;
+    let upstream = UdpSocket::bind((Ipv4Addr::UNSPECIFIED, 0)).await?;
+    packets::redirect_dns(server, listener.local_addr()?.port(), upstream.local_addr()?.port())?;
     // The client address for each forwarded query, by query id.
     let mut waiting: BTreeMap<[u8; 2], SocketAddr> = BTreeMap::new();
-    let (mut question, mut reported) = ([0; MESSAGE_MAX], [0; MESSAGE_MAX]);
+    let (mut query, mut buffer) = ([0; MESSAGE_MAX], [0; MESSAGE_MAX]);
     loop {
         tokio::select! {
-            asked = own.recv_from(&mut question) => {
-                let (length, from) = asked?;
-                let question = &question[..length];
-                match zone.answer(DNS_CLIENT, question) {
+            received = listener.recv_from(&mut query) => {
+                let (length, from) = received?;
+                let query = &query[..length];
+                match zone.answer(DNS_CLIENT, query) {
                     Some(answer) if !is_nxdomain(&answer) => {
-                        own.send_to(&answer, from).await?;
+                        listener.send_to(&answer, from).await?;
                     }
                     _ => {
-                        if let Some(number) = question.first_chunk() {
-                            waiting.insert(*number, from);
-                            outside.send_to(question, server).await?;
+                        if let Some(id) = query.first_chunk() {
+                            waiting.insert(*id, from);
+                            upstream.send_to(query, server).await?;
                         }
                     }
                 }
             }
-            answered = outside.recv_from(&mut reported) => {
-                let answer = &reported[..answered?.0];
-                if let Some(to) = answer.first_chunk().and_then(|number| waiting.remove(number)) {
-                    own.send_to(answer, to).await?;
+            received = upstream.recv_from(&mut buffer) => {
+                let answer = &buffer[..received?.0];
+                if let Some(to) = answer.first_chunk().and_then(|id| waiting.remove(id)) {
+                    listener.send_to(answer, to).await?;
                 }
             }
         }

@@ -46,11 +46,11 @@ impl ContainerNetwork {
 /// Returns the path of a process's network namespace. Fails for the host's namespace, which must
 /// not be modified.
 pub fn path(pid: i32) -> Result<String, String> {
-    let of_process = format!("/proc/{pid}/ns/net");
-    let is_of_host = read_link(&of_process).ok() == read_link("/proc/self/ns/net").ok();
-    if is_of_host {
+    let path = format!("/proc/{pid}/ns/net");
+    let is_host_namespace = read_link(&path).ok() == read_link("/proc/self/ns/net").ok();
+    if is_host_namespace {
         Err("the container uses the host network, which Squall does not modify".to_owned())
     } else {
-        Ok(of_process)
+        Ok(path)
     }
 }

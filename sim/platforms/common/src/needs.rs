@@ -53,17 +53,17 @@ impl NetworkRequirement {
     /// Like `missing`, for a remote machine. Only the kernel is checked, because Squall's image
     /// provides the tools.
     pub async fn missing_on_remote(self, shell: &RemoteShell) -> Option<String> {
-        for (module, needs_it) in self.modules() {
-            let command: Vec<&str> = UNSHARED.into_iter().chain(needs_it.split(' ')).collect();
+        for (module, probe) in self.modules() {
+            let command: Vec<&str> = UNSHARED.into_iter().chain(probe.split(' ')).collect();
             // The shell does not distinguish a failed command from a lost connection or a timeout.
-            if let Err(why) = shell(&command, "").await {
-                return Some(format!("cannot use the kernel module `{module}`: {why}"));
+            if let Err(reason) = shell(&command, "").await {
+                return Some(format!("cannot use the kernel module `{module}`: {reason}"));
             }
         }
         if self != Self::Reset {
             return None;
         }
-        reset_error(shell(&["perl", "-e", RESET_OWN], "").await)
+        reset_error(shell(&["perl", "-e", RESET_PROBE], "").await)
     }
 
     fn modules(self) -> &'static [(&'static str, &'static str)] {
@@ -110,8 +110,8 @@ pub fn missing(tools: &[&str]) -> Option<String> {
 const UNSHARED: [&str; 2] = ["unshare", "--net"];
 
 /// Returns a user-facing message if the kernel lacks a module.
-fn missing_module((module, needs_it): &(&str, &str)) -> Option<String> {
-    let words = Vec::from_iter(UNSHARED.into_iter().chain(needs_it.split(' ')));
+fn missing_module((module, probe): &(&str, &str)) -> Option<String> {
+    let words = Vec::from_iter(UNSHARED.into_iter().chain(probe.split(' ')));
     match Probe::run(Command::new(words[0]).args(&words[1..])) {
         Ok(Probe::Available) => None,
         Ok(Probe::NotInstalled) => Some(format!("`{}` not found in PATH", words[0])),
@@ -127,7 +127,7 @@ const NO_RESET: &str =
     "the kernel has no `CONFIG_INET_DIAG_DESTROY`, which `ss --kill` needs to close connections";
 
 /// A Perl script that kills one of its own connections with `ss`, which prints it on success.
-const RESET_OWN: &str = r#"
+const RESET_PROBE: &str = r#"
 use IO::Socket::INET;
 my $listener = IO::Socket::INET->new(Listen => 1, LocalAddr => "127.0.0.1") or die;
 my $connected = IO::Socket::INET->new(PeerAddr => "127.0.0.1", PeerPort => $listener->sockport) or die;
@@ -141,8 +141,8 @@ fn cannot_reset() -> Option<String> {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).map_err(message)?;
         let address = listener.local_addr().map_err(message)?;
         let _connected = TcpStream::connect(address).map_err(message)?;
-        let which = format!("dport = :{}", address.port());
-        squall_subprocess::run(&["ss", "--kill", "--tcp", "--no-header", &which], "")
+        let filter = format!("dport = :{}", address.port());
+        squall_subprocess::run(&["ss", "--kill", "--tcp", "--no-header", &filter], "")
             .map_err(String::from)
     };
     reset_error(reset())

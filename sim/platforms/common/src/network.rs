@@ -42,30 +42,32 @@ impl AppliedNetworkFaults {
     /// Applies the changes needed to reach `wanted`, and reports failures to `on_problem`.
     pub async fn reconcile(
         &mut self,
-        of: NetworkOwner<'_>,
+        owner: NetworkOwner<'_>,
         wanted: NetworkFaults,
         on_problem: &ProblemListener,
     ) {
-        let done = [
-            self.links.reconcile(of.network, wanted.links.clone()).await.map_err(BoxError::from),
-            self.set_http(of, &wanted.http, on_problem).await,
-            self.set_dns(of, &wanted.names, on_problem).await,
+        let results = [
+            self.links.reconcile(owner.network, wanted.links.clone()).await.map_err(BoxError::from),
+            self.set_http(owner, &wanted.http, on_problem).await,
+            self.set_dns(owner, &wanted.names, on_problem).await,
         ];
-        let failed = done.into_iter().filter_map(Result::err);
-        failed.for_each(|why| on_problem(why.to_string()));
+        let failed = results.into_iter().filter_map(Result::err);
+        failed.for_each(|error| on_problem(error.to_string()));
         self.current = wanted;
     }
 
     async fn set_http(
         &mut self,
-        of: NetworkOwner<'_>,
+        owner: NetworkOwner<'_>,
         rules: &[http::HttpRule],
         on_problem: &ProblemListener,
     ) -> Result<(), BoxError> {
         if self.current.http != rules {
             let http = match self.http.take() {
                 Some(http) => http,
-                None => HttpInterceptor::start(of.network, of.random("http"), on_problem.clone())?,
+                None => {
+                    HttpInterceptor::start(owner.network, owner.random("http"), on_problem.clone())?
+                }
             };
             self.http.insert(http).set(rules.to_vec()).await;
         }
@@ -74,16 +76,18 @@ impl AppliedNetworkFaults {
 
     async fn set_dns(
         &mut self,
-        of: NetworkOwner<'_>,
+        owner: NetworkOwner<'_>,
         rules: &[dns::DnsRule],
         on_problem: &ProblemListener,
     ) -> Result<(), BoxError> {
         if self.current.names != rules {
             let names = match self.names.take() {
                 Some(names) => names,
-                None => DnsInterceptor::start(of.network, of.name_server, on_problem.clone())?,
+                None => {
+                    DnsInterceptor::start(owner.network, owner.name_server, on_problem.clone())?
+                }
             };
-            self.names.insert(names).set(rules.to_vec(), of.random("dns")).await;
+            self.names.insert(names).set(rules.to_vec(), owner.random("dns")).await;
         }
         Ok(())
     }

@@ -22,8 +22,8 @@ pub struct RunOwner(String);
 impl RunOwner {
     pub fn generate() -> Self {
         // `RandomState` is seeded by the operating system.
-        let drawn = RandomState::new().build_hasher().finish();
-        Self(format!("{:08x}", drawn >> 32))
+        let random = RandomState::new().build_hasher().finish();
+        Self(format!("{:08x}", random >> 32))
     }
 
     /// Returns the run's temporary directory.
@@ -36,12 +36,12 @@ impl RunOwner {
         let directory = self.directory();
         // Lock the directory before it gets its final name, or a concurrent cleanup could remove
         // it.
-        let draft = directory.with_extension("new");
+        let temporary = directory.with_extension("new");
         // Owner only, because the files contain passwords.
-        DirBuilder::new().mode(0o700).create(&draft)?;
-        let lock = File::open(&draft)?;
+        DirBuilder::new().mode(0o700).create(&temporary)?;
+        let lock = File::open(&temporary)?;
         lock.lock()?;
-        fs::rename(draft, directory)?;
+        fs::rename(temporary, directory)?;
         Ok(lock)
     }
 
@@ -58,10 +58,10 @@ impl RunOwner {
         let user = rustix::process::geteuid();
         let entries = fs::read_dir(std::env::temp_dir()).into_iter().flatten();
         entries.flatten().filter_map(move |entry| {
-            let is_own = user.is_root() || entry.metadata().ok()?.uid() == user.as_raw();
+            let is_owned = user.is_root() || entry.metadata().ok()?.uid() == user.as_raw();
             let name = entry.file_name();
             let owner = name.to_str()?.strip_prefix(DIRECTORY)?.parse().ok()?;
-            is_own.then_some(owner)
+            is_owned.then_some(owner)
         })
     }
 }
@@ -76,8 +76,8 @@ impl FromStr for RunOwner {
     type Err = ();
 
     fn from_str(text: &str) -> Result<Self, ()> {
-        let is_good = |c: char| c.is_ascii_alphanumeric() || c == '-';
-        let is_name = !text.is_empty() && text.chars().all(is_good);
+        let is_allowed = |c: char| c.is_ascii_alphanumeric() || c == '-';
+        let is_name = !text.is_empty() && text.chars().all(is_allowed);
         is_name.then(|| Self(text.to_owned())).ok_or(())
     }
 }

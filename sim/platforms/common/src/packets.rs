@@ -43,8 +43,8 @@ pub(crate) async fn set_drop_rules(
 }
 
 /// Blocks a machine's traffic, including the packets that it forwards.
-pub async fn block_traffic(network: &ContainerNetwork, how: TrafficBlock) -> Result<(), String> {
-    let body = match how {
+pub async fn block_traffic(network: &ContainerNetwork, block: TrafficBlock) -> Result<(), String> {
+    let body = match block {
         TrafficBlock::None => "",
         TrafficBlock::DropAll => {
             "chain in { type filter hook input priority -200; policy drop; }
@@ -70,15 +70,15 @@ pub(crate) fn redirect_ports(ports: &BTreeMap<u16, u16>) -> Result<(), String> {
     nft_here(&table("squall_http", &(body + "}")))
 }
 
-/// Redirects DNS queries for `server` to the port `to`, except those from the source port `asker`,
-/// in the calling thread's network namespace.
-pub(crate) fn redirect_dns(server: SocketAddr, to: u16, asker: u16) -> Result<(), String> {
+/// Redirects DNS queries for `server` to the port `to`, except those from the source port
+/// `upstream_port`, in the calling thread's network namespace.
+pub(crate) fn redirect_dns(server: SocketAddr, to: u16, upstream_port: u16) -> Result<(), String> {
     let family = if server.is_ipv4() { "ip" } else { "ip6" };
     let (address, port) = (server.ip(), server.port());
     // Runs before Docker's own DNS rule, which has priority -100.
     let body = format!(
         "chain out {{ type nat hook output priority -110;
-           {family} daddr {address} udp dport {port} udp sport != {asker} redirect to :{to}
+           {family} daddr {address} udp dport {port} udp sport != {upstream_port} redirect to :{to}
          }}"
     );
     nft_here(&table("squall_names", &body))
@@ -97,10 +97,10 @@ fn drop_rules(links: &ContainerLinks) -> String {
             writeln!(out, "chain {hook} {{ type filter hook {hook} priority -150; policy accept;");
         for (address, link) in links {
             let family = if address.is_ipv4() { "ip" } else { "ip6" };
-            let Some(share) = loss_ppm(link) else { continue };
-            let random_match = match share {
+            let Some(loss) = loss_ppm(link) else { continue };
+            let random_match = match loss {
                 LOSS_RESOLUTION => String::new(),
-                share => format!("numgen random mod {LOSS_RESOLUTION} < {share} "),
+                loss => format!("numgen random mod {LOSS_RESOLUTION} < {loss} "),
             };
             let _ = writeln!(out, "{family} {end} {address} {random_match}drop");
         }
@@ -111,14 +111,14 @@ fn drop_rules(links: &ContainerLinks) -> String {
 
 /// Returns a link's loss in packets per million, or `None` if it is zero.
 fn loss_ppm(link: &Link) -> Option<u32> {
-    let share = match link.loss {
+    let loss = match link.loss {
         _ if link.is_cut => 1.0,
         PacketLoss::Random(chance) if chance.correlation == 0.0 => chance.probability,
         // netem handles correlated loss.
         PacketLoss::Random(_) | PacketLoss::GilbertElliott(_) => 0.0,
     };
-    let share = (share.clamp(0.0, 1.0) * f64::from(LOSS_RESOLUTION)).round() as u32;
-    (share > 0).then_some(share)
+    let loss = (loss.clamp(0.0, 1.0) * f64::from(LOSS_RESOLUTION)).round() as u32;
+    (loss > 0).then_some(loss)
 }
 
 /// Resets every TCP connection between a namespace and these addresses, at both ends.
@@ -133,9 +133,9 @@ pub async fn reset_all(network: &ContainerNetwork) -> Result<(), String> {
     close(network, &["state", "connected"]).await
 }
 
-async fn close(network: &ContainerNetwork, which: &[&str]) -> Result<(), String> {
+async fn close(network: &ContainerNetwork, filter: &[&str]) -> Result<(), String> {
     let command = ["ss", "--kill", "--tcp", "--no-header"];
-    network.run(&[&command, which].concat(), "").await.map(drop)
+    network.run(&[&command, filter].concat(), "").await.map(drop)
 }
 
 async fn nft(network: &ContainerNetwork, script: &str) -> Result<(), String> {

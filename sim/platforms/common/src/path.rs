@@ -42,8 +42,8 @@ pub struct ClientPath {
 }
 
 type Direction = fn(PathState) -> Link;
-const THERE: Direction = |state| state.to_server;
-const BACK: Direction = |state| state.to_client;
+const TO_SERVER: Direction = |state| state.to_server;
+const TO_CLIENT: Direction = |state| state.to_client;
 
 /// TCP's initial retransmission timeout for a handshake (RFC 6298, 2). `INITIAL_RTO` is Linux's
 /// value for other segments.
@@ -51,14 +51,14 @@ const HANDSHAKE_RTO: Duration = Duration::from_secs(1);
 const INITIAL_RTO: Duration = Duration::from_millis(200);
 const RTO_MAX: Duration = Duration::from_secs(120);
 
-/// Maximum number of data chunks in flight, each of at most `PART_BYTES`.
-const PARTS: usize = 64;
-const PART_BYTES: usize = 16 * 1024;
+/// Maximum number of data chunks in flight, each of at most `CHUNK_BYTES`.
+const CHUNKS_MAX: usize = 64;
+const CHUNK_BYTES: usize = 16 * 1024;
 
 impl ClientPath {
     /// Waits for the duration of a TCP handshake. The caller applies its own timeout.
     pub(crate) async fn wait_for_handshake(&mut self) {
-        for direction in [THERE, BACK] {
+        for direction in [TO_SERVER, TO_CLIENT] {
             let link = self.wait_until_open(direction).await;
             sleep(delay(&link, HANDSHAKE_RTO, &mut self.random)).await;
         }
@@ -69,9 +69,9 @@ impl ClientPath {
     /// # Errors
     /// Fails if the stream is no longer connected.
     pub(crate) fn wrap_stream(mut self, mut stream: TcpStream) -> io::Result<TcpStream> {
-        let (near, far) = duplex(PART_BYTES);
+        let (near, far) = duplex(CHUNK_BYTES);
         let is_reset = Arc::new(AtomicBool::new(false));
-        let led = PathStream {
+        let wrapped = PathStream {
             near,
             local: stream.local_addr()?,
             peer: stream.peer_addr()?,
@@ -79,10 +79,10 @@ impl ClientPath {
         };
         let back = Self { random: self.random.branch(), ..self.clone() };
         let mut watched = self.clone();
-        let began = (self.state)().resets;
+        let initial_resets = (self.state)().resets;
         tokio::spawn(async move {
             let reset = async {
-                while (watched.state)().resets == began {
+                while (watched.state)().resets == initial_resets {
                     watched.wait_for_change().await;
                 }
                 is_reset.store(true, Ordering::Release);
@@ -90,12 +90,12 @@ impl ClientPath {
             let (from_client, to_client) = split(far);
             let (from_server, to_server) = split(&mut stream);
             tokio::select! {
-                _ = join(self.forward(THERE, from_client, to_server), back.forward(BACK, from_server, to_client)) => return,
+                _ = join(self.forward(TO_SERVER, from_client, to_server), back.forward(TO_CLIENT, from_server, to_client)) => return,
                 () = reset => {}
             }
             stream.reset();
         });
-        Ok(TcpStream::from_driver(led))
+        Ok(TcpStream::from_driver(wrapped))
     }
 
     /// Waits until the link in `direction` is not cut, and returns it.
@@ -122,29 +122,29 @@ impl ClientPath {
         mut from: impl AsyncRead + Unpin,
         mut to: impl AsyncWrite + Unpin,
     ) {
-        let (send, mut sent) = mpsc::channel::<(Instant, Vec<u8>)>(PARTS);
+        let (send, mut sent) = mpsc::channel::<(Instant, Vec<u8>)>(CHUNKS_MAX);
         let mut gate = self.clone();
-        let take = async move {
-            let mut is_free = Instant::now();
-            let mut part = vec![0; PART_BYTES];
-            while let Ok(count @ 1..) = from.read(&mut part).await {
+        let read = async move {
+            let mut idle_at = Instant::now();
+            let mut chunk = vec![0; CHUNK_BYTES];
+            while let Ok(count @ 1..) = from.read(&mut chunk).await {
                 let link = direction((self.state)());
-                is_free = is_free.max(Instant::now());
+                idle_at = idle_at.max(Instant::now());
                 if let Some(rate) = link.rate {
-                    let takes_s = count as f64 / rate.bytes_per_second.max(1) as f64;
-                    is_free += Duration::from_secs_f64(takes_s);
+                    let transmission_s = count as f64 / rate.bytes_per_second.max(1) as f64;
+                    idle_at += Duration::from_secs_f64(transmission_s);
                 }
-                let due = is_free + delay(&link, INITIAL_RTO, &mut self.random);
-                if send.send((due, part[..count].to_vec())).await.is_err() {
+                let due = idle_at + delay(&link, INITIAL_RTO, &mut self.random);
+                if send.send((due, chunk[..count].to_vec())).await.is_err() {
                     break;
                 }
             }
         };
-        let give = async move {
-            while let Some((due, part)) = sent.recv().await {
+        let write = async move {
+            while let Some((due, chunk)) = sent.recv().await {
                 sleep_until(due).await;
                 gate.wait_until_open(direction).await;
-                if to.write_all(&part).await.is_err() {
+                if to.write_all(&chunk).await.is_err() {
                     return;
                 }
             }
@@ -152,18 +152,19 @@ impl ClientPath {
             // The peer may already have closed.
             let _ = to.shutdown().await;
         };
-        join(take, give).await;
+        join(read, write).await;
     }
 }
 
-/// Returns a random delay for a link, including retransmissions whose first timeout is `again`.
-fn delay(link: &Link, again: Duration, random: &mut SeededRandom) -> Duration {
+/// Returns a random delay for a link, including retransmissions whose first timeout is
+/// `initial_rto`.
+fn delay(link: &Link, initial_rto: Duration, random: &mut SeededRandom) -> Duration {
     let jitter = match link.distribution {
         JitterDistribution::Above => random.unit(),
         _ => 2.0 * random.unit() - 1.0,
     };
-    let late_s = link.latency.as_secs_f64() + jitter * link.jitter.as_secs_f64();
-    let mut late = Duration::from_secs_f64(late_s.max(0.0));
+    let delay_s = link.latency.as_secs_f64() + jitter * link.jitter.as_secs_f64();
+    let mut total = Duration::from_secs_f64(delay_s.max(0.0));
     let loss = match link.loss {
         PacketLoss::Random(chance) => chance.probability,
         PacketLoss::GilbertElliott(bursts) => {
@@ -171,12 +172,12 @@ fn delay(link: &Link, again: Duration, random: &mut SeededRandom) -> Duration {
             bad * bursts.loss_when_bad + (1.0 - bad) * bursts.loss_when_good
         }
     };
-    let mut wait = again;
+    let mut wait = initial_rto;
     while wait < RTO_MAX && (random.chance(loss) || random.chance(link.corrupt.probability)) {
-        late += wait;
+        total += wait;
         wait *= 2;
     }
-    late
+    total
 }
 
 /// The client's end of a wrapped connection.
@@ -308,11 +309,11 @@ mod tests {
     #[test]
     fn loss_adds_tcp_retransmission_delays() {
         let mut random = SeededRandom::new(1, "delay");
-        let mut late = |link| delay(&link, INITIAL_RTO, &mut random);
+        let mut sample = |link| delay(&link, INITIAL_RTO, &mut random);
         let slow = Link { latency: Duration::from_millis(30), ..healthy_link() };
-        assert_eq!(late(slow), Duration::from_millis(30));
+        assert_eq!(sample(slow), Duration::from_millis(30));
         let lossy = Link { loss: PacketLoss::independent(0.5), ..healthy_link() };
-        let times: Vec<u128> = (0..100).map(|_| late(lossy).as_millis()).collect();
+        let times: Vec<u128> = (0..100).map(|_| sample(lossy).as_millis()).collect();
         assert!([0, 200, 600].iter().all(|time| times.contains(time)), "{times:?}");
     }
 }

@@ -39,7 +39,7 @@ pub fn healthy_link() -> Link {
     Link { latency: Duration::ZERO, ..Link::default() }
 }
 
-const KEEPS_WRITES: &str = "power_off: unsynced writes are not lost";
+const POWER_OFF_NOTE: &str = "power_off: unsynced writes are not lost";
 
 /// Returns the effects of steps that Docker and Kubernetes cannot reproduce, such as losing
 /// unsynced writes on power-off.
@@ -50,7 +50,7 @@ fn ignored_settings(scenario: &Scenario) -> Vec<IgnoredSetting> {
         .map(|step| IgnoredSetting {
             file: scenario.file.to_string(),
             line: step.line,
-            what: KEEPS_WRITES.to_owned(),
+            what: POWER_OFF_NOTE.to_owned(),
         })
         .collect()
 }
@@ -69,10 +69,10 @@ pub async fn run_plan<W: RealPlatform>(
             "`start: warm` is not supported on this platform: the system starts cold".to_owned(),
         );
     }
-    let turns = ThreadCpuTime::now();
+    let cpu_time = ThreadCpuTime::now();
     let epoch = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
-    let beginning = RunStart { journal: journal.clone(), at: Instant::now(), epoch };
-    let real = begin(&beginning);
+    let start = RunStart { journal: journal.clone(), at: Instant::now(), epoch };
+    let platform = begin(&start);
     let mut scenario = Scenario::clone(&plan.scenario);
     // `network:` applies only to the simulation. Real links without a fault are left unchanged.
     scenario.network = healthy_link();
@@ -80,8 +80,8 @@ pub async fn run_plan<W: RealPlatform>(
         scenario: Arc::new(scenario),
         outline: plan.outline.clone(),
         workloads: plan.workloads.clone(),
-        platform: Arc::new(real.clone()),
-        system: Arc::new(real.clone()),
+        platform: Arc::new(platform.clone()),
+        system: Arc::new(platform.clone()),
         journal: journal.clone(),
         progress,
         seed: options.seed,
@@ -90,8 +90,8 @@ pub async fn run_plan<W: RealPlatform>(
     }
     .run()
     .await;
-    let elapsed = beginning.at.elapsed();
-    let failed = real.failed().await;
+    let elapsed = start.at.elapsed();
+    let failed = platform.failed().await;
     let measured = RunMeasurements {
         seed: options.seed,
         virtual_time: elapsed,
@@ -104,9 +104,9 @@ pub async fn run_plan<W: RealPlatform>(
     record.summary.set_ignored(ignored_settings(&plan.scenario));
     let has_lost_power = record.events.iter().any(|it| it.event == Event::from(Fault::PowerOff));
     if has_lost_power && record.summary.ignored.is_empty() {
-        record.summary.notes.push(KEEPS_WRITES.to_owned()); // the step was requested
+        record.summary.notes.push(POWER_OFF_NOTE.to_owned()); // the step was requested
     }
-    busy::discount_failures_if_overloaded(&mut record.summary, &turns);
+    busy::discount_failures_if_overloaded(&mut record.summary, &cpu_time);
     if !failed.is_empty() {
         let missing = run_check("all-faults-applied", None, failed.join("; "));
         record.summary.invariants.push(missing);
@@ -120,10 +120,10 @@ pub async fn run_plan<W: RealPlatform>(
 const DONE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Waits for pending operations on the system. Returns a user-facing message on timeout.
-pub async fn wait_for_pending(doing: &TaskTracker) -> Option<String> {
-    doing.close();
-    let late = timeout(DONE_TIMEOUT, doing.wait()).await.is_err();
-    late.then(|| {
+pub async fn wait_for_pending(pending: &TaskTracker) -> Option<String> {
+    pending.close();
+    let timed_out = timeout(DONE_TIMEOUT, pending.wait()).await.is_err();
+    timed_out.then(|| {
         format!(
             "a fault is still being injected or healed {DONE_TIMEOUT:?} after the scenario ended"
         )

@@ -19,7 +19,7 @@ use crate::packets::{self, ContainerLinks};
 const INBOUND: &str = "squall";
 
 /// netem's queue limit in packets: one second at 10 Gbit/s.
-const WAITING_MAX: u32 = 1_000_000;
+const QUEUE_MAX_PACKETS: u32 = 1_000_000;
 
 /// The `tc -batch` commands that shape all links of a container. If they are unchanged, `tc` need
 /// not run again.
@@ -38,29 +38,29 @@ impl TrafficShape {
         }
     }
 
-    /// Replaces the configuration `was` with this one. The error is a user-facing message.
-    async fn set(&self, network: &ContainerNetwork, was: &Self) -> Result<(), String> {
+    /// Replaces the configuration `previous` with this one. The error is a user-facing message.
+    async fn set(&self, network: &ContainerNetwork, previous: &Self) -> Result<(), String> {
         let devices = devices(&network.run(&["cat", "/proc/self/net/dev"], "").await?);
         let each = |command: &str| -> String {
             let commands = devices.iter().map(|device| command.replace("DEV", device));
             commands.collect()
         };
         let tc = async |commands: &str| network.run(&["tc", "-batch", "-"], commands).await;
-        if !was.inbound.is_empty() {
+        if !previous.inbound.is_empty() {
             tc(&each("qdisc del dev DEV ingress\n")).await?;
             network.run(&["ip", "link", "del", INBOUND], "").await?;
         }
-        if !was.outbound.is_empty() {
+        if !previous.outbound.is_empty() {
             tc(&each("qdisc del dev DEV root\n")).await?;
         }
         if !self.inbound.is_empty() {
             let added = format!("link add {INBOUND} type ifb\nlink set {INBOUND} up\n");
             network.run(&["ip", "-batch", "-"], &added).await?;
-            let led = each(&format!(
+            let redirect = each(&format!(
                 "qdisc add dev DEV handle ffff: ingress\n\
                  filter add dev DEV parent ffff: protocol all u32 match u32 0 0 action mirred egress redirect dev {INBOUND}\n"
             ));
-            tc(&(self.inbound.clone() + &led)).await?;
+            tc(&(self.inbound.clone() + &redirect)).await?;
         }
         if !self.outbound.is_empty() {
             tc(&each(&self.outbound)).await?;
@@ -90,8 +90,8 @@ impl AppliedLinks {
         let shape = TrafficShape::from_links(&wanted);
         self.current = wanted;
         if shape != self.shape {
-            let was = std::mem::replace(&mut self.shape, shape);
-            self.shape.set(network, &was).await?;
+            let previous = std::mem::replace(&mut self.shape, shape);
+            self.shape.set(network, &previous).await?;
         }
         Ok(())
     }
@@ -124,7 +124,7 @@ fn classes(device: &str, end: &str, links: &BTreeMap<IpAddr, Link>) -> String {
             let handle = 0x1000 + number;
             let _ = writeln!(
                 out,
-                "qdisc add dev {device} parent {parent} handle {handle:x}: netem limit {WAITING_MAX}{netem}"
+                "qdisc add dev {device} parent {parent} handle {handle:x}: netem limit {QUEUE_MAX_PACKETS}{netem}"
             );
             parent = format!("{handle:x}:1");
         }

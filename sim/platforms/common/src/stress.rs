@@ -32,8 +32,9 @@ impl AppliedStress {
         self.current = wanted;
         for script in scripts {
             let output = shell(script).await;
-            let group = output
-                .map_err(|why| format!("a busy loop requires `sh` in the container: {why}"))?;
+            let group = output.map_err(|reason| {
+                format!("a busy loop requires `sh` in the container: {reason}")
+            })?;
             self.groups.push(group.trim().to_owned());
         }
         Ok(())
@@ -68,13 +69,13 @@ mod tests {
     /// Returns the number of live processes in a process group.
     fn members(group: &str) -> usize {
         let processes = fs::read_dir("/proc").unwrap().flatten();
-        let is_one = |stat: &String| {
+        let is_member = |stat: &String| {
             let fields = stat.rsplit_once(") ").map(|(_, fields)| fields).unwrap_or_default();
             let mut fields = fields.split(' ');
             fields.next() != Some("Z") && fields.nth(1) == Some(group)
         };
         let stats = processes.filter_map(|one| fs::read_to_string(one.path().join("stat")).ok());
-        stats.filter(is_one).count()
+        stats.filter(is_member).count()
     }
 
     #[tokio::test]
@@ -94,12 +95,12 @@ mod tests {
         assert_eq!(started.len(), 2);
         assert!(started.iter().all(|group| members(group) >= 2));
         stress.reconcile(wanted, shell).await.unwrap();
-        assert_eq!(groups.lock().len(), 2, "they run already");
+        assert_eq!(groups.lock().len(), 2, "the loops are not restarted");
         stress.reconcile(vec![], shell).await.unwrap();
         // Killed processes may take a moment to exit.
-        let begun = Instant::now();
+        let start = Instant::now();
         while started.iter().any(|group| members(group) > 0) {
-            assert!(begun.elapsed() < Duration::from_secs(10), "they still run");
+            assert!(start.elapsed() < Duration::from_secs(10), "the loops are still running");
             std::thread::sleep(Duration::from_millis(10));
         }
     }

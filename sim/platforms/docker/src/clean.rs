@@ -75,14 +75,14 @@ pub(crate) async fn remove_dead(docker: &Docker) -> Result<CleanupReport, Error>
     let now = docker.info().await?.system_time.unwrap_or_default();
     let seen = heartbeat::alive(&volumes(docker).await?, &now);
     let mut cleaned = CleanupReport::default();
-    for trace in all {
-        match &trace.owner {
+    for resource in all {
+        match &resource.owner {
             Some(owner) if owner.is_alive(&seen) => {
                 cleaned.spared.insert(owner.to_string());
             }
             _ => {
-                remove(docker, &trace).await?;
-                cleaned.removed.push(trace.to_string());
+                remove(docker, &resource).await?;
+                cleaned.removed.push(resource.to_string());
             }
         }
     }
@@ -96,16 +96,16 @@ pub(crate) async fn remove_leftovers(
     docker: &Docker,
     owner: &RunOwner,
 ) -> Result<Vec<RunLeftover>, Error> {
-    for trace in leftovers_of(docker, owner).await? {
+    for resource in leftovers_of(docker, owner).await? {
         // Failures are detected by listing again below.
-        let _ = remove(docker, &trace).await;
+        let _ = remove(docker, &resource).await;
     }
     leftovers_of(docker, owner).await
 }
 
 async fn leftovers_of(docker: &Docker, owner: &RunOwner) -> Result<Vec<RunLeftover>, Error> {
     let mut left = list_resources(docker).await?;
-    left.retain(|trace| trace.owner.as_ref() == Some(owner));
+    left.retain(|resource| resource.owner.as_ref() == Some(owner));
     Ok(left)
 }
 
@@ -113,7 +113,7 @@ async fn leftovers_of(docker: &Docker, owner: &RunOwner) -> Result<Vec<RunLeftov
 /// others.
 async fn list_resources(docker: &Docker) -> Result<Vec<RunLeftover>, Error> {
     let labelled = labelled();
-    let trace = |kind, name: Option<String>, labels: Option<HashMap<String, String>>| {
+    let resource = |kind, name: Option<String>, labels: Option<HashMap<String, String>>| {
         let labels = labels.unwrap_or_default();
         let owner = labels.get(LABEL).and_then(|owner| owner.parse().ok());
         RunLeftover { kind, name: name.unwrap_or_default(), owner }
@@ -124,14 +124,14 @@ async fn list_resources(docker: &Docker) -> Result<Vec<RunLeftover>, Error> {
     for one in docker.list_containers(Some(containers)).await? {
         let name = one.names.unwrap_or_default().into_iter().next();
         let name = name.map(|name| name.trim_start_matches('/').to_owned());
-        found.push(trace(Kind::Container, name.or(one.id), one.labels));
+        found.push(resource(Kind::Container, name.or(one.id), one.labels));
     }
     let networks = ListNetworksOptionsBuilder::default().filters(&labelled);
     for one in docker.list_networks(Some(networks.build())).await? {
-        found.push(trace(Kind::Network, one.name, one.labels));
+        found.push(resource(Kind::Network, one.name, one.labels));
     }
     for one in volumes(docker).await? {
-        found.push(trace(Kind::Volume, Some(one.name), Some(one.labels)));
+        found.push(resource(Kind::Volume, Some(one.name), Some(one.labels)));
     }
     found.extend(RunOwner::with_directories().map(|owner| RunLeftover {
         kind: Kind::Directory,
@@ -203,19 +203,19 @@ async fn empty_directory(docker: &Docker, owner: &RunOwner, image: &str) -> Resu
         return Ok(());
     };
     if docker.start_container(&created.id, None).await.is_ok() {
-        let ended = docker.wait_container(&created.id, None::<WaitContainerOptions>);
-        ended.for_each(async |_| ()).await;
+        let exit = docker.wait_container(&created.id, None::<WaitContainerOptions>);
+        exit.for_each(async |_| ()).await;
     }
     remove_container(docker, &created.id).await
 }
 
-async fn remove(docker: &Docker, trace: &RunLeftover) -> Result<(), Error> {
-    let name = &trace.name;
-    let removed = match trace.kind {
+async fn remove(docker: &Docker, resource: &RunLeftover) -> Result<(), Error> {
+    let name = &resource.name;
+    let removed = match resource.kind {
         Kind::Container => remove_container(docker, name).await,
         Kind::Network => docker.remove_network(name).await,
         Kind::Volume => docker.remove_volume(name, None::<RemoveVolumeOptions>).await,
-        Kind::Directory => match &trace.owner {
+        Kind::Directory => match &resource.owner {
             Some(owner) => remove_directory(docker, owner).await,
             None => Ok(()),
         },

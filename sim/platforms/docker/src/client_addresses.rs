@@ -34,22 +34,23 @@ pub(crate) async fn assign<'a>(
             let mut options = network.options.unwrap_or_default();
             let named = options.remove("com.docker.network.bridge.name");
             let bridge = named.unwrap_or_else(|| format!("br-{}", id.get(..12).unwrap_or(&id)));
-            let is_here = Path::new("/sys/class/net").join(&bridge).is_dir();
-            is_here.then_some((id, bridge))
+            let is_local = Path::new("/sys/class/net").join(&bridge).is_dir();
+            is_local.then_some((id, bridge))
         })
         .collect();
-    let ends = containers.flat_map(|container| &container.networks);
-    let ends: BTreeMap<_, _> = ends.map(|end| (&end.network, end)).collect();
-    let (mut commands, mut seats) = (String::new(), BTreeSet::new());
-    for (network, end) in ends {
+    let attachments = containers.flat_map(|container| &container.networks);
+    let attachments: BTreeMap<_, _> =
+        attachments.map(|attachment| (&attachment.network, attachment)).collect();
+    let (mut commands, mut assigned) = (String::new(), BTreeSet::new());
+    for (network, attachment) in attachments {
         let Some(bridge) = bridges.get(network) else {
             continue;
         };
-        for seat in (0..clients).filter_map(|number| end.client_address(number)) {
-            let _ = writeln!(commands, "addr replace {seat}/32 dev {bridge}");
+        for address in (0..clients).filter_map(|number| attachment.client_address(number)) {
+            let _ = writeln!(commands, "addr replace {address}/32 dev {bridge}");
         }
-        seats.insert(network.clone());
+        assigned.insert(network.clone());
     }
     squall_subprocess::run_async(&["ip", "-batch", "-"], &commands).await?;
-    Ok(seats)
+    Ok(assigned)
 }

@@ -116,14 +116,14 @@ pub(crate) fn parse_container(container: ContainerInspectResponse) -> Option<Doc
     };
     let health = state.health.and_then(|health| health.status);
     let network = container.network_settings.unwrap_or_default();
-    let ends: BTreeMap<_, _> = network.networks.unwrap_or_default().into_iter().collect();
+    let attachments: BTreeMap<_, _> = network.networks.unwrap_or_default().into_iter().collect();
     let read = |text: &Option<String>| text.as_deref().and_then(|text| text.parse().ok());
-    let ends = ends.into_values().filter_map(|end| {
+    let attachments = attachments.into_values().filter_map(|attachment| {
         Some(NetworkAttachment {
-            address: read(&end.ip_address)?,
-            gateway: read(&end.gateway),
-            prefix: end.ip_prefix_len?.try_into().ok()?,
-            network: end.network_id?,
+            address: read(&attachment.ip_address)?,
+            gateway: read(&attachment.gateway),
+            prefix: attachment.ip_prefix_len?.try_into().ok()?,
+            network: attachment.network_id?,
         })
     });
     let ports = network.ports.unwrap_or_default().into_values().flatten();
@@ -153,7 +153,7 @@ pub(crate) fn parse_container(container: ContainerInspectResponse) -> Option<Doc
         }),
         restarts: restarts.unwrap_or_default(),
         pid: pid.and_then(|pid| pid.try_into().ok()),
-        networks: ends.collect(),
+        networks: attachments.collect(),
         published: on_all.filter_map(|port| port.host_port?.parse().ok()).collect(),
         volumes,
         network_container: mode.and_then(|mode| Some(mode.strip_prefix("container:")?.to_owned())),
@@ -162,7 +162,7 @@ pub(crate) fn parse_container(container: ContainerInspectResponse) -> Option<Doc
 
 impl DockerContainer {
     pub(crate) fn addresses(&self) -> impl Iterator<Item = IpAddr> {
-        self.networks.iter().map(|end| end.address)
+        self.networks.iter().map(|attachment| attachment.address)
     }
 
     /// Returns true if `target` is the container's name, its service's name, or `service-number`.
@@ -198,15 +198,15 @@ mod tests {
 
     #[test]
     fn clients_are_assigned_the_highest_addresses_in_subnet() {
-        let end = |prefix| NetworkAttachment {
+        let attachment = |prefix| NetworkAttachment {
             network: String::new(),
             address: [172, 18, 0, 2].into(),
             gateway: None,
             prefix,
         };
-        assert_eq!(end(16).client_address(0), Some([172, 18, 255, 253].into()));
-        assert_eq!(end(24).client_address(2), Some([172, 18, 0, 251].into()));
-        assert_eq!(end(29).client_address(3), None, "the subnet is too small");
-        assert_eq!(end(32).client_address(0), None);
+        assert_eq!(attachment(16).client_address(0), Some([172, 18, 255, 253].into()));
+        assert_eq!(attachment(24).client_address(2), Some([172, 18, 0, 251].into()));
+        assert_eq!(attachment(29).client_address(3), None, "the subnet is too small");
+        assert_eq!(attachment(32).client_address(0), None);
     }
 }

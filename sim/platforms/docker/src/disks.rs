@@ -15,7 +15,7 @@ use rustix::io::Errno;
 const SIZE_BYTES: u64 = 4 << 30;
 
 /// Name of the file that occupies the remaining space.
-const FILLING: &str = ".full";
+const FILLER: &str = ".full";
 
 /// A loop device that exists while this value or a container uses it.
 #[derive(Debug)]
@@ -27,8 +27,8 @@ pub(crate) struct LoopDisk {
 impl LoopDisk {
     /// Creates an ext4 loop device backed by a new file. The error is a user-facing message.
     pub(crate) fn new(file: &Path) -> Result<Self, String> {
-        let made = File::create_new(file).and_then(|made| made.set_len(SIZE_BYTES));
-        made.map_err(|error| format!("{}: {error}", file.display()))?;
+        let created = File::create_new(file).and_then(|created| created.set_len(SIZE_BYTES));
+        created.map_err(|error| format!("{}: {error}", file.display()))?;
         let file = file.display().to_string();
         squall_subprocess::run(&["mkfs.ext4", "-q", "-m0", &file], "")?;
         // Databases refuse to initialize a directory that is not empty.
@@ -46,21 +46,21 @@ impl LoopDisk {
 /// `is_full` is false.
 pub(crate) fn fill(pid: i32, mounted: &str, is_full: bool) -> io::Result<()> {
     let directory = format!("/proc/{pid}/root{mounted}");
-    let filling = Path::new(&directory).join(FILLING);
+    let filler = Path::new(&directory).join(FILLER);
     if !is_full {
-        return fs::remove_file(filling).or_else(|error| match error.kind() {
+        return fs::remove_file(filler).or_else(|error| match error.kind() {
             io::ErrorKind::NotFound => Ok(()),
             _ => Err(error),
         });
     }
-    let file = File::create(filling)?;
-    let room = statvfs(&directory)?;
-    let (mut taken, mut more) = (0, room.f_bavail * room.f_frsize);
-    while more >= room.f_frsize {
-        match fallocate(file.as_fd(), FallocateFlags::empty(), taken, more) {
-            Ok(()) => taken += more,
+    let file = File::create(filler)?;
+    let stat = statvfs(&directory)?;
+    let (mut allocated_bytes, mut step_bytes) = (0, stat.f_bavail * stat.f_frsize);
+    while step_bytes >= stat.f_frsize {
+        match fallocate(file.as_fd(), FallocateFlags::empty(), allocated_bytes, step_bytes) {
+            Ok(()) => allocated_bytes += step_bytes,
             // File system metadata used some of the space.
-            Err(Errno::NOSPC) => more /= 2,
+            Err(Errno::NOSPC) => step_bytes /= 2,
             Err(error) => return Err(error.into()),
         }
     }

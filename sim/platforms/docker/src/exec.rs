@@ -16,20 +16,20 @@ pub(crate) async fn run(
     let options =
         CreateExecOptions { attach_stdout: Some(true), attach_stderr: Some(true), ..options };
     let id = docker.create_exec(container, options).await?.id;
-    let mut ran = CommandOutput::default();
+    let mut result = CommandOutput::default();
     if let StartExecResults::Attached { mut output, .. } = docker.start_exec(&id, None).await? {
-        while let Some(part) = output.next().await {
-            let part = part?;
-            match part {
-                LogOutput::StdErr { .. } => ran.stderr += &part.to_string(),
-                _ => ran.stdout += &part.to_string(),
+        while let Some(chunk) = output.next().await {
+            let chunk = chunk?;
+            match chunk {
+                LogOutput::StdErr { .. } => result.stderr += &chunk.to_string(),
+                _ => result.stdout += &chunk.to_string(),
             }
         }
     }
     let status = docker.inspect_exec(&id).await?.exit_code;
     let status = status.and_then(|status| status.try_into().ok());
-    ran.status = status.unwrap_or_default();
-    Ok(ran)
+    result.status = status.unwrap_or_default();
+    Ok(result)
 }
 
 /// Runs a script with the container's `sh`. Returns its stdout, or a user-facing error message.
@@ -40,7 +40,11 @@ pub(crate) async fn shell(
 ) -> Result<String, String> {
     let command = vec!["sh".to_owned(), "-c".to_owned(), script];
     let options = CreateExecOptions { cmd: Some(command), ..CreateExecOptions::default() };
-    let ran = run(docker, container, options).await.map_err(|error| error.to_string())?;
+    let result = run(docker, container, options).await.map_err(|error| error.to_string())?;
     // If the daemon cannot start the program, its error also arrives as output.
-    if ran.status == 0 { Ok(ran.stdout) } else { Err((ran.stdout + &ran.stderr).trim().to_owned()) }
+    if result.status == 0 {
+        Ok(result.stdout)
+    } else {
+        Err((result.stdout + &result.stderr).trim().to_owned())
+    }
 }

@@ -39,7 +39,7 @@ impl RunHeartbeat {
         let owner = owner.clone();
         // Use a separate thread, because copying files or checking results may block the run for
         // longer than the timeout.
-        let thread = thread::Builder::new().name("pulse".to_owned());
+        let thread = thread::Builder::new().name("heartbeat".to_owned());
         let thread = thread.spawn(move || {
             // If the daemon is down, no cleanup can run either.
             let _ = run::block_on(heartbeat_loop(owner, stopped));
@@ -64,17 +64,17 @@ async fn heartbeat_loop(
     let docker = run::daemon().await?;
     let mut last = 0;
     loop {
-        let is_over = tokio::select! {
+        let is_stopped = tokio::select! {
             _ = &mut stopped => true,
             () = sleep(INTERVAL) => false,
         };
         // A failed heartbeat is retried later. Create the new volume before removing the old one.
-        if !is_over && send_heartbeat(&docker, &owner, last + 1).await.is_err() {
+        if !is_stopped && send_heartbeat(&docker, &owner, last + 1).await.is_err() {
             continue;
         }
         let old = name(&owner, last);
         let _ = docker.remove_volume(&old, None::<RemoveVolumeOptions>).await;
-        if is_over {
+        if is_stopped {
             return Ok(());
         }
         last += 1;
@@ -100,13 +100,13 @@ pub(crate) fn alive(volumes: &[Volume], now: &str) -> BTreeSet<RunOwner> {
     let Ok(now) = DateTime::parse_from_rfc3339(now) else {
         return volumes.iter().filter_map(owner_of).collect(); // unknown time: assume that all are alive
     };
-    let is_young = |volume: &&Volume| {
-        let made = volume.created_at.as_deref();
-        let made = made.and_then(|made| DateTime::parse_from_rfc3339(made).ok());
-        made.is_none_or(|made| (now - made).abs().to_std().unwrap_or_default() < TIMEOUT)
+    let is_recent = |volume: &&Volume| {
+        let created = volume.created_at.as_deref();
+        let created = created.and_then(|created| DateTime::parse_from_rfc3339(created).ok());
+        created.is_none_or(|created| (now - created).abs().to_std().unwrap_or_default() < TIMEOUT)
     };
-    let young = volumes.iter().filter(is_young);
-    young.filter_map(owner_of).collect()
+    let recent = volumes.iter().filter(is_recent);
+    recent.filter_map(owner_of).collect()
 }
 
 #[cfg(test)]
@@ -115,18 +115,18 @@ mod tests {
 
     #[test]
     fn run_is_alive_for_a_minute_after_its_last_heartbeat() {
-        let sign = |owner: &str, made: &str| Volume {
+        let heartbeat = |owner: &str, created: &str| Volume {
             labels: HashMap::from([(LABEL.to_owned(), owner.to_owned())]),
-            created_at: Some(made.to_owned()),
+            created_at: Some(created.to_owned()),
             ..Volume::default()
         };
-        let signs = [
-            sign("dead", "2025-01-01T10:00:00Z"),
-            sign("alive", "2025-01-01T10:00:10Z"),
-            sign("alive", "2025-01-01T11:00:40+01:00"),
+        let heartbeats = [
+            heartbeat("dead", "2025-01-01T10:00:00Z"),
+            heartbeat("alive", "2025-01-01T10:00:10Z"),
+            heartbeat("alive", "2025-01-01T11:00:40+01:00"),
         ];
         let now = "2025-01-01T10:01:20.123456789Z";
-        assert_eq!(alive(&signs, now), ["alive".parse().unwrap()].into());
-        assert_eq!(alive(&signs, "?").len(), 2);
+        assert_eq!(alive(&heartbeats, now), ["alive".parse().unwrap()].into());
+        assert_eq!(alive(&heartbeats, "?").len(), 2);
     }
 }

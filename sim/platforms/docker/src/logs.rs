@@ -10,13 +10,13 @@ use squall_platform_common::split_timestamp;
 use squall_runner::journal::Journal;
 
 /// Appends a container's log lines that are later than `after` to the journal, until the container
-/// exits. `began` is the run's start time since the Unix epoch. Returns the timestamp of the last
+/// exits. `epoch` is the run's start time since the Unix epoch. Returns the timestamp of the last
 /// line.
 pub(crate) async fn follow(
     docker: &Docker,
     journal: &Arc<Journal>,
     container: (&str, &str),
-    began: Duration,
+    epoch: Duration,
     after: Duration,
 ) -> Duration {
     let (id, name) = container;
@@ -32,7 +32,7 @@ pub(crate) async fn follow(
             continue;
         };
         if at > after {
-            journal.record_line(at.saturating_sub(began), name, text);
+            journal.record_line(at.saturating_sub(epoch), name, text);
             last = last.max(at);
         }
     }

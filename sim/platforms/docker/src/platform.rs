@@ -32,7 +32,7 @@ use squall_platform_common::interceptors::ProblemListener;
 use squall_platform_common::namespace::ContainerNetwork;
 use squall_platform_common::packets::{self, TrafficBlock};
 use squall_platform_common::{ClientView, RealPlatform, RunStart, RunningClient};
-use squall_record::{Event, State as Seen};
+use squall_record::{Event, State as RecordedState};
 use squall_runner::journal::Journal;
 use squall_runner::platform::{
     CommandFuture, ContainerCommand, Platform, PodHosts, SystemFuture, SystemUnderTest,
@@ -84,7 +84,7 @@ struct Inner {
 
 #[derive(Default)]
 struct State {
-    numbers: BTreeMap<String, HostId>,
+    host_ids: BTreeMap<String, HostId>,
     containers: BTreeMap<HostId, DockerContainer>,
     clients: BTreeMap<HostId, Client>,
     /// The networks on which each client has its own address.
@@ -103,8 +103,8 @@ struct State {
 
 impl State {
     fn host_id(&mut self, name: &str) -> HostId {
-        let next = HostId(u32::try_from(self.numbers.len()).unwrap_or(u32::MAX));
-        *self.numbers.entry(name.to_owned()).or_insert(next)
+        let next = HostId(u32::try_from(self.host_ids.len()).unwrap_or(u32::MAX));
+        *self.host_ids.entry(name.to_owned()).or_insert(next)
     }
 
     /// Returns the source addresses with which traffic from `other` reaches `container`.
@@ -115,13 +115,19 @@ impl State {
         let Some(client) = self.clients.get(&other) else {
             return Vec::new();
         };
-        let address = |end| self.client_address(client, end).map(IpAddr::from);
-        container.networks.iter().filter_map(|end| address(end).or(end.gateway)).collect()
+        let address = |attachment| self.client_address(client, attachment).map(IpAddr::from);
+        container
+            .networks
+            .iter()
+            .filter_map(|attachment| address(attachment).or(attachment.gateway))
+            .collect()
     }
 
     /// Returns a client's address on a network, if it has its own.
-    fn client_address(&self, client: &Client, end: &NetworkAttachment) -> Option<Ipv4Addr> {
-        end.client_address(client.number).filter(|_| self.client_networks.contains(&end.network))
+    fn client_address(&self, client: &Client, attachment: &NetworkAttachment) -> Option<Ipv4Addr> {
+        attachment
+            .client_address(client.number)
+            .filter(|_| self.client_networks.contains(&attachment.network))
     }
 
     fn running(&self, client: HostId) -> Option<&RunningClient> {
@@ -129,19 +135,19 @@ impl State {
     }
 
     fn wanted(&self, host: HostId, container: &DockerContainer) -> ContainerFaults {
-        let mut wrong = self.faults.get(&host).cloned().unwrap_or_default();
+        let mut faults = self.faults.get(&host).cloned().unwrap_or_default();
         for ((from, to), link) in &self.links {
-            let (ends, other) = if *to == host {
-                (&mut wrong.network.links.from, from)
+            let (entries, other) = if *to == host {
+                (&mut faults.network.links.from, from)
             } else if *from == host && self.clients.contains_key(to) {
-                (&mut wrong.network.links.to, to)
+                (&mut faults.network.links.to, to)
             } else {
                 continue;
             };
-            let seen = self.source_addresses(container, *other).into_iter();
-            ends.extend(seen.map(|at| (at, *link)));
+            let sources = self.source_addresses(container, *other).into_iter();
+            entries.extend(sources.map(|at| (at, *link)));
         }
-        wrong
+        faults
     }
 }
 
@@ -159,8 +165,8 @@ impl DockerPlatform {
         run: &RunStart,
         seed: u64,
     ) -> Self {
-        let (unsettled, to_settle) = unbounded_channel();
-        let real = Self(Arc::new(Inner {
+        let (reconcile_queue, queue) = unbounded_channel();
+        let platform = Self(Arc::new(Inner {
             docker,
             stack,
             journal: run.journal.clone(),
@@ -170,17 +176,17 @@ impl DockerPlatform {
             startup_timeout: scenario.system.startup_timeout,
             commands: CommandTasks::default(),
             added: Arc::default(),
-            reconcile_queue: unsettled,
+            reconcile_queue,
             pending: TaskTracker::new(),
             seed,
             state: Mutex::default(),
         }));
-        tokio::spawn(real.clone().reconcile_loop(to_settle));
-        tokio::spawn(real.clone().watch_events());
-        if real.0.stack.sdk.is_some() {
-            tokio::spawn(real.clone().poll_messages());
+        tokio::spawn(platform.clone().reconcile_loop(queue));
+        tokio::spawn(platform.clone().watch_events());
+        if platform.0.stack.sdk.is_some() {
+            tokio::spawn(platform.clone().poll_messages());
         }
-        real
+        platform
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
@@ -256,7 +262,7 @@ impl DockerPlatform {
                 self.0.added.notify_one();
             }
             if before.map(DockerContainer::pod) != Some(container.pod()) {
-                self.0.journal.record_state(at, Seen::Pod(container.pod()));
+                self.0.journal.record_state(at, RecordedState::Pod(container.pod()));
             }
             state.containers.insert(host, container);
         }
@@ -264,7 +270,7 @@ impl DockerPlatform {
             has_changed = true;
             if let Some(container) = state.containers.remove(&host) {
                 let name = container.name.as_str().into();
-                self.0.journal.record_state(at, Seen::PodGone { name });
+                self.0.journal.record_state(at, RecordedState::PodGone { name });
             }
             self.queue_reconcile(host);
         }
@@ -302,15 +308,15 @@ impl DockerPlatform {
     }
 
     /// Reconciles the queued containers, one at a time.
-    async fn reconcile_loop(self, mut unsettled: UnboundedReceiver<(HostId, TaskTrackerToken)>) {
-        let mut settled: BTreeMap<HostId, AppliedFaults> = BTreeMap::new();
-        let real = self.clone();
-        let on_problem: ProblemListener = Arc::new(move |why| real.fail(why));
-        while let Some((host, _doing)) = unsettled.recv().await {
+    async fn reconcile_loop(self, mut queue: UnboundedReceiver<(HostId, TaskTrackerToken)>) {
+        let mut applied: BTreeMap<HostId, AppliedFaults> = BTreeMap::new();
+        let platform = self.clone();
+        let on_problem: ProblemListener = Arc::new(move |error| platform.fail(error));
+        while let Some((host, _token)) = queue.recv().await {
             let (container, wanted) = {
                 let state = self.lock();
                 let Some(container) = state.containers.get(&host) else {
-                    settled.remove(&host);
+                    applied.remove(&host);
                     continue;
                 };
                 (container.clone(), state.wanted(host, container))
@@ -319,8 +325,8 @@ impl DockerPlatform {
             let volumes = container.volumes.iter();
             let disks = volumes.filter(|(name, _)| stack.is_disk(name));
             let disks: Vec<&str> = disks.map(|(_, mounted)| mounted.as_str()).collect();
-            let is = settled.entry(host).or_default();
-            is.reconcile(docker, &container, wanted, &disks, self.0.seed, &on_problem).await;
+            let faults = applied.entry(host).or_default();
+            faults.reconcile(docker, &container, wanted, &disks, self.0.seed, &on_problem).await;
         }
     }
 
@@ -334,7 +340,7 @@ impl DockerPlatform {
     fn spawn_operation<F>(
         &self,
         host: HostId,
-        treat: impl FnOnce(Docker, DockerContainer, i32) -> F,
+        operation: impl FnOnce(Docker, DockerContainer, i32) -> F,
     ) where
         F: Future<Output = Result<(), BoxError>> + Send + 'static,
     {
@@ -342,11 +348,11 @@ impl DockerPlatform {
         let Some((container, pid)) = container.and_then(|one| Some((one.clone(), one.pid?))) else {
             return;
         };
-        let (real, name) = (self.clone(), container.name.clone());
-        let treated = treat(self.0.docker.clone(), container, pid);
+        let (platform, name) = (self.clone(), container.name.clone());
+        let result = operation(self.0.docker.clone(), container, pid);
         self.0.pending.spawn(async move {
-            if let Err(why) = treated.await {
-                real.fail(format!("{name}: {why}"));
+            if let Err(error) = result.await {
+                platform.fail(format!("{name}: {error}"));
             }
         });
     }
@@ -371,10 +377,10 @@ impl DockerPlatform {
         let grace = self.service(container).map_or(10, |service| service.stop_grace.as_secs());
         let grace = i32::try_from(grace).unwrap_or(i32::MAX);
         let stop = StopContainerOptionsBuilder::default().t(grace).build();
-        let _turn = match process {
+        let _guard = match process {
             ProcessAction::Stop | ProcessAction::Start | ProcessAction::Restart => {
-                let turn = self.lock().lifecycle_locks.entry(id.to_owned()).or_default().clone();
-                Some(turn.lock_owned().await)
+                let lock = self.lock().lifecycle_locks.entry(id.to_owned()).or_default().clone();
+                Some(lock.lock_owned().await)
             }
             _ => None,
         };
@@ -436,10 +442,10 @@ impl DockerPlatform {
                 self.lock().containers.values().cloned().collect();
             let mut is_up = !containers.is_empty();
             for container in &containers {
-                is_up &= container.is_up().map_err(|why| {
+                is_up &= container.is_up().map_err(|error| {
                     match self.0.journal.last_output(&container.name) {
-                        words if words.is_empty() => why,
-                        words => format!("{why}: {words}"),
+                        output if output.is_empty() => error,
+                        output => format!("{error}: {output}"),
                     }
                 })?;
             }
@@ -450,10 +456,10 @@ impl DockerPlatform {
         };
         let Inner { docker, stack, .. } = &*self.0;
         let clients = u32::try_from(self.lock().clients.len()).unwrap_or(u32::MAX);
-        let seats =
+        let networks =
             client_addresses::assign(docker, &stack.project, containers.iter(), clients).await;
         self.lock().client_networks =
-            seats.map_err(|why| format!("cannot assign client addresses: {why}"))?;
+            networks.map_err(|error| format!("cannot assign client addresses: {error}"))?;
         Ok(())
     }
 
@@ -462,24 +468,24 @@ impl DockerPlatform {
     fn client_route(&self, client: HostId, to: SocketAddr) -> Option<(Ipv4Addr, SocketAddr)> {
         let state = self.lock();
         let client = state.clients.get(&client)?;
-        let seat = |end| state.client_address(client, end);
+        let client_address = |attachment| state.client_address(client, attachment);
         let mut containers = state.containers.values();
         if to.ip().is_loopback() {
             // A port published on all addresses is also reachable at the client's own address.
-            let leads = |one: &&DockerContainer| one.published.contains(&to.port());
-            let own = containers.find(leads)?.networks.iter().find_map(seat)?;
-            return Some((own, SocketAddr::new(own.into(), to.port())));
+            let publishes = |one: &&DockerContainer| one.published.contains(&to.port());
+            let source = containers.find(publishes)?.networks.iter().find_map(client_address)?;
+            return Some((source, SocketAddr::new(source.into(), to.port())));
         }
-        let mut ends = containers.flat_map(|container| &container.networks);
-        Some((seat(ends.find(|end| end.address == to.ip())?)?, to))
+        let mut entries = containers.flat_map(|container| &container.networks);
+        Some((client_address(entries.find(|attachment| attachment.address == to.ip())?)?, to))
     }
 }
 
 impl RealPlatform for DockerPlatform {
     fn failed(&self) -> BoxFuture<'_, Vec<String>> {
         Box::pin(async {
-            if let Some(why) = squall_platform_common::wait_for_pending(&self.0.pending).await {
-                self.fail(why);
+            if let Some(error) = squall_platform_common::wait_for_pending(&self.0.pending).await {
+                self.fail(error);
             }
             self.0.commands.wait_for_kills().await;
             self.collect_messages();
@@ -511,10 +517,10 @@ impl Platform for DockerPlatform {
             let found = names.matching(name);
             found.iter().flat_map(DockerContainer::addresses).collect()
         });
-        let ways = self.clone();
-        let way = Arc::new(move |to| ways.client_route(client, to));
+        let routes = self.clone();
+        let route = Arc::new(move |to| routes.client_route(client, to));
         let path = Arc::new(|_| None);
-        let running = RunningClient::start(program, ClientView { lookup, route: way, path });
+        let running = RunningClient::start(program, ClientView { lookup, route, path });
         if let Some(client) = self.lock().clients.get_mut(&client) {
             client.running = Some(running);
         }
@@ -553,8 +559,8 @@ impl Platform for DockerPlatform {
     }
 
     fn faults_applied(&self) -> SystemFuture {
-        let (real, pending) = (self.clone(), self.0.pending.clone());
-        squall_platform_common::faults_applied(pending, move || real.lock().failed.clone())
+        let (platform, pending) = (self.clone(), self.0.pending.clone());
+        squall_platform_common::faults_applied(pending, move || platform.lock().failed.clone())
     }
 
     fn hosts_changed(&self) -> BoxFuture<'static, ()> {
@@ -570,12 +576,12 @@ impl Platform for DockerPlatform {
 
     fn network_of(&self, host: HostId) -> HostId {
         let state = self.lock();
-        let guest = state.containers.get(&host);
-        let Some(of) = guest.and_then(|one| one.network_container.as_ref()) else {
+        let container = state.containers.get(&host);
+        let Some(id) = container.and_then(|one| one.network_container.as_ref()) else {
             return host;
         };
         let mut all = state.containers.iter();
-        all.find(|(_, one)| one.id == *of).map_or(host, |(owner, _)| *owner)
+        all.find(|(_, one)| one.id == *id).map_or(host, |(owner, _)| *owner)
     }
 
     fn reset(&self, a: HostId, b: HostId) {
@@ -639,14 +645,14 @@ impl SystemUnderTest for DockerPlatform {
     fn hosts(&self, target: &str) -> Vec<HostId> {
         let state = self.lock();
         let all = state.containers.iter();
-        let called = all.filter(|(_, container)| container.matches_name(target));
-        called.map(|(host, _)| *host).collect()
+        let matching = all.filter(|(_, container)| container.matches_name(target));
+        matching.map(|(host, _)| *host).collect()
     }
 
     fn service_at(&self, address: IpAddr) -> Option<String> {
         let state = self.lock();
         let mut all = state.containers.values();
-        let found = all.find(|container| container.addresses().any(|own| own == address))?;
+        let found = all.find(|container| container.addresses().any(|other| other == address))?;
         Some(found.service.clone())
     }
 
@@ -678,11 +684,11 @@ impl SystemUnderTest for DockerPlatform {
     }
 
     fn kill_pod(&self, pod: &str, grace: Duration) -> BoxFuture<'static, Result<(), String>> {
-        let (real, pod) = (self.clone(), pod.to_owned());
+        let (platform, pod) = (self.clone(), pod.to_owned());
         let end = if grace.is_zero() { ProcessAction::Kill } else { ProcessAction::Stop };
         stringify_error(async move {
-            real.clone().act_on_target(pod.clone(), end).await?;
-            real.act_on_target(pod, ProcessAction::Start).await
+            platform.clone().act_on_target(pod.clone(), end).await?;
+            platform.act_on_target(pod, ProcessAction::Start).await
         })
     }
 
@@ -693,15 +699,15 @@ impl SystemUnderTest for DockerPlatform {
     /// Pauses the target's processes and refuses all connections, which is indistinguishable from a
     /// container without processes.
     fn stop_without_restart(&self, target: &str) -> BoxFuture<'static, Result<(), String>> {
-        let (real, containers) = (self.clone(), self.matching(target));
+        let (platform, containers) = (self.clone(), self.matching(target));
         stringify_error(async move {
             for container in containers {
                 let Some(pid) = container.pid else { continue };
                 let network = ContainerNetwork::Local(pid);
                 packets::block_traffic(&network, TrafficBlock::Reject).await?;
-                real.0.docker.pause_container(&container.id).await?;
+                platform.0.docker.pause_container(&container.id).await?;
                 packets::reset_all(&network).await?;
-                let mut state = real.lock();
+                let mut state = platform.lock();
                 let host = state.host_id(&container.name);
                 state.processless.insert(host);
             }
@@ -710,10 +716,10 @@ impl SystemUnderTest for DockerPlatform {
     }
 
     fn scale(&self, service: &str, replicas: u32) -> BoxFuture<'static, Result<(), String>> {
-        let (real, service) = (self.clone(), service.to_owned());
+        let (platform, service) = (self.clone(), service.to_owned());
         stringify_error(async move {
-            let scaled = real.0.stack.scale(&service, replicas).await;
-            real.refresh().await;
+            let scaled = platform.0.stack.scale(&service, replicas).await;
+            platform.refresh().await;
             Ok(scaled?)
         })
     }

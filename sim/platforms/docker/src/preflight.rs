@@ -23,18 +23,18 @@ pub(crate) fn unsupported_steps(plan: &ScenarioPlan) -> Vec<Diagnostic> {
         return vec![Diagnostic::at(at(line), message).help(help)];
     }
     let mut found = Vec::new();
-    for normal in &scenario.links {
+    for link in &scenario.links {
         let message = "`links:` sets baseline link properties, which Docker does not support";
         let help = "omit it in a variant for Docker";
-        found.push(Diagnostic::at(at(normal.line), message).help(help));
+        found.push(Diagnostic::at(at(link.line), message).help(help));
     }
     let mut missing: BTreeMap<Requirement, Option<String>> = BTreeMap::new();
     for step in scenario.steps() {
         for (what, needs) in step_requirements(step) {
-            let lacks = missing.entry(needs).or_insert_with(|| needs.missing());
-            if let Some(lacks) = lacks {
+            let help = missing.entry(needs).or_insert_with(|| needs.missing());
+            if let Some(help) = help {
                 let message = format!("this step {what}, which is not supported on Docker");
-                found.push(Diagnostic::at(at(step.line), message).help(lacks.clone()));
+                found.push(Diagnostic::at(at(step.line), message).help(help.clone()));
             }
         }
     }
@@ -55,13 +55,13 @@ pub(crate) fn services_with_full_disk<'a>(
     plan: &'a compose::ComposePlan,
 ) -> BTreeSet<&'a str> {
     let full = scenario.steps().filter_map(|step| match &step.action {
-        StepAction::Fault(Fault::Host(HostFault::Disk(_)), of) => Some(of.names()),
+        StepAction::Fault(Fault::Host(HostFault::Disk(_)), target) => Some(target.names()),
         _ => None,
     });
     let services = full.flatten().flat_map(|name| {
         let containers = plan.containers.iter();
-        let meant = containers.filter(move |one| one.matches_target(&name.value));
-        meant.map(|one| one.service.name.as_str())
+        let matching = containers.filter(move |one| one.matches_target(&name.value));
+        matching.map(|one| one.service.name.as_str())
     });
     services.collect()
 }
@@ -122,8 +122,8 @@ pub(crate) fn missing(tools: &[&str]) -> Option<String> {
 
 fn remote_daemon_error() -> Option<String> {
     let daemon = std::env::var("DOCKER_HOST").unwrap_or_default();
-    let is_here = daemon.is_empty() || daemon.starts_with("unix:");
-    (!is_here).then(|| format!("the containers are on another machine, {daemon}"))
+    let is_local = daemon.is_empty() || daemon.starts_with("unix:");
+    (!is_local).then(|| format!("the containers are on another machine, {daemon}"))
 }
 
 fn step_requirements(step: &ScenarioStep) -> Vec<StepRequirement> {

@@ -61,27 +61,27 @@ impl AppliedFaults {
             return;
         }
         let (name, on_problem) = (container.name.clone(), on_problem.clone());
-        let on_problem: ProblemListener = Arc::new(move |why| {
+        let on_problem: ProblemListener = Arc::new(move |error| {
             // Ignore errors if the process has exited in the meantime.
             if Path::new("/proc").join(pid.to_string()).exists() {
-                on_problem(format!("{name}: {why}"));
+                on_problem(format!("{name}: {error}"));
             }
         });
         let shell = |script| exec::shell(docker, &container.id, script);
-        let done = [
+        let results = [
             self.stress.reconcile(wanted.stress, shell).await.map_err(BoxError::from),
             self.fill(disks, wanted.is_full),
         ];
-        let failed = done.into_iter().filter_map(Result::err);
-        failed.for_each(|why| on_problem(why.to_string()));
+        let failed = results.into_iter().filter_map(Result::err);
+        failed.for_each(|error| on_problem(error.to_string()));
         let network = ContainerNetwork::Local(pid);
-        let of = NetworkOwner {
+        let owner = NetworkOwner {
             network: &network,
             name: &container.name,
             name_server: NAME_SERVER,
             seed,
         };
-        self.network.reconcile(of, wanted.network, &on_problem).await;
+        self.network.reconcile(owner, wanted.network, &on_problem).await;
     }
 
     fn fill(&mut self, disks: &[&str], is_full: bool) -> Result<(), BoxError> {
@@ -96,7 +96,7 @@ impl AppliedFaults {
         }
         for disk in disks {
             disks::fill(self.pid, disk, is_full)
-                .map_err(|why| format!("cannot change the disk's free space: {why}"))?;
+                .map_err(|error| format!("cannot change the disk's free space: {error}"))?;
         }
         Ok(())
     }

@@ -67,9 +67,9 @@ pub fn run(
 
 /// Blocks on a future with a real-time runtime. The public API is synchronous so that the Docker
 /// client is not compiled again in the calling crate.
-pub(crate) fn block_on<T>(what: impl Future<Output = Result<T, Error>>) -> Result<T, Error> {
+pub(crate) fn block_on<T>(future: impl Future<Output = Result<T, Error>>) -> Result<T, Error> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    runtime.block_on(what)
+    runtime.block_on(future)
 }
 
 async fn run_with_cleanup(
@@ -83,7 +83,7 @@ async fn run_with_cleanup(
     let docker = daemon().await?;
     clean::remove_dead(&docker).await?;
     let owner = RunOwner::generate();
-    let pulse = RunHeartbeat::start(&docker, &owner).await?;
+    let heartbeat = RunHeartbeat::start(&docker, &owner).await?;
     let mut prepared = None;
     let result = unless_interrupted(async {
         let stack = stack::ComposeStack::prepare(&docker, plan, compose, &owner).await?;
@@ -101,15 +101,15 @@ async fn run_with_cleanup(
         Some(stack) => stack.down().await,
         None => Ok(()),
     };
-    let tidied = clean::remove_directory(&docker, &owner).await;
-    drop(pulse);
+    let removed = clean::remove_directory(&docker, &owner).await;
+    drop(heartbeat);
     let left = clean::remove_leftovers(&docker, &owner).await?;
     if !left.is_empty() {
         return Err(Error::Leftovers(left));
     }
     let record = result.ok_or(Error::Interrupted)??;
     down?;
-    tidied?;
+    removed?;
     Ok(record)
 }
 

@@ -128,7 +128,9 @@ impl ComposeStack {
             directory,
             _lock: lock,
             scale: scale
-                .flat_map(|(name, of)| ["--scale".to_owned(), format!("{name}={}", of.value)])
+                .flat_map(|(name, replicas)| {
+                    ["--scale".to_owned(), format!("{name}={}", replicas.value)]
+                })
                 .collect(),
             disks: BTreeMap::new(),
             sdk: None,
@@ -175,16 +177,17 @@ impl ComposeStack {
         for file in files::files(&paths.concat(), &options) {
             command.args(["--file", &file]);
         }
-        if let Some(over) = &system.over {
+        if let Some(inline_override) = &system.over {
             let path = self.directory.join("override.yaml");
-            self.write(&path, &Value::from(over))?;
+            self.write(&path, &Value::from(inline_override))?;
             command.arg("--file").arg(path);
         }
         // Relative paths in all files are resolved against the directory of the first file.
         let here = Path::new(".");
-        let home = here.join(Path::new(&paths[0]).parent().unwrap_or(here));
-        let home = std::path::absolute(home).map_err(StackError::for_path(&paths[0]))?;
-        command.arg("--project-directory").arg(home);
+        let project_directory = here.join(Path::new(&paths[0]).parent().unwrap_or(here));
+        let project_directory =
+            std::path::absolute(project_directory).map_err(StackError::for_path(&paths[0]))?;
+        command.arg("--project-directory").arg(project_directory);
         for profile in &system.profiles {
             command.args(["--profile", profile]);
         }
@@ -209,10 +212,10 @@ impl ComposeStack {
         let is_planned = |name: &str| plan.services.iter().any(|service| service.name == name);
         // Rename built images, or they would replace the user's image of the same name, such as
         // `postgres:15`. The new names are the same for all runs, so nothing is built twice.
-        let ours = |service: &str| format!("{BUILT}{}-{service}", plan.project);
+        let built_name = |service: &str| format!("{BUILT}{}-{service}", plan.project);
         let built: BTreeMap<String, String> = entries(root, "services")
             .filter(|(_, service)| service.get("build").is_some())
-            .filter_map(|(name, service)| Some((image(service)?, ours(name))))
+            .filter_map(|(name, service)| Some((image(service)?, built_name(name))))
             .collect();
         for (name, service) in entries(root, "services") {
             add_label(service, owner);
@@ -223,7 +226,7 @@ impl ComposeStack {
             }
             let image = match image(service) {
                 Some(image) => built.get(&image).cloned().unwrap_or(image),
-                None => ours(name),
+                None => built_name(name),
             };
             service["image"] = image.into();
             if let Some(build) = service.get_mut("build").and_then(Value::as_object_mut) {
@@ -254,9 +257,9 @@ impl ComposeStack {
 
     /// Updates labels such as `traefik.docker.network`, because networks get new names in a run.
     fn rename_networks_in_labels(&self, root: &mut Value) {
-        let own = entries(root, "networks")
+        let internal = entries(root, "networks")
             .filter(|(_, network)| network.get("external") != Some(&Value::Bool(true)));
-        let renamed: BTreeMap<String, String> = own
+        let renamed: BTreeMap<String, String> = internal
             .filter_map(|(key, network)| {
                 Some((network.get("name")?.as_str()?.to_owned(), format!("{}_{key}", self.project)))
             })
@@ -275,12 +278,12 @@ impl ComposeStack {
     fn attach_loop_disks(&mut self, root: &mut Value, service: &str) -> Result<(), StackError> {
         let mounts = root["services"][service]["volumes"].as_array();
         let mounts: Vec<String> = mounts.into_iter().flatten().filter_map(source).collect();
-        let mut has_one = false;
+        let mut has_volume = false;
         for (name, volume) in entries(root, "volumes") {
             if !mounts.contains(name) || volume.get("external").is_some() {
                 continue;
             }
-            has_one = true;
+            has_volume = true;
             let full_name = format!("{}_{name}", self.project);
             if self.disks.contains_key(&full_name) {
                 continue; // Another service shares it.
@@ -291,7 +294,7 @@ impl ComposeStack {
             volume["driver_opts"]["device"] = disk.device.as_str().into();
             self.disks.insert(full_name, disk);
         }
-        if has_one { Ok(()) } else { Err(StackError::NoVolume { service: service.to_owned() }) }
+        if has_volume { Ok(()) } else { Err(StackError::NoVolume { service: service.to_owned() }) }
     }
 
     /// Returns true if a volume is a loop device that can be filled.
@@ -434,10 +437,10 @@ async fn check_container_names(docker: &Docker, root: &mut Value) -> Result<(), 
             continue;
         };
         // The daemon also matches a name against id prefixes.
-        let is_it = |found: ContainerInspectResponse| {
+        let has_name = |found: ContainerInspectResponse| {
             found.name.is_some_and(|found| found.trim_start_matches('/') == name)
         };
-        match docker.inspect_container(name, None).await.map(is_it) {
+        match docker.inspect_container(name, None).await.map(has_name) {
             Ok(true) => {
                 return Err(StackError::NameTaken {
                     service: service.clone(),
@@ -505,28 +508,28 @@ fn writable_bind_source(mount: &Value) -> Option<String> {
     let source = source(mount)?;
     let path = Path::new(&source);
     // Skip named volumes, sockets and paths that do not exist.
-    let is_ours = path.is_absolute() && (path.is_dir() || path.is_file());
-    (is_ours && !is_read_only).then_some(source)
+    let can_copy = path.is_absolute() && (path.is_dir() || path.is_file());
+    (can_copy && !is_read_only).then_some(source)
 }
 
 /// Copies a file or directory recursively. Fails once more than `left` bytes would be copied.
 fn copy_recursive(from: &Path, to: &Path, left: &mut u64) -> io::Result<()> {
-    let kind = std::fs::symlink_metadata(from)?;
-    if kind.is_dir() {
+    let metadata = std::fs::symlink_metadata(from)?;
+    if metadata.is_dir() {
         std::fs::create_dir_all(to)?;
         for entry in std::fs::read_dir(from)? {
             let entry = entry?;
             copy_recursive(&entry.path(), &to.join(entry.file_name()), left)?;
         }
-        std::fs::set_permissions(to, kind.permissions())?;
-    } else if kind.is_symlink() {
+        std::fs::set_permissions(to, metadata.permissions())?;
+    } else if metadata.is_symlink() {
         std::os::unix::fs::symlink(std::fs::read_link(from)?, to)?;
-    } else if kind.is_file() {
-        let after = left.checked_sub(kind.len());
+    } else if metadata.is_file() {
+        let after = left.checked_sub(metadata.len());
         *left = after.ok_or(io::ErrorKind::FileTooLarge)?;
         std::fs::copy(from, to)?;
     }
-    let owner = std::os::unix::fs::lchown(to, Some(kind.uid()), Some(kind.gid()));
+    let owner = std::os::unix::fs::lchown(to, Some(metadata.uid()), Some(metadata.gid()));
     // Without root, the copies belong to the current user.
     owner.or_else(|error| match error.kind() {
         io::ErrorKind::PermissionDenied | io::ErrorKind::NotFound => Ok(()),
@@ -548,9 +551,9 @@ services:
     image: postgres:15
     build: /db
     labels: [a=b]
-    volumes: ['data:/var/lib/postgresql/data', 'OWN:/import', 'OWN:/read:ro']
+    volumes: ['data:/var/lib/postgresql/data', 'SOURCE:/import', 'SOURCE:/read:ro']
   other: {image: 'postgres:15', pull_policy: always, labels: {traefik.docker.network: back}}
-  cache: {image: 'redis:7', volumes: [{type: bind, source: OWN, target: /data}]}
+  cache: {image: 'redis:7', volumes: [{type: bind, source: SOURCE, target: /data}]}
 networks: {theirs: {external: true, name: shared}, back: {name: back}}
 volumes: {data: {name: precious}}
 ";
@@ -562,8 +565,8 @@ volumes: {data: {name: precious}}
             ComposeOptions { project_name: Some("shop".to_owned()), ..ComposeOptions::default() };
         let project = files::read_text("x", text, &Default::default(), &options).unwrap();
         let programs = squall_scenario::ProgramRegistry::for_real_platform();
-        let planned = programs.with_context(programs.own(), &[], |around| {
-            squall_compose::plan::plan(&project, around)
+        let planned = programs.with_context(programs.own(), &[], |context| {
+            squall_compose::plan::plan(&project, context)
         });
         planned.unwrap()
     }
@@ -571,9 +574,9 @@ volumes: {data: {name: precious}}
     #[test]
     fn rewritten_compose_project_is_isolated_from_user_resources() {
         let directory = tempfile::tempdir().unwrap();
-        let own = directory.path();
-        std::fs::create_dir_all(own.join("inner")).unwrap();
-        std::fs::write(own.join("inner/rows"), "1").unwrap();
+        let source = directory.path();
+        std::fs::create_dir_all(source.join("inner")).unwrap();
+        std::fs::write(source.join("inner/rows"), "1").unwrap();
         let owner = RunOwner::generate();
         let lock = owner.make_directory().unwrap();
         let stack = ComposeStack {
@@ -586,7 +589,7 @@ volumes: {data: {name: precious}}
             disks: BTreeMap::new(),
             sdk: None,
         };
-        let text = FILES.replace("OWN", &own.display().to_string());
+        let text = FILES.replace("SOURCE", &source.display().to_string());
         let mut root = Value::from(&squall_yaml::parse("x", &text).unwrap());
         stack.adapt(&mut root, &plan(), &owner).unwrap();
 
@@ -602,9 +605,9 @@ volumes: {data: {name: precious}}
         }
         assert!(at("services/api/build/tags").is_none());
         assert!(at("services/other/pull_policy").is_none());
-        for ours in ["services/api", "networks/default", "networks/back", "volumes/data"] {
-            assert_eq!(text(&format!("{ours}/labels/dev.squall.run")), label, "{ours}");
-            assert_eq!(text(&format!("{ours}/name")), None, "{ours}");
+        for resource in ["services/api", "networks/default", "networks/back", "volumes/data"] {
+            assert_eq!(text(&format!("{resource}/labels/dev.squall.run")), label, "{resource}");
+            assert_eq!(text(&format!("{resource}/name")), None, "{resource}");
         }
         assert_eq!(text("services/other/labels/traefik.docker.network").as_deref(), Some("p_back"));
         assert_eq!(text("networks/theirs/name").as_deref(), Some("shared"));
@@ -613,7 +616,7 @@ volumes: {data: {name: precious}}
         let copy = stack.directory.join("db-1");
         assert_eq!(mounts[0], "data:/var/lib/postgresql/data");
         assert_eq!(mounts[1], format!("{}:/import", copy.display()));
-        assert_eq!(mounts[2], format!("{}:/read:ro", own.display()));
+        assert_eq!(mounts[2], format!("{}:/read:ro", source.display()));
         assert_eq!(std::fs::read_to_string(copy.join("inner/rows")).unwrap(), "1");
         drop(stack);
         assert!(!copy.exists(), "the copy is removed with the run");
