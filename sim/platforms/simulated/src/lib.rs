@@ -98,7 +98,7 @@ pub use inspect::{
     CoreRequest, GuestState, GuestStateRequest, Inspection, InspectionRequest, inspect,
 };
 use kubernetes::KubernetesSystem;
-use platform::{NameResolution, SimulatedPlatform};
+use platform::{NameResolution, PlatformOptions, SimulatedPlatform};
 pub use programs::{programs, user_program, with_versions};
 use reach::ReachTracker;
 use request_trace::GuestRequests;
@@ -200,7 +200,7 @@ fn run_plan(
     let has_trigger = plan.scenario.provides_sdk() || triggers.any(Failpoint::is_on_calls);
     let calls = (call_sink.is_some() || has_trigger)
         .then(|| CallTracker::new(failpoints.clone(), call_sink.is_some()));
-    let (socket_reach, output_reach, host_reach) = (reach.clone(), reach.clone(), reach.clone());
+    let (socket_reach, output_reach) = (reach.clone(), reach.clone());
     let guest_requests = (options.records_guest_requests && plan.scenario.clients.is_empty())
         .then(|| Arc::new(Mutex::new(GuestRequests::new(reach.clone(), failpoints.clone()))));
     let observed_requests = guest_requests.clone();
@@ -275,11 +275,10 @@ fn run_plan(
     let startup_times = Arc::new(StartupTimes::new(plan));
     let times = startup_times.clone();
     let computations = Computations::new(plan);
-    let guest_computations = computations.clone();
-    let outcome = squall_engine::run(config, async move |control| {
-        guests.arm_breakpoint(&control);
-        let cpu = scenario.cpu;
-        let names = match &cluster {
+    let platform_options = PlatformOptions {
+        seed,
+        cpu: scenario.cpu,
+        names: match &cluster {
             PlannedSystem::Compose(_) => NameResolution::default(),
             PlannedSystem::Kubernetes(_, of) => NameResolution {
                 server: CLUSTER_DNS,
@@ -288,15 +287,21 @@ fn run_plan(
                     caches: of.parameters.dns_cache,
                 },
             },
-        };
+        },
+        has_sdk,
+        discard: scenario.system.discard_unsynced,
+        command_words: command_words::from_scenario(&scenario, &cluster),
+        startup_times: startup_times.clone(),
+        computations: computations.clone(),
+        failpoints: failpoints.clone(),
+        reach: reach.clone(),
+        guests: guests.clone(),
+    };
+    let outcome = squall_engine::run(config, async move |control| {
+        guests.arm_breakpoint(&control);
         let warm = warm.map(|kept| WarmFiles::new(control.clone(), kept));
-        let platform = SimulatedPlatform::new(control, exec, reported.clone(), cpu, names, seed);
         let platform =
-            platform.with_startup_times(times.clone()).with_failpoints(failpoints.clone());
-        let platform = platform.with_reach(host_reach).with_computations(guest_computations);
-        let platform = platform.with_guests(guests).with_discard(scenario.system.discard_unsynced);
-        let words = command_words::from_scenario(&scenario, &cluster);
-        let platform = Arc::new(platform.with_sdk(has_sdk).with_command_words(words));
+            Arc::new(SimulatedPlatform::new(control, exec, reported.clone(), platform_options));
         let startup_timeout = scenario.system.startup_timeout;
         let system: Arc<dyn SystemUnderTest> = match cluster {
             PlannedSystem::Compose(plan) => {

@@ -74,26 +74,34 @@ pub(super) struct SimulatedPlatform {
     control: Control,
     exec: ContainerExec,
     journal: Arc<Journal>,
-    cpu: file::CpuSettings,
+    options: PlatformOptions,
     zone: Arc<DnsZone>,
-    /// The name server address that hosts use, and the real address behind it.
-    nameserver: (SocketAddr, SocketAddr),
+    /// The real address behind [`NameResolution::server`].
+    nameserver: SocketAddr,
     state: Arc<Mutex<State>>,
     interceptors: Interceptors,
     added: Arc<Notify>,
-    seed: u64,
-    has_sdk: bool,
-    discard: disk::UnsyncedDiscard,
-    /// See [`crate::command_words`].
-    command_words: Arc<[String]>,
-    startup_times: Arc<StartupTimes>,
-    computations: Computations,
     sandbox_cache: Arc<SandboxCache>,
     policies: OnceLock<Arc<PolicyEnforcer>>,
-    failpoints: FailpointTable,
     contacts: Arc<Mutex<ContactLog>>,
-    reach: ReachTracker,
-    guests: GuestTable,
+}
+
+/// The settings and observers of a run that apply to its hosts.
+#[derive(Default)]
+pub(super) struct PlatformOptions {
+    pub(super) seed: u64,
+    pub(super) cpu: file::CpuSettings,
+    pub(super) names: NameResolution,
+    /// Whether guests get the Antithesis SDK protocol.
+    pub(super) has_sdk: bool,
+    pub(super) discard: disk::UnsyncedDiscard,
+    /// See [`crate::command_words`].
+    pub(super) command_words: Arc<[String]>,
+    pub(super) startup_times: Arc<StartupTimes>,
+    pub(super) computations: Computations,
+    pub(super) failpoints: FailpointTable,
+    pub(super) reach: ReachTracker,
+    pub(super) guests: GuestTable,
 }
 
 #[derive(Default)]
@@ -174,17 +182,15 @@ impl SimulatedPlatform {
         control: Control,
         exec: ContainerExec,
         journal: Arc<Journal>,
-        cpu: file::CpuSettings,
-        names: NameResolution,
-        seed: u64,
+        options: PlatformOptions,
     ) -> Self {
         let contacts = Arc::new(Mutex::new(ContactLog::new(control.clone())));
         let log = contacts.clone();
         let observer = move |client, name: &str| log.lock().record_unknown_name(client, name);
-        let zone = Arc::new(DnsZone::new(names.caching, Some(Box::new(observer))));
+        let zone = Arc::new(DnsZone::new(options.names.caching, Some(Box::new(observer))));
         let mut state = State::default();
         let address = state.next_outside();
-        let nameserver = SocketAddr::new(address, names.server.port());
+        let nameserver = SocketAddr::new(address, options.names.server.port());
         let spec = HostSpec {
             name: "dns".to_owned(),
             addresses: vec![address],
@@ -197,62 +203,19 @@ impl SimulatedPlatform {
             Box::pin(async move { Ok(dns::serve(host, nameserver, served, shutdown).await?) })
         });
         Self {
-            interceptors: Interceptors::new(control.clone(), seed),
-            added: Arc::default(),
-            seed,
-            has_sdk: false,
-            discard: disk::UnsyncedDiscard::default(),
-            command_words: Arc::default(),
-            startup_times: Arc::default(),
-            computations: Computations::default(),
-            sandbox_cache: Arc::default(),
-            policies: OnceLock::new(),
-            failpoints: FailpointTable::default(),
-            contacts,
-            reach: ReachTracker::default(),
-            guests: GuestTable::default(),
+            interceptors: Interceptors::new(control.clone(), options.seed),
             control,
             exec,
             journal,
-            cpu,
+            options,
             zone,
-            nameserver: (names.server, nameserver),
+            nameserver,
             state: Arc::new(Mutex::new(state)),
+            added: Arc::default(),
+            sandbox_cache: Arc::default(),
+            policies: OnceLock::new(),
+            contacts,
         }
-    }
-
-    /// Makes the programs that these words name available to guests that have no image.
-    pub(super) fn with_command_words(self, command_words: Arc<[String]>) -> Self {
-        Self { command_words, ..self }
-    }
-
-    pub(super) fn with_startup_times(self, startup_times: Arc<StartupTimes>) -> Self {
-        Self { startup_times, ..self }
-    }
-
-    pub(super) fn with_computations(self, computations: Computations) -> Self {
-        Self { computations, ..self }
-    }
-
-    pub(super) fn with_failpoints(self, failpoints: FailpointTable) -> Self {
-        Self { failpoints, ..self }
-    }
-
-    pub(super) fn with_reach(self, reach: ReachTracker) -> Self {
-        Self { reach, ..self }
-    }
-
-    pub(super) fn with_guests(self, guests: GuestTable) -> Self {
-        Self { guests, ..self }
-    }
-
-    pub(super) fn with_discard(self, discard: disk::UnsyncedDiscard) -> Self {
-        Self { discard, ..self }
-    }
-
-    /// Sets whether guests get the Antithesis SDK protocol.
-    pub(super) fn with_sdk(self, has_sdk: bool) -> Self {
-        Self { has_sdk, ..self }
     }
 
     /// Applies NetworkPolicies to all processes that start from now on.
@@ -264,7 +227,7 @@ impl SimulatedPlatform {
             let published = state.published.get(&address).filter(|_| is_client);
             published.or(state.balanced.get(&address)).cloned().unwrap_or_else(|| vec![address])
         });
-        let random = Mutex::new(SeededRandom::new(self.seed, "network policies"));
+        let random = Mutex::new(SeededRandom::new(self.options.seed, "network policies"));
         let journal = self.journal.clone();
         self.policies
             .get_or_init(|| Arc::new(PolicyEnforcer { filter, backends, random, journal }));
@@ -302,22 +265,21 @@ impl SimulatedPlatform {
 
     fn add_routed_host(&self, spec: HostSpec, address: IpAddr) -> HostId {
         let name = spec.name.clone();
-        let (asked, server) = self.nameserver;
         let host = self.control.add_host(HostSpec {
             addresses: vec![address],
-            nameservers: vec![asked],
+            nameservers: vec![self.options.names.server],
             disk: Some(DISK),
             ..spec
         });
-        self.control.route(host, asked, Some(vec![server]));
+        self.control.route(host, self.options.names.server, Some(vec![self.nameserver]));
         let mut state = self.lock();
         for (from, to) in &state.balanced {
             self.control.route(host, *from, Some(to.clone()));
         }
-        self.failpoints.set_owner(address, host);
+        self.options.failpoints.set_owner(address, host);
         self.contacts.lock().set_owner(address, host);
         self.contacts.lock().add_host(host, &name, host);
-        self.reach.add_host(host, &name, host);
+        self.options.reach.add_host(host, &name, host);
         state.hosts.insert(host, HostState::new(&name, address, host));
         self.added.notify_one();
         host
@@ -366,7 +328,8 @@ impl SimulatedPlatform {
     }
 
     fn cpu_model(&self, limit: Option<f64>) -> CpuModel {
-        CpuModel { cores: self.cpu.cores, limit, poll: self.cpu.poll, spread: POLL_TIME_SPREAD }
+        let file::CpuSettings { cores, poll } = self.options.cpu;
+        CpuModel { cores, limit, poll, spread: POLL_TIME_SPREAD }
     }
 
     fn name(&self, host: HostId) -> Arc<str> {
@@ -450,7 +413,7 @@ impl HostManager for SimulatedPlatform {
             disk: Some(DISK),
         };
         let joined = self.control.join(host, spec);
-        self.reach.add_host(joined, name, self.network_of(host));
+        self.options.reach.add_host(joined, name, self.network_of(host));
         self.contacts.lock().add_host(joined, name, self.network_of(host));
         let mut state = self.lock();
         if let Some(address) = state.hosts.get(&host).map(|host| host.address) {
@@ -478,7 +441,7 @@ impl HostManager for SimulatedPlatform {
     fn set_address(&self, host: HostId, address: Ipv4Addr) {
         let address = address.into();
         self.control.set_address(host, address);
-        self.failpoints.set_owner(address, host);
+        self.options.failpoints.set_owner(address, host);
         self.contacts.lock().set_owner(address, host);
         self.change(host, |host| self.zone.set_place(address, host.place.clone()));
         for joined in self.lock().hosts.values_mut().filter(|other| other.network == host) {
@@ -649,7 +612,7 @@ impl Platform for SimulatedPlatform {
         let spec = HostSpec { name: name.to_owned(), ..HostSpec::default() };
         let client = self.add_routed_host(spec, address);
         self.route_published_ports(client, address);
-        self.reach.add_workload(client);
+        self.options.reach.add_workload(client);
         client
     }
 
@@ -670,9 +633,9 @@ impl Platform for SimulatedPlatform {
         let (guest, journal, id) = (self.guest(host), self.journal.clone(), command.id);
         let has_started = Arc::new(AtomicBool::new(false));
         let (started, policies) = (has_started.clone(), self.policies_of(host));
-        let reach = (!command.is_fault).then(|| self.reach.clone());
+        let reach = (!command.is_fault).then(|| self.options.reach.clone());
         if command.input.is_some() {
-            self.reach.add_workload(host); // like a container that reports its own operations
+            self.options.reach.add_workload(host); // like a container that reports its own operations
         }
         let running = reach.as_ref().map(|reach| reach.begin_command(host, &self.control));
         let result = self.control.exec(host, move |handle| {
@@ -722,7 +685,7 @@ impl Platform for SimulatedPlatform {
     }
 
     fn command_stacks(&self, host: HostId, command_id: u32) -> Vec<ProcessStacks> {
-        self.guests.command_stacks(host, command_id)
+        self.options.guests.command_stacks(host, command_id)
     }
 
     fn hosts_changed(&self) -> BoxFuture<'static, ()> {
@@ -771,7 +734,7 @@ impl Platform for SimulatedPlatform {
         if !matches!(request.event, file::FailpointEvent::Call(_)) {
             request.peers.iter_mut().flatten().for_each(|peer| *peer = self.network_of(*peer));
         }
-        let (armed, record) = (self.failpoints.arm(request), self.activity_recorder());
+        let (armed, record) = (self.options.failpoints.arm(request), self.activity_recorder());
         let hit = armed.hit.inspect(move |hit| {
             record(hit.host, ActivityTrigger::Failpoint(hit.description.clone()));
         });
@@ -820,18 +783,18 @@ impl Platform for SimulatedPlatform {
 impl SimulatedPlatform {
     /// Starts a host's process. `is_main` is false for the additional containers of a pod.
     fn start_process(&self, host: HostId, program: &Program, launch: &ProcessSpec, is_main: bool) {
-        let launch = ProcessSpec { has_sdk: self.has_sdk, ..launch.clone() };
-        let guest = GuestHandle::new(&launch, self.command_words.clone());
-        let guest = guest.with_cache(self.sandbox_cache.clone()).with_discard(self.discard);
-        let guest = guest.with_timer(|time| Box::pin(squall_engine::sleep_precisely(time)));
-        let observer = self.failpoints.observer(host, self.network_of(host), &self.control);
-        let guest = guest.with_observer(observer);
-        let guest = guest.with_search_effort(squall_guest::SearchEffort::for_seed(self.seed));
-        let guest =
-            guest.with_computation(self.computations.options(&launch.topology.name, &self.control));
-        let guest = self.guests.insert(host, self.name(host).into(), guest, &self.control);
+        let options = &self.options;
+        let launch = ProcessSpec { has_sdk: options.has_sdk, ..launch.clone() };
+        let guest = GuestHandle::new(&launch, options.command_words.clone())
+            .with_cache(self.sandbox_cache.clone())
+            .with_discard(options.discard)
+            .with_timer(|time| Box::pin(squall_engine::sleep_precisely(time)))
+            .with_observer(options.failpoints.observer(host, self.network_of(host), &self.control))
+            .with_search_effort(squall_guest::SearchEffort::for_seed(options.seed))
+            .with_computation(options.computations.options(&launch.topology.name, &self.control));
+        let guest = options.guests.insert(host, self.name(host).into(), guest, &self.control);
         let (guest, program) = if is_main {
-            self.startup_times.apply(guest, program, &launch, &self.journal)
+            options.startup_times.apply(guest, program, &launch, &self.journal)
         } else {
             (guest, program.clone())
         };
@@ -1007,7 +970,7 @@ impl SimulatedPlatform {
     /// Applies the host's DNS fault rules to the name server.
     fn apply_dns_rules(&self, host: HostId) {
         if let Some(host) = self.lock().hosts.get(&host) {
-            let mut random = SeededRandom::new(self.seed, &format!("dns {}", host.address));
+            let mut random = SeededRandom::new(self.options.seed, &format!("dns {}", host.address));
             let draw = Box::new(move || random.next());
             self.zone.set_faults(host.address, host.dns.clone(), draw);
         }

@@ -26,7 +26,7 @@ use squall_scenario::Scenario;
 use tokio::time::sleep;
 use xxhash_rust::xxh3::xxh3_128;
 
-use crate::platform::{NameResolution, SimulatedPlatform};
+use crate::platform::{PlatformOptions, SimulatedPlatform};
 use crate::programs::with_versions;
 use crate::{A_DAY, ContainerExec};
 
@@ -99,15 +99,20 @@ fn boot(
         }),
         ..usual
     };
-    let (cpu, startup_timeout) = (scenario.cpu, scenario.system.startup_timeout);
+    let options = PlatformOptions {
+        seed: SEED,
+        cpu: scenario.cpu,
+        has_sdk,
+        command_words: crate::command_words::from_compose(plan),
+        ..PlatformOptions::default()
+    };
+    let startup_timeout = scenario.system.startup_timeout;
     let (plan, root) = (plan.clone(), root.to_owned());
     let outcome = squall_engine::run(config, async move |control| {
-        let (requests, names) = (journal.clone(), NameResolution::default());
-        let platform = SimulatedPlatform::new(control.clone(), exec, journal, cpu, names, SEED);
-        let words = crate::command_words::from_compose(&plan);
-        let platform = Arc::new(platform.with_sdk(has_sdk).with_command_words(words));
+        let platform =
+            Arc::new(SimulatedPlatform::new(control.clone(), exec, journal.clone(), options));
         if has_sdk {
-            tokio::spawn(serve_without_faults(requests, platform.clone()));
+            tokio::spawn(serve_without_faults(journal, platform.clone()));
         }
         let compose =
             Compose::new(plan, platform.clone(), DaemonTiming::new(startup_timeout, SEED));

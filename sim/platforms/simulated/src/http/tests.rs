@@ -24,8 +24,7 @@ use squall_host::{Host, ProcessSpec, Program, ProgramInfo};
 use tokio::io::AsyncReadExt;
 use tokio::time::{Instant, sleep};
 
-use crate::platform::{NameResolution, SimulatedPlatform};
-use squall_runner::journal::Journal;
+use crate::platform::{PlatformOptions, SimulatedPlatform};
 use squall_runner::platform::Platform;
 
 /// Echoes the request's method, target, headers and body as JSON.
@@ -79,15 +78,8 @@ where
 {
     let config = Config { seed, ..Config::default() };
     let outcome = run(config, async move |control: Control| {
-        let journal = Arc::new(Journal::new());
-        let platform = SimulatedPlatform::new(
-            control.clone(),
-            exec,
-            journal,
-            squall_scenario::file::CpuSettings::default(),
-            NameResolution::default(),
-            seed,
-        );
+        let options = PlatformOptions { seed, ..PlatformOptions::default() };
+        let platform = SimulatedPlatform::new(control.clone(), exec, Arc::default(), options);
         let service = platform.add_host(HostConfig {
             place: Default::default(),
             name: "service".to_owned(),

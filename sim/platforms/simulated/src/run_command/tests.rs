@@ -15,12 +15,11 @@ use squall_fault::disk::{DiskEffect, DiskOperation, DiskRule};
 use squall_host::command::CommandOutput;
 use squall_host::launch::ImageFiles;
 use squall_host::{Host, Mutex, ProcessSpec, Program, ProgramInfo};
-use squall_runner::journal::Journal;
 use squall_runner::platform::{CommandError, CommandFuture, ContainerCommand, Platform};
 use squall_testing::{has_package, has_program, skip};
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::platform::{NameResolution, SimulatedPlatform};
+use crate::platform::{PlatformOptions, SimulatedPlatform};
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -78,9 +77,8 @@ fn simulate<T: Send + 'static, F: Future<Output = T> + Send + 'static>(
         ..Config::default()
     };
     let outcome = squall_engine::run(config, async move |control| {
-        let (journal, names) = (Arc::new(Journal::new()), NameResolution::default());
-        let platform = SimulatedPlatform::new(control, exec, journal, <_>::default(), names, seed);
-        let platform = platform.with_sdk(spec.has_sdk);
+        let options = PlatformOptions { seed, has_sdk: spec.has_sdk, ..PlatformOptions::default() };
+        let platform = SimulatedPlatform::new(control, exec, Arc::default(), options);
         let host = platform.add_host(HostConfig {
             place: Default::default(),
             name: "tests".to_owned(),
