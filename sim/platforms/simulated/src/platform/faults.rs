@@ -1,0 +1,74 @@
+//! Applies power loss and the rules of DNS and HTTP faults, and records the activity of a fault's
+//! target.
+
+use squall_container::hosts::HostId;
+use squall_fault::SeededRandom;
+use squall_fault::http::HttpRule;
+use squall_record::ActivityTrigger;
+
+use super::{HostState, SimulatedPlatform};
+
+impl SimulatedPlatform {
+    /// Powers off a host, and with it the hosts that share its network stack.
+    pub(super) fn power_off(&self, host: HostId) {
+        let mut targets = vec![host];
+        let is_joined = |(id, it): &(&HostId, &HostState)| it.network == host && **id != host;
+        targets.extend(self.lock().hosts.iter().filter(is_joined).map(|(id, _)| *id));
+        let record = self.activity_recorder();
+        let record_all = || targets.iter().for_each(|id| record(*id, ActivityTrigger::PowerLoss));
+        record_all();
+        self.control.power_off(host);
+        record_all(); // adds the discarded changes
+    }
+
+    /// Returns a function that records what a container is doing once the engine has executed the
+    /// commands so far.
+    pub(super) fn activity_recorder(&self) -> impl Fn(HostId, ActivityTrigger) + Send + use<> {
+        let (control, journal, state) =
+            (self.control.clone(), self.journal.clone(), self.state.clone());
+        move |host, trigger| {
+            let target =
+                state.lock().hosts.get(&host).map(|it| (it.name.clone(), it.guest.clone()));
+            let Some((name, guest)) = target else { return };
+            let (at, journal) = (control.now(), journal.clone());
+            control.inspect(host, at, move |mut status| {
+                status.discarded.extend(guest.take_discarded());
+                if status.has_process || !status.discarded.is_empty() {
+                    let activity = guest.inspector().activity();
+                    journal.record_activity(at, &name, trigger, activity, status.discarded);
+                }
+            });
+        }
+    }
+
+    /// Applies the host's DNS fault rules to the name server.
+    pub(super) fn apply_dns_rules(&self, host: HostId) {
+        if let Some(host) = self.lock().hosts.get(&host) {
+            let mut random = SeededRandom::new(self.options.seed, &format!("dns {}", host.address));
+            let draw = Box::new(move || random.next());
+            self.zone.set_faults(host.address, host.dns.clone(), draw);
+        }
+    }
+
+    /// Applies the host's HTTP fault rules. Rules without a port apply to every port on which its
+    /// program listens.
+    pub(super) fn apply_http_rules(&self, host: HostId) {
+        let state = self.lock();
+        let Some(known) = state.hosts.get(&host) else {
+            return;
+        };
+        let mut rules = Vec::new();
+        for rule in &known.http {
+            let ports = match rule.port {
+                Some(port) => vec![port],
+                None => known.listens.clone(),
+            };
+            rules.extend(
+                ports.into_iter().map(|port| HttpRule { port: Some(port), ..rule.clone() }),
+            );
+        }
+        let (name, address) = (known.name.clone(), known.address);
+        drop(state);
+        self.interceptors.set(host, (&name, address), rules);
+    }
+}

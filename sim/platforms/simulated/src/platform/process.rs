@@ -1,0 +1,220 @@
+//! Runs programs, commands and shells on hosts, and sends signals to them.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use futures::future::{BoxFuture, TryFutureExt};
+use squall_container::HostManager;
+use squall_container::hosts::HostId;
+use squall_engine::ProcessExit;
+use squall_fault::ProcessSignal;
+use squall_guest::{Console, GuestHandle};
+use squall_host::command::CommandOutput;
+use squall_host::launch::{chain, status};
+use squall_host::{Files, Host, ProcessSpec, Program};
+use squall_runner::platform::{CommandError, CommandFuture, ContainerCommand, Platform};
+
+use super::SimulatedPlatform;
+use crate::commands::ContainerCommands;
+use crate::run_command;
+
+/// Exit status of a command that could not run because its container is not running.
+const NOT_RUNNING: i32 = 137;
+
+impl SimulatedPlatform {
+    /// Starts a host's process. `is_main` is false for the additional containers of a pod.
+    pub(super) fn start_process(
+        &self,
+        host: HostId,
+        program: &Program,
+        launch: &ProcessSpec,
+        is_main: bool,
+    ) {
+        let options = &self.options;
+        let launch = ProcessSpec { has_sdk: options.has_sdk, ..launch.clone() };
+        let guest = GuestHandle::new(&launch, options.command_words.clone())
+            .with_cache(self.sandbox_cache.clone())
+            .with_discard(options.discard)
+            .with_timer(|time| Box::pin(squall_engine::sleep_precisely(time)))
+            .with_observer(options.failpoints.observer(host, self.network_of(host), &self.control))
+            .with_search_effort(squall_guest::SearchEffort::for_seed(options.seed))
+            .with_computation(options.computations.options(&launch.topology.name, &self.control));
+        let guest = options.guests.insert(host, self.name(host).into(), guest, &self.control);
+        let (guest, program) = if is_main {
+            options.startup_times.apply(guest, program, &launch, &self.journal)
+        } else {
+            (guest, program.clone())
+        };
+        let files: Vec<_> = launch.files.all().collect();
+        if !files.is_empty() {
+            self.control.install_files(host, files);
+        }
+        self.change(host, |host| {
+            host.launch = ProcessSpec {
+                env: launch.env.clone(),
+                files: launch.files.clone(),
+                image: launch.image.clone(),
+                user: launch.image.as_ref().and(launch.user.clone()),
+                working_dir: launch.working_dir.clone(),
+                topology: launch.topology.clone(),
+                has_sdk: launch.has_sdk,
+                ..ProcessSpec::default()
+            };
+            host.guest = guest.clone();
+            let listens = program.info.listens.iter();
+            host.listens = listens.map(|(address, _)| address.port()).collect();
+        });
+        self.apply_http_rules(host);
+        let exec = self.exec;
+        let (state, policies) = (self.state.clone(), self.policies_of(host));
+        self.control.start(host, move |handle, shutdown| {
+            let handle = policies(handle).with_spec(&launch);
+            let env = launch.env;
+            let commands = ContainerCommands { host: handle.clone(), env, exec };
+            let running = program.start(handle.with_commands(commands), shutdown);
+            Box::pin(guest.scope(running).inspect_err(move |error| {
+                if let Some(host) = state.lock().hosts.get_mut(&host) {
+                    host.status = status(&**error);
+                }
+            }))
+        });
+    }
+
+    /// Opens a shell alongside a host's program. The error is a user-facing message.
+    pub(crate) fn shell_in_container(
+        &self,
+        host: HostId,
+        console: Console,
+    ) -> BoxFuture<'static, Result<(), String>> {
+        let (launch, policies) = (self.last_spec(host), self.policies_of(host));
+        let shell = self.control.exec(host, move |handle| {
+            let handle = policies(handle);
+            let shell = squall_guest::shell(handle.with_spec(&launch), launch, console);
+            Box::pin(async move { shell.await.map_err(|error| chain(&error)) })
+        });
+        Box::pin(async move {
+            let gone =
+                || Err("its program is not running, or exited during the session".to_owned());
+            shell.await.unwrap_or_else(gone)
+        })
+    }
+
+    /// Opens a shell that shares a client's network stack.
+    pub(crate) fn shell_on_client(
+        &self,
+        client: HostId,
+        console: Console,
+    ) -> BoxFuture<'static, Result<(), String>> {
+        let own = self.join_host(client, &self.name(client), None);
+        self.control.start(own, move |handle, _| {
+            let shell = squall_guest::shell(handle, ProcessSpec::default(), console);
+            Box::pin(async move { Ok(shell.await?) })
+        });
+        let exit = self.control.exit(own);
+        Box::pin(async move {
+            match exit.await {
+                ProcessExit::Returned(result) => result,
+                ProcessExit::Killed => Err("the host was powered off".to_owned()),
+            }
+        })
+    }
+
+    /// Sends a signal other than SIGKILL to a host's main process.
+    pub(super) fn signal_main(
+        &self,
+        host: HostId,
+        signal: ProcessSignal,
+        is_graceful_shutdown: bool,
+    ) {
+        let (guest, spec) = (self.guest(host), self.last_spec(host));
+        let control = self.control.clone();
+        let delivery = self.control.exec(host, move |own| {
+            Box::pin(async move {
+                if guest.is_attached() {
+                    guest.signal(signal.number()).await;
+                } else if !is_graceful_shutdown {
+                    run_command::report_unobserved(&own, &spec, &signal.to_string());
+                }
+                !guest.is_attached() && signal.is_termination() // true: request a shutdown
+            })
+        });
+        tokio::spawn(async move {
+            if delivery.await == Some(true) {
+                control.terminate(host);
+            }
+        });
+    }
+
+    /// Returns the handle to the guest of the host's most recently started program.
+    pub(super) fn guest(&self, host: HostId) -> GuestHandle {
+        self.lock().hosts.get(&host).map(|host| host.guest.clone()).unwrap_or_default()
+    }
+
+    /// Runs a health check, probe or hook alongside a host's program. Its output is not logged.
+    pub(super) fn run_check(
+        &self,
+        host: HostId,
+        guest: GuestHandle,
+        mut command: Vec<String>,
+        prepare: fn(&mut Host, &mut [String]),
+    ) -> BoxFuture<'static, CommandOutput> {
+        let (spec, exec, policies) = (self.last_spec(host), self.exec, self.policies_of(host));
+        let status = self.control.exec(host, move |handle| {
+            let mut handle = policies(handle).with_spec(&spec);
+            prepare(&mut handle, &mut command);
+            Box::pin(async move { run_command::check(&handle, &guest, exec, &spec, command).await })
+        });
+        Box::pin(async move {
+            let ran = status.await;
+            ran.flatten().unwrap_or_else(|| CommandOutput::status(NOT_RUNNING))
+        })
+    }
+
+    /// Returns the spec of the host's most recently started program, without its arguments.
+    fn last_spec(&self, host: HostId) -> ProcessSpec {
+        let state = self.lock();
+        let nothing = || ProcessSpec { files: Files::none(), ..ProcessSpec::default() };
+        state.hosts.get(&host).map_or_else(nothing, |host| host.launch.clone())
+    }
+
+    /// Implements [`Platform::run_command`].
+    pub(super) fn start_command(&self, host: HostId, command: ContainerCommand) -> CommandFuture {
+        let (spec, exec) = (self.last_spec(host), self.exec);
+        let (guest, journal, id) = (self.guest(host), self.journal.clone(), command.id);
+        let has_started = Arc::new(AtomicBool::new(false));
+        let (started, policies) = (has_started.clone(), self.policies_of(host));
+        let reach = (!command.is_fault).then(|| self.options.reach.clone());
+        if command.input.is_some() {
+            self.options.reach.add_workload(host); // like a container that reports its own operations
+        }
+        let running = reach.as_ref().map(|reach| reach.begin_command(host, &self.control));
+        let result = self.control.exec(host, move |handle| {
+            let handle = policies(handle);
+            started.store(true, Ordering::Relaxed);
+            if let Some(reach) = reach {
+                reach.add_origin(host);
+            }
+            Box::pin(async move {
+                let handle = handle.with_spec(&spec);
+                if guest.is_attached() {
+                    let run = run_command::in_guest(&handle, &guest, spec.image.is_some(), command);
+                    run.await.map(|(output, xml_files)| {
+                        journal.record_xml_files(id, xml_files);
+                        output
+                    })
+                } else {
+                    run_command::in_emulated_shell(&handle, exec, &spec, command).await
+                }
+            })
+        });
+        Box::pin(async move {
+            let result = result.await;
+            drop(running);
+            match result {
+                Some(result) => result,
+                None if has_started.load(Ordering::Relaxed) => Err(CommandError::ContainerStopped),
+                None => Err(CommandError::NotRunning),
+            }
+        })
+    }
+}
