@@ -13,8 +13,9 @@ use squall_record::RunRecord;
 use squall_runner::{RunError, RunOptions};
 use squall_scenario::ScenarioPlan;
 
+use crate::ContainerExec;
 use crate::reach::ReachTracker;
-use crate::{ContainerExec, RunHooks};
+use crate::run::{RunHooks, run_plan};
 
 const EXCHANGES_MAX: usize = 1_000;
 
@@ -35,7 +36,7 @@ pub fn record_http(
     let (reach, shared) = (log.lock().reach.clone(), log.clone());
     let observer = Box::new(move |event: &NetworkEvent<'_>| shared.lock().record(event));
     let hooks = RunHooks { observer: Some(observer), reach, ..RunHooks::default() };
-    let record = crate::run_plan(plan, exec, options, Arc::new(()), hooks)?;
+    let record = run_plan(plan, exec, options, Arc::new(()), hooks)?;
     Ok((record, std::mem::take(&mut log.lock().exchanges)))
 }
 

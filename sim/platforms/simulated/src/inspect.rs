@@ -29,7 +29,8 @@ use squall_record::{Pods, RunRecord};
 use squall_runner::{ProgressListener, RunError, RunOptions};
 use squall_scenario::plan::ScenarioPlan;
 
-use crate::{ContainerExec, RunHooks, run_plan};
+use crate::ContainerExec;
+use crate::run::{RunHooks, run_plan};
 pub use cores::CoreRequest;
 use events::LostPackets;
 use guests::{GuestBreakpoint, StoppedGuest};

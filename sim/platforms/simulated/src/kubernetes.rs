@@ -17,28 +17,18 @@ use squall_scenario::members;
 use crate::startup::StartupTimes;
 
 pub(super) struct KubernetesSystem {
-    kube: Kube,
-    api_server: Option<HostId>,
-    of: KubernetesManifests,
-    startup_timeout: Duration,
-    startup: Arc<StartupTimes>,
+    pub(super) kube: Kube,
+    pub(super) api_server: Option<HostId>,
+    pub(super) manifests: KubernetesManifests,
+    pub(super) startup_timeout: Duration,
+    pub(super) startup: Arc<StartupTimes>,
 }
 
 impl KubernetesSystem {
-    pub(super) fn new(
-        kube: Kube,
-        api_server: Option<HostId>,
-        of: KubernetesManifests,
-        startup_timeout: Duration,
-        startup: Arc<StartupTimes>,
-    ) -> Self {
-        Self { kube, api_server, of, startup_timeout, startup }
-    }
-
     /// Qualifies a target with the scenario's namespace, because workloads in different namespaces
     /// may share a name.
     fn target(&self, name: &str) -> String {
-        let namespace = self.of.namespace.as_ref();
+        let namespace = self.manifests.namespace.as_ref();
         let namespaced = namespace.map(|of| format!("{}/{name}", of.value));
         match namespaced.filter(|full| self.kube.workloads().contains(full)) {
             Some(full) => full,
@@ -50,7 +40,7 @@ impl KubernetesSystem {
 impl SystemUnderTest for KubernetesSystem {
     fn up(&self) -> SystemFuture {
         let (kube, within) = (self.kube.clone(), self.startup_timeout);
-        let (forward, startup) = (self.of.forward.clone(), self.startup.clone());
+        let (forward, startup) = (self.manifests.forward.clone(), self.startup.clone());
         Box::pin(async move {
             kube.up(within).await?;
             startup.wait_until_loaded().await;
@@ -93,7 +83,7 @@ impl SystemUnderTest for KubernetesSystem {
 
     fn act(&self, target: &str, process: ProcessAction) -> SystemFuture {
         let (kube, target) = (self.kube.clone(), self.target(target));
-        let is_node = self.of.parameters.nodes.contains(&target);
+        let is_node = self.manifests.parameters.nodes.contains(&target);
         Box::pin(async move {
             match process {
                 ProcessAction::Kill => kube.signal(&target, HostSignal::Kill),
@@ -128,7 +118,7 @@ impl SystemUnderTest for KubernetesSystem {
     }
 
     fn backends(&self, service: &ServiceRef) -> Vec<ServiceBackend> {
-        let home = self.of.namespace();
+        let home = self.manifests.namespace();
         let namespace = service.namespace.as_deref().unwrap_or(home);
         let behind = self.kube.service_backends(namespace, &service.name).into_iter();
         let behind = behind.map(|(host, ports)| ServiceBackend { host, ports: Some(ports) });

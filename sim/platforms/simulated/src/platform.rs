@@ -52,10 +52,10 @@ use crate::startup::StartupTimes;
 const OUTSIDE: [u8; 2] = [198, 18];
 
 pub(super) struct SimulatedPlatform {
-    control: Control,
+    pub(super) control: Control,
     exec: ContainerExec,
     journal: Arc<Journal>,
-    options: PlatformOptions,
+    pub(super) options: PlatformOptions,
     zone: Arc<DnsZone>,
     /// The real address behind [`NameResolution::server`].
     nameserver: SocketAddr,

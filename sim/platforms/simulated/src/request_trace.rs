@@ -30,13 +30,12 @@ use std::time::Duration;
 use squall_engine::observe::{NetworkEvent, NetworkObserver};
 use squall_host::Mutex;
 use squall_record::{RequestTrace, RunRecord};
-
-use super::{RunHooks, run_plan};
 use squall_runner::{RunError, RunOptions};
 use squall_scenario::plan::ScenarioPlan;
 
 use crate::ContainerExec;
 use crate::failpoints::FileObserver;
+use crate::run::{RunHooks, run_plan};
 use capture::ObservedTraffic;
 pub(crate) use guest_requests::GuestRequests;
 pub(crate) use summary::StartLine;

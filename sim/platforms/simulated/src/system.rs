@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use squall_compose::daemon::Compose;
 use squall_container::hosts::HostId;
+use squall_engine::Control;
 use squall_host::Mutex;
 use tokio::time::Instant;
 
@@ -17,21 +18,11 @@ use squall_scenario::file::ProcessAction;
 use squall_scenario::members;
 
 pub(super) struct ComposeSystem {
-    compose: Compose,
-    /// The files to restore into the containers for a warm start.
-    warm: Option<Arc<WarmFiles>>,
-    kubelet: Mutex<Kubelet>,
-    startup: Arc<StartupTimes>,
-}
-
-impl ComposeSystem {
-    pub(super) fn new(
-        compose: Compose,
-        warm: Option<WarmFiles>,
-        startup: Arc<StartupTimes>,
-    ) -> Self {
-        Self { compose, warm: warm.map(Arc::new), kubelet: Mutex::default(), startup }
-    }
+    pub(super) compose: Compose,
+    /// The files to restore into the containers for a warm start, and the handle to do so.
+    pub(super) warm: Option<(Arc<WarmFiles>, Control)>,
+    pub(super) kubelet: Mutex<Kubelet>,
+    pub(super) startup: Arc<StartupTimes>,
 }
 
 impl SystemUnderTest for ComposeSystem {
@@ -39,8 +30,8 @@ impl SystemUnderTest for ComposeSystem {
         let (compose, warm) = (self.compose.clone(), self.warm.clone());
         let startup = self.startup.clone();
         Box::pin(async move {
-            if let Some(warm) = warm {
-                warm.restore(&compose).await?;
+            if let Some((files, control)) = warm {
+                files.restore(&control, &compose).await?;
             }
             compose.up().await?;
             startup.wait_until_loaded().await;

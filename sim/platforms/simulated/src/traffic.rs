@@ -16,8 +16,10 @@ use squall_record::{Name, RunRecord};
 use squall_runner::{ProgressListener, RunError, RunOptions};
 use squall_scenario::ScenarioPlan;
 
+use crate::ContainerExec;
+use crate::failpoints::FileObserver;
+use crate::run::{RunHooks, run_plan};
 use crate::written::WrittenValues;
-use crate::{ContainerExec, FileObserver};
 
 /// The TCP traffic of a run. Clones share their state, so a client can read it during the run.
 #[derive(Clone, Default)]
@@ -65,12 +67,9 @@ impl TrafficLog {
             }
         });
         let files: Arc<dyn FileObserver> = Arc::new(self.clone());
-        let hooks = crate::RunHooks {
-            observer: Some(observer),
-            file_writes: Some(files),
-            ..Default::default()
-        };
-        crate::run_plan(plan, exec, options, progress, hooks)
+        let hooks =
+            RunHooks { observer: Some(observer), file_writes: Some(files), ..Default::default() };
+        run_plan(plan, exec, options, progress, hooks)
     }
 
     /// Starts a new trace at the host `origin`. A host is reached when the origin, or a host that

@@ -22,13 +22,15 @@ use squall_host::launch::BoxError;
 use squall_image::{ImageStore, UnpackedImage};
 use squall_runner::journal::Journal;
 use squall_runner::runner::serve_without_faults;
-use squall_scenario::Scenario;
+use squall_scenario::file::StartMode;
+use squall_scenario::{PlannedSystem, Scenario, ScenarioPlan};
 use tokio::time::sleep;
 use xxhash_rust::xxh3::xxh3_128;
 
+use crate::ContainerExec;
 use crate::platform::{PlatformOptions, SimulatedPlatform};
 use crate::programs::with_versions;
-use crate::{A_DAY, ContainerExec};
+use crate::run::DAY;
 
 /// The seed of the first startup.
 pub(crate) const SEED: u64 = 0;
@@ -38,13 +40,10 @@ pub(crate) const SEED: u64 = 0;
 const SETTLE: Duration = Duration::from_secs(10);
 
 /// The cached files of a system's containers after its first startup.
-pub(crate) struct WarmFiles {
-    control: Control,
-    kept: UnpackedImage,
-}
+pub(crate) struct WarmFiles(UnpackedImage);
 
 /// Returns a system's cached files, simulating its first startup on a cache miss.
-pub(crate) fn cached_files(
+fn cached_files(
     scenario: &Scenario,
     plan: &ComposePlan,
     exec: ContainerExec,
@@ -82,7 +81,7 @@ fn boot(
     root: &Path,
 ) -> Result<u64, Box<dyn Error>> {
     let usual = Config::default();
-    let epoch = usual.epoch - A_DAY;
+    let epoch = usual.epoch - DAY;
     let (link, prefix) = (scenario.network, plan.prefix());
     let journal = Arc::new(Journal::new());
     let messages = journal.clone();
@@ -138,22 +137,38 @@ fn boot(
 }
 
 impl WarmFiles {
-    pub(crate) fn new(control: Control, kept: UnpackedImage) -> Self {
-        Self { control, kept }
+    /// Returns the files for a plan that requests a warm start, and notes how the run starts.
+    pub(crate) fn load(
+        plan: &ScenarioPlan,
+        exec: ContainerExec,
+        journal: &Journal,
+    ) -> Option<Self> {
+        let PlannedSystem::Compose(system) = &plan.cluster else { return None };
+        if plan.scenario.system.start != StartMode::Warm {
+            return None;
+        }
+        let files = cached_files(&plan.scenario, system, exec, plan.provides_sdk());
+        journal.add_note(match &files {
+            Ok(_) => "warm start: the system's first startup is not tested".to_owned(),
+            Err(error) => format!(
+                "cold start, because the files of the first startup cannot be cached: {error}"
+            ),
+        });
+        files.ok().map(Self)
     }
 
     /// Restores the files of each container, before any container starts.
-    pub(crate) async fn restore(&self, compose: &Compose) -> Result<(), String> {
+    pub(crate) async fn restore(&self, control: &Control, compose: &Compose) -> Result<(), String> {
         for (container, host, ..) in compose.containers() {
-            let from = self.kept.root.join(&container.name);
+            let from = self.0.root.join(&container.name);
             let mut files = Vec::new();
             read_all(&from.join("disk"), "", &mut files).map_err(|error| error.to_string())?;
-            self.control.install_files(host, files);
+            control.install_files(host, files);
             if container.service.implementation.is_real() {
                 let bring = |host: Host| -> BoxFuture<'static, Result<(), BoxError>> {
                     Box::pin(async move { Ok(squall_guest::restore(&host, &from)?) })
                 };
-                run_on_host(&self.control, host, bring).await?;
+                run_on_host(control, host, bring).await?;
             }
         }
         Ok(())

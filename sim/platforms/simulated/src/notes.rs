@@ -1,0 +1,67 @@
+//! Describes observations of the engine for the summary of a run.
+
+use std::collections::BTreeMap;
+use std::net::Ipv4Addr;
+
+use squall_engine::WrongPort;
+use squall_host::net::LOCALHOST_V6;
+use squall_record::{Failure, HttpResult, RunRecord};
+use squall_scenario::plan::{PlannedSystem, ScenarioPlan};
+
+/// Describes failed TLS handshakes that the generated ingress controller may have caused.
+pub(crate) fn unterminated_tls(plan: &ScenarioPlan, record: &RunRecord) -> Option<String> {
+    let PlannedSystem::Kubernetes(system, _) = &plan.cluster else { return None };
+    let controller = system.workloads.iter().find(|workload| workload.is_generated())?;
+    let mut outcomes = record.requests.iter().map(|request| &request.outcome);
+    outcomes.any(|outcome| matches!(outcome, HttpResult::Failure(Failure::Tls))).then(|| {
+        format!("{} does not terminate TLS: send `http://` requests to it", controller.name)
+    })
+}
+
+/// Describes a probable port mismatch between a program and its clients.
+pub(crate) fn describe_wrong_port(wrong_port: &WrongPort) -> String {
+    let listens = wrong_port.listens.iter().filter_map(|at| match at.ip() {
+        ip if ip.is_unspecified() => Some(at.port().to_string()),
+        ip if ip == Ipv4Addr::LOCALHOST => Some(format!("{at} (loopback only)")),
+        ip if ip == LOCALHOST_V6 => Some(format!("[::1]:{} (loopback only)", at.port())),
+        // Other loopback addresses represent Unix sockets.
+        ip => (!ip.is_loopback()).then(|| at.to_string()),
+    });
+    let listens: Vec<String> = listens.collect();
+    let WrongPort { host, port, times, .. } = wrong_port;
+    let times = format_count(*times);
+    let listens = if listens.is_empty() {
+        String::new()
+    } else {
+        format!("; it listens on {}", listens.join(", "))
+    };
+    format!("{host}: nothing listens on port {port}, but clients connected to it {times}{listens}")
+}
+
+/// Returns a note on how often guest threads were preempted, if any guest had threads.
+pub(crate) fn preemption_note(
+    counts: &BTreeMap<String, u32>,
+    are_explicit: bool,
+) -> Option<String> {
+    let per_host =
+        counts.iter().map(|(host, times)| format!("{} in {host}", format_count((*times).into())));
+    let per_host = per_host.collect::<Vec<_>>().join(", ");
+    let hint = if are_explicit {
+        "`preemptions` allows no others"
+    } else {
+        "each seed selects different ones, and `stress` adds more"
+    };
+    (!per_host.is_empty()).then(|| {
+        format!(
+            "threads were preempted {per_host}; data races can appear only at preemption points; {hint}"
+        )
+    })
+}
+
+fn format_count(times: u64) -> String {
+    match times {
+        0 => "never".to_owned(),
+        1 => "once".to_owned(),
+        times => format!("{times} times"),
+    }
+}
