@@ -140,11 +140,7 @@ impl FailpointTable {
         &self,
         is_match: impl Fn(&FailpointRequest) -> bool,
     ) -> Vec<oneshot::Sender<FailpointHit>> {
-        let is_due = |ArmedEntry { request, count, .. }: &mut ArmedEntry| {
-            let count = count.upgrade().filter(|_| is_match(request));
-            count.is_some_and(|count| count.fetch_add(1, Ordering::Relaxed) + 1 == request.nth)
-        };
-        self.0.lock().armed.extract_if(.., is_due).map(|entry| entry.hit).collect()
+        self.0.lock().take_due(is_match).map(|entry| entry.hit).collect()
     }
 
     /// Returns the logged syscalls of the hosts that `names` has.
@@ -259,15 +255,23 @@ impl TableState {
         }
     }
 
-    /// Counts an event for each failpoint that it matches, and fires those that have reached `nth`.
+    /// Counts an event for each failpoint that it matches, and removes those that have reached `nth`.
+    fn take_due(
+        &mut self,
+        is_match: impl Fn(&FailpointRequest) -> bool,
+    ) -> impl Iterator<Item = ArmedEntry> {
+        self.armed.extract_if(.., move |ArmedEntry { request, count, .. }| {
+            let count = count.upgrade().filter(|_| is_match(request));
+            count.is_some_and(|count| count.fetch_add(1, Ordering::Relaxed) + 1 == request.nth)
+        })
+    }
+
+    /// Fires the failpoints for which this event of a guest is the `nth`.
     fn fire(&mut self, host: HostId, event: GuestEvent<'_>) -> Vec<EventHold> {
         let peer = self.peer(event);
-        let is_due = |ArmedEntry { request, count, .. }: &mut ArmedEntry| {
-            let count = count.upgrade().filter(|_| request.hosts.contains(&host));
-            let count = count.filter(|_| matches(request, event, peer));
-            count.is_some_and(|count| count.fetch_add(1, Ordering::Relaxed) + 1 == request.nth)
-        };
-        let holds = self.armed.extract_if(.., is_due).map(|entry| {
+        let due =
+            self.take_due(|request| request.hosts.contains(&host) && matches(request, event, peer));
+        let holds = due.map(|entry| {
             let (sender, release) = oneshot::channel();
             let hit =
                 FailpointHit { host, description: describe(event), release: sender, call: None };

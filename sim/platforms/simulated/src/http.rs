@@ -15,9 +15,8 @@ use squall_container::hosts::HostId;
 use squall_engine::{Control, JoinSpec, SeededRandom};
 use squall_fault::http::HttpRule;
 use squall_host::Mutex;
-use tokio::sync::watch;
-
 use squall_runner::interceptor::Interceptor;
+use tokio::sync::watch;
 
 pub(super) struct Interceptors {
     control: Control,

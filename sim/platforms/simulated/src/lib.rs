@@ -11,11 +11,9 @@
 //! | `kubernetes` | the system under test on Kubernetes |
 //! | `kubernetes_api` | the HTTPS server of the Kubernetes API |
 //! | `policy_net` | NetworkPolicies on the sockets of a host |
-//! | `https_probe` | TLS for the kubelet's probes |
 //! | `docker_api` | the HTTP server behind a mounted Docker socket |
 //! | `pods` | pod faults applied to Compose containers |
-//! | `commands` | commands that a process spawns |
-//! | `run_command` | workload commands and `exec` steps |
+//! | `run_command` | workload commands, `exec` steps, and commands that a process spawns |
 //! | `shell` | an interactive shell on a simulated host |
 //! | `inspect` | observes a replay without changing it |
 //! | `startup` | the startup times of services |
@@ -37,14 +35,12 @@
 
 mod calls;
 mod command_words;
-mod commands;
 mod computation;
 mod contacts;
 mod docker_api;
 mod failpoints;
 mod http;
 mod http_log;
-mod https_probe;
 mod inspect;
 mod kubernetes;
 mod kubernetes_api;

@@ -170,15 +170,8 @@ impl SimulatedPlatform {
         let observer = move |client, name: &str| log.lock().record_unknown_name(client, name);
         let zone = Arc::new(DnsZone::new(options.names.caching, Some(Box::new(observer))));
         let mut state = State::default();
-        let address = state.next_outside();
+        let (host, address) = state.add_server(&control, "dns");
         let nameserver = SocketAddr::new(address, options.names.server.port());
-        let spec = HostSpec {
-            name: "dns".to_owned(),
-            addresses: vec![address],
-            nameservers: vec![],
-            ..HostSpec::default()
-        };
-        let host = control.add_host(spec);
         let served = zone.clone();
         control.start(host, move |host, shutdown| {
             Box::pin(async move { Ok(dns::serve(host, nameserver, served, shutdown).await?) })
@@ -205,10 +198,7 @@ impl SimulatedPlatform {
         name: &str,
         serve: impl FnOnce(Host) -> BoxFuture<'static, Result<(), BoxError>> + Send + 'static,
     ) -> (HostId, IpAddr) {
-        let address = self.lock().next_outside();
-        let spec =
-            HostSpec { name: name.to_owned(), addresses: vec![address], ..HostSpec::default() };
-        let host = self.control.add_host(spec);
+        let (host, address) = self.lock().add_server(&self.control, name);
         self.control.start(host, move |host, _| serve(host));
         (host, address)
     }
@@ -223,10 +213,7 @@ impl SimulatedPlatform {
     pub(super) fn client(&self, name: &str) -> Option<HostId> {
         let state = self.lock();
         let mut clients = state.clients.iter().map(|(client, _)| *client);
-        clients.find(|client| {
-            let host = state.hosts.get(client);
-            host.is_some_and(|host| &*host.name == name)
-        })
+        clients.find(|client| state.hosts.get(client).is_some_and(|host| &*host.name == name))
     }
 
     fn name(&self, host: HostId) -> Arc<str> {
@@ -276,6 +263,14 @@ impl State {
         for (_, waiting) in self.waiting.extract_if(.., |(dark, _)| *dark == host) {
             let _ = waiting.send(()); // the receiver may have been dropped
         }
+    }
+
+    /// Adds a host for a server outside the system.
+    fn add_server(&mut self, control: &Control, name: &str) -> (HostId, IpAddr) {
+        let address = self.next_outside();
+        let spec =
+            HostSpec { name: name.to_owned(), addresses: vec![address], ..HostSpec::default() };
+        (control.add_host(spec), address)
     }
 
     fn next_outside(&mut self) -> IpAddr {

@@ -3,19 +3,23 @@
 #[cfg(test)]
 mod tests;
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
+use std::io;
 use std::sync::Arc;
 
+use futures::future::BoxFuture;
 use squall_container::commands;
 use squall_guest::{GuestCommand, GuestCommandExit, GuestHandle, SpawnError};
-use squall_host::command::{CommandOutput, WrittenFile};
+use squall_host::command::{CommandDriver, CommandLine, CommandOutput, WrittenFile};
 use squall_host::launch::chain;
 use squall_host::output::{MAIN_PROCESS, OutputDriver, StandardOutput};
 use squall_host::{Host, Mutex, ProcessSpec};
 use squall_runner::platform::{CommandError, ContainerCommand, LineFilter};
 
 use crate::ContainerExec;
-use crate::commands::STATUS_NOT_FOUND;
+
+/// A shell's exit status for "command not found".
+const STATUS_NOT_FOUND: i32 = 127;
 
 /// The number of bytes of stdout, and of stderr, that a command's result holds.
 const TAIL_MAX_BYTES: usize = 1 << 20;
@@ -121,13 +125,35 @@ async fn emulate(
 }
 
 fn cannot_spawn(error: &SpawnError, has_image: bool) -> CommandError {
-    let hint = if !has_image && error.io_error().kind() == std::io::ErrorKind::NotFound {
+    let hint = if !has_image && error.io_error().kind() == io::ErrorKind::NotFound {
         "; a container without an image has only the programs in the local `PATH`, its project and its \
          `mounts`: install the program, or build the image"
     } else {
         ""
     };
     CommandError::CannotStart(format!("{}{hint}", chain(error)))
+}
+
+/// Runs the commands that a simulated process spawns, like `docker exec`, with its environment.
+pub(super) struct ContainerCommands {
+    pub(super) host: Host,
+    pub(super) env: BTreeMap<String, String>,
+    pub(super) exec: ContainerExec,
+}
+
+impl CommandDriver for ContainerCommands {
+    fn run(&self, command: CommandLine) -> BoxFuture<'static, io::Result<CommandOutput>> {
+        let mut env = self.env.clone();
+        env.extend(command.env);
+        let (host, exec) = (self.host.clone(), self.exec);
+        Box::pin(async move {
+            let output = exec(&host, &env, &command.args).await;
+            match output.status {
+                STATUS_NOT_FOUND => Err(io::ErrorKind::NotFound.into()),
+                _ => Ok(output),
+            }
+        })
+    }
 }
 
 /// The stdout or stderr of a command. Forwards each line to the host, and retains the last ones.

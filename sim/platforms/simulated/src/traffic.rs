@@ -27,7 +27,7 @@ pub struct TrafficLog(Arc<Mutex<TrafficState>>);
 
 #[derive(Default)]
 struct TrafficState {
-    names: BTreeMap<u32, Name>,
+    names: BTreeMap<HostId, Name>,
     owners: BTreeMap<IpAddr, Name>,
     /// The open connections, as the addresses of the initiator and of its peer.
     connections: BTreeSet<(SocketAddr, SocketAddr)>,
@@ -116,7 +116,7 @@ impl FileObserver for TrafficLog {
 
 impl TrafficState {
     fn search(&mut self, host: HostId, file: Option<&str>, data: &[u8]) {
-        let Some(name) = self.names.get(&host.0) else { return };
+        let Some(name) = self.names.get(&host) else { return };
         if self.trace.first() == Some(name) {
             self.written.add(data);
         } else if self.written.occur_in(data) {
@@ -129,7 +129,7 @@ impl TrafficState {
         let packet = match &event.what {
             NetworkEventKind::Address(name, address) => {
                 self.owners.insert(*address, (*name).into());
-                self.names.insert(event.host.0, (*name).into());
+                self.names.insert(event.host, (*name).into());
                 return;
             }
             NetworkEventKind::Payload(call, data) if call.operation == SocketOperation::Write => {
@@ -138,7 +138,7 @@ impl TrafficState {
             NetworkEventKind::Sent(packet) => packet,
             _ => return,
         };
-        let Some(from) = self.names.get(&event.host.0) else { return };
+        let Some(from) = self.names.get(&event.host) else { return };
         let connection = (packet.source, packet.target);
         match packet.kind {
             PacketKind::Syn => drop(self.connections.insert(connection)),

@@ -54,20 +54,12 @@ impl SimulatedPlatform {
     /// program listens.
     pub(super) fn apply_http_rules(&self, host: HostId) {
         let state = self.lock();
-        let Some(known) = state.hosts.get(&host) else {
-            return;
-        };
-        let mut rules = Vec::new();
-        for rule in &known.http {
-            let ports = match rule.port {
-                Some(port) => vec![port],
-                None => known.listens.clone(),
-            };
-            rules.extend(
-                ports.into_iter().map(|port| HttpRule { port: Some(port), ..rule.clone() }),
-            );
-        }
-        let (name, address) = (known.name.clone(), known.address);
+        let Some(target) = state.hosts.get(&host) else { return };
+        let rules = Vec::from_iter(target.http.iter().flat_map(|rule| {
+            let ports = rule.port.as_ref().map_or(&target.listens[..], std::slice::from_ref);
+            ports.iter().map(|port| HttpRule { port: Some(*port), ..rule.clone() })
+        }));
+        let (name, address) = (target.name.clone(), target.address);
         drop(state);
         self.interceptors.set(host, (&name, address), rules);
     }

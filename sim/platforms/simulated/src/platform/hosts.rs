@@ -15,13 +15,13 @@ use squall_fault::disk::DiskSpeed;
 use squall_guest::GuestHandle;
 use squall_host::command::CommandOutput;
 use squall_host::output::MAIN_PROCESS;
-use squall_host::{ProcessSpec, Program};
+use squall_host::{Host, ProcessSpec, Program};
 use squall_record::{ActivityTrigger, Event, State};
+use squall_runner::client::tls_net;
 use squall_runner::platform::Platform;
 use squall_scenario::file::CpuSettings;
 
 use super::{HostState, SimulatedPlatform};
-use crate::https_probe;
 
 /// The speed of a data centre SSD. In IBM's example of a disk that is fast enough for etcd, a sync
 /// takes 1.3 ms on average (fio with `--fdatasync=1`, median 0.8 ms, p99 2.4 ms). SATA transfers
@@ -201,7 +201,7 @@ impl HostManager for SimulatedPlatform {
     }
 
     fn probe(&self, host: HostId, command: Vec<String>) -> BoxFuture<'static, CommandOutput> {
-        self.run_check(host, GuestHandle::default(), command, https_probe::prepare)
+        self.run_check(host, GuestHandle::default(), command, move_tls_to_network)
     }
 
     fn plug(&self, host: HostId, plugged: bool) {
@@ -279,4 +279,16 @@ fn client_address(published: SocketAddr) -> SocketAddr {
     } else {
         published
     }
+}
+
+/// Moves TLS from a probe's URL to the network of its host, because the emulated `curl` supports
+/// only plain HTTP. Other probes are not changed.
+fn move_tls_to_network(host: &mut Host, command: &mut [String]) {
+    let Some(url) = command.last_mut() else { return };
+    let Some(rest) = url.strip_prefix("https://") else { return };
+    match tls_net(host.net.clone(), rest.split(':').next().unwrap_or_default()) {
+        Ok(net) => host.net = net,
+        Err(reason) => host.out.report_unsupported(&format!("cannot run an HTTPS probe: {reason}")),
+    }
+    *url = format!("http://{rest}");
 }

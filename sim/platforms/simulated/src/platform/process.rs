@@ -15,8 +15,7 @@ use squall_host::{Files, Host, ProcessSpec, Program};
 use squall_runner::platform::{CommandError, CommandFuture, ContainerCommand, Platform};
 
 use super::SimulatedPlatform;
-use crate::commands::ContainerCommands;
-use crate::run_command;
+use crate::run_command::{self, ContainerCommands};
 
 /// Exit status of a command that could not run because its container is not running.
 const NOT_RUNNING: i32 = 137;

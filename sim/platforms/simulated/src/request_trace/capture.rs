@@ -26,7 +26,7 @@ pub(super) struct ObservedTraffic {
     /// The non-overlapping time spans in which all events are captured.
     spans: Vec<(u64, u64)>,
     pub(super) events: Vec<ObservedEvent>,
-    names: BTreeMap<u32, Name>,
+    names: BTreeMap<HostId, Name>,
     /// The owners of each address, with the time at which each acquired it.
     owners: BTreeMap<IpAddr, Vec<(u64, Name)>>,
     opened: BTreeSet<ObservedConnection>,
@@ -78,7 +78,7 @@ impl ObservedTraffic {
                 let name = Name::from(*name);
                 let owners = self.owners.entry(*address).or_default();
                 owners.push((at_us, name.clone()));
-                self.names.insert(event.host.0, name);
+                self.names.insert(event.host, name);
                 return;
             }
             NetworkEventKind::Call(call) => {
@@ -141,7 +141,7 @@ impl ObservedTraffic {
     }
 
     pub(super) fn name(&self, host: HostId) -> Name {
-        let name = self.names.get(&host.0).cloned();
+        let name = self.names.get(&host).cloned();
         name.unwrap_or_else(|| "?".into())
     }
 

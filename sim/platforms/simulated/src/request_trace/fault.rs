@@ -4,6 +4,7 @@ use squall_record::request_trace::FaultHit;
 use squall_record::{Fault, Name, RequestTrace, RunRecord, TimedEvent};
 
 use super::capture::CapturedPacket;
+use super::diagram::host_index;
 use super::exchange::{ExchangeEnd, TracedExchange};
 
 /// A packet that takes longer than this counts as delayed.
@@ -112,9 +113,7 @@ pub(super) fn add_stopped(
         }
         for host in hosts {
             if to_us.is_none_or(|to_us| to_us > sample.sent_us) {
-                if !trace.hosts.contains(&host) {
-                    trace.hosts.push(host.clone());
-                }
+                host_index(trace, &host);
                 MatchedFault { timed, to_us, hosts: vec![host] }.add_to(trace);
             }
         }
