@@ -15,7 +15,6 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use futures::future::BoxFuture;
 use rustc_hash::FxHashMap;
-use slab::Slab;
 use squall_fault::ContactKind;
 use squall_fault::random::reseed_thread;
 use squall_host::Mutex;
@@ -85,10 +84,7 @@ pub(crate) struct Engine {
     start_ns: u64,
     pub(crate) now_ns: u64,
     virtual_limit_ns: u64,
-    /// The event queue. It stores indices into `pending` instead of events, because small entries
-    /// make heap operations faster.
-    queue: EventQueue<usize>,
-    pending: Slab<EngineEvent>,
+    queue: EventQueue<EngineEvent>,
     pub(crate) hosts: HostList,
     by_address: FxHashMap<IpAddr, HostId>,
     /// Shared volumes by name. Never iterated, so the order does not matter.
@@ -135,7 +131,6 @@ impl Engine {
             now_ns: start_ns,
             virtual_limit_ns: ns(config.virtual_limit),
             queue: EventQueue::default(),
-            pending: Slab::new(),
             hosts: HostList(vec![SimulatedHost::new(
                 ROOT_HOST,
                 root,
@@ -186,7 +181,7 @@ impl Engine {
         })?;
         while !self.is_root_task_done {
             self.collect_wakeups_before_advancing();
-            let Some((at_ns, index)) = self.queue.pop() else {
+            let Some((at_ns, event)) = self.queue.pop() else {
                 return Err(self.simulator_error(
                     ROOT_HOST,
                     "deadlock: the root task is blocked and no events remain",
@@ -194,7 +189,6 @@ impl Engine {
             };
             self.execute_inspections(at_ns - self.start_ns);
             self.advance(at_ns)?;
-            let event = self.pending.remove(index);
             self.handle_event(event)?;
             if std::mem::take(&mut self.has_run) {
                 self.execute_commands()?;
@@ -328,9 +322,8 @@ impl Engine {
 
     /// Returns true if the next event delivers another packet to this host at the current instant.
     fn has_more_arrivals(&self, id: HostId) -> bool {
-        self.queue.peek().is_some_and(|(at_ns, index)| {
-            at_ns == self.now_ns
-                && matches!(self.pending[*index], EngineEvent::Deliver(to, _) if to == id)
+        self.queue.peek().is_some_and(|(at_ns, event)| {
+            at_ns == self.now_ns && matches!(event, EngineEvent::Deliver(to, _) if *to == id)
         })
     }
 
@@ -370,7 +363,7 @@ impl Engine {
             RuntimeStatus::Ready(tasks) => self.start_polls(id, tasks),
         }
         while let Some((at_ns, waker)) = alarm::take_requested() {
-            self.schedule(at_ns, EngineEvent::Alarm(id, waker));
+            self.queue.schedule(at_ns, EngineEvent::Alarm(id, waker));
         }
         if polls != PollLimit::None {
             // Tasks have run, so collect their side effects.
@@ -390,7 +383,7 @@ impl Engine {
         while let Some(cpu) = &mut self.hosts[id].cpu
             && let Some(at_ns) = cpu.start_poll(self.now_ns, ready)
         {
-            self.schedule(at_ns, EngineEvent::Polled(id, incarnation));
+            self.queue.schedule(at_ns, EngineEvent::Polled(id, incarnation));
         }
     }
 
@@ -417,7 +410,7 @@ impl Engine {
     /// Schedules the timers that a host's disk needs after its process or the disk itself has run.
     fn schedule_disk_timers(&mut self, id: HostId) {
         while let Some(at_ns) = self.hosts[id].disk.take_timer() {
-            self.schedule(at_ns, EngineEvent::Disk(id));
+            self.queue.schedule(at_ns, EngineEvent::Disk(id));
         }
     }
 
@@ -455,7 +448,7 @@ impl Engine {
             self.record_contact(id, *peer, ContactKind::Failure);
         }
         if let Some(at_ns) = timer_ns {
-            self.schedule(at_ns, EngineEvent::Timer(id));
+            self.queue.schedule(at_ns, EngineEvent::Timer(id));
         }
         let mut packets = std::mem::take(&mut self.packets);
         let mut is_too_big = false;
@@ -502,11 +495,11 @@ impl Engine {
         self.trace.packet(kind, (from, &sender.name), &packet);
         match (to, delivery) {
             (Some(to), PacketOutcome::Arrives { at_ns }) => {
-                self.schedule(at_ns, EngineEvent::Deliver(to, packet));
+                self.queue.schedule(at_ns, EngineEvent::Deliver(to, packet));
             }
             (Some(to), PacketOutcome::Duplicated { at_ns, again_ns }) => {
-                self.schedule(at_ns, EngineEvent::Deliver(to, packet.clone()));
-                self.schedule(again_ns, EngineEvent::Deliver(to, packet));
+                self.queue.schedule(at_ns, EngineEvent::Deliver(to, packet.clone()));
+                self.queue.schedule(again_ns, EngineEvent::Deliver(to, packet));
             }
             (_, PacketOutcome::TooBig { mtu }) => {
                 let mut kernel = sender.kernel.lock();
@@ -524,13 +517,8 @@ impl Engine {
         let host = &mut self.hosts[id];
         if host.wake_at_ns.is_none_or(|then_ns| then_ns > at_ns) {
             host.wake_at_ns = Some(at_ns);
-            self.schedule(at_ns, EngineEvent::Wake(id));
+            self.queue.schedule(at_ns, EngineEvent::Wake(id));
         }
-    }
-
-    fn schedule(&mut self, at_ns: u64, event: EngineEvent) {
-        let index = self.pending.insert(event);
-        self.queue.schedule(at_ns, index);
     }
 
     fn flush_log_lines(&mut self) {

@@ -39,7 +39,7 @@ impl Engine {
     /// Checks all hosts for cross-host wakeups before virtual time enters the next millisecond, so
     /// that no such wakeup is delayed by more than 1 ms.
     pub(super) fn collect_wakeups_before_advancing(&mut self) {
-        if self.queue.peek().is_none_or(|(at_ns, _)| at_ns / MS > self.now_ns / MS) {
+        if self.queue.next_ns().is_none_or(|at_ns| at_ns / MS > self.now_ns / MS) {
             self.collect_all_wakeups();
         }
     }
