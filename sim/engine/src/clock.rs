@@ -6,8 +6,8 @@ use squall_fault::clock::ClockSkew;
 /// Maximum clock drift in parts per million. Larger values are clamped.
 const DRIFT_PPM_MAX: f64 = 500_000.0;
 
-/// The offset and drift of a host's clocks. The default has no skew.
-#[derive(Clone, Copy, Debug, Default)]
+/// The offset and drift of a host's clocks.
+#[derive(Clone, Copy, Debug)]
 pub(crate) struct HostClock {
     set_ns: u64,
     /// Offset of the wall clock from true time at `set_ns`, in nanoseconds.
@@ -18,6 +18,7 @@ pub(crate) struct HostClock {
 }
 
 impl HostClock {
+    /// A clock without skew.
     pub(crate) const TRUE: Self =
         Self { set_ns: 0, wall_ahead_ns: 0, monotonic_ahead_ns: 0, drift: 0.0 };
 

@@ -38,7 +38,7 @@ impl Contacts {
 
 impl Engine {
     pub(crate) fn record_contact(&self, host: HostId, peer: HostId, kind: ContactKind) {
-        self.control.contacts.record(host, peer, kind, Duration::from_nanos(self.elapsed_ns()));
+        self.control.contacts.record(host, peer, kind, self.elapsed());
     }
 
     /// Records a packet between two hosts. `outcome` is what their link did with it.
@@ -73,7 +73,7 @@ impl Engine {
             if let PacketOutcome::Arrives { at_ns } | PacketOutcome::Duplicated { at_ns, .. } =
                 outcome
             {
-                let at = Duration::from_nanos(self.elapsed_ns() + (at_ns - self.now_ns));
+                let at = self.elapsed() + Duration::from_nanos(at_ns - self.now_ns);
                 self.control.contacts.record(to, from, ContactKind::Response, at);
             }
         }

@@ -118,12 +118,7 @@ pub struct Control {
 
 impl Control {
     pub(crate) fn new(start_ns: u64) -> Self {
-        Self {
-            queue: Arc::default(),
-            start_ns,
-            traffic: LinkTraffic::default(),
-            contacts: Contacts::default(),
-        }
+        Self { start_ns, ..Self::default() }
     }
 
     /// Virtual time since the start of the run.

@@ -12,6 +12,7 @@ mod wakeups;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
 
 use futures::future::BoxFuture;
 use rustc_hash::FxHashMap;
@@ -121,7 +122,7 @@ impl Engine {
     ) -> Self {
         let root = HostSpec { name: "root".to_owned(), ..HostSpec::default() };
         progress.names.lock().push(root.name.clone());
-        let elapsed = move || std::time::Duration::from_nanos(interpose::now_ns() - start_ns);
+        let elapsed = move || Duration::from_nanos(interpose::now_ns() - start_ns);
         config.preemptions.set_clock(elapsed);
         Self {
             seed: config.seed,
@@ -159,8 +160,12 @@ impl Engine {
     }
 
     pub(crate) fn observe_process(&mut self, id: HostId, event: ProcessEvent) {
-        let at = std::time::Duration::from_nanos(self.elapsed_ns());
+        let at = self.elapsed();
         (self.process_observer)(at, id, &self.hosts[id].name, event);
+    }
+
+    pub(crate) fn elapsed(&self) -> Duration {
+        Duration::from_nanos(self.elapsed_ns())
     }
 
     pub(crate) fn elapsed_ns(&self) -> u64 {
@@ -205,8 +210,7 @@ impl Engine {
 
     /// Drops every process, so that no task outlives the simulation.
     pub(crate) fn stop(&mut self) {
-        for index in 0..self.hosts.len() {
-            let id = HostId(index as u32);
+        for id in (0..self.hosts.len() as u32).map(HostId) {
             self.enter(id);
             self.hosts[id].process = None;
         }
@@ -394,6 +398,7 @@ impl Engine {
 
     /// Fails the run if a task made a forbidden call or panicked. On a host that called
     /// `contain_panics`, a panic is only logged: tokio has ended that task and the others continue.
+    /// `id` must be the current host.
     fn check(&self, id: HostId) -> Result<(), SimulatorError> {
         if let Some(violation) = interpose::take_violation() {
             return Err(self.simulator_error(id, violation));
@@ -402,7 +407,7 @@ impl Engine {
             if panic.is_in_engine || !failure::contains_panics(id) {
                 return Err(self.simulator_error(id, &format!("panicked: {}", panic.text)));
             }
-            log::log_panic(&self.lines, id, &panic.text);
+            log::push(&self.lines, LineStream::Panic, format!("panicked: {}", panic.text));
         }
         Ok(())
     }

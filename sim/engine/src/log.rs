@@ -57,24 +57,14 @@ pub type ProcessObserver = Box<dyn FnMut(std::time::Duration, HostId, &str, Proc
 /// clock skew.
 pub(crate) type SharedLines = Arc<Mutex<Vec<ProcessLine>>>;
 
-fn push(lines: &SharedLines, stream: LineStream, text: String) {
+/// Adds a line of the current host.
+pub(crate) fn push(lines: &SharedLines, stream: LineStream, text: String) {
     lines.lock().push(ProcessLine {
         at_ns: interpose::now_ns(),
         host: interpose::host(),
         writer: 0,
         stream,
         text,
-    });
-}
-
-/// Logs a panic in user code as a stderr line.
-pub(crate) fn log_panic(lines: &SharedLines, host: HostId, text: &str) {
-    lines.lock().push(ProcessLine {
-        at_ns: interpose::now_ns(),
-        host,
-        writer: 0,
-        stream: LineStream::Panic,
-        text: format!("panicked: {text}"),
     });
 }
 

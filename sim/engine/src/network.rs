@@ -105,17 +105,11 @@ impl NetworkLinks {
         if from == to {
             return PacketOutcome::Arrives { at_ns: now_ns + LOOPBACK_NS };
         }
-        let channel = match (self.is_default_plain, self.channels.is_empty()) {
-            (true, true) => None,
-            (true, false) => self.channels.get_mut(&(from, to)),
-            (false, _) => {
-                let usual = self.usual;
-                let entry = self.channels.entry((from, to));
-                Some(
-                    entry
-                        .or_insert_with(|| LinkChannel::new(usual, self.traffic.packets(from, to))),
-                )
-            }
+        let channel = if self.is_default_plain {
+            self.channels.get_mut(&(from, to))
+        } else {
+            let new = || LinkChannel::new(self.usual, self.traffic.packets(from, to));
+            Some(self.channels.entry((from, to)).or_insert_with(new))
         };
         match channel {
             Some(channel) => channel.transmit(packet, now_ns, &mut self.random),

@@ -1,6 +1,5 @@
 //! Runs a simulation on a new thread, while the calling thread acts as its watchdog.
 
-use std::future::Future;
 use std::io::Write;
 use std::sync::atomic::Ordering;
 use std::sync::mpsc::{RecvTimeoutError, sync_channel};
@@ -52,8 +51,6 @@ pub struct Config {
     /// is considered to be blocking it. Waiting for a CPU does not count, and waiting for a guest
     /// counts only in part.
     pub stall_limit: Duration,
-    /// The most verbose level of `tracing` events to capture.
-    pub log_level: LevelFilter,
     /// Receives the output lines of all processes, in order.
     pub reader: LineObserver,
     /// Receives the start and exit of all processes.
@@ -79,7 +76,6 @@ impl Default for Config {
             may_lose_power: true,
             virtual_limit: Duration::from_secs(24 * 3_600),
             stall_limit: Duration::from_secs(60),
-            log_level: LevelFilter::INFO,
             reader: Box::new(|_, _| ()),
             process_observer: Box::new(|_, _, _, _| ()),
             trace: None,
@@ -206,7 +202,7 @@ fn simulate(
 ) -> Result<SimulationOutcome<()>, SimulatorError> {
     let start_ns = ns(config.epoch).max(1);
     let lines = SharedLines::default();
-    let capture = LogCapture(lines.clone()).with_filter(config.log_level);
+    let capture = LogCapture(lines.clone()).with_filter(LevelFilter::INFO);
     let subscriber = tracing_subscriber::registry().with(capture);
     let control = Control::new(start_ns);
     let seed = config.seed;
@@ -227,7 +223,7 @@ fn simulate(
     Ok(SimulationOutcome {
         value: (),
         events: engine.events,
-        elapsed: Duration::from_nanos(engine.elapsed_ns()),
+        elapsed: engine.elapsed(),
         trace_hash: engine.trace.hash,
         wrong_ports: engine.wrong_ports(),
     })

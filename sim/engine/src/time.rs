@@ -10,3 +10,9 @@ pub(crate) const S: u64 = 1_000_000_000;
 pub(crate) fn ns(duration: Duration) -> u64 {
     u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX)
 }
+
+/// Returns the time to transfer `bytes` at a rate.
+pub(crate) fn transfer_ns(bytes: u64, bytes_per_second: u64) -> u64 {
+    let ns = u128::from(bytes) * u128::from(S) / u128::from(bytes_per_second.max(1));
+    u64::try_from(ns).unwrap_or(u64::MAX)
+}

@@ -17,7 +17,7 @@ use tokio::sync::oneshot;
 use super::directory::normalize;
 use super::fault;
 use super::{SharedFiles, paths};
-use crate::time::{S, ns};
+use crate::time::{ns, transfer_ns};
 use crate::{errno, interpose};
 use squall_fault::SeededRandom;
 
@@ -215,11 +215,7 @@ impl DiskQueue {
             DiskRequest::Read(path) => (speed.operation, self.files.lock().length(path)),
             _ => (speed.operation, 0),
         };
-        let transfer_ns = speed.bytes_per_second.map_or(0, |rate| {
-            let ns = u128::from(bytes) * u128::from(S) / u128::from(rate.max(1));
-            u64::try_from(ns).unwrap_or(u64::MAX)
-        });
-        ns(base).saturating_add(transfer_ns)
+        ns(base).saturating_add(speed.bytes_per_second.map_or(0, |rate| transfer_ns(bytes, rate)))
     }
 
     fn finish(&mut self, job: Job) {

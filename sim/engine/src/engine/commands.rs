@@ -187,10 +187,8 @@ impl Engine {
 
     /// Kills the processes of all hosts that share this host's network stack.
     fn end_joined(&mut self, id: HostId) -> Result<(), SimulatorError> {
-        for other in (0..self.hosts.len() as u32).map(HostId) {
-            if self.hosts[other].joined == Some(id) {
-                self.end_process(other, &ProcessExit::Killed)?;
-            }
+        for member in self.hosts[id].members.clone() {
+            self.end_process(member, &ProcessExit::Killed)?;
         }
         Ok(())
     }
@@ -212,28 +210,21 @@ impl Engine {
         }
         // Joined hosts may have operations in progress on bind mounts of this disk. End those
         // first.
-        self.joined(id).for_each(|host| host.disk.cancel_pending());
+        self.hosts[id].members.iter().for_each(|member| self.hosts[*member].disk.cancel_pending());
         self.enter(id); // an external store reads the host's clock
         let host = &mut self.hosts[id];
         host.is_powered = false;
         host.disk.lose_power();
         self.end_process(id, &ProcessExit::Killed)?;
         self.end_joined(id)?;
-        for other in (0..self.hosts.len() as u32).map(HostId) {
-            if self.hosts[other].joined == Some(id) {
-                self.enter(other);
-                self.hosts[other].disk.lose_power();
-            }
+        for member in &self.hosts[id].members {
+            self.enter(*member);
+            self.hosts[*member].disk.lose_power();
         }
         let host = &mut self.hosts[id];
         host.kernel.lock().wipe();
         host.wakers.clear();
         Ok(())
-    }
-
-    /// Returns the hosts that share this host's network stack.
-    fn joined(&self, id: HostId) -> impl Iterator<Item = &SimulatedHost> {
-        self.hosts.iter().filter(move |host| host.joined == Some(id))
     }
 
     pub(crate) fn unplug(&mut self, id: HostId) -> Result<(), SimulatorError> {

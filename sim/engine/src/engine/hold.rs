@@ -1,7 +1,5 @@
 //! Passes received data to the [`StreamTap`](crate::tap::StreamTap), and ends its holds.
 
-use std::time::Duration;
-
 use super::{Engine, ROOT_HOST};
 use crate::control::{HostId, ProcessExit};
 use crate::tap::HoldEnd;
@@ -9,7 +7,7 @@ use crate::tap::HoldEnd;
 impl Engine {
     /// Reports the data that a host's kernel has just received, before any process can read it.
     pub(super) fn tap_received(&mut self, id: HostId) {
-        let at = Duration::from_nanos(self.elapsed_ns());
+        let at = self.elapsed();
         let Some(tap) = &mut self.tap else { return };
         let mut kernel = self.hosts[id].kernel.lock();
         let received = kernel.io.received.as_mut().map(std::mem::take).unwrap_or_default();

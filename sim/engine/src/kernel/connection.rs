@@ -251,8 +251,7 @@ impl TcpConnection {
         // Send a window update when a nearly closed window is half open again (RFC 9293,
         // 3.8.6.2.2).
         if (self.window_advertised as usize) < MSS && self.receive_window() >= RECEIVE_MAX / 2 {
-            self.ack_due = true;
-            io.mark_dirty(self.id);
+            self.acknowledge(io);
         }
         Poll::Ready(Ok(()))
     }

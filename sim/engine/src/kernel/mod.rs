@@ -246,19 +246,31 @@ impl Kernel {
         self.sockets.insert(KernelSocket::Connection(Box::new(connection)));
     }
 
+    /// Returns the connections for which `is_match` returns true.
+    fn connection_ids(&self, is_match: impl Fn(&TcpConnection) -> bool) -> Vec<SocketId> {
+        let ids = self.sockets.iter().filter_map(|(_, socket)| match socket {
+            KernelSocket::Connection(connection) if is_match(connection) => Some(connection.id),
+            _ => None,
+        });
+        ids.collect()
+    }
+
+    /// Runs `f` on a connection, if it exists, and removes it if it has ended.
+    fn update_connection(
+        &mut self,
+        id: SocketId,
+        f: impl FnOnce(&mut TcpConnection, &mut StackOutput),
+    ) {
+        self.with_connection(id, f);
+        self.reap(id);
+    }
+
     fn reap(&mut self, id: SocketId) {
-        let Some(connection) = self.connection(id) else {
-            return;
-        };
-        let is_pending = connection.listener.is_some() && connection.state == TcpState::Closed;
-        if !connection.is_gone() {
-            return;
-        }
+        let Some(connection) = self.connection(id).filter(|it| it.is_gone()) else { return };
         let (ends, listener) = (connection.ends, connection.listener);
         self.connections.remove(&ends);
         self.sockets.remove(id.slot);
-        if is_pending
-            && let Some(listener_id) = listener
+        if let Some(listener_id) = listener
             && let Some(KernelSocket::Listener(listener)) = self.sockets.get_mut(listener_id.slot)
         {
             match listener.ready.iter().position(|ready| *ready == id) {
@@ -272,11 +284,11 @@ impl Kernel {
         if self.sockets.len() >= SOCKETS_MAX {
             return Err(errno(libc::EMFILE));
         }
+        Ok(self.new_id(self.caller))
+    }
+
+    fn new_id(&mut self, owner: u32) -> SocketId {
         self.next_serial += 1;
-        Ok(SocketId {
-            slot: self.sockets.vacant_key(),
-            serial: self.next_serial,
-            owner: self.caller,
-        })
+        SocketId { slot: self.sockets.vacant_key(), serial: self.next_serial, owner }
     }
 }

@@ -173,16 +173,8 @@ impl Kernel {
 
     /// Resets the connections that the listener never accepted, as `inet_csk_listen_stop` does.
     fn reset_unaccepted(&mut self, listener: SocketId) {
-        let children = self.sockets.iter().filter_map(|(_, socket)| match socket {
-            KernelSocket::Connection(child) => {
-                (child.listener == Some(listener)).then_some(child.id)
-            }
-            _ => None,
-        });
-        let children: Vec<SocketId> = children.collect();
-        for child in children {
-            self.with_connection(child, TcpConnection::abort);
-            self.reap(child);
+        for child in self.connection_ids(|child| child.listener == Some(listener)) {
+            self.update_connection(child, TcpConnection::abort);
         }
     }
 

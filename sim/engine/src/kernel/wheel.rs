@@ -42,12 +42,9 @@ mod tests {
 
     #[test]
     fn short_timers_are_late_by_a_jiffy_at_most() {
-        for phase_ns in 0..2 * JIFFY_NS {
+        for phase_ns in 0..=1_001 {
             let late_ns = expiry_ns(phase_ns * 31, 201 * MS) - phase_ns * 31 - 201 * MS;
             assert!(late_ns <= 2 * JIFFY_NS, "{late_ns}");
-            if phase_ns > 1_000 {
-                break;
-            }
         }
         assert_eq!(expiry_ns(0, 201 * MS), 208 * MS);
     }

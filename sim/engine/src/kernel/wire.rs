@@ -83,13 +83,8 @@ impl Kernel {
         if is_full || listener.pending + listener.ready.len() > listener.backlog {
             return;
         }
-        self.next_serial += 1;
         listener.pending += 1;
-        let id = SocketId {
-            slot: self.sockets.vacant_key(),
-            serial: self.next_serial,
-            owner: listener_id.owner,
-        };
+        let id = self.new_id(listener_id.owner);
         let connection = TcpConnection::accept(
             id,
             SocketPair(target, source),
@@ -156,25 +151,14 @@ impl Kernel {
     /// Resets every connection to one of `peers`, as an injected fault.
     pub(crate) fn reset_connections(&mut self, peers: &[IpAddr]) {
         self.update_time();
-        let ids: Vec<SocketId> = self
-            .sockets
-            .iter()
-            .filter_map(|(_, socket)| match socket {
-                KernelSocket::Connection(connection) if peers.contains(&connection.ends.1.ip()) => {
-                    Some(connection.id)
-                }
-                _ => None,
-            })
-            .collect();
+        let ids = self.connection_ids(|connection| peers.contains(&connection.ends.1.ip()));
         for id in ids {
-            self.with_connection(id, TcpConnection::on_fault_reset);
-            self.reap(id);
+            self.update_connection(id, TcpConnection::on_fault_reset);
         }
     }
 
     pub(crate) fn end_hold(&mut self, id: SocketId, end: HoldEnd) {
-        self.with_connection(id, |connection, io| connection.end_hold(end, io));
-        self.reap(id);
+        self.update_connection(id, |connection, io| connection.end_hold(end, io));
     }
 
     /// Handles all timers that are due.
@@ -187,10 +171,7 @@ impl Kernel {
 
     fn on_timer(&mut self, timer: KernelTimer) {
         match timer {
-            KernelTimer::Connection(id, act) => {
-                self.with_connection(id, act);
-                self.reap(id);
-            }
+            KernelTimer::Connection(id, act) => self.update_connection(id, act),
             KernelTimer::Neighbour(address, generation) => {
                 let now_ns = self.io.now_ns;
                 let reachable_ns = neighbour::reachable_ns(self.random, now_ns);

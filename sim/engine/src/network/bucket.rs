@@ -7,7 +7,7 @@
 
 use squall_fault::link::LinkRate;
 
-use crate::time::S;
+use crate::time::{S, transfer_ns};
 
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct LinkBucket {
@@ -18,9 +18,9 @@ impl LinkBucket {
     /// Returns when a packet of `bytes` leaves the bucket, or `None` if the queue is full (tail
     /// drop). A packet larger than the burst size waits for its tokens, whereas tbf would drop it.
     pub(super) fn pass(&mut self, rate: LinkRate, bytes: u64, now_ns: u64) -> Option<u64> {
-        let full_ns = now_ns.saturating_sub(time_ns(rate, rate.burst_bytes));
+        let full_ns = now_ns.saturating_sub(transfer_ns(rate.burst_bytes, rate.bytes_per_second));
         let empty_ns = self.empty_ns.max(full_ns);
-        let passed_ns = empty_ns.saturating_add(time_ns(rate, bytes));
+        let passed_ns = empty_ns.saturating_add(transfer_ns(bytes, rate.bytes_per_second));
         let waiting = bytes_in(rate, empty_ns.saturating_sub(now_ns));
         if passed_ns > now_ns && waiting.saturating_add(bytes) > rate.queue_bytes.max(bytes) {
             return None;
@@ -28,11 +28,6 @@ impl LinkBucket {
         self.empty_ns = passed_ns;
         Some(passed_ns.max(now_ns))
     }
-}
-
-fn time_ns(rate: LinkRate, bytes: u64) -> u64 {
-    let ns = u128::from(bytes) * u128::from(S) / u128::from(rate.bytes_per_second.max(1));
-    u64::try_from(ns).unwrap_or(u64::MAX)
 }
 
 fn bytes_in(rate: LinkRate, time_ns: u64) -> u64 {

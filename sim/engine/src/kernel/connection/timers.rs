@@ -233,11 +233,7 @@ impl TcpConnection {
     }
 
     pub(super) fn time_out(&mut self, io: &mut StackOutput) {
-        if self.is_unreachable {
-            self.fail(libc::EHOSTUNREACH, io)
-        } else {
-            self.fail(libc::ETIMEDOUT, io)
-        }
+        self.fail(if self.is_unreachable { libc::EHOSTUNREACH } else { libc::ETIMEDOUT }, io)
     }
 
     fn wait(&mut self, wait: TcpWait, for_ns: u64, io: &mut StackOutput) {
