@@ -12,6 +12,6 @@ pub fn block_forks() -> RwLockReadGuard<'static, ()> {
 }
 
 /// Returns the exclusive guard under which a new child may hold copies of our fds.
-pub fn lock_for_fork() -> RwLockWriteGuard<'static, ()> {
+pub(crate) fn lock_for_fork() -> RwLockWriteGuard<'static, ()> {
     FORK_LOCK.write().unwrap_or_else(PoisonError::into_inner)
 }

@@ -135,7 +135,7 @@ pub fn wait(thread: i32, must_not_wait: bool) -> Option<ThreadStop> {
 }
 
 /// Waits for a running thread's next stop, retrying on EINTR.
-fn next_stop(thread: i32) -> ThreadStop {
+pub(crate) fn next_stop(thread: i32) -> ThreadStop {
     loop {
         if let Some(stop) = wait(thread, false) {
             return stop;

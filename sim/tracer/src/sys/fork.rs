@@ -140,7 +140,7 @@ impl<'a> Task<'a> {
         let helper = unsafe { self.start(libc::CLONE_VFORK | libc::CLONE_FILES) };
         set_signal_mask(mask);
         let helper = helper?;
-        while tracee::wait(helper, false).is_none() {}
+        tracee::next_stop(helper);
         self.result()
     }
 
@@ -214,8 +214,8 @@ impl Drop for KillOnDrop {
         if self.0 > 0 {
             signal::kill(self.0, libc::SIGKILL);
             while !matches!(
-                tracee::wait(self.0, false),
-                Some(ThreadStop::Exited { .. } | ThreadStop::Vanished)
+                tracee::next_stop(self.0),
+                ThreadStop::Exited { .. } | ThreadStop::Vanished
             ) {}
         }
     }

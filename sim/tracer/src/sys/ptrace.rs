@@ -3,7 +3,7 @@
 use std::io;
 
 /// A `siginfo_t`, as words.
-pub type SignalInfo = [u64; size_of::<libc::siginfo_t>() / 8];
+pub(crate) type SignalInfo = [u64; size_of::<libc::siginfo_t>() / 8];
 
 /// A ptrace request that does not access the tracer's memory. Addresses refer to the tracee.
 #[derive(Clone, Copy)]
@@ -33,18 +33,18 @@ pub fn send(thread: i32, request: Request) -> io::Result<()> {
     unsafe { ptrace(request, thread, address, data) }.map(drop)
 }
 
-pub fn event_message(thread: i32) -> io::Result<u64> {
+pub(crate) fn event_message(thread: i32) -> io::Result<u64> {
     // SAFETY: the request writes an `unsigned long`.
     unsafe { exchange(libc::PTRACE_GETEVENTMSG, thread, 0, 0) }
 }
 
 /// Returns the `siginfo_t` of the signal for which a thread is stopped.
-pub fn signal_info(thread: i32) -> Option<SignalInfo> {
+pub(crate) fn signal_info(thread: i32) -> Option<SignalInfo> {
     // SAFETY: the request writes a `siginfo_t`.
     unsafe { exchange(libc::PTRACE_GETSIGINFO, thread, 0, [0; _]) }.ok()
 }
 
-pub fn set_signal_info(thread: i32, info: &SignalInfo) -> io::Result<()> {
+pub(crate) fn set_signal_info(thread: i32, info: &SignalInfo) -> io::Result<()> {
     // SAFETY: the request reads a `siginfo_t`.
     unsafe { exchange(libc::PTRACE_SETSIGINFO, thread, 0, *info) }.map(drop)
 }
@@ -60,7 +60,7 @@ pub fn set_blocked_signals(thread: i32, mask: u64) -> io::Result<()> {
 }
 
 /// Copies pending signals into `out`, skipping the first `off`. Returns the number copied.
-pub fn peek_signals(
+pub(crate) fn peek_signals(
     thread: i32,
     off: u64,
     flags: u32,
