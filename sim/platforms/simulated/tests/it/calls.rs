@@ -3,16 +3,16 @@
 use std::io;
 use std::time::Duration;
 
-use squall_host::launch::{BoxError, LoadFn};
+use squall_host::launch::BoxError;
 use squall_host::net::TcpStream;
 use squall_host::{Diagnostics, Host, ProcessSpec, Program, ProgramInfo, Shutdown};
 use squall_record::RunRecord;
 use squall_runner::RunOptions;
 use squall_runner::call_inventory::{CallSink, distinct_calls};
-use squall_scenario::{ProgramRegistry, ScenarioPlan};
+use squall_scenario::ScenarioPlan;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 
-use crate::common::{simulate, simulate_with, write_scenario};
+use crate::common::{simulate, simulate_with, valid_plan};
 
 /// More than a receive buffer holds.
 const RESPONSE_BYTES: usize = 300_000;
@@ -105,10 +105,12 @@ system: {{{kind}: [system.yaml], use: {{test/shop: shop, test/payments: payments
 phases: [{{phase: one, for: 55s, steps: [{steps}]}}]
 "
     );
-    let path = write_scenario(test, &scenario, &[("system.yaml", system)]);
-    let programs = [("shop", shop as LoadFn), ("payments", payments as LoadFn)];
-    let programs = ProgramRegistry::new(programs, |_| Ok(()));
-    ScenarioPlan::open(&path, &programs).unwrap_or_else(|problems| panic!("{problems}"))
+    valid_plan(
+        test,
+        &scenario,
+        &[("system.yaml", system)],
+        &[("shop", shop), ("payments", payments)],
+    )
 }
 
 /// Runs a step that fires at a message of the second call.

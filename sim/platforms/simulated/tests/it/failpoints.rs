@@ -2,13 +2,14 @@
 //! change a stopped container's files.
 
 use squall_fault::failpoint::SyscallClass;
+use squall_host::Diagnostics;
 use squall_record::activity::{ActivityTrigger, DiscardedKind, FileChangeKind};
 use squall_record::{Fault, RunRecord, Verdict};
 use squall_runner::RunOptions;
 use squall_runner::event_counts::{EventClass, EventCountsSink};
 use squall_scenario::ScenarioPlan;
 
-use crate::common::{load, simulate_with};
+use crate::common::{load, open_plan, registry, simulate_with};
 
 /// Logs its files, and then replaces `state` once per second. A second process logs ticks.
 const SCRIPT: &str = r#"cd /data
@@ -25,7 +26,7 @@ done
 sleep 100
 "#;
 
-fn plan(steps: &str) -> Result<(ScenarioPlan, tempfile::TempDir), String> {
+fn plan(steps: &str) -> Result<(ScenarioPlan, tempfile::TempDir), Diagnostics> {
     let directory = tempfile::tempdir().unwrap();
     let script = serde_json::json!(SCRIPT.replace('$', "$$"));
     let compose = format!(
@@ -42,12 +43,8 @@ system: {{compose: compose.yml, use: {{test/web: web, db: real}}}}
 phases: [{{phase: one, for: 4500ms, steps: [{steps}]}}]
 "
     );
-    let path = directory.path().join("scenario.yaml");
-    std::fs::write(directory.path().join("compose.yml"), compose).unwrap();
-    std::fs::write(&path, scenario).unwrap();
-    let programs = [("web", load as squall_host::launch::LoadFn)];
-    let programs = squall_platform_simulated::programs(programs, |_| Ok(()));
-    let plan = ScenarioPlan::open(&path, &programs).map_err(|errors| errors.to_string())?;
+    let (files, programs) = ([("compose.yml", compose.as_str())], registry(&[("web", load)]));
+    let plan = open_plan(directory.path(), &scenario, &files, &programs)?;
     Ok((plan, directory))
 }
 
@@ -243,7 +240,7 @@ fn damage_does_not_depend_on_earlier_damage() {
 #[test]
 fn unsupported_targets_are_errors() {
     for step in ["{wipe: web}", "{when: {after: sync, in: web}, kill: db}"] {
-        let errors = plan(step).err().unwrap();
+        let errors = plan(step).unwrap_err().to_string();
         assert!(errors.contains("not supported in an emulated container"), "{errors}");
     }
     let Some(record) = run("{at: 2s, wipe: db}") else { return };

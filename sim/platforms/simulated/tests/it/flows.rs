@@ -1,7 +1,6 @@
 //! Client flows and operations against a small shop with a login.
 
 use std::collections::BTreeMap;
-use std::path::Path;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
@@ -13,9 +12,9 @@ use http::{HeaderMap, StatusCode, header};
 use squall_host::{Diagnostics, Host, ProcessSpec, Program, ProgramInfo, Shutdown};
 use squall_record::{Failure, HttpResult, Outcome, RunRecord, Verdict};
 use squall_runner::RunOptions;
-use squall_scenario::{ProgramRegistry, Scenario, ScenarioPlan};
+use squall_scenario::ScenarioPlan;
 
-use crate::common::{exec, simulate, simulate_with};
+use crate::common::{exec, serialized_plan, serve, simulate, simulate_with, test_directory};
 
 const COMPOSE: &str =
     "services: {shop: {image: test/shop, ports: ['8080:80'], environment: {MODE: '${MODE:-}'}}}";
@@ -28,14 +27,13 @@ fn load(spec: &ProcessSpec) -> Result<Program, Diagnostics> {
     let mode = spec.env.get("MODE").cloned().unwrap_or_default();
     let (is_idempotent, lag) = (!mode.is_empty(), if mode == "outbox" { 2 } else { 0 });
     Ok(Program::new(ProgramInfo::default(), move |host: Host, shutdown: Shutdown| async move {
-        let listener = host.net.listen("0.0.0.0:80".parse().unwrap())?;
         let sessions = Arc::new(Mutex::new(Vec::<String>::new()));
         let orders = Arc::new(Mutex::new(Vec::<(String, Instant)>::new()));
         let (known, stored) = (sessions.clone(), orders.clone());
-        let out = host.out.clone();
+        let (out, login_out) = (host.out.clone(), host.out.clone());
         let print = move |line: String| async move { out.line(&line) };
         let login = move |form: String| async move {
-            host.out.line(&format!("login {form}"));
+            login_out.line(&format!("login {form}"));
             let Some(name) = form.strip_suffix("&password=open%20sesame") else {
                 return Redirect::to("/login").into_response();
             };
@@ -73,9 +71,7 @@ fn load(spec: &ProcessSpec) -> Result<Program, Diagnostics> {
             .route("/loop", get(|| async { Redirect::to("/loop") }))
             .route("/docs", get(|| async { Redirect::permanent("docs/") }))
             .route("/docs/", get(|| async { "docs" }));
-        axum::serve(listener, app)
-            .with_graceful_shutdown(async move { shutdown.requested().await })
-            .await
+        serve(&host, app, shutdown).await
     }))
 }
 
@@ -84,16 +80,11 @@ async fn respond_with(UrlPath(status): UrlPath<u16>) -> Response {
 }
 
 fn plan(test: &str, mode: &str, scenario: &str) -> Result<ScenarioPlan, Diagnostics> {
-    let directory = Path::new(env!("CARGO_TARGET_TMPDIR")).join("flows").join(test);
-    std::fs::create_dir_all(&directory).unwrap();
+    let directory = test_directory(&format!("flows/{test}"));
     std::fs::write(directory.join("compose.yaml"), COMPOSE).unwrap();
     std::fs::write(directory.join(".env"), format!("PASSWORD='{PASSWORD}'\nMODE={mode}")).unwrap();
     let head = "scenario: x\nsystem: {compose: compose.yaml, use: {test/shop: shop}}";
-    let scenario = Scenario::read("x.yaml".into(), &format!("{head}\n{scenario}"))?;
-    // Run the serialized form, which `shrink` and `init` write.
-    let written = squall_scenario::file::write::write(&scenario, "");
-    let scenario = Scenario::read("x.yaml".into(), &written).unwrap();
-    ScenarioPlan::new(scenario, &directory, &ProgramRegistry::new([("shop", load)], |_| Ok(())))
+    serialized_plan(&directory, &format!("{head}\n{scenario}"), &[("shop", load)])
 }
 
 fn run(test: &str, mode: &str, scenario: &str) -> RunRecord {

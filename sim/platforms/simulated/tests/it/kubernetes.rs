@@ -10,9 +10,8 @@ use squall_host::{Diagnostics, Host, ProcessSpec, Program, ProgramInfo, Shutdown
 use squall_record::{
     Event, Fault, HttpResult, RequestRecord, RunRecord, State, TimedEvent, Verdict,
 };
-use squall_scenario::{ProgramRegistry, ScenarioPlan};
 
-use crate::common::{simulate, write_scenario};
+use crate::common::{simulate, valid_plan};
 
 /// A web server that returns its pod name and the number of starts recorded on its volume.
 fn load(launch: &ProcessSpec) -> Result<Program, Diagnostics> {
@@ -65,10 +64,8 @@ spec:
 
 fn run_scenario(test: &str, scenario: &str) -> RunRecord {
     let head = "scenario: test\nsystem: {kubernetes: [system.yaml], use: {test/web: web}}\n";
-    let path = write_scenario(test, &format!("{head}{scenario}"), &[("system.yaml", SYSTEM)]);
-    let programs = ProgramRegistry::new([("web", load)], |_| Ok(()));
-    let plan = ScenarioPlan::open(&path, &programs).unwrap_or_else(|problems| panic!("{problems}"));
-    simulate(&plan, 1)
+    let scenario = format!("{head}{scenario}");
+    simulate(&valid_plan(test, &scenario, &[("system.yaml", SYSTEM)], &[("web", load)]), 1)
 }
 
 /// Returns the backends that responded to a client in a phase, in order, as pod name and start
@@ -265,9 +262,9 @@ fn power_off_of_a_pod_or_role_affects_its_node_until_power_on() {
                 "scenario: test\nsystem: {{kubernetes: [system.yaml], use: {{test/logger: logger}}}}
 {roles}\nphases: [{{phase: a, for: 410s, steps: [{steps}]}}]"
             );
-            let path = write_scenario("kube-power", &text, &[("system.yaml", LOGGER)]);
-            let programs = ProgramRegistry::new([("logger", load_logger)], |_| Ok(()));
-            let record = simulate(&ScenarioPlan::open(&path, &programs).unwrap(), 1);
+            let files = [("system.yaml", LOGGER)];
+            let record =
+                simulate(&valid_plan("kube-power", &text, &files, &[("logger", load_logger)]), 1);
             let mut nodes = record.changes.iter().filter_map(|change| match &change.state {
                 State::Pod(pod) => pod.node.clone(),
                 _ => None,

@@ -7,9 +7,8 @@ use std::collections::BTreeMap;
 
 use http::{HeaderMap, HeaderName, HeaderValue};
 use squall_learn::{DerivedWorkload, ExampleRequest, ExampleResponse, derive_from_examples};
-use squall_scenario::{ProgramRegistry, Scenario, ScenarioPlan};
 
-use crate::common::simulate;
+use crate::common::{serialized_plan, simulate};
 use fake_app::FakeApp;
 
 const PASSWORD: &str = "hunter2hunter2";
@@ -104,13 +103,8 @@ phases:
 invariants:
 {invariants}"
     );
-    let scenario =
-        Scenario::read("x.yaml".into(), &text).unwrap_or_else(|error| panic!("{error}\n{text}"));
-    // Run the serialized form, which `shrink` and `init` write.
-    let written = squall_scenario::file::write::write(&scenario, "");
-    let scenario = Scenario::read("x.yaml".into(), &written).unwrap();
-    let programs = ProgramRegistry::new([("app", fake_app::load)], |_| Ok(()));
-    let record = simulate(&ScenarioPlan::new(scenario, directory.path(), &programs).unwrap(), 1);
+    let plan = serialized_plan(directory.path(), &text, &[("app", fake_app::load)]);
+    let record = simulate(&plan.unwrap_or_else(|error| panic!("{error}\n{text}")), 1);
     let (sets, others): (Vec<_>, Vec<_>) =
         record.summary.invariants.iter().partition(|one| one.name == "set");
     assert!(others.iter().all(|one| one.passed != Some(false)), "{mode}: {others:?}\n{text}");

@@ -6,9 +6,8 @@ use std::time::Duration;
 
 use squall_host::net::LOCALHOST_V6;
 use squall_host::{Diagnostics, Host, ProcessSpec, Program, ProgramInfo, Shutdown};
-use squall_scenario::{ProgramRegistry, ScenarioPlan};
 
-use crate::common::{simulate, write_scenario};
+use crate::common::{simulate, valid_plan};
 
 /// A program that listens on `LISTEN`, logs the contents of `FILE`, and logs whether each address
 /// in `ASK` is reachable.
@@ -47,10 +46,7 @@ fn output(test: &str, compose: &str) -> BTreeMap<String, Vec<String>> {
     let scenario = "scenario: test\nsystem: {compose: compose.yml, use: {x: x}}\n\
         clients: [{name: load, get: 'http://localhost:7000/', think_time: 5s}]\nphases: [{phase: all, for: 9s}]\n";
     let files = [("note.txt", "from the host\n"), ("compose.yml", compose)];
-    let path = write_scenario(test, scenario, &files);
-    let programs = ProgramRegistry::new([("x", load)], |_| Ok(()));
-    let plan = ScenarioPlan::open(&path, &programs).unwrap_or_else(|d| panic!("{d}"));
-    let record = simulate(&plan, 1);
+    let record = simulate(&valid_plan(test, scenario, &files, &[("x", load)]), 1);
     let mut output: BTreeMap<String, Vec<String>> = BTreeMap::new();
     for line in record.log.lines {
         output.entry(line.host.to_string()).or_default().push(line.text);

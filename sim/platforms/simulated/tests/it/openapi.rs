@@ -5,9 +5,8 @@ mod fake_api;
 
 use squall_discovery::{DiscoveryOutcome, Examples, discover};
 use squall_record::Verdict;
-use squall_scenario::{ProgramRegistry, Scenario, ScenarioPlan};
 
-use crate::common::{exec, simulate};
+use crate::common::{exec, serialized_plan, simulate};
 use fake_api::PASSWORD;
 
 /// Runs the default scenario of the API in `mode`. Returns the verdict and the detail of `set`, or
@@ -24,13 +23,8 @@ fn run(mode: &str) -> (Verdict, String) {
     )
     .unwrap();
     let plan = |text: &str| {
-        let programs = ProgramRegistry::new([("api", fake_api::load)], |_| Ok(()));
-        let scenario =
-            Scenario::read("x.yaml".into(), text).unwrap_or_else(|error| panic!("{error}\n{text}"));
-        // Run the serialized form, which `shrink` and `init` write.
-        let written = squall_scenario::file::write::write(&scenario, "");
-        let scenario = Scenario::read("x.yaml".into(), &written).unwrap();
-        ScenarioPlan::new(scenario, directory.path(), &programs).unwrap()
+        let plan = serialized_plan(directory.path(), text, &[("api", fake_api::load)]);
+        plan.unwrap_or_else(|error| panic!("{error}\n{text}"))
     };
     let system = plan("scenario: x\nsystem: {compose: compose.yaml, use: {test/api: api}}");
     let (sender, reports) = std::sync::mpsc::channel();

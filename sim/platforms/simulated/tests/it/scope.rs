@@ -6,15 +6,13 @@ use std::time::Duration;
 
 use axum::Router;
 use axum::routing::get;
-use squall_host::launch::LoadFn;
 use squall_host::net::Net;
 use squall_host::{Diagnostics, Host, Mutex, ProcessSpec, Program, ProgramInfo, Shutdown};
 use squall_record::{Access, Summary, Verdict};
 use squall_runner::client::send_once;
-use squall_scenario::ScenarioPlan;
 use squall_scenario::file::HttpUrl;
 
-use crate::common::{load, simulate, write_scenario};
+use crate::common::{load, simulate, valid_plan};
 
 const COMPOSE: &str = "
 services:
@@ -65,10 +63,8 @@ phases:
       {step}
 invariants: [reaches: {{all: [app, db]}}]"
     );
-    let path = write_scenario(test, &scenario, &[("docker-compose.yml", COMPOSE)]);
-    let loaders = [("web", load as LoadFn), ("app", load_app as LoadFn)];
-    let programs = squall_platform_simulated::programs(loaders, |_| Ok(()));
-    simulate(&ScenarioPlan::open(&path, &programs).unwrap(), 1).summary
+    let files = [("docker-compose.yml", COMPOSE)];
+    simulate(&valid_plan(test, &scenario, &files, &[("web", load), ("app", load_app)]), 1).summary
 }
 
 #[test]
@@ -126,10 +122,9 @@ clients:
       operation: {{f: add, value: 'order${{id}}'}}}}
 phases: [{{phase: writes, for: 2s}}]"
         );
-        let path = write_scenario("scope-consumer", &scenario, &[("docker-compose.yml", compose)]);
-        let loaders = [("queue", load_queue as LoadFn)];
-        let programs = squall_platform_simulated::programs(loaders, |_| Ok(()));
-        let scope = simulate(&ScenarioPlan::open(&path, &programs).unwrap(), 1).summary.scope;
+        let files = [("docker-compose.yml", compose)];
+        let plan = valid_plan("scope-consumer", &scenario, &files, &[("queue", load_queue)]);
+        let scope = simulate(&plan, 1).summary.scope;
         assert_eq!(scope.reached.contains("worker"), is_reached, "{scope:?}");
     }
 }

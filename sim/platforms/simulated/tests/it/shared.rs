@@ -5,9 +5,8 @@ use axum::routing::get;
 use bytes::Bytes;
 use squall_host::{Diagnostics, Host, ProcessSpec, Program, ProgramInfo, Shutdown};
 use squall_record::Verdict;
-use squall_scenario::{ProgramRegistry, ScenarioPlan};
 
-use crate::common::{simulate, write_scenario};
+use crate::common::{serve, simulate, valid_plan};
 
 /// A program that appends its name to a file if `WRITES` is set, and serves the file's contents.
 fn load(launch: &ProcessSpec) -> Result<Program, Diagnostics> {
@@ -21,14 +20,12 @@ fn load(launch: &ProcessSpec) -> Result<Program, Diagnostics> {
             if writes == "yes" {
                 host.disk.append(&file, Bytes::from(name)).await?;
             }
-            let listener = host.net.listen("0.0.0.0:80".parse().unwrap())?;
-            let answer = async move || {
-                let read = host.disk.read(&file).await.unwrap_or_default();
+            let disk = host.disk.clone();
+            let handler = async move || {
+                let read = disk.read(&file).await.unwrap_or_default();
                 format!("{{\"by\":\"{}\"}}", String::from_utf8_lossy(&read))
             };
-            axum::serve(listener, Router::new().route("/", get(answer)))
-                .with_graceful_shutdown(async move { shutdown.requested().await })
-                .await
+            serve(&host, Router::new().route("/", get(handler)), shutdown).await
         }
     }))
 }
@@ -97,9 +94,8 @@ phases:
 fn run_scenario(test: &str, manifest: &str, system: &str, port: &str, dying: &str) {
     let scenario = SCENARIO.replace("PORT", port).replace("DYING", dying);
     let head = format!("scenario: test\nsystem: {{{system}, use: {{test/file: file}}}}\n");
-    let path = write_scenario(test, &format!("{head}{scenario}"), &[("system.yaml", manifest)]);
-    let programs = ProgramRegistry::new([("file", load)], |_| Ok(()));
-    let plan = ScenarioPlan::open(&path, &programs).unwrap_or_else(|problems| panic!("{problems}"));
+    let plan =
+        valid_plan(test, &(head + &scenario), &[("system.yaml", manifest)], &[("file", load)]);
     let summary = simulate(&plan, 1).summary;
     assert_eq!(summary.verdict, Verdict::Passed, "{summary:#?}");
     assert_eq!(simulate(&plan, 1).summary.trace_hash, summary.trace_hash);

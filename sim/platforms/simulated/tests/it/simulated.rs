@@ -1,6 +1,5 @@
 //! End-to-end simulated runs, with a small test program in the containers.
 
-use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,7 +10,7 @@ use squall_record::{Failure, HttpResult, Outcome, RunRecord, Verdict};
 use squall_runner::{RunError, RunOptions};
 use squall_scenario::{ProgramRegistry, ScenarioPlan};
 
-use crate::common::{exec, load, simulate, simulate_with, write_scenario};
+use crate::common::{exec, load, open_plan, registry, simulate, simulate_with, test_directory};
 
 const COMPOSE: &str = "
 services:
@@ -25,19 +24,22 @@ services:
     environment: {NAME: second}
 ";
 
-/// Writes the Compose file and the scenario, and returns the scenario's path.
-fn files(test: &str, scenario: &str) -> PathBuf {
+fn plan_with(
+    test: &str,
+    scenario: &str,
+    programs: &ProgramRegistry,
+) -> Result<ScenarioPlan, Diagnostics> {
     let head = "scenario: test\nsystem: {compose: docker-compose.yml, use: {test/web: web}}\n";
-    write_scenario(test, &format!("{head}{scenario}"), &[("docker-compose.yml", COMPOSE)])
+    let files = [("docker-compose.yml", COMPOSE)];
+    open_plan(&test_directory(test), &format!("{head}{scenario}"), &files, programs)
 }
 
-fn open(path: &Path) -> Result<ScenarioPlan, Diagnostics> {
-    ScenarioPlan::open(path, &ProgramRegistry::new([("web", load)], |_| Ok(())))
+fn plan(test: &str, scenario: &str) -> Result<ScenarioPlan, Diagnostics> {
+    plan_with(test, scenario, &registry(&[("web", load)]))
 }
 
 fn run_scenario(test: &str, seed: u64, scenario: &str) -> RunRecord {
-    let plan = open(&files(test, scenario)).unwrap();
-    simulate(&plan, seed)
+    simulate(&plan(test, scenario).unwrap(), seed)
 }
 
 const GENERATED: &str = "
@@ -236,12 +238,10 @@ phases:
 
 #[test]
 fn panic_in_a_user_program_ends_only_its_task() {
-    let path = files("fragile", FRAGILE);
-    let mut programs = ProgramRegistry::new([("web", fragile)], |_| Ok(()));
+    let mut programs = registry(&[("web", fragile)]);
     let options = RunOptions::default();
     let run = |programs: &ProgramRegistry| {
-        let plan =
-            ScenarioPlan::open(&path, programs).unwrap_or_else(|problems| panic!("{problems}"));
+        let plan = plan_with("fragile", FRAGILE, programs).unwrap();
         squall_platform_simulated::run(&plan, exec, &options, Arc::new(()))
     };
     let error = run(&programs).unwrap_err().to_string();
@@ -374,9 +374,8 @@ phases: [{phase: one, for: 1s}, {phase: two, requests: 1, expect: {requests: 3}}
 
 #[test]
 fn trace_file_has_one_line_per_event_and_write_errors_are_reported() {
-    let path = files("trace", KILL);
-    let plan = open(&path).unwrap();
-    let trace = path.with_extension("trace");
+    let plan = plan("trace", KILL).unwrap();
+    let trace = test_directory("trace").join("scenario.trace");
     let options = RunOptions { seed: 1, trace: Some(trace.clone()), ..RunOptions::default() };
     let record = simulate_with(&plan, &options);
     let lines = std::fs::read_to_string(trace).unwrap().lines().count() as u64;
@@ -389,7 +388,7 @@ fn trace_file_has_one_line_per_event_and_write_errors_are_reported() {
 
 #[test]
 fn unknown_names_are_rejected_before_the_run() {
-    let path = files(
+    let plan = plan(
         "names",
         "
 clients:
@@ -407,7 +406,7 @@ phases:
       - {at: 4s, stop: one-1}
 ",
     );
-    let Diagnostics(list) = open(&path).unwrap_err();
+    let Diagnostics(list) = plan.unwrap_err();
     let shown: Vec<String> = list
         .iter()
         .map(|one| {
@@ -431,14 +430,14 @@ phases:
 
 #[test]
 fn scenario_with_too_many_requests_is_rejected() {
-    let path = files(
+    let plan = plan(
         "size",
         "
 clients: [{name: load, get: 'http://localhost:8080/', rate: 100000/s}]
 phases: [{phase: p, for: 1h}]
 ",
     );
-    let error = open(&path).unwrap_err().to_string();
+    let error = plan.unwrap_err().to_string();
     assert!(error.contains("the clients send up to 360000001 requests"), "{error}");
 }
 
@@ -514,12 +513,12 @@ fn chaos_mesh_pod_faults_stop_and_restart_compose_containers() {
 
 #[test]
 fn selector_without_matches_is_an_input_error() {
-    let of = |spec: &str| {
+    let with_spec = |spec: &str| {
         format!(
             "phases:\n  - phase: p\n    for: 5s\n    steps:\n      - chaos:\n          apiVersion: chaos-mesh.org/v1alpha1\n          kind: PodChaos\n          metadata: {{name: n}}\n          spec: {spec}\n"
         )
     };
-    for (spec, wanted) in [
+    for (spec, expected) in [
         (
             "{action: pod-kill, mode: all, selector: {labelSelectors: {app: three}}}",
             "scenario.yaml:11: the selector matches no pods",
@@ -533,13 +532,12 @@ fn selector_without_matches_is_an_input_error() {
             "scenario.yaml:11: no pod that the selector matches has a container `sidecar`",
         ),
     ] {
-        let Err(bad) = open(&files("unmatched", &of(spec))) else { panic!("{spec} is good") };
-        assert!(bad.to_string().contains(wanted), "{bad}\nfor {wanted}");
+        let error = plan("unmatched", &with_spec(spec)).expect_err(spec).to_string();
+        assert!(error.contains(expected), "{error}\nfor {expected}");
     }
-    let bad =
-        open(&files("unmatched", "phases: [{phase: p, for: 5s, steps: [{chaos: none.yaml}]}]\n"));
-    let bad = bad.err().unwrap().to_string();
-    assert!(bad.contains("scenario.yaml:3: cannot read"), "{bad}");
+    let scenario = "phases: [{phase: p, for: 5s, steps: [{chaos: none.yaml}]}]\n";
+    let error = plan("unmatched", scenario).unwrap_err().to_string();
+    assert!(error.contains("scenario.yaml:3: cannot read"), "{error}");
 }
 
 #[test]

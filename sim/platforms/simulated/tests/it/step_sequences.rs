@@ -1,15 +1,13 @@
 //! Tests that no sequence of steps causes a simulator error, whatever state the containers are in.
 
-use std::fs;
 use std::sync::Arc;
 
 use proptest::prelude::*;
 use proptest::sample::select;
 use proptest::test_runner::TestCaseResult;
 use squall_runner::RunOptions;
-use squall_scenario::ScenarioPlan;
 
-use crate::common::{exec, load};
+use crate::common::{exec, load, open_plan, registry};
 
 /// `web` is a Rust program, and `db` is a guest.
 const COMPOSE: &str = "name: test
@@ -128,14 +126,10 @@ phases: [{{phase: one, for: 7s, steps: [{}]}}]",
         steps.join(", ")
     );
     let directory = tempfile::tempdir()?;
-    let path = directory.path().join("scenario.yaml");
-    fs::write(directory.path().join("system.yaml"), manifest)?;
-    fs::write(&path, scenario)?;
-    let programs = [("web", load as squall_host::launch::LoadFn)];
-    let programs = squall_platform_simulated::programs(programs, |_| Ok(()));
-    let mut plan = ScenarioPlan::open(&path, &programs)?;
+    let (files, programs) = ([("system.yaml", manifest)], registry(&[("web", load)]));
+    let mut plan = open_plan(directory.path(), &scenario, &files, &programs)?;
     // Half of the runs treat the steps as generated faults.
-    std::sync::Arc::make_mut(&mut plan.scenario).allow_ineffective_faults = seed.is_multiple_of(2);
+    Arc::make_mut(&mut plan.scenario).allow_ineffective_faults = seed.is_multiple_of(2);
     let options = RunOptions { seed, ..RunOptions::default() };
     let record = squall_platform_simulated::run(&plan, exec, &options, Arc::new(()))?;
     let mut events = record.events.iter().map(|timed| timed.event.to_string());

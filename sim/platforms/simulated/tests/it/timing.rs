@@ -3,9 +3,8 @@
 use std::path::Path;
 
 use squall_record::{ProcessAction, RunRecord, Startup, Verdict};
-use squall_scenario::ScenarioPlan;
 
-use crate::common::{load, simulate, write_scenario};
+use crate::common::{load, simulate, valid_plan};
 
 const COMPOSE: &str = "
 services:
@@ -21,13 +20,8 @@ fn run(test: &str, seed: u64, system: &str, scenario: &str) -> RunRecord {
         format!("use: {{test/web: web}}, {system}")
     };
     let head = format!("scenario: test\nsystem: {{compose: docker-compose.yml, {system}}}\n");
-    let path = write_scenario(test, &(head + scenario), &[("docker-compose.yml", COMPOSE)]);
-    let programs =
-        squall_platform_simulated::programs([("web", load as squall_host::launch::LoadFn)], |_| {
-            Ok(())
-        });
-    let plan = ScenarioPlan::open(&path, &programs).unwrap();
-    simulate(&plan, seed)
+    let files = [("docker-compose.yml", COMPOSE)];
+    simulate(&valid_plan(test, &(head + scenario), &files, &[("web", load)]), seed)
 }
 
 fn failed(record: &RunRecord) -> usize {

@@ -11,13 +11,13 @@ mod store;
 mod worker;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::env;
 use std::sync::Arc;
-use std::{env, fs};
 
 use squall_record::{RunRecord, Verdict};
 use squall_runner::RunOptions;
-use squall_scenario::ScenarioPlan;
 
+use crate::common::open_plan;
 use case::{CHECKS, Case};
 use context::Context;
 
@@ -128,12 +128,10 @@ impl Results {
 
 fn simulate(context: &Context) -> Result<RunRecord, Box<dyn std::error::Error>> {
     let (case, directory) = (&context.case, tempfile::tempdir()?);
-    let path = directory.path().join("scenario.yaml");
-    fs::write(directory.path().join("compose.yaml"), case.compose())?;
-    fs::write(&path, case.scenario())?;
     let loaders = [("node", programs::loader(context.clone()))];
     let registry = squall_platform_simulated::programs(loaders, |_| Ok(()));
-    let mut plan = ScenarioPlan::open(&path, &registry)?;
+    let files = [("compose.yaml", &*case.compose())];
+    let mut plan = open_plan(directory.path(), &case.scenario(), &files, &registry)?;
     Arc::make_mut(&mut plan.scenario).allow_ineffective_faults = case.allows_ineffective_faults;
     let options = RunOptions { seed: case.seed, ..RunOptions::default() };
     let progress = Arc::new(context.clone());

@@ -5,13 +5,14 @@ use std::time::Duration;
 use axum::Router;
 use axum::http::StatusCode;
 use axum::routing::get;
+use squall_host::launch::LoadFn;
 use squall_host::{Diagnostics, Host, ProcessSpec, Program, ProgramInfo, Shutdown};
 use squall_record::{RequestTrace, RunRecord};
-use squall_scenario::{ProgramRegistry, ScenarioPlan};
+use squall_scenario::ScenarioPlan;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, copy_bidirectional};
 use tokio::time::{sleep, timeout};
 
-use crate::common::{exec, simulate, write_scenario};
+use crate::common::{exec, simulate, valid_plan};
 
 /// A web server with one slow route and one failing route.
 fn server(_: &ProcessSpec) -> Result<Program, Diagnostics> {
@@ -122,15 +123,10 @@ clients: [{{name: load, timeout: 2s, {client}}}]
 phases: [{{phase: all, for: 3s, steps: [{steps}]}}]
 "
     );
-    let path =
-        write_scenario(&format!("why-{test}"), &scenario, &[("docker-compose.yml", COMPOSE)]);
-    let programs: [(&str, squall_host::launch::ProgramLoader); 4] = [
-        ("proxy", proxy.into()),
-        ("server", server.into()),
-        ("batch", batch.into()),
-        ("patient", patient.into()),
-    ];
-    let plan = ScenarioPlan::open(&path, &ProgramRegistry::new(programs, |_| Ok(()))).unwrap();
+    let programs: [(&str, LoadFn); 4] =
+        [("proxy", proxy), ("server", server), ("batch", batch), ("patient", patient)];
+    let files = [("docker-compose.yml", COMPOSE)];
+    let plan = valid_plan(&format!("why-{test}"), &scenario, &files, &programs);
     let record = simulate(&plan, 1);
     (plan, record)
 }

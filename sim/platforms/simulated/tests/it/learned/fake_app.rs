@@ -10,6 +10,8 @@ use serde_json::{Value, json};
 use squall_host::{Diagnostics, Host, Mutex, ProcessSpec, Program, ProgramInfo, Shutdown};
 use squall_learn::ApiTransport;
 
+use crate::common::serve;
+
 #[derive(Default)]
 pub(crate) struct FakeApp {
     mode: String,
@@ -44,12 +46,10 @@ pub(crate) fn load(spec: &ProcessSpec) -> Result<Program, Diagnostics> {
         let app = app.clone();
         async move {
             app.lock().restart();
-            let listener = host.net.listen("0.0.0.0:80".parse().unwrap())?;
             let handler = move |method: Method, uri: Uri, headers: HeaderMap, body: String| async move {
                 app.lock().handle(&method, &uri, &headers, &body).map(Body::from)
             };
-            let server = axum::serve(listener, Router::new().fallback(handler));
-            server.with_graceful_shutdown(async move { shutdown.requested().await }).await
+            serve(&host, Router::new().fallback(handler), shutdown).await
         }
     }))
 }

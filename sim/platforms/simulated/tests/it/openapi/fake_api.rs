@@ -11,6 +11,8 @@ use serde_json::{Value, json};
 use squall_host::{Diagnostics, Host, Mutex, ProcessSpec, Program, ProgramInfo, Shutdown};
 use tokio::time::Instant;
 
+use crate::common::serve;
+
 pub(crate) const PASSWORD: &str = "hunter2hunter2";
 
 /// The number of items from which a mode's bug or limit applies. Discovery writes fewer.
@@ -36,7 +38,6 @@ pub(crate) fn load(spec: &ProcessSpec) -> Result<Program, Diagnostics> {
         let api = api.clone();
         async move {
             api.lock().restart();
-            let listener = host.net.listen("0.0.0.0:80".parse().unwrap())?;
             let handler = move |method: Method, uri: Uri, headers: HeaderMap, body: String| async move {
                 let count = api.lock().items.len();
                 if method == Method::POST && api.lock().has("race") {
@@ -46,8 +47,7 @@ pub(crate) fn load(spec: &ProcessSpec) -> Result<Program, Diagnostics> {
                 }
                 api.lock().handle(&method, &uri, &headers, &body)
             };
-            let server = axum::serve(listener, Router::new().fallback(handler));
-            server.with_graceful_shutdown(async move { shutdown.requested().await }).await
+            serve(&host, Router::new().fallback(handler), shutdown).await
         }
     }))
 }
