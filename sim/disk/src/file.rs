@@ -83,7 +83,7 @@ impl DirtyFile {
 
     /// Records a write to `range` before it happens. `read` returns the file's current contents.
     /// Returns the memory that the record uses, in bytes.
-    pub fn record_write(
+    pub(crate) fn record_write(
         &mut self,
         state: FileState,
         range: Range<u64>,

@@ -32,7 +32,7 @@ impl<T> MetadataJournal<T> {
     }
 
     /// Returns the number of uncommitted entries.
-    pub fn count(&self) -> usize {
+    pub(crate) fn count(&self) -> usize {
         self.entries.len()
     }
 
@@ -47,7 +47,7 @@ impl<T> MetadataJournal<T> {
     }
 
     /// Returns how many entries the periodic commit has made durable by `now_ns`.
-    pub fn expired_count(&self, now_ns: u64) -> usize {
+    pub(crate) fn expired_count(&self, now_ns: u64) -> usize {
         let interval_ns = self.model.commit_interval_ns();
         self.entries.iter().take_while(|(at_ns, _)| at_ns + interval_ns <= now_ns).count()
     }

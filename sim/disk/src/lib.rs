@@ -8,7 +8,7 @@
 //! |---|---|
 //! | [`DirtyFile`] | the unsynced changes to one file's contents and size |
 //! | [`MetadataJournal`] | uncommitted metadata changes, which become durable in order |
-//! | [`PendingChanges`] | both together, with ext4's ordering rules and bounded memory |
+//! | `pending` | both together, with ext4's ordering rules and bounded memory |
 //! | [`discarded_contents`], [`discarded_entry`] | what a power loss discarded, for reports |
 //! | [`rollback`] | applies the model to a real directory tree |
 //! | [`sparse`] | reads and copies real files without reading their holes |
@@ -27,7 +27,7 @@ use squall_fault::SeededRandom;
 pub use discarded::{discarded_contents, discarded_entry};
 pub use file::{DirtyFile, FileEdit, FileState};
 pub use journal::MetadataJournal;
-pub use pending::{CachedFile, CrashOutcome, PendingChanges};
+use pending::{CachedFile, PendingChanges};
 
 /// Size of a page, which is also the size of a file system block.
 pub const PAGE_BYTES: u64 = 4_096;

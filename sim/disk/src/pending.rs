@@ -23,7 +23,7 @@ const UNDO_MAX_BYTES: u64 = 128 << 20;
 const RECORDS_MAX: usize = 1_024;
 
 /// Read access to the current contents of a file.
-pub trait CachedFile {
+pub(crate) trait CachedFile {
     /// Returns an id that no other file has, such as the inode number. Its value does not affect
     /// the outcome of a power loss.
     fn id(&self) -> u64;
@@ -39,7 +39,7 @@ pub trait CachedFile {
 
 /// The changes that a power loss can discard. `F` is a file, and `D` is what the caller needs to
 /// undo a directory operation.
-pub struct PendingChanges<F, D> {
+pub(crate) struct PendingChanges<F, D> {
     journal: MetadataJournal<Entry<D>>,
     /// The number of journal entries committed so far.
     committed: u64,
@@ -56,11 +56,11 @@ pub struct PendingChanges<F, D> {
 }
 
 /// What a power loss discards.
-pub struct CrashOutcome<F, D> {
+pub(crate) struct CrashOutcome<F, D> {
     /// The edits for each dirty file.
-    pub files: Vec<(F, Vec<FileEdit>)>,
+    pub(crate) files: Vec<(F, Vec<FileEdit>)>,
     /// The directory operations to undo, newest first.
-    pub operations: Vec<D>,
+    pub(crate) operations: Vec<D>,
 }
 
 struct Entry<D> {
@@ -94,7 +94,7 @@ impl<F, D> Default for PendingChanges<F, D> {
 
 impl<F: CachedFile, D> PendingChanges<F, D> {
     /// Sets the time of the following changes, and performs the background work that is due.
-    pub fn advance(&mut self, now_ns: u64) {
+    pub(crate) fn advance(&mut self, now_ns: u64) {
         self.now_ns = self.now_ns.max(now_ns);
         self.commit(self.journal.expired_count(self.now_ns));
         if self.now_ns < self.next_writeback_ns {
@@ -117,7 +117,7 @@ impl<F: CachedFile, D> PendingChanges<F, D> {
     }
 
     /// Records a write to `range` before it happens.
-    pub fn record_write(&mut self, file: F, range: Range<u64>) {
+    pub(crate) fn record_write(&mut self, file: F, range: Range<u64>) {
         let len = file.size();
         if range.end.min(len).saturating_sub(range.start) > UNDO_MAX_BYTES / 2 {
             return self.forget_changes(file.id());
@@ -130,7 +130,7 @@ impl<F: CachedFile, D> PendingChanges<F, D> {
 
     /// Records a journaled change before it happens: a new size or a punched hole. `discarded` is
     /// the range whose data it removes, which is `new_len..u64::MAX` for a new size.
-    pub fn record_resize(&mut self, file: F, discarded: Range<u64>) {
+    pub(crate) fn record_resize(&mut self, file: F, discarded: Range<u64>) {
         let (id, len) = (file.id(), file.size());
         if discarded == (0..u64::MAX) {
             self.mark_truncated(id);
@@ -150,35 +150,40 @@ impl<F: CachedFile, D> PendingChanges<F, D> {
 
     /// Records a directory operation whose undo data has `size_bytes`. `ordered_files` are the ids
     /// of the files that are written back before it commits, such as one that replaces another.
-    pub fn record_operation(&mut self, operation: D, ordered_files: Vec<u64>, size_bytes: u64) {
+    pub(crate) fn record_operation(
+        &mut self,
+        operation: D,
+        ordered_files: Vec<u64>,
+        size_bytes: u64,
+    ) {
         let entry = Entry { operation: Some(operation), ordered_files, size_bytes };
         self.journal.push(self.now_ns, entry);
         self.charge(size_bytes);
     }
 
     /// Records that a file was truncated to zero.
-    pub fn mark_truncated(&mut self, id: u64) {
+    pub(crate) fn mark_truncated(&mut self, id: u64) {
         self.truncated.insert(id);
         self.next_writeback_ns = 0;
     }
 
     /// Records that a file's last name was removed.
-    pub fn mark_unlinked(&mut self, id: u64) {
+    pub(crate) fn mark_unlinked(&mut self, id: u64) {
         self.truncated.remove(&id);
     }
 
     /// Returns true if the file has unsynced changes.
-    pub fn is_dirty(&self, id: u64) -> bool {
+    pub(crate) fn is_dirty(&self, id: u64) -> bool {
         self.files.get(&id).is_some_and(|it| it.dirty.dirty_since_ns().is_some())
     }
 
     /// Returns true if a power loss would discard nothing.
-    pub fn is_durable(&self) -> bool {
+    pub(crate) fn is_durable(&self) -> bool {
         self.journal.count() == 0 && self.files.values().all(|it| it.dirty.is_durable())
     }
 
     /// Simulates a successful `fsync` of a file or directory.
-    pub fn sync(&mut self, id: u64) {
+    pub(crate) fn sync(&mut self, id: u64) {
         if let Some(file) = self.files.get_mut(&id) {
             file.dirty.sync();
         }
@@ -186,7 +191,7 @@ impl<F: CachedFile, D> PendingChanges<F, D> {
     }
 
     /// Simulates an `fsync` whose writes failed. See [`DirtyFile::fail_sync`].
-    pub fn fail_sync(&mut self, id: u64, random: &mut SeededRandom) {
+    pub(crate) fn fail_sync(&mut self, id: u64, random: &mut SeededRandom) {
         self.commit_journal();
         if let Some(TrackedFile { file, dirty, .. }) = self.files.get_mut(&id) {
             dirty.fail_sync(file.size(), random);
@@ -194,13 +199,13 @@ impl<F: CachedFile, D> PendingChanges<F, D> {
     }
 
     /// Simulates `sync`.
-    pub fn sync_all(&mut self) {
+    pub(crate) fn sync_all(&mut self) {
         self.files.values_mut().for_each(|it| it.dirty.sync());
         self.commit_journal();
     }
 
     /// Makes all directory operations and journaled changes durable.
-    pub fn commit_journal(&mut self) {
+    pub(crate) fn commit_journal(&mut self) {
         self.commit(self.journal.count());
         self.files.retain(|id, it| {
             if self.truncated.contains(id) {
@@ -211,7 +216,7 @@ impl<F: CachedFile, D> PendingChanges<F, D> {
     }
 
     /// Simulates a power loss at the time of the last [`PendingChanges::advance`].
-    pub fn lose_power(
+    pub(crate) fn lose_power(
         mut self,
         discard: UnsyncedDiscard,
         random: &mut SeededRandom,
