@@ -51,11 +51,13 @@ fn cached_files(
 ) -> Result<UnpackedImage, Box<dyn Error>> {
     let store = ImageStore::open(ImageStore::default_directory(), ImageStore::SIZE_MAX_BYTES)?;
     let name = format!("files of {}", plan.project);
-    store.add(&key(plan, has_sdk)?, &name, "", |root| boot(scenario, plan, exec, has_sdk, root))
+    store.add(&key(scenario, plan, has_sdk)?, &name, "", |root| {
+        boot(scenario, plan, exec, has_sdk, root)
+    })
 }
 
 /// Returns the warm-start cache key: a hash of all inputs that determine the containers' files.
-fn key(plan: &ComposePlan, has_sdk: bool) -> io::Result<String> {
+fn key(scenario: &Scenario, plan: &ComposePlan, has_sdk: bool) -> io::Result<String> {
     let own = fs::metadata(std::env::current_exe()?)?;
     let squall = (own.len(), own.modified()?); // emulators have their own file formats
     let containers = plan
@@ -66,8 +68,9 @@ fn key(plan: &ComposePlan, has_sdk: bool) -> io::Result<String> {
     let binds = binds.filter_map(|path| fs::metadata(path).ok().filter(fs::Metadata::is_file));
     let binds: Vec<_> = binds.map(|file| (file.len(), file.modified().ok())).collect();
     let containers = (containers.collect::<Vec<_>>(), binds); // saved files include copies of these
+    let settings = (has_sdk, scenario.network, scenario.cpu);
     let text =
-        format!("{squall:?} {has_sdk} {:?} {containers:?}", with_versions(&plan.container_info));
+        format!("{squall:?} {settings:?} {:?} {containers:?}", with_versions(&plan.container_info));
     Ok(format!("{:032x}", xxh3_128(text.as_bytes())))
 }
 
@@ -244,4 +247,39 @@ fn read_all(directory: &Path, inside: &str, files: &mut Vec<(String, Bytes)>) ->
         }
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use squall_host::{Diagnostics, ProcessSpec, Program, ProgramInfo};
+
+    use super::*;
+
+    fn idle(_: &ProcessSpec) -> Result<Program, Diagnostics> {
+        Ok(Program::new(ProgramInfo::default(), |_, _| std::future::pending::<io::Result<()>>()))
+    }
+
+    #[test]
+    fn cache_key_depends_on_the_network_and_cpu_settings() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("scenario.yaml");
+        let text = "scenario: test
+system: {compose: compose.yaml, use: {test/web: web}}
+phases: [{phase: one, for: 1s}]";
+        fs::write(&path, text).unwrap();
+        fs::write(directory.path().join("compose.yaml"), "services: {web: {image: test/web}}")
+            .unwrap();
+        let plan =
+            ScenarioPlan::open(&path, &crate::programs([("web", idle)], |_| Ok(()))).unwrap();
+        let PlannedSystem::Compose(system) = &plan.cluster else { unreachable!() };
+        let key_after = |change: fn(&mut Scenario)| {
+            let mut scenario = Scenario::clone(&plan.scenario);
+            change(&mut scenario);
+            key(&scenario, system, false).unwrap()
+        };
+        let unchanged = key_after(|_| {});
+        assert_eq!(key_after(|_| {}), unchanged);
+        assert_ne!(key_after(|it| it.network.latency += Duration::from_millis(1)), unchanged);
+        assert_ne!(key_after(|it| it.cpu.cores += 1), unchanged);
+    }
 }
