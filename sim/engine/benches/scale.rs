@@ -34,15 +34,16 @@ fn main() {
         peaks_kib.push((u64::from(hosts), peak_kib()));
     }
     if let [few, .., many] = peaks_kib.as_slice() {
-        let each = (many.1 - few.1) / (many.0 - few.0);
-        println!("memory per host, including its process: {each} KiB");
+        let per_host = (many.1 - few.1) / (many.0 - few.0);
+        println!("memory per host, including its process: {per_host} KiB");
     }
 }
 
 /// Returns the host counts from the command line, or a default list.
 fn sizes() -> Vec<u16> {
-    let asked: Vec<u16> = std::env::args().filter_map(|argument| argument.parse().ok()).collect();
-    if asked.is_empty() { vec![9, 99, 333, 999] } else { asked }
+    let requested: Vec<u16> =
+        std::env::args().filter_map(|argument| argument.parse().ok()).collect();
+    if requested.is_empty() { vec![9, 99, 333, 999] } else { requested }
 }
 
 /// Returns the peak resident set size of this process, in KiB.
@@ -56,14 +57,14 @@ fn peak_kib() -> u64 {
 fn best(hosts: u16, requests: u32) -> (u64, Duration) {
     (0..RUNS)
         .map(|_| {
-            let began = Instant::now();
+            let start = Instant::now();
             let events = simulate(Work {
                 // Keep the total request rate independent of the number of clients.
                 pause: PAUSE * u32::from(hosts) / 9,
                 ..Work::new(hosts, requests)
             });
-            (events, began.elapsed())
+            (events, start.elapsed())
         })
-        .min_by_key(|(_, took)| *took)
+        .min_by_key(|(_, elapsed)| *elapsed)
         .unwrap()
 }

@@ -61,9 +61,9 @@ const ASSUMPTIONS: [Assumption; 8] = [
     },
 ];
 
-const STD: Dependency = Dependency { name: "std", marker: "rustc version ", working: "1.95.0" };
-const MIO: Dependency = Dependency { name: "mio", marker: "/mio-", working: "1.2.6" };
-const TOKIO: Dependency = Dependency { name: "tokio", marker: "/tokio-", working: "1.55.0" };
+const STD: Dependency = Dependency { name: "std", marker: "rustc version ", known_good: "1.95.0" };
+const MIO: Dependency = Dependency { name: "mio", marker: "/mio-", known_good: "1.2.6" };
+const TOKIO: Dependency = Dependency { name: "tokio", marker: "/tokio-", known_good: "1.55.0" };
 
 /// Real time after which a check is considered to hang. A check normally takes microseconds.
 const CHECK_TIMEOUT: Duration = Duration::from_secs(30);
@@ -83,7 +83,7 @@ struct Dependency {
     /// The text that precedes the version in an executable: in the source path of a panic, or in the `.comment` section.
     marker: &'static str,
     /// A version that is known to work.
-    working: &'static str,
+    known_good: &'static str,
 }
 
 /// Runs the self-test. The error describes the first violated assumption and how to fix the build.
@@ -108,18 +108,18 @@ impl Assumption {
     }
 
     fn describe_violation(&self) -> String {
-        let Dependency { name, marker, working } = self.dependency;
+        let Dependency { name, marker, known_good } = self.dependency;
         let executable = std::fs::read("/proc/self/exe").unwrap_or_default();
         let executable = String::from_utf8_lossy(&executable);
         let version = find_version(&executable, marker).unwrap_or("(unknown version)");
         let fix = match name {
-            "std" => format!("build with Rust {working} for a linux-gnu target"),
-            _ => format!("run `cargo update {name} --precise {working}`"),
+            "std" => format!("build with Rust {known_good} for a linux-gnu target"),
+            _ => format!("run `cargo update {name} --precise {known_good}`"),
         };
         format!(
             "Squall does not work with {name} {version}; this is not a failure of the system under test\n\
              violated assumption: {}\n\
-             help: {name} {working} is known to work: {fix}",
+             help: {name} {known_good} is known to work: {fix}",
             self.text
         )
     }
@@ -271,13 +271,16 @@ mod tests {
     fn incompatible_dependency_error_names_linked_and_supported_versions() {
         let lock = include_str!("../../../Cargo.lock");
         for dependency in [TOKIO, MIO] {
-            let Dependency { name, working, .. } = dependency;
+            let Dependency { name, known_good, .. } = dependency;
             let locked = find_version(lock, &format!("name = \"{name}\"\nversion = \""));
             let locked = locked.expect("a locked version");
             let assumption = Assumption { dependency, text: "it works", holds: || false };
             let error = assumption.verify().expect_err("a violation");
             assert!(error.contains(&format!("does not work with {name} {locked};")), "{error}");
-            assert!(error.contains(&format!("cargo update {name} --precise {working}")), "{error}");
+            assert!(
+                error.contains(&format!("cargo update {name} --precise {known_good}")),
+                "{error}"
+            );
         }
     }
 

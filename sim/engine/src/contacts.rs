@@ -29,8 +29,8 @@ impl Contacts {
     /// Returns the latest contact of each kind that `host` had with each peer, sorted.
     pub fn latest(&self, host: HostId) -> Vec<((HostId, ContactKind), Duration)> {
         let all = self.0.lock();
-        let own = all.get(&host).into_iter().flatten();
-        let mut latest = Vec::from_iter(own.map(|(key, at)| (*key, *at)));
+        let of_host = all.get(&host).into_iter().flatten();
+        let mut latest = Vec::from_iter(of_host.map(|(key, at)| (*key, *at)));
         latest.sort_unstable();
         latest
     }

@@ -11,6 +11,10 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
+use squall_fault::Link;
+use squall_fault::clock::ClockSkew;
+use squall_fault::cpu::{CpuLoad, CpuModel};
+use squall_fault::disk::{DiscardedChange, DiskRule, DiskSpeed};
 use squall_host::launch::{BoxError, chain};
 use squall_host::{Host, Mutex, Shutdown};
 use tokio::sync::oneshot;
@@ -21,10 +25,6 @@ use crate::engine::{Engine, ROOT_HOST};
 use crate::failure::SimulatorError;
 use crate::interpose;
 use crate::network::LinkTraffic;
-use squall_fault::Link;
-use squall_fault::clock::ClockSkew;
-use squall_fault::cpu::{CpuLoad, CpuModel};
-use squall_fault::disk::{DiscardedChange, DiskRule, DiskSpeed};
 
 pub use squall_fault::HostId;
 
@@ -195,16 +195,16 @@ impl Control {
     ) -> BoxFuture<'static, Option<T>> {
         let (mut sender, receiver) = oneshot::channel();
         self.enqueue(host, "exec", move |engine| {
-            let own = &engine.hosts[host];
-            if let Some(process) = &own.process {
-                let handle = own.handle.clone();
+            let target = &engine.hosts[host];
+            if let Some(process) = &target.process {
+                let handle = target.handle.clone();
                 process.spawn(async move {
-                    let done = tokio::select! {
+                    let result = tokio::select! {
                         biased;
-                        done = task(handle) => done,
+                        result = task(handle) => result,
                         () = sender.closed() => return, // the caller dropped the future
                     };
-                    let _ = sender.send(done); // the caller may have dropped the future
+                    let _ = sender.send(result); // the caller may have dropped the future
                 });
             }
         });
@@ -319,14 +319,14 @@ impl Control {
         self.enqueue(host, text, move |engine| engine.mount(host, mount));
     }
 
-    /// Bind-mounts the directory `inside` from the disk of the host `of` at `directory` on `host`,
-    /// in the way that a pod's containers share a volume. `of` may equal `host`. Power loss on `of`
+    /// Bind-mounts the directory `inside` from the disk of the host `source` at `directory` on `host`,
+    /// in the way that a pod's containers share a volume. `source` may equal `host`. Power loss on `source`
     /// affects the mounted files.
-    pub fn bind(&self, host: HostId, directory: &str, of: HostId, inside: &str) {
-        let text = format!("bind {directory} to {inside} of {}", of.0);
+    pub fn bind(&self, host: HostId, directory: &str, source: HostId, inside: &str) {
+        let text = format!("bind {directory} to {inside} of {}", source.0);
         let (directory, inside) = (directory.to_owned(), inside.to_owned());
         self.enqueue(host, text, move |engine| {
-            engine.bind(host, &directory, of, &inside);
+            engine.bind(host, &directory, source, &inside);
         });
     }
 
@@ -418,10 +418,10 @@ impl Control {
         &self,
         host: HostId,
         text: impl Into<String>,
-        act: impl FnOnce(&mut Engine) + Send + 'static,
+        execute: impl FnOnce(&mut Engine) + Send + 'static,
     ) {
         self.enqueue_fallible(host, text, |engine| {
-            act(engine);
+            execute(engine);
             Ok(())
         });
     }
@@ -431,12 +431,12 @@ impl Control {
         &self,
         host: HostId,
         text: impl Into<String>,
-        act: impl FnOnce(&mut Engine) -> Result<(), SimulatorError> + Send + 'static,
+        execute: impl FnOnce(&mut Engine) -> Result<(), SimulatorError> + Send + 'static,
     ) {
         self.queue.lock().commands.push_back(Command {
             host,
             text: Some(text.into()),
-            execute: Box::new(act),
+            execute: Box::new(execute),
         });
     }
 

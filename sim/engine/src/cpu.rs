@@ -135,8 +135,8 @@ impl Noise {
     /// Returns the factor for the next poll's duration: 1 on average, usually slightly less, and
     /// rarely several times more.
     fn next(&mut self) -> f64 {
-        let drawn = 1.0 / (1.0 + Self::EDGE - self.random.unit());
-        1.0 + self.spread * (drawn - Self::MEAN) / Self::DEVIATION
+        let sample = 1.0 / (1.0 + Self::EDGE - self.random.unit());
+        1.0 + self.spread * (sample - Self::MEAN) / Self::DEVIATION
     }
 }
 
@@ -150,8 +150,8 @@ impl Quota {
         if periods > 0 {
             self.refill(self.period_ns + periods * PERIOD_NS);
         }
-        let passed_ns = now_ns.saturating_sub(self.charged_ns.max(self.period_ns));
-        self.left_ns = (self.left_ns - passed_ns as f64 * rate).max(0.0);
+        let elapsed_ns = now_ns.saturating_sub(self.charged_ns.max(self.period_ns));
+        self.left_ns = (self.left_ns - elapsed_ns as f64 * rate).max(0.0);
         self.charged_ns = now_ns;
     }
 
@@ -168,14 +168,14 @@ impl Quota {
         let mut at_ns = now_ns.max(self.period_ns);
         loop {
             let needed_ns = work_ns / share;
-            let lasts_ns = self.left_ns / (share + rate);
-            if needed_ns <= lasts_ns {
+            let available_ns = self.left_ns / (share + rate);
+            if needed_ns <= available_ns {
                 self.left_ns -= work_ns;
                 return at_ns + needed_ns.ceil() as u64;
             }
-            work_ns -= lasts_ns * share;
+            work_ns -= available_ns * share;
             self.refill(self.period_ns + PERIOD_NS);
-            at_ns = (at_ns + lasts_ns as u64).max(self.period_ns);
+            at_ns = (at_ns + available_ns as u64).max(self.period_ns);
         }
     }
 }
@@ -207,7 +207,7 @@ mod tests {
         let (mut now_ns, mut polls) = (S, 0);
         while now_ns <= 4 * S {
             while let Some(end_ns) = cpu.start_poll(now_ns, usize::MAX) {
-                assert!(end_ns >= now_ns + cpu.poll_ns, "no poll takes less than it costs");
+                assert!(end_ns >= now_ns + cpu.poll_ns, "a poll takes at least its CPU time");
                 ends.push(std::cmp::Reverse(end_ns));
             }
             now_ns = ends.pop().unwrap().0;
@@ -232,13 +232,13 @@ mod tests {
             let polls = polls_of_a_busy_process(&mut cpu);
             let (cores, all) = (f64::from(cores), f64::from(cores) + stress);
             // All threads together get the cores, or the limit if that is less.
-            let together = all.min(cores).min(limit.unwrap_or(f64::INFINITY));
-            let expected = together * cores / all * 3.0;
-            let got = polls as f64 * poll_us as f64 / 1e6;
+            let total_cores = all.min(cores).min(limit.unwrap_or(f64::INFINITY));
+            let expected = total_cores * cores / all * 3.0;
+            let actual = polls as f64 * poll_us as f64 / 1e6;
             // Allow an error of one period's quota, plus one poll per core in each of the 30
             // periods.
-            let slack = 0.1 * together + 30.0 * cores * poll_us as f64 / 1e6;
-            prop_assert!((got - expected).abs() <= slack, "{} s of CPU, not {}", got, expected);
+            let slack = 0.1 * total_cores + 30.0 * cores * poll_us as f64 / 1e6;
+            prop_assert!((actual - expected).abs() <= slack, "{} s of CPU, not {}", actual, expected);
         }
     }
 
@@ -256,9 +256,9 @@ mod tests {
         times_ns.sort_unstable();
         let mean_ns = times_ns.iter().sum::<u64>() / 10_000;
         assert!((9_900..10_100).contains(&mean_ns), "{mean_ns}");
-        let [first, median, late, last] = [0, 5_000, 9_900, 9_999].map(|at| times_ns[at]);
+        let [first, median, p99, last] = [0, 5_000, 9_900, 9_999].map(|at| times_ns[at]);
         assert!(first > 8_000 && median < 9_500, "{first} {median}");
-        assert!(late > 20_000 && last < 35_000, "{late} {last}");
+        assert!(p99 > 20_000 && last < 35_000, "{p99} {last}");
     }
 
     #[test]
@@ -307,6 +307,6 @@ mod tests {
         assert_eq!(cpu.start_poll(0, 1), Some(MS));
         assert_eq!(cpu.start_poll(0, 1), None, "the one task is on a core");
         assert_eq!(cpu.start_poll(0, 3), Some(MS));
-        assert_eq!(cpu.start_poll(0, 3), None, "both cores are taken");
+        assert_eq!(cpu.start_poll(0, 3), None, "both cores are busy");
     }
 }

@@ -27,6 +27,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use futures::future::{BoxFuture, ready};
+use squall_fault::SeededRandom;
 use squall_fault::disk::{DiscardedChange, DiskOperation, DiskRule, DiskSpeed};
 use squall_host::Mutex;
 use squall_host::disk::{DiskDriver, DiskReply, DiskRequest, ExternalStore, SharedVolume};
@@ -35,7 +36,6 @@ use tokio::sync::oneshot;
 use crate::errno;
 use directory::{DiskFiles, normalize};
 use queue::DiskQueue;
-use squall_fault::SeededRandom;
 
 /// Capacity in bytes of a disk without a [`DiskSpeed`].
 const CAPACITY: u64 = 1 << 30;
@@ -62,28 +62,28 @@ fn find_disk(disks: &[DiskQueue], path: &str) -> usize {
 
 impl SimulatedDisk {
     pub(crate) fn new(speed: Option<DiskSpeed>, random: SeededRandom) -> Self {
-        let own = DiskQueue::new(speed, random, new_shared_files(speed, false), None);
-        Self(Arc::new(Mutex::new(vec![own])))
+        let local = DiskQueue::new(speed, random, new_shared_files(speed, false), None);
+        Self(Arc::new(Mutex::new(vec![local])))
     }
 
-    /// Mounts the directory `inside` of a volume at `directory`.
+    /// Mounts the directory `subdirectory` of a volume at `directory`.
     pub(crate) fn mount(
         &self,
         directory: &str,
-        share: &SharedFiles,
-        inside: &str,
+        files: &SharedFiles,
+        subdirectory: &str,
         speed: Option<DiskSpeed>,
         random: SeededRandom,
     ) {
-        let place = (normalize(directory), normalize(inside));
-        let volume = DiskQueue::new(speed, random, share.clone(), Some(place));
+        let mount = (normalize(directory), normalize(subdirectory));
+        let volume = DiskQueue::new(speed, random, files.clone(), Some(mount));
         self.0.lock().push(volume);
     }
 
     /// Returns the files and speed of the host's own disk, for use in bind mounts.
-    pub(crate) fn own_disk(&self) -> (SharedFiles, Option<DiskSpeed>) {
-        let own = &self.0.lock()[0];
-        (own.files.clone(), own.speed)
+    pub(crate) fn local_disk(&self) -> (SharedFiles, Option<DiskSpeed>) {
+        let local = &self.0.lock()[0];
+        (local.files.clone(), local.speed)
     }
 
     pub(crate) fn set_rules(&self, rules: &[DiskRule]) {
@@ -92,16 +92,16 @@ impl SimulatedDisk {
 
     /// Moves the files of `other`'s own disk to this disk, leaving `other` empty.
     pub(crate) fn take_over(&self, other: &Self) {
-        let theirs = other.own_disk().0;
-        let empty = DiskFiles::new(theirs.lock().capacity, false);
-        let files = std::mem::replace(&mut *theirs.lock(), empty);
-        *self.own_disk().0.lock() = files;
+        let source = other.local_disk().0;
+        let empty = DiskFiles::new(source.lock().capacity, false);
+        let files = std::mem::replace(&mut *source.lock(), empty);
+        *self.local_disk().0.lock() = files;
     }
 
     /// Deletes everything on the host's own disk except `directories` and their contents. Mounts
     /// are not affected.
     pub(crate) fn retain_directories(&self, directories: &[String]) {
-        self.own_disk().0.lock().retain_directories(directories);
+        self.local_disk().0.lock().retain_directories(directories);
     }
 
     /// Creates files that are durable immediately. Existing files are not overwritten.
@@ -139,7 +139,7 @@ impl SimulatedDisk {
 
     /// Removes and returns the changes that the last power loss discarded.
     pub(crate) fn take_discarded(&self) -> Vec<DiscardedChange> {
-        std::mem::take(&mut self.own_disk().0.lock().discarded)
+        std::mem::take(&mut self.local_disk().0.lock().discarded)
     }
 
     /// Declares that this disk will not lose power for the rest of the run.
@@ -172,7 +172,7 @@ impl DiskDriver for SimulatedDisk {
                 Ok(Err(error)) if is_list && error.raw_os_error() == Some(libc::ENOENT) => {
                     Ok(DiskReply::Names(Vec::new()))
                 }
-                Ok(answer) => answer,
+                Ok(reply) => reply,
                 Err(_) => Err(errno(libc::EIO)), // a request is dropped only if its process has exited
             }
         })
@@ -181,12 +181,12 @@ impl DiskDriver for SimulatedDisk {
     fn volumes(&self, new: &dyn Fn() -> Arc<dyn ExternalStore>) -> Vec<SharedVolume> {
         let disks = self.0.lock();
         let volumes = disks.iter().filter_map(|disk| {
-            let (directory, inside) = disk.place.clone()?;
+            let (directory, subdirectory) = disk.mount.clone()?;
             let mut files = disk.files.lock();
             files.is_volume.then(|| SharedVolume {
                 directory,
-                subdirectory: inside,
-                store: files.annex(new),
+                subdirectory,
+                store: files.external_store(new),
             })
         });
         volumes.collect()
@@ -203,7 +203,7 @@ impl DiskDriver for SimulatedDisk {
     }
 
     fn external_store(&self, new: &dyn Fn() -> Arc<dyn ExternalStore>) -> Arc<dyn ExternalStore> {
-        self.own_disk().0.lock().annex(new)
+        self.local_disk().0.lock().external_store(new)
     }
 }
 

@@ -30,7 +30,7 @@ pub(crate) struct SimulatedNet {
     pub(crate) kernel: SharedKernel,
     /// The host that runs the process. It may differ from the host that owns the network stack.
     pub(crate) owner: u32,
-    pub(crate) own_name: Arc<str>,
+    pub(crate) hostname: Arc<str>,
     pub(crate) nameservers: Arc<[SocketAddr]>,
     pub(crate) search: Arc<[String]>,
     pub(crate) ndots: u8,
@@ -106,8 +106,7 @@ impl SimulatedNet {
     }
 
     fn open(&self, id: SocketId) -> Socket {
-        let kernel = self.kernel.clone();
-        Socket { kernel, id }
+        Socket { kernel: self.kernel.clone(), id }
     }
 
     /// Resolves `name` as glibc does: /etc/hosts first, then each name server in order. Results are
@@ -116,36 +115,33 @@ impl SimulatedNet {
         if name == "localhost" {
             return Ok(vec![Ipv4Addr::LOCALHOST.into()]);
         }
-        if name == &*self.own_name {
+        if name == &*self.hostname {
             return Ok(self.kernel.lock().addresses.clone());
         }
-        let mut is_certain = true;
+        let mut is_definitive = true;
         for candidate in self.candidates(name) {
             match self.look_up(&candidate).await {
                 Some(addresses) if !addresses.is_empty() => return Ok(addresses),
                 Some(_) => {}
-                None => is_certain = false,
+                None => is_definitive = false,
             }
         }
-        let why = if is_certain {
+        let reason = if is_definitive {
             "Name or service not known"
         } else {
             "Temporary failure in name resolution"
         };
-        Err(io::Error::other(format!("failed to lookup address information for {name}: {why}")))
+        Err(io::Error::other(format!("failed to lookup address information for {name}: {reason}")))
     }
 
     /// Returns the names to query for `name`, in glibc's order (resolv.conf(5), `search` and
     /// `ndots`).
     fn candidates(&self, name: &str) -> Vec<String> {
-        let mut candidates: Vec<String> = Vec::new();
-        if !name.ends_with('.') {
-            let searched = self.search.iter();
-            candidates.extend(searched.map(|domain| format!("{name}.{domain}")));
-        }
+        let domains = self.search.iter().filter(|_| !name.ends_with('.'));
+        let mut candidates = Vec::from_iter(domains.map(|domain| format!("{name}.{domain}")));
         let is_first = name.matches('.').count() >= usize::from(self.ndots);
-        let place = if is_first { 0 } else { candidates.len() };
-        candidates.insert(place, name.to_owned());
+        let index = if is_first { 0 } else { candidates.len() };
+        candidates.insert(index, name.to_owned());
         candidates
     }
 

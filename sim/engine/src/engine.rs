@@ -17,6 +17,7 @@ use std::time::Duration;
 use futures::future::BoxFuture;
 use rustc_hash::FxHashMap;
 use squall_fault::ContactKind;
+use squall_fault::SeededRandom;
 use squall_fault::random::reseed_thread;
 use squall_host::Mutex;
 use squall_host::output::ProcessEvent;
@@ -39,7 +40,6 @@ use crate::tap::StreamTap;
 use crate::time::{MS, ns};
 use crate::trace::{RunTrace, TraceKind};
 use inspection::Inspection;
-use squall_fault::SeededRandom;
 
 /// Maximum number of events at one virtual instant. More indicates a livelock.
 const EVENTS_AT_ONE_INSTANT_MAX: u64 = 1_000_000;
@@ -135,7 +135,7 @@ impl Engine {
             hosts: HostList(vec![SimulatedHost::new(
                 ROOT_HOST,
                 root,
-                SeededRandom::new(config.seed, "story"),
+                SeededRandom::new(config.seed, "story"), // another label would change every trace
                 lines.clone(),
             )]),
             by_address: FxHashMap::default(),
@@ -204,8 +204,8 @@ impl Engine {
 
     /// Returns the ports that received connection attempts but never had a listener.
     pub(crate) fn wrong_ports(&self) -> Vec<WrongPort> {
-        let own = self.hosts.iter().filter(|host| host.joined.is_none());
-        own.flat_map(|host| host.kernel.lock().wrong_ports(&host.name)).collect()
+        let owners = self.hosts.iter().filter(|host| host.joined.is_none());
+        owners.flat_map(|host| host.kernel.lock().wrong_ports(&host.name)).collect()
     }
 
     /// Drops every process, so that no task outlives the simulation.
@@ -349,7 +349,7 @@ impl Engine {
         interpose::set_host(id, host.clock);
         self.trace.event(TraceKind::Run, (id, &host.name));
         self.progress.host.store(u64::from(id.0), Ordering::Relaxed);
-        let rest = match polls {
+        let status = match polls {
             // An idle process with one wakeup has exactly one ready task, so the runtime need not
             // be queried. If that task has already ended, a core is needlessly busy for one poll.
             PollLimit::None if host.wakers.len() == 1 && process.ready() == 0 => {
@@ -357,8 +357,8 @@ impl Engine {
             }
             _ => process.run(&mut host.wakers, polls),
         };
-        process.take_remote_wakeup(); // `rest` accounts for every task that is ready
-        match rest {
+        process.take_remote_wakeup(); // `status` accounts for every task that is ready
+        match status {
             RuntimeStatus::Parked { timer_ms: None } => {}
             RuntimeStatus::Parked { timer_ms: Some(ms) } => {
                 let at_ns = host.clock.deadline_ns(self.now_ns, ms * MS);
@@ -437,7 +437,8 @@ impl Engine {
         host.wakers.append(&mut kernel.io.wakers);
         // As in `wake`, schedule a timer event only if no pending one fires as early.
         let timer_ns = kernel.io.timers.next_ns();
-        let timer_ns = timer_ns.filter(|at_ns| host.timer_at_ns.is_none_or(|then| then > *at_ns));
+        let timer_ns = timer_ns
+            .filter(|at_ns| host.timer_at_ns.is_none_or(|scheduled_ns| scheduled_ns > *at_ns));
         let listeners = std::mem::take(&mut kernel.io.listeners);
         let has_unlistened = std::mem::take(&mut kernel.io.has_unlistened);
         let unrouted = std::mem::take(&mut kernel.io.unrouted);
@@ -520,7 +521,7 @@ impl Engine {
     /// earlier.
     pub(crate) fn wake(&mut self, id: HostId, at_ns: u64) {
         let host = &mut self.hosts[id];
-        if host.wake_at_ns.is_none_or(|then_ns| then_ns > at_ns) {
+        if host.wake_at_ns.is_none_or(|scheduled_ns| scheduled_ns > at_ns) {
             host.wake_at_ns = Some(at_ns);
             self.queue.schedule(at_ns, EngineEvent::Wake(id));
         }
@@ -530,9 +531,9 @@ impl Engine {
         if self.lines.lock().is_empty() {
             return;
         }
-        let mut fresh = std::mem::take(&mut *self.lines.lock());
+        let mut lines = std::mem::take(&mut *self.lines.lock());
         let mut writer = 0;
-        for mut line in fresh.drain(..) {
+        for mut line in lines.drain(..) {
             match line.stream {
                 LineStream::Writer(id) => writer = id,
                 LineStream::Process(event) => self.observe_process(line.host, event),
@@ -547,7 +548,7 @@ impl Engine {
                 }
             }
         }
-        *self.lines.lock() = fresh; // reuse the allocation
+        *self.lines.lock() = lines; // reuse the allocation
     }
 
     fn simulator_error(&self, host: HostId, what: &str) -> SimulatorError {

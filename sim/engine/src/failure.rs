@@ -33,28 +33,28 @@ thread_local! {
     static PANICS: RefCell<Vec<Panic>> = const { RefCell::new(Vec::new()) };
     /// Hosts on which a panic ends only the task, not the run. Never iterated, so the order does
     /// not matter.
-    static OWNERS: RefCell<FxHashSet<HostId>> = const { RefCell::new(FxHashSet::with_hasher(FxBuildHasher)) };
+    static USER_HOSTS: RefCell<FxHashSet<HostId>> = const { RefCell::new(FxHashSet::with_hasher(FxBuildHasher)) };
     /// True while `catch_panic` is running a closure.
-    static IS_AWAITED: Cell<bool> = const { Cell::new(false) };
+    static IS_CATCHING: Cell<bool> = const { Cell::new(false) };
 }
 
 /// Marks the calling program as user code. From now on a panic on its host ends only the panicking
 /// task, as in production, and is written to the host's log.
 pub fn contain_panics() {
-    OWNERS.with_borrow_mut(|owners| owners.insert(interpose::host()));
+    USER_HOSTS.with_borrow_mut(|hosts| hosts.insert(interpose::host()));
 }
 
 pub(crate) fn contains_panics(host: HostId) -> bool {
-    OWNERS.with_borrow(|owners| owners.contains(&host))
+    USER_HOSTS.with_borrow(|hosts| hosts.contains(&host))
 }
 
 /// Runs `work`, which may panic (for example in `assert!`), and returns the panic's message and
 /// location instead of printing them.
 pub fn catch_panic<T>(work: impl FnOnce() -> T) -> Result<T, String> {
     install_panic_hook();
-    IS_AWAITED.set(true);
+    IS_CATCHING.set(true);
     let result = catch_unwind(AssertUnwindSafe(work));
-    IS_AWAITED.set(false);
+    IS_CATCHING.set(false);
     let mut panics = take_panics().into_iter();
     result.map_err(|_| panics.next().map_or_else(String::new, |panic| panic.text))
 }
@@ -68,18 +68,19 @@ pub(crate) fn install_panic_hook() {
     static INSTALLED_IN_PID: Mutex<u32> = Mutex::new(0);
     let mut installed_in_pid = INSTALLED_IN_PID.lock();
     if std::mem::replace(&mut *installed_in_pid, std::process::id()) != std::process::id() {
-        let before = std::panic::take_hook();
+        let previous_hook = std::panic::take_hook();
         std::panic::set_hook(Box::new(move |info| {
-            if interpose::now_ns() == 0 && !IS_AWAITED.get() {
-                return before(info);
+            if interpose::now_ns() == 0 && !IS_CATCHING.get() {
+                return previous_hook(info);
             }
-            let place = info.location().map(|place| format!(" at {place}")).unwrap_or_default();
+            let location =
+                info.location().map(|location| format!(" at {location}")).unwrap_or_default();
             let message = info.payload_as_str();
             let message = message.unwrap_or("non-string panic payload");
             let directory = ENGINE.trim_end_matches("failure.rs");
-            let file = info.location().map_or("", |place| place.file());
+            let file = info.location().map_or("", |location| location.file());
             let panic = Panic {
-                text: message.to_owned() + &place,
+                text: message.to_owned() + &location,
                 is_in_engine: file.starts_with(directory),
             };
             PANICS.with_borrow_mut(|panics| panics.push(panic));

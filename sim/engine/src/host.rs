@@ -6,6 +6,7 @@ use std::ops::{Deref, Index, IndexMut};
 use std::sync::Arc;
 use std::task::{Poll, Waker};
 
+use squall_fault::SeededRandom;
 use squall_host::disk::Disk;
 use squall_host::net::Net;
 use squall_host::output::StandardOutput;
@@ -21,7 +22,6 @@ use crate::driver::{SharedKernel, SimulatedNet};
 use crate::interpose;
 use crate::kernel::Kernel;
 use crate::log::{CapturedOutput, SharedLines};
-use squall_fault::SeededRandom;
 
 thread_local! {
     /// The waker of the `block_on` call that is currently driving a runtime.
@@ -119,7 +119,7 @@ impl SimulatedHost {
         let net = SimulatedNet {
             kernel: Arc::new(Mutex::new(kernel)),
             owner: id.0,
-            own_name: spec.name.as_str().into(),
+            hostname: spec.name.as_str().into(),
             nameservers: spec.nameservers.into(),
             search: spec.search.into(),
             ndots: spec.ndots,
@@ -136,12 +136,12 @@ impl SimulatedHost {
         id: HostId,
         spec: JoinSpec,
         host: HostId,
-        of: &mut Self,
+        owner: &mut Self,
         random: SeededRandom,
         lines: SharedLines,
     ) -> Self {
-        of.members.push(id);
-        let net = SimulatedNet { owner: id.0, ..of.net.clone() };
+        owner.members.push(id);
+        let net = SimulatedNet { owner: id.0, ..owner.net.clone() };
         Self { joined: Some(host), ..Self::with_net(net, spec, random, lines) }
     }
 
@@ -155,8 +155,8 @@ impl SimulatedHost {
         let cpu = spec.cpu.filter(|cpu| !cpu.poll.is_zero());
         let cpu = cpu.map(|cpu| HostCpu::new(cpu, random.branch()));
         let output = StandardOutput::new(CapturedOutput(lines));
-        let (own_net, own_disk) = (Net::new(net.clone()), Disk::new(disk.clone()));
-        let mut handle = Host::new(&spec.name, own_net, own_disk, output);
+        let mut handle =
+            Host::new(&spec.name, Net::new(net.clone()), Disk::new(disk.clone()), output);
         if let Some(cpu) = &cpu {
             handle.cpu = cpu.meter.clone();
         }
@@ -249,9 +249,9 @@ impl SimulatedProcess {
             for waker in wakers.drain(..) {
                 waker.wake();
             }
-            let is_turn = is_first && polls == PollLimit::One;
+            let polls_one_task = is_first && polls == PollLimit::One;
             is_first = false;
-            if is_turn {
+            if polls_one_task {
                 cx.waker().wake_by_ref(); // so that this future is polled again after one task
             } else if polls != PollLimit::All
                 && let ready @ 1.. = self.ready()

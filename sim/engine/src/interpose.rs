@@ -22,10 +22,10 @@ mod sys;
 use std::cell::{Cell, RefCell};
 
 use libc::c_int;
+use squall_fault::SeededRandom;
 
 use crate::HostId;
 use crate::clock::HostClock;
-use squall_fault::SeededRandom;
 pub(crate) use sys::resolve_symbols;
 
 thread_local! {

@@ -16,6 +16,7 @@ use std::sync::atomic::AtomicU64;
 
 use rustc_hash::FxHashMap;
 use squall_fault::Link;
+use squall_fault::SeededRandom;
 use squall_fault::link::{MTU, PacketLoss, PacketProbability};
 use squall_host::Mutex;
 
@@ -23,7 +24,6 @@ use crate::HostId;
 use crate::kernel::packet::Packet;
 use crate::time::{US, ns};
 use channel::LinkChannel;
-use squall_fault::SeededRandom;
 
 /// Latency of a packet from a host to itself.
 const LOOPBACK_NS: u64 = 10 * US;
@@ -46,7 +46,7 @@ impl LinkTraffic {
 
 pub(crate) struct NetworkLinks {
     /// The configuration of every link that has not been set individually.
-    usual: Link,
+    default_link: Link,
     /// True if the default link is stateless, so only individually configured links need per-link
     /// state.
     is_default_plain: bool,
@@ -72,10 +72,10 @@ pub(crate) enum PacketOutcome {
 }
 
 impl NetworkLinks {
-    pub(crate) fn new(seed: u64, usual: Link, traffic: LinkTraffic) -> Self {
+    pub(crate) fn new(seed: u64, default_link: Link, traffic: LinkTraffic) -> Self {
         Self {
-            usual,
-            is_default_plain: is_plain(&usual),
+            default_link,
+            is_default_plain: is_plain(&default_link),
             channels: FxHashMap::default(),
             traffic,
             random: SeededRandom::new(seed, "network"),
@@ -85,7 +85,7 @@ impl NetworkLinks {
     /// Configures a link. Its loss state and queue are retained, so setting the same parameters
     /// again has no effect.
     pub(crate) fn set(&mut self, from: HostId, to: HostId, link: Link) {
-        if link == self.usual && self.is_default_plain {
+        if link == self.default_link && self.is_default_plain {
             self.channels.remove(&(from, to));
         } else {
             self.channels
@@ -108,12 +108,12 @@ impl NetworkLinks {
         let channel = if self.is_default_plain {
             self.channels.get_mut(&(from, to))
         } else {
-            let new = || LinkChannel::new(self.usual, self.traffic.packets(from, to));
+            let new = || LinkChannel::new(self.default_link, self.traffic.packets(from, to));
             Some(self.channels.entry((from, to)).or_insert_with(new))
         };
         match channel {
             Some(channel) => channel.transmit(packet, now_ns, &mut self.random),
-            None => PacketOutcome::Arrives { at_ns: now_ns + ns(self.usual.latency) },
+            None => PacketOutcome::Arrives { at_ns: now_ns + ns(self.default_link.latency) },
         }
     }
 }

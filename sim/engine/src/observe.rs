@@ -109,7 +109,7 @@ pub enum PacketKind {
 
 impl<'a> From<&'a Packet> for TracedPacket<'a> {
     fn from(packet: &'a Packet) -> Self {
-        let (kind, sequence, made_ns, data): (_, _, _, &[u8]) = match &packet.body {
+        let (kind, sequence, created_ns, data): (_, _, _, &[u8]) = match &packet.body {
             PacketBody::Tcp(segment) => {
                 let flags = segment.flags;
                 let kind = if flags.rst {
@@ -140,14 +140,6 @@ impl<'a> From<&'a Packet> for TracedPacket<'a> {
             },
             _ => TcpControl::default(),
         };
-        Self {
-            source: packet.source,
-            target: packet.target,
-            kind,
-            sequence,
-            created_ns: made_ns,
-            data,
-            tcp,
-        }
+        Self { source: packet.source, target: packet.target, kind, sequence, created_ns, data, tcp }
     }
 }

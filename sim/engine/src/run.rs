@@ -8,7 +8,9 @@ use std::time::Duration;
 
 use futures::FutureExt;
 use futures::future::BoxFuture;
+use squall_fault::Link;
 use squall_host::Mutex;
+use squall_host::preemption::PreemptionLedger;
 use tracing::level_filters::LevelFilter;
 use tracing_subscriber::layer::{Layer, SubscriberExt};
 
@@ -19,8 +21,6 @@ use crate::kernel::WrongPort;
 use crate::log::{LineObserver, LogCapture, ProcessObserver, SharedLines};
 use crate::stall::{self, StallTimer};
 use crate::{assumptions, interpose};
-use squall_fault::Link;
-use squall_host::preemption::PreemptionLedger;
 
 use crate::observe::NetworkObserver;
 use crate::tap::StreamTap;
@@ -152,14 +152,14 @@ fn run_with_watchdog(
     let progress = Arc::new(RunProgress::default());
     let stall_limit = config.stall_limit;
     let (sender, receiver) = sync_channel(1);
-    let seen = progress.clone();
-    let simulating = std::thread::Builder::new().stack_size(STACK_BYTES);
-    let simulating = simulating.spawn(move || {
-        *seen.thread.lock() = stall::thread_directory();
+    let thread_progress = progress.clone();
+    let thread = std::thread::Builder::new().stack_size(STACK_BYTES);
+    let thread = thread.spawn(move || {
+        *thread_progress.thread.lock() = stall::thread_directory();
         // The watchdog may have timed out and dropped the receiver.
-        let _ = sender.send(simulate(config, root_task, seen));
+        let _ = sender.send(simulate(config, root_task, thread_progress));
     });
-    if let Err(error) = simulating {
+    if let Err(error) = thread {
         let what = format!("cannot spawn the simulation thread: {error}");
         return Err(watchdog_error(&progress, &what));
     }
@@ -169,7 +169,7 @@ fn run_with_watchdog(
         match receiver.recv_timeout(interval) {
             Ok(result) => return result,
             Err(RecvTimeoutError::Disconnected) => {
-                return Err(watchdog_error(&progress, "the engine itself panicked"));
+                return Err(watchdog_error(&progress, "the engine panicked"));
             }
             Err(RecvTimeoutError::Timeout) => {
                 waited += interval;

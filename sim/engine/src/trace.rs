@@ -116,14 +116,14 @@ impl RunTrace {
 /// Returns `text` with `prefix` removed from the start of each word.
 fn strip_word_prefix(text: &str, prefix: &str) -> String {
     let mut pieces = text.split(prefix);
-    let mut shorter = pieces.next().unwrap_or_default().to_owned();
+    let mut stripped = pieces.next().unwrap_or_default().to_owned();
     for piece in pieces {
-        if shorter.ends_with(|letter: char| letter.is_alphanumeric() || letter == '-') {
-            shorter.push_str(prefix);
+        if stripped.ends_with(|c: char| c.is_alphanumeric() || c == '-') {
+            stripped.push_str(prefix);
         }
-        shorter.push_str(piece);
+        stripped.push_str(piece);
     }
-    shorter
+    stripped
 }
 
 /// Hashes the fields that distinguish a packet.

@@ -15,12 +15,12 @@ use std::io;
 use std::sync::Arc;
 
 use squall_disk::{CrashModel, MetadataJournal, discarded_entry};
+use squall_fault::SeededRandom;
 use squall_fault::disk::DiscardedChange;
 use squall_host::disk::ExternalStore;
 
 use super::file::DiskFile;
 use crate::{errno, interpose};
-use squall_fault::SeededRandom;
 
 #[derive(Debug)]
 pub(crate) struct DiskFiles {
@@ -31,11 +31,11 @@ pub(crate) struct DiskFiles {
     journal: MetadataJournal<Change>,
     files: BTreeMap<u64, DiskFile>,
     directories: BTreeSet<String>,
-    next: u64,
+    next_id: u64,
     used: u64,
     pub(super) capacity: u64,
     /// A guest's files, which are stored outside this structure.
-    annex: Option<Arc<dyn ExternalStore>>,
+    external_store: Option<Arc<dyn ExternalStore>>,
     is_full: bool,
     pub(super) is_volume: bool,
     /// What the last power loss discarded, apart from a guest's files.
@@ -53,42 +53,42 @@ impl DiskFiles {
             journal: MetadataJournal::new(CrashModel::Portable),
             files: BTreeMap::new(),
             directories: BTreeSet::from(["/".to_owned()]),
-            next: 0,
+            next_id: 0,
             used: 0,
             capacity,
-            annex: None,
+            external_store: None,
             is_full: false,
             is_volume,
             discarded: Vec::new(),
         }
     }
 
-    pub(super) fn annex(
+    pub(super) fn external_store(
         &mut self,
         new: &dyn Fn() -> Arc<dyn ExternalStore>,
     ) -> Arc<dyn ExternalStore> {
         let is_full = self.is_full;
         let new = || {
-            let annex = new();
-            annex.set_full(is_full);
-            annex
+            let external_store = new();
+            external_store.set_full(is_full);
+            external_store
         };
-        self.annex.get_or_insert_with(new).clone()
+        self.external_store.get_or_insert_with(new).clone()
     }
 
     /// Sets whether writes to a guest's files fail because the disk is full. For other files,
     /// `ENOSPC` is injected elsewhere.
     pub(super) fn set_full(&mut self, is_full: bool) {
         self.is_full = is_full;
-        if let Some(annex) = &self.annex {
-            annex.set_full(is_full);
+        if let Some(external_store) = &self.external_store {
+            external_store.set_full(is_full);
         }
     }
 
     /// Deletes everything outside `directories`, immediately and durably.
     pub(super) fn retain_directories(&mut self, directories: &[String]) {
-        if let Some(annex) = &self.annex {
-            annex.keep(directories);
+        if let Some(external_store) = &self.external_store {
+            external_store.keep(directories);
         }
         let directories: Vec<String> =
             directories.iter().map(|directory| normalize(directory)).collect();
@@ -110,17 +110,17 @@ impl DiskFiles {
 
     /// Creates a file that is durable immediately, unless `path` already exists.
     pub(super) fn install_file(&mut self, path: String, data: &[u8]) {
-        let is_free = !self.names.contains_key(&path) && !self.directories.contains(&path);
-        if !is_free || self.make_directory(parent(&path)).is_err() {
+        let is_unused = !self.names.contains_key(&path) && !self.directories.contains(&path);
+        if !is_unused || self.make_directory(parent(&path)).is_err() {
             return;
         }
         let mut file = DiskFile::default();
         file.append(data);
         file.sync();
-        self.files.insert(self.next, file);
-        self.names.insert(path.clone(), self.next);
-        self.durable.insert(path, self.next);
-        self.next += 1;
+        self.files.insert(self.next_id, file);
+        self.names.insert(path.clone(), self.next_id);
+        self.durable.insert(path, self.next_id);
+        self.next_id += 1;
         self.used += data.len() as u64;
     }
 
@@ -135,13 +135,13 @@ impl DiskFiles {
             Some(id) => *id,
             None => self.create(path.to_owned()),
         };
-        let room = self.capacity.saturating_sub(self.used);
-        let fitting = data.len().min(usize::try_from(room).unwrap_or(usize::MAX));
+        let free_bytes = self.capacity.saturating_sub(self.used);
+        let written = data.len().min(usize::try_from(free_bytes).unwrap_or(usize::MAX));
         if let Some(file) = self.files.get_mut(&id) {
-            file.append(&data[..fitting]);
-            self.used += fitting as u64;
+            file.append(&data[..written]);
+            self.used += written as u64;
         }
-        if fitting == data.len() { Ok(()) } else { fail(libc::ENOSPC) }
+        if written == data.len() { Ok(()) } else { fail(libc::ENOSPC) }
     }
 
     pub(super) fn sync(&mut self, path: &str) -> io::Result<()> {
@@ -152,11 +152,11 @@ impl DiskFiles {
             }
         }
         let directories = [path, parent(path)];
-        let until = self
+        let last_entry = self
             .journal
             .entries()
             .rposition(|change| change.iter().any(|(path, _)| directories.contains(&parent(path))));
-        self.commit(until.map_or(0, |last| last + 1));
+        self.commit(last_entry.map_or(0, |last| last + 1));
         Ok(())
     }
 
@@ -253,8 +253,8 @@ impl DiskFiles {
     /// Simulates power loss: a random prefix of the journal, and of each file's unsynced data,
     /// becomes durable.
     pub(super) fn lose_power(&mut self, random: &mut SeededRandom) {
-        if let Some(annex) = &self.annex {
-            annex.lose_power();
+        if let Some(external_store) = &self.external_store {
+            external_store.lose_power();
         }
         self.commit(self.journal.surviving_count(interpose::now_ns(), random));
         self.journal.retain(|_| false);
@@ -265,7 +265,8 @@ impl DiskFiles {
         let mut discarded = Vec::new();
         for (id, file) in &mut self.files {
             for kind in file.lose_power(random) {
-                let path = before.iter().find(|(_, own)| *own == id).map(|(path, _)| path.clone());
+                let path =
+                    before.iter().find(|(_, file_id)| *file_id == id).map(|(path, _)| path.clone());
                 discarded.extend(path.map(|path| DiscardedChange { path, kind }));
             }
         }
@@ -278,8 +279,8 @@ impl DiskFiles {
     }
 
     fn create(&mut self, path: String) -> u64 {
-        let file = self.next;
-        self.next += 1;
+        let file = self.next_id;
+        self.next_id += 1;
         self.files.insert(file, DiskFile::default());
         self.names.insert(path.clone(), file);
         self.journal.push(interpose::now_ns(), vec![(path, Some(file))]);
@@ -287,25 +288,25 @@ impl DiskFiles {
     }
 
     fn commit(&mut self, count: usize) {
-        let mut is_nameless = false;
+        let mut has_removal = false;
         for (path, file) in self.journal.take_oldest(count).flatten() {
-            is_nameless |= file.is_none();
+            has_removal |= file.is_none();
             match file {
                 Some(file) => self.durable.insert(path, file),
                 None => self.durable.remove(&path),
             };
         }
-        if is_nameless {
+        if has_removal {
             self.drop_unlinked();
         }
     }
 
     /// Drops files that no path refers to, either now or after a power loss.
     fn drop_unlinked(&mut self) {
-        let noted = self.journal.entries().flatten();
-        let noted = noted.filter_map(|(_, file)| file.as_ref());
+        let journaled = self.journal.entries().flatten();
+        let journaled = journaled.filter_map(|(_, file)| file.as_ref());
         let named = self.names.values().chain(self.durable.values());
-        let kept: BTreeSet<u64> = named.chain(noted).copied().collect();
+        let kept: BTreeSet<u64> = named.chain(journaled).copied().collect();
         self.files.retain(|id, _| kept.contains(id));
     }
 
@@ -336,7 +337,7 @@ impl DiskFiles {
 
     /// Returns the errno for a path that does not exist.
     fn lookup_errno(&self, path: &str) -> i32 {
-        if ancestors(path).any(|above| self.names.contains_key(above)) {
+        if ancestors(path).any(|ancestor| self.names.contains_key(ancestor)) {
             libc::ENOTDIR
         } else {
             libc::ENOENT
@@ -347,11 +348,11 @@ impl DiskFiles {
         if self.directories.contains(directory) {
             return Ok(());
         }
-        let above: Vec<&str> = std::iter::once(directory).chain(ancestors(directory)).collect();
-        if above.iter().any(|path| self.names.contains_key(*path)) {
+        let chain: Vec<&str> = std::iter::once(directory).chain(ancestors(directory)).collect();
+        if chain.iter().any(|path| self.names.contains_key(*path)) {
             return fail(libc::ENOTDIR);
         }
-        self.directories.extend(above.into_iter().map(str::to_owned));
+        self.directories.extend(chain.into_iter().map(str::to_owned));
         Ok(())
     }
 }
@@ -370,13 +371,13 @@ fn parent(path: &str) -> &str {
 
 /// Returns the ancestors of a normalized path, from the parent to the root.
 fn ancestors(path: &str) -> impl Iterator<Item = &str> {
-    let mut next = path;
+    let mut current = path;
     std::iter::from_fn(move || {
-        if next == "/" {
+        if current == "/" {
             return None;
         }
-        next = parent(next);
-        Some(next)
+        current = parent(current);
+        Some(current)
     })
 }
 

@@ -26,19 +26,17 @@ pub(super) fn choose_effect(
     paths: &[&str],
     random: &mut SeededRandom,
 ) -> Option<DiskEffect> {
-    let concerned = |rule: &&DiskRule| {
+    let is_match = |rule: &&DiskRule| {
         let has_bytes = matches!(operation, DiskOperation::Read | DiskOperation::Append);
         (rule.operations.is_empty() || rule.operations.contains(&operation))
             && (has_bytes || !matches!(rule.effect, DiskEffect::Corrupt { .. }))
-            && rule.path.as_deref().is_none_or(|wanted| {
-                let mut paths = paths.iter();
-                paths.any(|path| pattern::path(wanted, path))
-            })
+            && rule
+                .path
+                .as_deref()
+                .is_none_or(|glob| paths.iter().any(|path| pattern::path(glob, path)))
     };
-    let concerned = rules.iter().filter(concerned);
-    let mut met = concerned.inspect(|rule| rule.hit.set());
-    let drawn = met.find(|rule| random.chance(rule.probability));
-    drawn.map(|rule| rule.effect)
+    let mut matching = rules.iter().filter(is_match).inspect(|rule| rule.hit.set());
+    matching.find(|rule| random.chance(rule.probability)).map(|rule| rule.effect)
 }
 
 /// If `fault` is a corruption, overwrites 1 to `occurrences_max` ranges of `data`, each 1 to
@@ -56,16 +54,16 @@ pub(super) fn corrupt(fault: Option<DiskEffect>, data: &mut Bytes, random: &mut 
     if data.is_empty() {
         return;
     }
-    let mut spoilt = data.to_vec();
+    let mut corrupted = data.to_vec();
     for _ in 0..=random.below(occurrences.into()) {
-        let start = random.below(spoilt.len() as u64) as usize;
-        let room = (spoilt.len() - start).min(longest as usize) as u64;
-        for byte in &mut spoilt[start..=start + random.below(room) as usize] {
+        let start = random.below(corrupted.len() as u64) as usize;
+        let length_limit = (corrupted.len() - start).min(longest as usize) as u64;
+        for byte in &mut corrupted[start..=start + random.below(length_limit) as usize] {
             *byte = match filling {
                 ByteFilling::Zero => 0,
                 ByteFilling::Random => random.next() as u8,
             };
         }
     }
-    *data = spoilt.into();
+    *data = corrupted.into();
 }

@@ -10,6 +10,7 @@ use std::io;
 
 use bytes::Bytes;
 use squall_disk::{PAGE_BYTES, random_prefix_len};
+use squall_fault::SeededRandom;
 use squall_fault::disk::{DiskEffect, DiskOperation, DiskRule, DiskSpeed};
 use squall_host::disk::{DiskReply, DiskRequest, ExternalAccess};
 use tokio::sync::oneshot;
@@ -19,14 +20,13 @@ use super::fault;
 use super::{SharedFiles, paths};
 use crate::time::{ns, transfer_ns};
 use crate::{errno, interpose};
-use squall_fault::SeededRandom;
 
 type ReplySender = oneshot::Sender<io::Result<DiskReply>>;
 
 pub(super) struct DiskQueue {
     pub(super) files: SharedFiles,
     /// The mount point on the host and the mounted directory. `None` for the host's own disk.
-    pub(super) place: Option<(String, String)>,
+    pub(super) mount: Option<(String, String)>,
     pub(super) speed: Option<DiskSpeed>,
     pub(super) rules: Vec<DiskRule>,
     pub(super) may_lose_power: bool,
@@ -46,7 +46,7 @@ struct Job {
     fault: Option<DiskEffect>,
     /// Receives the result. The operation completes even if the receiver is dropped, like a call on
     /// tokio's blocking pool.
-    answer: ReplySender,
+    reply: ReplySender,
 }
 
 fn operation(request: &DiskRequest) -> DiskOperation {
@@ -80,11 +80,11 @@ impl DiskQueue {
         speed: Option<DiskSpeed>,
         random: SeededRandom,
         files: SharedFiles,
-        place: Option<(String, String)>,
+        mount: Option<(String, String)>,
     ) -> Self {
         Self {
             files,
-            place,
+            mount,
             speed,
             rules: Vec::new(),
             may_lose_power: true,
@@ -100,7 +100,7 @@ impl DiskQueue {
     /// Returns a normalized host path relative to the mount point, or `None` if it is outside the
     /// mount.
     pub(super) fn strip_mount_point<'p>(&self, path: &'p str) -> Option<&'p str> {
-        let Some((directory, _)) = &self.place else {
+        let Some((directory, _)) = &self.mount else {
             return Some(path);
         };
         let rest = path.strip_prefix(directory.trim_end_matches('/'))?;
@@ -109,8 +109,8 @@ impl DiskQueue {
 
     /// Translates a normalized host path to a path on this disk.
     pub(super) fn to_disk_path(&self, path: String) -> String {
-        match (&self.place, self.strip_mount_point(&path)) {
-            (Some((_, inside)), Some(rest)) => normalize(&format!("{inside}/{rest}")),
+        match (&self.mount, self.strip_mount_point(&path)) {
+            (Some((_, subdirectory)), Some(rest)) => normalize(&format!("{subdirectory}/{rest}")),
             _ => path,
         }
     }
@@ -127,7 +127,7 @@ impl DiskQueue {
 
     pub(super) fn take_timer(&mut self) -> Option<u64> {
         let due_ns = self.due_ns()?;
-        let is_new = self.timer_ns.is_none_or(|known_ns| known_ns > due_ns);
+        let is_new = self.timer_ns.is_none_or(|scheduled_ns| scheduled_ns > due_ns);
         is_new.then(|| *self.timer_ns.insert(due_ns))
     }
 
@@ -148,17 +148,17 @@ impl DiskQueue {
     }
 
     /// Queues a request whose paths are host paths.
-    pub(super) fn submit(&mut self, mut request: DiskRequest, answer: ReplySender) {
+    pub(super) fn submit(&mut self, mut request: DiskRequest, reply: ReplySender) {
         let now_ns = interpose::now_ns();
         let mut fault = None;
         if !self.rules.is_empty() {
             let operation = operation(&request);
-            let times = match request {
-                DiskRequest::Sync(_, times) => times,
+            let count = match request {
+                DiskRequest::Sync(_, count) => count,
                 _ => 1,
             };
             let paths: Vec<&str> = paths(&mut request).map(|path| path.as_str()).collect();
-            for _ in 0..times {
+            for _ in 0..count {
                 let next = fault::choose_effect(&self.rules, operation, &paths, &mut self.random);
                 fault = fault::combine(fault, next);
             }
@@ -171,7 +171,7 @@ impl DiskQueue {
             *path = self.to_disk_path(std::mem::take(path));
         }
         self.next_sequence += 1;
-        let job = Job { request, fault, answer };
+        let job = Job { request, fault, reply };
         self.waiting.insert((at_ns, self.next_sequence), job);
         self.advance(now_ns);
     }
@@ -208,7 +208,7 @@ impl DiskQueue {
     fn cost_ns(&self, request: &DiskRequest) -> u64 {
         let Some(speed) = self.speed else { return 0 };
         let (base, bytes) = match request {
-            DiskRequest::Sync(_, times) => (speed.sync.saturating_mul(*times), 0),
+            DiskRequest::Sync(_, count) => (speed.sync.saturating_mul(*count), 0),
             DiskRequest::SimulateAccess(ExternalAccess::Sync, ..) => (speed.sync, 0),
             DiskRequest::SimulateAccess(..) => return 0, // served by the page cache
             DiskRequest::Append(_, data) => (speed.operation, data.len() as u64),
@@ -240,7 +240,7 @@ impl DiskQueue {
             }
             result
         };
-        let _ = job.answer.send(result); // the receiver may have been dropped
+        let _ = job.reply.send(result); // the receiver may have been dropped
     }
 
     fn perform(&mut self, request: DiskRequest) -> io::Result<DiskReply> {

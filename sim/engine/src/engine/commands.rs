@@ -2,6 +2,9 @@
 
 use std::net::IpAddr;
 
+use squall_fault::SeededRandom;
+use squall_host::output::ProcessEvent;
+
 use super::{Engine, ROOT_HOST};
 use crate::control::{HostId, HostMount, HostSpec, JoinSpec, ProcessExit};
 use crate::disk;
@@ -9,8 +12,6 @@ use crate::failure::SimulatorError;
 use crate::host::{SimulatedHost, SimulatedProcess};
 use crate::observe::NetworkEventKind;
 use crate::trace::TraceKind;
-use squall_fault::SeededRandom;
-use squall_host::output::ProcessEvent;
 
 const HOSTS_MAX: usize = 65_536;
 
@@ -75,8 +76,8 @@ impl Engine {
         let host = self.network_owner(host);
         self.progress.names.lock().push(spec.name.clone());
         let random = self.random_for(&spec.name);
-        let of = &mut self.hosts[host];
-        let joined = SimulatedHost::join(id, spec, host, of, random, self.lines.clone());
+        let source = &mut self.hosts[host];
+        let joined = SimulatedHost::join(id, spec, host, source, random, self.lines.clone());
         self.push(joined);
     }
 
@@ -84,9 +85,9 @@ impl Engine {
     /// name, so adding a host does not change the random streams of the others.
     fn random_for(&mut self, name: &str) -> SeededRandom {
         let name = name.strip_prefix(&self.trace.prefix).unwrap_or(name);
-        let before = self.name_counts.entry(name.to_owned()).or_default();
-        *before += 1;
-        SeededRandom::new(self.seed, &format!("{name} {before}"))
+        let count = self.name_counts.entry(name.to_owned()).or_default();
+        *count += 1;
+        SeededRandom::new(self.seed, &format!("{name} {count}"))
     }
 
     pub(crate) fn set_address(
@@ -238,17 +239,17 @@ impl Engine {
 
     pub(crate) fn mount(&mut self, id: HostId, mount: HostMount) {
         let new = || disk::new_shared_files(mount.speed, true);
-        let share = self.volumes.entry(mount.volume).or_insert_with(new);
+        let files = self.volumes.entry(mount.volume).or_insert_with(new);
         let host = &mut self.hosts[id];
         let random = host.random.branch();
-        host.disk.mount(&mount.directory, share, &mount.inside, mount.speed, random);
+        host.disk.mount(&mount.directory, files, &mount.inside, mount.speed, random);
     }
 
-    pub(crate) fn bind(&mut self, id: HostId, directory: &str, of: HostId, inside: &str) {
-        let (share, speed) = self.hosts[of].disk.own_disk();
+    pub(crate) fn bind(&mut self, id: HostId, directory: &str, source: HostId, inside: &str) {
+        let (files, speed) = self.hosts[source].disk.local_disk();
         let host = &mut self.hosts[id];
         let random = host.random.branch();
-        host.disk.mount(directory, &share, inside, speed, random);
+        host.disk.mount(directory, &files, inside, speed, random);
     }
 
     pub(crate) fn reset_connections(

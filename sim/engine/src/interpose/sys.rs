@@ -88,7 +88,7 @@ interpose! {
         if out.is_null() {
             return fail(libc::EFAULT);
         }
-        let shown_ns = match clock {
+        let time_ns = match clock {
             libc::CLOCK_REALTIME
             | libc::CLOCK_REALTIME_COARSE
             | libc::CLOCK_REALTIME_ALARM
@@ -97,8 +97,8 @@ interpose! {
         };
         // SAFETY: clock_gettime(2) requires a non-null pointer to be valid.
         unsafe {
-            (*out).tv_sec = (shown_ns / NS_PER_S) as _;
-            (*out).tv_nsec = (shown_ns % NS_PER_S) as _;
+            (*out).tv_sec = (time_ns / NS_PER_S) as _;
+            (*out).tv_nsec = (time_ns % NS_PER_S) as _;
         }
         return 0;
     }
@@ -106,12 +106,12 @@ interpose! {
 
 interpose! {
     fn gettimeofday(out: *mut libc::timeval, zone: *mut c_void) -> c_int, {
-        let shown_ns = wall_ns();
+        let time_ns = wall_ns();
         // SAFETY: gettimeofday(2) requires non-null pointers to be valid.
         unsafe {
             if !out.is_null() {
-                (*out).tv_sec = (shown_ns / NS_PER_S) as _;
-                (*out).tv_usec = (shown_ns % NS_PER_S / 1_000) as _;
+                (*out).tv_sec = (time_ns / NS_PER_S) as _;
+                (*out).tv_usec = (time_ns % NS_PER_S / 1_000) as _;
             }
             if !zone.is_null() {
                 zone.cast::<[c_int; 2]>().write([0, 0]); // struct timezone: UTC
@@ -180,7 +180,7 @@ interpose! {
 
 interpose! {
     fn socket(domain: c_int, kind: c_int, protocol: c_int) -> c_int, {
-        record_violation("opened a real socket instead of one of its Host's");
+        record_violation("opened a real socket instead of using `Host::net`");
         return fail(libc::EPERM);
     }
 }

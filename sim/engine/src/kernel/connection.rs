@@ -83,7 +83,7 @@ pub(crate) struct TcpConnection {
     pub(crate) reset_on_close: bool,
 
     /// Data that is written and not yet acknowledged, starting at sequence number `unacknowledged`.
-    unsent: VecDeque<Bytes>,
+    send_buffer: VecDeque<Bytes>,
     unacknowledged: u64,
     next: u64,
     /// The sequence number after the last byte written.
@@ -115,7 +115,7 @@ pub(crate) struct TcpConnection {
     receive_next: u64,
     /// Out-of-order segments by sequence number, each with its FIN flag.
     out_of_order: BTreeMap<u64, (Bytes, bool)>,
-    peer_finished: bool,
+    has_received_fin: bool,
     ack_due: bool,
     delayed: DelayedAck,
     /// If true, the next ACK reports a duplicate segment (D-SACK).
@@ -128,7 +128,7 @@ pub(crate) struct TcpConnection {
     /// Number of handshake retransmissions or unanswered window probes.
     attempts: u32,
     /// Number of times that the retransmission timeout has been doubled.
-    doublings: u32,
+    backoff: u32,
     /// Time of the first timeout since data was last acknowledged.
     unanswered_since_ns: Option<u64>,
     deadline: Option<(u64, TcpWait)>,
@@ -228,7 +228,7 @@ impl TcpConnection {
             if let Some(error) = self.take_failure(io) {
                 return Poll::Ready(Err(error));
             }
-            if self.peer_finished || self.state == TcpState::Closed {
+            if self.has_received_fin || self.state == TcpState::Closed {
                 io.record_call(self.ends, SocketOperation::ReadEnd);
                 return Poll::Ready(Ok(()));
             }
@@ -279,7 +279,7 @@ impl TcpConnection {
         io.record_call(self.ends, SocketOperation::Write);
         let data = Bytes::copy_from_slice(&buf[..length]);
         io.record_payload(&data);
-        self.unsent.push_back(data);
+        self.send_buffer.push_back(data);
         self.written += length as u64;
         io.mark_dirty(self.id);
         Poll::Ready(Ok(length))
@@ -377,7 +377,7 @@ impl TcpConnection {
         self.state = TcpState::Closed;
         self.failure = Some(failure);
         self.deadline = None;
-        self.unsent.clear();
+        self.send_buffer.clear();
         wake(&mut self.read_waker, io);
         wake(&mut self.write_waker, io);
     }
@@ -387,7 +387,7 @@ impl TcpConnection {
 fn park(waker: &mut Option<Waker>, cx: &Context<'_>) {
     match waker {
         Some(waker) => waker.clone_from(cx.waker()),
-        none => *none = Some(cx.waker().clone()),
+        slot => *slot = Some(cx.waker().clone()),
     }
 }
 

@@ -22,6 +22,7 @@ use std::task::Waker;
 use bytes::Bytes;
 use rustc_hash::FxHashMap;
 use slab::Slab;
+use squall_fault::SeededRandom;
 
 use crate::event_queue::EventQueue;
 use crate::observe::{SocketCall, SocketOperation};
@@ -32,7 +33,6 @@ use neighbour::NeighbourEntry;
 use packet::Packet;
 pub use port_history::WrongPort;
 use ports::EPHEMERAL;
-use squall_fault::SeededRandom;
 use udp::{DatagramSocket, UdpTable};
 
 /// A socket's slot in the socket table, plus a serial number that is never reused on this host.
@@ -77,10 +77,10 @@ impl StackOutput {
         }
     }
 
-    fn record_call(&mut self, SocketPair(local, remote): SocketPair, does: SocketOperation) {
+    fn record_call(&mut self, SocketPair(local, remote): SocketPair, operation: SocketOperation) {
         if let Some(calls) = &mut self.calls {
             let task = tokio::task::try_id();
-            calls.push((SocketCall { task, local, remote, operation: does }, None));
+            calls.push((SocketCall { task, local, remote, operation }, None));
         }
     }
 
@@ -104,8 +104,8 @@ pub(crate) struct SocketPair(pub(crate) SocketAddr, pub(crate) SocketAddr);
 
 impl Default for SocketPair {
     fn default() -> Self {
-        let nowhere = SocketAddr::new(Ipv4Addr::UNSPECIFIED.into(), 0);
-        Self(nowhere, nowhere)
+        let unspecified = SocketAddr::new(Ipv4Addr::UNSPECIFIED.into(), 0);
+        Self(unspecified, unspecified)
     }
 }
 
@@ -153,7 +153,7 @@ pub(crate) struct Kernel {
     /// The last destinations of each route that has been removed or emptied.
     former_routes: BTreeMap<SocketAddr, Vec<SocketAddr>>,
     /// The random generator that selects one of a route's destinations.
-    choice: SeededRandom,
+    route_random: SeededRandom,
     /// The discovered MSS per destination. Destinations with the full Ethernet MSS have no entry.
     segments_max: BTreeMap<IpAddr, u16>,
     redirects: redirect::PortRedirects,
@@ -179,7 +179,7 @@ impl Kernel {
             neighbours: BTreeMap::new(),
             routes: Vec::new(),
             former_routes: BTreeMap::new(),
-            choice: SeededRandom::new(random, "routes"),
+            route_random: SeededRandom::new(random, "routes"),
             segments_max: BTreeMap::new(),
             redirects: redirect::PortRedirects::default(),
             port_history: port_history::PortHistory::default(),
@@ -193,7 +193,7 @@ impl Kernel {
 
     /// Routes `from` to one of the addresses in `to`. `None` removes the route.
     pub(crate) fn set_route(&mut self, from: SocketAddr, to: Option<Vec<SocketAddr>>) {
-        let old = self.routes.extract_if(.., |(known, _)| *known == from);
+        let old = self.routes.extract_if(.., |(source, _)| *source == from);
         self.former_routes.extend(old.filter(|(_, to)| !to.is_empty()));
         if to.as_ref().is_some_and(|to| !to.is_empty()) {
             self.former_routes.remove(&from);

@@ -18,7 +18,7 @@ const RETRANSMIT_NS: u64 = 1_024 * MS;
 const PROBES: u32 = 3;
 /// `base_reachable_time`. The effective value is random, between 0.5 and 1.5 times this.
 const BASE_REACHABLE_NS: u64 = 30 * S;
-const REDRAW_NS: u64 = 300 * S;
+const RANDOMIZE_INTERVAL_NS: u64 = 300 * S;
 /// Maximum number of packets queued for an unresolved neighbour (`unres_qlen`).
 const WAITING_MAX: usize = 101;
 
@@ -72,18 +72,18 @@ impl NeighbourEntry {
 
     /// Handles an outgoing packet after [`NeighbourEntry::is_usable`] returned false.
     pub(crate) fn send(&mut self, packet: Packet, now_ns: u64) -> NeighbourActions {
-        let mut todo = NeighbourActions::default();
+        let mut actions = NeighbourActions::default();
         match self.state {
             State::Stale => {
                 self.state = State::Delay;
-                todo.timer = self.timer(now_ns + DELAY_NS);
-                todo.send.push(packet);
+                actions.timer = self.timer(now_ns + DELAY_NS);
+                actions.send.push(packet);
             }
             State::Unknown | State::Failed => {
                 self.state = State::Incomplete;
                 self.probes = 1;
-                todo.send_request = true;
-                todo.timer = self.timer(now_ns + RETRANSMIT_NS);
+                actions.send_request = true;
+                actions.timer = self.timer(now_ns + RETRANSMIT_NS);
                 self.waiting.push(packet);
             }
             State::Incomplete => {
@@ -92,45 +92,45 @@ impl NeighbourEntry {
                 }
                 self.waiting.push(packet);
             }
-            State::Reachable | State::Delay | State::Probe => todo.send.push(packet),
+            State::Reachable | State::Delay | State::Probe => actions.send.push(packet),
         }
-        todo
+        actions
     }
 
     /// Handles the entry's timer (`neigh_timer_handler`).
     pub(crate) fn on_timer(&mut self, now_ns: u64, reachable_ns: u64) -> NeighbourActions {
-        let mut todo = NeighbourActions::default();
+        let mut actions = NeighbourActions::default();
         match self.state {
             State::Reachable if now_ns < self.confirmed_ns + reachable_ns => {
-                todo.timer = self.timer(self.confirmed_ns + reachable_ns);
+                actions.timer = self.timer(self.confirmed_ns + reachable_ns);
             }
             State::Reachable if now_ns <= self.used_ns + DELAY_NS => {
                 self.state = State::Delay;
-                todo.timer = self.timer(now_ns + DELAY_NS);
+                actions.timer = self.timer(now_ns + DELAY_NS);
             }
             State::Reachable => self.state = State::Stale,
             State::Delay if now_ns <= self.confirmed_ns + DELAY_NS => {
                 self.state = State::Reachable;
-                todo.timer = self.timer(self.confirmed_ns + reachable_ns);
+                actions.timer = self.timer(self.confirmed_ns + reachable_ns);
             }
             State::Delay => {
                 self.state = State::Probe;
                 self.probes = 1;
-                todo.send_request = true;
-                todo.timer = self.timer(now_ns + RETRANSMIT_NS);
+                actions.send_request = true;
+                actions.timer = self.timer(now_ns + RETRANSMIT_NS);
             }
             State::Probe | State::Incomplete if self.probes < PROBES => {
                 self.probes += 1;
-                todo.send_request = true;
-                todo.timer = self.timer(now_ns + RETRANSMIT_NS);
+                actions.send_request = true;
+                actions.timer = self.timer(now_ns + RETRANSMIT_NS);
             }
             State::Probe | State::Incomplete => {
                 self.state = State::Failed;
-                todo.unreachable = std::mem::take(&mut self.waiting);
+                actions.unreachable = std::mem::take(&mut self.waiting);
             }
             State::Unknown | State::Stale | State::Failed => {}
         }
-        todo
+        actions
     }
 
     /// Handles an ARP reply from the neighbour.
@@ -163,6 +163,9 @@ impl NeighbourEntry {
 /// Returns how long an entry stays reachable. The value is random per host and changes every 300 s
 /// (`neigh_rand_reach_time`).
 pub(crate) fn reachable_ns(random: u64, now_ns: u64) -> u64 {
-    let draw = xxhash_rust::xxh3::xxh3_64_with_seed(&(now_ns / REDRAW_NS).to_le_bytes(), random);
-    BASE_REACHABLE_NS / 2 + draw % BASE_REACHABLE_NS
+    let sample = xxhash_rust::xxh3::xxh3_64_with_seed(
+        &(now_ns / RANDOMIZE_INTERVAL_NS).to_le_bytes(),
+        random,
+    );
+    BASE_REACHABLE_NS / 2 + sample % BASE_REACHABLE_NS
 }

@@ -128,10 +128,10 @@ impl fmt::Display for Packet {
 
 impl fmt::Display for TcpFlags {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let letters = [(self.syn, 'S'), (self.fin, 'F'), (self.rst, 'R'), (self.ack, '.')];
+        let symbols = [(self.syn, 'S'), (self.fin, 'F'), (self.rst, 'R'), (self.ack, '.')];
         write!(f, "[")?;
-        for (_, letter) in letters.iter().filter(|(set, _)| *set) {
-            write!(f, "{letter}")?;
+        for (_, symbol) in symbols.iter().filter(|(set, _)| *set) {
+            write!(f, "{symbol}")?;
         }
         write!(f, "]")
     }

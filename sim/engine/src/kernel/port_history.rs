@@ -45,7 +45,7 @@ impl Kernel {
     pub(crate) fn wrong_ports(&self, host: &str) -> Vec<WrongPort> {
         let PortHistory { listened, refused, wrong_family } = &self.port_history;
         let any = IpAddr::from(Ipv4Addr::UNSPECIFIED);
-        let is_heard = |at: &SocketAddr| {
+        let had_listener = |at: &SocketAddr| {
             let has_listened = |ip| listened.contains(&SocketAddr::new(ip, at.port()));
             // While `::1` has no listener, connections to it are sent to 127.0.0.1.
             let may_be_ipv6 = at.ip() == Ipv4Addr::LOCALHOST && !wrong_family.contains(at);
@@ -54,7 +54,7 @@ impl Kernel {
                 || may_be_ipv6 && has_listened(LOCALHOST_V6.into())
         };
         let mut ports: BTreeMap<u16, u64> = BTreeMap::new();
-        for (at, times) in refused.iter().filter(|(at, _)| !is_heard(at)) {
+        for (at, times) in refused.iter().filter(|(at, _)| !had_listener(at)) {
             *ports.entry(at.port()).or_default() += times;
         }
         ports.retain(|_, _| !listened.is_empty());

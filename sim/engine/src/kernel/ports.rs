@@ -24,7 +24,7 @@ impl Kernel {
             Some((_, to)) => match to.as_slice() {
                 [] => Err(errno(libc::ECONNREFUSED)),
                 [one] => Ok(*one),
-                several => Ok(several[self.choice.below(several.len() as u64) as usize]),
+                several => Ok(several[self.route_random.below(several.len() as u64) as usize]),
             },
         }
     }
@@ -38,16 +38,16 @@ impl Kernel {
             return Ok(target.ip());
         }
         let mut addresses = self.addresses.iter();
-        let own = addresses.find(|address| address.is_ipv4() == target.is_ipv4());
-        own.copied().ok_or_else(|| errno(libc::ENETUNREACH))
+        let source = addresses.find(|address| address.is_ipv4() == target.is_ipv4());
+        source.copied().ok_or_else(|| errno(libc::ENETUNREACH))
     }
 
     /// Returns true if binding the address `new` conflicts with a socket on `bound` and the same
     /// port.
     pub(super) fn overlaps(&self, new: IpAddr, bound: IpAddr) -> bool {
         let any = IpAddr::from(Ipv4Addr::UNSPECIFIED);
-        let is_own = bound == Ipv4Addr::LOCALHOST || self.addresses.contains(&bound);
-        bound == new || bound == any || (new == any && is_own)
+        let is_host_address = bound == Ipv4Addr::LOCALHOST || self.addresses.contains(&bound);
+        bound == new || bound == any || (new == any && is_host_address)
     }
 
     /// Returns the address to bind for `local`. Port 0 selects a port that is not taken.

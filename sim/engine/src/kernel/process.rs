@@ -180,10 +180,10 @@ impl Kernel {
 
     /// Returns the TCP sockets of all processes, as `netstat` would list them.
     pub(crate) fn listed(&self) -> Vec<ListedSocket> {
-        const LISTENS: u8 = 10; // `TCP_LISTEN`
+        const TCP_LISTEN: u8 = 10;
         let sockets = self.sockets.iter().filter_map(|(_, socket)| match socket {
             KernelSocket::Listener(listener) => {
-                (listener.backlog > 0).then_some((listener.local, None, LISTENS))
+                (listener.backlog > 0).then_some((listener.local, None, TCP_LISTEN))
             }
             KernelSocket::Connection(connection) if connection.state != TcpState::Closed => {
                 let remote = Some(connection.visible_peer());

@@ -25,26 +25,31 @@ pub(super) struct PortRedirects {
 
 impl PortRedirects {
     /// Returns the redirected address of a tracked connection.
-    fn lookup(&self, asked: SocketAddr, peer: SocketAddr) -> Option<SocketAddr> {
-        let port = self.inward.get(&SocketPair(asked, peer))?;
-        Some(SocketAddr::new(asked.ip(), *port))
+    fn lookup(&self, original: SocketAddr, peer: SocketAddr) -> Option<SocketAddr> {
+        let port = self.inward.get(&SocketPair(original, peer))?;
+        Some(SocketAddr::new(original.ip(), *port))
     }
 
     /// Tracks a new connection and returns its redirected address. Also drops the entries of closed
     /// connections.
-    fn track(&mut self, asked: SocketAddr, peer: SocketAddr, open: &ConnectionTable) -> SocketAddr {
-        self.outward.retain(|here, _| open.contains_key(here));
+    fn track(
+        &mut self,
+        original: SocketAddr,
+        peer: SocketAddr,
+        open: &ConnectionTable,
+    ) -> SocketAddr {
+        self.outward.retain(|redirected, _| open.contains_key(redirected));
         let outward = &self.outward;
-        self.inward.retain(|SocketPair(asked, peer), port| {
-            outward.contains_key(&SocketPair(SocketAddr::new(asked.ip(), *port), *peer))
+        self.inward.retain(|SocketPair(original, peer), port| {
+            outward.contains_key(&SocketPair(SocketAddr::new(original.ip(), *port), *peer))
         });
-        let Some(port) = self.ports.get(&asked.port()) else {
-            return asked;
+        let Some(port) = self.ports.get(&original.port()) else {
+            return original;
         };
-        let here = SocketAddr::new(asked.ip(), *port);
-        self.inward.insert(SocketPair(asked, peer), *port);
-        self.outward.insert(SocketPair(here, peer), asked.port());
-        here
+        let redirected = SocketAddr::new(original.ip(), *port);
+        self.inward.insert(SocketPair(original, peer), *port);
+        self.outward.insert(SocketPair(redirected, peer), original.port());
+        redirected
     }
 
     /// Rewrites the source port of outgoing packets to the port that the peer connected to.
@@ -72,28 +77,28 @@ impl Kernel {
         }
     }
 
-    /// Returns the local address for a segment whose original destination is `asked`.
+    /// Returns the local address for a segment whose original destination is `original`.
     pub(super) fn redirected(
         &mut self,
         peer: SocketAddr,
-        asked: SocketAddr,
+        original: SocketAddr,
         segment: &TcpSegment,
     ) -> SocketAddr {
         if self.redirects.ports.is_empty() && self.redirects.inward.is_empty() {
-            return asked;
+            return original;
         }
-        let is_first = segment.flags.syn && !segment.flags.ack;
-        let known = self.redirects.lookup(asked, peer);
-        if is_first && let Some(here) = known {
-            self.evict_time_wait(SocketPair(here, peer));
+        let is_syn = segment.flags.syn && !segment.flags.ack;
+        let tracked = self.redirects.lookup(original, peer);
+        if is_syn && let Some(redirected) = tracked {
+            self.evict_time_wait(SocketPair(redirected, peer));
         }
-        let is_open = |here| self.connections.contains_key(&SocketPair(here, peer));
-        match known {
-            Some(here) if is_open(here) => here,
-            _ if is_first && !is_open(asked) && !self.is_local(peer.ip()) => {
-                self.redirects.track(asked, peer, &self.connections)
+        let is_open = |redirected| self.connections.contains_key(&SocketPair(redirected, peer));
+        match tracked {
+            Some(redirected) if is_open(redirected) => redirected,
+            _ if is_syn && !is_open(original) && !self.is_local(peer.ip()) => {
+                self.redirects.track(original, peer, &self.connections)
             }
-            _ => asked,
+            _ => original,
         }
     }
 }

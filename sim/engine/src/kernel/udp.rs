@@ -116,15 +116,15 @@ impl Kernel {
         socket.queued -= data.len();
         let (mut local, peer) = (socket.local, socket.peer);
         if local.ip().is_unspecified()
-            && let Some(own) = self.addresses.first()
+            && let Some(address) = self.addresses.first()
         {
-            local.set_ip(*own);
+            local.set_ip(*address);
         }
         self.io.record_call(SocketPair(local, from), SocketOperation::Read);
         buf.put_slice(&data[..data.len().min(buf.remaining())]);
         // A response from a route's destination appears to come from the routed address.
         let routed = || self.routes.iter().find(|(_, to)| to.contains(&from)).map(|(at, _)| *at);
-        let peer = peer.filter(|peer| self.leads_to(*peer, from));
+        let peer = peer.filter(|peer| self.routes_to(*peer, from));
         Poll::Ready(Ok(peer.or_else(routed).unwrap_or(from)))
     }
 
@@ -179,7 +179,7 @@ impl Kernel {
             self.udp_sockets(target.port()).filter(|socket| {
                 let ip = socket.local.ip();
                 (ip == target.ip() || ip.is_unspecified())
-                    && socket.peer.is_none_or(|peer| self.leads_to(peer, source))
+                    && socket.peer.is_none_or(|peer| self.routes_to(peer, source))
             })
         };
         let rank = |it: &DatagramSocket| (it.local.ip() == target.ip(), it.peer.is_some());
@@ -200,7 +200,7 @@ impl Kernel {
     }
 
     /// Returns true if `requested` is `actual`, or has a route to it.
-    fn leads_to(&self, requested: SocketAddr, actual: SocketAddr) -> bool {
+    fn routes_to(&self, requested: SocketAddr, actual: SocketAddr) -> bool {
         requested == actual
             || self.routes.iter().any(|(from, to)| *from == requested && to.contains(&actual))
     }

@@ -97,7 +97,7 @@ impl Kernel {
 
     /// Responds with RST to a segment that matches no connection (RFC 9293, 3.5.2).
     fn send_reset(&mut self, source: SocketAddr, target: SocketAddr, segment: &TcpSegment) {
-        let answer = TcpSegment {
+        let reset = TcpSegment {
             flags: TcpFlags { rst: true, ack: !segment.flags.ack, ..TcpFlags::default() },
             sequence: if segment.flags.ack { segment.acknowledged } else { 0 },
             acknowledged: segment.end(),
@@ -108,7 +108,7 @@ impl Kernel {
         self.io.packets.push(Packet {
             source: target,
             target: source,
-            body: PacketBody::Tcp(answer),
+            body: PacketBody::Tcp(reset),
         });
     }
 
@@ -125,7 +125,7 @@ impl Kernel {
     fn deliver_arp(&mut self, source: IpAddr, target: IpAddr, arp: ArpOperation) {
         let now_ns = self.io.now_ns;
         let neighbour = self.neighbours.entry(source).or_default();
-        let todo = match arp {
+        let actions = match arp {
             ArpOperation::Request => {
                 self.io.packets.push(Packet::arp(target, source, ArpOperation::Reply));
                 neighbour.on_request()
@@ -134,7 +134,7 @@ impl Kernel {
                 neighbour.on_reply(now_ns, neighbour::reachable_ns(self.random, now_ns))
             }
         };
-        self.apply_neighbour_actions(source, todo);
+        self.apply_neighbour_actions(source, actions);
     }
 
     /// Handles a TCP segment that exceeded the path MTU (RFC 1191), without simulating the ICMP
@@ -171,15 +171,15 @@ impl Kernel {
 
     fn on_timer(&mut self, timer: KernelTimer) {
         match timer {
-            KernelTimer::Connection(id, act) => self.update_connection(id, act),
+            KernelTimer::Connection(id, handler) => self.update_connection(id, handler),
             KernelTimer::Neighbour(address, generation) => {
                 let now_ns = self.io.now_ns;
                 let reachable_ns = neighbour::reachable_ns(self.random, now_ns);
                 if let Some(neighbour) = self.neighbours.get_mut(&address)
                     && neighbour.generation == generation
                 {
-                    let todo = neighbour.on_timer(now_ns, reachable_ns);
-                    self.apply_neighbour_actions(address, todo);
+                    let actions = neighbour.on_timer(now_ns, reachable_ns);
+                    self.apply_neighbour_actions(address, actions);
                 }
             }
         }
@@ -218,22 +218,22 @@ impl Kernel {
         if neighbour.is_usable(now_ns) {
             return out.push(packet);
         }
-        let todo = neighbour.send(packet, now_ns);
-        self.apply_neighbour_actions(target, todo);
+        let actions = neighbour.send(packet, now_ns);
+        self.apply_neighbour_actions(target, actions);
     }
 
-    fn apply_neighbour_actions(&mut self, address: IpAddr, todo: NeighbourActions) {
+    fn apply_neighbour_actions(&mut self, address: IpAddr, actions: NeighbourActions) {
         let StackOutput { timers, packets, .. } = &mut self.io;
-        if let Some((at_ns, generation)) = todo.timer {
+        if let Some((at_ns, generation)) = actions.timer {
             timers.schedule(at_ns, KernelTimer::Neighbour(address, generation));
         }
-        if todo.send_request
-            && let Some(&own) = self.addresses.first()
+        if actions.send_request
+            && let Some(&source) = self.addresses.first()
         {
-            packets.push(Packet::arp(own, address, ArpOperation::Request));
+            packets.push(Packet::arp(source, address, ArpOperation::Request));
         }
-        packets.extend(todo.send);
-        for packet in todo.unreachable {
+        packets.extend(actions.send);
+        for packet in actions.unreachable {
             if let Some((connection, io)) =
                 self.find_connection(SocketPair(packet.source, packet.target))
             {

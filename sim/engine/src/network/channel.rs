@@ -11,6 +11,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use squall_fault::Link;
+use squall_fault::SeededRandom;
 use squall_fault::link::{GilbertElliott, JitterDistribution, PacketLoss};
 
 use super::PacketOutcome;
@@ -18,7 +19,6 @@ use super::bucket::LinkBucket;
 use super::sampling::{CorrelatedRandom, quantile};
 use crate::kernel::packet::{Packet, PacketBody};
 use crate::time::{US, ns};
-use squall_fault::SeededRandom;
 
 /// Size in bytes of the Ethernet header, which qdiscs count in addition to the IP packet.
 const FRAME_HEADER: u64 = 14;

@@ -16,8 +16,8 @@ use crate::HostId;
 use crate::kernel::packet::{Packet, PacketBody};
 use crate::time::{MS, S};
 
-const HERE: HostId = HostId(1);
-const THERE: HostId = HostId(2);
+const SENDER: HostId = HostId(1);
+const RECEIVER: HostId = HostId(2);
 const HEADERS: usize = 28;
 
 fn datagram(length: usize) -> Packet {
@@ -28,7 +28,7 @@ fn datagram(length: usize) -> Packet {
 
 fn network(link: Link) -> NetworkLinks {
     let mut network = NetworkLinks::new(7, Link::default(), LinkTraffic::default());
-    network.set(HERE, THERE, link);
+    network.set(SENDER, RECEIVER, link);
     network
 }
 
@@ -36,10 +36,10 @@ fn network(link: Link) -> NetworkLinks {
 fn outcomes(link: Link, count: u64) -> Vec<PacketOutcome> {
     let mut network = network(link);
     let packet = datagram(100 - HEADERS);
-    (0..count).map(|index| network.transmit(HERE, THERE, &packet, S + index * MS)).collect()
+    (0..count).map(|index| network.transmit(SENDER, RECEIVER, &packet, S + index * MS)).collect()
 }
 
-fn share(outcomes: &[PacketOutcome], of: impl Fn(&PacketOutcome) -> bool) -> f64 {
+fn fraction(outcomes: &[PacketOutcome], of: impl Fn(&PacketOutcome) -> bool) -> f64 {
     outcomes.iter().filter(|outcome| of(outcome)).count() as f64 / outcomes.len() as f64
 }
 
@@ -56,7 +56,7 @@ fn mean(values: &[f64]) -> f64 {
     values.iter().sum::<f64>() / values.len() as f64
 }
 
-fn spread(values: &[f64]) -> f64 {
+fn deviation(values: &[f64]) -> f64 {
     let mean = mean(values);
     let squares: f64 = values.iter().map(|value| (value - mean).powi(2)).sum();
     (squares / values.len() as f64).sqrt()
@@ -73,7 +73,7 @@ fn independent_loss_and_corruption_match_their_probability() {
         let corrupt =
             Link { corrupt: PacketProbability::independent(probability), ..Link::default() };
         for link in [loss, corrupt] {
-            let lost = share(&outcomes(link, 40_000), is_lost);
+            let lost = fraction(&outcomes(link, 40_000), is_lost);
             assert!((lost - probability).abs() < 0.01, "{lost}");
         }
     }
@@ -87,7 +87,7 @@ fn correlated_packet_losses_occur_in_bursts() {
         let outcomes = outcomes(link, 40_000);
         let after_loss: Vec<PacketOutcome> =
             outcomes.windows(2).filter(|pair| is_lost(&pair[0])).map(|pair| pair[1]).collect();
-        share(&after_loss, is_lost) / share(&outcomes, is_lost)
+        fraction(&after_loss, is_lost) / fraction(&outcomes, is_lost)
     };
     assert!((runs(0.0) - 1.0).abs() < 0.05, "{}", runs(0.0));
     assert!(runs(0.7) > 1.5, "{}", runs(0.7));
@@ -99,7 +99,7 @@ fn gilbert_elliott_loss_is_bursty() {
         GilbertElliott { to_bad: 0.02, to_good: 0.25, loss_when_bad: 1.0, loss_when_good: 0.0 };
     let link = Link { loss: PacketLoss::GilbertElliott(model), ..Link::default() };
     let outcomes = outcomes(link, 100_000);
-    let lost = share(&outcomes, is_lost);
+    let lost = fraction(&outcomes, is_lost);
     // Expect a loss rate of p / (p + r) and a mean burst length of 1 / r.
     assert!((lost - 0.02 / 0.27).abs() < 0.01, "{lost}");
     let bursts = outcomes.windows(2).filter(|pair| is_lost(&pair[0]) && !is_lost(&pair[1])).count();
@@ -111,9 +111,9 @@ fn gilbert_elliott_loss_is_bursty() {
 fn duplicated_packets_are_delivered_twice() {
     let link = Link { duplicate: PacketProbability::independent(0.2), ..Link::default() };
     let outcomes = outcomes(link, 20_000);
-    let twice = share(&outcomes, |outcome| matches!(outcome, PacketOutcome::Duplicated { .. }));
+    let twice = fraction(&outcomes, |outcome| matches!(outcome, PacketOutcome::Duplicated { .. }));
     assert!((twice - 0.2).abs() < 0.01, "{twice}");
-    assert_eq!(share(&outcomes, is_lost), 0.0);
+    assert_eq!(fraction(&outcomes, is_lost), 0.0);
 }
 
 #[test]
@@ -128,9 +128,9 @@ fn jitter_distributions_match_netem() {
         delays(&outcomes(link, 40_000))
     };
     let uniform = sample(JitterDistribution::Uniform);
-    assert!((mean(&uniform) - 100.0).abs() < 0.2 && (spread(&uniform) - 5.77).abs() < 0.2);
+    assert!((mean(&uniform) - 100.0).abs() < 0.2 && (deviation(&uniform) - 5.77).abs() < 0.2);
     let normal = sample(JitterDistribution::Normal);
-    assert!((mean(&normal) - 100.0).abs() < 0.3 && (spread(&normal) - 10.0).abs() < 0.3);
+    assert!((mean(&normal) - 100.0).abs() < 0.3 && (deviation(&normal) - 10.0).abs() < 0.3);
     // iproute2's tables are clipped at four sigmas, so the Pareto mean is slightly low.
     for distribution in [JitterDistribution::Pareto, JitterDistribution::ParetoNormal] {
         let tailed = sample(distribution);
@@ -144,7 +144,7 @@ fn jitter_distributions_match_netem() {
 fn quantiles_agree_with_iproute2s_tables() {
     // From /usr/lib/x86_64-linux-gnu/tc/*.dist of iproute2 6.1: 4,096 entries, 8,192 for one sigma.
     let at = |distribution, index: f64| quantile(distribution, index / 4_096.0) * 8_192.0;
-    let known = [
+    let table = [
         (JitterDistribution::Pareto, 0.0, -5_461.0),
         (JitterDistribution::Pareto, 2_048.0, -2_622.0),
         (JitterDistribution::Pareto, 3_686.0, 7_141.0),
@@ -152,9 +152,9 @@ fn quantiles_agree_with_iproute2s_tables() {
         (JitterDistribution::Normal, 3_446.0, 8_192.0),
         (JitterDistribution::ParetoNormal, 2_048.0, -1_966.0),
     ];
-    for (distribution, index, value) in known {
-        let ours = at(distribution, index);
-        assert!((ours - value).abs() < 16.0, "{distribution:?} {index}: {ours}, {value}");
+    for (distribution, index, value) in table {
+        let actual = at(distribution, index);
+        assert!((actual - value).abs() < 16.0, "{distribution:?} {index}: {actual}, {value}");
     }
     assert_eq!(quantile(JitterDistribution::Pareto, 1.0 - 1e-12), 32_767.0 / 8_192.0);
 }
@@ -171,7 +171,7 @@ fn correlated_jitter_changes_slowly() {
     let steps = |correlation| {
         let delays = delays(&outcomes(link(correlation), 10_000));
         let steps: Vec<f64> = delays.windows(2).map(|two| (two[0] - two[1]).abs()).collect();
-        mean(&steps) / spread(&delays)
+        mean(&steps) / deviation(&delays)
     };
     assert!(steps(0.9) < steps(0.0) / 2.0);
 }
@@ -197,20 +197,20 @@ fn rate_limit_drops_packets_when_its_queue_is_full() {
     let rate = LinkRate { bytes_per_second: 114_000, burst_bytes: 1_140, queue_bytes: 5_700 };
     let link = Link { latency: Duration::ZERO, rate: Some(rate), ..Link::default() };
     // One 114-byte frame per millisecond exactly matches the rate.
-    let fitting = outcomes(link, 5_000);
-    assert_eq!(share(&fitting, is_lost), 0.0);
-    assert!(mean(&delays(&fitting)) < 0.01, "no packet is queued");
+    let at_rate = outcomes(link, 5_000);
+    assert_eq!(fraction(&at_rate, is_lost), 0.0);
+    assert!(mean(&delays(&at_rate)) < 0.01, "no packet is queued");
     // Of 100 simultaneous packets, 10 fit in the burst, 50 are queued and the rest are dropped.
     let mut network = network(link);
     let packet = datagram(100 - HEADERS);
-    let at_once: Vec<PacketOutcome> =
-        (0..100).map(|_| network.transmit(HERE, THERE, &packet, S)).collect();
-    assert_eq!(at_once.iter().filter(|outcome| !is_lost(outcome)).count(), 60);
-    assert_eq!(at_once[9], PacketOutcome::Arrives { at_ns: S });
-    assert_eq!(at_once[59], PacketOutcome::Arrives { at_ns: S + 50 * MS });
+    let burst: Vec<PacketOutcome> =
+        (0..100).map(|_| network.transmit(SENDER, RECEIVER, &packet, S)).collect();
+    assert_eq!(burst.iter().filter(|outcome| !is_lost(outcome)).count(), 60);
+    assert_eq!(burst[9], PacketOutcome::Arrives { at_ns: S });
+    assert_eq!(burst[59], PacketOutcome::Arrives { at_ns: S + 50 * MS });
     // Setting the same parameters again does not reset the queue.
-    network.set(HERE, THERE, link);
-    assert_eq!(network.transmit(HERE, THERE, &packet, S), PacketOutcome::Lost);
+    network.set(SENDER, RECEIVER, link);
+    assert_eq!(network.transmit(SENDER, RECEIVER, &packet, S), PacketOutcome::Lost);
 }
 
 #[test]
@@ -219,22 +219,22 @@ fn fragmented_datagram_is_lost_if_any_fragment_is() {
     let mut network = network(link);
     let packet = datagram(6_000); // five fragments
     let outcomes: Vec<PacketOutcome> =
-        (0..20_000).map(|index| network.transmit(HERE, THERE, &packet, index * MS)).collect();
-    let lost = share(&outcomes, is_lost);
+        (0..20_000).map(|index| network.transmit(SENDER, RECEIVER, &packet, index * MS)).collect();
+    let lost = fraction(&outcomes, is_lost);
     assert!((lost - (1.0 - 0.9_f64.powi(5))).abs() < 0.02, "{lost}");
 }
 
 #[test]
 fn default_link_with_jitter_keeps_packets_in_order_for_each_host_pair() {
-    let usual = Link { jitter: Duration::from_millis(5), ..Link::default() };
-    let mut network = NetworkLinks::new(1, usual, LinkTraffic::default());
+    let default_link = Link { jitter: Duration::from_millis(5), ..Link::default() };
+    let mut network = NetworkLinks::new(1, default_link, LinkTraffic::default());
     let packet = datagram(10);
     let mut last = [0, 0];
     for now_ns in (0..200).map(|step| step * MS / 10) {
         for (pair, to) in [HostId(2), HostId(3)].into_iter().enumerate() {
-            let PacketOutcome::Arrives { at_ns } = network.transmit(HERE, to, &packet, now_ns)
+            let PacketOutcome::Arrives { at_ns } = network.transmit(SENDER, to, &packet, now_ns)
             else {
-                panic!("nothing is lost here");
+                panic!("this link has no loss");
             };
             assert!(at_ns >= last[pair], "jitter of this kind keeps the order");
             last[pair] = at_ns;
@@ -258,7 +258,7 @@ proptest! {
         let (mut now_ns, mut last_ns, mut passed) = (0, 0, 0);
         for (wait_ns, length) in packets {
             now_ns += wait_ns;
-            if let PacketOutcome::Arrives { at_ns } = network.transmit(HERE, THERE, &datagram(length), now_ns) {
+            if let PacketOutcome::Arrives { at_ns } = network.transmit(SENDER, RECEIVER, &datagram(length), now_ns) {
                 prop_assert!(at_ns >= now_ns && at_ns >= last_ns);
                 last_ns = at_ns;
                 passed += length as u64 + 42;

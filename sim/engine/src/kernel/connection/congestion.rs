@@ -9,7 +9,7 @@
 
 /// The initial congestion window, in segments (`TCP_INIT_CWND`).
 const INITIAL: u32 = 10;
-const LEAST: u32 = 2;
+const THRESHOLD_MIN: u32 = 2;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum CongestionPhase {
@@ -26,14 +26,14 @@ pub(super) struct CongestionControl {
     pub(super) phase: CongestionPhase,
     window: u32,
     threshold: u32,
-    counted: u32,
+    acked_count: u32,
     /// The window and slow-start threshold before the last reduction.
-    before: (u32, u32),
+    prior: (u32, u32),
     /// True if sending was limited only by the congestion window.
-    is_limit: bool,
-    /// The recent maximum of segments in flight. Valid until `used_until` is acknowledged.
-    used: u32,
-    used_until: u64,
+    is_window_full: bool,
+    /// The recent maximum of segments in flight. Valid until `usage_until` is acknowledged.
+    in_flight_max: u32,
+    usage_until: u64,
 }
 
 impl Default for CongestionControl {
@@ -42,11 +42,11 @@ impl Default for CongestionControl {
             phase: CongestionPhase::Open,
             window: INITIAL,
             threshold: u32::MAX,
-            counted: 0,
-            before: (INITIAL, u32::MAX),
-            is_limit: false,
-            used: 0,
-            used_until: 0,
+            acked_count: 0,
+            prior: (INITIAL, u32::MAX),
+            is_window_full: false,
+            in_flight_max: 0,
+            usage_until: 0,
         }
     }
 }
@@ -60,22 +60,26 @@ impl CongestionControl {
     pub(super) fn record_usage(
         &mut self,
         sent: usize,
-        is_limit: bool,
+        is_window_full: bool,
         acknowledged: u64,
         next: u64,
     ) {
         let sent = sent as u32;
-        if acknowledged >= self.used_until || is_limit || (!self.is_limit && sent > self.used) {
-            self.is_limit = is_limit;
-            self.used = sent;
-            self.used_until = next;
+        if acknowledged >= self.usage_until
+            || is_window_full
+            || (!self.is_window_full && sent > self.in_flight_max)
+        {
+            self.is_window_full = is_window_full;
+            self.in_flight_max = sent;
+            self.usage_until = next;
         }
     }
 
     /// Returns true if the sender is using the whole congestion window, which grows only in that
     /// case (`tcp_is_cwnd_limited`).
     fn is_cwnd_limited(&self) -> bool {
-        self.is_limit || (self.window < self.threshold && self.window < 2 * self.used)
+        self.is_window_full
+            || (self.window < self.threshold && self.window < 2 * self.in_flight_max)
     }
 
     /// Grows the window for `segments` newly acknowledged segments.
@@ -89,9 +93,9 @@ impl CongestionControl {
             self.window += growth;
             segments -= growth;
         }
-        self.counted += segments;
-        if self.counted >= self.window {
-            self.counted -= self.window;
+        self.acked_count += segments;
+        if self.acked_count >= self.window {
+            self.acked_count -= self.window;
             self.window += 1;
         }
     }
@@ -106,16 +110,16 @@ impl CongestionControl {
             self.reduce();
         }
         self.window = 1;
-        self.counted = 0;
+        self.acked_count = 0;
         self.phase = CongestionPhase::Loss(until);
     }
 
     /// Halves the window. Called once per loss episode.
     pub(super) fn reduce(&mut self) {
-        self.before = (self.window, self.threshold);
-        self.threshold = (self.window / 2).max(LEAST);
+        self.prior = (self.window, self.threshold);
+        self.threshold = (self.window / 2).max(THRESHOLD_MIN);
         self.window = self.threshold;
-        self.counted = 0;
+        self.acked_count = 0;
     }
 
     pub(super) fn leave_recovery(&mut self) {
@@ -126,8 +130,8 @@ impl CongestionControl {
     }
 
     pub(super) fn undo(&mut self) {
-        self.window = self.window.max(self.before.0);
-        self.threshold = self.before.1;
+        self.window = self.window.max(self.prior.0);
+        self.threshold = self.prior.1;
         self.phase = CongestionPhase::Open;
     }
 

@@ -29,8 +29,8 @@ pub(super) struct DelayedAck {
 impl TcpConnection {
     pub(super) fn acknowledge_soon(&mut self, io: &mut StackOutput) {
         self.delayed.last_data_ns = io.now_ns;
-        let untold = self.receive_next - self.delayed.last_ack;
-        if !self.delayed.is_pingpong || untold > u64::from(self.mss) {
+        let unacked_bytes = self.receive_next - self.delayed.last_ack;
+        if !self.delayed.is_pingpong || unacked_bytes > u64::from(self.mss) {
             return self.acknowledge(io);
         }
         if self.delayed.deadline_ns.is_none() {
@@ -54,8 +54,8 @@ impl TcpConnection {
     }
 
     pub(super) fn on_data_sent(&mut self, io: &StackOutput) {
-        let heard_ns = self.delayed.last_data_ns;
-        if heard_ns > 0 && io.now_ns.saturating_sub(heard_ns) < DELAY_NS {
+        let received_ns = self.delayed.last_data_ns;
+        if received_ns > 0 && io.now_ns.saturating_sub(received_ns) < DELAY_NS {
             self.delayed.is_pingpong = true;
         }
     }

@@ -58,7 +58,7 @@ impl InFlightSegments {
     }
 
     /// Processes a cumulative ACK up to `until`. Returns the number of newly delivered segments.
-    pub(super) fn acknowledge(&mut self, until: u64, now_ns: u64, least_rtt_ns: u64) -> usize {
+    pub(super) fn acknowledge(&mut self, until: u64, now_ns: u64, min_rtt_ns: u64) -> usize {
         let mut count = 0;
         while let Some(&segment) = self.segments.front()
             && segment.end <= until
@@ -69,7 +69,7 @@ impl InFlightSegments {
             self.sacked -= usize::from(segment.is_sacked);
             if !segment.is_sacked {
                 count += 1;
-                self.on_delivered(segment, self.highest_sacked, now_ns, least_rtt_ns);
+                self.on_delivered(segment, self.highest_sacked, now_ns, min_rtt_ns);
             }
         }
         if let Some(segment) = self.segments.front_mut() {
@@ -79,12 +79,7 @@ impl InFlightSegments {
     }
 
     /// Processes SACK ranges. Returns the number of newly delivered segments.
-    pub(super) fn sack(
-        &mut self,
-        ranges: &[SequenceRange],
-        now_ns: u64,
-        least_rtt_ns: u64,
-    ) -> usize {
+    pub(super) fn sack(&mut self, ranges: &[SequenceRange], now_ns: u64, min_rtt_ns: u64) -> usize {
         let (mut count, highest) = (0, self.highest_sacked);
         for index in 0..self.segments.len() {
             let segment = &mut self.segments[index];
@@ -100,7 +95,7 @@ impl InFlightSegments {
             self.lost -= usize::from(before.is_lost);
             self.retransmitted -= usize::from(before.is_retransmitted);
             self.highest_sacked = self.highest_sacked.max(before.end);
-            self.on_delivered(before, highest, now_ns, least_rtt_ns);
+            self.on_delivered(before, highest, now_ns, min_rtt_ns);
             count += 1;
         }
         count
@@ -113,10 +108,10 @@ impl InFlightSegments {
         segment: SentSegment,
         highest_sacked: u64,
         now_ns: u64,
-        least_rtt_ns: u64,
+        min_rtt_ns: u64,
     ) {
         let rtt_ns = now_ns.saturating_sub(segment.sent_ns);
-        if segment.was_ever_retransmitted && rtt_ns < least_rtt_ns {
+        if segment.was_ever_retransmitted && rtt_ns < min_rtt_ns {
             return; // the ACK is for the original transmission
         }
         if !segment.was_ever_retransmitted && segment.end < highest_sacked {
@@ -128,14 +123,14 @@ impl InFlightSegments {
 
     /// Marks overdue segments as lost. Returns the time to wait before checking again, if other
     /// segments may still become overdue.
-    pub(super) fn detect_lost(&mut self, now_ns: u64, leeway_ns: u64) -> Option<u64> {
+    pub(super) fn detect_lost(&mut self, now_ns: u64, reorder_window_ns: u64) -> Option<u64> {
         let mut wait_ns = None;
         for segment in &mut self.segments {
-            let is_known = segment.is_sacked || (segment.is_lost && !segment.is_retransmitted);
-            if is_known || (segment.sent_ns, segment.end) >= self.latest {
+            let is_resolved = segment.is_sacked || (segment.is_lost && !segment.is_retransmitted);
+            if is_resolved || (segment.sent_ns, segment.end) >= self.latest {
                 continue;
             }
-            let due_ns = segment.sent_ns.saturating_add(self.latest_rtt_ns + leeway_ns);
+            let due_ns = segment.sent_ns.saturating_add(self.latest_rtt_ns + reorder_window_ns);
             if due_ns <= now_ns {
                 mark_lost(segment, &mut self.lost, &mut self.retransmitted);
             } else {
@@ -212,8 +207,8 @@ impl InFlightSegments {
     }
 }
 
-fn mark_lost(segment: &mut SentSegment, lost: &mut usize, repaired: &mut usize) {
+fn mark_lost(segment: &mut SentSegment, lost: &mut usize, retransmitted: &mut usize) {
     *lost += usize::from(!segment.is_lost);
-    *repaired -= usize::from(segment.is_retransmitted);
+    *retransmitted -= usize::from(segment.is_retransmitted);
     (segment.is_lost, segment.is_retransmitted) = (true, false);
 }

@@ -12,7 +12,7 @@ use crate::tap::HoldEnd;
 
 /// Maximum multiplier of RACK's reordering window. Linux stores it in one byte
 /// (`tcp_rack_update_reo_wnd`).
-const LEEWAY_STEPS_MAX: u32 = 255;
+const REORDER_WINDOW_STEPS_MAX: u32 = 255;
 
 impl TcpConnection {
     pub(crate) fn on_segment(
@@ -125,12 +125,12 @@ impl TcpConnection {
         let is_new = acknowledged > self.unacknowledged;
         self.update_window(segment, is_new);
         self.attempts = 0;
-        let least_rtt_ns = self.rtt.min_ns;
+        let min_rtt_ns = self.rtt.min_ns;
         if is_new {
             self.on_new_acknowledgement(segment, io);
         }
         let ranges = segment.sacked.as_deref().unwrap_or_default();
-        let has_sacked = self.flight.sack(ranges, io.now_ns, least_rtt_ns) > 0;
+        let has_sacked = self.flight.sack(ranges, io.now_ns, min_rtt_ns) > 0;
         self.on_dsack(segment);
         if is_new {
             self.try_leave_recovery(segment);
@@ -163,7 +163,7 @@ impl TcpConnection {
             self.peer_window_from = segment.sequence;
             if matches!(self.deadline, Some((_, TcpWait::ZeroWindow))) && segment.window > 0 {
                 self.deadline = None;
-                self.doublings = 0;
+                self.backoff = 0;
             }
         }
     }
@@ -173,11 +173,10 @@ impl TcpConnection {
         let data_end = acknowledged.min(self.written);
         self.drop_acknowledged(data_end.saturating_sub(self.unacknowledged) as usize);
         self.unacknowledged = acknowledged;
-        let least_rtt_ns = self.rtt.min_ns;
-        let count = self.flight.acknowledge(acknowledged, io.now_ns, least_rtt_ns);
+        let count = self.flight.acknowledge(acknowledged, io.now_ns, self.rtt.min_ns);
         self.congestion.on_acknowledged(count);
         self.rtt.sample(io.now_ns.saturating_sub(segment.echo_ns));
-        self.doublings = 0;
+        self.backoff = 0;
         self.unanswered_since_ns = None;
         self.is_unreachable = false;
     }
@@ -188,14 +187,15 @@ impl TcpConnection {
             return;
         }
         if self.flight.is_reordered {
-            self.reorder_window_steps = (self.reorder_window_steps + 1).min(LEEWAY_STEPS_MAX);
+            self.reorder_window_steps =
+                (self.reorder_window_steps + 1).min(REORDER_WINDOW_STEPS_MAX);
         }
         self.tail_probe = None;
     }
 
     fn try_leave_recovery(&mut self, segment: &TcpSegment) {
         let acknowledged = segment.acknowledged;
-        let is_over = match self.congestion.phase {
+        let is_recovered = match self.congestion.phase {
             CongestionPhase::Open => false,
             CongestionPhase::Recovery(until) | CongestionPhase::Loss(until) => {
                 acknowledged >= until
@@ -206,16 +206,16 @@ impl TcpConnection {
             self.flight.clear_lost();
             self.congestion.undo();
             self.first_retransmit_ns = None;
-        } else if is_over {
+        } else if is_recovered {
             self.congestion.leave_recovery();
             self.first_retransmit_ns = None;
         }
         // `tcp_process_tlp_ack`: if only the probe delivered the tail, treat it as a loss.
         if let Some(probe) = self.tail_probe
             && acknowledged >= probe.end
-            && (acknowledged > probe.end || !probe.is_repeat)
+            && (acknowledged > probe.end || !probe.is_retransmission)
         {
-            if probe.is_repeat && self.congestion.phase == CongestionPhase::Open {
+            if probe.is_retransmission && self.congestion.phase == CongestionPhase::Open {
                 self.congestion.reduce();
             }
             self.tail_probe = None;
@@ -237,7 +237,7 @@ impl TcpConnection {
     }
 
     fn on_data(&mut self, segment: &TcpSegment, io: &mut StackOutput) {
-        if matches!(self.state, TcpState::TimeWait | TcpState::LastAck) || self.peer_finished {
+        if matches!(self.state, TcpState::TimeWait | TcpState::LastAck) || self.has_received_fin {
             self.acknowledge(io); // our last ACK was lost
             return;
         }
@@ -266,7 +266,7 @@ impl TcpConnection {
             let (sequence, (data, fin)) = entry.remove_entry();
             self.receive_in_order(sequence, data, fin, io);
         }
-        if fills_gap || self.peer_finished {
+        if fills_gap || self.has_received_fin {
             self.acknowledge_now(io)
         } else {
             self.acknowledge_soon(io)
@@ -277,8 +277,8 @@ impl TcpConnection {
     /// Stores an out-of-order segment. SACKed data is never discarded, so the longer of two
     /// segments with the same start is retained.
     fn queue_out_of_order(&mut self, segment: &TcpSegment) {
-        let known = self.out_of_order.get(&segment.sequence);
-        if known.is_some_and(|(data, _)| data.len() >= segment.data.len()) {
+        let queued = self.out_of_order.get(&segment.sequence);
+        if queued.is_some_and(|(data, _)| data.len() >= segment.data.len()) {
             self.is_duplicate_due = true;
             return;
         }
@@ -293,21 +293,21 @@ impl TcpConnection {
         fin: bool,
         io: &mut StackOutput,
     ) {
-        let known = (self.receive_next - sequence) as usize;
-        if known < data.len() {
-            let new = data.split_off(known);
+        let overlap = (self.receive_next - sequence) as usize;
+        if overlap < data.len() {
+            let new = data.split_off(overlap);
             self.report_received(&new, io);
             self.receive_next += new.len() as u64;
             if self.delivery != Delivery::Discarded {
                 self.received_length += new.len();
                 self.received.push_back(new);
             }
-        } else if known > data.len() {
+        } else if overlap > data.len() {
             return;
         }
-        if fin && !self.peer_finished {
+        if fin && !self.has_received_fin {
             self.report_received(&Bytes::new(), io);
-            self.peer_finished = true;
+            self.has_received_fin = true;
             self.receive_next += 1;
             match self.state {
                 TcpState::Established => self.state = TcpState::CloseWait,

@@ -42,18 +42,18 @@ impl TcpConnection {
             return;
         }
         let idle_ns = ns(keepalive.idle);
-        let quiet_ns = io.now_ns.saturating_sub(self.last_received_ns);
+        let elapsed_ns = io.now_ns.saturating_sub(self.last_received_ns);
         if is_busy {
             return self.schedule_keepalive(idle_ns, io); // retransmissions already probe the peer
         }
-        if quiet_ns < idle_ns {
-            return self.schedule_keepalive(idle_ns - quiet_ns, io);
+        if elapsed_ns < idle_ns {
+            return self.schedule_keepalive(idle_ns - elapsed_ns, io);
         }
-        let is_enough = match self.user_timeout_ns {
-            Some(limit_ns) => self.probes > 0 && quiet_ns >= limit_ns,
+        let has_timed_out = match self.user_timeout_ns {
+            Some(limit_ns) => self.probes > 0 && elapsed_ns >= limit_ns,
             None => self.probes >= keepalive.count,
         };
-        if is_enough {
+        if has_timed_out {
             self.reset(io);
             return self.time_out(io);
         }
@@ -62,8 +62,8 @@ impl TcpConnection {
         self.schedule_keepalive(ns(keepalive.interval), io);
     }
 
-    fn schedule_keepalive(&mut self, for_ns: u64, io: &mut StackOutput) {
-        let timer_ns = expiry_ns(io.now_ns, for_ns);
+    fn schedule_keepalive(&mut self, delay_ns: u64, io: &mut StackOutput) {
+        let timer_ns = expiry_ns(io.now_ns, delay_ns);
         self.keepalive_timer_ns = Some(timer_ns);
         let timer = KernelTimer::Connection(self.id, Self::on_keepalive);
         io.timers.schedule(timer_ns, timer);

@@ -18,11 +18,11 @@ impl TcpConnection {
             self.restart_window_after_idle(io);
         }
         let (was_empty, next_before) = (self.flight.is_empty(), self.next);
-        let mut is_limit = false;
+        let mut is_window_full = false;
         loop {
             let may_send = self.flight.in_flight() < self.congestion.window();
             if !may_send && !self.is_retransmit_due {
-                is_limit = self.flight.has_lost() || self.next < self.written;
+                is_window_full = self.flight.has_lost() || self.next < self.written;
                 break;
             }
             if let Some(segment) = self.flight.next_retransmission(io.now_ns) {
@@ -34,7 +34,12 @@ impl TcpConnection {
             }
         }
         self.is_retransmit_due = false;
-        self.congestion.record_usage(self.flight.len(), is_limit, self.unacknowledged, self.next);
+        self.congestion.record_usage(
+            self.flight.len(),
+            is_window_full,
+            self.unacknowledged,
+            self.next,
+        );
         if self.next > next_before {
             let is_waiting = matches!(self.deadline, Some((_, wait)) if wait != TcpWait::TailProbe);
             if was_empty || !is_waiting {
@@ -43,8 +48,8 @@ impl TcpConnection {
         } else if self.deadline.is_none() && !self.flight.is_empty() {
             self.await_acknowledgement(false, io);
         }
-        let is_shut = self.flight.is_empty() && self.has_unsent();
-        if is_shut && !matches!(self.deadline, Some((_, TcpWait::ZeroWindow))) {
+        let is_zero_window = self.flight.is_empty() && self.has_unsent();
+        if is_zero_window && !matches!(self.deadline, Some((_, TcpWait::ZeroWindow))) {
             self.await_window(io);
         }
         if self.ack_due {
@@ -59,14 +64,14 @@ impl TcpConnection {
             return false;
         }
         let limit = self.unacknowledged + u64::from(self.peer_window);
-        let rest = self.written.saturating_sub(self.next);
-        let length = rest.min(limit.saturating_sub(self.next)).min(u64::from(self.mss));
-        if length == 0 && rest > 0 {
+        let remaining = self.written.saturating_sub(self.next);
+        let length = remaining.min(limit.saturating_sub(self.next)).min(u64::from(self.mss));
+        if length == 0 && remaining > 0 {
             return false;
         }
         let data =
             self.send_buffer_slice((self.next - self.unacknowledged) as usize, length as usize);
-        let fin = self.fin_queued && length == rest;
+        let fin = self.fin_queued && length == remaining;
         let end = self.next + length + u64::from(fin);
         self.flight.push(self.next, end, io.now_ns);
         self.transmit(self.next, TcpFlags { fin, ..TcpFlags::ACK }, data, io);
@@ -150,8 +155,8 @@ impl TcpConnection {
     /// Halves the congestion window for each retransmission timeout spent idle
     /// (`tcp_cwnd_restart`).
     fn restart_window_after_idle(&mut self, io: &StackOutput) {
-        let rest_ns = io.now_ns.saturating_sub(self.sent_last_ns);
-        let timeouts = rest_ns / self.rtt.timeout_ns();
+        let idle_ns = io.now_ns.saturating_sub(self.sent_last_ns);
+        let timeouts = idle_ns / self.rtt.timeout_ns();
         if self.sent_last_ns > 0 && timeouts > 0 {
             self.congestion.restart(timeouts);
         }
@@ -162,7 +167,7 @@ impl TcpConnection {
     fn send_buffer_slice(&self, offset: usize, length: usize) -> Bytes {
         let mut skip = offset;
         let mut joined = Vec::new();
-        for chunk in &self.unsent {
+        for chunk in &self.send_buffer {
             if skip >= chunk.len() {
                 skip -= chunk.len();
                 continue;
@@ -182,12 +187,12 @@ impl TcpConnection {
 
     pub(super) fn drop_acknowledged(&mut self, mut length: usize) {
         while length > 0
-            && let Some(chunk) = self.unsent.front_mut()
+            && let Some(chunk) = self.send_buffer.front_mut()
         {
             let part = chunk.len().min(length);
             length -= part;
             if part == chunk.len() {
-                self.unsent.pop_front();
+                self.send_buffer.pop_front();
             } else {
                 let _ = chunk.split_to(part);
             }

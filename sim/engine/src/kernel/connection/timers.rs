@@ -27,9 +27,9 @@ const ORPHAN_RETRIES: u32 = 8;
 /// The value of `tcp_fin_timeout` and the duration of TIME_WAIT.
 const LINGER_NS: u64 = 60 * S;
 /// Margin added to short timers (`TCP_TIMEOUT_MIN`).
-const LEAST_NS: u64 = 2 * JIFFY_NS;
+const TIMEOUT_MIN_NS: u64 = 2 * JIFFY_NS;
 /// Number of SACKed segments after which a gap immediately counts as a loss (`tcp->reordering`).
-const DUPLICATES: usize = 3;
+const DUPLICATE_THRESHOLD: usize = 3;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum TcpWait {
@@ -51,7 +51,7 @@ pub(super) struct TailProbe {
     pub(super) end: u64,
     /// True if the tail loss probe was a retransmission, so an ACK may be for the probe instead of
     /// the original segment.
-    pub(super) is_repeat: bool,
+    pub(super) is_retransmission: bool,
 }
 
 impl TcpConnection {
@@ -71,8 +71,8 @@ impl TcpConnection {
 
     fn on_deadline(&mut self, wait: TcpWait, io: &mut StackOutput) {
         match wait {
-            TcpWait::Handshake => self.on_no_handshake(io),
-            TcpWait::Acknowledgement => self.on_no_acknowledgement(io),
+            TcpWait::Handshake => self.on_handshake_timeout(io),
+            TcpWait::Acknowledgement => self.on_retransmission_timeout(io),
             TcpWait::TailProbe => self.probe_tail(io),
             TcpWait::Reordering => {
                 self.find_lost(io);
@@ -85,7 +85,7 @@ impl TcpConnection {
         }
     }
 
-    fn on_no_handshake(&mut self, io: &mut StackOutput) {
+    fn on_handshake_timeout(&mut self, io: &mut StackOutput) {
         let (retries, linear) = match self.state {
             TcpState::SynSent => (SYN_LINEAR + SYN_RETRIES, SYN_LINEAR),
             _ => (SYN_ACK_RETRIES, 0),
@@ -98,22 +98,22 @@ impl TcpConnection {
         }
         self.handshake(io);
         self.attempts += 1;
-        let doublings = self.attempts.saturating_sub(linear);
-        self.wait(TcpWait::Handshake, HANDSHAKE_NS << doublings, io);
+        let backoff = self.attempts.saturating_sub(linear);
+        self.wait(TcpWait::Handshake, HANDSHAKE_NS << backoff, io);
     }
 
     /// Handles a retransmission timeout (`tcp_retransmit_timer`).
-    fn on_no_acknowledgement(&mut self, io: &mut StackOutput) {
+    fn on_retransmission_timeout(&mut self, io: &mut StackOutput) {
         let since_ns = *self.unanswered_since_ns.get_or_insert(io.now_ns);
         let waited_ns = io.now_ns.saturating_sub(since_ns);
         let abort_after_ns = self.abort_after_ns();
-        if self.doublings > 0 && waited_ns >= abort_after_ns {
+        if self.backoff > 0 && waited_ns >= abort_after_ns {
             return self.time_out(io);
         }
         self.flight.mark_lost_on_timeout(io.now_ns);
         self.congestion.enter_loss(self.next);
         self.is_retransmit_due = true;
-        self.doublings += 1;
+        self.backoff += 1;
         // `tcp_clamp_rto_to_user_timeout`.
         let wait_ns = match self.user_timeout_ns {
             Some(limit_ns) => self.timeout_ns().min(limit_ns.saturating_sub(waited_ns)),
@@ -134,7 +134,7 @@ impl TcpConnection {
             return self.time_out(io);
         }
         self.attempts += 1;
-        self.doublings += 1;
+        self.backoff += 1;
         self.transmit(self.unacknowledged - 1, TcpFlags::ACK, Bytes::new(), io);
         self.wait(TcpWait::ZeroWindow, self.timeout_ns(), io);
     }
@@ -142,11 +142,11 @@ impl TcpConnection {
     /// Sends a tail loss probe: new data if possible, otherwise the last segment again
     /// (`tcp_send_loss_probe`).
     fn probe_tail(&mut self, io: &mut StackOutput) {
-        let is_repeat = !self.send_next(io);
-        if is_repeat && let Some(segment) = self.flight.probe_last(io.now_ns) {
+        let is_retransmission = !self.send_next(io);
+        if is_retransmission && let Some(segment) = self.flight.probe_last(io.now_ns) {
             self.retransmit(segment, io);
         }
-        self.tail_probe = Some(TailProbe { end: self.next, is_repeat });
+        self.tail_probe = Some(TailProbe { end: self.next, is_retransmission });
         self.wait(TcpWait::Acknowledgement, self.timeout_ns(), io);
     }
 
@@ -166,32 +166,33 @@ impl TcpConnection {
         // A lone segment's acknowledgement may be delayed.
         let margin_ns = match self.flight.len() {
             1 => RTO_MIN_NS,
-            _ => LEAST_NS,
+            _ => TIMEOUT_MIN_NS,
         };
-        let round_ns = self.rtt.smoothed_ns().map_or(S, |ns| 2 * ns);
+        let two_rtts_ns = self.rtt.smoothed_ns().map_or(S, |ns| 2 * ns);
         let timeout_ns = if is_advancing {
             self.timeout_ns()
         } else {
             (first.sent_ns + self.timeout_ns()).saturating_sub(io.now_ns)
         };
-        let probe_ns = (round_ns + margin_ns).min(timeout_ns.max(1));
+        let probe_ns = (two_rtts_ns + margin_ns).min(timeout_ns.max(1));
         self.wait(TcpWait::TailProbe, probe_ns, io);
     }
 
     /// Marks overdue segments as lost and arms a timer for those that may only be reordered
     /// (`tcp_rack_mark_lost`).
     pub(super) fn find_lost(&mut self, io: &mut StackOutput) {
-        let is_sure = !self.flight.is_reordered
-            && (self.congestion.phase != CongestionPhase::Open || self.flight.sacked >= DUPLICATES);
-        let leeway_ns = if is_sure {
+        let has_no_reorder_window = !self.flight.is_reordered
+            && (self.congestion.phase != CongestionPhase::Open
+                || self.flight.sacked >= DUPLICATE_THRESHOLD);
+        let reorder_window_ns = if has_no_reorder_window {
             0
         } else {
             (self.rtt.min_ns / 4)
                 .saturating_mul(u64::from(self.reorder_window_steps))
                 .min(self.rtt.smoothed_ns().unwrap_or(0))
         };
-        if let Some(wait_ns) = self.flight.detect_lost(io.now_ns, leeway_ns) {
-            self.wait(TcpWait::Reordering, wait_ns + LEAST_NS, io);
+        if let Some(wait_ns) = self.flight.detect_lost(io.now_ns, reorder_window_ns) {
+            self.wait(TcpWait::Reordering, wait_ns + TIMEOUT_MIN_NS, io);
         }
         if !self.flight.has_lost() {
             return;
@@ -228,7 +229,7 @@ impl TcpConnection {
 
     fn timeout_ns(&self) -> u64 {
         let timeout_ns = self.rtt.timeout_ns();
-        let doubled_ns = timeout_ns.saturating_mul(1 << self.doublings.min(16));
+        let doubled_ns = timeout_ns.saturating_mul(1 << self.backoff.min(16));
         doubled_ns.min(RTO_MAX_NS)
     }
 
@@ -236,8 +237,8 @@ impl TcpConnection {
         self.fail(if self.is_unreachable { libc::EHOSTUNREACH } else { libc::ETIMEDOUT }, io)
     }
 
-    fn wait(&mut self, wait: TcpWait, for_ns: u64, io: &mut StackOutput) {
-        self.deadline = Some((expiry_ns(io.now_ns, for_ns), wait));
+    fn wait(&mut self, wait: TcpWait, delay_ns: u64, io: &mut StackOutput) {
+        self.deadline = Some((expiry_ns(io.now_ns, delay_ns), wait));
         self.schedule(io);
     }
 
