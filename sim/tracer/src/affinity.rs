@@ -21,16 +21,16 @@ impl ReservedCpu {
         let cores = (current..CpuSet::MAX_CPU).chain(0..current);
         let mut cores = cores.filter(|core| allowed.is_set(*core));
         Self(cores.find_map(|core| {
-            let claim = claim(core)?;
-            let mut own = CpuSet::new();
-            own.set(core);
-            let _ = sched_setaffinity(None, &own); // only an optimization
-            Some(claim)
+            let socket = reserve_core(core)?;
+            let mut cpus = CpuSet::new();
+            cpus.set(core);
+            let _ = sched_setaffinity(None, &cpus); // only an optimization
+            Some(socket)
         }))
     }
 }
 
-fn claim(core: usize) -> Option<OwnedFd> {
+fn reserve_core(core: usize) -> Option<OwnedFd> {
     let name = SocketAddrUnix::new_abstract_name(format!("squall-core-{core}").as_bytes()).ok()?;
     let flags = SocketFlags::CLOEXEC;
     let socket = socket_with(AddressFamily::UNIX, SocketType::DGRAM, flags, None).ok()?;

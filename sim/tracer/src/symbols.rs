@@ -38,11 +38,11 @@ pub(crate) fn link_address(file: &object::File<'_>, code: &Mapping, address: u64
 
 /// Returns the demangled name of the function at a [`link_address`].
 pub(crate) fn function_at(file: &object::File<'_>, address: u64) -> Option<String> {
-    let is_it = |symbol: &object::Symbol<'_, '_>| {
+    let contains_address = |symbol: &object::Symbol<'_, '_>| {
         let start = symbol.address();
         symbol.kind() == SymbolKind::Text && (start..start + symbol.size()).contains(&address)
     };
-    let symbol = file.symbols().chain(file.dynamic_symbols()).find(is_it)?;
+    let symbol = file.symbols().chain(file.dynamic_symbols()).find(contains_address)?;
     Some(format!("{:#}", rustc_demangle::demangle(symbol.name().ok()?)))
 }
 

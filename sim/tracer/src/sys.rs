@@ -68,9 +68,9 @@ fn raw_clock(clock: libc::clockid_t) -> Duration {
 pub fn is_same_file(pid: i32, descriptor: i32, file: &OwnedFd) -> bool {
     const KCMP_FILE: i32 = 0;
     static PID: OnceLock<u32> = OnceLock::new(); // process-wide: avoids a syscall
-    let (own, file) = (*PID.get_or_init(std::process::id), file.as_raw_fd());
+    let (own_pid, file) = (*PID.get_or_init(std::process::id), file.as_raw_fd());
     // SAFETY: all arguments are integers.
-    unsafe { libc::syscall(libc::SYS_kcmp, own, pid, KCMP_FILE, file, descriptor) == 0 }
+    unsafe { libc::syscall(libc::SYS_kcmp, own_pid, pid, KCMP_FILE, file, descriptor) == 0 }
 }
 
 /// Moves the calling thread to a new mount namespace.

@@ -123,10 +123,10 @@ pub fn resume(thread: i32, until: RunUntil, signal: i32) {
     let _ = ptrace::send(thread, request);
 }
 
-/// Waits for a thread's next stop. Returns `None` if the wait is interrupted, or if `must_not_wait`
+/// Waits for a thread's next stop. Returns `None` if the wait is interrupted, or if `is_nonblocking`
 /// is set and there is no stop yet.
-pub fn wait(thread: i32, must_not_wait: bool) -> Option<ThreadStop> {
-    let flags = libc::__WALL | if must_not_wait { libc::WNOHANG } else { 0 };
+pub fn wait(thread: i32, is_nonblocking: bool) -> Option<ThreadStop> {
+    let flags = libc::__WALL | if is_nonblocking { libc::WNOHANG } else { 0 };
     match waitpid(Pid::from_raw(thread), WaitOptions::from_bits_retain(flags as u32)) {
         Ok(Some((_, status))) => Some(decode_wait_status(thread, status.as_raw())),
         Ok(None) | Err(Errno::INTR) => None,
@@ -243,13 +243,13 @@ pub fn run_to_syscall_stop(thread: i32) -> io::Result<()> {
     run_to(thread, RunUntil::SyscallStop, ThreadStop::Syscall)
 }
 
-/// Runs a thread until the `wanted` stop. Signals that arrive meanwhile are sent again afterwards.
-fn run_to(thread: i32, until: RunUntil, wanted: ThreadStop) -> io::Result<()> {
+/// Runs a thread until the `expected` stop. Signals that arrive meanwhile are sent again afterwards.
+fn run_to(thread: i32, until: RunUntil, expected: ThreadStop) -> io::Result<()> {
     let mut signals = Vec::new();
     loop {
         resume(thread, until, 0);
         match next_stop(thread) {
-            stop if stop == wanted => break,
+            stop if stop == expected => break,
             ThreadStop::Exited { .. } | ThreadStop::Vanished => {
                 return Err(io::Error::other("the guest exited"));
             }
@@ -267,35 +267,35 @@ fn run_to(thread: i32, until: RunUntil, wanted: ThreadStop) -> io::Result<()> {
 /// Returns a stopped thread's signal masks: thread-pending, process-pending and blocked.
 pub fn signals(thread: i32) -> Option<[u64; 3]> {
     const PTRACE_PEEKSIGINFO_SHARED: u32 = 1;
-    let (own, shared) = (pending(thread, 0)?, pending(thread, PTRACE_PEEKSIGINFO_SHARED)?);
-    Some([own, shared, blocked_signals(thread).ok()?])
+    let (private, shared) = (pending(thread, 0)?, pending(thread, PTRACE_PEEKSIGINFO_SHARED)?);
+    Some([private, shared, blocked_signals(thread).ok()?])
 }
 
 fn pending(thread: i32, flags: u32) -> Option<u64> {
-    const AT_ONCE: usize = 8;
+    const BATCH_SIZE: usize = 8;
     let mut signals = 0;
-    for offset in (0..).step_by(AT_ONCE) {
-        let mut found = [[0; _]; AT_ONCE];
+    for offset in (0..).step_by(BATCH_SIZE) {
+        let mut found = [[0; _]; BATCH_SIZE];
         let count = ptrace::peek_signals(thread, offset, flags, &mut found).ok()?;
         // `si_signo` is the first field of struct siginfo.
         signals = found[..count].iter().fold(signals, |all, info| all | 1 << (info[0] as u32 - 1));
-        if count < AT_ONCE {
+        if count < BATCH_SIZE {
             break;
         }
     }
     Some(signals)
 }
 
-/// Injects a syscall into a stopped thread and returns its result. `gate` is the address of a
+/// Injects a syscall into a stopped thread and returns its result. `syscall_address` is the address of a
 /// syscall instruction.
 pub fn inject<const N: usize>(
     thread: i32,
-    gate: u64,
+    syscall_address: u64,
     number: i64,
     args: [u64; N],
 ) -> io::Result<i64> {
     with_signal_mask(thread, u64::MAX, || {
-        execute_syscall(thread, gate, Syscall::new(number, args))
+        execute_syscall(thread, syscall_address, Syscall::new(number, args))
     })?
 }
 
@@ -309,30 +309,30 @@ pub fn run_injected_code(thread: i32, address: u64, call: Syscall) -> io::Result
     Ok(())
 }
 
-/// Runs `act`, which may call [`run_injected_code`], with signals blocked. A signal that was about
+/// Runs `f`, which may call [`run_injected_code`], with signals blocked. A signal that was about
 /// to be delivered is preserved.
-pub fn preserving_signals(thread: i32, act: impl FnOnce()) -> io::Result<()> {
+pub fn preserving_signals(thread: i32, f: impl FnOnce()) -> io::Result<()> {
     let signal = signal_info(thread);
     let all_but_trap = !(1 << (libc::SIGTRAP - 1));
-    with_signal_mask(thread, all_but_trap, act)?;
+    with_signal_mask(thread, all_but_trap, f)?;
     if let Some(signal) = signal {
         ptrace::set_signal_info(thread, &signal)?;
     }
     Ok(())
 }
 
-/// Runs `act` with the thread's signal mask temporarily set to `waiting`.
-fn with_signal_mask<T>(thread: i32, waiting: u64, act: impl FnOnce() -> T) -> io::Result<T> {
+/// Runs `f` with the thread's signal mask temporarily set to `mask`.
+fn with_signal_mask<T>(thread: i32, mask: u64, f: impl FnOnce() -> T) -> io::Result<T> {
     let blocked = blocked_signals(thread)?;
-    ptrace::set_blocked_signals(thread, waiting)?;
-    let result = act();
+    ptrace::set_blocked_signals(thread, mask)?;
+    let result = f();
     ptrace::set_blocked_signals(thread, blocked)?;
     Ok(result)
 }
 
-fn execute_syscall(thread: i32, gate: u64, call: Syscall) -> io::Result<i64> {
+fn execute_syscall(thread: i32, syscall_address: u64, call: Syscall) -> io::Result<i64> {
     let before = registers(thread)?;
-    set_registers(thread, &before.before_syscall(gate, call));
+    set_registers(thread, &before.before_syscall(syscall_address, call));
     run_to_syscall_stop(thread)?;
     if registers(thread)?.syscall().number != call.number {
         run_to_syscall_stop(thread)?; // that was the exit stop of the original syscall

@@ -116,11 +116,11 @@ impl StoppedProcess {
     fn process_info(&self) -> io::Result<[u8; 136]> {
         let mut info = [0; 136];
         info[24..28].copy_from_slice(&self.inner_pid.to_le_bytes()); // pr_pid
-        for (place, byte) in info[40..55].iter_mut().zip(self.name.bytes()) {
-            *place = byte; // pr_fname
+        for (slot, byte) in info[40..55].iter_mut().zip(self.name.bytes()) {
+            *slot = byte; // pr_fname
         }
-        for (place, byte) in info[56..135].iter_mut().zip(self.read_all("cmdline")?) {
-            *place = if byte == 0 { b' ' } else { byte }; // pr_psargs
+        for (slot, byte) in info[56..135].iter_mut().zip(self.read_all("cmdline")?) {
+            *slot = if byte == 0 { b' ' } else { byte }; // pr_psargs
         }
         Ok(info)
     }
@@ -193,7 +193,7 @@ fn segment_header(mapping: Option<&Mapping>, in_file: Range<u64>) -> ProgramHead
     let (start, end, permissions) =
         mapping.map_or((0, 0, ""), |it| (it.start, it.end, it.permissions.as_str()));
     let flags = [('r', elf::PF_R), ('w', elf::PF_W), ('x', elf::PF_X)].into_iter();
-    let flags = flags.filter(|(letter, _)| permissions.contains(*letter));
+    let flags = flags.filter(|(permission, _)| permissions.contains(*permission));
     ProgramHeader64 {
         p_type: U32::new(Le, kind),
         p_flags: U32::new(Le, flags.map(|(_, flag)| flag).sum()),
@@ -209,8 +209,8 @@ fn segment_header(mapping: Option<&Mapping>, in_file: Range<u64>) -> ProgramHead
 /// Returns the contents of the `NT_FILE` note.
 fn file_table(mappings: &[Mapping]) -> Vec<u8> {
     let files = Vec::from_iter(mappings.iter().filter(|mapping| is_private_file(mapping)));
-    let places = files.iter().flat_map(|it| [it.start, it.end, it.offset / page_bytes()]);
-    let mut table = to_bytes([files.len() as u64, page_bytes()].into_iter().chain(places));
+    let ranges = files.iter().flat_map(|it| [it.start, it.end, it.offset / page_bytes()]);
+    let mut table = to_bytes([files.len() as u64, page_bytes()].into_iter().chain(ranges));
     table.extend(files.iter().flat_map(|it| it.path.bytes().chain([0])));
     table
 }

@@ -49,7 +49,7 @@ const STACK_BYTES: usize = 64 << 10;
 
 /// Runs steps in a helper process that shares our fd table, and waits for its exit.
 pub fn run_in_helper(steps: &[Step]) -> Result<(), StepError> {
-    let _copied = crate::fork_lock::lock_for_fork();
+    let _fork_guard = crate::fork_lock::lock_for_fork();
     Task::new(steps, None).run_helper()
 }
 
@@ -63,7 +63,7 @@ pub fn spawn(
     child: &Child<'_>,
     start: impl FnOnce(i32) -> io::Result<()>,
 ) -> Result<i32, StepError> {
-    let _copied = crate::fork_lock::lock_for_fork();
+    let _fork_guard = crate::fork_lock::lock_for_fork();
     let _flags = AddressSpaceFlags::save();
     let mut task = Task::new(child.steps, None);
     task.start_fd = Some(child.start_fd);
@@ -92,9 +92,9 @@ pub fn spawn(
 
 /// Pads syscall arguments to six with zeros.
 #[inline(always)]
-pub fn pad_args<const N: usize>(given: [u64; N]) -> [u64; 6] {
+pub fn pad_args<const N: usize>(prefix: [u64; N]) -> [u64; 6] {
     let mut args = [0; 6];
-    args[..N].copy_from_slice(&given);
+    args[..N].copy_from_slice(&prefix);
     args
 }
 
@@ -268,7 +268,7 @@ fn set_signal_mask(mask: u64) -> u64 {
 
 /// Makes a syscall without going through libc. Returns the result or `-errno`.
 #[inline(always)]
-unsafe fn raw_syscall<const N: usize>(number: i64, given: [u64; N]) -> i64 {
+unsafe fn raw_syscall<const N: usize>(number: i64, prefix: [u64; N]) -> i64 {
     // SAFETY: the caller guarantees that the arguments are valid.
-    unsafe { super::arch::raw_syscall(number, pad_args(given)) }
+    unsafe { super::arch::raw_syscall(number, pad_args(prefix)) }
 }

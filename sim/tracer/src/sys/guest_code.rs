@@ -31,11 +31,11 @@ pub fn find_vdso_patches() -> Vec<(u64, u64)> {
     unsafe {
         let vdso = libc::dlopen(c"linux-vdso.so.1".as_ptr(), libc::RTLD_LAZY | libc::RTLD_NOLOAD);
         let base = libc::getauxval(libc::AT_SYSINFO_EHDR);
-        let places = vdso_functions().into_iter().filter_map(|(name, code)| {
-            let place = libc::dlsym(vdso, name.as_ptr()) as u64;
-            (!vdso.is_null() && place != 0).then(|| (place - base, offset_of_label(code)))
+        let patches = vdso_functions().into_iter().filter_map(|(name, code)| {
+            let address = libc::dlsym(vdso, name.as_ptr()) as u64;
+            (!vdso.is_null() && address != 0).then(|| (address - base, offset_of_label(code)))
         });
-        places.collect()
+        patches.collect()
     }
 }
 

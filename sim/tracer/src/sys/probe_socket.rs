@@ -34,22 +34,24 @@ impl ProbeSocket {
         if self.is_fallback && level == libc::IPPROTO_IPV6 {
             return Ok(());
         }
-        let (place, length) = (value.as_ptr().cast(), value.len() as libc::socklen_t);
+        let (pointer, length) = (value.as_ptr().cast(), value.len() as libc::socklen_t);
         // SAFETY: the pointer is valid for `length` bytes, and the kernel only reads.
-        check_result(unsafe { libc::setsockopt(self.fd.as_raw_fd(), level, option, place, length) })
+        check_result(unsafe {
+            libc::setsockopt(self.fd.as_raw_fd(), level, option, pointer, length)
+        })
     }
 
     /// Returns the kernel's default value of an option.
-    pub fn get(self, (level, option): (i32, i32), room: usize) -> Result<Vec<u8>, i32> {
+    pub fn get(self, (level, option): (i32, i32), capacity: usize) -> Result<Vec<u8>, i32> {
         if self.is_fallback && level == libc::IPPROTO_IPV6 {
-            return Ok(vec![0; room.min(size_of::<i32>())]);
+            return Ok(vec![0; capacity.min(size_of::<i32>())]);
         }
-        let mut value = vec![0_u8; room.min(VALUE_MAX)];
+        let mut value = vec![0_u8; capacity.min(VALUE_MAX)];
         let mut length = value.len() as libc::socklen_t;
-        let place = value.as_mut_ptr().cast();
+        let pointer = value.as_mut_ptr().cast();
         // SAFETY: the kernel writes at most `length` bytes, which is the size of `value`.
         check_result(unsafe {
-            libc::getsockopt(self.fd.as_raw_fd(), level, option, place, &raw mut length)
+            libc::getsockopt(self.fd.as_raw_fd(), level, option, pointer, &raw mut length)
         })?;
         value.truncate(length as usize);
         Ok(value)

@@ -77,9 +77,9 @@ pub fn read(thread: i32, address: u64, length: usize) -> Vec<u8> {
     let mut out = vec![0_u8; length];
     let [local, remote] = [out.as_mut_ptr() as u64, address].map(|at| memory(at, length));
     // SAFETY: `local` describes our buffer of `length` bytes.
-    let got =
+    let count =
         unsafe { libc::process_vm_readv(thread, &raw const local, 1, &raw const remote, 1, 0) };
-    out.truncate(usize::try_from(got).unwrap_or(0));
+    out.truncate(usize::try_from(count).unwrap_or(0));
     out
 }
 

@@ -30,7 +30,7 @@ unsafe extern "C" fn posix_spawnp(
     env: *const *mut c_char,
 ) -> c_int {
     super::arch::instruction_traps::disable();
-    let _copied = crate::fork_lock::lock_for_fork();
+    let _fork_guard = crate::fork_lock::lock_for_fork();
     // SAFETY: this is libc's function of the same name and type, called with the caller's
     // arguments.
     unsafe {
@@ -64,7 +64,7 @@ impl Drop for GuestCountGuard {
 #[unsafe(no_mangle)]
 unsafe extern "C" fn fork() -> pid_t {
     // A child that never calls `execve` keeps its fds anyway, so the wait is bounded.
-    const LONGEST: Timespec = Timespec { tv_sec: 1, tv_nsec: 0 };
+    const TIMEOUT: Timespec = Timespec { tv_sec: 1, tv_nsec: 0 };
     // SAFETY: this is libc's function of the same name and type.
     let real = unsafe {
         let real = libc::dlsym(libc::RTLD_NEXT, c"fork".as_ptr());
@@ -76,18 +76,18 @@ unsafe extern "C" fn fork() -> pid_t {
     if GUESTS.load(Ordering::Relaxed) == 0 {
         return fork();
     }
-    let _copied = crate::fork_lock::lock_for_fork();
-    let Ok((begun, begins)) = pipe_with(PipeFlags::CLOEXEC) else {
+    let _fork_guard = crate::fork_lock::lock_for_fork();
+    let Ok((exec_reader, exec_writer)) = pipe_with(PipeFlags::CLOEXEC) else {
         return fork();
     };
     let process = fork();
     if process == 0 {
-        std::mem::forget(begins); // closed by `execve`
+        std::mem::forget(exec_writer); // closed by `execve`
         return process;
     }
-    drop(begins);
-    let mut fds = [PollFd::new(&begun, PollFlags::IN)];
-    let _ = rustix::io::retry_on_intr(|| poll(&mut fds, Some(&LONGEST)));
+    drop(exec_writer);
+    let mut fds = [PollFd::new(&exec_reader, PollFlags::IN)];
+    let _ = rustix::io::retry_on_intr(|| poll(&mut fds, Some(&TIMEOUT)));
     process
 }
 
@@ -100,24 +100,24 @@ mod tests {
 
     use super::*;
 
-    const MOMENT: Duration = Duration::from_millis(50);
+    const DELAY: Duration = Duration::from_millis(50);
 
     #[test]
     #[allow(clippy::disallowed_methods)]
     fn spawning_a_subprocess_blocks_while_a_guest_is_running() {
         let _counted = GuestCountGuard::acquire();
-        let own = rustix::process::geteuid().as_raw();
+        let uid = rustix::process::geteuid().as_raw();
         for is_forked in [false, true] {
             let guest = crate::fork_lock::block_forks();
             let mut program = Command::new("true");
             if is_forked {
-                program.uid(own);
+                program.uid(uid);
             }
-            let starting = spawn(move || program.status());
-            sleep(MOMENT);
-            assert!(!starting.is_finished());
+            let spawner = spawn(move || program.status());
+            sleep(DELAY);
+            assert!(!spawner.is_finished());
             drop(guest);
-            assert!(starting.join().unwrap().unwrap().success());
+            assert!(spawner.join().unwrap().unwrap().success());
         }
     }
 
@@ -125,20 +125,20 @@ mod tests {
     #[allow(clippy::disallowed_methods)]
     fn guests_wait_until_forked_child_execs() {
         let _counted = GuestCountGuard::acquire();
-        let (forked, forks) = pipe_with(PipeFlags::CLOEXEC).unwrap();
+        let (reader, writer) = pipe_with(PipeFlags::CLOEXEC).unwrap();
         let mut program = Command::new("true");
-        let before = move || {
-            rustix::io::write(&forks, b"!")?;
-            sleep(MOMENT);
-            rustix::io::write(&forks, b"!")?;
+        let hook = move || {
+            rustix::io::write(&writer, b"!")?;
+            sleep(DELAY);
+            rustix::io::write(&writer, b"!")?;
             Ok(())
         };
         // SAFETY: `write` and `nanosleep` are allowed after `fork`.
-        unsafe { program.pre_exec(before) };
-        let starting = spawn(move || program.status());
-        rustix::io::read(&forked, &mut [0]).unwrap();
+        unsafe { program.pre_exec(hook) };
+        let spawner = spawn(move || program.status());
+        rustix::io::read(&reader, &mut [0]).unwrap();
         drop(crate::fork_lock::block_forks());
-        assert_eq!(rustix::io::ioctl_fionread(&forked), Ok(1), "the hook has finished");
-        assert!(starting.join().unwrap().unwrap().success());
+        assert_eq!(rustix::io::ioctl_fionread(&reader), Ok(1), "the hook has finished");
+        assert!(spawner.join().unwrap().unwrap().success());
     }
 }
