@@ -173,12 +173,12 @@ impl TrackerState {
     /// Fires the failpoints that are due. The future completes when all have released the message.
     fn fire(&self, message: CallMessage, call: &Call) -> Option<BoxFuture<'static, HoldEnd>> {
         let due = self.failpoints.on_call(|request| {
-            let FailpointEvent::Call(wanted) = &request.event else { return false };
-            wanted.message == message
+            let FailpointEvent::Call(filter) = &request.event else { return false };
+            filter.message == message
                 && call.caller != call.callee
                 && request.hosts.contains(&call.caller)
                 && request.peers.as_ref().is_none_or(|peers| peers.contains(&call.callee))
-                && wanted.name.as_ref().is_none_or(|pattern| call.name.matches(pattern))
+                && filter.name.as_ref().is_none_or(|pattern| call.name.matches(pattern))
         });
         if due.is_empty() {
             return None;

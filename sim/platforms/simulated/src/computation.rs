@@ -78,8 +78,8 @@ impl Computations {
             for (index, one) in all.iter().enumerate() {
                 if line_matches(&one.after, line) || line_matches(&one.after, &plain) {
                     let applied = *first.get_or_insert(index);
-                    let known = matches.entry(index).or_insert(applied);
-                    *known = applied.max(*known);
+                    let recorded = matches.entry(index).or_insert(applied);
+                    *recorded = applied.max(*recorded);
                 }
             }
             first.map_or(Duration::ZERO, |index| all[index].takes.0)

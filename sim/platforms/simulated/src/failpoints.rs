@@ -244,12 +244,12 @@ impl TableState {
         let Some(log) = self.syscalls.as_mut().filter(|_| STORAGE_SYSCALLS.contains(&class)) else {
             return;
         };
-        let is_own = |it: &&mut ObservedSyscall| {
+        let is_same_syscall = |it: &&mut ObservedSyscall| {
             (it.host, it.class, it.completion) == (host, class, None) && it.path == *path
         };
         if edge == SyscallEdge::Before {
             log.push(ObservedSyscall { at, host, class, path: path.clone(), completion: None });
-        } else if let Some(entered) = log.iter_mut().rfind(is_own) {
+        } else if let Some(entered) = log.iter_mut().rfind(is_same_syscall) {
             entered.completion = Some(self.completions);
             self.completions += 1;
         }
@@ -289,25 +289,25 @@ impl TableState {
 }
 
 fn matches(request: &FailpointRequest, event: GuestEvent<'_>, peer: Option<HostId>) -> bool {
-    let (wanted, event) = match (&request.event, event) {
+    let (filter, event) = match (&request.event, event) {
         (FailpointEvent::Log(text), GuestEvent::Line(line)) => {
             return line_matches(text, line)
                 || line_matches(text, &squall_record::untrusted::plain_text(line));
         }
-        (FailpointEvent::Syscall(wanted), GuestEvent::Syscall(edge, event))
-            if wanted.edge == edge =>
+        (FailpointEvent::Syscall(filter), GuestEvent::Syscall(edge, event))
+            if filter.edge == edge =>
         {
-            (wanted, event)
+            (filter, event)
         }
         _ => return false,
     };
     match event {
         SyscallEvent::File(class, path) => {
-            wanted.class == *class && wanted.path.as_ref().is_none_or(|it| pattern::text(it, path))
+            filter.class == *class && filter.path.as_ref().is_none_or(|it| pattern::text(it, path))
         }
         SyscallEvent::Send { local_port, peer: address } => {
-            wanted.class == SyscallClass::Send
-                && wanted.port.is_none_or(|port| port == *local_port || port == address.port())
+            filter.class == SyscallClass::Send
+                && filter.port.is_none_or(|port| port == *local_port || port == address.port())
                 && request.peers.as_ref().is_none_or(|all| peer.is_some_and(|it| all.contains(&it)))
         }
     }

@@ -87,8 +87,8 @@ async fn supervise(
     mut network: watch::Receiver<Network>,
 ) {
     loop {
-        let is_there = |network: &Network| network.is_powered && network.is_plugged;
-        if network.wait_for(is_there).await.is_err() {
+        let is_up = |network: &Network| network.is_powered && network.is_plugged;
+        if network.wait_for(is_up).await.is_err() {
             return; // the simulation has ended
         }
         let interceptor = interceptor.clone();

@@ -28,21 +28,17 @@ impl KubernetesSystem {
     /// Qualifies a target with the scenario's namespace, because workloads in different namespaces
     /// may share a name.
     fn target(&self, name: &str) -> String {
-        let namespace = self.manifests.namespace.as_ref();
-        let namespaced = namespace.map(|of| format!("{}/{name}", of.value));
-        match namespaced.filter(|full| self.kube.workloads().contains(full)) {
-            Some(full) => full,
-            None => name.to_owned(),
-        }
+        let qualified = self.manifests.namespace.as_ref().map(|it| format!("{}/{name}", it.value));
+        qualified.filter(|it| self.kube.workloads().contains(it)).unwrap_or_else(|| name.to_owned())
     }
 }
 
 impl SystemUnderTest for KubernetesSystem {
     fn up(&self) -> SystemFuture {
-        let (kube, within) = (self.kube.clone(), self.startup_timeout);
+        let (kube, timeout) = (self.kube.clone(), self.startup_timeout);
         let (forward, startup) = (self.manifests.forward.clone(), self.startup.clone());
         Box::pin(async move {
-            kube.up(within).await?;
+            kube.up(timeout).await?;
             startup.wait_until_loaded().await;
             for one in forward {
                 kube.forward(one.port, &one.to.value, one.to_port)?;
@@ -72,10 +68,10 @@ impl SystemUnderTest for KubernetesSystem {
     /// which replica responds.
     fn service_at(&self, address: IpAddr) -> Option<String> {
         let pods = self.kube.pods().into_iter();
-        let is_over = |phase| matches!(phase, PodPhase::Succeeded | PodPhase::Failed);
+        let has_terminated = |phase| matches!(phase, PodPhase::Succeeded | PodPhase::Failed);
         let mut pods = pods.filter(|pod| {
             // A terminated pod's address may have been reused.
-            pod.address.map(IpAddr::from) == Some(address) && !is_over(pod.phase)
+            pod.address.map(IpAddr::from) == Some(address) && !has_terminated(pod.phase)
         });
         let pod = pods.next().map(|pod| pod.name);
         pod.or_else(|| self.kube.workload_at(address))
@@ -118,11 +114,11 @@ impl SystemUnderTest for KubernetesSystem {
     }
 
     fn backends(&self, service: &ServiceRef) -> Vec<ServiceBackend> {
-        let home = self.manifests.namespace();
-        let namespace = service.namespace.as_deref().unwrap_or(home);
-        let behind = self.kube.service_backends(namespace, &service.name).into_iter();
-        let behind = behind.map(|(host, ports)| ServiceBackend { host, ports: Some(ports) });
-        behind.collect()
+        let default_namespace = self.manifests.namespace();
+        let namespace = service.namespace.as_deref().unwrap_or(default_namespace);
+        let backends = self.kube.service_backends(namespace, &service.name).into_iter();
+        let backends = backends.map(|(host, ports)| ServiceBackend { host, ports: Some(ports) });
+        backends.collect()
     }
 
     fn kill_pod(&self, pod: &str, grace: Duration) -> SystemFuture {
@@ -136,8 +132,8 @@ impl SystemUnderTest for KubernetesSystem {
     }
 
     fn stop_without_restart(&self, target: &str) -> SystemFuture {
-        let done = self.kube.set_pod_failure(&self.target(target), true);
-        Box::pin(async move { done })
+        let result = self.kube.set_pod_failure(&self.target(target), true);
+        Box::pin(async move { result })
     }
 
     fn scale(&self, workload: &str, replicas: u32) -> SystemFuture {

@@ -38,10 +38,10 @@ impl InstalledPackages {
     }
 
     fn read_version(&self, program: &str) -> Option<String> {
-        let first = format!("Package: {}\n", self.owner(program)?);
+        let header = format!("Package: {}\n", self.owner(program)?);
         let read = || fs::read_to_string(Path::new(DPKG).join("status")).unwrap_or_default();
         let mut entries = self.status.get_or_init(read).split("\n\n");
-        let entry = entries.find(|entry| entry.starts_with(&first))?;
+        let entry = entries.find(|entry| entry.starts_with(&header))?;
         let version = entry.lines().find_map(|line| line.strip_prefix("Version: "));
         version.map(|version| upstream(version).to_owned())
     }
@@ -56,19 +56,19 @@ impl InstalledPackages {
         let paths: Vec<PathBuf> = paths.filter(|it| it.exists() && !is_alternative(it)).collect();
         let target = paths.first()?.canonicalize().ok()?;
         let lines: Vec<String> = paths.iter().map(|it| format!("\n{}\n", it.display())).collect();
-        let ending = format!("/{program}\n");
-        let has = |package: &&String| {
+        let suffix = format!("/{program}\n");
+        let provides_program = |package: &&String| {
             let files = fs::read_to_string(format!("{DPKG}/info/{package}.list"));
-            files.is_ok_and(|it| it.contains(&ending) && lines.iter().any(|line| it.contains(line)))
+            files.is_ok_and(|it| it.contains(&suffix) && lines.iter().any(|line| it.contains(line)))
         };
         // Check packages with a similar name first: `postgres` is in postgresql-15, and `sh` is a
         // symlink to `dash`.
-        let starts = [program, target.file_name()?.to_str()?];
-        let starts = starts.map(|name| name.chars().take(4).collect::<String>());
+        let prefixes = [program, target.file_name()?.to_str()?];
+        let prefixes = prefixes.map(|name| name.chars().take(4).collect::<String>());
         let names = self.names.get_or_init(package_names).iter();
         let (likely, others): (Vec<_>, Vec<_>) =
-            names.partition(|name| starts.iter().any(|start| name.starts_with(start)));
-        likely.into_iter().chain(others).find(has)?.split(':').next()
+            names.partition(|name| prefixes.iter().any(|start| name.starts_with(start)));
+        likely.into_iter().chain(others).find(provides_program)?.split(':').next()
     }
 }
 

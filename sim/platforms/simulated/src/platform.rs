@@ -61,7 +61,7 @@ pub(super) struct SimulatedPlatform {
     nameserver: SocketAddr,
     state: Arc<Mutex<State>>,
     interceptors: Interceptors,
-    added: Arc<Notify>,
+    host_added: Arc<Notify>,
     sandbox_cache: Arc<SandboxCache>,
     policies: OnceLock<Arc<PolicyEnforcer>>,
     contacts: Arc<Mutex<ContactLog>>,
@@ -93,7 +93,7 @@ struct State {
     published: BTreeMap<SocketAddr, Vec<SocketAddr>>,
     /// Virtual addresses and their backends.
     balanced: BTreeMap<SocketAddr, Vec<SocketAddr>>,
-    outside: u16,
+    outside_count: u16,
     /// The hosts that are powered off. `waiting` holds the tasks that wait for their power to
     /// return.
     powered_off: BTreeSet<HostId>,
@@ -105,11 +105,11 @@ struct State {
 struct HostState {
     name: Arc<str>,
     address: IpAddr,
-    place: NetworkAttachment,
+    attachment: NetworkAttachment,
     /// The host whose network stack this host uses, which may be itself.
     network: HostId,
     /// The spec of the most recently started program, used for `exec` commands.
-    launch: ProcessSpec,
+    spec: ProcessSpec,
     /// The guest of the most recently started program.
     guest: GuestHandle,
     /// The ports on which the most recently started program listens.
@@ -128,9 +128,9 @@ impl HostState {
         Self {
             name: name.into(),
             address,
-            place: NetworkAttachment::Anywhere,
+            attachment: NetworkAttachment::Anywhere,
             network,
-            launch: ProcessSpec { files: Files::none(), ..ProcessSpec::default() },
+            spec: ProcessSpec { files: Files::none(), ..ProcessSpec::default() },
             guest: GuestHandle::default(),
             listens: Vec::new(),
             status: 0,
@@ -185,7 +185,7 @@ impl SimulatedPlatform {
             zone,
             nameserver,
             state: Arc::new(Mutex::new(state)),
-            added: Arc::default(),
+            host_added: Arc::default(),
             sandbox_cache: Arc::default(),
             policies: OnceLock::new(),
             contacts,
@@ -251,7 +251,8 @@ impl State {
             return Some((from, to));
         };
         let is_shared = one.network == other.network && from != to;
-        (!is_shared && one.place.reaches(&other.place)).then_some((one.network, other.network))
+        (!is_shared && one.attachment.reaches(&other.attachment))
+            .then_some((one.network, other.network))
     }
 
     fn set_power(&mut self, host: HostId, on: bool) {
@@ -260,8 +261,8 @@ impl State {
             return;
         }
         self.powered_off.remove(&host);
-        for (_, waiting) in self.waiting.extract_if(.., |(dark, _)| *dark == host) {
-            let _ = waiting.send(()); // the receiver may have been dropped
+        for (_, sender) in self.waiting.extract_if(.., |(waiting_host, _)| *waiting_host == host) {
+            let _ = sender.send(()); // the receiver may have been dropped
         }
     }
 
@@ -274,8 +275,8 @@ impl State {
     }
 
     fn next_outside(&mut self) -> IpAddr {
-        self.outside += 1;
-        let [high, low] = self.outside.to_be_bytes();
+        self.outside_count += 1;
+        let [high, low] = self.outside_count.to_be_bytes();
         IpAddr::from([OUTSIDE[0], OUTSIDE[1], high, low])
     }
 }
@@ -283,7 +284,7 @@ impl State {
 impl Platform for SimulatedPlatform {
     fn network_of(&self, host: HostId) -> HostId {
         let state = self.lock();
-        state.hosts.get(&host).map_or(host, |known| known.network)
+        state.hosts.get(&host).map_or(host, |it| it.network)
     }
 
     fn now(&self) -> Duration {
@@ -348,8 +349,8 @@ impl Platform for SimulatedPlatform {
     }
 
     fn hosts_changed(&self) -> BoxFuture<'static, ()> {
-        let added = self.added.clone();
-        Box::pin(async move { added.notified().await })
+        let host_added = self.host_added.clone();
+        Box::pin(async move { host_added.notified().await })
     }
 
     fn faulted_packets(&self, from: HostId, to: HostId) -> u64 {
@@ -413,9 +414,13 @@ impl Platform for SimulatedPlatform {
             let state = state.lock();
             let all: Vec<_> = state.hosts.values().map(|host| host.guest.clone()).collect();
             let targets = hosts.iter().filter_map(|host| state.hosts.get(host));
-            let done = targets.map(|host| host.guest.damage(&damage, seed, &all));
-            let done = done.collect::<Result<Vec<_>, _>>()?;
-            if done.is_empty() { Err("there is no such container".to_owned()) } else { Ok(done) }
+            let changes = targets.map(|host| host.guest.damage(&damage, seed, &all));
+            let changes = changes.collect::<Result<Vec<_>, _>>()?;
+            if changes.is_empty() {
+                Err("there is no such container".to_owned())
+            } else {
+                Ok(changes)
+            }
         })
     }
 

@@ -12,8 +12,8 @@ use std::time::Duration;
 use squall_compose::daemon::Compose;
 use tokio::time::{Instant, sleep};
 
-const BACKOFF_FIRST: Duration = Duration::from_secs(10);
-const BACKOFF_LAST: Duration = Duration::from_secs(300);
+const BACKOFF_MIN: Duration = Duration::from_secs(10);
+const BACKOFF_MAX: Duration = Duration::from_secs(300);
 /// The restart backoff resets once a container has run for this duration.
 const BACKOFF_RESET_AFTER: Duration = Duration::from_secs(600);
 
@@ -26,22 +26,26 @@ pub(super) struct Kubelet {
 
 impl Kubelet {
     /// Returns the backoff delay for a container that is killed at `now`.
-    pub(super) fn wait(&mut self, container: &str, now: Instant) -> Duration {
-        let wait = match self.restarts.get(container) {
+    pub(super) fn backoff(&mut self, container: &str, now: Instant) -> Duration {
+        let backoff = match self.restarts.get(container) {
             Some((started, last)) if now < *started + BACKOFF_RESET_AFTER => {
-                (*last * 2).clamp(BACKOFF_FIRST, BACKOFF_LAST)
+                (*last * 2).clamp(BACKOFF_MIN, BACKOFF_MAX)
             }
             _ => Duration::ZERO,
         };
-        self.restarts.insert(container.to_owned(), (now + wait, wait));
-        wait
+        self.restarts.insert(container.to_owned(), (now + backoff, backoff));
+        backoff
     }
 }
 
-/// Kills a container's process and restarts it after `wait`.
-pub(super) async fn restart(compose: &Compose, name: &str, wait: Duration) -> Result<(), String> {
+/// Kills a container's process and restarts it after `backoff`.
+pub(super) async fn restart(
+    compose: &Compose,
+    name: &str,
+    backoff: Duration,
+) -> Result<(), String> {
     compose.kill_process_only(name).await?;
-    sleep(wait).await;
+    sleep(backoff).await;
     compose.start(name).await
 }
 
@@ -61,10 +65,10 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn kubelet_restart_backoff_doubles_and_resets() {
-        let (mut kubelet, begin) = (Kubelet::default(), Instant::now());
-        let waits: Vec<u64> = [0, 1, 20, 50, 100, 1000]
-            .map(|now| kubelet.wait("a", begin + Duration::from_secs(now)).as_secs())
+        let (mut kubelet, start) = (Kubelet::default(), Instant::now());
+        let backoffs: Vec<u64> = [0, 1, 20, 50, 100, 1000]
+            .map(|now| kubelet.backoff("a", start + Duration::from_secs(now)).as_secs())
             .into();
-        assert_eq!(waits, [0, 10, 20, 40, 80, 0]);
+        assert_eq!(backoffs, [0, 10, 20, 40, 80, 0]);
     }
 }

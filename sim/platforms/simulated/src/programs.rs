@@ -14,16 +14,18 @@ use crate::package::InstalledPackages;
 /// The exit status of a Rust process whose main task panicked.
 const PANICKED: i32 = 101;
 
-/// Builds a registry of `programs` and their loaders, plus the loader for guests. `knows` checks
+/// Builds a registry of `programs` and their loaders, plus the loader for guests. `check_command` checks
 /// whether a command can be run in a container.
 pub fn programs<N: Into<String>, L: Into<ProgramLoader>>(
     programs: impl IntoIterator<Item = (N, L)>,
-    knows: fn(&[String]) -> Result<(), String>,
+    check_command: fn(&[String]) -> Result<(), String>,
 ) -> ProgramRegistry {
     let programs = programs.into_iter().map(|(name, load)| (name.into(), load.into()));
-    let real = ProgramLoader::from(squall_guest::load);
-    let mut registry =
-        ProgramRegistry::new(programs.chain([(squall_container::RUN.to_owned(), real)]), knows);
+    let guest_loader = ProgramLoader::from(squall_guest::load);
+    let mut registry = ProgramRegistry::new(
+        programs.chain([(squall_container::RUN.to_owned(), guest_loader)]),
+        check_command,
+    );
     registry.confined_guest_loader = Some(|source| {
         let cache = squall_guest::MountCache::new(source.view().clone());
         let load = move |spec: &ProcessSpec| {
@@ -39,10 +41,10 @@ pub fn programs<N: Into<String>, L: Into<ProgramLoader>>(
 /// instead.
 pub fn user_program(load: impl Into<ProgramLoader>) -> ProgramLoader {
     let load = load.into();
-    ProgramLoader::from(move |launch: &ProcessSpec| {
-        let program = load.load(launch)?;
-        let facts = program.info.clone();
-        Ok(Program::new(facts, move |host, shutdown| {
+    ProgramLoader::from(move |spec: &ProcessSpec| {
+        let program = load.load(spec)?;
+        let info = program.info.clone();
+        Ok(Program::new(info, move |host, shutdown| {
             let program = program.clone();
             let main = async move {
                 squall_engine::contain_panics();
@@ -50,7 +52,7 @@ pub fn user_program(load: impl Into<ProgramLoader>) -> ProgramLoader {
             };
             AssertUnwindSafe(main)
                 .catch_unwind()
-                .map(|ended| ended.unwrap_or_else(|_| Err(panicked())))
+                .map(|result| result.unwrap_or_else(|_| Err(panicked())))
         }))
     })
 }
@@ -59,10 +61,10 @@ fn panicked() -> BoxError {
     Box::new(ExitError { status: PANICKED, message: "its main task panicked".to_owned() })
 }
 
-/// Returns `cast` with the versions of its guests, looked up on the local machine.
-pub fn with_versions(cast: &[ContainerInfo]) -> Vec<ContainerInfo> {
+/// Returns `containers` with the versions of its guests, looked up on the local machine.
+pub fn with_versions(containers: &[ContainerInfo]) -> Vec<ContainerInfo> {
     let mut packages = InstalledPackages::default();
-    let versioned = cast.iter().cloned().map(|info| match info.implementation {
+    let versioned = containers.iter().cloned().map(|info| match info.implementation {
         Implementation::RealProgram => {
             ContainerInfo { version: packages.version(&info.program), ..info }
         }

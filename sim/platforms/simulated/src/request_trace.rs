@@ -49,20 +49,20 @@ pub fn trace_requests(
     record: &RunRecord,
     requests: impl IntoIterator<Item = usize>,
 ) -> Result<BTreeMap<usize, RequestTrace>, RunError> {
-    let samples = &record.requests;
-    let requests = requests.into_iter().filter(|index| *index < samples.len());
+    let all_requests = &record.requests;
+    let requests = requests.into_iter().filter(|index| *index < all_requests.len());
     let requests: Vec<usize> = requests.collect();
     if requests.is_empty() {
         return Ok(BTreeMap::new());
     }
-    let spans = requests.iter().map(|index| exchange::capture_span(samples, *index));
-    let seen = Arc::new(Mutex::new(ObservedTraffic::during(spans.collect())));
-    let observer = seen.clone();
+    let spans = requests.iter().map(|index| exchange::capture_span(all_requests, *index));
+    let traffic = Arc::new(Mutex::new(ObservedTraffic::during(spans.collect())));
+    let observer = traffic.clone();
     let observer = Box::new(move |event: &NetworkEvent<'_>| observer.lock().record(event));
     replay(plan, exec, record, observer, None)?;
-    let seen = &*seen.lock();
+    let traffic = &*traffic.lock();
     let traces = requests.into_iter().map(|index| {
-        let tree = exchange::build_tree(seen, samples, index);
+        let tree = exchange::build_tree(traffic, all_requests, index);
         let mut trace = diagram::build_trace(record, index, &tree);
         explain::explain_outcome(record, index, &tree, &mut trace);
         fault::add_stopped(record, index, &tree, &mut trace);
@@ -82,8 +82,8 @@ fn replay(
 ) -> Result<(), RunError> {
     let options = RunOptions { seed: record.summary.seed, ..RunOptions::default() };
     let hooks = RunHooks { observer: Some(observer), file_writes, ..RunHooks::default() };
-    let again = run_plan(plan, exec, &options, Arc::new(()), hooks)?;
-    if again.summary.trace_hash == record.summary.trace_hash {
+    let replayed = run_plan(plan, exec, &options, Arc::new(()), hooks)?;
+    if replayed.summary.trace_hash == record.summary.trace_hash {
         return Ok(());
     }
     Err(RunError::Simulator {

@@ -10,14 +10,15 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use squall_container::HostManager;
 use squall_guest::Console;
 use squall_record::{Invariant, Name, PhaseView};
+use squall_runner::platform::{Platform, SystemUnderTest};
+use squall_runner::runner::{ProgressListener, Runner, RunnerOutcome, run_check};
 use tokio::sync::Notify;
 use tokio::time::sleep;
 
 use super::platform::SimulatedPlatform;
-use squall_runner::platform::SystemUnderTest;
-use squall_runner::runner::{ProgressListener, Runner, RunnerOutcome, run_check};
 
 /// Delay after startup before the shell opens, so that the first requests are in flight.
 const OPEN_DELAY: Duration = Duration::from_millis(1);
@@ -25,7 +26,7 @@ const OPEN_DELAY: Duration = Duration::from_millis(1);
 const OPENED: &str = "shell opened; a replay requires the same input";
 
 /// Name of the check that is reported if the requested shell could not be opened.
-const THE_SHELL_OPENS: &str = "the-shell-opens";
+const SHELL_CHECK: &str = "the-shell-opens";
 
 /// A request to open a shell during a run.
 #[derive(Debug)]
@@ -70,37 +71,33 @@ impl ShellSession {
         mut runner: Runner,
         platform: Arc<SimulatedPlatform>,
     ) -> (RunnerOutcome, Option<Invariant>) {
-        let bell =
+        let notifier =
             Arc::new(StartupNotifier { progress: runner.progress.clone(), is_up: Notify::new() });
-        runner.progress = bell.clone();
+        runner.progress = notifier.clone();
         let system = runner.system.clone();
-        let has_begun = AtomicBool::new(false);
+        let has_started = AtomicBool::new(false);
         let shell = async {
             match self.at {
-                Some(at) => {
-                    sleep(at.saturating_sub(squall_runner::platform::Platform::now(&*platform)))
-                        .await
-                }
+                Some(at) => sleep(at.saturating_sub(platform.now())).await,
                 None => {
-                    bell.is_up.notified().await;
+                    notifier.is_up.notified().await;
                     sleep(OPEN_DELAY).await;
                 }
             }
-            has_begun.store(true, Ordering::Relaxed);
+            has_started.store(true, Ordering::Relaxed);
             self.open(&*system, &platform).await
         };
         let (mut scenario, mut shell) = (pin!(runner.run()), pin!(shell));
-        let (reported, opened) = tokio::select! {
+        let (outcome, opened) = tokio::select! {
             biased;
-            reported = &mut scenario => if has_begun.load(Ordering::Relaxed) {
-                (reported, shell.await)
+            outcome = &mut scenario => if has_started.load(Ordering::Relaxed) {
+                (outcome, shell.await)
             } else {
-                (reported, Err("the run ended before the shell was due to open".to_owned()))
+                (outcome, Err("the run ended before the shell was due to open".to_owned()))
             },
             opened = &mut shell => (scenario.await, opened),
         };
-        let wrong = opened.err();
-        (reported, wrong.map(|why| run_check(THE_SHELL_OPENS, None, why)))
+        (outcome, opened.err().map(|reason| run_check(SHELL_CHECK, None, reason)))
     }
 
     async fn open(
@@ -117,7 +114,7 @@ impl ShellSession {
                 return Err(format!("no host matches `{host}` at this time in the simulation"));
             }
         };
-        squall_container::HostManager::record_message(platform, &host, OPENED.to_owned());
-        opened.await.map_err(|why| format!("{host}: {why}"))
+        platform.record_message(&host, OPENED.to_owned());
+        opened.await.map_err(|reason| format!("{host}: {reason}"))
     }
 }

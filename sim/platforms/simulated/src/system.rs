@@ -8,14 +8,14 @@ use squall_compose::daemon::Compose;
 use squall_container::hosts::HostId;
 use squall_engine::Control;
 use squall_host::Mutex;
+use squall_runner::platform::{PodHosts, SystemFuture, SystemUnderTest};
+use squall_scenario::file::ProcessAction;
+use squall_scenario::members;
 use tokio::time::Instant;
 
 use super::pods::{self, Kubelet};
 use super::startup::StartupTimes;
 use super::warm::WarmFiles;
-use squall_runner::platform::{PodHosts, SystemFuture, SystemUnderTest};
-use squall_scenario::file::ProcessAction;
-use squall_scenario::members;
 
 pub(super) struct ComposeSystem {
     pub(super) compose: Compose,
@@ -98,10 +98,9 @@ impl SystemUnderTest for ComposeSystem {
     }
 
     fn kill_containers(&self, pod: &str, _: &[String]) -> SystemFuture {
-        let mut kubelet = self.kubelet.lock();
-        let wait = kubelet.wait(pod, Instant::now());
+        let backoff = self.kubelet.lock().backoff(pod, Instant::now());
         let (compose, pod) = (self.compose.clone(), pod.to_owned());
-        Box::pin(async move { pods::restart(&compose, &pod, wait).await })
+        Box::pin(async move { pods::restart(&compose, &pod, backoff).await })
     }
 
     fn stop_without_restart(&self, target: &str) -> SystemFuture {

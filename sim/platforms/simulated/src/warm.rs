@@ -58,8 +58,8 @@ fn cached_files(
 
 /// Returns the warm-start cache key: a hash of all inputs that determine the containers' files.
 fn key(scenario: &Scenario, plan: &ComposePlan, has_sdk: bool) -> io::Result<String> {
-    let own = fs::metadata(std::env::current_exe()?)?;
-    let squall = (own.len(), own.modified()?); // emulators have their own file formats
+    let executable = fs::metadata(std::env::current_exe()?)?;
+    let squall = (executable.len(), executable.modified()?); // emulators have their own file formats
     let containers = plan
         .containers
         .iter()
@@ -83,8 +83,8 @@ fn boot(
     has_sdk: bool,
     root: &Path,
 ) -> Result<u64, Box<dyn Error>> {
-    let usual = Config::default();
-    let epoch = usual.epoch - DAY;
+    let default = Config::default();
+    let epoch = default.epoch - DAY;
     let (link, prefix) = (scenario.network, plan.prefix());
     let journal = Arc::new(Journal::new());
     let messages = journal.clone();
@@ -99,7 +99,7 @@ fn boot(
                 messages.record_message(at, host, id, &line.text, None);
             }
         }),
-        ..usual
+        ..default
     };
     let options = PlatformOptions {
         seed: SEED,
@@ -135,7 +135,7 @@ fn boot(
         }
         Ok::<u64, String>(size_bytes)
     });
-    let outcome = outcome.map_err(|broken| format!("{}: {}", broken.host, broken.what))?;
+    let outcome = outcome.map_err(|error| format!("{}: {}", error.host, error.what))?;
     Ok(outcome.value?)
 }
 
@@ -168,10 +168,10 @@ impl WarmFiles {
             read_all(&from.join("disk"), "", &mut files).map_err(|error| error.to_string())?;
             control.install_files(host, files);
             if container.service.implementation.is_real() {
-                let bring = |host: Host| -> BoxFuture<'static, Result<(), BoxError>> {
+                let restore = |host: Host| -> BoxFuture<'static, Result<(), BoxError>> {
                     Box::pin(async move { Ok(squall_guest::restore(&host, &from)?) })
                 };
-                run_on_host(control, host, bring).await?;
+                run_on_host(control, host, restore).await?;
             }
         }
         Ok(())

@@ -21,11 +21,11 @@ use squall_engine::{Config, Control, run};
 use squall_fault::http::{HttpEffect, HttpMatch, HttpRule, MessageParts, MessageSide};
 use squall_fault::{HostFault, dns};
 use squall_host::{Host, ProcessSpec, Program, ProgramInfo};
+use squall_runner::platform::Platform;
 use tokio::io::AsyncReadExt;
 use tokio::time::{Instant, sleep};
 
 use crate::platform::{PlatformOptions, SimulatedPlatform};
-use squall_runner::platform::Platform;
 
 /// Echoes the request's method, target, headers and body as JSON.
 async fn echo(request: AxumRequest) -> axum::Json<Value> {
@@ -128,7 +128,7 @@ impl Fixture {
     }
 
     /// Sends one request on a new connection.
-    async fn get(&self, target: &str) -> Result<Answer, String> {
+    async fn get(&self, target: &str) -> Result<TestResponse, String> {
         let request = Request::get(target).body(String::new()).unwrap();
         self.open().await.send(request).await
     }
@@ -149,21 +149,21 @@ async fn open(host: &Host) -> std::io::Result<SendRequest<Full<Bytes>>> {
 struct Connection(SendRequest<Full<Bytes>>);
 
 #[derive(Debug)]
-struct Answer {
+struct TestResponse {
     status: u16,
     headers: http::HeaderMap,
     body: String,
-    took: Duration,
+    elapsed: Duration,
 }
 
-impl Answer {
+impl TestResponse {
     fn json(&self) -> Value {
         serde_json::from_str(&self.body).unwrap()
     }
 }
 
 impl Connection {
-    async fn send(&mut self, request: Request<String>) -> Result<Answer, String> {
+    async fn send(&mut self, request: Request<String>) -> Result<TestResponse, String> {
         let start = Instant::now();
         let request = request.map(|body| Full::new(Bytes::from(body)));
         let sent = async {
@@ -171,17 +171,17 @@ impl Connection {
             let response = self.0.send_request(request).await?;
             let (head, body) = response.into_parts();
             let body = body.collect().await?.to_bytes();
-            Ok::<_, hyper::Error>(Answer {
+            Ok::<_, hyper::Error>(TestResponse {
                 status: head.status.as_u16(),
                 headers: head.headers,
                 body: String::from_utf8_lossy(&body).into_owned(),
-                took: start.elapsed(),
+                elapsed: start.elapsed(),
             })
         };
         sent.await.map_err(|error| format!("{error:?}"))
     }
 
-    async fn get(&mut self, target: &str) -> Result<Answer, String> {
+    async fn get(&mut self, target: &str) -> Result<TestResponse, String> {
         let request = Request::get(target).body(String::new()).unwrap();
         self.send(request).await
     }
@@ -199,7 +199,7 @@ fn rule(side: MessageSide, effect: HttpEffect) -> HttpRule {
     }
 }
 
-fn answer(status: u16) -> HttpEffect {
+fn respond(status: u16) -> HttpEffect {
     HttpEffect { respond: Some(status), ..HttpEffect::default() }
 }
 
@@ -211,7 +211,7 @@ fn delay(delay: Duration) -> HttpEffect {
 fn http_faults_can_replace_delay_or_abort_a_response() {
     simulate(1, async |fixture: Fixture| {
         assert_eq!(fixture.get("/").await.unwrap().status, 200);
-        let mut not_found = rule(MessageSide::Request, answer(503));
+        let mut not_found = rule(MessageSide::Request, respond(503));
         not_found.matches.path = Some("/down/*".to_owned());
         let mut slow = rule(MessageSide::Response, delay(Duration::from_secs(3)));
         slow.matches.path = Some("/slow".to_owned());
@@ -224,9 +224,9 @@ fn http_faults_can_replace_delay_or_abort_a_response() {
         assert_eq!((down.status, down.body.as_str()), (503, "fault filter abort"));
         let quick = fixture.get("/quick").await.unwrap();
         assert_eq!(quick.json()["target"], "/quick");
-        assert!(quick.took < Duration::from_millis(5), "{:?}", quick.took);
+        assert!(quick.elapsed < Duration::from_millis(5), "{:?}", quick.elapsed);
         let slow = fixture.get("/slow").await.unwrap();
-        assert_eq!(slow.took.as_secs(), 3);
+        assert_eq!(slow.elapsed.as_secs(), 3);
         let delete = Request::delete("/").body(String::new()).unwrap();
         let error = fixture.open().await.send(delete).await.unwrap_err();
         assert!(error.contains("IncompleteMessage"), "{error}");
@@ -238,7 +238,7 @@ fn http_fault_affects_only_new_connections_and_stops_when_removed() {
     simulate(1, async |fixture: Fixture| {
         let mut before = fixture.open().await;
         assert_eq!(before.get("/").await.unwrap().status, 200);
-        fixture.set(vec![rule(MessageSide::Request, answer(503))]);
+        fixture.set(vec![rule(MessageSide::Request, respond(503))]);
         assert_eq!(before.get("/").await.unwrap().status, 200);
         let mut during = fixture.open().await;
         assert_eq!(during.get("/").await.unwrap().status, 503);
@@ -246,7 +246,7 @@ fn http_fault_affects_only_new_connections_and_stops_when_removed() {
         assert_eq!(during.get("/").await.unwrap().status, 200);
         assert_eq!(before.get("/").await.unwrap().status, 200);
         assert_eq!(fixture.get("/").await.unwrap().status, 200);
-        fixture.set(vec![rule(MessageSide::Request, answer(418))]);
+        fixture.set(vec![rule(MessageSide::Request, respond(418))]);
         assert_eq!(fixture.get("/").await.unwrap().status, 418);
         assert_eq!(before.get("/").await.unwrap().status, 200);
     });
@@ -255,11 +255,11 @@ fn http_fault_affects_only_new_connections_and_stops_when_removed() {
 #[test]
 fn http_fault_does_not_affect_other_ports_or_local_connections() {
     simulate(1, async |fixture: Fixture| {
-        let mut other = rule(MessageSide::Request, answer(503));
+        let mut other = rule(MessageSide::Request, respond(503));
         other.port = Some(81);
         fixture.set(vec![other, rule(MessageSide::Response, HttpEffect::default())]);
         assert_eq!(fixture.get("/").await.unwrap().status, 200);
-        fixture.set(vec![rule(MessageSide::Request, answer(503))]);
+        fixture.set(vec![rule(MessageSide::Request, respond(503))]);
         let inside = fixture.control.exec(fixture.service, |host| {
             Box::pin(async move { Connection(open(&host).await.unwrap()).get("/").await })
         });
@@ -294,13 +294,13 @@ fn http_rules_rewrite_requests_and_responses() {
         for _ in 0..2 {
             let sent = Request::post("/a?p=1").header("host", "service");
             let sent = sent.body("ignored".to_owned()).unwrap();
-            let answer = connection.send(sent).await.unwrap();
-            assert_eq!(answer.status, 203);
-            assert_eq!(answer.headers["x-back"], "too");
+            let response = connection.send(sent).await.unwrap();
+            assert_eq!(response.status, 203);
+            assert_eq!(response.headers["x-back"], "too");
             let expected = json!({
                 "method": "PUT", "target": "/b?p=1&q=7", "body": "{\"a\":1,\"c\":3}", "more": true,
             });
-            assert_eq!(answer.json(), expected);
+            assert_eq!(response.json(), expected);
         }
     });
 }
@@ -310,7 +310,7 @@ fn killing_a_service_resets_connections_and_http_faults_apply_after_restart() {
     simulate(1, async |fixture: Fixture| {
         fixture.set(vec![rule(MessageSide::Response, delay(Duration::from_secs(1)))]);
         let mut open = fixture.open().await;
-        assert_eq!(open.get("/").await.unwrap().took.as_secs(), 1);
+        assert_eq!(open.get("/").await.unwrap().elapsed.as_secs(), 1);
         let mut idle = fixture.open().await;
         idle.get("/").await.unwrap();
         let waiting = tokio::spawn(async move {
@@ -320,7 +320,7 @@ fn killing_a_service_resets_connections_and_http_faults_apply_after_restart() {
         sleep(Duration::from_millis(500)).await;
         fixture.platform.signal(fixture.service, HostSignal::Kill);
         sleep(Duration::from_millis(2)).await;
-        assert!(idle.0.is_closed(), "at once");
+        assert!(idle.0.is_closed(), "the connection is closed immediately");
         // The service has already responded; the interceptor is still delaying the response.
         assert_eq!(waiting.await.unwrap().0.unwrap().status, 200);
 
@@ -336,7 +336,7 @@ fn killing_a_service_resets_connections_and_http_faults_apply_after_restart() {
 
         start_service(&fixture.platform, fixture.service);
         sleep(Duration::from_millis(1)).await;
-        assert_eq!(fixture.get("/").await.unwrap().took.as_secs(), 1);
+        assert_eq!(fixture.get("/").await.unwrap().elapsed.as_secs(), 1);
 
         // A paused service does not respond, but does not refuse connections either.
         fixture.platform.signal(fixture.service, HostSignal::Stop);
@@ -352,21 +352,21 @@ fn killing_a_service_resets_connections_and_http_faults_apply_after_restart() {
         fixture.platform.plug(fixture.service, true);
         start_service(&fixture.platform, fixture.service);
         sleep(Duration::from_millis(1)).await;
-        assert_eq!(fixture.get("/").await.unwrap().took.as_secs(), 1);
+        assert_eq!(fixture.get("/").await.unwrap().elapsed.as_secs(), 1);
         fixture.platform.set_power(fixture.service, false);
         sleep(Duration::from_millis(1)).await;
         fixture.platform.set_power(fixture.service, true);
         start_service(&fixture.platform, fixture.service);
         sleep(Duration::from_millis(1)).await;
-        assert_eq!(fixture.get("/").await.unwrap().took.as_secs(), 1);
+        assert_eq!(fixture.get("/").await.unwrap().elapsed.as_secs(), 1);
     });
 }
 
 #[test]
 fn seed_determines_which_requests_a_probabilistic_http_fault_affects() {
-    let drawn = |seed| {
+    let failed_requests = |seed| {
         simulate(seed, async |fixture: Fixture| {
-            let mut some = rule(MessageSide::Request, answer(503));
+            let mut some = rule(MessageSide::Request, respond(503));
             some.probability = 0.3;
             fixture.set(vec![some]);
             let mut connection = fixture.open().await;
@@ -379,10 +379,10 @@ fn seed_determines_which_requests_a_probabilistic_http_fault_affects() {
             failed
         })
     };
-    let failed = drawn(7);
+    let failed = failed_requests(7);
     assert!((40..80).contains(&failed.len()), "{}", failed.len());
-    assert_eq!(failed, drawn(7));
-    assert_ne!(failed, drawn(8));
+    assert_eq!(failed, failed_requests(7));
+    assert_ne!(failed, failed_requests(8));
 }
 
 #[test]
@@ -395,8 +395,8 @@ fn patching_an_oversized_body_closes_the_connection() {
         let sent = Request::post("/").body(body).unwrap();
         fixture.open().await.send(sent).await.unwrap_err();
         let no_json = Request::post("/").body("no JSON".to_owned()).unwrap();
-        let answer = fixture.open().await.send(no_json).await.unwrap();
-        assert_eq!(answer.json()["body"], "no JSON");
+        let response = fixture.open().await.send(no_json).await.unwrap();
+        assert_eq!(response.json()["body"], "no JSON");
     });
 }
 
@@ -405,8 +405,7 @@ fn dns_fault_affects_only_its_host() {
     let (error, random, again, other, healed) = simulate(1, async |fixture: Fixture| {
         fixture.platform.set_name("db", vec![[10, 0, 0, 9].into()]);
         let other = fixture.platform.add_client("other");
-        let handle = other;
-        fixture.control.start(handle, |_, _| Box::pin(std::future::pending()));
+        fixture.control.start(other, |_, _| Box::pin(std::future::pending()));
         let resolve = async || {
             let task = |host: Host| -> BoxFuture<'static, _> {
                 Box::pin(
@@ -427,7 +426,7 @@ fn dns_fault_affects_only_its_host() {
         let task = |host: Host| -> BoxFuture<'static, _> {
             Box::pin(async move { host.net.resolve("db").await.unwrap() })
         };
-        let other = fixture.control.exec(handle, task).await.unwrap();
+        let other = fixture.control.exec(other, task).await.unwrap();
         fixture.platform.set_fault(fixture.client, HostFault::Dns(vec![]));
         (error, random, again, other, resolve().await.unwrap())
     });
@@ -435,6 +434,6 @@ fn dns_fault_affects_only_its_host() {
     assert_eq!((random.0.len(), random.1.len()), (1, 1));
     assert_ne!(random.0, random.1);
     assert_eq!(random, again, "the same rule yields the same random addresses");
-    let truth: Vec<IpAddr> = vec![[10, 0, 0, 9].into()];
-    assert_eq!((other, healed), (truth.clone(), truth));
+    let actual: Vec<IpAddr> = vec![[10, 0, 0, 9].into()];
+    assert_eq!((other, healed), (actual.clone(), actual));
 }

@@ -97,7 +97,7 @@ impl GuestTable {
         };
         let mut guests = Vec::new();
         for (host, (container, inspector)) in self.guests.lock().iter() {
-            let processes = match crashed.take_if(|(own, _)| *own == *host) {
+            let processes = match crashed.take_if(|(crashed_host, _)| *crashed_host == *host) {
                 Some((_, processes)) => processes,
                 None => inspector.processes(None),
             };

@@ -45,8 +45,8 @@ impl SimulatedPlatform {
     pub(super) fn apply_dns_rules(&self, host: HostId) {
         if let Some(host) = self.lock().hosts.get(&host) {
             let mut random = SeededRandom::new(self.options.seed, &format!("dns {}", host.address));
-            let draw = Box::new(move || random.next());
-            self.zone.set_faults(host.address, host.dns.clone(), draw);
+            let next_random = Box::new(move || random.next());
+            self.zone.set_faults(host.address, host.dns.clone(), next_random);
         }
     }
 

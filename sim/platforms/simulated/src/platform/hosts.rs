@@ -65,7 +65,7 @@ impl SimulatedPlatform {
         self.contacts.lock().add_host(host, &name, host);
         self.options.reach.add_host(host, &name, host);
         state.hosts.insert(host, HostState::new(&name, address, host));
-        self.added.notify_one();
+        self.host_added.notify_one();
         host
     }
 
@@ -84,7 +84,7 @@ impl HostManager for SimulatedPlatform {
             search,
             ndots,
             cpu: Some(self.cpu_model(spec.cpu_limit)),
-            disk_of: spec.volumes.map(|of| (of.from, of.directories)),
+            disk_of: spec.volumes.map(|source| (source.from, source.directories)),
             ..HostSpec::default()
         };
         let host = self.add_routed_host(engine_spec, address);
@@ -105,7 +105,7 @@ impl HostManager for SimulatedPlatform {
         let mut state = self.lock();
         if let Some(address) = state.hosts.get(&host).map(|host| host.address) {
             state.hosts.insert(joined, HostState::new(name, address, host));
-            self.added.notify_one();
+            self.host_added.notify_one();
         }
         joined
     }
@@ -130,7 +130,7 @@ impl HostManager for SimulatedPlatform {
         self.control.set_address(host, address);
         self.options.failpoints.set_owner(address, host);
         self.contacts.lock().set_owner(address, host);
-        self.change(host, |host| self.zone.set_place(address, host.place.clone()));
+        self.change(host, |host| self.zone.set_place(address, host.attachment.clone()));
         for joined in self.lock().hosts.values_mut().filter(|other| other.network == host) {
             joined.address = address;
         }
@@ -141,8 +141,8 @@ impl HostManager for SimulatedPlatform {
         self.journal.last_output(&self.name(host))
     }
 
-    fn bind(&self, host: HostId, directory: &str, of: HostId, inside: &str) {
-        self.control.bind(host, directory, of, inside);
+    fn bind(&self, host: HostId, directory: &str, source: HostId, inside: &str) {
+        self.control.bind(host, directory, source, inside);
     }
 
     fn start(&self, host: HostId, program: &Program, spec: &ProcessSpec) {
@@ -178,9 +178,9 @@ impl HostManager for SimulatedPlatform {
         Box::pin(async move {
             let exit = exit.await;
             // The exit of a process is not observable while its host is powered off.
-            let news = state.lock().wait_for_power(host);
-            if let Some(news) = news {
-                let _ = news.await; // fails only if the simulation is ending
+            let powered_on = state.lock().wait_for_power(host);
+            if let Some(powered_on) = powered_on {
+                let _ = powered_on.await; // fails only if the simulation is ending
             }
             match exit {
                 ProcessExit::Returned(Ok(())) => ContainerExit::Status(0),
@@ -266,9 +266,9 @@ impl HostManager for SimulatedPlatform {
         self.journal.record_message(self.control.now(), container, MAIN_PROCESS, &json, None);
     }
 
-    fn record_message(&self, who: &str, message: String) {
+    fn record_message(&self, container: &str, message: String) {
         let now = self.control.now();
-        self.journal.record_event(now, who, Event::Note(message));
+        self.journal.record_event(now, container, Event::Note(message));
     }
 }
 

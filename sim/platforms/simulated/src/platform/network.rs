@@ -40,26 +40,26 @@ impl SimulatedPlatform {
     /// Attaches a host to its networks and cuts its links to hosts on other networks.
     pub(super) fn attach_to_networks(
         &self,
-        own: HostId,
+        attached: HostId,
         address: IpAddr,
-        place: NetworkAttachment,
+        attachment: NetworkAttachment,
     ) {
-        if place == NetworkAttachment::Host {
-            self.route_published_ports(own, address);
+        if attachment == NetworkAttachment::Host {
+            self.route_published_ports(attached, address);
         }
         let mut state = self.lock();
         for (other, host) in &state.hosts {
-            if !host.place.reaches(&place) {
+            if !host.attachment.reaches(&attachment) {
                 let cut = Link { is_cut: true, ..Link::default() };
-                self.control.set_link(own, *other, cut);
-                self.control.set_link(*other, own, cut);
+                self.control.set_link(attached, *other, cut);
+                self.control.set_link(*other, attached, cut);
             }
         }
-        if place != NetworkAttachment::Anywhere {
-            self.zone.set_place(address, place.clone());
+        if attachment != NetworkAttachment::Anywhere {
+            self.zone.set_place(address, attachment.clone());
         }
-        if let Some(host) = state.hosts.get_mut(&own) {
-            host.place = place;
+        if let Some(host) = state.hosts.get_mut(&attached) {
+            host.attachment = attachment;
         }
     }
 
@@ -75,11 +75,11 @@ impl SimulatedPlatform {
     /// Routes one published port for a client, unless it leads to the client itself.
     pub(super) fn route_published_port(
         &self,
-        (client, own): (HostId, IpAddr),
+        (client, address): (HostId, IpAddr),
         from: SocketAddr,
         to: &[SocketAddr],
     ) {
-        if to.iter().all(|to| to.ip() != own) {
+        if to.iter().all(|to| to.ip() != address) {
             self.control.route(client, from, Some(to.to_vec()));
         }
     }

@@ -26,37 +26,37 @@ impl SimulatedPlatform {
         &self,
         host: HostId,
         program: &Program,
-        launch: &ProcessSpec,
+        spec: &ProcessSpec,
         is_main: bool,
     ) {
         let options = &self.options;
-        let launch = ProcessSpec { has_sdk: options.has_sdk, ..launch.clone() };
-        let guest = GuestHandle::new(&launch, options.command_words.clone())
+        let spec = ProcessSpec { has_sdk: options.has_sdk, ..spec.clone() };
+        let guest = GuestHandle::new(&spec, options.command_words.clone())
             .with_cache(self.sandbox_cache.clone())
             .with_discard(options.discard)
             .with_timer(|time| Box::pin(squall_engine::sleep_precisely(time)))
             .with_observer(options.failpoints.observer(host, self.network_of(host), &self.control))
             .with_search_effort(squall_guest::SearchEffort::for_seed(options.seed))
-            .with_computation(options.computations.options(&launch.topology.name, &self.control));
+            .with_computation(options.computations.options(&spec.topology.name, &self.control));
         let guest = options.guests.insert(host, self.name(host).into(), guest, &self.control);
         let (guest, program) = if is_main {
-            options.startup_times.apply(guest, program, &launch, &self.journal)
+            options.startup_times.apply(guest, program, &spec, &self.journal)
         } else {
             (guest, program.clone())
         };
-        let files: Vec<_> = launch.files.all().collect();
+        let files: Vec<_> = spec.files.all().collect();
         if !files.is_empty() {
             self.control.install_files(host, files);
         }
         self.change(host, |host| {
-            host.launch = ProcessSpec {
-                env: launch.env.clone(),
-                files: launch.files.clone(),
-                image: launch.image.clone(),
-                user: launch.image.as_ref().and(launch.user.clone()),
-                working_dir: launch.working_dir.clone(),
-                topology: launch.topology.clone(),
-                has_sdk: launch.has_sdk,
+            host.spec = ProcessSpec {
+                env: spec.env.clone(),
+                files: spec.files.clone(),
+                image: spec.image.clone(),
+                user: spec.image.as_ref().and(spec.user.clone()),
+                working_dir: spec.working_dir.clone(),
+                topology: spec.topology.clone(),
+                has_sdk: spec.has_sdk,
                 ..ProcessSpec::default()
             };
             host.guest = guest.clone();
@@ -67,8 +67,8 @@ impl SimulatedPlatform {
         let exec = self.exec;
         let (state, policies) = (self.state.clone(), self.policies_of(host));
         self.control.start(host, move |handle, shutdown| {
-            let handle = policies(handle).with_spec(&launch);
-            let env = launch.env;
+            let handle = policies(handle).with_spec(&spec);
+            let env = spec.env;
             let commands = ContainerCommands { host: handle.clone(), env, exec };
             let running = program.start(handle.with_commands(commands), shutdown);
             Box::pin(guest.scope(running).inspect_err(move |error| {
@@ -85,16 +85,16 @@ impl SimulatedPlatform {
         host: HostId,
         console: Console,
     ) -> BoxFuture<'static, Result<(), String>> {
-        let (launch, policies) = (self.last_spec(host), self.policies_of(host));
+        let (spec, policies) = (self.last_spec(host), self.policies_of(host));
         let shell = self.control.exec(host, move |handle| {
             let handle = policies(handle);
-            let shell = squall_guest::shell(handle.with_spec(&launch), launch, console);
+            let shell = squall_guest::shell(handle.with_spec(&spec), spec, console);
             Box::pin(async move { shell.await.map_err(|error| chain(&error)) })
         });
         Box::pin(async move {
-            let gone =
+            let not_running =
                 || Err("its program is not running, or exited during the session".to_owned());
-            shell.await.unwrap_or_else(gone)
+            shell.await.unwrap_or_else(not_running)
         })
     }
 
@@ -104,12 +104,12 @@ impl SimulatedPlatform {
         client: HostId,
         console: Console,
     ) -> BoxFuture<'static, Result<(), String>> {
-        let own = self.join_host(client, &self.name(client), None);
-        self.control.start(own, move |handle, _| {
+        let shell_host = self.join_host(client, &self.name(client), None);
+        self.control.start(shell_host, move |handle, _| {
             let shell = squall_guest::shell(handle, ProcessSpec::default(), console);
             Box::pin(async move { Ok(shell.await?) })
         });
-        let exit = self.control.exit(own);
+        let exit = self.control.exit(shell_host);
         Box::pin(async move {
             match exit.await {
                 ProcessExit::Returned(result) => result,
@@ -127,12 +127,12 @@ impl SimulatedPlatform {
     ) {
         let (guest, spec) = (self.guest(host), self.last_spec(host));
         let control = self.control.clone();
-        let delivery = self.control.exec(host, move |own| {
+        let delivery = self.control.exec(host, move |handle| {
             Box::pin(async move {
                 if guest.is_attached() {
                     guest.signal(signal.number()).await;
                 } else if !is_graceful_shutdown {
-                    run_command::report_unobserved(&own, &spec, &signal.to_string());
+                    run_command::report_unobserved(&handle, &spec, &signal.to_string());
                 }
                 !guest.is_attached() && signal.is_termination() // true: request a shutdown
             })
@@ -164,16 +164,16 @@ impl SimulatedPlatform {
             Box::pin(async move { run_command::check(&handle, &guest, exec, &spec, command).await })
         });
         Box::pin(async move {
-            let ran = status.await;
-            ran.flatten().unwrap_or_else(|| CommandOutput::status(NOT_RUNNING))
+            let output = status.await;
+            output.flatten().unwrap_or_else(|| CommandOutput::status(NOT_RUNNING))
         })
     }
 
     /// Returns the spec of the host's most recently started program, without its arguments.
     fn last_spec(&self, host: HostId) -> ProcessSpec {
         let state = self.lock();
-        let nothing = || ProcessSpec { files: Files::none(), ..ProcessSpec::default() };
-        state.hosts.get(&host).map_or_else(nothing, |host| host.launch.clone())
+        let empty = || ProcessSpec { files: Files::none(), ..ProcessSpec::default() };
+        state.hosts.get(&host).map_or_else(empty, |host| host.spec.clone())
     }
 
     /// Implements [`Platform::run_command`].

@@ -24,7 +24,7 @@ pub(super) struct HostActivity {
     /// The number of requests and commands in progress.
     in_progress: u32,
     /// The number of requests and commands so far.
-    begun: u64,
+    started: u64,
     /// The total busy time until `changed_ns`.
     busy_ns: u64,
     changed_ns: u64,
@@ -38,8 +38,8 @@ pub(super) struct CallHistory {
     earlier_busy_ns: u64,
     background_calls: u64,
     matches: u64,
-    /// [`HostActivity::begun`] at the last match, and the number of matches with that value.
-    last_begun: u64,
+    /// [`HostActivity::started`] at the last match, and the number of matches with that value.
+    last_started: u64,
     recent_matches: u32,
     last_call_ns: u64,
     /// The interval before the last call, if that was a background call.
@@ -51,7 +51,7 @@ impl HostActivity {
     pub(super) fn begin(&mut self, now_ns: u64) {
         (self.busy_ns, self.changed_ns) = (self.busy_until_ns(now_ns), now_ns);
         self.in_progress += 1;
-        self.begun += 1;
+        self.started += 1;
     }
 
     pub(super) fn end(&mut self, now_ns: u64) {
@@ -97,7 +97,7 @@ impl CallHistory {
     /// Records the response to a call that may belong to the workload.
     pub(super) fn record_response(&mut self, caller: &HostActivity, now_ns: u64) {
         self.is_confirmed |= caller.is_workload;
-        if std::mem::replace(&mut self.last_begun, caller.begun) != caller.begun {
+        if std::mem::replace(&mut self.last_started, caller.started) != caller.started {
             self.recent_matches = 0;
         }
         // Each request counts once, because a burst of background calls is a single coincidence.

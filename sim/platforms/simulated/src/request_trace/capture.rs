@@ -59,14 +59,14 @@ pub(super) struct CapturedPacket {
 impl ObservedTraffic {
     pub(super) fn during(mut spans: Vec<(u64, u64)>) -> Self {
         spans.sort_unstable();
-        let mut apart: Vec<(u64, u64)> = Vec::new();
+        let mut merged: Vec<(u64, u64)> = Vec::new();
         for (from, to) in spans {
-            match apart.last_mut() {
+            match merged.last_mut() {
                 Some(last) if from <= last.1 => last.1 = last.1.max(to),
-                _ => apart.push((from, to)),
+                _ => merged.push((from, to)),
             }
         }
-        Self { spans: apart, ..Self::default() }
+        Self { spans: merged, ..Self::default() }
     }
 
     pub(super) fn record(&mut self, event: &NetworkEvent<'_>) {
@@ -98,8 +98,8 @@ impl ObservedTraffic {
                 ObservedKind::Packet(self.packet(traced, at_us))
             }
             NetworkEventKind::Delivered(traced) => {
-                if let Some(place) = self.in_flight.remove(&key(traced))
-                    && let ObservedKind::Packet(packet) = &mut self.events[place].what
+                if let Some(index) = self.in_flight.remove(&key(traced))
+                    && let ObservedKind::Packet(packet) = &mut self.events[index].what
                 {
                     packet.arrived_us = Some(at_us);
                 }
@@ -116,7 +116,7 @@ impl ObservedTraffic {
 
     fn packet(&self, traced: &TracedPacket<'_>, sent_us: u64) -> CapturedPacket {
         let is_request = self.is_opened_by(traced.source, traced.target);
-        let output = match traced.kind {
+        let summary = match traced.kind {
             PacketKind::Data => Some(summary::summarize(traced.data, is_request)),
             // Datagrams are assumed to be DNS messages.
             PacketKind::Datagram => {
@@ -131,13 +131,13 @@ impl ObservedTraffic {
             sequence: traced.sequence,
             sent_us,
             arrived_us: None,
-            summary: output,
+            summary,
         }
     }
 
-    /// Returns true if `near` initiated the connection to `far`.
-    pub(super) fn is_opened_by(&self, near: SocketAddr, far: SocketAddr) -> bool {
-        self.opened.contains(&(near, far.ip()))
+    /// Returns true if `local` initiated the connection to `remote`.
+    pub(super) fn is_opened_by(&self, local: SocketAddr, remote: SocketAddr) -> bool {
+        self.opened.contains(&(local, remote.ip()))
     }
 
     pub(super) fn name(&self, host: HostId) -> Name {
@@ -157,13 +157,13 @@ impl ObservedTraffic {
 }
 
 fn key(traced: &TracedPacket<'_>) -> (SocketAddr, SocketAddr, PacketKind, u64, u64) {
-    let TracedPacket { source, target, kind, sequence, created_ns: made_ns, .. } = *traced;
+    let TracedPacket { source, target, kind, sequence, created_ns, .. } = *traced;
     // Datagrams have no sequence numbers, and glibc sends two queries at the same instant.
     let sequence = match kind {
         PacketKind::Datagram => xxh3_64(traced.data),
         _ => sequence,
     };
-    (source, target, kind, sequence, made_ns)
+    (source, target, kind, sequence, created_ns)
 }
 
 #[cfg(test)]
@@ -172,7 +172,7 @@ mod tests {
 
     #[test]
     fn simultaneous_datagrams_are_tracked_separately() {
-        let mut seen = ObservedTraffic::during(vec![(0, 10)]);
+        let mut traffic = ObservedTraffic::during(vec![(0, 10)]);
         let traced = |data| TracedPacket {
             source: "10.0.0.1:4000".parse().unwrap(),
             target: "10.0.0.2:53".parse().unwrap(),
@@ -182,15 +182,15 @@ mod tests {
             data,
             tcp: Default::default(),
         };
-        let mut note = |at_ns, what| {
+        let mut record = |at_ns, what| {
             let host = HostId(1);
-            seen.record(&NetworkEvent { at_ns, host, what });
+            traffic.record(&NetworkEvent { at_ns, host, what });
         };
-        note(1_000, NetworkEventKind::Sent(traced(b"A")));
-        note(1_000, NetworkEventKind::Sent(traced(b"AAAA")));
-        note(2_000, NetworkEventKind::Delivered(traced(b"A")));
-        note(3_000, NetworkEventKind::Delivered(traced(b"AAAA")));
-        let arrived = seen.events.iter().map(|one| match &one.what {
+        record(1_000, NetworkEventKind::Sent(traced(b"A")));
+        record(1_000, NetworkEventKind::Sent(traced(b"AAAA")));
+        record(2_000, NetworkEventKind::Delivered(traced(b"A")));
+        record(3_000, NetworkEventKind::Delivered(traced(b"AAAA")));
+        let arrived = traffic.events.iter().map(|one| match &one.what {
             ObservedKind::Packet(packet) => packet.arrived_us,
             ObservedKind::Call(_) => None,
         });

@@ -20,23 +20,23 @@ pub(super) fn build_trace(
     request: usize,
     tree: &[TracedExchange],
 ) -> RequestTrace {
-    let sample = &record.requests[request];
-    let mut trace = RequestTrace { hosts: vec![sample.client.clone()], ..RequestTrace::default() };
+    let traced = &record.requests[request];
+    let mut trace = RequestTrace { hosts: vec![traced.client.clone()], ..RequestTrace::default() };
     for exchange in tree {
-        let packets = visible_packets(exchange, sample.ended_us());
+        let packets = visible_packets(exchange, traced.ended_us());
         // Exchanges within one host are not shown.
         if packets.is_empty() || exchange.from == exchange.to || exchange.is_termination() {
             continue;
         }
-        let (asks, asked) =
+        let (caller, callee) =
             (host_index(&mut trace, &exchange.from), host_index(&mut trace, &exchange.to));
         for (packet, is_repeated) in packets {
             let (from, to) = if Some(packet.source) == exchange.caller
                 || packet.kind == PacketKind::ArpRequest
             {
-                (asks, asked)
+                (caller, callee)
             } else {
-                (asked, asks)
+                (callee, caller)
             };
             trace.messages.push(Message {
                 from,
@@ -47,12 +47,12 @@ pub(super) fn build_trace(
                 is_repeated,
             });
         }
-        trace.notes.extend(end_note(exchange, asks));
+        trace.notes.extend(end_note(exchange, caller));
     }
     trace.messages.sort_by_key(|message| message.sent_us);
     trace.messages.truncate(MESSAGES_MAX);
     let during = record.events.iter();
-    let during = during.filter(|one| (sample.sent_us..=sample.ended_us()).contains(&one.at_us));
+    let during = during.filter(|one| (traced.sent_us..=traced.ended_us()).contains(&one.at_us));
     for timed in during {
         if let Some(host) =
             trace.hosts.iter().position(|host| *host == timed.host || timed.targets.contains(host))
@@ -65,8 +65,8 @@ pub(super) fn build_trace(
 }
 
 pub(super) fn host_index(trace: &mut RequestTrace, name: &Name) -> usize {
-    let known = trace.hosts.iter().position(|host| host == name);
-    known.unwrap_or_else(|| {
+    let index = trace.hosts.iter().position(|host| host == name);
+    index.unwrap_or_else(|| {
         trace.hosts.push(name.clone());
         trace.hosts.len() - 1
     })
@@ -78,32 +78,35 @@ fn visible_packets(exchange: &TracedExchange, until_us: u64) -> Vec<(&CapturedPa
     let packets = exchange.packets.iter();
     let packets = || packets.clone().filter(|packet| packet.sent_us <= until_us);
     let count = |kind| packets().filter(|packet| packet.kind == kind).count();
-    let is_answered = matches!(exchange.end, Some((_, ExchangeEnd::Responded)));
-    if exchange.is_dns() && is_answered && exchange.is_success() && count(PacketKind::Datagram) == 2
+    let has_response = matches!(exchange.end, Some((_, ExchangeEnd::Responded)));
+    if exchange.is_dns()
+        && has_response
+        && exchange.is_success()
+        && count(PacketKind::Datagram) == 2
     {
         return Vec::new();
     }
-    let is_hard = count(PacketKind::Syn) != 1 || count(PacketKind::Data) == 0;
+    let shows_handshake = count(PacketKind::Syn) != 1 || count(PacketKind::Data) == 0;
     let mut seen = BTreeSet::new();
-    let mut speaker = None;
+    let mut last_sender = None;
     let mut shown = Vec::new();
     for packet in packets() {
         let is_lost = packet.arrived_us.is_none();
         let is_repeated = !seen.insert((packet.source, packet.kind, packet.sequence))
             && packet.kind != PacketKind::Datagram;
-        let is_new_speaker = speaker != Some(packet.source);
+        let is_new_sender = last_sender != Some(packet.source);
         let is_shown = match packet.kind {
             PacketKind::Ack | PacketKind::ArpReply => false,
             PacketKind::ArpRequest => count(PacketKind::Syn) == 0,
-            PacketKind::Syn | PacketKind::SynAck => is_hard,
-            PacketKind::Data => is_new_speaker || is_lost || is_repeated,
+            PacketKind::Syn | PacketKind::SynAck => shows_handshake,
+            PacketKind::Data => is_new_sender || is_lost || is_repeated,
             PacketKind::Datagram | PacketKind::PortUnreachable => true,
             PacketKind::Fin | PacketKind::Reset => {
-                !is_answered && Some(packet.source) != exchange.caller
+                !has_response && Some(packet.source) != exchange.caller
             }
         };
         if packet.kind == PacketKind::Data {
-            speaker = Some(packet.source);
+            last_sender = Some(packet.source);
         }
         if is_shown {
             shown.push((packet, is_repeated));
@@ -112,15 +115,15 @@ fn visible_packets(exchange: &TracedExchange, until_us: u64) -> Vec<(&CapturedPa
     shown
 }
 
-fn packet_label(packet: &CapturedPacket, asked: &Name) -> String {
+fn packet_label(packet: &CapturedPacket, callee: &Name) -> String {
     match (&packet.summary, packet.kind) {
-        (Some(output), _) => output.text.clone(),
+        (Some(summary), _) => summary.text.clone(),
         (None, PacketKind::Syn) => "SYN".to_owned(),
         (None, PacketKind::SynAck) => "SYN ACK".to_owned(),
         (None, PacketKind::Fin) => "FIN".to_owned(),
         (None, PacketKind::Reset) => "RST".to_owned(),
         (None, PacketKind::PortUnreachable) => "ICMP port unreachable".to_owned(),
-        (None, PacketKind::ArpRequest) => format!("ARP who-has {asked}"),
+        (None, PacketKind::ArpRequest) => format!("ARP who-has {callee}"),
         (None, _) => String::new(),
     }
 }

@@ -46,14 +46,14 @@ enum Attribution {
 pub(super) struct TracedExchange {
     /// The exchange that caused this one. `None` for background activity and for client requests.
     pub(super) parent: Option<usize>,
-    claim: Attribution,
+    attribution: Attribution,
     pub(super) from: Name,
     pub(super) to: Name,
     /// The caller's end of the connection.
     pub(super) caller: Option<SocketAddr>,
     /// True if the exchange reused an existing connection.
     pub(super) is_reused: bool,
-    pub(super) began_us: u64,
+    pub(super) started_us: u64,
     pub(super) end: Option<(u64, ExchangeEnd)>,
     pub(super) packets: Vec<CapturedPacket>,
     /// When the callee responded, closed the connection or exited.
@@ -78,15 +78,15 @@ pub(super) enum ExchangeEnd {
 }
 
 impl TracedExchange {
-    fn new(parent: Option<usize>, (from, to): (Name, Name), began_us: u64) -> Self {
+    fn new(parent: Option<usize>, (from, to): (Name, Name), started_us: u64) -> Self {
         Self {
             parent,
-            claim: Attribution::Certain,
+            attribution: Attribution::Certain,
             from,
             to,
             caller: None,
             is_reused: false,
-            began_us,
+            started_us,
             end: None,
             packets: Vec::new(),
             replied_us: None,
@@ -98,18 +98,18 @@ impl TracedExchange {
 
     /// Creates the root exchange for a client request. Anything that the client does during the
     /// request may belong to it.
-    fn from_request(sample: &RequestRecord) -> Self {
-        let client = sample.client.clone();
+    fn from_request(traced: &RequestRecord) -> Self {
+        let client = traced.client.clone();
         Self {
-            replied_us: Some(sample.ended_us()),
-            last_input_us: Some(sample.sent_us),
-            ..Self::new(None, (client.clone(), client), sample.sent_us)
+            replied_us: Some(traced.ended_us()),
+            last_input_us: Some(traced.sent_us),
+            ..Self::new(None, (client.clone(), client), traced.sent_us)
         }
     }
 
     /// Returns the number of other exchanges that are equally likely to have caused this one.
     pub(super) fn rivals(&self) -> usize {
-        match self.claim {
+        match self.attribution {
             Attribution::Certain => 0,
             Attribution::Likely { rivals, .. } => rivals,
         }
@@ -117,8 +117,8 @@ impl TracedExchange {
 
     /// Returns true if the request is a termination message that expects no response.
     pub(super) fn is_termination(&self) -> bool {
-        let mut output = self.packets.iter().filter_map(|packet| packet.summary.as_ref());
-        output.next().is_some_and(|output| output.kind == MessageKind::Termination)
+        let mut summary = self.packets.iter().filter_map(|packet| packet.summary.as_ref());
+        summary.next().is_some_and(|summary| summary.kind == MessageKind::Termination)
     }
 
     /// Returns true if this is a DNS query.
@@ -130,20 +130,20 @@ impl TracedExchange {
     /// Returns true if a response arrived, whether or not it was read.
     pub(super) fn has_response_arrived(&self) -> bool {
         self.packets.iter().any(|packet| {
-            let is_back = Some(packet.source) != self.caller;
-            is_back && packet.summary.is_some() && packet.arrived_us.is_some()
+            let is_response = Some(packet.source) != self.caller;
+            is_response && packet.summary.is_some() && packet.arrived_us.is_some()
         })
     }
 
     pub(super) fn response(&self) -> Option<&MessageSummary> {
         let packets = self.packets.iter();
-        let mut back = packets.filter(|packet| Some(packet.source) != self.caller);
-        back.find_map(|packet| packet.summary.as_ref())
+        let mut reverse = packets.filter(|packet| Some(packet.source) != self.caller);
+        reverse.find_map(|packet| packet.summary.as_ref())
     }
 
     /// Returns true if the exchange succeeded.
     pub(super) fn is_success(&self) -> bool {
-        let is_error = self.response().is_some_and(|output| output.kind == MessageKind::Error);
+        let is_error = self.response().is_some_and(|summary| summary.kind == MessageKind::Error);
         self.is_termination()
             || (matches!(self.end, Some((_, ExchangeEnd::Responded))) && !is_error)
     }
@@ -156,50 +156,48 @@ impl TracedExchange {
 /// Returns the exchange tree of one request, with the request first and parents before their
 /// children.
 pub(super) fn build_tree(
-    seen: &ObservedTraffic,
-    samples: &[RequestRecord],
+    traffic: &ObservedTraffic,
+    requests: &[RequestRecord],
     request: usize,
 ) -> Vec<TracedExchange> {
-    let sample = &samples[request];
-    let (from_us, to_us) = capture_span(samples, request);
+    let traced = &requests[request];
+    let (from_us, to_us) = capture_span(requests, request);
     let mut scan = Scan {
-        seen,
+        traffic,
         all: Vec::new(),
         current: BTreeMap::new(),
         last: HashMap::new(),
         serving: BTreeMap::new(),
     };
     // Also track concurrent requests, so that their work is not attributed to this one.
-    let concurrent = samples.iter().enumerate();
+    let concurrent = requests.iter().enumerate();
     let concurrent =
         concurrent.filter(|(_, other)| other.sent_us <= to_us && other.ended_us() > from_us);
     let mut concurrent = concurrent.peekable();
     let mut root = None;
-    let first = seen.events.partition_point(|one| one.at_us < from_us);
-    let during = seen.events[first..].iter();
-    for happened in during.take_while(|one| one.at_us <= to_us) {
-        while let Some((index, other)) =
-            concurrent.next_if(|(_, one)| one.sent_us <= happened.at_us)
-        {
+    let first = traffic.events.partition_point(|one| one.at_us < from_us);
+    let during = traffic.events[first..].iter();
+    for event in during.take_while(|one| one.at_us <= to_us) {
+        while let Some((index, other)) = concurrent.next_if(|(_, one)| one.sent_us <= event.at_us) {
             if index == request {
                 root = Some(scan.all.len());
             }
             scan.all.push(TracedExchange::from_request(other));
             scan.serve(other.sent_us, other.client.clone(), scan.all.len() - 1);
         }
-        scan.on_event(happened);
+        scan.on_event(event);
     }
     match root {
         Some(root) => subtree(scan.all, root),
-        None => vec![TracedExchange::from_request(sample)], // no events were captured
+        None => vec![TracedExchange::from_request(traced)], // no events were captured
     }
 }
 
 /// Returns the interval needed to trace a request: from the start of the earliest overlapping
 /// request to the end of the traced one.
-pub(super) fn capture_span(samples: &[RequestRecord], request: usize) -> (u64, u64) {
-    let (sent_us, to_us) = (samples[request].sent_us, samples[request].ended_us());
-    let before = samples[..request].iter();
+pub(super) fn capture_span(requests: &[RequestRecord], request: usize) -> (u64, u64) {
+    let (sent_us, to_us) = (requests[request].sent_us, requests[request].ended_us());
+    let before = requests[..request].iter();
     let concurrent = before.filter(|other| other.ended_us() > sent_us);
     let from_us = concurrent.map(|other| other.sent_us).min();
     (from_us.unwrap_or(sent_us), to_us)
@@ -212,28 +210,28 @@ fn subtree(all: Vec<TracedExchange>, root: usize) -> Vec<TracedExchange> {
         all.iter().map(|one| one.replied_us.into_iter().collect()).collect();
     for exchange in &all {
         if let Some(parent) = exchange.parent {
-            steps[parent].push(exchange.began_us);
+            steps[parent].push(exchange.started_us);
         }
     }
-    let goes_on = |parent: usize, end_us: u64| {
-        let soon = end_us..=end_us + CONTINUATION_MAX_US;
-        steps[parent].iter().any(|at_us| soon.contains(at_us))
+    let continues = |parent: usize, end_us: u64| {
+        let window = end_us..=end_us + CONTINUATION_MAX_US;
+        steps[parent].iter().any(|at_us| window.contains(at_us))
     };
-    let mut places: BTreeMap<usize, usize> = BTreeMap::new();
+    let mut new_indices: BTreeMap<usize, usize> = BTreeMap::new();
     let mut tree: Vec<TracedExchange> = Vec::new();
     for (index, mut exchange) in all.into_iter().enumerate() {
         let parent = exchange.parent;
-        let is_below = parent.is_some_and(|parent| places.contains_key(&parent));
-        let has_use = || match (parent, exchange.end, exchange.claim) {
+        let is_descendant = parent.is_some_and(|parent| new_indices.contains_key(&parent));
+        let is_plausible = || match (parent, exchange.end, exchange.attribution) {
             (Some(parent), Some((end_us, _)), Attribution::Likely { is_reaction, .. }) => {
                 // After a failure, a host may back off before it retries.
-                goes_on(parent, end_us) || (is_reaction && !exchange.is_success())
+                continues(parent, end_us) || (is_reaction && !exchange.is_success())
             }
             _ => true,
         };
-        if index == root || (is_below && has_use()) {
-            places.insert(index, tree.len());
-            exchange.parent = parent.and_then(|parent| places.get(&parent).copied());
+        if index == root || (is_descendant && is_plausible()) {
+            new_indices.insert(index, tree.len());
+            exchange.parent = parent.and_then(|parent| new_indices.get(&parent).copied());
             tree.push(exchange);
         }
     }
@@ -241,7 +239,7 @@ fn subtree(all: Vec<TracedExchange>, root: usize) -> Vec<TracedExchange> {
 }
 
 struct Scan<'a> {
-    seen: &'a ObservedTraffic,
+    traffic: &'a ObservedTraffic,
     all: Vec<TracedExchange>,
     /// The latest exchange on each connection.
     current: BTreeMap<ObservedConnection, usize>,
@@ -252,17 +250,17 @@ struct Scan<'a> {
 }
 
 impl Scan<'_> {
-    fn on_event(&mut self, happened: &ObservedEvent) {
-        let host = self.seen.name(happened.host);
-        match &happened.what {
-            ObservedKind::Call(call) => self.call(happened.at_us, host, call),
+    fn on_event(&mut self, event: &ObservedEvent) {
+        let host = self.traffic.name(event.host);
+        match &event.what {
+            ObservedKind::Call(call) => self.call(event.at_us, host, call),
             ObservedKind::Packet(packet) if packet.kind == PacketKind::ArpRequest => {
                 self.on_arp_request(packet)
             }
             ObservedKind::Packet(packet) => {
-                let forth = (packet.source, packet.target.ip());
-                let back = (packet.target, packet.source.ip());
-                let exchange = self.current.get(&forth).or_else(|| self.current.get(&back));
+                let forward = (packet.source, packet.target.ip());
+                let reverse = (packet.target, packet.source.ip());
+                let exchange = self.current.get(&forward).or_else(|| self.current.get(&reverse));
                 if let Some(index) = exchange {
                     self.all[*index].packets.push(packet.clone());
                 }
@@ -273,30 +271,30 @@ impl Scan<'_> {
     /// Adds an ARP request to all open exchanges between its two addresses.
     fn on_arp_request(&mut self, packet: &CapturedPacket) {
         let ends = (packet.source.ip(), packet.target.ip());
-        for (way, index) in &self.current {
+        for (connection, index) in &self.current {
             let exchange = &mut self.all[*index];
-            if (way.0.ip(), way.1) == ends && exchange.end.is_none() {
+            if (connection.0.ip(), connection.1) == ends && exchange.end.is_none() {
                 exchange.packets.push(packet.clone());
             }
         }
     }
 
     fn call(&mut self, at_us: u64, host: Name, call: &SocketCall) {
-        let (forth, back) = ((call.local, call.remote.ip()), (call.remote, call.local.ip()));
-        let is_asked = self.seen.is_opened_by(call.remote, call.local)
-            || (!self.seen.is_opened_by(call.local, call.remote)
-                && self.current.contains_key(&back));
-        let works_for = if is_asked {
-            let Some(&index) = self.current.get(&back) else {
+        let (forward, reverse) = ((call.local, call.remote.ip()), (call.remote, call.local.ip()));
+        let is_callee = self.traffic.is_opened_by(call.remote, call.local)
+            || (!self.traffic.is_opened_by(call.local, call.remote)
+                && self.current.contains_key(&reverse));
+        let parent = if is_callee {
+            let Some(&index) = self.current.get(&reverse) else {
                 return; // the exchange started before the captured span
             };
             self.on_callee_call(at_us, host, index, call);
             Some(index)
         } else {
-            self.on_caller_call(at_us, host, forth, call)
+            self.on_caller_call(at_us, host, forward, call)
         };
         if let Some(task) = call.task {
-            self.last.insert(task, works_for);
+            self.last.insert(task, parent);
         }
     }
 
@@ -323,24 +321,24 @@ impl Scan<'_> {
         &mut self,
         at_us: u64,
         host: Name,
-        way: ObservedConnection,
+        connection: ObservedConnection,
         call: &SocketCall,
     ) -> Option<usize> {
-        let current = self.current.get(&way).copied();
+        let current = self.current.get(&connection).copied();
         let is_new = match (call.operation, current) {
             (SocketOperation::Connect, _) | (SocketOperation::Write, None) => true,
             (SocketOperation::Write, Some(index)) => self.all[index].end.is_some(),
             _ => false,
         };
         if is_new {
-            let (parent, claim) = self.find_parent(at_us, &host, call, current);
+            let (parent, attribution) = self.find_parent(at_us, &host, call, current);
             let to = match call.remote.ip() {
                 ip if ip.is_loopback() => host.clone(),
-                ip => self.seen.owner(ip, at_us),
+                ip => self.traffic.owner(ip, at_us),
             };
-            self.current.insert(way, self.all.len());
+            self.current.insert(connection, self.all.len());
             self.all.push(TracedExchange {
-                claim,
+                attribution,
                 caller: Some(call.local),
                 is_reused: call.operation == SocketOperation::Write,
                 ..TracedExchange::new(parent, (host, to), at_us)
@@ -389,8 +387,8 @@ impl Scan<'_> {
         let of_task = call.task.and_then(|task| self.last.get(&task).copied().flatten());
         let of_task = of_task.filter(|_| open.clone().filter(reads).count() <= 1);
         let of_connection = previous.and_then(|index| self.all[index].parent);
-        let mut known = of_task.into_iter().chain(of_connection);
-        if let Some(index) = known.find(|index| self.all[*index].is_in_progress(at_us)) {
+        let mut previous_parents = of_task.into_iter().chain(of_connection);
+        if let Some(index) = previous_parents.find(|index| self.all[*index].is_in_progress(at_us)) {
             return (Some(index), Attribution::Certain);
         }
         // Assume that work is done in arrival order. An exchange that has waited long may have
@@ -400,21 +398,21 @@ impl Scan<'_> {
         let is_new = call.operation == SocketOperation::Connect || call.remote.port() == DNS_PORT;
         let order = |index: &usize| {
             let exchange = &self.all[*index];
-            let learned_us = exchange.last_input_us?;
-            let is_stale = at_us - learned_us > HANDOFF_MAX_US;
+            let input_us = exchange.last_input_us?;
+            let is_stale = at_us - input_us > HANDOFF_MAX_US;
             let is_done = is_stale && (exchange.has_acted || is_new);
-            (!is_done).then_some((is_stale, exchange.has_acted, learned_us))
+            (!is_done).then_some((is_stale, exchange.has_acted, input_us))
         };
-        let claims = open.filter_map(|index| Some((order(&index)?, index)));
-        let claims: Vec<_> = claims.collect();
-        let Some(&((is_stale, has_acted, _), first)) = claims.iter().min() else {
+        let candidates = open.filter_map(|index| Some((order(&index)?, index)));
+        let candidates: Vec<_> = candidates.collect();
+        let Some(&((is_stale, has_acted, _), first)) = candidates.iter().min() else {
             return (None, Attribution::Certain);
         };
         let is_rival = |((stale, acted, _), index): &&((bool, bool, u64), usize)| {
             (*stale, *acted) == (is_stale, has_acted) && *index != first
         };
         let likely = Attribution::Likely {
-            rivals: claims.iter().filter(is_rival).count(),
+            rivals: candidates.iter().filter(is_rival).count(),
             is_reaction: !is_stale && !has_acted,
         };
         (Some(first), likely)

@@ -23,34 +23,35 @@ pub(super) fn explain_outcome(
     tree: &[TracedExchange],
     trace: &mut RequestTrace,
 ) {
-    let sample = &record.requests[request];
-    let case = Analysis { record, tree, until_us: sample.ended_us() };
+    let traced = &record.requests[request];
+    let analysis = Analysis { record, tree, until_us: traced.ended_us() };
     // Repeated failures between the same two hosts are reported once, with a count.
-    let mut guilty: Vec<(&TracedExchange, usize, usize)> = Vec::new();
-    for index in case.root_causes(0, sample.is_ok()) {
+    let mut causes: Vec<(&TracedExchange, usize, usize)> = Vec::new();
+    for index in analysis.root_causes(0, traced.is_ok()) {
         let exchange = &tree[index];
         let is_same =
-            |known: &TracedExchange| known.from == exchange.from && known.to == exchange.to;
-        match guilty.iter_mut().find(|(known, ..)| is_same(known)) {
+            |other: &TracedExchange| other.from == exchange.from && other.to == exchange.to;
+        match causes.iter_mut().find(|(other, ..)| is_same(other)) {
             Some((_, _, times)) => *times += 1,
-            None => guilty.push((exchange, index, 1)),
+            None => causes.push((exchange, index, 1)),
         }
     }
-    let (mut reasons, mut doubt): (Vec<String>, _) = (Vec::new(), None);
-    for (exchange, index, times) in guilty.iter().copied().take(REASONS_MAX) {
-        let faults = MatchedFault::affecting(record, exchange, case.end_us(exchange));
-        let reported = case.describe(exchange, times, &faults);
-        let more = if faults.is_empty() { case.extra_context(exchange) } else { String::new() };
-        doubt = doubt.or_else(|| case.uncertainty_note(index));
-        reasons.push(reported + &more);
+    let (mut reasons, mut caveat): (Vec<String>, _) = (Vec::new(), None);
+    for (exchange, index, times) in causes.iter().copied().take(REASONS_MAX) {
+        let faults = MatchedFault::affecting(record, exchange, analysis.end_us(exchange));
+        let description = analysis.describe(exchange, times, &faults);
+        let context =
+            if faults.is_empty() { analysis.extra_context(exchange) } else { String::new() };
+        caveat = caveat.or_else(|| analysis.uncertainty_note(index));
+        reasons.push(description + &context);
         for fault in faults {
             fault.add_to(trace);
         }
     }
-    if guilty.len() > REASONS_MAX {
-        reasons.push(format!("{} more failed", guilty.len() - REASONS_MAX));
+    if causes.len() > REASONS_MAX {
+        reasons.push(format!("{} more failed", causes.len() - REASONS_MAX));
     }
-    let got = match sample.outcome {
+    let result = match traced.outcome {
         HttpResult::Status(status) => format!("got {status}"),
         HttpResult::Reported(outcome) => format!("was reported as {outcome}"),
         HttpResult::Failure(failure) => match rejection_reason(record, request) {
@@ -59,34 +60,34 @@ pub(super) fn explain_outcome(
         },
     };
     let reasons = if reasons.is_empty() {
-        let fault = super::fault::latest_active_fault(record, sample.sent_us);
+        let fault = latest_active_fault(record, traced.sent_us);
         let hint = fault.map(|fault| format!("; the latest fault was {fault}"));
         format!("no packets were sent for it{}", hint.unwrap_or_default())
     } else {
         reasons.join("; then ")
     };
-    let after = format_duration(sample.latency_us);
-    let doubt = doubt.unwrap_or_default();
-    trace.why = format!("Request {request} {got} after {after}: {reasons}{doubt}");
+    let after = format_duration(traced.latency_us);
+    let caveat = caveat.unwrap_or_default();
+    trace.why = format!("Request {request} {result} after {after}: {reasons}{caveat}");
 }
 
 /// Returns the reason why the client rejected a response. Unless an operation or a violation has
 /// it, the record contains only the first few reasons of each phase.
 fn rejection_reason(record: &RunRecord, request: usize) -> Option<String> {
-    let sample = &record.requests[request];
-    if !matches!(sample.outcome, HttpResult::Failure(Failure::Unexpected | Failure::Tls)) {
+    let traced = &record.requests[request];
+    if !matches!(traced.outcome, HttpResult::Failure(Failure::Unexpected | Failure::Tls)) {
         return None;
     }
     let mut properties = record.summary.invariants.iter().filter(|one| one.property.is_some());
     let violation = properties.find(|one| one.blames == [request]).map(|one| &one.detail);
-    if let Some(reason) = sample.operation.as_ref().and_then(|one| one.error.as_ref()).or(violation)
+    if let Some(reason) = traced.operation.as_ref().and_then(|one| one.error.as_ref()).or(violation)
     {
         return Some(reason.clone());
     }
     let phase = record.summary.phases.iter().rfind(|phase| {
-        phase.moved.from_earlier.contains(&request) || phase.from_ms * 1000 <= sample.sent_us
+        phase.moved.from_earlier.contains(&request) || phase.from_ms * 1000 <= traced.sent_us
     })?;
-    match phase.answers.get(&sample.outcome.to_string())?.as_slice() {
+    match phase.answers.get(&traced.outcome.to_string())?.as_slice() {
         [reason] => Some(reason.clone()),
         reasons => Some(format!("reasons in this phase include {}", reasons.join("; "))),
     }
@@ -105,43 +106,47 @@ impl Analysis<'_> {
     }
 
     fn length_us(&self, exchange: &TracedExchange) -> u64 {
-        self.end_us(exchange).saturating_sub(exchange.began_us)
+        self.end_us(exchange).saturating_sub(exchange.started_us)
     }
 
     /// Returns the downstream exchanges that explain the outcome of exchange `index`: those that
     /// failed, or the one that took most of the time.
-    fn root_causes(&self, index: usize, is_fine: bool) -> Vec<usize> {
+    fn root_causes(&self, index: usize, is_success: bool) -> Vec<usize> {
         let whole_us = match index {
-            0 => self.until_us - self.tree[0].began_us,
+            0 => self.until_us - self.tree[0].started_us,
             index => self.length_us(&self.tree[index]),
         };
-        let below = (index + 1..).zip(&self.tree[index + 1..]);
-        let children = below.filter(|(_, child)| child.parent == Some(index));
+        let descendants = (index + 1..).zip(&self.tree[index + 1..]);
+        let children = descendants.filter(|(_, child)| child.parent == Some(index));
         let children: Vec<_> =
             children.filter(|(_, child)| !self.is_caused_by_caller(child)).collect();
         let longest = children.iter().max_by_key(|(_, child)| self.length_us(child));
         let longest = longest.filter(|(_, child)| self.length_us(child) * 2 >= whole_us);
-        let bad = children.iter().filter(|(_, child)| !child.is_success());
+        let failures = children.iter().filter(|(_, child)| !child.is_success());
         // A quick failure long before the end does not explain the latency.
         let is_handled = |child: &TracedExchange| {
             let is_short = self.length_us(child) * 10 < whole_us;
             let end_us = longest.map_or(0, |(_, longest)| self.end_us(longest));
             whole_us >= SLOW_US && is_short && self.end_us(child) < end_us
         };
-        let bad = bad.filter(|(_, child)| !is_handled(child));
-        let bad: Vec<usize> = bad.map(|(child, _)| *child).collect();
-        let guilty = if !is_fine && !bad.is_empty() {
-            bad
+        let failures = failures.filter(|(_, child)| !is_handled(child));
+        let failures: Vec<usize> = failures.map(|(child, _)| *child).collect();
+        let causes = if !is_success && !failures.is_empty() {
+            failures
         } else if whole_us < SLOW_US && index > 0 {
             Vec::new()
         } else {
-            longest.map_or(bad, |(child, _)| vec![*child])
+            longest.map_or(failures, |(child, _)| vec![*child])
         };
-        let explained = guilty.into_iter().flat_map(|child| {
+        let explained = causes.into_iter().flat_map(|child| {
             let exchange = &self.tree[child];
-            let below = self.root_causes(child, exchange.is_success());
+            let descendants = self.root_causes(child, exchange.is_success());
             // An exchange within one host is not a useful explanation.
-            if below.is_empty() && exchange.from != exchange.to { vec![child] } else { below }
+            if descendants.is_empty() && exchange.from != exchange.to {
+                vec![child]
+            } else {
+                descendants
+            }
         });
         explained.collect()
     }
@@ -150,12 +155,13 @@ impl Analysis<'_> {
     /// or the response arrived but was not read.
     fn is_caused_by_caller(&self, exchange: &TracedExchange) -> bool {
         let is_unread = exchange.end.is_none() && exchange.has_response_arrived();
-        let has_died = matches!(exchange.end, Some((_, ExchangeEnd::CallerExited)));
+        let has_exited = matches!(exchange.end, Some((_, ExchangeEnd::CallerExited)));
         let until_us = self.end_us(exchange);
-        let is_bad = !exchange.is_success();
-        has_died
+        let has_failed = !exchange.is_success();
+        has_exited
             || is_unread
-            || (is_bad && is_stopped(self.record, &exchange.from, exchange.began_us, until_us))
+            || (has_failed
+                && is_stopped(self.record, &exchange.from, exchange.started_us, until_us))
     }
 
     /// Describes the outcome of an exchange as a clause.
@@ -165,17 +171,19 @@ impl Analysis<'_> {
         times: usize,
         faults: &[MatchedFault<'_>],
     ) -> String {
-        let took = format_duration(self.length_us(exchange));
+        let duration = format_duration(self.length_us(exchange));
         let packets = exchange.packets.iter();
         let lost = packets.filter(|packet| packet.arrived_us.is_none());
         let what = match exchange.end.map(|(_, end)| end) {
             Some(ExchangeEnd::Responded) => match (exchange.response(), lost.count()) {
-                (Some(output), _) if output.kind == MessageKind::Error => {
-                    format!("returned {}", output.text)
+                (Some(summary), _) if summary.kind == MessageKind::Error => {
+                    format!("returned {}", summary.text)
                 }
-                (_, 0) => format!("responded after {took}"),
-                (_, 1) => format!("responded after {took}, because a packet was lost"),
-                (_, lost) => format!("responded after {took}, because {lost} packets were lost"),
+                (_, 0) => format!("responded after {duration}"),
+                (_, 1) => format!("responded after {duration}, because a packet was lost"),
+                (_, lost) => {
+                    format!("responded after {duration}, because {lost} packets were lost")
+                }
             },
             Some(ExchangeEnd::ClosedByPeer) => {
                 "closed the connection without a response".to_owned()
@@ -191,20 +199,21 @@ impl Analysis<'_> {
                 ExchangeEnd::Failed(_) | ExchangeEnd::ClosedByCaller | ExchangeEnd::CallerExited,
             )
             | None => {
-                format!("did not respond within {took}")
+                format!("did not respond within {duration}")
             }
         };
-        let (done, lasting): (Vec<_>, Vec<_>) = faults.iter().partition(|fault| fault.is_action());
+        let (action, ongoing): (Vec<_>, Vec<_>) =
+            faults.iter().partition(|fault| fault.is_action());
         // Mention only the first of each kind; the trace lists all faults.
-        let done = done.first().map(|fault| format!("was {} and ", fault.describe()));
-        let lasting = lasting.first().map(|fault| format!(" ({})", fault.describe()));
-        let (done, lasting) = (done.unwrap_or_default(), lasting.unwrap_or_default());
+        let action = action.first().map(|fault| format!("was {} and ", fault.describe()));
+        let ongoing = ongoing.first().map(|fault| format!(" ({})", fault.describe()));
+        let (action, ongoing) = (action.unwrap_or_default(), ongoing.unwrap_or_default());
         let times = match times {
             1 => String::new(),
             times => format!(", {times} times"),
         };
         let (from, to) = (&exchange.from, &exchange.to);
-        format!("{from} called {to}, which {done}{what}{times}{lasting}")
+        format!("{from} called {to}, which {action}{what}{times}{ongoing}")
     }
 
     /// For an error that no fault explains, returns the callee's related log line and any fault
@@ -219,11 +228,11 @@ impl Analysis<'_> {
             return String::new();
         }
         let end_us = self.end_us(exchange);
-        let output =
-            self.related_log_line(exchange, end_us).map(|output| format!("; it logged {output}"));
-        let wrong = latest_active_fault(self.record, end_us)
+        let logged =
+            self.related_log_line(exchange, end_us).map(|line| format!("; it logged {line}"));
+        let active_fault = latest_active_fault(self.record, end_us)
             .map(|what| format!("; active fault elsewhere: {what}"));
-        output.unwrap_or_default() + &wrong.unwrap_or_default()
+        logged.unwrap_or_default() + &active_fault.unwrap_or_default()
     }
 
     /// Returns the callee's error log line during the exchange, or else an earlier event, such as a
@@ -234,14 +243,14 @@ impl Analysis<'_> {
             format!("at {}: \"{text}\"", format_time(at_us))
         };
         let lines = &self.record.log.lines;
-        let from = lines.partition_point(|line| line.at_us < exchange.began_us);
+        let from = lines.partition_point(|line| line.at_us < exchange.started_us);
         let to = lines.partition_point(|line| line.at_us <= end_us);
-        let mut meanwhile = lines[from..to].iter().rev();
+        let mut during = lines[from..to].iter().rev();
         let is_error_line = |text: &str| {
             ["[error]", "ERROR", "FATAL", "WARN"].iter().any(|word| text.contains(word))
         };
         if let Some(line) =
-            meanwhile.find(|line| line.host == exchange.to && is_error_line(&line.text))
+            during.find(|line| line.host == exchange.to && is_error_line(&line.text))
         {
             return Some(quote(line.at_us, &line.text));
         }

@@ -27,14 +27,14 @@ impl<'a> MatchedFault<'a> {
         let (from, to) = (&exchange.from, &exchange.to);
         let is_late = |packet: &CapturedPacket, arrived_us| arrived_us - packet.sent_us > LATE_US;
         let mut packets = exchange.packets.iter();
-        let is_held_up =
+        let is_delayed =
             packets.any(|packet| packet.arrived_us.is_none_or(|us| is_late(packet, us)));
         let faults = fault_events(record);
         let until = || faults.iter().copied().filter(|(one, _)| one.at_us <= end_us);
-        let mut met: Vec<Self> = Vec::new();
+        let mut matched: Vec<Self> = Vec::new();
         for (timed, to_us) in until() {
             let hosts = match timed.host.as_str() {
-                "network" if is_held_up && is_between(timed, from, to) => {
+                "network" if is_delayed && is_between(timed, from, to) => {
                     vec![from.clone(), to.clone()]
                 }
                 "network" => continue,
@@ -43,24 +43,24 @@ impl<'a> MatchedFault<'a> {
                 _ if exchange.is_dns() && targets_host(timed, from) => vec![from.clone()],
                 _ => continue,
             };
-            if to_us.is_none_or(|to_us| to_us > exchange.began_us) {
-                met.push(Self { timed, to_us, hosts });
+            if to_us.is_none_or(|to_us| to_us > exchange.started_us) {
+                matched.push(Self { timed, to_us, hosts });
             }
         }
         // A reused connection may belong to a process that has since exited and been restarted.
-        if met.is_empty()
+        if matched.is_empty()
             && exchange.is_reused
             && !matches!(exchange.end, Some((_, ExchangeEnd::Responded)))
         {
             let mut ended =
                 until().filter(|(one, _)| one.event.ends_processes() && targets_host(one, to));
-            met.extend(ended.next_back().map(|(timed, to_us)| Self {
+            matched.extend(ended.next_back().map(|(timed, to_us)| Self {
                 timed,
                 to_us,
                 hosts: vec![to.clone()],
             }));
         }
-        met
+        matched
     }
 
     pub(super) fn describe(&self) -> String {
@@ -77,11 +77,11 @@ impl<'a> MatchedFault<'a> {
     }
 
     pub(super) fn add_to(self, trace: &mut RequestTrace) {
-        let places = self.hosts.iter();
-        let places = places.filter_map(|name| trace.hosts.iter().position(|host| host == name));
+        let indices = self.hosts.iter();
+        let indices = indices.filter_map(|name| trace.hosts.iter().position(|host| host == name));
         let hit = FaultHit {
             what: self.timed.event.to_string(),
-            hosts: places.collect(),
+            hosts: indices.collect(),
             from_us: self.timed.at_us,
             to_us: self.to_us,
         };
@@ -99,12 +99,12 @@ pub(super) fn add_stopped(
     tree: &[TracedExchange],
     trace: &mut RequestTrace,
 ) {
-    let sample = &record.requests[request];
-    let answers = tree.iter().filter_map(TracedExchange::response);
+    let traced = &record.requests[request];
+    let responses = tree.iter().filter_map(TracedExchange::response);
     let unknown: Vec<Name> =
-        answers.filter_map(|output| Some(output.unknown.as_deref()?.into())).collect();
+        responses.filter_map(|summary| Some(summary.unknown.as_deref()?.into())).collect();
     let stops = fault_events(record).into_iter().filter(|(one, _)| one.event.stops_processes());
-    for (timed, to_us) in stops.filter(|(one, _)| one.at_us <= sample.ended_us()) {
+    for (timed, to_us) in stops.filter(|(one, _)| one.at_us <= traced.ended_us()) {
         let mut hosts: Vec<Name> = trace.hosts.clone();
         hosts.retain(|host| targets_host(timed, host));
         if hosts.is_empty() && unknown.iter().any(|name| targets_host(timed, name)) {
@@ -112,7 +112,7 @@ pub(super) fn add_stopped(
             hosts.push(host.clone());
         }
         for host in hosts {
-            if to_us.is_none_or(|to_us| to_us > sample.sent_us) {
+            if to_us.is_none_or(|to_us| to_us > traced.sent_us) {
                 host_index(trace, &host);
                 MatchedFault { timed, to_us, hosts: vec![host] }.add_to(trace);
             }
@@ -149,8 +149,8 @@ fn targets_host(timed: &TimedEvent, host: &Name) -> bool {
 /// hosts.
 fn is_between(timed: &TimedEvent, one: &Name, other: &Name) -> bool {
     let has = |names: &[Name], name: &Name| names.is_empty() || names.contains(name);
-    let forth = has(&timed.targets, one) && has(&timed.peers, other);
-    forth || (has(&timed.targets, other) && has(&timed.peers, one))
+    let is_forward = has(&timed.targets, one) && has(&timed.peers, other);
+    is_forward || (has(&timed.targets, other) && has(&timed.peers, one))
 }
 
 /// Formats a time as in the run report.

@@ -28,8 +28,8 @@ impl MessageSummary {
         Self::new(text, MessageKind::Normal)
     }
 
-    fn new(text: impl Into<String>, means: MessageKind) -> Self {
-        Self { text: text.into(), kind: means, unknown: None }
+    fn new(text: impl Into<String>, kind: MessageKind) -> Self {
+        Self { text: text.into(), kind, unknown: None }
     }
 }
 
@@ -97,7 +97,7 @@ fn postgres(data: &[u8], is_request: bool) -> Option<MessageSummary> {
     }
     let quoted = |name: &str, text: &[u8]| {
         let text = text.split(|byte| *byte == 0).next().unwrap_or_default();
-        MessageSummary::normal(format!("{name} \"{}\"", short(text)))
+        MessageSummary::normal(format!("{name} \"{}\"", abbreviate(text)))
     };
     Some(match (is_request, kind) {
         (true, b'Q') => quoted("Query", body),
@@ -166,7 +166,7 @@ fn error_if(is_error: bool) -> MessageKind {
     if is_error { MessageKind::Error } else { MessageKind::Normal }
 }
 
-fn short(text: &[u8]) -> String {
+fn abbreviate(text: &[u8]) -> String {
     let text = String::from_utf8_lossy(text);
     let text: Vec<&str> = text.split_whitespace().collect();
     let text = text.join(" ");
@@ -216,14 +216,14 @@ mod tests {
 
     #[test]
     fn dns_summary_contains_the_queried_name() {
-        let question = b"\0\x01\x01\0\0\x01\0\0\0\0\0\0\x02db\x05local\0\0\x01\0\x01";
-        assert_eq!(dns(question, true).text, "DNS: query db.local");
-        let mut answer = question.to_vec();
-        answer[3] = 3;
-        let unknown = dns(&answer, false);
+        let query = b"\0\x01\x01\0\0\x01\0\0\0\0\0\0\x02db\x05local\0\0\x01\0\x01";
+        assert_eq!(dns(query, true).text, "DNS: query db.local");
+        let mut response = query.to_vec();
+        response[3] = 3;
+        let unknown = dns(&response, false);
         assert_eq!(unknown.text, "DNS: NXDOMAIN db.local");
         assert_eq!(unknown.unknown.as_deref(), Some("db.local"));
-        assert_eq!(unknown_address(&answer).as_deref(), Some("db.local"));
+        assert_eq!(unknown_address(&response).as_deref(), Some("db.local"));
         assert_eq!(dns(b"\0", true).text, "DNS: query ");
     }
 }

@@ -61,15 +61,19 @@ pub fn trace_values(
         Trail::new(found, write, &effects)
     };
     let traces = writes.iter().map(|&(kind, index, write, control)| {
-        let explanation = trail(index).and_then(|own| {
-            let value = TracedValue { effects: &effects, write, trail: &own };
+        let explanation = trail(index).and_then(|trail_of_write| {
+            let value = TracedValue { effects: &effects, write, trail: &trail_of_write };
             let (faults, trace) = if kind == AnomalyKind::Lost {
                 value.explain_loss(control.and_then(|index| trail(index).ok()).as_ref())
             } else {
                 value.explain_duplicate()
             };
             // A number also matches lengths and counters, so its hop needs a fault as evidence.
-            if own.is_number && faults.is_empty() { Err(NOT_UNIQUE) } else { Ok((faults, trace)) }
+            if trail_of_write.is_number && faults.is_empty() {
+                Err(NOT_UNIQUE)
+            } else {
+                Ok((faults, trace))
+            }
         });
         let (faults, mut trace) = explanation.unwrap_or_else(|reason| {
             let why = format!("cannot be traced: {reason}");

@@ -65,8 +65,8 @@ impl<'a> TracedValue<'a> {
         });
         let Some((all, faults)) = repeated.min_by_key(|(all, it)| (it.is_empty(), all[1].sent_us))
         else {
-            let place = "was repeated within a host, or in messages in which it is not visible";
-            return self.explain(place.to_owned(), Vec::new(), Vec::new());
+            let location = "was repeated within a host, or in messages in which it is not visible";
+            return self.explain(location.to_owned(), Vec::new(), Vec::new());
         };
         let (from, to) = self.services(all[0]);
         let [first, second] = [all[0], all[1]].map(|hop| format_time(hop.sent_us));
@@ -88,8 +88,8 @@ impl<'a> TracedValue<'a> {
     ) -> Explanation {
         let (name, service, at) = (self.label(host), self.service(host), format_time(since_us));
         let taken = BTreeSet::from_iter(self.trail.transfers().map(|hop| self.services(hop)));
-        let usual = || control.into_iter().flat_map(Trail::transfers);
-        let next = usual()
+        let control_hops = || control.into_iter().flat_map(Trail::transfers);
+        let next = control_hops()
             .filter(|_| sender.is_some())
             .find(|hop| self.service(&hop.from) == service && !taken.contains(&self.services(hop)));
         let stored_us = self.trail.transfers().rfind(|hop| hop.to == *host).map(|hop| hop.sent_us);
@@ -108,7 +108,8 @@ impl<'a> TracedValue<'a> {
         )];
 
         let mut peers = self.servers(host);
-        let visible = self.trail.hops.iter().chain(usual()).flat_map(|hop| [&hop.from, &hop.to]);
+        let visible =
+            self.trail.hops.iter().chain(control_hops()).flat_map(|hop| [&hop.from, &hop.to]);
         let visible = BTreeSet::from_iter(visible.map(|host| self.service(host)));
         let hidden = peers.iter().map(|&peer| self.service(peer));
         let hidden =
@@ -225,7 +226,7 @@ impl<'a> TracedValue<'a> {
         all
     }
 
-    fn explain(&self, place: String, details: Vec<String>, faults: Faults<'a>) -> Explanation {
+    fn explain(&self, location: String, details: Vec<String>, faults: Faults<'a>) -> Explanation {
         let mut trace = RequestTrace::default();
         let mut path = Vec::new();
         for hop in self.trail.transfers().take(STEPS_MAX) {
@@ -266,7 +267,7 @@ impl<'a> TracedValue<'a> {
             }
         }
         let path = Vec::from_iter(path.iter().map(|(from, to)| format!("{from} → {to}")));
-        let mut lines = vec![place];
+        let mut lines = vec![location];
         lines.extend((!path.is_empty()).then(|| format!("path: {}", path.join(", "))));
         lines.extend(details);
         if faults.is_empty() {
@@ -283,8 +284,8 @@ impl<'a> TracedValue<'a> {
     /// Returns the durability settings of a service's well-known image.
     fn durability(&self, service: &str) -> Option<&'static str> {
         let all = self.effects.record.origin.containers.iter();
-        let mut own = all.filter(|it| it.name.split('/').next() == Some(service));
-        own.find_map(|it| images::known(it.image.as_deref()?)?.durability)
+        let mut containers = all.filter(|it| it.name.split('/').next() == Some(service));
+        containers.find_map(|it| images::known(it.image.as_deref()?)?.durability)
     }
 
     /// Returns the hosts to which `host` sent requests.
