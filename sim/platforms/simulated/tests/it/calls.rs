@@ -77,7 +77,7 @@ fn payments(_: &ProcessSpec) -> Result<Program, Diagnostics> {
 }
 
 /// Makes two calls on one connection, and a third on another that was open in the meantime.
-fn shop(launch: &ProcessSpec) -> Result<Program, Diagnostics> {
+fn shop(spec: &ProcessSpec) -> Result<Program, Diagnostics> {
     async fn call(host: Host, server: String) -> io::Result<()> {
         tokio::time::sleep(Duration::from_secs(30)).await;
         let first = host.net.connect_name(&server, 80).await?;
@@ -91,7 +91,7 @@ fn shop(launch: &ProcessSpec) -> Result<Program, Diagnostics> {
         }
         std::future::pending().await
     }
-    let server = launch.env["SERVER"].clone();
+    let server = spec.env["SERVER"].clone();
     Ok(Program::new(ProgramInfo::default(), move |host: Host, _: Shutdown| {
         call(host, server.clone())
     }))

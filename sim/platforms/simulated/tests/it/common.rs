@@ -17,8 +17,8 @@ use squall_runner::RunOptions;
 use squall_scenario::{ProgramRegistry, Scenario, ScenarioPlan};
 
 /// A web server that returns its name.
-pub(crate) fn load(launch: &ProcessSpec) -> Result<Program, Diagnostics> {
-    let name = launch.env.get("NAME").cloned().unwrap_or_default();
+pub(crate) fn load(spec: &ProcessSpec) -> Result<Program, Diagnostics> {
+    let name = spec.env.get("NAME").cloned().unwrap_or_default();
     Ok(Program::new(ProgramInfo::default(), move |host: Host, shutdown: Shutdown| {
         let body = format!("{{\"name\":\"{name}\"}}");
         async move {

@@ -29,7 +29,7 @@ fn load(spec: &ProcessSpec) -> Result<Program, Diagnostics> {
     Ok(Program::new(ProgramInfo::default(), move |host: Host, shutdown: Shutdown| async move {
         let sessions = Arc::new(Mutex::new(Vec::<String>::new()));
         let orders = Arc::new(Mutex::new(Vec::<(String, Instant)>::new()));
-        let (known, stored) = (sessions.clone(), orders.clone());
+        let (valid_sessions, stored) = (sessions.clone(), orders.clone());
         let (out, login_out) = (host.out.clone(), host.out.clone());
         let print = move |line: String| async move { out.line(&line) };
         let login = move |form: String| async move {
@@ -42,7 +42,9 @@ fn load(spec: &ProcessSpec) -> Result<Program, Diagnostics> {
         };
         let home = move |headers: HeaderMap| async move {
             let cookie = headers.get(header::COOKIE).map(|cookie| cookie.to_str().unwrap());
-            match cookie.filter(|cookie| known.lock().unwrap().iter().any(|one| one == cookie)) {
+            match cookie
+                .filter(|cookie| valid_sessions.lock().unwrap().iter().any(|one| one == cookie))
+            {
                 Some(cookie) => format!(r#"{{"session":"{cookie}"}}"#).into_response(),
                 None => Redirect::to("/login").into_response(),
             }

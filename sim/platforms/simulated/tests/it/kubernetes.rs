@@ -14,18 +14,18 @@ use squall_record::{
 use crate::common::{simulate, valid_plan};
 
 /// A web server that returns its pod name and the number of starts recorded on its volume.
-fn load(launch: &ProcessSpec) -> Result<Program, Diagnostics> {
-    let [pod, port] = ["POD", "PORT"].map(|name| launch.env[name].clone());
+fn load(spec: &ProcessSpec) -> Result<Program, Diagnostics> {
+    let [pod, port] = ["POD", "PORT"].map(|name| spec.env[name].clone());
     let address = format!("0.0.0.0:{port}").parse().unwrap();
-    let facts = ProgramInfo { listens: vec![(address, None)], ..ProgramInfo::default() };
-    Ok(Program::new(facts, move |host: Host, shutdown: Shutdown| {
+    let info = ProgramInfo { listens: vec![(address, None)], ..ProgramInfo::default() };
+    Ok(Program::new(info, move |host: Host, shutdown: Shutdown| {
         let (pod, file) = (pod.clone(), format!("/own/{port}"));
         async move {
             host.disk.append(&file, Bytes::from_static(b"|")).await?;
             let starts = host.disk.read(&file).await?.len();
             let listener = host.net.listen(address)?;
-            let answer = async move |_: Uri| format!("{{\"by\":\"{pod} {starts}\"}}");
-            axum::serve(listener, Router::new().fallback(answer))
+            let handler = async move |_: Uri| format!("{{\"by\":\"{pod} {starts}\"}}");
+            axum::serve(listener, Router::new().fallback(handler))
                 .with_graceful_shutdown(async move { shutdown.requested().await })
                 .await
         }
@@ -72,13 +72,13 @@ fn run_scenario(test: &str, scenario: &str) -> RunRecord {
 /// count.
 fn backends(record: &RunRecord, phase: usize, client: &str) -> Vec<(String, u32)> {
     let phase = &record.summary.phases[phase];
-    let of_client = |sample: &&RequestRecord| {
-        let sent_ms = sample.sent_us / 1000;
-        sample.client.as_str() == client && (phase.from_ms..phase.to_ms).contains(&sent_ms)
+    let of_client = |request: &&RequestRecord| {
+        let sent_ms = request.sent_us / 1000;
+        request.client.as_str() == client && (phase.from_ms..phase.to_ms).contains(&sent_ms)
     };
-    let answers = record.requests.iter().filter(of_client);
+    let requests = record.requests.iter().filter(of_client);
     let mut names: Vec<(String, u32)> = Vec::new();
-    for backend in answers.filter_map(|sample| sample.backend.clone()) {
+    for backend in requests.filter_map(|request| request.backend.clone()) {
         let (pod, starts) = backend.as_str().rsplit_once(' ').unwrap();
         let name = (pod.to_owned(), starts.parse().unwrap());
         if !names.contains(&name) {
@@ -166,13 +166,13 @@ fn istio_faults_still_apply_after_a_pod_is_replaced() {
     assert_eq!(backends(&record, 0, "good").len(), 2, "the pod was replaced");
     let until_us = record.summary.phases[0].to_ms * 1000;
     let sent = |client: &'static str| {
-        let of_client = move |sample: &&RequestRecord| sample.client.as_str() == client;
+        let of_client = move |request: &&RequestRecord| request.client.as_str() == client;
         record.requests.iter().filter(of_client)
     };
-    let during = |client| sent(client).filter(|sample| sample.sent_us < until_us);
+    let during = |client| sent(client).filter(|request| request.sent_us < until_us);
     // Requests fail without a status until the replacement pod is up.
     let statuses = |client| -> BTreeSet<u16> {
-        let statuses = during(client).filter_map(|sample| match sample.outcome {
+        let statuses = during(client).filter_map(|request| match request.outcome {
             HttpResult::Status(status) => Some(status),
             HttpResult::Failure(_) | HttpResult::Reported(_) => None,
         });

@@ -10,9 +10,9 @@ use squall_host::{Diagnostics, Host, ProcessSpec, Program, ProgramInfo, Shutdown
 use crate::common::{simulate, valid_plan};
 
 /// A program that listens on `LISTEN`, logs the contents of `FILE`, and logs whether each address
-/// in `ASK` is reachable.
-fn load(launch: &ProcessSpec) -> Result<Program, Diagnostics> {
-    let env = launch.env.clone();
+/// in `TARGETS` is reachable.
+fn load(spec: &ProcessSpec) -> Result<Program, Diagnostics> {
+    let env = spec.env.clone();
     Ok(Program::new(ProgramInfo::default(), move |host, shutdown| run(env.clone(), host, shutdown)))
 }
 
@@ -26,7 +26,7 @@ async fn run(env: BTreeMap<String, String>, host: Host, shutdown: Shutdown) -> s
         host.out.line(&format!("{file}: {}", String::from_utf8_lossy(&content).trim()));
     }
     tokio::time::sleep(Duration::from_secs(1)).await;
-    for target in env.get("ASK").into_iter().flat_map(|all| all.split(' ')) {
+    for target in env.get("TARGETS").into_iter().flat_map(|all| all.split(' ')) {
         let (name, port) = target.split_once(':').unwrap();
         let connect = host.net.connect_name(name, port.parse().unwrap());
         let output = match tokio::time::timeout(Duration::from_secs(2), connect).await {
@@ -64,8 +64,8 @@ services:
     image: x
     hostname: api
     ports: ['7000:80']
-    environment: {LISTEN: 80, IPV6_LOOPBACK: 1, ASK: 'localhost:80 api:80'}
-  outside: {image: x, hostname: outside, network_mode: host, environment: {ASK: 'localhost:7000'}}
+    environment: {LISTEN: 80, IPV6_LOOPBACK: 1, TARGETS: 'localhost:80 api:80'}
+  outside: {image: x, hostname: outside, network_mode: host, environment: {TARGETS: 'localhost:7000'}}
 ",
     );
     assert_eq!(output["api"], ["localhost:80 reached", "api:80 refused"]);
@@ -80,13 +80,13 @@ fn host_network_services_share_localhost() {
 services:
   db: {image: x, network_mode: host, environment: {LISTEN: 5432}}
   api:
-    {image: x, hostname: api, network_mode: host, environment: {ASK: 'localhost:5432 localhost:7000 localhost:9 inner:80'}}
+    {image: x, hostname: api, network_mode: host, environment: {TARGETS: 'localhost:5432 localhost:7000 localhost:9 inner:80'}}
   inner: {image: x, environment: {LISTEN: 80}, ports: ['7000:80']}
   guest:
     image: x
     hostname: guest
     extra_hosts: ['outside:host-gateway']
-    environment: {ASK: 'outside:5432 outside:7000'}
+    environment: {TARGETS: 'outside:5432 outside:7000'}
 ",
     );
     let expected = [
@@ -106,8 +106,8 @@ fn services_without_a_common_network_do_not_reach_each_other() {
         "
 services:
   db: {image: x, networks: [back], environment: {LISTEN: 80}, ports: ['7000:80']}
-  api: {image: x, hostname: api, networks: [front, back], environment: {ASK: 'db:80'}}
-  web: {image: x, hostname: web, networks: [front], environment: {ASK: 'db:80 10.1.0.2:80 api:80'}}
+  api: {image: x, hostname: api, networks: [front, back], environment: {TARGETS: 'db:80'}}
+  web: {image: x, hostname: web, networks: [front], environment: {TARGETS: 'db:80 10.1.0.2:80 api:80'}}
 networks:
   back: {ipam: {config: [{subnet: 10.1.0.0/24}]}}
   front: {}

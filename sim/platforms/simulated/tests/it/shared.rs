@@ -9,9 +9,9 @@ use squall_record::Verdict;
 use crate::common::{serve, simulate, valid_plan};
 
 /// A program that appends its name to a file if `WRITES` is set, and serves the file's contents.
-fn load(launch: &ProcessSpec) -> Result<Program, Diagnostics> {
+fn load(spec: &ProcessSpec) -> Result<Program, Diagnostics> {
     let [name, file, writes] = ["NAME", "FILE", "WRITES"].map(|variable| {
-        let value = launch.env.get(variable);
+        let value = spec.env.get(variable);
         value.cloned().unwrap_or_default()
     });
     Ok(Program::new(ProgramInfo::default(), move |host: Host, shutdown: Shutdown| {
@@ -87,12 +87,12 @@ phases:
   - {phase: both, for: 5s, expect: {success: 100%, only_backends: writer}}
   - phase: dead
     for: 5s
-    steps: [{power_off: DYING}]
+    steps: [{power_off: TARGET}]
     expect: {success: 100%, only_backends: writer}
 ";
 
-fn run_scenario(test: &str, manifest: &str, system: &str, port: &str, dying: &str) {
-    let scenario = SCENARIO.replace("PORT", port).replace("DYING", dying);
+fn run_scenario(test: &str, manifest: &str, system: &str, port: &str, target: &str) {
+    let scenario = SCENARIO.replace("PORT", port).replace("TARGET", target);
     let head = format!("scenario: test\nsystem: {{{system}, use: {{test/file: file}}}}\n");
     let plan =
         valid_plan(test, &(head + &scenario), &[("system.yaml", manifest)], &[("file", load)]);

@@ -61,9 +61,9 @@ phases:
 fn generated_request_values_are_determined_by_the_seed() {
     let requests = |seed| {
         let record = run_scenario("generate", seed, GENERATED);
-        let sent = record.requests.into_iter().map(|sample| {
-            assert!(sample.is_ok() || sample.outcome == HttpResult::Status(405), "{sample:?}");
-            (sample.sent_us, sample.request.unwrap().as_str().to_owned())
+        let sent = record.requests.into_iter().map(|request| {
+            assert!(request.is_ok() || request.outcome == HttpResult::Status(405), "{request:?}");
+            (request.sent_us, request.request.unwrap().as_str().to_owned())
         });
         sent.collect::<Vec<_>>()
     };
@@ -79,7 +79,7 @@ fn generated_request_values_are_determined_by_the_seed() {
     assert!(first.intersection(&other).count() < 10);
 }
 
-const GONE: &str = "
+const POWER_OFF: &str = "
 clients:
   - {name: kept, get: 'http://localhost:8080/', think_time: 1s, timeout: 30m, keep_alive: true}
   - {name: fresh, get: 'http://localhost:8080/', think_time: 1s, timeout: 5m}
@@ -93,10 +93,10 @@ phases:
 #[test]
 fn transport_errors_are_definite_failures_only_for_unsent_requests() {
     let outcomes = |seed, client: &str| -> Vec<(HttpResult, Outcome)> {
-        let record = run_scenario("gone", seed, GONE);
+        let record = run_scenario("gone", seed, POWER_OFF);
         let sent = record.requests.iter();
-        let failed = sent.filter(|sample| sample.client.as_str() == client && !sample.is_ok());
-        failed.map(|sample| (sample.outcome, sample.classify())).collect()
+        let failed = sent.filter(|request| request.client.as_str() == client && !request.is_ok());
+        failed.map(|request| (request.outcome, request.classify())).collect()
     };
     let unreachable = (HttpResult::Failure(Failure::Unreachable), Outcome::Failed);
     let gave_up = (HttpResult::Failure(Failure::GaveUp), Outcome::Indeterminate);
@@ -206,7 +206,7 @@ invariants: [every-request-answered]
 }
 
 /// A web server with one route whose handler panics, and one that makes its main task panic.
-fn fragile(_: &ProcessSpec) -> Result<Program, Diagnostics> {
+fn panicking(_: &ProcessSpec) -> Result<Program, Diagnostics> {
     let program = |host: Host, _: Shutdown| async move {
         let listener = host.net.listen("0.0.0.0:80".parse().unwrap())?;
         let (end, ended) = tokio::sync::oneshot::channel::<()>();
@@ -217,7 +217,7 @@ fn fragile(_: &ProcessSpec) -> Result<Program, Diagnostics> {
         };
         let app = Router::new()
             .route("/", get("well"))
-            .route("/handler", get(async || -> &str { panic!("a bad day") }))
+            .route("/handler", get(async || -> &str { panic!("injected bug") }))
             .route("/main", get(last));
         let serving = tokio::spawn(axum::serve(listener, app).into_future());
         ended.await.unwrap();
@@ -226,7 +226,7 @@ fn fragile(_: &ProcessSpec) -> Result<Program, Diagnostics> {
     Ok(Program::new(ProgramInfo::default(), program))
 }
 
-const FRAGILE: &str = "
+const PANICS: &str = "
 clients:
   - {name: well, get: 'http://localhost:8080/', think_time: 100ms}
   - {name: handler, get: 'http://localhost:8080/handler', think_time: 500ms}
@@ -238,16 +238,16 @@ phases:
 
 #[test]
 fn panic_in_a_user_program_ends_only_its_task() {
-    let mut programs = registry(&[("web", fragile)]);
+    let mut programs = registry(&[("web", panicking)]);
     let options = RunOptions::default();
     let run = |programs: &ProgramRegistry| {
-        let plan = plan_with("fragile", FRAGILE, programs).unwrap();
+        let plan = plan_with("fragile", PANICS, programs).unwrap();
         squall_platform_simulated::run(&plan, exec, &options, Arc::new(()))
     };
     let error = run(&programs).unwrap_err().to_string();
-    assert!(error.contains("panicked: a bad day at "), "{error}");
+    assert!(error.contains("panicked: injected bug at "), "{error}");
 
-    programs.add("web", squall_platform_simulated::user_program(fragile));
+    programs.add("web", squall_platform_simulated::user_program(panicking));
     let record = run(&programs).unwrap();
     let failed = |phase: usize, client: &str| {
         let phase = record.views().nth(phase).unwrap();
@@ -258,12 +258,12 @@ fn panic_in_a_user_program_ends_only_its_task() {
     };
     assert_eq!(failed(0, "handler"), Some(true), "its connection is closed");
     assert_eq!(failed(0, "well"), Some(false), "other tasks keep running");
-    let happened =
+    let has_event =
         |what: &str| record.events.iter().any(|one| one.event.to_string().contains(what));
-    assert!(happened("panicked: a bad day at "), "{:?}", record.events);
-    assert!(happened("exited: its main task panicked"), "{:?}", record.events);
+    assert!(has_event("panicked: injected bug at "), "{:?}", record.events);
+    assert!(has_event("exited: its main task panicked"), "{:?}", record.events);
     let notes = &record.summary.notes;
-    assert!(notes[0].contains("panicked: a bad day"), "{notes:?}");
+    assert!(notes[0].contains("panicked: injected bug"), "{notes:?}");
 }
 
 #[test]

@@ -107,10 +107,10 @@ fn power_loss_during_the_boot_after_a_power_loss() {
 
 /// Generates steps that are close enough to arrive while a container starts or stops.
 fn steps(
-    own: &[&'static str],
+    specific: &[&'static str],
     nodes: [&'static str; 2],
 ) -> impl Strategy<Value = Vec<String>> + use<> {
-    let step = (select([STEPS, own].concat()), 0..2_usize, 0..60_u32, 1..30_u32);
+    let step = (select([STEPS, specific].concat()), 0..2_usize, 0..60_u32, 1..30_u32);
     let step = step.prop_map(move |(text, target, at, duration)| {
         let text = text.replace("TARGET", ["web", "db"][target]).replace("NODE", nodes[target]);
         format!("{{at: {}ms, {}}}", at * 50, text.replace("TIME", &format!("{}ms", duration * 50)))

@@ -56,20 +56,20 @@ fn proxy(_: &ProcessSpec) -> Result<Program, Diagnostics> {
 }
 
 /// A service that sends a failing request to a server, followed by a slow one.
-fn patient(_: &ProcessSpec) -> Result<Program, Diagnostics> {
+fn pipeline(_: &ProcessSpec) -> Result<Program, Diagnostics> {
     let program = |host: Host, _: Shutdown| async move {
         let one = host.net.resolve("one").await?;
         let mut listener = host.net.listen("0.0.0.0:80".parse().unwrap())?;
         while let Ok((mut client, _)) = listener.accept().await {
             let (net, one) = (host.net.clone(), one.clone());
             tokio::spawn(async move {
-                let mut answer = [0; 1024];
-                let _ = client.read(&mut answer).await?;
+                let mut buffer = [0; 1024];
+                let _ = client.read(&mut buffer).await?;
                 let mut server = net.connect_any(&one, 80).await?;
                 for path in ["broken", "slow"] {
                     let request = format!("GET /{path} HTTP/1.1\r\nhost: one\r\n\r\n");
                     server.write_all(request.as_bytes()).await?;
-                    let _ = server.read(&mut answer).await?;
+                    let _ = server.read(&mut buffer).await?;
                 }
                 Ok::<(), std::io::Error>(())
             });
@@ -110,7 +110,7 @@ services:
   proxy: {image: test/proxy, container_name: proxy, depends_on: [one, two]}
   one: {image: test/server, container_name: one}
   two: {image: test/server, container_name: two}
-  patient: {image: test/patient, container_name: patient, depends_on: [one]}
+  pipeline: {image: test/pipeline, container_name: pipeline, depends_on: [one]}
   batch: {image: test/batch, container_name: batch, depends_on: [one, two], ports: ['8080:80']}
 ";
 
@@ -118,13 +118,13 @@ services:
 fn run_scenario(test: &str, client: &str, steps: &str) -> (ScenarioPlan, RunRecord) {
     let scenario = format!(
         "scenario: {test}
-system: {{compose: docker-compose.yml, use: {{test/proxy: proxy, test/server: server, test/batch: batch, test/patient: patient}}}}
+system: {{compose: docker-compose.yml, use: {{test/proxy: proxy, test/server: server, test/batch: batch, test/pipeline: pipeline}}}}
 clients: [{{name: load, timeout: 2s, {client}}}]
 phases: [{{phase: all, for: 3s, steps: [{steps}]}}]
 "
     );
     let programs: [(&str, LoadFn); 4] =
-        [("proxy", proxy), ("server", server), ("batch", batch), ("patient", patient)];
+        [("proxy", proxy), ("server", server), ("batch", batch), ("pipeline", pipeline)];
     let files = [("docker-compose.yml", COMPOSE)];
     let plan = valid_plan(&format!("why-{test}"), &scenario, &files, &programs);
     let record = simulate(&plan, 1);
@@ -134,8 +134,8 @@ phases: [{{phase: all, for: 3s, steps: [{steps}]}}]
 /// Runs a client at 10 requests per second and returns the trace of the slowest request.
 fn slowest(test: &str, get: &str, steps: &str) -> (RunRecord, RequestTrace) {
     let (plan, record) = run_scenario(test, &format!("get: '{get}', rate: 10/s"), steps);
-    let samples = record.requests.iter().enumerate();
-    let (slowest, _) = samples.max_by_key(|(_, sample)| sample.latency_us).unwrap();
+    let requests = record.requests.iter().enumerate();
+    let (slowest, _) = requests.max_by_key(|(_, request)| request.latency_us).unwrap();
     // This fails if observing the run changes it.
     let mut traces =
         squall_platform_simulated::trace_requests(&plan, exec, &record, [slowest, usize::MAX])
@@ -229,8 +229,8 @@ fn failure_is_attributed_to_the_killed_proxy_rather_than_its_upstream() {
 /// earlier error that was handled immediately.
 #[test]
 fn failure_is_attributed_to_a_slow_call_rather_than_a_handled_error() {
-    let (_, trace) = slowest("patient", "http://patient/", "");
-    let expected = "patient called one, which did not respond within 2.0";
+    let (_, trace) = slowest("pipeline", "http://pipeline/", "");
+    let expected = "pipeline called one, which did not respond within 2.0";
     assert!(trace.why.contains(expected), "{}", trace.why);
     assert!(!trace.why.contains("500"), "{}", trace.why);
 }

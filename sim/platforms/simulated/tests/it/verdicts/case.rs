@@ -78,7 +78,7 @@ pub(super) enum Bug {
     ExitLoop,
     /// After a restart, the store never listens.
     Hang,
-    /// The store gives the scenario's command a wrong answer.
+    /// The store sends a wrong response to the scenario's command.
     FailedVerification,
 }
 
@@ -168,8 +168,8 @@ impl Case {
 
     /// Returns false if no fault until `at_ms` can have affected `service`, even indirectly.
     pub(super) fn may_be_affected(&self, service: &str, at_ms: u64) -> bool {
-        let mut begun = self.faults.iter().filter(|fault| fault.at_ms <= at_ms);
-        begun.any(|fault| (fault.target == BYSTANDER) == (service == BYSTANDER))
+        let mut started = self.faults.iter().filter(|fault| fault.at_ms <= at_ms);
+        started.any(|fault| (fault.target == BYSTANDER) == (service == BYSTANDER))
     }
 
     pub(super) fn compose(&self) -> String {

@@ -31,7 +31,7 @@ pub(super) fn loader(context: Context) -> ProgramLoader {
     })
 }
 
-/// A command that retries until the store answers, and succeeds if the answer is right.
+/// A command that retries until the store responds, and succeeds if the response is correct.
 pub(super) fn verify<'a>(
     host: &'a Host,
     _: &'a BTreeMap<String, String>,
@@ -40,8 +40,8 @@ pub(super) fn verify<'a>(
     Box::pin(async move {
         let mut pause = Duration::from_millis(250);
         loop {
-            if let Ok(answer) = worker::call(host, STORE, "verify").await {
-                return CommandOutput::from_bool(answer.as_bool() == Some(true));
+            if let Ok(response) = worker::call(host, STORE, "verify").await {
+                return CommandOutput::from_bool(response.as_bool() == Some(true));
             }
             sleep(pause).await;
             pause *= 2;

@@ -1,4 +1,4 @@
-//! The server of every workload. It answers `GET /FUNCTION/KEY/ID` with `{"value": …}`, where `ID`
+//! The server of every workload. It responds to `GET /FUNCTION/KEY/ID` with `{"value": …}`, where `ID`
 //! identifies the operation and is also the value of a write.
 
 use std::collections::VecDeque;
