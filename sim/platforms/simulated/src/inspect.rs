@@ -2,8 +2,7 @@
 //!
 //! | module | contents |
 //! |---|---|
-//! | `guests` | reads the guests at a breakpoint, a crash or a command timeout |
-//! | `stacks` | the stacks of a process |
+//! | `guests` | reads the stacks of guests at a breakpoint, a crash or a command timeout |
 //! | `cores` | core files |
 //! | `pcap` | the packets of a run as a pcapng file |
 //! | `frame` | a packet as an Ethernet frame |
@@ -14,7 +13,6 @@ mod events;
 mod frame;
 pub(crate) mod guests;
 mod pcap;
-mod stacks;
 
 use std::fs::File;
 use std::io::{self, BufWriter};
@@ -118,7 +116,7 @@ impl GuestStateRequest {
             at_us: at.as_micros() as u64,
             container: guest.container.clone(),
             cause: None,
-            processes: guest.processes.iter().map(stacks::unwind).collect(),
+            processes: guest.processes.iter().map(guests::unwind).collect(),
         });
         GuestState { stacks: stacks.collect(), cores }
     }

@@ -12,7 +12,7 @@
 //! | `kubernetes_api` | the HTTPS server of the Kubernetes API |
 //! | `policy_net` | NetworkPolicies on the sockets of a host |
 //! | `docker_api` | the HTTP server behind a mounted Docker socket |
-//! | `pods` | pod faults applied to Compose containers |
+//! | `pods` | the restart backoff for pod faults on Compose containers |
 //! | `run_command` | workload commands, `exec` steps, and commands that a process spawns |
 //! | `shell` | an interactive shell on a simulated host |
 //! | `inspect` | observes a replay without changing it |

@@ -1,16 +1,12 @@
-//! Applies PodChaos to Compose containers, each of which represents a pod.
+//! The kubelet's restart backoff, for PodChaos on Compose containers.
 //!
-//! - A deleted pod is replaced immediately by its controller: the container and its network are
-//!   removed and started again.
-//! - A killed container is restarted by the kubelet in the same pod, so its network remains. The
-//!   first restart is immediate, and later ones back off by 10 s, 20 s and so on (kubernetes.io,
-//!   "Pod Lifecycle", restart policy).
+//! The first restart is immediate, and later ones back off by 10 s, 20 s and so on (kubernetes.io,
+//! "Pod Lifecycle", restart policy).
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use squall_compose::daemon::Compose;
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 
 const BACKOFF_MIN: Duration = Duration::from_secs(10);
 const BACKOFF_MAX: Duration = Duration::from_secs(300);
@@ -36,27 +32,6 @@ impl Kubelet {
         self.restarts.insert(container.to_owned(), (now + backoff, backoff));
         backoff
     }
-}
-
-/// Kills a container's process and restarts it after `backoff`.
-pub(super) async fn restart(
-    compose: &Compose,
-    name: &str,
-    backoff: Duration,
-) -> Result<(), String> {
-    compose.kill_process_only(name).await?;
-    sleep(backoff).await;
-    compose.start(name).await
-}
-
-/// Stops a container and starts it again.
-pub(super) async fn replace(compose: &Compose, name: &str, grace: Duration) -> Result<(), String> {
-    if grace.is_zero() {
-        compose.kill(name).await?
-    } else {
-        compose.stop_within(name, grace).await?
-    }
-    compose.start(name).await
 }
 
 #[cfg(test)]

@@ -11,9 +11,9 @@ use squall_host::Mutex;
 use squall_runner::platform::{PodHosts, SystemFuture, SystemUnderTest};
 use squall_scenario::file::ProcessAction;
 use squall_scenario::members;
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep};
 
-use super::pods::{self, Kubelet};
+use super::pods::Kubelet;
 use super::startup::StartupTimes;
 use super::warm::WarmFiles;
 
@@ -92,15 +92,29 @@ impl SystemUnderTest for ComposeSystem {
         .collect()
     }
 
+    /// A controller replaces a deleted pod immediately, so the container and its network are removed
+    /// and started again.
     fn kill_pod(&self, pod: &str, grace: Duration) -> SystemFuture {
         let (compose, pod) = (self.compose.clone(), pod.to_owned());
-        Box::pin(async move { pods::replace(&compose, &pod, grace).await })
+        Box::pin(async move {
+            if grace.is_zero() {
+                compose.kill(&pod).await?
+            } else {
+                compose.stop_within(&pod, grace).await?
+            }
+            compose.start(&pod).await
+        })
     }
 
+    /// The kubelet restarts a killed container in the same pod, so its network remains.
     fn kill_containers(&self, pod: &str, _: &[String]) -> SystemFuture {
         let backoff = self.kubelet.lock().backoff(pod, Instant::now());
         let (compose, pod) = (self.compose.clone(), pod.to_owned());
-        Box::pin(async move { pods::restart(&compose, &pod, backoff).await })
+        Box::pin(async move {
+            compose.kill_process_only(&pod).await?;
+            sleep(backoff).await;
+            compose.start(&pod).await
+        })
     }
 
     fn stop_without_restart(&self, target: &str) -> SystemFuture {

@@ -5,13 +5,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use squall_engine::{Control, HostId, ROOT_HOST};
-use squall_guest::{GuestHandle, GuestInspector, ProcessReader, StoppedProcess};
+use squall_guest::{
+    GuestHandle, GuestInspector, NativeFrame, ProcessReader, StackUnwinder, StoppedProcess,
+};
 use squall_host::Mutex;
-use squall_record::dump::{DumpCause, LanguageRuntime, ProcessStacks};
+use squall_record::dump::{DumpCause, LanguageRuntime, ProcessStacks, StackFrame, ThreadStack};
 use squall_record::{Name, Pods, ProcessSignal};
 use squall_runner::journal::Journal;
 
-use super::{GuestState, GuestStateRequest, stacks};
+use super::{GuestState, GuestStateRequest};
 
 /// Maximum number of processes whose stacks are recorded at a timeout.
 const PROCESSES_MAX: usize = 16;
@@ -70,7 +72,7 @@ impl GuestTable {
         let guests = self.guests.lock();
         let Some((_, inspector)) = guests.get(&host) else { return Vec::new() };
         let processes = inspector.processes(Some(command_id));
-        processes.iter().take(PROCESSES_MAX).map(stacks::unwind).collect()
+        processes.iter().take(PROCESSES_MAX).map(unwind).collect()
     }
 
     /// Schedules the breakpoint, unless there is none or a crash triggers it.
@@ -87,7 +89,7 @@ impl GuestTable {
         process.threads.truncate(1);
         let signal = ProcessSignal::crash_name(process.signal).unwrap_or_default();
         let cause = DumpCause::Crash(signal.to_owned());
-        self.journal.record_stacks(at, container.clone(), cause, || vec![stacks::unwind(&process)]);
+        self.journal.record_stacks(at, container.clone(), cause, || vec![unwind(&process)]);
     }
 
     /// `crashed` has the processes of the guest whose task is running, which cannot be inspected.
@@ -106,6 +108,23 @@ impl GuestTable {
         guests.retain(|guest| !guest.processes.is_empty());
         let state = request.read(&guests, &Pods::new(&self.journal.timeline().changes));
         *result.lock() = Some(state);
+    }
+}
+
+/// Unwinds the threads of a process.
+pub(super) fn unwind(process: &StoppedProcess) -> ProcessStacks {
+    let mut unwinder = StackUnwinder::new(process);
+    let frame = |NativeFrame { function, file, address }| StackFrame { function, file, address };
+    let threads = process.threads.iter().map(|thread| ThreadStack {
+        tid: thread.inner_tid,
+        name: thread.name.clone(),
+        frames: unwinder.unwind(thread).into_iter().map(frame).collect(),
+    });
+    ProcessStacks {
+        pid: process.inner_pid,
+        program: process.name.clone(),
+        runtime: language_runtime(process),
+        threads: threads.collect(),
     }
 }
 
