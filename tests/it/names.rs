@@ -33,8 +33,7 @@ fn paths_and_identifiers_mentioned_in_the_docs_exist() {
     let name = Regex::new(r"^&?((?:\w+::)+\w+|[A-Z]\w*[a-z]\w*)(?:\(.*\))?$").unwrap();
     let file = Regex::new(r"^[\w.*-]+(/[\w.*-]+)+/?$|^[\w-]+\.rs$").unwrap();
     let mut gone = Vec::new();
-    // The changelog lists old names.
-    for page in texts(&["md"]).into_iter().filter(|page| !page.ends_with("CHANGELOG.md")) {
+    for page in texts(&["md"]) {
         let text = fs::read_to_string(&page).unwrap();
         let text = fence.replace_all(&text, |block: &regex::Captures<'_>| {
             "\n".repeat(block[0].matches('\n').count())

@@ -61,8 +61,8 @@ const ALLOWED: &[&str] = &[
     r#"b"whom faults befall""#, // likewise
 ];
 
-/// Files that may contain banned phrases: the changelog, which lists old names, and this file.
-const EXEMPT_FILES: [&str; 2] = ["CHANGELOG.md", "tests/it/phrases.rs"];
+/// The only file that may contain banned phrases.
+const THIS_FILE: &str = "tests/it/phrases.rs";
 
 const EXTENSIONS: [&str; 10] =
     ["rs", "md", "yaml", "yml", "toml", "sh", "py", "js", "html", "conf"];
@@ -76,7 +76,7 @@ fn repository_contains_no_banned_phrases() {
     let mut found = Vec::new();
     for path in texts(&EXTENSIONS) {
         let file = path.strip_prefix(root()).unwrap().display().to_string();
-        if !EXEMPT_FILES.contains(&file.as_str()) && !file.ends_with(".min.js") {
+        if file != THIS_FILE && !file.ends_with(".min.js") {
             let violations = checker.check(&fs::read_to_string(&path).unwrap());
             found.extend(violations.iter().map(|violation| format!("{file}:{violation}")));
         }
