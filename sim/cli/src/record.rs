@@ -4,8 +4,8 @@ use std::io;
 use std::path::Path;
 
 use squall_host::{Diagnostic, Origin};
+use squall_record::untrusted::one_line;
 use squall_record::{Invocation, RunRecord, shell_quote};
-use squall_report::untrusted::one_line;
 use squall_scenario::Secrets;
 
 use crate::exit::{CommandExit, bad_input, print_stderr};

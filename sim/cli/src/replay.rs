@@ -8,8 +8,8 @@ mod recorded;
 
 use std::path::{Path, PathBuf};
 
+use squall_record::untrusted::one_line;
 use squall_record::{Invocation, PlatformKind, Replay, Selection, Summary, Verdict, as_operand};
-use squall_report::untrusted::one_line;
 use squall_scenario::ScenarioPlan;
 use squall_testbed::PlannedRun;
 use squall_testbed::fingerprint::{self, Fingerprint};

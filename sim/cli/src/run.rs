@@ -9,10 +9,10 @@ use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use squall_record::untrusted::printable;
 use squall_record::{PlatformKind, Replay, RunRecord, Selection, Signature, Verdict, option_words};
 use squall_report::failure::FailureExplanation;
 use squall_report::text::{self, TextReport, Verbosity};
-use squall_report::untrusted::printable;
 use squall_report::{json, page, request_trace};
 use squall_runner::{ProgressListener, RunError, RunOptions};
 use squall_testbed::fingerprint::Fingerprint;

@@ -9,7 +9,7 @@ use squall_record::{
 };
 
 use crate::time::{clock, span};
-use crate::untrusted::one_line;
+use squall_record::untrusted::one_line;
 
 /// Maximum number of excerpts in [`text`].
 const EXCERPTS_MAX: usize = 8;

@@ -4,7 +4,7 @@
 use squall_record::causality::{BranchCounts, Causality, Conclusion, RunEvent, RunEventKind};
 
 use crate::time::{clock, span};
-use crate::untrusted::one_line;
+use squall_record::untrusted::one_line;
 
 /// Consecutive times share a row of the plot until it has this number of runs.
 const ROW_RUNS: u64 = 12;

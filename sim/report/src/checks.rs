@@ -2,7 +2,7 @@
 
 use squall_record::{IneffectiveFault, Invariant, Phase, Summary};
 
-use crate::untrusted::printable;
+use squall_record::untrusted::printable;
 
 /// The warning for a run that sets [`Summary::faults_had_no_effect`].
 pub(crate) const NO_EFFECT: &str =

@@ -9,7 +9,7 @@ use squall_record::shell_quote;
 
 use crate::evidence::LINE_CHARS_MAX;
 use crate::time::clock;
-use crate::untrusted::one_line;
+use squall_record::untrusted::one_line;
 
 /// Returns a heading and the stacks, with at most `frames_max` frames of each. The newest process is
 /// first, because its parents are usually only waiting for it.

@@ -2,7 +2,7 @@
 
 use std::fmt::{self, Write};
 
-use crate::untrusted::is_unprintable;
+use squall_record::untrusted::is_unprintable;
 
 /// Displays a string escaped for element content and quoted attributes.
 pub(crate) struct HtmlEscaped<'a>(pub(crate) &'a str);

@@ -8,8 +8,8 @@ use serde_json::Value;
 use squall_record::{Dependency, Invariant, Property, RequestRecord, RunRecord};
 
 use crate::time::{clock, span};
-use crate::untrusted::one_line;
 use crate::{operation, values};
+use squall_record::untrusted::one_line;
 
 /// Number of lines of each part of the evidence in a report that is not limited to one screen.
 pub(crate) const LINES_MAX: usize = 100;

@@ -8,8 +8,8 @@ use squall_record::{
 
 use crate::evidence::{self, LINE_CHARS_MAX};
 use crate::time::clock;
-use crate::untrusted::one_line;
 use crate::{activity, headline, request_trace, values};
+use squall_record::untrusted::one_line;
 
 /// Maximum number of lines of each part of the evidence.
 const LINES_MAX: usize = 12;

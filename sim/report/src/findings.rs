@@ -7,7 +7,7 @@ use squall_record::{FaultInterval, Name, Pods, RequestRecord, RunRecord};
 
 use crate::exposure::FaultExposure;
 use crate::outages::FaultImpact;
-use crate::untrusted::one_line;
+use squall_record::untrusted::one_line;
 
 /// Minimum latency at which a request is slow.
 const SLOW_US: u64 = 1_000_000;

@@ -3,7 +3,7 @@
 use squall_record::{Invariant, PropertyKind, ReplacedContainers, RunRecord, Summary, Verdict};
 
 use crate::impact;
-use crate::untrusted::one_line;
+use squall_record::untrusted::one_line;
 
 /// Maximum length of a check's name or detail in the headline, in characters.
 const TEXT_MAX: usize = 300;

@@ -11,8 +11,8 @@ use squall_record::{FailedCheck, RunRecord, Verdict};
 
 use crate::checks::{self, CheckRow};
 use crate::escape::HtmlEscaped;
-use crate::untrusted::printable;
 use crate::{MARK, containers, evidence, headline, replay};
+use squall_record::untrusted::printable;
 
 /// Name of the test suite that holds the invariants.
 const INVARIANTS: &str = "the whole run";

@@ -16,7 +16,6 @@
 //! | [`perfetto`] | a trace for ui.perfetto.dev |
 //! | [`history`] | Jepsen-style histories and their diagrams |
 //! | [`dump`] | the stacks of guest processes, and the commands that open a core file |
-//! | [`untrusted`] | makes program output safe to print |
 //! | [`replay`] | the replay command of a run |
 //! | [`request_trace`] | one request's path, as text or a space-time diagram |
 //! | [`failure`] | a failed check and its possible causes |
@@ -59,8 +58,6 @@ pub mod text;
 mod time;
 mod timeline;
 mod values;
-
-pub use squall_record::untrusted;
 
 /// A marker near the start of a file that identifies it as Squall's output.
 const MARK: &str = "<!-- Written by Squall -->";

@@ -6,8 +6,8 @@ use std::io::{self, Write};
 use squall_record::{Phase, RunRecord, Verdict};
 
 use crate::time::millis;
-use crate::untrusted::{is_unprintable, list_names, one_line};
 use crate::{MARK, checks, containers, evidence, headline, operation, outages};
+use squall_record::untrusted::{is_unprintable, list_names, one_line};
 
 /// Maximum number of checks whose evidence is shown.
 const EVIDENCE_MAX: usize = 5;

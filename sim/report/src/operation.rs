@@ -3,7 +3,7 @@
 use serde_json::Value;
 use squall_record::{Operation, Outcome, RequestRecord};
 
-use crate::untrusted::one_line;
+use squall_record::untrusted::one_line;
 
 /// Maximum length of a label in a chart or diagram, in characters.
 pub(crate) const LABEL_MAX: usize = 40;

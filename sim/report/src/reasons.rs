@@ -3,7 +3,7 @@
 use squall_record::{Failure, Summary};
 
 use crate::evidence::LINE_CHARS_MAX;
-use crate::untrusted::one_line;
+use squall_record::untrusted::one_line;
 
 /// Maximum number of reasons in a report.
 const REASONS_MAX: usize = 4;

@@ -2,7 +2,7 @@
 
 use squall_record::{PlatformKind, RunRecord, Verdict};
 
-use crate::untrusted::one_line;
+use squall_record::untrusted::one_line;
 
 /// Number of leading digits of a trace hash in a replay command.
 const TRACE_DIGITS: usize = 8;

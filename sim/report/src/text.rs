@@ -13,8 +13,8 @@ use anstyle::{AnsiColor, Style};
 use squall_record::{ContainerInfo, Log, Name, PhaseView, PlatformKind, RunRecord, Verdict};
 
 use crate::time::{clock, span};
-use crate::untrusted::printable;
 use crate::{containers, headline, operation};
+use squall_record::untrusted::printable;
 pub use table::TextTable;
 use wrap::WrappingWriter;
 pub use wrap::wrap;

@@ -4,7 +4,7 @@ use squall_record::{FaultInterval, Invariant, RunRecord, ValueTrace};
 
 use crate::evidence::LINE_CHARS_MAX;
 use crate::request_trace::describe_fault;
-use crate::untrusted::one_line;
+use squall_record::untrusted::one_line;
 
 /// Returns one trace for each distinct cause of a check's anomalies, those with a fault first.
 pub(crate) fn distinct<'a>(record: &'a RunRecord, check: &Invariant) -> Vec<&'a ValueTrace> {

@@ -5,8 +5,8 @@ use std::path::Path;
 
 use serde::Deserialize;
 use squall_record::sweep::{SweepOutcome, SweepSummary, SweepVerdict};
+use squall_record::untrusted::one_line;
 use squall_record::{Invocation, Origin, PlatformKind, Replay, Selection, Summary, Verdict};
-use squall_report::untrusted::one_line;
 use squall_testbed::fingerprint::Fingerprint;
 
 use super::{ExpectedRun, TEXT_CHARS_MAX};

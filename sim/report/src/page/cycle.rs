@@ -6,8 +6,8 @@ use std::io::{self, Write};
 use squall_record::{Invariant, RunRecord};
 
 use crate::escape::HtmlEscaped;
-use crate::untrusted::one_line;
 use crate::{evidence, operation};
+use squall_record::untrusted::one_line;
 
 /// Maximum number of edges in a cycle that is drawn.
 const EDGES_MAX: usize = 30;

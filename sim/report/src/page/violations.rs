@@ -11,8 +11,8 @@ use crate::evidence::{self, LINE_CHARS_MAX, LINES_MAX};
 use crate::history::draw::svg;
 use crate::history::draw::violation::{self, OPERATIONS_MAX};
 use crate::time::clock;
-use crate::untrusted::{one_line, printable};
 use crate::{dump, operation, request_trace, values};
+use squall_record::untrusted::{one_line, printable};
 
 /// Maximum number of checks whose evidence is shown.
 const CHECKS_MAX: usize = 20;

@@ -7,7 +7,7 @@ use squall_record::sweep::SweepVerdict;
 
 use super::text::style;
 use crate::text::{PLAIN, QUIET, TextTable};
-use crate::untrusted::one_line;
+use squall_record::untrusted::one_line;
 
 /// Maximum number of rows, and of characters in a call, unless the output is verbose.
 const ROWS_MAX: usize = 15;

@@ -6,7 +6,7 @@ use squall_record::sweep::{DistinctFailure, FindingStatus, SweepSummary, Tracked
 
 use super::{run_count, share};
 use crate::text::{BAD, GOOD, OPEN, QUIET};
-use crate::untrusted::one_line;
+use squall_record::untrusted::one_line;
 
 /// Maximum length of a signature, in characters.
 const SIGNATURE_MAX: usize = 100;

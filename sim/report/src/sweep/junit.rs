@@ -8,7 +8,7 @@ use squall_record::sweep::{PropertyTally, SweepEnding, SweepVerdict, VerdictCoun
 use super::{SweepReport, replay, verdict_word};
 use crate::junit::{JunitCase, properties_element, write_suites};
 use crate::replay::warning;
-use crate::untrusted::printable;
+use squall_record::untrusted::printable;
 
 pub(super) fn write(out: &mut impl Write, report: SweepReport<'_>) -> io::Result<()> {
     let summary = report.summary;

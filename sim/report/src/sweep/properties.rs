@@ -9,7 +9,7 @@ use squall_record::sweep::{ExampleSeed, PropertyTally, SweepSummary};
 
 use super::{SweepReport, run_count, share};
 use crate::text::{BAD, GOOD, OPEN, PLAIN, QUIET, STRONG, TextTable};
-use crate::untrusted::one_line;
+use squall_record::untrusted::one_line;
 
 /// Maximum number of rows per scenario. JSON and HTML output include all properties.
 const ROWS_MAX: usize = 15;

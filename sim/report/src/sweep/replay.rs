@@ -6,7 +6,7 @@ use squall_record::sweep::{DivergedRun, SweepSummary, label};
 
 use super::{SweepReport, run_count};
 use crate::text::{BAD, OPEN};
-use crate::untrusted::printable;
+use squall_record::untrusted::printable;
 
 /// Maximum number of diverged runs in a report. JSON output includes all of them.
 const DIVERGED_MAX: usize = 3;

@@ -13,7 +13,7 @@ use squall_record::sweep::{
 use super::{SweepReport, per_minute, properties, run_count};
 use crate::replay::warning;
 use crate::text::{BAD, GOOD, OPEN, PLAIN, QUIET, STRONG, TextTable};
-use crate::untrusted::{one_line, printable};
+use squall_record::untrusted::{one_line, printable};
 
 /// Maximum number of failures in text output. JSON output includes all of them.
 const FAILURES_MAX: usize = 30;

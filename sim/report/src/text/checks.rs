@@ -5,7 +5,7 @@ use squall_record::{Invariant, RunRecord, Summary};
 
 use super::{PLAIN, QUIET, TextTable, mark};
 use crate::evidence::{self, LINE_CHARS_MAX};
-use crate::untrusted::{one_line, printable};
+use squall_record::untrusted::{one_line, printable};
 
 /// Maximum number of checks in a report that is not verbose.
 const ROWS_MAX: usize = 8;

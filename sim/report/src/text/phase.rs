@@ -7,8 +7,8 @@ use squall_record::{Cause, Latency, Name, PhaseView, Summary};
 
 use super::{BAD, GOOD, PLAIN, QUIET, STRONG, TextTable, mark};
 use crate::time::{clock, millis, span};
-use crate::untrusted::printable;
 use crate::{operation, sparkline};
+use squall_record::untrusted::printable;
 
 /// Maximum number of events listed per phase.
 const EVENTS_MAX: usize = 30;

@@ -14,8 +14,8 @@ use squall_record::{
 use super::{BAD, GOOD, OPEN, PLAIN, QUIET, STRONG, TextTable, VALUE, checks};
 use crate::findings::FindingSeverity;
 use crate::time::{clock, span};
-use crate::untrusted::printable;
 use crate::{activity, containers, dump, findings, operation, outages, reasons, sparkline};
+use squall_record::untrusted::printable;
 
 /// Maximum number of faults in a report that is not verbose.
 const ROWS_MAX: usize = 8;

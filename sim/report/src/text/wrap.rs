@@ -2,7 +2,7 @@
 
 use std::io::{self, Write};
 
-use crate::untrusted::escape_ci_commands;
+use squall_record::untrusted::escape_ci_commands;
 
 /// Minimum number of columns that a hanging indent leaves for the text.
 const TEXT_MIN: usize = 30;

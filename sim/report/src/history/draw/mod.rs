@@ -28,8 +28,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use squall_record::{Cause, Outcome, RequestRecord, RunRecord};
 
 use crate::operation;
-use crate::untrusted::one_line;
 use instances::InstanceStep;
+use squall_record::untrusted::one_line;
 pub use window::DiagramWindow;
 
 #[derive(Clone, Debug, PartialEq, Eq)]

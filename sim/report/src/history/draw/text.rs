@@ -10,7 +10,7 @@ use super::instances::InstanceStep;
 use super::rows::rows;
 use super::scale::TimeScale;
 use super::{BarEnd, DrawingLane, HistoryBar, HistoryDrawing, short};
-use crate::untrusted::printable;
+use squall_record::untrusted::printable;
 
 const WIDTH: usize = 84;
 
