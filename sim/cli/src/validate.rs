@@ -250,9 +250,11 @@ fn chaos(path: &str, text: &str) -> Result<FileReport, Diagnostics> {
 fn manifests(path: &str, programs: &ProgramRegistry) -> Result<FileReport, Diagnostics> {
     let source = programs.permissions.source_for_file(Path::new(path));
     let manifests = kubernetes::read(&[path.to_owned()], &source)?;
-    let plan = programs.confined_to(&source).with_context(programs.own(), &[], |plan_context| {
-        kubernetes::plan::plan(&manifests, plan_context, &[])
-    })?;
+    let plan = programs.confined_to(&source).with_context(
+        programs.user_defined(),
+        &[],
+        |plan_context| kubernetes::plan::plan(&manifests, plan_context, &[]),
+    )?;
     Ok(FileReport {
         what: format!(
             "Kubernetes manifests: {}{}",
@@ -268,8 +270,9 @@ fn compose_file(path: &str, context: &Context) -> Result<FileReport, Diagnostics
     let source = context.programs.permissions.source_for_file(Path::new(path));
     let programs = &context.programs.confined_to(&source);
     let project = compose::read(path, &compose::ComposeOptions { source, ..Default::default() })?;
-    let cluster = programs
-        .with_context(programs.own(), &[], |plan_context| plan::plan(&project, plan_context))?;
+    let cluster = programs.with_context(programs.user_defined(), &[], |plan_context| {
+        plan::plan(&project, plan_context)
+    })?;
     // A Compose file can be valid even if its default scenario is not.
     let templates = match ScenarioPlan::open(Path::new(path), programs) {
         Ok(plan) => describe_templates(&Project::from_plan(

@@ -63,7 +63,7 @@ pub async fn shell(host: Host, spec: ProcessSpec, mut console: Console) -> Resul
     let idle = Config::from_command(&idle, Path::new("/"), &ProcessSpec::default())?;
     tokio::select! {
         biased;
-        exit_sender = exit_receiver => Ok(exit_sender.map_err(|_| ShellError::HostExited)?.map(drop)?),
+        result = exit_receiver => Ok(result.map_err(|_| ShellError::HostExited)?.map(drop)?),
         ended = run_with(Some(session), idle, host, Shutdown::never()) => {
             ended?;
             Err(ShellError::HostExited)

@@ -167,7 +167,7 @@ impl ProgramRegistry {
     }
 
     /// Returns the user-defined programs, keyed by service or image name as in `use`.
-    pub fn own(&self) -> &BTreeMap<String, ChosenProgram> {
+    pub fn user_defined(&self) -> &BTreeMap<String, ChosenProgram> {
         &self.user_defined
     }
 

@@ -52,7 +52,7 @@ pub enum PartEnd {
     /// duration.
     Sent(Duration),
     RolledOut {
-        of: Located<String>,
+        target: Located<String>,
         within: Duration,
     },
     /// The segment ends when this command exits. Its `within` is set.
@@ -126,7 +126,7 @@ impl Timeline {
                     PartEnd::Workload(ExecStep { within: Some(Time(start)), ..exec.clone() })
                 }
                 PhaseLength::Rollout { target, within } => {
-                    PartEnd::RolledOut { of: target.clone(), within: *within }
+                    PartEnd::RolledOut { target: target.clone(), within: *within }
                 }
             };
             left -= start;

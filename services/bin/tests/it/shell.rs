@@ -177,11 +177,11 @@ async fn sleep_waits_for_the_given_duration() {
 async fn shell_runs_no_commands_after_exec() {
     let run = run(&["sh", "-c", "exec echo there; echo never"]).await;
     assert_eq!(run, (vec!["there".to_owned()], true));
-    let knows =
+    let check_command =
         |line: &str| squall_service::validate_command(&["sh", "-c", line].map(str::to_owned));
-    assert_eq!(knows("exec pg_isready -h 127.0.0.1"), Ok(()));
+    assert_eq!(check_command("exec pg_isready -h 127.0.0.1"), Ok(()));
     // A probe cannot `exec` a service program.
-    assert!(knows("exec nginx").is_err());
+    assert!(check_command("exec nginx").is_err());
 }
 
 #[test]

@@ -110,13 +110,13 @@ pub(crate) fn run_batch_with_consoles(sandbox: &mut Sandbox, cx: &mut Context<'_
             }
             return BatchResult::Idle(time);
         };
-        let waits = terminal_wait(sandbox, console);
+        let wait = terminal_wait(sandbox, console);
         let at_most = |longest: Duration| time.map_or(longest, |time| time.min(longest));
-        if may_resume && waits != TerminalWait::Also {
+        if may_resume && wait != TerminalWait::Also {
             console.wait(Some(SHORT_WAIT));
-        } else if waits == TerminalWait::Only {
+        } else if wait == TerminalWait::Only {
             console.wait(None);
-        } else if waits == TerminalWait::Also {
+        } else if wait == TerminalWait::Also {
             console.wait(Some(REAL_TIME_STEP));
             return BatchResult::Idle(Some(at_most(REAL_TIME_STEP)));
         } else {

@@ -29,10 +29,10 @@ pub(super) fn configure_interfaces(plan: &mut SpawnPlan, address: Option<IpAddr>
     let up = plan.add_bytes(flags("lo"));
     plan.attempt_on_last_fd(libc::SYS_ioctl, [0, libc::SIOCSIFFLAGS, up]);
     if let Some(IpAddr::V4(address)) = address {
-        let host_ip = plan.add_bytes(ifreq_with_address("eth0", address));
+        let request = plan.add_bytes(ifreq_with_address("eth0", address));
         let mask = plan.add_bytes(ifreq_with_address("eth0", Ipv4Addr::new(255, 255, 0, 0)));
         let up = plan.add_bytes(flags("eth0"));
-        plan.attempt_on_last_fd(libc::SYS_ioctl, [0, libc::SIOCSIFADDR, host_ip]);
+        plan.attempt_on_last_fd(libc::SYS_ioctl, [0, libc::SIOCSIFADDR, request]);
         plan.attempt_on_last_fd(libc::SYS_ioctl, [0, libc::SIOCSIFNETMASK, mask]);
         plan.attempt_on_last_fd(libc::SYS_ioctl, [0, libc::SIOCSIFFLAGS, up]);
     }

@@ -171,7 +171,7 @@ impl Sandbox {
         ));
         let address =
             crate::tracee::registers(self.scheduler[thread].tid).ok().map(|regs| regs.pc());
-        let place = address.and_then(|regs| symbols::describe_address(info.pid, regs));
+        let place = address.and_then(|address| symbols::describe_address(info.pid, address));
         (state.is_endless, state.unreported) = (true, None);
         let kind = ComputationKind::Endless;
         (state.options.report)(LongComputation {

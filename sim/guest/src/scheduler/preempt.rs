@@ -325,7 +325,7 @@ impl<C> Scheduler<C> {
     fn log_preemption(&self, processes: &Processes, thread: ThreadId, number: u32) {
         let GuestThread { tid, .. } = self.threads[thread];
         let GuestProcess { pid, program, .. } = &processes[self.threads[thread].process];
-        let pc = tracee::registers(tid).map_or(0, |pc| pc.pc());
+        let pc = tracee::registers(tid).map_or(0, |regs| regs.pc());
         let function = symbols::function_name(*pid, pc).map(|name| format!(" in `{name}`"));
         self.host.out.preemption_line(&format!(
             "squall: thread {} of `{program}` was preempted{} (preemption {number})",

@@ -63,7 +63,7 @@ impl GuestSockets {
         }
         // Pair it now, so that we notice when it is closed.
         self.pair(id, theirs).map_err(|error| errno(&error))?;
-        match self.retry_if_addr_in_use(|socket| socket.take_address(id, address)) {
+        match self.retry_if_addr_in_use(|sockets| sockets.take_address(id, address)) {
             Err(libc::EADDRINUSE) if self.may_share(id, address) => {
                 self.get_or_ebadf(id)?.local = address;
             }

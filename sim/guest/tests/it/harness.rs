@@ -80,7 +80,7 @@ pub(crate) fn run_twice(programs: &[&str], hosts: &[GuestHost<'_>]) -> Vec<Strin
     if !programs.iter().all(|program| has(program)) {
         return Vec::new();
     }
-    let last = hosts.last().map_or("", |machine| machine.0).to_owned();
+    let last = hosts.last().map_or("", |host| host.0).to_owned();
     let first = assert_deterministic(|| run_for(28, RunOptions::with_seed(7), hosts));
     let lines = first.lines.iter().filter(|line| line.contains(&format!(" {last}: ")));
     let lines: Vec<String> = lines.cloned().collect();
@@ -300,7 +300,7 @@ pub(crate) fn simulate(
             start(host, guest);
             hosts.push(host);
         }
-        let client_host = control.add_host(spec("asker", count));
+        let client_host = control.add_host(spec("tester", count));
         let (sender, receiver) = tokio::sync::oneshot::channel();
         control.start(client_host, move |host, _| {
             Box::pin(async move {

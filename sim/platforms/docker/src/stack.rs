@@ -565,7 +565,7 @@ volumes: {data: {name: precious}}
             ComposeOptions { project_name: Some("shop".to_owned()), ..ComposeOptions::default() };
         let project = files::read_text("x", text, &Default::default(), &options).unwrap();
         let programs = squall_scenario::ProgramRegistry::for_real_platform();
-        let planned = programs.with_context(programs.own(), &[], |context| {
+        let planned = programs.with_context(programs.user_defined(), &[], |context| {
             squall_compose::plan::plan(&project, context)
         });
         planned.unwrap()

@@ -485,8 +485,8 @@ async fn wait_for_part_end(
         PartEnd::Sent(at_most) => {
             (None, runner.wait_for_exits(clients, *at_most + time_limit).await)
         }
-        PartEnd::RolledOut { of, within } => {
-            let done = timeout(*within, runner.system.wait_for_rollout(&of.value)).await;
+        PartEnd::RolledOut { target, within } => {
+            let done = timeout(*within, runner.system.wait_for_rollout(&target.value)).await;
             let passed = matches!(done, Ok(Ok(())));
             let actual = match done {
                 Ok(Ok(())) => format!("after {:.3} s", start.elapsed().as_secs_f64()),
@@ -494,7 +494,7 @@ async fn wait_for_part_end(
                 Err(_) => "not done by then".to_owned(),
             };
             let rollout = Expectation {
-                what: PhaseLength::rollout_check_name(&of.value),
+                what: PhaseLength::rollout_check_name(&target.value),
                 expected: format!("within {}", duration(*within)),
                 actual,
                 passed: Some(passed),

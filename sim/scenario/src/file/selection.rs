@@ -50,17 +50,17 @@ impl ComposeSelection {
             return Err(scenario.diagnostic(0, "`--profile` requires a Compose system").into());
         }
         let absolute = |file: &str| std::path::absolute(directory(path).join(file)).ok();
-        let mut names_existing_file = false;
+        let mut names_listed_file = false;
         for file in self.relative_files(path) {
             if paths.iter().any(|existing| absolute(existing) == absolute(&file)) {
-                names_existing_file = true;
+                names_listed_file = true;
             } else if path.file_name() != Some(file.as_ref()) {
                 paths.push(file.into());
             }
         }
         if let [only] = &paths[..]
             && is_compose
-            && names_existing_file
+            && names_listed_file
         {
             let main = directory(path).join(&only.value).display().to_string();
             if squall_compose::files(&main, &ComposeOptions::default()).len() > 1 {

@@ -45,7 +45,7 @@ pub(super) fn plan(
     programs: &ProgramRegistry,
     problems: &mut FileProblems,
 ) -> Option<PlannedSystem> {
-    let mut assigned = programs.own().clone();
+    let mut assigned = programs.user_defined().clone();
     let mut all_known = true;
     // On Docker and Kubernetes every image runs unmodified.
     for (what, program) in

@@ -96,7 +96,7 @@ impl Client {
             let (node, nodes, generate) = (&self.node, &workload.nodes, workload.config.generate);
             let request =
                 json!({"f": Function::Open, "node": node, "nodes": nodes, "generate": generate});
-            self.exchange(workload, "open", &request, TimeLimit::Slow).await?;
+            self.exchange(workload, &Function::Open.to_string(), &request, TimeLimit::Slow).await?;
             self.session = Some((container, workload.new_session()));
             Ok(())
         };
