@@ -13,8 +13,6 @@ expected: {failures: "list-append: G2-item"}
 finding:
   source: scenario.yaml
   signature: "list-append: G2-item"
-  failed: 0
-  passed: 0
   digest: e7e24770e98798df
 
 system:

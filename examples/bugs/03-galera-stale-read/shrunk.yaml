@@ -13,8 +13,6 @@ expected: {failures: "list-append: G-single-realtime"}
 finding:
   source: scenario.yaml
   signature: "list-append: G-single-realtime"
-  failed: 0
-  passed: 0
   digest: f9087e982f2f6fcd
 
 system:

@@ -13,8 +13,6 @@ expected: {failures: "set: lost"}
 finding:
   source: scenario.yaml
   signature: "set: lost"
-  failed: 0
-  passed: 0
   digest: 6dce47f37a51249a
 
 system:

@@ -13,8 +13,6 @@ expected: {failures: "lock: two-holders"}
 finding:
   source: scenario.yaml
   signature: "lock: two-holders"
-  failed: 0
-  passed: 0
   digest: 9b16560662becd43
 
 system:

@@ -13,8 +13,6 @@ expected: {failures: "set: duplicated"}
 finding:
   source: scenario.yaml
   signature: "set: duplicated"
-  failed: 0
-  passed: 0
   digest: 71569afa3c758a60
 
 system:

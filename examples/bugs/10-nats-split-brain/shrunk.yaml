@@ -13,8 +13,6 @@ expected: {failures: "set: lost"}
 finding:
   source: scenario.yaml
   signature: "set: lost"
-  failed: 0
-  passed: 0
   digest: da2b0ad73c4b57a7
 
 system:

@@ -13,8 +13,6 @@ expected: {failures: "set: lost"}
 finding:
   source: scenario.yaml
   signature: "set: lost"
-  failed: 0
-  passed: 0
   digest: cc776f7170e7f878
 
 system:

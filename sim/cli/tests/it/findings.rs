@@ -87,8 +87,7 @@ sleep 0.2; sleep 1.5 > /tmp/new; rm /tmp/new; exec sleep infinity
     let Some(_) = run_guests(&project, &shrink, 1) else { return };
     let text = read(&project, saved);
     assert!(!text.contains("failed: 0") && !text.contains("passed: 0"), "{text}");
-    let separator = if text.contains("finding: {") { ", " } else { "\n  " };
-    write(&project, saved, &text.replace("digest: ", &format!("failed: 10{separator}digest: ")));
+    write(&project, saved, &text.replace("digest: ", "failed: 10\n  digest: "));
 
     write(&project, "store.sh", &store.replace("0.2", "1.2"));
     run(&project, "run x.yaml", 0);

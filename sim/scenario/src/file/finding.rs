@@ -15,10 +15,10 @@ pub struct SavedFinding {
     pub variant: Option<String>,
     /// Signature of the failure.
     pub signature: String,
-    /// Number of measured runs that had this failure.
+    /// Number of measured runs that had this failure. Default: not measured.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failed: Option<u32>,
-    /// Number of measured runs in which the saved faults had an effect and the check passed.
+    /// Number of measured runs in which the saved faults had an effect and the check passed. Default: not measured.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub passed: Option<u32>,
     /// Hash of the scenario and options that were measured. The counts apply only while it matches.
