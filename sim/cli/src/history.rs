@@ -62,7 +62,7 @@ pub(crate) fn print(
         args.client.is_empty() || names.any(|name| request.client.as_str() == name)
     };
     let requests: Vec<&RequestRecord> = record.requests.iter().filter(is_selected).collect();
-    let no_requests = || inconclusive("error: the record has no requests");
+    let no_requests = || inconclusive("inconclusive: the record has no requests");
     let diagram = || -> Result<HistoryDrawing, CommandExit> {
         if args.around.is_none()
             && args.client.is_empty()

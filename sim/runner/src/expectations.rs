@@ -20,11 +20,11 @@ use squall_scenario::units::Comparison;
 pub(crate) struct PodWorkloads(pub(crate) BTreeMap<Name, Name>);
 
 impl PodWorkloads {
-    /// Returns true if the pattern `expected` matches `name` or the name of its workload.
-    pub(crate) fn matches(&self, expected: &str, name: &str) -> bool {
+    /// Returns true if the pattern `glob` matches `name` or the name of its workload.
+    pub(crate) fn matches(&self, glob: &str, name: &str) -> bool {
         let workload = || self.0.get(&Name::from(name));
-        pattern::text(expected, name)
-            || workload().is_some_and(|name| pattern::text(expected, name.as_str()))
+        pattern::text(glob, name)
+            || workload().is_some_and(|name| pattern::text(glob, name.as_str()))
     }
 }
 

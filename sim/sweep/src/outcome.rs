@@ -127,13 +127,13 @@ fn findings(summary: &Summary) -> Vec<SweepFinding> {
         let text = summary.unsupported.join("\n");
         return vec![SweepFinding { kind, name, text, signature: None }];
     }
-    let deciding = match summary.verdict {
+    let deciding_result = match summary.verdict {
         Verdict::Passed => return Vec::new(),
         Verdict::Failed => Some(false),
         Verdict::Inconclusive => None,
     };
     let expectations = summary.phases.iter().flat_map(|phase| {
-        let deciding = phase.expectations.iter().filter(move |one| one.passed == deciding);
+        let deciding = phase.expectations.iter().filter(move |one| one.passed == deciding_result);
         deciding.map(|one| SweepFinding {
             kind: FindingKind::Expectation,
             name: format!("{} in `{}`", one.what, phase.name),
@@ -143,7 +143,7 @@ fn findings(summary: &Summary) -> Vec<SweepFinding> {
             }),
         })
     });
-    let deciding = summary.invariants.iter().filter(|one| one.passed == deciding);
+    let deciding = summary.invariants.iter().filter(|one| one.passed == deciding_result);
     let invariants = deciding.map(|one| SweepFinding {
         kind: if one.property.is_some() { FindingKind::Property } else { FindingKind::Invariant },
         name: one.name.clone(),

@@ -64,6 +64,6 @@ impl RunPool for LocalPool<'_> {
     }
 
     fn cancel_from(&mut self, number: u128) {
-        self.children.retain(|(started, _)| *started < number);
+        self.children.retain(|(run_number, _)| *run_number < number);
     }
 }

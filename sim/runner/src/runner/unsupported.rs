@@ -161,8 +161,8 @@ impl Caller<'_> {
         let checks = &self.record.summary.invariants;
         let failed = checks.iter().filter(|check| check.passed == Some(false));
         self.call.uses.iter().any(|call| {
-            let selected = self.command_failures_us.get(&call.command_id);
-            failed.clone().filter_map(|check| selected?.get(&check.name)).any(|at_us| {
+            let failures_us = self.command_failures_us.get(&call.command_id);
+            failed.clone().filter_map(|check| failures_us?.get(&check.name)).any(|at_us| {
                 (call.at_us..next_fault_us(self.record, call.at_us)).contains(at_us)
                     && (!self.is_routine()
                         || call.at_us < self.period_us.end
