@@ -166,10 +166,10 @@ fn timeouts(rule: &HTTPRouteRule, field: &FieldPath<'_>) -> String {
             return None;
         };
         field.note_ignored("limits each connect, write and read, not their total");
-        Some(if limit.as_millis() == 0 {
+        Some(if limit.is_zero() {
             NO_TIMEOUT_MS
         } else {
-            limit.as_millis().min(NO_TIMEOUT_MS)
+            limit.as_millis().clamp(1, NO_TIMEOUT_MS)
         })
     });
     let directives = limits_ms.min().map(|ms| {
