@@ -82,7 +82,7 @@ impl Type {
                 None => {}
             }
         }
-        self.cross_field.iter().for_each(|words| cross_field(words, field));
+        self.cross_field.iter().for_each(|words| check_cross_field(words, field));
         if !self.denies_unknown_fields {
             return;
         }
@@ -95,7 +95,7 @@ impl Type {
 }
 
 /// Checks one cross-field rule on an object.
-fn cross_field(words: &[&str], field: &FieldPath<'_>) {
+fn check_cross_field(words: &[&str], field: &FieldPath<'_>) {
     // `FIELD`, or `FIELD=VALUE`
     let is_set = |what: &str| {
         let (name, wanted) = what.split_once('=').unwrap_or((what, ""));

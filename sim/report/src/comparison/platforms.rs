@@ -195,8 +195,8 @@ mod tests {
         let failed = platforms(Some(true), Some(false));
         assert_eq!(failed.failed_checks, ["money"]);
         assert!(!failed.is_match());
-        let both_failed = platforms(Some(false), None);
-        assert_eq!(both_failed.failed_checks, [""; 0]);
-        assert!(!both_failed.is_match(), "nothing was compared");
+        let failed_in_simulation = platforms(Some(false), None);
+        assert_eq!(failed_in_simulation.failed_checks, [""; 0]);
+        assert!(!failed_in_simulation.is_match(), "nothing was compared");
     }
 }

@@ -81,14 +81,14 @@ impl ClusterPlatform {
             self.record_event(&host, Event::ContainerStarted);
         }
         if !now.id.is_empty() && state.followed_logs.insert(now.id.clone()) {
-            let selector =
+            let args =
                 format!("{} --container {} --namespace {}", pod.name, now.name, pod.namespace);
-            tokio::spawn(self.clone().read_logs(host, selector));
+            tokio::spawn(self.clone().read_logs(host, args));
         }
     }
 
-    async fn read_logs(self, host: String, selector: String) {
-        let command = format!("logs --follow --timestamps {selector}");
+    async fn read_logs(self, host: String, args: String) {
+        let command = format!("logs --follow --timestamps {args}");
         let Ok(mut running) = self.system().kubectl.start(&command) else {
             return self.fail(format!("{host}: cannot read its logs"));
         };

@@ -140,12 +140,12 @@ impl Analysis<'_> {
         };
         let explained = causes.into_iter().flat_map(|child| {
             let exchange = &self.tree[child];
-            let descendants = self.root_causes(child, exchange.is_success());
+            let nested_causes = self.root_causes(child, exchange.is_success());
             // An exchange within one host is not a useful explanation.
-            if descendants.is_empty() && exchange.from != exchange.to {
+            if nested_causes.is_empty() && exchange.from != exchange.to {
                 vec![child]
             } else {
-                descendants
+                nested_causes
             }
         });
         explained.collect()

@@ -26,7 +26,7 @@ impl TimeScale {
         self.ticks.is_empty()
     }
 
-    /// Returns the position of a time, clamped to `0..places`.
+    /// Returns the position of a time, clamped to `0..width`.
     pub(super) fn at(&self, us: u64) -> usize {
         let us = us.saturating_sub(self.from_us).min(self.span_us);
         let last = self.width - 1;
