@@ -59,7 +59,7 @@
 //! ```
 //!
 //! Your service must get its sockets from a [`Host`] instead of `tokio::net`. The book's page
-//! "Tests in Rust" shows the minimal change. Squall runs only on Linux.
+//! "Test Rust services with cargo test" shows the minimal change. Squall runs only on Linux.
 //!
 //! | module | contents |
 //! |---|---|
