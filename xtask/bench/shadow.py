@@ -23,8 +23,8 @@ def configure(scenario, project, data):
         "stop_time": scenario["phases"][0]["for"],
         "data_directory": str(data),
         "parallelism": 1,
-        # Without this, the busy loops of Go and of the JVM never end.
-        "model_unblocked_syscall_latency": True,
+        # Without this, the busy loops of Go and of the JVM never end. It slows down other programs.
+        "model_unblocked_syscall_latency": any(it["run"][0] in ("etcd", "java") for it in scenario["system"]["use"].values()),
     }
     path = project / "shadow.yaml"
     path.write_text(json.dumps({"general": general, "network": {"graph": {"type": "1_gbit_switch"}}, "hosts": hosts}))
