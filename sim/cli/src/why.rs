@@ -121,7 +121,8 @@ pub(crate) fn why(args: &WhyArgs, context: &Context) -> CommandResult {
     print(args.format, &Explanation { failure: failure.as_ref(), request, trace, activity })?;
     if let Some(file) = &args.svg {
         let trace = value.map(|value| &value.trace).or(trace);
-        let trace = trace.ok_or_else(|| inconclusive("error: there is no request to draw"))?;
+        let trace =
+            trace.ok_or_else(|| inconclusive("inconclusive: there is no request to draw"))?;
         files::write(file, |out| out.write_all(request_trace::svg(trace).as_bytes()))?;
     }
     Ok(CommandExit::Passed)
