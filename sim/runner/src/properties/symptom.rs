@@ -35,12 +35,11 @@ pub(crate) fn error_message(output: &str) -> String {
 /// `FAILED a.py::test_a - KeyEr...`, with the message from the traceback in the `earlier` lines.
 fn complete_pytest_summary(line: &str, earlier: &[&str]) -> Option<String> {
     let (test, start) = line.strip_prefix("FAILED ")?.strip_suffix("...")?.split_once(" - ")?;
-    // The message follows `E`, or the location with `--tb=line`.
+    // The message follows `E`. It follows the location only with `--tb=line`; other formats have
+    // just the exception type there.
     let traceback = earlier.iter().rev().filter(|line| !line.starts_with("FAILED "));
-    let mut messages = traceback.filter_map(|line| match line.strip_prefix("E ") {
-        Some(message) => Some(message.trim_start()),
-        None => line.split_once(": ").map(|(_, message)| message),
-    });
+    let marked = traceback.clone().filter_map(|line| Some(line.strip_prefix("E ")?.trim_start()));
+    let mut messages = marked.chain(traceback.filter_map(|line| Some(line.split_once(": ")?.1)));
     let message = messages.find(|message| !start.is_empty() && message.starts_with(start))?;
     Some(format!("FAILED {test} - {message}"))
 }
@@ -88,6 +87,10 @@ mod tests {
             (
                 "/a.py:3: AssertionError: charged twice\nFAILED a.py::test_a - AssertionError: char...",
                 "FAILED a.py::test_a - AssertionError: charged twice",
+            ),
+            (
+                "E   KeyError: 'id'\na.py:3: KeyError\nFAILED a.py::test_a - KeyEr...",
+                "FAILED a.py::test_a - KeyError: 'id'",
             ),
             ("FAILED a.py::test_a - KeyEr...", "FAILED a.py::test_a - KeyEr..."),
             ("--- FAIL: TestA (0.1s)\nFAIL\nFAIL\tshop\t0.2s", "--- FAIL: TestA (0.1s)"),
