@@ -744,8 +744,12 @@ fn every_fault_kind_parses_as_a_step() {
         ]
     );
     // `bandwidth` is an alias of `rate`.
-    let [rate, bandwidth] = [3, 4].map(|index| scenario.phases[0].steps[index].to_string());
-    assert_eq!(rate, bandwidth);
+    let steps = &scenario.phases[0].steps;
+    let StepAction::Fault(fault, FaultTargets::Links(mut links)) = steps[4].action.clone() else {
+        panic!("{:?}", steps[4]);
+    };
+    links.to.as_mut().unwrap()[0].line -= 1;
+    assert_eq!(steps[3].action, StepAction::on_links(fault, links));
 }
 
 #[test]
