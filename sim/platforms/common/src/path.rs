@@ -5,7 +5,6 @@
 //! no effect, because TCP hides them.
 
 use std::io;
-use std::net::SocketAddr;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -15,7 +14,7 @@ use std::time::Duration;
 use futures::future::join;
 use squall_fault::link::{JitterDistribution, PacketLoss};
 use squall_fault::{Link, SeededRandom};
-use squall_host::net::{DriverStream, KeepaliveSettings, TcpStream};
+use squall_host::net::TcpStream;
 use tokio::io::{
     AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, DuplexStream, ReadBuf, duplex, split,
 };
@@ -71,12 +70,9 @@ impl ClientPath {
     pub(crate) fn wrap_stream(mut self, mut stream: TcpStream) -> io::Result<TcpStream> {
         let (near, far) = duplex(CHUNK_BYTES);
         let is_reset = Arc::new(AtomicBool::new(false));
-        let wrapped = PathStream {
-            near,
-            local: stream.local_addr()?,
-            peer: stream.peer_addr()?,
-            is_reset: is_reset.clone(),
-        };
+        let wrapped = PathStream { near, is_reset: is_reset.clone() };
+        // Scenario clients have their own timeouts, so they need no socket options.
+        let wrapped = TcpStream::from_io(wrapped, stream.local_addr()?, stream.peer_addr()?);
         let back = Self { random: self.random.branch(), ..self.clone() };
         let mut watched = self.clone();
         let initial_resets = (self.state)().resets;
@@ -95,7 +91,7 @@ impl ClientPath {
             }
             stream.reset();
         });
-        Ok(TcpStream::from_driver(wrapped))
+        Ok(wrapped)
     }
 
     /// Waits until the link in `direction` is not cut, and returns it.
@@ -183,8 +179,6 @@ fn delay(link: &Link, initial_rto: Duration, random: &mut SeededRandom) -> Durat
 /// The client's end of a wrapped connection.
 struct PathStream {
     near: DuplexStream,
-    local: SocketAddr,
-    peer: SocketAddr,
     is_reset: Arc<AtomicBool>,
 }
 
@@ -223,27 +217,6 @@ impl AsyncWrite for PathStream {
 
     fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         Pin::new(&mut self.near).poll_shutdown(cx)
-    }
-}
-
-/// Ignores socket options, because scenario clients have their own timeouts.
-impl DriverStream for PathStream {
-    fn local_addr(&self) -> io::Result<SocketAddr> {
-        Ok(self.local)
-    }
-
-    fn peer_addr(&self) -> io::Result<SocketAddr> {
-        Ok(self.peer)
-    }
-
-    fn set_reset_on_drop(&mut self) {}
-
-    fn set_keepalive(&self, _: KeepaliveSettings) -> io::Result<()> {
-        Ok(())
-    }
-
-    fn set_user_timeout(&self, _: Duration) -> io::Result<()> {
-        Ok(())
     }
 }
 
