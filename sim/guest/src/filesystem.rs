@@ -239,8 +239,10 @@ impl ExternalStore for GuestFiles {
         }
         let used = rustix::fs::statvfs(&self.directory)
             .map_or(0, |stat| (stat.f_blocks - stat.f_bfree) * stat.f_frsize);
+        // Each write must be failed individually without a dedicated tmpfs, and on an empty one,
+        // because a size of 0 means unlimited.
+        let is_full = is_full && used > 0;
         let size = if is_full { used } else { self.durable.lock().size_bytes };
-        // Without a dedicated tmpfs, each write must be failed individually.
         let is_resized = mount(&self.directory, false, size);
         self.durable.lock().is_full = is_full && is_resized;
     }

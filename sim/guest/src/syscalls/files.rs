@@ -14,8 +14,9 @@ use super::buffers::{SyscallBuffers, moves_offset};
 use super::effects::creates_entry;
 use super::{Operation, pass_through, row};
 use crate::files::on_disk;
-use crate::filesystem::volumes;
+use crate::filesystem::{Volume, volumes};
 use crate::processes::ThreadId;
+use crate::safe_open::GuestRoot;
 use crate::sandbox::{CompletionHook, HandlerResult, Sandbox, SyscallResult, fail};
 use crate::scheduler::lock::nonblocking_command;
 use crate::scheduler::wait::ThreadWait;
@@ -118,6 +119,16 @@ pub(super) fn lock(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> S
     }))
 }
 
+/// Returns true if the kernel enforces a disk-full fault on the file system that contains `path`.
+fn is_on_full_disk(sandbox: &Sandbox, thread: ThreadId, path: &Path) -> bool {
+    let contains_path = |volume: &Volume| {
+        let root = GuestRoot::for_process(sandbox.process(thread).pid);
+        root.and_then(|it| it.real_path(&volume.mount_point)).is_ok_and(|it| path.starts_with(it))
+    };
+    let volume = volumes(&sandbox.host).filter(contains_path).last();
+    volume.as_ref().map_or(sandbox.files.store(), |volume| &volume.files).is_full()
+}
+
 /// Handles a write during a disk fault: the simulated disk sees it first, then the kernel executes
 /// it.
 pub(super) fn write(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> HandlerResult {
@@ -126,10 +137,12 @@ pub(super) fn write(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> 
     let tid = sandbox.scheduler[thread].tid;
     let buffers = SyscallBuffers::from_syscall(tid, call).ok_or(SyscallResult::PassThrough)?;
     let data = buffers.read(tid, usize::MAX);
-    let original = data.clone();
-    let decide = move |sandbox: &mut Sandbox, _, result: DiskResult| match result {
+    let (original, target) = (data.clone(), path.clone());
+    let decide = move |sandbox: &mut Sandbox, thread, result: DiskResult| match result {
         // The tmpfs has been resized, so the kernel determines what still fits.
-        Err(libc::ENOSPC) if sandbox.files.store().is_full() => SyscallResult::PassThrough,
+        Err(libc::ENOSPC) if is_on_full_disk(sandbox, thread, &target) => {
+            SyscallResult::PassThrough
+        }
         Err(errno) => fail(errno),
         Ok(data) if data == original => SyscallResult::PassThrough,
         Ok(data) => {
@@ -287,10 +300,12 @@ pub(super) fn modify_then(
     let path = file_path(sandbox, thread, call);
     let path = path.filter(|path| !sandbox.limits.is_on_tmpfs(sandbox.process(thread), path));
     let path = path.ok_or(SyscallResult::PassThrough)?;
-    let call = *call;
+    let (call, target) = (*call, path.clone());
     let decide = move |sandbox: &mut Sandbox, thread, result: DiskResult| match result {
         Ok(_) => handler(sandbox, thread, &call),
-        Err(libc::ENOSPC) if sandbox.files.store().is_full() => handler(sandbox, thread, &call),
+        Err(libc::ENOSPC) if is_on_full_disk(sandbox, thread, &target) => {
+            handler(sandbox, thread, &call)
+        }
         Err(errno) => fail(errno),
     };
     let wait = submit_to_disk(sandbox, thread, (access, &path), Vec::new(), decide);

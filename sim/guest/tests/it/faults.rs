@@ -204,3 +204,24 @@ fn guests_share_a_volume() {
     assert_eq!(test_run.lines.len(), 1, "{:#?}", test_run.lines);
     assert!(test_run.lines[0].ends_with("reader: hello"), "{:#?}", test_run.lines);
 }
+
+#[test]
+fn disk_full_fault_affects_an_empty_shared_volume() {
+    if !has("sh") {
+        return;
+    }
+    let fault: InjectFault = |control, host| {
+        let rule = disk_rule(&[DiskOperation::Append], DiskEffect::Errno(libc::ENOSPC));
+        set_disk(control, host, rule)
+    };
+    let options = RunOptions {
+        shared: Some("/var/shared"),
+        fault: Some(fault),
+        fault_after: Some(Duration::from_millis(500)),
+        ..RunOptions::default()
+    };
+    let script = "echo a > /tmp/file; exec 3> /var/shared/file 2> /dev/null; sleep 1
+        echo a >&3 || echo failed";
+    let test_run = run_for(0, options, &[GuestHost("one", &["sh", "-c", script])]);
+    assert!(test_run.output().contains(&"failed"), "{:#?}", test_run.lines);
+}
