@@ -6,6 +6,8 @@ use super::{Property, row};
 use crate::tracee::{self, Syscall};
 
 const IOV_MAX: u64 = 1_024;
+/// Maximum number of bytes that are copied from the buffers, whose sizes the guest chooses.
+const READ_MAX_BYTES: usize = 64 << 20;
 
 /// The guest buffers that a syscall reads into or writes from, as (address, length) pairs.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -58,8 +60,9 @@ impl SyscallBuffers {
         self.0.iter().fold(0, |total, (_, length)| total.saturating_add(*length as u64))
     }
 
-    /// Reads up to `length` bytes from the buffers.
+    /// Reads up to `length` bytes from the buffers, and at most [`READ_MAX_BYTES`].
     pub(crate) fn read(&self, tid: i32, length: usize) -> Vec<u8> {
+        let length = length.min(READ_MAX_BYTES);
         let mut data = Vec::new();
         for (address, capacity) in &self.0 {
             data.extend(tracee::read(tid, *address, (length - data.len()).min(*capacity)));
@@ -109,5 +112,12 @@ mod tests {
             assert_eq!(buffers(*number, list.as_ptr(), 9), Some(one));
         }
         assert_eq!(both.remaining_iovecs(6), [0x2001, 6]);
+    }
+
+    #[test]
+    fn read_of_an_oversized_buffer_is_bounded() {
+        let memory = vec![0_u8; READ_MAX_BYTES + 1];
+        let buffers = SyscallBuffers::single(memory.as_ptr() as u64, u64::MAX);
+        assert_eq!(buffers.read(std::process::id() as i32, usize::MAX).len(), READ_MAX_BYTES);
     }
 }

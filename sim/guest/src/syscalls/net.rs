@@ -385,6 +385,9 @@ fn accept(
     }))
 }
 
+/// Maximum size of a send on a netlink socket with the default `SO_SNDBUF`, in bytes.
+const NETLINK_SEND_MAX: usize = 212_992 - 32;
+
 /// Handles `sendto`, `sendmsg` and `sendmmsg`.
 pub(super) fn send(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> HandlerResult {
     use SocketState::{Failed, Listening, New, Route, Udp};
@@ -397,8 +400,12 @@ pub(super) fn send(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> H
             .map_err(fail),
         // As on Linux, the replies are queued before the syscall returns.
         Route(_) => {
-            let buffers = SyscallBuffers::from_syscall(tid, call);
-            let requests = buffers.ok_or(SyscallResult::PassThrough)?.read(tid, usize::MAX);
+            let buffers =
+                SyscallBuffers::from_syscall(tid, call).ok_or(SyscallResult::PassThrough)?;
+            if buffers.total_len() > NETLINK_SEND_MAX as u64 {
+                return Err(fail(libc::EMSGSIZE));
+            }
+            let requests = buffers.read(tid, NETLINK_SEND_MAX);
             sandbox.sockets.handle_netlink_requests(id, &requests);
             Ok(SyscallResult::Return(requests.len() as i64))
         }

@@ -4,6 +4,7 @@
 #include <sys/mman.h>
 #include <sys/resource.h>
 #include <sys/select.h>
+#include <sys/socket.h>
 
 int main(void) {
     void *none = mmap(NULL, 4096, PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
@@ -14,6 +15,8 @@ int main(void) {
     int ends[2], epoll = epoll_create1(0);
     CHECK(!pipe(ends));
     FAILS(read(ends[1], &word, 1), EBADF);
+    struct sockaddr kernel = {AF_NETLINK};
+    FAILS(syscall(SYS_sendto, socket(AF_NETLINK, SOCK_RAW, 0), "", -1L, 0, &kernel, sizeof kernel), EMSGSIZE);
 
     FAILS(syscall(SYS_ppoll, none, 1, NULL, NULL, 8), EFAULT);
     FAILS(syscall(SYS_ppoll, NULL, -1, NULL, NULL, 8), EINVAL);
