@@ -3,8 +3,10 @@
 mod crash;
 
 use std::collections::BTreeMap;
+use std::fs::File;
 use std::ops::{Index, IndexMut};
 use std::os::fd::OwnedFd;
+use std::os::unix::fs::FileExt;
 
 use rustix::io::Errno;
 use rustix::process::{Pid, PidfdFlags, PidfdGetfdFlags, Signal, pidfd_getfd};
@@ -55,6 +57,8 @@ pub(crate) struct GuestProcess {
     pub(crate) cpu_limits_s: [u64; 2],
     /// The process's pidfd, from [`Self::open_pidfd`] until it has exited.
     pidfd: Option<OwnedFd>,
+    /// The file that [`Self::caught_signals`] reads, from its first use until the process has exited.
+    stat_file: Option<File>,
     /// Handler address and `sa_flags`, indexed by signal number.
     actions: [(u64, u64); 65],
     /// The number of unnecessary stops, by the address of the `syscall` instruction.
@@ -73,6 +77,7 @@ impl Processes {
             pid,
             inner_pid: proc::namespace_pid(pid).unwrap_or(0),
             pidfd: None,
+            stat_file: None,
             parent,
             actions: parent_info.map_or([(0, 0); 65], |it| it.actions),
             has_signalfd: parent_info.is_some_and(|it| it.has_signalfd),
@@ -131,6 +136,7 @@ impl Processes {
     pub(crate) fn mark_exited(&mut self, process: ProcessId) -> (i32, Option<i32>) {
         let process = &mut self.table[process];
         (process.pidfd, process.exit_status) = (None, Some(self.last_status));
+        process.stat_file = None;
         self.zombies.push(process.pid);
         (self.last_status, self.last_signal.take())
     }
@@ -200,6 +206,20 @@ impl GuestProcess {
     /// Returns the handler address and the `sa_flags` of a signal.
     pub(crate) fn action(&self, signal: i32) -> (u64, u64) {
         self.actions[signal as usize]
+    }
+
+    /// Returns the mask of the standard signals that have a handler in the kernel. Every trapped
+    /// instruction may need it, so this rereads an open `stat` file, which is several times faster
+    /// than reading `status`.
+    pub(crate) fn caught_signals(&mut self) -> Option<u64> {
+        if self.stat_file.is_none() {
+            self.stat_file = File::open(format!("/proc/{0}/task/{0}/stat", self.pid)).ok();
+        }
+        let mut buffer = [0; 1_024];
+        let length = self.stat_file.as_ref()?.read_at(&mut buffer, 0).ok()?;
+        let stat = String::from_utf8_lossy(&buffer[..length]);
+        // `sigcatch` is field 34, and the name is field 2 (proc_pid_stat(5)).
+        stat.rsplit_once(") ")?.1.split(' ').nth(31)?.parse().ok()
     }
 
     pub(crate) fn set_action(&mut self, signal: usize, action: (u64, u64)) {

@@ -180,13 +180,10 @@ fn simulate_stop(
             return true;
         }
         ThreadStop::Signal(libc::SIGSEGV)
-            if arch::emulate_instruction(
-                tid,
-                || sandbox.clock.read_counter(),
-                || {
-                    sandbox.scheduler.restore_sigsegv_handler(&sandbox.processes, thread);
-                },
-            ) => {}
+            if arch::emulate_instruction(tid, || sandbox.clock.read_counter()) =>
+        {
+            sandbox.scheduler.restore_sigsegv_handler(&mut sandbox.processes, thread);
+        }
         ThreadStop::Signal(libc::SIGPIPE) if replace_broken_pipe(sandbox, thread) => {}
         ThreadStop::Signal(signal) => {
             if let Some((number, architecture)) = tracee::seccomp_trap(tid, signal) {

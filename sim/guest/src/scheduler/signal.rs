@@ -175,17 +175,14 @@ impl<C> Scheduler<C> {
     /// signal and reset its handler (`force_sig_info_to_task` in kernel/signal.c).
     pub(crate) fn restore_sigsegv_handler(
         &self,
-        processes: &Processes,
+        processes: &mut Processes,
         thread: ThreadId,
     ) -> Option<()> {
         const SIGSEGV_BIT: u64 = 1 << (libc::SIGSEGV - 1);
         let tid = self.threads[thread].tid;
-        let (handler, _) = processes[self.threads[thread].process].action(libc::SIGSEGV);
-        if handler <= libc::SIG_IGN as u64 {
-            return None;
-        }
-        let status = proc::read(format_args!("{tid}/status"))?;
-        if u64::from_str_radix(proc::field(&status, "SigCgt:")?, 16).ok()? & SIGSEGV_BIT != 0 {
+        let process = &mut processes[self.threads[thread].process];
+        let (handler, _) = process.action(libc::SIGSEGV);
+        if handler <= libc::SIG_IGN as u64 || process.caught_signals()? & SIGSEGV_BIT != 0 {
             return None;
         }
         // The handler is the first field of struct sigaction. The kernel has kept the others.

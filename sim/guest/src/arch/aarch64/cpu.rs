@@ -29,12 +29,7 @@ pub(crate) fn patches_code() -> bool {
 pub(crate) fn patch_code(_tid: i32, _file: &File, _addresses: Range<u64>, _offset: u64) {}
 
 /// Emulates the instruction that raised SIGSEGV. Returns false if the signal has another cause.
-/// Calls `restore_handler` if the instruction may run while SIGSEGV is blocked.
-pub(crate) fn emulate_instruction(
-    tid: i32,
-    read_counter: impl FnOnce() -> u64,
-    restore_handler: impl FnOnce(),
-) -> bool {
+pub(crate) fn emulate_instruction(tid: i32, read_counter: impl FnOnce() -> u64) -> bool {
     let Ok(mut regs) = tracee::registers(tid) else { return false };
     let instruction = instruction_at(tid, regs.pc);
     let value = match instruction & !31 {
@@ -45,6 +40,5 @@ pub(crate) fn emulate_instruction(
     regs.set_operand(instruction, value);
     regs.pc += 4;
     tracee::set_registers(tid, &regs);
-    restore_handler();
     true
 }

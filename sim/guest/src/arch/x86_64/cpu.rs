@@ -69,12 +69,7 @@ pub(crate) fn patch_code(tid: i32, file: &File, addresses: Range<u64>, offset: u
 }
 
 /// Emulates the instruction that raised SIGSEGV. Returns false if the signal has another cause.
-/// Calls `restore_handler` if the instruction may run while SIGSEGV is blocked.
-pub(crate) fn emulate_instruction(
-    tid: i32,
-    read_counter: impl FnOnce() -> u64,
-    restore_handler: impl FnOnce(),
-) -> bool {
+pub(crate) fn emulate_instruction(tid: i32, read_counter: impl FnOnce() -> u64) -> bool {
     let Ok(mut regs) = tracee::registers(tid) else { return false };
     let counter = || {
         let ns = read_counter();
@@ -90,7 +85,6 @@ pub(crate) fn emulate_instruction(
             let result = SimulatedCpu::get().cpuid(regs.rax as u32, regs.rcx as u32);
             [regs.rax, regs.rbx, regs.rcx, regs.rdx] = result.map(u64::from);
             regs.rip += 2;
-            restore_handler();
         }
         _ => return false,
     }
