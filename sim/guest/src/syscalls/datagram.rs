@@ -5,8 +5,9 @@ use std::os::fd::OwnedFd;
 
 use super::address;
 use super::buffers::SyscallBuffers;
-use super::net::{address_args, message_flags};
-use crate::sandbox::{SyscallResult, fail};
+use super::net::{address_args, clear_address, message_flags};
+use crate::processes::ThreadId;
+use crate::sandbox::{Sandbox, SyscallResult, fail};
 use crate::sockets::udp::{DATAGRAM_MAX, Datagram};
 use crate::sockets::{GuestSocket, GuestSockets, SocketId, to_v6};
 use crate::tracee::{self, Syscall};
@@ -87,20 +88,23 @@ pub(super) fn send(
 
 /// Handles a read. The kernel copies the data, and the exit hook adds the rest.
 pub(super) fn receive(
-    sockets: &mut GuestSockets,
-    tid: i32,
+    sandbox: &mut Sandbox,
+    thread: ThreadId,
     call: &Syscall,
     id: SocketId,
     file: OwnedFd,
 ) -> SyscallResult {
-    if let Some(errno) = sockets.get(id).and_then(|socket| socket.take_error(&file)) {
+    if let Some(errno) = sandbox.sockets.get(id).and_then(|socket| socket.take_error(&file)) {
         return fail(errno);
     }
+    let tid = sandbox.scheduler[thread].tid;
     let name = address_args(tid, call);
+    let restore_address = clear_address(sandbox, thread, call, name.0);
     // Save the control buffer now: the kernel overwrites `msg_controllen` with 0.
     let control = (call.number == libc::SYS_recvmsg).then(|| ControlBuffer::new(tid, call.args[1]));
     let is_peek = message_flags(call) & libc::MSG_PEEK != 0;
     SyscallResult::PassThroughThen(Box::new(move |sandbox, _, result| {
+        restore_address();
         let host_ip = sandbox.sockets.host_address;
         let socket = sandbox.sockets.get(id)?;
         let udp = socket.udp()?;

@@ -308,20 +308,33 @@ fn without_address(sandbox: &Sandbox, thread: ThreadId, call: &Syscall) -> Sysca
     if is_read && let Err(errno) = address::read_length(tid, length) {
         return fail(errno);
     }
-    let has_header = [libc::SYS_recvmsg, libc::SYS_sendmsg].contains(&call.number);
-    let header = if has_header { call.args[1] } else { 0 };
-    if has_header {
-        tracee::write_words(tid, header, &[0])
-    } else {
-        sandbox.scheduler.modify_syscall(thread, |call| call.args[4] = 0)
-    }
+    let restore_address = clear_address(sandbox, thread, call, address);
     SyscallResult::PassThroughThen(Box::new(move |_, _, result| {
-        tracee::write_words(tid, header, &[address]);
+        restore_address();
         if is_read && result >= 0 {
             tracee::write(tid, length, &[0; 4]);
         }
         None
     }))
+}
+
+/// Sets the `address` argument of a send or receive to null, so that the kernel does not use it for
+/// the underlying Unix socket. Returns a function that the exit hook must call to restore it.
+pub(super) fn clear_address(
+    sandbox: &Sandbox,
+    thread: ThreadId,
+    call: &Syscall,
+    address: u64,
+) -> impl FnOnce() + Send + use<> {
+    let tid = sandbox.scheduler[thread].tid;
+    let has_header = [libc::SYS_recvmsg, libc::SYS_sendmsg].contains(&call.number);
+    let header = if has_header && address != 0 { call.args[1] } else { 0 };
+    if has_header {
+        tracee::write_words(tid, header, &[0]);
+    } else if address != 0 {
+        sandbox.scheduler.modify_syscall(thread, |call| call.args[4] = 0);
+    }
+    move || tracee::write_words(tid, header, &[address])
 }
 
 /// Handles a read or accept on an emulated socket that is readable or non-blocking.
@@ -339,17 +352,16 @@ pub(super) fn receive(
         SocketState::Route(_) => {
             let tid = sandbox.scheduler[thread].tid;
             let (address, length) = address_args(tid, call);
+            let restore_address = clear_address(sandbox, thread, call, address);
             SyscallResult::PassThroughThen(Box::new(move |_, _, result| {
+                restore_address();
                 if result >= 0 {
                     address::write_netlink_address(tid, address, length, 0);
                 }
                 None
             }))
         }
-        SocketState::Udp(_) => {
-            let tid = sandbox.scheduler[thread].tid;
-            datagram::receive(&mut sandbox.sockets, tid, call, id, file)
-        }
+        SocketState::Udp(_) => datagram::receive(sandbox, thread, call, id, file),
         // At the end of a failed connection, report its error once. EPIPE is reported only to
         // writers.
         SocketState::Failed(_)

@@ -3,6 +3,7 @@
 #define _GNU_SOURCE
 #include <arpa/inet.h>
 #include <errno.h>
+#include <linux/rtnetlink.h>
 #include <poll.h>
 #include <stdio.h>
 #include <string.h>
@@ -99,6 +100,29 @@ static void datagram_queue(void) {
     SHOW(is_ready(server));
 }
 
+// Returns the offset after the last byte that a receive changes in an address buffer of this size.
+static int address_end(int fd, socklen_t size, int has_header) {
+    char name[128];
+    struct msghdr header = {.msg_name = memset(name, 'x', sizeof name), .msg_namelen = size};
+    if (has_header) recvmsg(fd, &header, MSG_PEEK);
+    else recvfrom(fd, buffer, 1, MSG_PEEK, header.msg_name, &size);
+    int end = sizeof name;
+    while (end && name[end - 1] == 'x') end--;
+    return header.msg_name == name ? end : -1;
+}
+
+static void address_buffers(void) {
+    int fd = udp(AF_INET), netlink = socket(AF_NETLINK, SOCK_RAW, NETLINK_ROUTE);
+    bind_to(fd, "127.0.0.1", 0);
+    send_to(fd, "127.0.0.1", port(fd));
+    SHOW(address_end(fd, 2, 0));
+    SHOW(address_end(fd, 128, 1));
+    struct nlmsghdr request[2] = {{sizeof request, RTM_GETLINK, NLM_F_REQUEST | NLM_F_DUMP}};
+    send(netlink, request, sizeof request, 0);
+    SHOW(address_end(netlink, 2, 1));
+    SHOW(address_end(netlink, 128, 0));
+}
+
 static void connections(void) {
     int listener = tcp(AF_INET), pending = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK, 0), bound = tcp(AF_INET);
     Address peer;
@@ -165,6 +189,7 @@ int main(int count, char **arguments) {
     if (count > 1) return 0;
     shared_udp_ports();
     datagram_queue();
+    address_buffers();
     connections();
     ipv6();
     invalid_calls();
