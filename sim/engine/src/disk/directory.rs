@@ -99,6 +99,9 @@ impl DiskFiles {
                     || inside.is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
             })
         };
+        let parents = BTreeSet::from_iter(directories.iter().flat_map(|path| ancestors(path)));
+        self.directories
+            .retain(|path| path == "/" || parents.contains(path.as_str()) || is_kept(path));
         self.names.retain(|path, _| is_kept(path));
         self.durable.retain(|path, _| is_kept(path));
         self.journal.retain(|change| change.iter().all(|(path, _)| is_kept(path)));
@@ -392,4 +395,21 @@ pub(super) fn normalize(path: &str) -> String {
         }
     }
     format!("/{}", parts.join("/"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn retain_directories_removes_other_directories() {
+        let mut files = DiskFiles::new(1 << 10, false);
+        for path in ["/tmp/file", "/var/data/base/file", "/var/database/file"] {
+            files.install_file(path.to_owned(), b"a");
+        }
+        files.retain_directories(&["/var/data".to_owned()]);
+        for (directory, entry) in [("/", "var"), ("/var", "data"), ("/var/data", "base")] {
+            assert_eq!(files.list(directory).unwrap(), [entry]);
+        }
+    }
 }
