@@ -14,7 +14,6 @@ pub mod subprocess;
 
 use std::io;
 use std::os::fd::{AsRawFd, BorrowedFd, OwnedFd};
-use std::sync::OnceLock;
 use std::time::Duration;
 
 use rustix::thread::{LinkNameSpaceType, UnshareFlags, move_into_link_name_space, unshare_unsafe};
@@ -67,8 +66,7 @@ fn raw_clock(clock: libc::clockid_t) -> Duration {
 /// Returns true if a process's fd refers to the same open file as ours. Some kernels lack kcmp(2).
 pub fn is_same_file(pid: i32, descriptor: i32, file: &OwnedFd) -> bool {
     const KCMP_FILE: i32 = 0;
-    static PID: OnceLock<u32> = OnceLock::new(); // process-wide: avoids a syscall
-    let (own_pid, file) = (*PID.get_or_init(std::process::id), file.as_raw_fd());
+    let (own_pid, file) = (std::process::id(), file.as_raw_fd());
     // SAFETY: all arguments are integers.
     unsafe { libc::syscall(libc::SYS_kcmp, own_pid, pid, KCMP_FILE, file, descriptor) == 0 }
 }
@@ -88,4 +86,28 @@ pub fn join_user_namespace(namespace: BorrowedFd<'_>, env: &[(&str, u32)]) -> io
         unsafe { std::env::set_var(name, value.to_string()) };
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use rustix::process::{Pid, WaitOptions, waitpid};
+
+    use super::*;
+
+    #[test]
+    fn is_same_file_works_after_fork() {
+        let is_new_file_same = || {
+            let pid = std::process::id() as i32;
+            rustix::pipe::pipe().is_ok_and(|(file, _)| is_same_file(pid, file.as_raw_fd(), &file))
+        };
+        let has_kcmp = is_new_file_same();
+        // SAFETY: the child only makes syscalls.
+        let child = unsafe { libc::fork() };
+        if child == 0 {
+            // SAFETY: the argument is an integer.
+            unsafe { libc::_exit(is_new_file_same().into()) }
+        }
+        let (_, status) = waitpid(Pid::from_raw(child), WaitOptions::empty()).unwrap().unwrap();
+        assert_eq!(status.exit_status(), Some(has_kcmp.into()));
+    }
 }
