@@ -52,7 +52,7 @@ mod docs;
 mod effects;
 pub(crate) mod events;
 pub(crate) mod fast_path;
-mod files;
+pub(crate) mod files;
 mod filter;
 mod ipc;
 mod memory;

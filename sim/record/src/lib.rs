@@ -87,7 +87,7 @@ pub use branch::Branch;
 pub use change::{Pod, Pods, State, StateChange};
 pub use contact::Contact;
 pub use container::{ContainerInfo, Implementation, ReplacedContainers};
-pub use event::{Cause, Event};
+pub use event::{Cause, DiskErrorRecipient, Event};
 pub use exchange::{HttpContent, HttpExchange};
 pub use failed_check::FailedCheck;
 pub use fault_effect::FaultEffects;

@@ -3,7 +3,7 @@
 
 use serde::Deserialize;
 use serde_json::Value;
-use squall_record::{Outcome, PropertyKind};
+use squall_record::{DiskErrorRecipient, Outcome, PropertyKind};
 
 #[derive(Debug, PartialEq)]
 pub(crate) enum Message {
@@ -12,12 +12,13 @@ pub(crate) enum Message {
     SetupComplete,
     Request(HelperRequest),
     OomKill,
-    InitAbort,
+    InitAbort(Option<DiskErrorRecipient>),
     Crash {
         program: String,
         signal: String,
         /// The time since the process was created.
         age_us: u64,
+        disk_error: Option<DiskErrorRecipient>,
     },
     /// Behaviour that the program does not emulate.
     Unsupported(String),
@@ -109,13 +110,16 @@ impl Message {
         if json.contains_key("squall_oom_kill") {
             return Ok(Self::OomKill);
         }
+        let disk_error =
+            json.get("with_disk_error").and_then(|it| Deserialize::deserialize(it).ok());
         if json.contains_key("squall_init_abort") {
-            return Ok(Self::InitAbort);
+            return Ok(Self::InitAbort(disk_error));
         }
         if let Some(crash) = json.get("squall_crash") {
             let field = |key: &str| crash[key].as_str().unwrap_or_default().to_owned();
             let age_us = crash["age_us"].as_u64().unwrap_or_default();
-            return Ok(Self::Crash { program: field("program"), signal: field("signal"), age_us });
+            let (program, signal) = (field("program"), field("signal"));
+            return Ok(Self::Crash { program, signal, age_us, disk_error });
         }
         if let Some(Value::String(what)) = json.remove("squall_unsupported") {
             return Ok(Self::Unsupported(what));

@@ -131,12 +131,16 @@ int main(void) { int log = creat("/log", 0600); sleep(2); write(log, "a", 1); sl
     let (crashed, allowed) = ("crashed with SIGABRT at `main`", "`no-crash` allows that");
     let (init, child) = ("./a", "sh, -c, './a; sleep 9'");
     let late_child = "sh, -c, 'sleep 2; echo a >> /log; sleep 2; ./a; sleep 9'";
+    let other_child = "sh, -c, './a & sleep 2; echo a >> /other; sleep 9'";
     // An allowed abort is inconclusive, because no check observes the fault.
     for (command, fault, status, expected) in [
         (init, "", 1, crashed),
         (init, "slow: 20ms", 1, crashed),
         (init, "errors: EIO", 2, allowed),
         (child, "errors: EIO, operations: [append]", 2, allowed),
+        (child, "full: true", 2, allowed),
+        (child, "errors: EIO, operations: [sync]", 1, crashed),
+        (other_child, "errors: EIO, path: /other", 2, "possibly because of disk errors"),
         (late_child, "errors: EIO, operations: [append]", 1, crashed),
         (late_child, "corrupt: {}, operations: [append]", 2, "possibly because a fault corrupted"),
     ] {

@@ -1,10 +1,10 @@
 //! Determines the causes of crashes, and reports those of processes other than the main process,
 //! whose exit status is the container's.
 
-use serde_json::json;
+use serde_json::{Value, json};
 use squall_fault::ProcessSignal;
 
-use super::GuestProcess;
+use super::{GuestProcess, ProcessId, Processes};
 use crate::tracee;
 
 impl GuestProcess {
@@ -32,13 +32,36 @@ impl GuestProcess {
         let is_external = signal == libc::SIGABRT && self.is_aborted_externally;
         ProcessSignal::crash_name(signal).filter(|_| !is_external)
     }
+}
 
+impl Processes {
     /// Returns the message that reports a termination by `signal` at the monotonic time `now_ns`, if
     /// that is a crash.
-    pub(crate) fn crash_message(&self, signal: i32, now_ns: u64) -> Option<String> {
+    pub(crate) fn crash_message(
+        &self,
+        process: ProcessId,
+        signal: i32,
+        now_ns: u64,
+    ) -> Option<String> {
+        let info = &self[process];
         let (signal, age_us) =
-            (self.crash_signal(signal)?, now_ns.saturating_sub(self.started_ns) / 1000);
-        let crash = json!({"program": self.program, "signal": signal, "age_us": age_us});
-        Some(json!({"squall_crash": crash}).to_string())
+            (info.crash_signal(signal)?, now_ns.saturating_sub(info.started_ns) / 1000);
+        let crash = json!({"program": info.program, "signal": signal, "age_us": age_us});
+        Some(self.with_disk_error(process, json!({"squall_crash": crash})))
+    }
+
+    /// Returns the message that reports that init has called `abort`.
+    pub(crate) fn init_abort_message(&self, process: ProcessId) -> String {
+        self.with_disk_error(process, json!({"squall_init_abort": true}))
+    }
+
+    /// Formats a message about `process`, and adds which process has received a disk error, if any.
+    fn with_disk_error(&self, process: ProcessId, mut message: Value) -> String {
+        if self[process].has_disk_error {
+            message["with_disk_error"] = "this-process".into();
+        } else if self.table.iter().any(|it| it.has_disk_error) {
+            message["with_disk_error"] = "other-process".into();
+        }
+        message.to_string()
     }
 }

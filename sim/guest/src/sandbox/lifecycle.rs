@@ -179,10 +179,9 @@ impl Sandbox {
             self.exit = Some(status);
             return;
         }
-        let info = &self.processes[process];
-        if let Some(crash) = signal.and_then(|signal| info.crash_message(signal, self.clock.now_ns))
-        {
-            self.host.out.message(info.command_id, &crash);
+        let crash = |signal| self.processes.crash_message(process, signal, self.clock.now_ns);
+        if let Some(crash) = signal.and_then(crash) {
+            self.host.out.message(self.processes[process].command_id, &crash);
         }
         let is_success = status == 0;
         self.host.out.report_process(ProcessEvent::Exited { id: process as u32, is_success });
@@ -195,7 +194,8 @@ impl Sandbox {
         let info = self.process(thread);
         // If SIGABRT does not terminate the process, `abort` executes a faulting instruction.
         if info.has_discarded_abort() {
-            self.host.out.message(info.command_id, r#"{"squall_init_abort":true}"#);
+            let message = self.processes.init_abort_message(self.scheduler[thread].process);
+            self.host.out.message(info.command_id, &message);
             signal = libc::SIGABRT;
         }
         if let Some(callback) = &self.on_crash

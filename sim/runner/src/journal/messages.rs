@@ -227,10 +227,13 @@ impl Journal {
             }
             Ok(Message::Request(request)) => self.add_request(host, request),
             Ok(Message::OomKill) => self.record_event(at, host, Event::OomKilled),
-            Ok(Message::InitAbort) => self.record_event(at, host, Event::InitAborted),
-            Ok(Message::Crash { program, signal, age_us }) => {
+            Ok(Message::InitAbort(disk_error)) => {
+                self.record_event(at, host, Event::InitAborted { disk_error });
+            }
+            Ok(Message::Crash { program, signal, age_us, disk_error }) => {
                 self.record_command_failure(at_us, command_id, NO_CRASH);
-                self.record_event(at, host, Event::ProcessCrashed { program, signal, age_us });
+                let event = Event::ProcessCrashed { program, signal, age_us, disk_error };
+                self.record_event(at, host, event);
             }
             Ok(Message::Unsupported(what)) => self.add_unsupported(host, &what),
             Ok(Message::RejectedCall { what, kind }) => {

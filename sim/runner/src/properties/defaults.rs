@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 use squall_record::{
-    Event, Fault, FaultEffects, Name, ProcessSignal, PropertyExample, PropertyKind, RunRecord,
-    Symptom,
+    DiskErrorRecipient, Event, Fault, FaultEffects, Name, ProcessSignal, PropertyExample,
+    PropertyKind, RunRecord, Symptom,
 };
 use squall_scenario::file::DefaultProperties;
 use squall_scenario::file::property::{
@@ -137,11 +137,33 @@ fn exit_signal(
     at_us: u64,
     status: i32,
 ) -> Option<&'static str> {
-    let events = record.events.iter().rev().filter(|it| it.host == *container && it.at_us <= at_us);
-    let mut life =
-        events.take_while(|it| it.at_us == at_us || !matches!(it.event, Event::ContainerExited(_)));
-    let is_abort = life.any(|it| it.event == Event::InitAborted);
+    let is_abort = events_since_start(record, container, at_us)
+        .any(|it| matches!(it, Event::InitAborted { .. }));
     crash_signal(status).map(|signal| if is_abort { "SIGABRT" } else { signal })
+}
+
+/// Returns a container's events after its previous exit and until `at_us`, latest first.
+fn events_since_start<'a>(
+    record: &'a RunRecord,
+    container: &Name,
+    at_us: u64,
+) -> impl Iterator<Item = &'a Event> {
+    let events = record.events.iter().rev();
+    events
+        .filter(move |it| it.host == *container && it.at_us <= at_us)
+        .take_while(move |it| it.at_us == at_us || !matches!(it.event, Event::ContainerExited(_)))
+        .map(|it| &it.event)
+}
+
+/// If the event is an abort, returns which process had received a disk error, if any.
+fn abort_disk_error(event: &Event) -> Option<Option<DiskErrorRecipient>> {
+    match event {
+        Event::InitAborted { disk_error } => Some(*disk_error),
+        Event::ProcessCrashed { signal, disk_error, .. } if signal == "SIGABRT" => {
+            Some(*disk_error)
+        }
+        _ => None,
+    }
 }
 
 fn crashes<'a>(record: &'a RunRecord, effects: &FaultEffects<'_>) -> Vec<Observation<'a>> {
@@ -154,7 +176,7 @@ fn crashes<'a>(record: &'a RunRecord, effects: &FaultEffects<'_>) -> Vec<Observa
                 Some(*status),
                 effects.started_us(container, at_us),
             ),
-            Event::ProcessCrashed { program, signal, age_us } => {
+            Event::ProcessCrashed { program, signal, age_us, .. } => {
                 let started_us = at_us.saturating_sub(*age_us);
                 (format!("`{program}` in {container}"), signal.as_str(), None, started_us)
             }
@@ -162,17 +184,23 @@ fn crashes<'a>(record: &'a RunRecord, effects: &FaultEffects<'_>) -> Vec<Observa
         };
         let earlier = || effects.faults_on(container, 0, at_us);
         // A database aborts on purpose if it cannot write its log.
-        let is_deliberate = signal == "SIGABRT"
+        let may_be_deliberate = signal == "SIGABRT"
             && effects.faults_on(container, started_us, at_us).any(Fault::causes_disk_errors);
-        let (class, cause) = if is_deliberate {
-            (Class::Excused, " after disk errors")
-        } else if earlier().any(|it| matches!(it, Fault::Damage(_))) {
-            (Class::Excused, " after a fault damaged its data")
-        } else if earlier().any(Fault::can_corrupt_data) {
-            (Class::Unknown, ", possibly because a fault corrupted its data")
-        } else {
-            (Class::Violation, "")
-        };
+        // A container exits with the status of the last abort. Real platforms report only the exit.
+        let disk_error = abort_disk_error(&timed.event)
+            .or_else(|| events_since_start(record, container, at_us).find_map(abort_disk_error));
+        let (class, cause) =
+            if may_be_deliberate && disk_error == Some(Some(DiskErrorRecipient::ThisProcess)) {
+                (Class::Excused, " after disk errors")
+            } else if earlier().any(|it| matches!(it, Fault::Damage(_))) {
+                (Class::Excused, " after a fault damaged its data")
+            } else if earlier().any(Fault::can_corrupt_data) {
+                (Class::Unknown, ", possibly because a fault corrupted its data")
+            } else if may_be_deliberate && disk_error != Some(None) {
+                (Class::Unknown, ", possibly because of disk errors")
+            } else {
+                (Class::Violation, "")
+            };
         let detail = format!("{process} crashed with {signal}{cause}");
         Some(Observation { container, at_us, exit_status, class, detail })
     });
