@@ -87,9 +87,10 @@ pub fn translate(image: &str, env: &mut BTreeMap<String, String>, args: &mut Vec
     }
 }
 
-/// Returns true if this variable makes a Bitnami image's entrypoint configure a replica.
-pub fn configures_replica(image: &str, name: &str, value: &str) -> bool {
-    is_bitnami(image) && name.ends_with("_REPLICATION_MODE") && matches!(value, "slave" | "replica")
+/// Returns true if this environment makes a Bitnami image's entrypoint configure a replica.
+pub(crate) fn configures_replica(image: &str, env: &BTreeMap<String, String>) -> bool {
+    let mut modes = env.iter().filter(|(name, _)| name.ends_with("_REPLICATION_MODE"));
+    is_bitnami(image) && modes.any(|(_, mode)| mode == "slave" || mode == "replica")
 }
 
 fn is_yes(value: &str) -> bool {

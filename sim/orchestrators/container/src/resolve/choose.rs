@@ -296,6 +296,19 @@ impl<'a> Selection<'a> {
                 }
             }
         }
+        let is_substitute = !runs_image && !context.is_real_platform && implementation != Skipped;
+        if is_substitute
+            && spec.uses_image_entrypoint
+            && images::bitnami::configures_replica(&spec.base, &spec.env)
+        {
+            let message = format!(
+                "{}: the image's entrypoint configures replication, which is not simulated",
+                spec.name
+            );
+            let help =
+                "runs are inconclusive; provide the image, and select no substitute in `use`";
+            unsupported.push(Diagnostic::at(spec.origin.clone(), message).help(help));
+        }
         let line = spec.line();
         Ok(ResolvedContainer {
             renders_templates: !runs_image

@@ -107,3 +107,16 @@ fn healthcheck_whose_command_is_not_installed_is_replaced_by_a_port_check() {
     let checks: Vec<_> = checks.collect();
     assert_eq!(checks, [Some("nc -z localhost 3306".to_owned()), None]);
 }
+
+#[test]
+fn bitnami_replica_is_unsupported_unless_its_image_runs() {
+    let unsupported = |setup: Setup, mode: &str| {
+        let environment = format!("environment: [POSTGRESQL_REPLICATION_MODE={mode}]");
+        let service = format!("db: {{image: bitnami/postgresql, {environment}}}");
+        setup.compose(&service).unwrap().unsupported
+    };
+    let found = unsupported(Setup::default(), "slave");
+    assert!(found.iter().any(|it| it.message.contains("configures replication")), "{found:?}");
+    assert_eq!(unsupported(Setup::default(), "master"), []);
+    assert_eq!(unsupported(Setup::default().with_images(), "slave"), []);
+}

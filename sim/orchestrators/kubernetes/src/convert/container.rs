@@ -69,18 +69,6 @@ pub(super) fn container(
     let cpu_limit = limit("cpu").map(ResourceQuantity::cores);
     let memory_limit_bytes = limit("memory").map(ResourceQuantity::whole);
     let resolved = resolved?;
-    let is_replica = container.env.iter().any(|variable| {
-        let value = variable.value.as_deref().unwrap_or_default();
-        images::bitnami::configures_replica(image, &variable.name, value)
-    });
-    let has_image =
-        resolved.implementation.local_image().is_some() || pod.context.planning.is_real_platform;
-    if is_replica && container.command.is_empty() && !has_image {
-        let message = "the image's entrypoint configures replication, which is not simulated";
-        field
-            .key("env")
-            .report_unmodeled(message, "provide the image, and select no substitute in `use`");
-    }
     if memory_limit_bytes.is_some() && !resolved.implementation.is_real() {
         let field = field.at("resources.limits.memory");
         field.note_ignored("memory limits apply only to real programs");
@@ -103,6 +91,8 @@ pub(super) fn container(
     if resolved.has_inlined_script {
         args = expand::escape_script(args);
     }
+    let has_image =
+        resolved.implementation.local_image().is_some() || pod.context.planning.is_real_platform;
     let mut files = if has_image {
         VolumeFiles::new()
     } else {
