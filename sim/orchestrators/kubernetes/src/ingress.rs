@@ -30,11 +30,13 @@ const CLASS: &str = "kubernetes.io/ingress.class";
 
 /// Maps a host name to its nginx location patterns, and each pattern to its upstream.
 type Hosts = BTreeMap<String, BTreeMap<String, String>>;
+/// Maps a host name to the upstream for the requests that match none of its paths.
+type DefaultBackends = BTreeMap<String, String>;
 
 /// Generates the manifests of an nginx ingress controller. Returns `None` if there is no Ingress or
 /// HTTPRoute, or if an error was reported.
 pub(super) fn controller(objects: &[ManifestObject], notes: &PlanningNotes) -> Option<String> {
-    let mut hosts = Hosts::new();
+    let (mut hosts, mut defaults) = (Hosts::new(), DefaultBackends::new());
     let before = notes.problems.borrow().len();
     // The problems of HTTPRoutes are reported during planning.
     let routes = RouteConfig::new(objects, &PlanningNotes::default());
@@ -43,8 +45,11 @@ pub(super) fn controller(objects: &[ManifestObject], notes: &PlanningNotes) -> O
         if let Typed::Ingress(ingress) = &object.typed {
             any = true;
             annotations(object, notes);
-            rules(&ingress.spec, object, objects, &mut hosts, notes);
+            rules(&ingress.spec, object, objects, &mut hosts, &mut defaults, notes);
         }
+    }
+    for (host, to) in defaults {
+        hosts.entry(host).or_default().entry("/".to_owned()).or_insert(to);
     }
     let namespace = if documents::namespace_labels(objects, NAMESPACE).is_some() {
         String::new()
@@ -71,16 +76,13 @@ fn rules(
     object: &ManifestObject,
     objects: &[ManifestObject],
     hosts: &mut Hosts,
+    defaults: &mut DefaultBackends,
     notes: &PlanningNotes,
 ) {
     let field = object.root(notes).key("spec");
-    if let Some(backend) = &spec.defaultBackend {
-        let field = field.key("defaultBackend");
-        if let Some(to) = target(backend, &field, object, objects) {
-            let locations = hosts.entry("_".to_owned()).or_default();
-            locations.insert("/".to_owned(), to);
-        }
-    }
+    let default = spec.defaultBackend.as_ref();
+    let default = default.and_then(|it| target(it, &field.key("defaultBackend"), object, objects));
+    defaults.extend(default.clone().map(|to| ("_".to_owned(), to)));
     for (field, rule) in field.each("rules", &spec.rules) {
         let host = match rule.host.as_str() {
             "" => "_",
@@ -91,6 +93,9 @@ fn rules(
         if !host.chars().all(is_allowed) || has_inner_star || host.parse::<IpAddr>().is_ok() {
             field.key("host").report_error("is not a host name");
             continue;
+        }
+        if let Some(to) = &default {
+            defaults.entry(host.to_owned()).or_insert_with(|| to.clone());
         }
         let http = field.key("http");
         if http.node().is_some() && rule.http.paths.is_empty() {

@@ -96,6 +96,23 @@ fn unmatched_requests_go_to_default_backend() {
 }
 
 #[test]
+fn default_backend_serves_the_unmatched_paths_of_each_host() {
+    let rule = |host: &str, path: &str| {
+        let backend = "{service: {name: api, port: {number: 8080}}}";
+        let path = format!("{{path: {path}, pathType: Prefix, backend: {backend}}}");
+        format!("  - {{host: '{host}', http: {{paths: [{path}]}}}}\n")
+    };
+    let rules = [rule("a", "/api"), rule("b", "/"), rule("", "/")].concat();
+    let default = "defaultBackend: {service: {name: web, port: {number: 8080}}}";
+    let conf = configuration(&ingress("", &format!("  {default}\n  rules:\n{rules}  - host: c\n")));
+    for (host, service) in [("a", "web"), ("b", "api"), ("_", "api"), ("c", "web")] {
+        let root =
+            format!("server_name {host};\n        location / {{ proxy_pass http://{service}.");
+        assert!(conf.contains(&root), "{root}\nin\n{conf}");
+    }
+}
+
+#[test]
 fn only_annotations_that_affect_requests_make_runs_inconclusive() {
     let spec =
         "  tls: [{hosts: [a]}]\n  defaultBackend: {service: {name: web, port: {number: 8080}}}\n";
