@@ -240,11 +240,24 @@ pub struct StatefulPolicy {
 /// The completion and failure criteria of a Job (batch/v1 JobSpec).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct JobCompletion {
-    pub completions: u32,
+    /// Number of pods that must succeed. If `None`, the Job is a work queue: it creates no pods
+    /// after the first success, and completes when all have exited.
+    pub completions: Option<u32>,
     pub parallelism: u32,
     /// Number of pod failures after which the Job fails.
     pub backoff_limit: u32,
     pub active_deadline: Option<Duration>,
+}
+
+impl JobCompletion {
+    /// Returns the number of active pods up to which the controller creates new ones.
+    pub(crate) fn desired_pods(self, succeeded: u32) -> u32 {
+        match self.completions {
+            Some(completions) => self.parallelism.min(completions.saturating_sub(succeeded)),
+            None if succeeded == 0 => self.parallelism,
+            None => 0,
+        }
+    }
 }
 
 /// A pod template (core/v1 PodTemplateSpec).

@@ -154,7 +154,7 @@ impl KubeState {
         let desired = match &owner.workload.kind {
             WorkloadKind::Job(_) if matches!(owner.job.end, Some(Ok(()))) => return Vec::new(),
             WorkloadKind::Job(job) => {
-                let count = owner.job.count(job.completions);
+                let count = owner.job.count(job.completions.unwrap_or(job.parallelism));
                 return vec![format!("{shown} (job, {count})")];
             }
             WorkloadKind::Pod => {

@@ -63,11 +63,16 @@ impl KubeState {
         let active: Vec<PodId> = active.map(|pod| pod.id).collect();
         let started_at = *state.started_at.get_or_insert(now);
         let deadline = job.active_deadline.map(|after| started_at + after);
-        if state.succeeded >= job.completions {
+        let has_failed = self.exceeds_backoff_limit(owner, job, state);
+        let is_complete = match job.completions {
+            Some(completions) => state.succeeded >= completions,
+            None => state.succeeded > 0 && active.is_empty() && !has_failed,
+        };
+        if is_complete {
             state.end = Some(Ok(()));
         } else if deadline.is_some_and(|deadline| now >= deadline) {
             state.end = Some(Err("DeadlineExceeded".to_owned()));
-        } else if self.exceeds_backoff_limit(owner, job, state) {
+        } else if has_failed {
             let reason = format!("BackoffLimitExceeded after {} failed pods", state.failed);
             state.end = Some(Err(reason));
         }
@@ -78,7 +83,7 @@ impl KubeState {
         }
         let wait = state.last_failure.map(|last| last + backoff(state.failed));
         // Excess pods could only result from editing the Job, which is not supported.
-        let desired = job.parallelism.min(job.completions - state.succeeded) as usize;
+        let desired = job.desired_pods(state.succeeded) as usize;
         let wait = wait.filter(|&until| until > now && active.len() < desired);
         if wait.is_none() {
             actions.create.extend((active.len()..desired).map(|_| self.new_job_pod(owner, state)));

@@ -95,7 +95,7 @@ pub(super) fn pods<'a>(
         Typed::Job(it) => {
             let spec = required(&it.spec, &field)?;
             let job = job(spec, &field);
-            let replicas = job.parallelism.min(job.completions);
+            let replicas = job.desired_pods(0);
             (WorkloadKind::Job(job), replicas, PodManifest::from_template(&spec.template, &field))
         }
         Typed::DaemonSet(it) => {
@@ -112,7 +112,7 @@ pub(super) fn pods<'a>(
                 (spec.jobTemplate.spec.as_ref()?, field.at("jobTemplate.spec"));
             let job = job(template, &job_field);
             let kind = WorkloadKind::CronJob(cron_jobs::policy(spec, job, &field)?);
-            let replicas = job.parallelism.min(job.completions);
+            let replicas = job.desired_pods(0);
             (kind, replicas, PodManifest::from_template(&template.template, &job_field))
         }
         Typed::Pod(it) => {
@@ -234,8 +234,7 @@ fn stateful(spec: &StatefulSetSpec, field: &FieldPath<'_>) -> StatefulPolicy {
 fn job(spec: &JobSpec, field: &FieldPath<'_>) -> JobCompletion {
     let count = |key, value, default| values::count(value, default, &field.key(key));
     JobCompletion {
-        // Without `completions`, one success completes the Job (batch/v1 JobSpec).
-        completions: count("completions", spec.completions, 1),
+        completions: spec.completions.map(|value| count("completions", Some(value), 1)),
         parallelism: values::replicas(spec.parallelism, &field.key("parallelism")),
         backoff_limit: count("backoffLimit", spec.backoffLimit, BACKOFF_DEFAULT),
         active_deadline: spec.activeDeadlineSeconds.map(|seconds| {

@@ -317,6 +317,26 @@ async fn job_runs_until_completion_count_is_reached() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn job_without_completions_runs_parallel_pods_until_all_have_exited() {
+    let mut work = workload(job(1, 3, 6), "task", 0, task(PodRestartPolicy::Never));
+    if let WorkloadKind::Job(job) = &mut work.kind {
+        job.completions = None;
+    }
+    let (kube, fake) = cluster(plan(vec![work], vec![]));
+    let schedule_exits = async {
+        sleep_ms(500).await;
+        for (pod, (after_ms, status)) in kube.pods().iter().zip([(1000, 0), (2000, 1), (30_000, 0)])
+        {
+            fake.exit_after(&format!("{}*", pod.shown), after_ms, status);
+        }
+    };
+    tokio::join!(kube.up(secs(60)), schedule_exits).0.unwrap();
+    // After the first success, the failed pod is not replaced, and the slow pod is not deleted.
+    assert_eq!(timestamps(&fake.history_matching(&["start "])), [1070; 3]);
+    assert_eq!(kube.pods().iter().filter(|pod| pod.status == "Completed").count(), 2);
+}
+
+#[tokio::test(start_paused = true)]
 async fn job_fails_at_backoff_limit_or_deadline() {
     let work = workload(job(1, 1, 2), "task", 0, task(PodRestartPolicy::Never));
     let (kube, fake) = cluster(plan(vec![work], vec![]));

@@ -227,6 +227,7 @@ kind: Job
 metadata: {name: migrate}
 spec:
   backoffLimit: 2
+  parallelism: 3
   activeDeadlineSeconds: 60
   template:
     spec:
@@ -389,7 +390,7 @@ fn stateful_set_manifest_with_volumes_is_converted_to_a_plan() {
     let WorkloadKind::Job(job) = plan.workloads[1].kind else {
         panic!("{:?}", plan.workloads[1].kind);
     };
-    assert_eq!((job.completions, job.backoff_limit), (1, 2));
+    assert_eq!((job.completions, job.backoff_limit, plan.workloads[1].replicas), (None, 2, 3));
     assert_eq!(job.active_deadline, Some(Duration::from_secs(60)));
     let lone = &plan.workloads[2].template;
     assert_eq!(lone.labels["x"], "z");

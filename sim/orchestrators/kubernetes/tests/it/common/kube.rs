@@ -152,7 +152,7 @@ pub(crate) fn stateful() -> StatefulPolicy {
 
 pub(crate) fn job(completions: u32, parallelism: u32, backoff_limit: u32) -> WorkloadKind {
     WorkloadKind::Job(JobCompletion {
-        completions,
+        completions: Some(completions),
         parallelism,
         backoff_limit,
         active_deadline: None,
