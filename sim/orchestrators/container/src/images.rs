@@ -123,8 +123,7 @@ pub(crate) fn is_wrapper(word: &str) -> bool {
 
 /// Returns true if the command line invokes a shell.
 pub(crate) fn is_script(argv: &[String]) -> bool {
-    let shell = argv.first().map(|word| file_name(word));
-    matches!(shell, Some("sh" | "bash" | "ash"))
+    argv.first().is_some_and(scripts::is_shell)
 }
 
 /// The separator between path and image name in the display name of a file that an image provides.
@@ -369,6 +368,7 @@ mod tests {
             ("shell", "squall-service shell sleep 1", Some("sleep 1")),
             ("users-api", "python app.py", None),
             ("nginx", "sh -c 'exec nginx -c /x'", Some("-c /x")),
+            ("nginx", "/bin/dash -c 'exec nginx -c /x'", Some("-c /x")),
             ("nginx", "sh -c 'envsubst < a > b && nginx'", None),
         ] {
             let argv = strip_wrappers(&words(argv));

@@ -55,8 +55,9 @@ pub(crate) fn swallows_stop_signal(image: &str, written: &[String]) -> bool {
     // Official entrypoint scripts exec their arguments.
     let shell = words.find(|word| !file_name(word).contains("entrypoint"));
     match (shell.map(file_name), words.next(), words.next()) {
-        (Some("sh"), Some("-c"), Some(line)) => {
-            has_dash(image) && !line.split([' ', '\n', ';', '&']).any(|word| word == "exec")
+        (Some(shell), Some("-c"), Some(line)) => {
+            let is_dash = shell == "dash" || (shell == "sh" && has_dash(image));
+            is_dash && !line.split([' ', '\n', ';', '&']).any(|word| word == "exec")
         }
         _ => false,
     }
@@ -130,6 +131,7 @@ mod tests {
             ("nginx", "/docker-entrypoint.sh sh -c nginx", true),
             ("nginx", "nginx -g 'daemon off;'", false),
             ("mine/api", "sh -c 'python app.py'", false),
+            ("mine/api", "dash -c 'python app.py'", true),
         ] {
             let words = crate::values::split_args(line).unwrap();
             assert_eq!(swallows_stop_signal(image, &words), expected, "{image}: {line}");
