@@ -4,15 +4,20 @@ use bollard::Docker;
 use bollard::container::LogOutput;
 use bollard::errors::Error;
 use bollard::exec::{CreateExecOptions, StartExecResults};
+use bollard::models::ExecInspectResponse;
 use futures::StreamExt;
 use squall_host::command::CommandOutput;
+use squall_host::launch::BoxError;
+use tokio::time::sleep;
+
+use crate::platform::POLL_INTERVAL;
 
 /// Runs a command to completion and returns all of its output.
 pub(crate) async fn run(
     docker: &Docker,
     container: &str,
     options: CreateExecOptions<String>,
-) -> Result<CommandOutput, Error> {
+) -> Result<CommandOutput, BoxError> {
     let options =
         CreateExecOptions { attach_stdout: Some(true), attach_stderr: Some(true), ..options };
     let id = docker.create_exec(container, options).await?.id;
@@ -26,10 +31,20 @@ pub(crate) async fn run(
             }
         }
     }
-    let status = docker.inspect_exec(&id).await?.exit_code;
-    let status = status.and_then(|status| status.try_into().ok());
-    result.status = status.unwrap_or_default();
+    let status = wait(docker, &id).await?.exit_code;
+    result.status = status.ok_or("Docker has no exit status for a command")?.try_into()?;
     Ok(result)
+}
+
+/// Waits until a command has exited. Its output can end before the daemon has the exit status.
+pub(crate) async fn wait(docker: &Docker, id: &str) -> Result<ExecInspectResponse, Error> {
+    loop {
+        let exec = docker.inspect_exec(id).await?;
+        if exec.running != Some(true) {
+            return Ok(exec);
+        }
+        sleep(POLL_INTERVAL).await;
+    }
 }
 
 /// Runs a script with the container's `sh`. Returns its stdout, or a user-facing error message.

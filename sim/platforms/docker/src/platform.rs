@@ -50,9 +50,8 @@ use crate::reconcile::{AppliedFaults, ContainerFaults};
 use crate::stack::ComposeStack;
 use crate::{client_addresses, logs, preflight};
 
-/// Interval for polling whether all containers are up, and whether an exited container has
-/// restarted.
-const POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// Interval for polling the state of containers and commands.
+pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Exit codes for success, SIGKILL and SIGTERM. For any other code, the container's last log lines
 /// are recorded.

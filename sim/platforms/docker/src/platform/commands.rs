@@ -145,14 +145,8 @@ impl DockerPlatform {
         };
         let wait_for_exit = async {
             copy_output.await;
-            // The stream can end before the daemon has the exit status.
-            loop {
-                let exec = docker.inspect_exec(&exec_id).await.ok()?;
-                if exec.running != Some(true) {
-                    return Some((i32::try_from(exec.exit_code?).ok()?, exec.pid?));
-                }
-                sleep(POLL_INTERVAL).await;
-            }
+            let exec = exec::wait(docker, &exec_id).await.ok()?;
+            Some((i32::try_from(exec.exit_code?).ok()?, exec.pid?))
         };
         let exit = {
             let mut wait_for_exit = std::pin::pin!(wait_for_exit);
