@@ -367,14 +367,17 @@ impl DockerPlatform {
         all.filter(|one| one.matches_name(target)).cloned().collect()
     }
 
+    /// Applies an action to a container. `pod_grace` is the grace period of a pod deletion, which
+    /// overrides the service's.
     async fn act_on(
         &self,
         container: &DockerContainer,
         process: ProcessAction,
+        pod_grace: Option<Duration>,
     ) -> Result<(), BoxError> {
         let (docker, id) = (&self.0.docker, container.id.as_str());
-        let grace = self.service(container).map_or(10, |service| service.stop_grace.as_secs());
-        let grace = i32::try_from(grace).unwrap_or(i32::MAX);
+        let grace = pod_grace.or(self.service(container).map(|service| service.stop_grace));
+        let grace = i32::try_from(grace.map_or(10, |grace| grace.as_secs())).unwrap_or(i32::MAX);
         let stop = StopContainerOptionsBuilder::default().t(grace).build();
         let _guard = match process {
             ProcessAction::Stop | ProcessAction::Start | ProcessAction::Restart => {
@@ -420,7 +423,12 @@ impl DockerPlatform {
         state.processless.remove(&host)
     }
 
-    async fn act_on_target(self, target: String, process: ProcessAction) -> Result<(), BoxError> {
+    async fn act_on_target(
+        self,
+        target: String,
+        process: ProcessAction,
+        pod_grace: Option<Duration>,
+    ) -> Result<(), BoxError> {
         let mut containers = self.matching(&target);
         if containers.is_empty() {
             return Err(format!("unknown container `{target}`").into());
@@ -428,7 +436,8 @@ impl DockerPlatform {
         if process == ProcessAction::Recreate {
             containers.dedup_by(|a, b| a.service == b.service);
         }
-        let done = join_all(containers.iter().map(|one| self.act_on(one, process))).await;
+        let actions = containers.iter().map(|one| self.act_on(one, process, pod_grace));
+        let done = join_all(actions).await;
         self.refresh().await;
         done.into_iter().collect()
     }
@@ -656,7 +665,7 @@ impl SystemUnderTest for DockerPlatform {
     }
 
     fn act(&self, target: &str, process: ProcessAction) -> BoxFuture<'static, Result<(), String>> {
-        stringify_error(self.clone().act_on_target(target.to_owned(), process))
+        stringify_error(self.clone().act_on_target(target.to_owned(), process, None))
     }
 
     fn members(&self) -> Vec<PodHosts> {
@@ -686,8 +695,8 @@ impl SystemUnderTest for DockerPlatform {
         let (platform, pod) = (self.clone(), pod.to_owned());
         let end = if grace.is_zero() { ProcessAction::Kill } else { ProcessAction::Stop };
         stringify_error(async move {
-            platform.clone().act_on_target(pod.clone(), end).await?;
-            platform.act_on_target(pod, ProcessAction::Start).await
+            platform.clone().act_on_target(pod.clone(), end, Some(grace)).await?;
+            platform.act_on_target(pod, ProcessAction::Start, None).await
         })
     }
 
