@@ -358,9 +358,11 @@ impl ComposeStack {
         .await
     }
 
-    /// Recreates all containers of a service.
-    pub(crate) async fn recreate(&self, service: &str) -> Result<(), StackError> {
-        self.run_compose(["up", "--detach", "--no-deps", "--force-recreate", service]).await
+    /// Recreates all `replicas` containers of a service. Without `--scale`, Compose would restore
+    /// the replica count in the file.
+    pub(crate) async fn recreate(&self, service: &str, replicas: usize) -> Result<(), StackError> {
+        let scale = format!("--scale={service}={replicas}");
+        self.run_compose(["up", "--detach", "--no-deps", "--force-recreate", &scale, service]).await
     }
 
     /// Removes containers, networks and volumes.
