@@ -89,7 +89,7 @@ impl ClusterPod {
             status: if is_terminating {
                 "Terminating".to_owned()
             } else {
-                status_column(status, &containers)
+                status_column(pod, &containers)
             },
             phase,
             ready_since: ready.map(|one| text(&one["lastTransitionTime"])),
@@ -220,17 +220,28 @@ impl PodContainer {
 }
 
 /// Returns the STATUS column of `kubectl get pods` for a pod that is not terminating.
-fn status_column(status: &Value, containers: &[PodContainer]) -> String {
-    let inits: Vec<_> =
-        list(&status["initContainerStatuses"]).map(PodContainer::from_json).collect();
-    if let Some(at) = inits.iter().position(|one| one.exit != Some(0)) {
-        return match inits[at].not_running_reason() {
+fn status_column(pod: &Value, containers: &[PodContainer]) -> String {
+    let status = &pod["status"];
+    let is_started_sidecar = |init: &Value| {
+        let mut specs = list(&pod["spec"]["initContainers"]);
+        init["started"] == true
+            && specs.any(|spec| spec["name"] == init["name"] && spec["restartPolicy"] == "Always")
+    };
+    let inits: Vec<_> = list(&status["initContainerStatuses"]).collect();
+    let pending = inits.iter().enumerate().filter(|(_, init)| !is_started_sidecar(init));
+    let mut pending = pending.map(|(at, init)| (at, PodContainer::from_json(init)));
+    let init_reason = pending.find(|(_, init)| init.exit != Some(0)).map(|(at, init)| {
+        match init.not_running_reason() {
             Some(reason) if reason != "PodInitializing" => format!("Init:{reason}"),
             _ => format!("Init:{at}/{}", inits.len()),
-        };
-    }
+        }
+    });
+    let mut conditions = list(&status["conditions"]);
+    let is_initialized = init_reason.is_none()
+        || conditions.any(|one| one["type"] == "Initialized" && one["status"] == "True");
     let reason = containers.iter().rev().find_map(PodContainer::not_running_reason);
-    reason.map_or_else(|| text(&status["phase"]), str::to_owned)
+    let reason = reason.filter(|_| is_initialized).map(str::to_owned);
+    reason.or(init_reason).unwrap_or_else(|| text(&status["phase"]))
 }
 
 #[cfg(test)]
@@ -245,7 +256,7 @@ mod tests {
                 "name": "web-5d4-x", "namespace": "shop", "uid": "1", "labels": {"pod-template-hash": "5d4"},
                 "ownerReferences": [{"name": "web-5d4"}],
             },
-            "spec": {"nodeName": "node-1"},
+            "spec": {"nodeName": "node-1", "initContainers": [{"name": "sidecar", "restartPolicy": "Always"}]},
             "status": status,
         }))
     }
@@ -302,5 +313,16 @@ mod tests {
             "Init:CrashLoopBackOff"
         );
         assert_eq!(pod(json!({"phase": "Pending"})).status, "Pending");
+        let started = |name| json!({"name": name, "started": true, "state": {"running": {}}});
+        let inits = [started("sidecar"), started("migrate")];
+        let with = |inits| pod(json!({"phase": "Running", "initContainerStatuses": inits}));
+        assert_eq!(with(&inits[..]).status, "Init:1/2");
+        assert_eq!(with(&inits[..1]).status, "Running");
+        let exited = |code| json!([{"state": {"terminated": {"exitCode": code}}}]);
+        let completed = pod(json!({
+            "conditions": [{"type": "Initialized", "status": "True"}],
+            "initContainerStatuses": exited(143), "containerStatuses": exited(0),
+        }));
+        assert_eq!(completed.status, "Completed");
     }
 }
