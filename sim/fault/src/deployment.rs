@@ -14,7 +14,7 @@ pub enum KubectlVerb {
     /// `kubectl delete pod` for each pod of the target.
     DeletePod,
     RolloutRestart,
-    /// `kubectl set image WORKLOAD *=IMAGE`
+    /// `kubectl set image WORKLOAD CONTAINER=IMAGE`
     SetImage(String),
     Drain,
     Cordon,

@@ -98,6 +98,12 @@ impl WorkloadPlan {
         std::iter::once(&self.template).chain(self.revisions.values())
     }
 
+    /// Returns the container that a `set_image` step with this image changes, or `None` if the image
+    /// is neither in the manifest nor declared by the scenario.
+    pub fn container_for_image(&self, image: &str) -> Option<&PodContainer> {
+        self.templates().flat_map(|template| &template.containers).find(|it| it.image == image)
+    }
+
     /// Parses the ordinal from the name of a StatefulSet pod.
     pub(super) fn ordinal(&self, pod: &str) -> Option<u32> {
         let is_numbered = matches!(self.kind, WorkloadKind::StatefulSet(_));

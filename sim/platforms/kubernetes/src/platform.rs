@@ -679,7 +679,14 @@ impl SystemUnderTest for ClusterPlatform {
             KubectlVerb::DeletePod => Box::pin(self.clone().delete(target, None)),
             KubectlVerb::RolloutRestart => self.command(&target, "rollout restart {}"),
             KubectlVerb::SetImage(image) => {
-                self.command(&target, &format!("set image {{}} *={image}"))
+                let container = self.workload(&target).and_then(|workload| {
+                    let error = || format!("the scenario did not declare the image `{image}`");
+                    workload.container_for_image(&image).ok_or_else(error)
+                });
+                match container {
+                    Ok(it) => self.command(&target, &format!("set image {{}} {}={image}", it.name)),
+                    Err(error) => Box::pin(ready(Err(error))),
+                }
             }
             KubectlVerb::Drain => {
                 let (platform, node, closed) = (self.clone(), target.clone(), of_node("cordon"));

@@ -503,6 +503,16 @@ fn setting_unchanged_image_creates_no_new_revision() {
     assert_eq!(known.collect::<Vec<_>>(), ["nginx:2"]);
 }
 
+#[test]
+fn set_image_changes_the_container_with_the_same_image_name_or_else_the_first() {
+    let text = "apiVersion: v1\nkind: Pod\nmetadata: {name: a}\nspec: {containers: [{name: c, image: 'nginx:1'}, {name: d, image: 'postgres:1'}]}\n";
+    let manifests = read_text("demo/all.yaml", text).unwrap();
+    let plan = plan_manifests(&manifests, &[], &[("a", "postgres:2"), ("a", "busybox")]).unwrap();
+    let changed = ["postgres:2", "postgres:1", "busybox", "undeclared"]
+        .map(|image| plan.workloads[0].container_for_image(image).map(|it| it.name.as_str()));
+    assert_eq!(changed, [Some("d"), Some("d"), Some("c"), None]);
+}
+
 /// Init containers and Jobs must exit, so a stubbed one runs a shell command instead of the stub
 /// web server.
 #[test]
