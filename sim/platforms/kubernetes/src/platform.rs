@@ -134,6 +134,16 @@ impl State {
         let next = HostId(u32::try_from(self.numbers.len()).unwrap_or(u32::MAX));
         *self.numbers.entry(name.to_owned()).or_insert(next)
     }
+
+    fn pod_host_id(&mut self, pod: &ClusterPod) -> HostId {
+        self.host_id(&pod.qualified_name())
+    }
+
+    /// Returns a target that matches only this pod: its name, with the namespace if it is ambiguous.
+    fn unique_name(&self, pod: &ClusterPod) -> String {
+        let is_ambiguous = self.pods.values().filter(|it| it.name == pod.name).count() > 1;
+        if is_ambiguous { pod.qualified_name() } else { pod.name.clone() }
+    }
 }
 
 impl ClusterPlatform {
@@ -411,7 +421,7 @@ impl ClusterPlatform {
     /// Records the pod to which a port is now forwarded.
     pub(crate) fn record_forward(&self, port: u16, pod: &ClusterPod) {
         let mut state = self.lock();
-        let host = state.host_id(&pod.name);
+        let host = state.pod_host_id(pod);
         let is_new = state.forwarded.insert(port, host) != Some(host);
         drop(state);
         if is_new {
@@ -431,7 +441,7 @@ impl ClusterPlatform {
         let has_port = |one: &KubeService| one.ports.iter().any(|one| one.node_port == Some(port));
         let pods = services.find(|one| has_port(one)).map(|one| self.behind_service(one));
         let mut state = self.lock();
-        pods.iter().flatten().map(|pod| state.host_id(&pod.name)).collect()
+        pods.iter().flatten().map(|pod| state.pod_host_id(pod)).collect()
     }
 
     /// Returns the fault-injecting path from a client to an address, if any step affects client
@@ -597,7 +607,7 @@ impl SystemUnderTest for ClusterPlatform {
     fn hosts(&self, target: &str) -> Vec<HostId> {
         let pods = self.targets(target);
         let mut state = self.lock();
-        pods.iter().map(|pod| state.host_id(&pod.name)).collect()
+        pods.iter().map(|pod| state.pod_host_id(pod)).collect()
     }
 
     fn is_recurring(&self, target: &str) -> bool {
@@ -639,7 +649,7 @@ impl SystemUnderTest for ClusterPlatform {
     fn members(&self) -> Vec<PodHosts> {
         let state = self.lock();
         let pods = state.pods.iter().map(|(host, pod)| PodHosts {
-            name: pod.name.clone(),
+            name: state.unique_name(pod),
             host: *host,
             containers: pod.containers.iter().map(|one| (one.name.clone(), *host)).collect(),
             member: pod.selectable(),
@@ -719,5 +729,23 @@ impl SystemUnderTest for ClusterPlatform {
                 platform.fail(format!("{node}: {why}"));
             }
         });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn pods_with_the_same_name_in_different_namespaces_are_distinct_hosts() {
+        let mut state = State::default();
+        for (namespace, name) in [("squall", "db-0"), ("shop", "db-0"), ("shop", "web")] {
+            let (namespace, name) = (namespace.to_owned(), name.to_owned());
+            let pod = ClusterPod { namespace, name, ..ClusterPod::default() };
+            let host = state.pod_host_id(&pod);
+            state.pods.insert(host, pod);
+        }
+        let names = Vec::from_iter(state.pods.values().map(|pod| state.unique_name(pod)));
+        assert_eq!(names, ["default/db-0", "shop/db-0", "web"]);
     }
 }

@@ -111,6 +111,11 @@ impl ClusterPod {
         }
     }
 
+    /// Returns `namespace/name`, with the scenario's name for the namespace.
+    pub(crate) fn qualified_name(&self) -> String {
+        format!("{}/{}", scenario_namespace(&self.namespace), self.name)
+    }
+
     /// Returns true if the Service selects this pod.
     pub(crate) fn backs(&self, service: &KubeService) -> bool {
         self.namespace == namespace(&service.namespace)

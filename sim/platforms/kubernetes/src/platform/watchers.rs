@@ -23,7 +23,7 @@ impl ClusterPlatform {
         let (mut pod, at) = (ClusterPod::from_json(object), self.now());
         pod.attribute_to_cron_job(&self.system().plan);
         let mut state = self.lock();
-        let host = state.host_id(&pod.name);
+        let host = state.pod_host_id(&pod);
         let before = state.pods.get(&host).cloned();
         if is_gone {
             if before.is_some_and(|before| before.uid == pod.uid) {
