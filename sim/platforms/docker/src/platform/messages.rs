@@ -12,13 +12,6 @@ const MESSAGE_POLL_INTERVAL: Duration = Duration::from_millis(5);
 impl DockerPlatform {
     /// Collects messages until the run ends.
     pub(super) async fn poll_messages(self) {
-        if squall_antithesis::LIBRARY.is_empty() {
-            self.0.journal.add_note(
-                "this build has no libvoidstar.so and no $ANTITHESIS_STOP_FAULTS program: \
-                 assertions are not collected from images that contain their own library"
-                    .to_owned(),
-            );
-        }
         loop {
             self.collect_messages();
             sleep(MESSAGE_POLL_INTERVAL).await;
