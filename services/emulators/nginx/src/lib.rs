@@ -26,8 +26,8 @@
 //! - One process emulates all workers, so peer failures are counted globally, as with a `zone`.
 //! - Memory and file descriptors are unlimited; `worker_connections` is enforced.
 //! - There is no TLS, cache or rate limiting, so their cost and failures are not modelled.
-//! - The configuration is read once at startup. There is no reload: a scenario that reloads falls
-//!   back to the real program.
+//! - The configuration is read once. SIGHUP makes a run inconclusive, and `nginx -s reload` is
+//!   rejected.
 //! - `X-Accel-Redirect`, `X-Accel-Limit-Rate` and `X-Accel-Charset` make a run inconclusive.
 
 mod access_log;
