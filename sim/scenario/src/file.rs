@@ -77,7 +77,7 @@ use squall_container::FileSource;
 use squall_fault::Link;
 use squall_host::{Diagnostic, Diagnostics, Origin};
 use squall_record::Verdict;
-use squall_yaml::{FileProblems, YamlValue, parse};
+use squall_yaml::{FileProblems, YamlNode, YamlValue, parse};
 
 pub use allow_failure::KnownFailure;
 pub use client::{HttpUrl, RequestPace, ResponseExtractor, ScenarioClient};
@@ -151,11 +151,22 @@ pub struct Scenario {
     pub antithesis: AntithesisSettings,
 }
 
-/// The first key of every scenario file. `squall list` uses it to recognize scenarios.
+/// The first key of every scenario file.
 pub const FIRST_KEY: &str = "scenario";
 
-/// Returns true if `text` is YAML whose first key is `scenario`.
+/// Returns true if `text` is a scenario, which may be invalid: its first key is `scenario`, or its
+/// `system` names manifests.
 pub fn is_scenario(text: &str) -> bool {
+    let names_manifests = |root: YamlNode| {
+        let system = root.get("system");
+        system.is_some_and(|it| it.get("compose").or(it.get("kubernetes")).is_some())
+    };
+    has_first_key(text)
+        || (text.lines().any(|line| line.starts_with("system"))
+            && parse("", text).is_ok_and(names_manifests))
+}
+
+fn has_first_key(text: &str) -> bool {
     text.lines()
         .map(str::trim_end)
         .find(|line| !line.is_empty() && !line.starts_with('#') && *line != "---")

@@ -300,8 +300,10 @@ fn sweep_rejects_invalid_input() {
         "scenario: x\nsystem: {compose: docker-compose.yml}\nphazes: []\n",
     );
     fs::create_dir(directory.join("empty")).unwrap();
+    write(&directory, "order/a.yaml", &format!("seed: 1\n{}", read(&directory, "fast.yaml")));
     for (args, wanted) in [
         (".", "typo.yaml:3: phazes: unknown key"),
+        ("order", "order/a.yaml:1: a scenario file must begin with `scenario:`"),
         ("absent.yaml", "absent.yaml: cannot read the scenario"),
         ("empty", "empty: no scenario in this directory or below"),
         ("fast.yaml --seeds 9..3", "9..3 runs backwards; write 3..9"),
