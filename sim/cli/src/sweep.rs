@@ -461,6 +461,7 @@ impl<'a> SweepRunner<'a> {
         let (scenarios, wall, shard) = (self.scenarios, self.wall, self.args.shard.to_string());
         let wall_ms = u64::try_from(wall.as_millis()).unwrap_or(u64::MAX);
         let mut summary = SweepSummary {
+            seeds: self.grid.seeds.to_string(),
             fingerprints: scenarios.iter().map(|it| (it.label(), it.fingerprint.clone())).collect(),
             replays,
             calls: self.calls.take(),

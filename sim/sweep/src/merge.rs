@@ -17,7 +17,7 @@ use crate::SweepShard;
 #[derive(Debug, Default)]
 pub struct ShardMerger {
     pub tally: SweepTally,
-    /// Sorted by shard. If a shard ran twice, the more complete attempt comes first.
+    /// Sorted by sweep and shard. If a shard ran twice, the more complete attempt comes first.
     summaries: Vec<(SweepShard, SweepSummary)>,
     /// The selections of each scenario, by label.
     selections: BTreeMap<String, BTreeSet<Selection>>,
@@ -34,7 +34,7 @@ impl ShardMerger {
         if let Some(summary) = value.get_mut("summary") {
             let summary: SweepSummary = serde_json::from_value(summary.take())?;
             self.summaries.push((SweepShard::parse(&summary.shard, None)?, summary));
-            self.summaries.sort_by_key(|(shard, summary)| (*shard, summary.ended));
+            self.summaries.sort_by_cached_key(|(shard, it)| (sweep_name(it), *shard, it.ended));
         } else {
             let outcome: SweepOutcome = serde_json::from_value(value)?;
             self.tally.merge(&outcome);
@@ -48,7 +48,8 @@ impl ShardMerger {
 
     /// Returns the summary of all runs, and warnings about missing or inconsistent shards.
     pub fn summary(&self) -> (SweepSummary, Vec<String>) {
-        let parts = || self.summaries.chunk_by(|a, b| a.0 == b.0).map(|attempts| &attempts[0].1);
+        let shards = || self.sweeps().flat_map(|sweep| sweep.chunk_by(|a, b| a.0 == b.0));
+        let parts = || shards().map(|attempts| &attempts[0].1);
         let missing = self.missing();
         let ended = parts().map(|part| part.ended).max().filter(|_| missing.is_empty());
         let ended = ended.unwrap_or(SweepEnding::Interrupted);
@@ -56,6 +57,9 @@ impl ShardMerger {
         let planned = planned.max(self.tally.counts().runs);
         let wall_ms = parts().map(|part| part.wall_ms).max().unwrap_or(0);
         let mut summary = self.tally.summary("0/1".to_owned(), planned, ended, wall_ms);
+        if let [seeds] = Vec::from_iter(BTreeSet::from_iter(parts().map(|part| &part.seeds)))[..] {
+            summary.seeds.clone_from(seeds);
+        }
         for part in parts() {
             summary.replays.runs = summary.replays.runs.saturating_add(part.replays.runs);
             summary.replays.diverged.extend(part.replays.diverged.iter().cloned());
@@ -110,14 +114,35 @@ impl ShardMerger {
         warnings
     }
 
+    /// Returns the summaries of each sweep.
+    fn sweeps(&self) -> impl Iterator<Item = &[(SweepShard, SweepSummary)]> {
+        self.summaries.chunk_by(|a, b| sweep_name(&a.1) == sweep_name(&b.1))
+    }
+
     /// Returns the names of the shards that have no summary.
     fn missing(&self) -> Vec<String> {
-        let Some(total) = self.summaries.iter().map(|(shard, _)| shard.total()).max() else {
+        if self.summaries.is_empty() {
             return vec!["the sweep".to_owned()];
-        };
-        let present =
-            BTreeSet::from_iter(self.summaries.iter().map(|(shard, _)| shard.to_string()));
-        let all = (0..total).map(|index| format!("{index}/{total}"));
-        all.filter(|name| !present.contains(name)).map(|name| format!("shard {name}")).collect()
+        }
+        let (has_several, mut missing) = (self.sweeps().count() > 1, Vec::new());
+        for sweep in self.sweeps() {
+            let total = sweep.iter().map(|(shard, _)| shard.total()).max().unwrap_or(0);
+            let present = BTreeSet::from_iter(sweep.iter().map(|(shard, _)| shard.to_string()));
+            let suffix = if has_several {
+                format!(" of {}", sweep_name(&sweep[0].1))
+            } else {
+                String::new()
+            };
+            let all = (0..total).map(|index| format!("{index}/{total}"));
+            let absent = all.filter(|name| !present.contains(name));
+            missing.extend(absent.map(|name| format!("shard {name}{suffix}")));
+        }
+        missing
     }
+}
+
+/// Identifies the sweep of a shard by its scenarios and seeds, which determine the runs of `I/N`.
+fn sweep_name(summary: &SweepSummary) -> String {
+    let labels = Vec::from_iter(summary.fingerprints.keys().map(String::as_str)).join(", ");
+    format!("{labels} with seeds {}", summary.seeds)
 }

@@ -228,6 +228,12 @@ fn merge_with_missing_shard_is_inconclusive() {
     let merge = |files: &[&str]| squall(&directory, &[&["sweep", "--merge"], files].concat());
     assert_eq!(merge(&["0.jsonl", "1.jsonl"]).status.code(), Some(0));
     assert_eq!(merge(&["0.jsonl"]).status.code(), Some(2));
+    // A shard of another sweep does not replace the missing one.
+    for other in ["fast.yaml --seeds 4..8", "./fast.yaml --seeds 0..4"] {
+        expect_status(&directory, &format!("sweep {other} --shard 1/2 --output other.jsonl"), 0);
+        let output = expect_status(&directory, "sweep --merge 0.jsonl other.jsonl", 2);
+        assert_contains(&err(&output), &["shard 1/2 of fast.yaml with seeds 0..4 did not finish"]);
+    }
     // A killed sweep writes no summary.
     let text = read(&directory, "1.jsonl");
     let (runs, _) = text.trim_end().rsplit_once('\n').unwrap();

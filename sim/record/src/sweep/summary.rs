@@ -117,6 +117,9 @@ pub struct DistinctFailure {
 pub struct SweepSummary {
     /// The shard, as `I/N`.
     pub shard: String,
+    /// The seed range of the whole sweep, as for `--seeds`. Empty for a merge of several ranges.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub seeds: String,
     pub planned: u64,
     pub ended: SweepEnding,
     pub wall_ms: u64,

@@ -169,6 +169,7 @@ impl SweepTally {
         failures.sort_by_key(|failure| (failure.verdict, failure.is_during_fault()));
         SweepSummary {
             shard,
+            seeds: String::new(),
             planned,
             ended,
             wall_ms,
