@@ -112,6 +112,12 @@ pub(crate) fn sweep(args: &SweepArgs, context: &Context) -> CommandResult {
     let findings = SweepFindings::try_saved(args, &scenarios, &call_faults, context)?;
     if calls.is_some() {
         scenarios = call_faults;
+    } else if !scenarios.iter().any(SweepScenario::schedules_faults) {
+        let has_budget = scenarios.iter().any(|it| it.testbed.has_budget());
+        print_stderr(format_args!(
+            "note: this sweep schedules no faults, because no step is a fault; to generate some, {}pass `--explore`",
+            if has_budget { "" } else { "add `explore: {}` to a phase and " }
+        ));
     }
     // From here on, a signal must not prevent the removal of the children or the Job.
     let interrupt = InterruptSignal::new().map_err(simulator_error)?;
@@ -463,6 +469,9 @@ impl<'a> SweepRunner<'a> {
         let mut summary = SweepSummary {
             seeds: self.grid.seeds.to_string(),
             fingerprints: scenarios.iter().map(|it| (it.label(), it.fingerprint.clone())).collect(),
+            has_no_scheduled_faults: self.calls.is_none()
+                && !scenarios.iter().any(SweepScenario::schedules_faults)
+                && findings.failures().next().is_none(),
             replays,
             calls: self.calls.take(),
             ..self.tally.summary(shard, run_count(&self.range), ended, wall_ms)

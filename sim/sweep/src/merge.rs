@@ -60,6 +60,8 @@ impl ShardMerger {
         if let [seeds] = Vec::from_iter(BTreeSet::from_iter(parts().map(|part| &part.seeds)))[..] {
             summary.seeds.clone_from(seeds);
         }
+        summary.has_no_scheduled_faults =
+            missing.is_empty() && parts().all(|part| part.has_no_scheduled_faults);
         for part in parts() {
             summary.replays.runs = summary.replays.runs.saturating_add(part.replays.runs);
             summary.replays.diverged.extend(part.replays.diverged.iter().cloned());

@@ -40,6 +40,13 @@ impl SweepScenario {
         }
     }
 
+    /// Returns true if the runs have fault steps, written or generated.
+    pub fn schedules_faults(&self) -> bool {
+        self.selection.explore
+            || self.selection.call_fault.is_some()
+            || self.testbed.base().scenario.steps().any(|step| step.action.is_fault())
+    }
+
     /// Returns true if `outcome` is that of one of this scenario's runs.
     pub fn has_run(&self, outcome: &SweepOutcome) -> bool {
         self.file == outcome.file && self.selection == outcome.selection

@@ -158,6 +158,24 @@ fn sweep_result_is_independent_of_job_count() {
 }
 
 #[test]
+fn sweep_without_faults_reports_that_in_a_note_and_in_its_last_line() {
+    let directory = directory("no-faults");
+    edit(&directory, "fast.yaml", "for: 2s", "for: 2s, explore: {}");
+    for (args, is_reported) in
+        [("fast.yaml", true), ("fast.yaml --explore", false), ("fast.yaml lossy.yaml", false)]
+    {
+        let sweep = squall_line(&directory, &format!("sweep {args} --seeds 0 --output o.jsonl"));
+        assert_eq!(err(&sweep).contains("some, pass `--explore`"), is_reported, "{}", err(&sweep));
+        for output in [sweep, squall_line(&directory, "sweep --merge o.jsonl")] {
+            let text = out(&output);
+            let last = text.lines().last().unwrap();
+            assert_eq!(last.contains("no faults were scheduled"), is_reported, "{text}");
+            assert!(!is_reported || output.status.success(), "{text}");
+        }
+    }
+}
+
+#[test]
 fn sweep_failure_includes_replay_command() {
     let directory = directory("failures");
     let text = out(&expect_status(&directory, "sweep . --seeds 0..12", 1));

@@ -123,6 +123,9 @@ pub struct SweepSummary {
     pub planned: u64,
     pub ended: SweepEnding,
     pub wall_ms: u64,
+    /// True if no scenario has a fault step and no faults were generated.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_no_scheduled_faults: bool,
     #[serde(flatten)]
     pub counts: VerdictCounts,
     /// The stubs and skipped containers of all runs.

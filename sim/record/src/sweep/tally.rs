@@ -173,6 +173,7 @@ impl SweepTally {
             planned,
             ended,
             wall_ms,
+            has_no_scheduled_faults: false,
             counts: self.counts,
             containers: self.containers.clone(),
             scope: Scope::narrowest(self.scopes.values()),

@@ -231,6 +231,9 @@ pub(super) fn last_line(
         }
         None => {}
     }
+    if summary.has_no_scheduled_faults {
+        write!(out, "; no faults were scheduled, see `--explore`")?;
+    }
     let (diverged, replayed) = (summary.replays.diverged.len(), summary.replays.runs);
     if diverged > 0 {
         write!(out, "; {BAD}{diverged} of {replayed} repeated runs were not reproduced{BAD:#}")?;
