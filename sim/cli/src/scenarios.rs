@@ -1,5 +1,6 @@
 //! Finds scenario files in directories, and implements `squall list`.
 
+use std::collections::BTreeSet;
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -9,6 +10,7 @@ use squall_compose::DEFAULT_FILE_NAMES;
 use squall_container::ProjectBoundary;
 use squall_host::diagnostic::nearest;
 use squall_host::{Diagnostic, Origin};
+use squall_record::shell_quote;
 use squall_record::untrusted::one_line;
 use squall_report::text::TextTable;
 use squall_scenario::file;
@@ -21,6 +23,12 @@ const DEPTH_MAX: usize = 8;
 
 /// Maximum size of a scenario file. Larger files are skipped when searching a directory.
 const BYTES_MAX: u64 = 1 << 20;
+
+/// Maximum directory depth searched for a suggestion.
+const SUGGESTION_DEPTH_MAX: usize = 2;
+
+/// Maximum number of files that a suggestion names.
+const SUGGESTIONS_MAX: usize = 5;
 
 /// Returns the paths and contents of the scenario files under a directory, sorted by name.
 pub(crate) fn find_in(directory: &Path) -> Result<Vec<(PathBuf, String)>, Diagnostic> {
@@ -75,7 +83,13 @@ pub(crate) fn resolve(argument: &str) -> Result<ResolvedFile, String> {
     }
     let found = match &scenarios[..] {
         [one] => PathBuf::clone(one),
-        [] => system?.ok_or("this directory has no Compose file and no scenario, Helm chart or Kubernetes manifests")?,
+        [] => system?.ok_or_else(|| {
+            let help = suggest_files(&argument, "run").map(|help| format!("\n    help: {help}"));
+            format!(
+                "this directory has no scenario, Helm chart, Kubernetes manifests or Compose file with a default name{}",
+                help.unwrap_or_default()
+            )
+        })?,
         several => {
             let names = several.iter().filter_map(|path| path.file_name());
             let names: Vec<_> = names.map(|name| name.to_string_lossy()).collect();
@@ -90,6 +104,31 @@ pub(crate) fn resolve(argument: &str) -> Result<ResolvedFile, String> {
         other.map(|other| format!("; pass {} to run the default scenario", other.display()));
     let note = format!("note: using {}{}", found.display(), other.unwrap_or_default());
     Ok(ResolvedFile { path: found, note: Some(note) })
+}
+
+/// Returns the paths and contents of the YAML files that a suggestion may name.
+fn nearby_files(directory: &Path) -> impl Iterator<Item = (PathBuf, String)> {
+    let mut paths = Vec::new();
+    // An unreadable directory has no suggestions.
+    drop(collect(directory, SUGGESTION_DEPTH_MAX, &mut paths));
+    paths.into_iter().filter_map(|path| std::fs::read_to_string(&path).ok().map(|it| (path, it)))
+}
+
+/// Returns help that names the scenarios and Compose files under a directory, if there are any.
+pub(crate) fn suggest_files(directory: &Path, subcommand: &str) -> Option<String> {
+    let ranked = nearby_files(directory).filter_map(|(path, text)| {
+        let is_scenario = file::is_scenario(&text);
+        let has_default_name = DEFAULT_FILE_NAMES.iter().any(|name| path.ends_with(name));
+        (is_scenario || text.lines().any(|line| line.starts_with("services:"))).then_some((
+            !is_scenario,
+            !has_default_name,
+            path,
+        ))
+    });
+    let paths = BTreeSet::from_iter(ranked).into_iter().take(SUGGESTIONS_MAX);
+    let paths = Vec::from_iter(paths.map(|(_, _, path)| path.display().to_string()));
+    let example = shell_quote(paths.first()?);
+    Some(format!("found {}; name the file: `squall {subcommand} {example}`", paths.join(", ")))
 }
 
 /// Returns the path that defines the system in a directory: its Compose file, or else its

@@ -157,9 +157,12 @@ fn open(args: &SweepArgs, context: &Context) -> Result<Vec<SweepScenario>, Comma
             continue;
         }
         if found.is_empty() {
+            let help = scenarios::suggest_files(path, "sweep");
             return Err(bad_input(format_args!(
-                "{}: no scenario in this directory or below\n    help: `squall list DIR` shows what is found",
-                path.display()
+                "{}: no scenario in this directory or below\n    help: {}",
+                path.display(),
+                help.as_deref()
+                    .unwrap_or("name a scenario, a Compose file or Kubernetes manifests")
             )));
         }
         let found = found.into_iter();

@@ -82,7 +82,9 @@ fn each_mistake_is_accepted_or_explained() {
     const THREADS: usize = 4;
     let project = &project("mistakes");
     run(project, "run s.yaml --record run.json");
-    write(project, "prod.yml", "services: {}\n");
+    for file in ["prod.yml", "app/a.prod.yml", "app/deploy/compose.yaml"] {
+        write(project, file, "services: {}\n");
+    }
     let rows = include_str!("mistakes.txt").lines();
     let rows = rows.filter(|row| !row.is_empty() && !row.starts_with('#'));
     std::thread::scope(|scope| {
