@@ -111,8 +111,9 @@ impl InvariantRegistry {
         let help = match names.first().and_then(|name| nearest(name, known)) {
             Some(name) => format!("did you mean `{name}`?"),
             None => {
-                "for example `set` or `counter` for lost writes, `linearizable` or `recovers`; \
-                     \"Invariants\" in docs/src/scenarios.md lists all"
+                "for example `set` or `counter` for lost writes or `linearizable`, whose clients need an \
+                 `operation`, or `recovers`; `squall schema` lists all. To generate a scenario that \
+                 finds lost writes, run `squall init --request 'curl -d BODY URL'`"
                     .to_owned()
             }
         };
