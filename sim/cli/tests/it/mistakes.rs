@@ -82,9 +82,10 @@ fn each_mistake_is_accepted_or_explained() {
     const THREADS: usize = 4;
     let project = &project("mistakes");
     run(project, "run s.yaml --record run.json");
-    for file in ["prod.yml", "app/a.prod.yml", "app/deploy/compose.yaml"] {
+    for file in ["prod.yml", "app/a.prod.yml", "app/deploy/docker-compose.yml"] {
         write(project, file, "services: {}\n");
     }
+    write(project, "sub/named.yaml", &scenario("", "").replace("shop", "api-dies"));
     let rows = include_str!("mistakes.txt").lines();
     let rows = rows.filter(|row| !row.is_empty() && !row.starts_with('#'));
     std::thread::scope(|scope| {

@@ -131,6 +131,19 @@ fn plan_compose(
     Ok(plan.transpose()?.map(PlannedSystem::Compose))
 }
 
+/// Finds a file named `name`, or a default Compose file, in `directory`, its parent or a
+/// subdirectory. Returns its path relative to `directory`.
+fn nearby_compose_file(name: &str, directory: &Path, source: &FileSource) -> Option<PathBuf> {
+    let children = source.list(&directory.join(".").display().to_string());
+    let prefixes = ["", ".."].into_iter().chain(children.iter().map(String::as_str));
+    let names = [name].into_iter().chain(compose::DEFAULT_FILE_NAMES.iter().copied());
+    let mut paths = names.flat_map(|name| prefixes.clone().map(move |it| Path::new(it).join(name)));
+    paths.find(|path| {
+        let path = directory.join(path);
+        path.is_file() && source.check(&path).is_ok()
+    })
+}
+
 /// Reads the scenario's Compose files.
 pub(super) fn project(
     files: &[Located<String>],
@@ -143,9 +156,8 @@ pub(super) fn project(
         let path = directory.join(&file.value);
         if !path.is_file() {
             let mut error = missing(scenario, file.line, "Compose file", &path);
-            let mut defaults = compose::DEFAULT_FILE_NAMES.iter();
-            if let Some(name) = defaults.find(|name| directory.join(name).is_file()) {
-                error.add_help(&format!("did you mean `{name}`?"));
+            if let Some(other) = nearby_compose_file(&file.value, directory, source) {
+                error.add_help(&format!("did you mean `{}`?", other.display()));
             }
             return Err(error.into());
         }
