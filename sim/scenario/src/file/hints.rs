@@ -19,8 +19,13 @@ use tables::{EXAMPLES, SECTIONS, SYNONYMS};
 pub(super) fn add(mut errors: Diagnostics) -> Diagnostics {
     let keys = SchemaKeys::new();
     for error in &mut errors.0 {
-        let Some((path, problem)) = error.message.split_once(": ") else { continue };
-        let path = without_indexes(path);
+        let Some((indexed, problem)) = error.message.split_once(": ") else { continue };
+        let path = without_indexes(indexed);
+        if path == "phases.steps" && problem.starts_with("one of ") {
+            error.message = format!("{indexed}: the step has no action");
+            error.help = Some(tables::STEP_WITHOUT_ACTION.to_owned());
+            continue;
+        }
         let help = if problem == "unknown key" {
             keys.help_for_key(&path, error.help.as_deref().unwrap_or_default())
         } else if let Some(help) = help_for_value(&path, problem) {

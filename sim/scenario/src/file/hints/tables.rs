@@ -16,6 +16,9 @@ pub(super) const SECTIONS: [(&str, &str); 6] = [
 pub(super) const ERROR_RATE: &str =
     "write `success: 99%` for at most 1% failures, or `failed: < 5` for a count";
 
+pub(super) const STEP_WITHOUT_ACTION: &str = "put `at`, `when` and `for` in one mapping with the action: \
+     `steps: [{kill: SERVICE, for: 3s}]`; `squall schema` lists all actions";
+
 /// The terms of Compose, Kubernetes, k6 and Toxiproxy, and other likely mistakes: (mappings,
 /// unknown keys, help).
 pub(super) const SYNONYMS: &[(&str, &str, &str)] = &[
