@@ -159,15 +159,25 @@ pub(crate) fn is_shrunk(path: &Path) -> bool {
     path.to_string_lossy().ends_with("-shrunk.yaml")
 }
 
-/// Returns the file in the same directory whose name is most similar to the missing one.
+/// Returns the file in the same directory whose name is most similar to the missing one, or the file
+/// of the scenario with that name.
 fn similar_file(missing: &Path) -> Option<PathBuf> {
     let directory =
         missing.parent().filter(|directory| *directory != Path::new("")).unwrap_or(Path::new("."));
+    let name = missing.file_name()?.to_str()?;
+    let has_name = |(path, text): &(PathBuf, String)| {
+        file::is_scenario(text)
+            && (path.file_stem() == missing.file_name()
+                || file::title(&"".into(), text).is_ok_and(|title| title.name == name))
+    };
+    if let Some((path, _)) = nearby_files(directory).find(has_name) {
+        return Some(path);
+    }
     let names = std::fs::read_dir(directory).ok()?.flatten();
     let mut names: Vec<String> =
         names.map(|file| file.file_name().to_string_lossy().into()).collect();
     names.sort();
-    let similar = nearest(missing.file_name()?.to_str()?, &names)?.to_owned();
+    let similar = nearest(name, &names)?.to_owned();
     Some(missing.with_file_name(similar))
 }
 
