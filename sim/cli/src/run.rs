@@ -44,12 +44,13 @@ pub(crate) fn run(args: &RunArgs, context: &Context) -> CommandResult {
     if let Some(trace) = &args.trace {
         files::check(trace, OutputFormat::TRACE)?;
     }
-    let mut hint = None;
+    let (mut hint, mut base) = (None, None);
     let testbed = match args.on {
         PlatformKind::Simulation => {
             let project = context.project(file, &args.run.selection);
             let project = project.map_err(reject_project(file, &context.programs))?;
             hint = project.request_hint().filter(|_| args.run.selection.requests.is_empty());
+            base = project.needs_discovery().then(|| project.base().clone());
             Testbed::open(project)
         }
         _ if args.check_determinism || args.trace.is_some() || args.expect_trace.is_some() => {
@@ -60,7 +61,9 @@ pub(crate) fn run(args: &RunArgs, context: &Context) -> CommandResult {
     };
     let testbed = match testbed {
         Err(OpenError::NoWorkingRequest(record)) => {
-            return print_discovery_run(args, context, *record).inspect(|_| print_hint(args, hint));
+            let fingerprint = base.map(|plan| replay::check_fingerprint(args, &plan));
+            return check_discovery_run(args, context, *record, &fingerprint.unwrap_or_default())
+                .inspect(|_| print_hint(args, hint));
         }
         testbed => testbed.map_err(context.reject(file))?,
     };
@@ -102,18 +105,11 @@ pub(crate) fn run(args: &RunArgs, context: &Context) -> CommandResult {
     let replay = args.run.replay(&context.invocation, Some(seed));
     let run =
         |trace, wait: &mut dyn FnMut()| run_once(args, &run, &replay, trace, &fingerprint, wait);
-    let check =
-        |record: &RunRecord| replay::check_run(args, &replay, &record.summary, &fingerprint);
     if args.check_determinism {
-        let mut checked = Ok(());
-        let exit = determinism::run(args, &replay, |trace, wait| {
-            run(Some(trace), wait).inspect(|record| checked = check(record))
-        })?;
-        return checked.map(|()| exit);
+        return run_twice(args, &replay, &fingerprint, |trace, wait| run(Some(trace), wait));
     }
-    let record = run(args.trace.clone(), &mut || {})?;
-    check(&record)?;
-    let summary = record.summary;
+    let summary = run(args.trace.clone(), &mut || {})?.summary;
+    replay::check_run(args, &replay, &summary, &fingerprint)?;
     // Point out an outdated `expected`, for example after the failure has been fixed.
     let is_declared_run = args.run.seed.is_none() && !args.run.selection.explore;
     if is_declared_run
@@ -135,6 +131,22 @@ pub(crate) fn run(args: &RunArgs, context: &Context) -> CommandResult {
     Ok(summary.verdict.into())
 }
 
+/// Calls [`determinism::run`], and also compares the run with the expected one.
+fn run_twice(
+    args: &RunArgs,
+    replay: &Replay,
+    fingerprint: &Fingerprint,
+    run: impl FnOnce(PathBuf, &mut dyn FnMut()) -> Result<RunRecord, CommandExit>,
+) -> CommandResult {
+    let mut checked = Ok(());
+    let exit = determinism::run(args, replay, |trace, wait| {
+        let record = run(trace, wait)?;
+        checked = replay::check_run(args, replay, &record.summary, fingerprint);
+        Ok(record)
+    })?;
+    checked.map(|()| exit)
+}
+
 /// Shows the option that adds writes, on one line.
 fn print_hint(args: &RunArgs, hint: Option<RequestHint>) {
     let is_shown =
@@ -153,10 +165,37 @@ fn init_command(args: &RunArgs, context: &Context) -> String {
     context.invocation.replay(&args.run.file.path, &selection, None).command("init")
 }
 
-/// Reports a discovery run in which no request worked, in place of the scenario's run.
-fn print_discovery_run(args: &RunArgs, context: &Context, mut record: RunRecord) -> CommandResult {
-    record.origin.replay = Some(args.run.replay(&context.invocation, args.run.seed));
+/// Reports and checks a discovery run in which no request worked, in place of the scenario's run.
+fn check_discovery_run(
+    args: &RunArgs,
+    context: &Context,
+    mut record: RunRecord,
+    fingerprint: &Fingerprint,
+) -> CommandResult {
+    let replay = args.run.replay(&context.invocation, args.run.seed);
+    record.origin.replay = Some(replay.clone());
+    record.origin.fingerprint.clone_from(fingerprint);
     record.origin.build = Some(origin::build_info());
+    if args.trace.is_some() {
+        args.output.print_note("note: `--trace` does not record the events of a discovery run");
+    }
+    if args.check_determinism {
+        // The trace files are empty, but the results include the trace hashes.
+        return run_twice(args, &replay, fingerprint, |_, wait| {
+            print_discovery_run(args, context, record, wait)
+        });
+    }
+    let record = print_discovery_run(args, context, record, &mut || {})?;
+    replay::check_run(args, &replay, &record.summary, fingerprint)?;
+    Ok(CommandExit::Inconclusive)
+}
+
+fn print_discovery_run(
+    args: &RunArgs,
+    context: &Context,
+    record: RunRecord,
+    before_writing: &mut dyn FnMut(),
+) -> Result<RunRecord, CommandExit> {
     let printed = check_stdout(match args.format {
         Format::Json => json::write(&mut io::stdout().lock(), &record),
         Format::Text => args.output.report().record(&record),
@@ -173,11 +212,12 @@ fn print_discovery_run(args: &RunArgs, context: &Context, mut record: RunRecord)
         help += &format!(", and `{init}` writes a scenario in which you can set the requests");
     }
     args.output.print_note(help);
+    before_writing();
     if let Some(file) = &args.record {
         files::write(file, |out| json::record(out, &record))?;
     }
     args.reports.write(&record)?;
-    printed.map(|()| CommandExit::Inconclusive)
+    printed.map(|()| record)
 }
 
 /// Runs a plan once and prints its report.

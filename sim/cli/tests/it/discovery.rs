@@ -114,6 +114,20 @@ fn system_in_which_only_the_health_check_works_is_inconclusive() {
 }
 
 #[test]
+fn discovery_run_without_a_working_request_is_checked_like_any_run() {
+    let servers = "server { listen 80; location / { return 500; } }";
+    let project = project("replayed", &WEB.replace("depends_on: [api], ", ""), servers);
+    let check = |line, status, parts: &[&str]| {
+        assert_contains(&err(&expect_status(&project, line, status)), parts);
+    };
+    check("run . --check-determinism --record run.json", 2, &["\ndeterministic: "]);
+    check("replay run.json", 2, &["\nreproduced: inconclusive"]);
+    check("run . --expect-trace 00000000", 3, &["not reproduced: "]);
+    edit(&project, "nginx.conf", "return 500", "return 503 unavailable");
+    check("replay run.json", 3, &["not reproduced: ", "nginx.conf"]);
+}
+
+#[test]
 fn system_without_a_working_request_is_inconclusive_and_gets_no_faults() {
     let services = format!("{WEB}, api: {{image: shop, environment: {{PORT: 3000}}}}");
     let servers = "server { listen 80; location / { proxy_pass http://api:4000; } }";
