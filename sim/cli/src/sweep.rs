@@ -136,7 +136,7 @@ pub(crate) fn sweep(args: &SweepArgs, context: &Context) -> CommandResult {
     };
     interrupt.release();
     findings.failures().for_each(|outcome| sweep.add_trial(outcome));
-    sweep.end(result, &findings, context).map_err(simulator_error)
+    sweep.end(result, &findings, context)
 }
 
 /// Opens all scenarios and prints all their errors.
@@ -466,7 +466,7 @@ impl<'a> SweepRunner<'a> {
         (ended, replays): SweepResult,
         findings: &SweepFindings,
         context: &Context,
-    ) -> Result<CommandExit, Box<dyn std::error::Error>> {
+    ) -> CommandResult {
         let (scenarios, wall, shard) = (self.scenarios, self.wall, self.args.shard.to_string());
         let wall_ms = u64::try_from(wall.as_millis()).unwrap_or(u64::MAX);
         let mut summary = SweepSummary {
@@ -481,40 +481,36 @@ impl<'a> SweepRunner<'a> {
         };
         summary.findings = findings.statuses(self.args, &summary);
         let report = SweepReport { summary: &summary, invocation: &context.invocation };
-        let result = match self.error.take() {
-            Some(error) => Err(error),
-            None => self.line(&report.json_line()),
-        };
-        match result {
-            // The reader closed the pipe, as in `squall … | head`.
-            Err(error) if error.kind() == io::ErrorKind::BrokenPipe => {
-                return Ok(summary.verdict().into());
-            }
-            result => result?,
-        }
+        // A failed write of the results must not prevent the reports.
+        let mut printed = ignore_broken_pipe(self.error.take().map_or(Ok(()), Err))
+            .and_then(|()| ignore_broken_pipe(self.line(&report.json_line())));
         let is_text = self.args.format == Format::Text;
         if is_text {
             let out = &mut TextStdout::default();
             if let Some(calls) = &summary.calls {
-                ignore_broken_pipe(write_calls(out, calls, self.args.verbose))?;
+                printed =
+                    printed.and(ignore_broken_pipe(write_calls(out, calls, self.args.verbose)));
             }
-            ignore_broken_pipe(report.write_results(out))?;
+            printed = printed.and(ignore_broken_pipe(report.write_results(out)));
         }
         let mut written = self.write_reports(report, findings);
         let mut updated = summary.clone();
-        if self.args.shrink && ended != SweepEnding::Interrupted && written.is_ok() {
+        let is_written = printed.is_ok() && written.is_ok();
+        if self.args.shrink && ended != SweepEnding::Interrupted && is_written {
             updated.findings = findings.save(self.args, &summary, context);
         }
         let report = SweepReport { summary: &updated, ..report };
         if updated.findings != summary.findings {
-            ignore_broken_pipe(self.line(&report.json_line()))?;
+            printed = printed.and(ignore_broken_pipe(self.line(&report.json_line())));
             written = self.write_reports(report, findings);
         }
         if is_text {
             let out = &mut TextStdout::default();
-            ignore_broken_pipe(report.write_conclusion(out, Some(wall), &self.args.metric))?;
+            let concluded = report.write_conclusion(out, Some(wall), &self.args.metric);
+            printed = printed.and(ignore_broken_pipe(concluded));
         }
-        Ok(written.err().unwrap_or(summary.verdict().into()))
+        printed.map_err(|error| bad_input(format_args!("cannot write the results: {error}")))?;
+        written.map(|()| summary.verdict().into())
     }
 
     /// Writes the JUnit and HTML reports. Prints any error.

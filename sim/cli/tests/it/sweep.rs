@@ -347,8 +347,21 @@ fn sweep_rejects_invalid_input() {
 #[test]
 fn output_write_error_stops_sweep() {
     let directory = directory("full");
-    let output = expect_status(&directory, "sweep fast.yaml --seeds 0..3 --output /dev/full", 255);
-    assert_contains(&err(&output), &["No space left on device"]);
+    let output = expect_status(&directory, "sweep fast.yaml --seeds 0..3 --output /dev/full", 254);
+    assert_contains(&err(&output), &["cannot write the results: No space left on device"]);
+}
+
+#[test]
+fn sweep_with_closed_stdout_writes_its_reports() {
+    let directory = directory("closed");
+    let line =
+        "sweep fast.yaml --seeds 0 --format json --junit j.xml --html p.html --output o.jsonl";
+    let (reader, writer) = std::io::pipe().unwrap();
+    drop(reader);
+    command(&directory, &Vec::from_iter(line.split(' '))).stdout(writer).output().unwrap();
+    for (file, part) in [("j.xml", "<testsuite"), ("p.html", "<html"), ("o.jsonl", "summary")] {
+        assert_contains(&read(&directory, file), &[part]);
+    }
 }
 
 /// Starts a long sweep and returns it with the pids of three running children.
