@@ -204,8 +204,14 @@ impl Engine {
 
     /// Returns the ports that received connection attempts but never had a listener.
     pub(crate) fn wrong_ports(&self) -> Vec<WrongPort> {
-        let owners = self.hosts.iter().filter(|host| host.joined.is_none());
-        owners.flat_map(|host| host.kernel.lock().wrong_ports(&host.name)).collect()
+        let owners = || self.hosts.iter().filter(|host| host.joined.is_none());
+        let mut all =
+            Vec::from_iter(owners().flat_map(|host| host.kernel.lock().wrong_ports(&host.name)));
+        for wrong in &mut all {
+            let listening = owners().filter(|host| host.kernel.lock().has_listened_on(wrong.port));
+            wrong.listening_hosts = listening.map(|host| host.name.to_string()).collect();
+        }
+        all
     }
 
     /// Drops every process, so that no task outlives the simulation.

@@ -37,11 +37,19 @@ pub struct WrongPort {
     pub times: u64,
     /// The addresses on which the host's processes have listened.
     pub listens: Vec<SocketAddr>,
+    /// Whether one of the refused connections was to `localhost`.
+    pub is_on_localhost: bool,
+    /// The hosts that have listened on this port, on any address.
+    pub listening_hosts: Vec<String>,
 }
 
 impl Kernel {
+    pub(crate) fn has_listened_on(&self, port: u16) -> bool {
+        self.port_history.listened.iter().any(|at| at.port() == port)
+    }
+
     /// Returns the ports that refused connections and never had a listener on the requested
-    /// address. Empty if the host has never listened on any port.
+    /// address. The caller adds [`WrongPort::listening_hosts`].
     pub(crate) fn wrong_ports(&self, host: &str) -> Vec<WrongPort> {
         let PortHistory { listened, refused, wrong_family } = &self.port_history;
         let any = IpAddr::from(Ipv4Addr::UNSPECIFIED);
@@ -53,16 +61,19 @@ impl Kernel {
                 || has_listened(any)
                 || may_be_ipv6 && has_listened(LOCALHOST_V6.into())
         };
-        let mut ports: BTreeMap<u16, u64> = BTreeMap::new();
+        let mut ports: BTreeMap<u16, (u64, bool)> = BTreeMap::new();
         for (at, times) in refused.iter().filter(|(at, _)| !had_listener(at)) {
-            *ports.entry(at.port()).or_default() += times;
+            let (total, is_on_localhost) = ports.entry(at.port()).or_default();
+            *total += times;
+            *is_on_localhost |= at.ip() == Ipv4Addr::LOCALHOST || at.ip() == LOCALHOST_V6;
         }
-        ports.retain(|_, _| !listened.is_empty());
-        let wrong = ports.into_iter().map(|(port, times)| WrongPort {
+        let wrong = ports.into_iter().map(|(port, (times, is_on_localhost))| WrongPort {
             host: host.to_owned(),
             port,
             times,
             listens: listened.iter().copied().collect(),
+            is_on_localhost,
+            listening_hosts: Vec::new(),
         });
         wrong.collect()
     }

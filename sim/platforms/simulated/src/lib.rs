@@ -25,6 +25,7 @@
 //! | `contacts` | which hosts communicated, for the run record |
 //! | `request_trace` | tracing of requests and values |
 //! | `reach` | which hosts the workload reached |
+//! | `refusals` | tests that connect to an address without a listener |
 //! | `traffic` | which hosts communicate, for discovery |
 //! | `http_log` | the HTTP messages of commands, for discovery |
 //! | `written` | recognizes written values in data |
@@ -51,6 +52,7 @@ mod pods;
 mod policy_net;
 mod programs;
 mod reach;
+mod refusals;
 mod request_trace;
 mod run;
 mod run_command;

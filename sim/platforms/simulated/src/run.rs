@@ -37,7 +37,9 @@ use crate::startup::StartupTimes;
 use crate::system::ComposeSystem;
 use crate::warm::{self, WarmFiles};
 use crate::written::WrittenValues;
-use crate::{ContainerExec, command_words, docker_api, kubernetes_api, notes, trace_file};
+use crate::{
+    ContainerExec, command_words, docker_api, kubernetes_api, notes, refusals, trace_file,
+};
 
 /// The address of the cluster's DNS service. k3s uses the tenth address of the service range.
 const CLUSTER_DNS: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::new(10, 43, 0, 10)), 53);
@@ -167,6 +169,7 @@ pub(crate) fn run_plan(
     };
     let mut record = runner_outcome.into_record(measurements, journal);
     record.summary.invariants.extend(shell_check);
+    record.summary.invariants.extend(refusals::check(plan, &record, &outcome.wrong_ports));
     add_plan_facts(&mut record, plan);
     observers.add_to(&mut record, plan, options, &outcome.wrong_ports);
     Ok(record)
@@ -329,7 +332,8 @@ impl RunObservers {
         let (summary, counts) = (&mut record.summary, self.preemptions.counts_by_host());
         let are_explicit = plan.scenario.system.preemptions.is_some();
         summary.verbose_notes.extend(notes::preemption_note(&counts, are_explicit));
-        summary.notes.extend(wrong_ports.iter().map(notes::describe_wrong_port));
+        let of_servers = wrong_ports.iter().filter(|wrong| !wrong.listens.is_empty());
+        summary.notes.extend(of_servers.map(notes::describe_wrong_port));
         summary.notes.extend(self.computations.unmatched_notes());
         summary.notes.extend(self.startup_times.note(&summary.startups));
         summary.computation_notes = self.computations.notes(plan);

@@ -1,14 +1,18 @@
 //! Tests of the scope of a run: which services the workload reached, and whether it wrote.
 
+use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
 use axum::Router;
 use axum::routing::get;
+use futures::future::BoxFuture;
+use squall_host::command::CommandOutput;
 use squall_host::net::Net;
 use squall_host::{Diagnostics, Host, Mutex, ProcessSpec, Program, ProgramInfo, Shutdown};
 use squall_record::{Access, Summary, Verdict};
+use squall_runner::RunOptions;
 use squall_runner::client::send_once;
 use squall_scenario::file::HttpUrl;
 
@@ -137,4 +141,59 @@ fn command_reaches_its_container_and_may_write() {
     );
     let scope = run("scope-command", client, step).scope;
     assert!(scope.access == Some(Access::Unknown) && scope.reached.contains("db"), "{scope:?}");
+}
+
+/// A test command that requests each address in its arguments, and ignores the results.
+fn request_all(
+    host: &Host,
+    _: &BTreeMap<String, String>,
+    args: &[String],
+) -> BoxFuture<'static, CommandOutput> {
+    let (net, addresses) = (host.net.clone(), args[1..].to_vec());
+    Box::pin(async move {
+        for address in addresses {
+            let url = HttpUrl::parse(&format!("http://{address}/")).unwrap();
+            let _ = send_once(&net, &url, &Default::default(), Duration::from_secs(1)).await;
+        }
+        CommandOutput::status(0)
+    })
+}
+
+fn load_idle(_: &ProcessSpec) -> Result<Program, Diagnostics> {
+    let idle = |_: Host, _: Shutdown| std::future::pending::<io::Result<()>>();
+    Ok(Program::new(ProgramInfo::default(), idle))
+}
+
+#[test]
+fn tests_that_use_a_wrong_address_for_a_service_are_inconclusive() {
+    let compose = "services:
+  app: {image: test/web, ports: ['8080:80']}
+  db: {image: test/web}
+  tests: {image: test/idle}";
+    for (addresses, cause) in [
+        ("localhost, db", Some("`localhost` is the container of tests; use app:80")),
+        ("'localhost:8080'", Some("use the service's name and own port")),
+        ("'app:81', db", Some("app-1: nothing listens on port 81")),
+        ("", None),
+        ("'localhost:1'", None),
+        ("localhost, 'localhost:8080', 'app:81', app, db", None),
+    ] {
+        let scenario = format!(
+            "scenario: test
+system: {{compose: docker-compose.yml, use: {{test/web: web, tests: idle}}}}
+phases:
+  - {{phase: start, for: 2s}}
+  - {{phase: test, workload: {{service: tests, command: [request, {addresses}]}}}}"
+        );
+        let files = [("docker-compose.yml", compose)];
+        let plan =
+            valid_plan("scope-refused", &scenario, &files, &[("web", load), ("idle", load_idle)]);
+        let options = RunOptions::default();
+        let record = squall_platform_simulated::run(&plan, request_all, &options, Arc::new(()));
+        let Summary { verdict, invariants, .. } = record.unwrap().summary;
+        let expected = if cause.is_some() { Verdict::Inconclusive } else { Verdict::Passed };
+        assert_eq!(verdict, expected, "{addresses}: {invariants:?}");
+        let has_cause = |cause| invariants.iter().any(|check| check.detail.contains(cause));
+        assert!(cause.is_none_or(has_cause), "{addresses}: {invariants:?}");
+    }
 }

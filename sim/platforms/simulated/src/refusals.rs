@@ -1,0 +1,56 @@
+//! Detects tests that cannot connect to a service because they use an address without a listener.
+//!
+//! Neither fact suffices alone. Tests of an embedded store or over a Unix socket need no connection,
+//! and tests of error handling connect to closed ports on purpose.
+
+use std::collections::BTreeSet;
+
+use squall_engine::WrongPort;
+use squall_record::{ContactKind, Invariant, Pods, RunRecord};
+use squall_scenario::ScenarioPlan;
+
+/// Returns an inconclusive check if connections of a workload command to a service were refused at
+/// an address that never had a listener, and either that service responded to no host or no service
+/// responded to the command's container.
+pub(crate) fn check(
+    plan: &ScenarioPlan,
+    record: &RunRecord,
+    wrong_ports: &[WrongPort],
+) -> Option<Invariant> {
+    let pods = Pods::new(&record.changes);
+    let tests = BTreeSet::from_iter(plan.scenario.workloads().map(|it| pods.service(&it.target)));
+    let contacts = |kind| {
+        let of_kind = record.contacts.iter().flatten().filter(move |it| it.kind == kind);
+        of_kind.map(|it| (pods.service(it.host.as_str()), pods.service(it.peer.as_str())))
+    };
+    let has_response = contacts(ContactKind::Response).any(|(host, _)| tests.contains(host));
+    let is_unreached = |service: &str| {
+        let has_served = contacts(ContactKind::Served).any(|(host, _)| host == service);
+        !(tests.contains(service) || has_response && has_served)
+    };
+    let detail = wrong_ports.iter().find_map(|wrong| {
+        let (service, port) = (pods.service(&wrong.host), wrong.port);
+        if !tests.contains(service) {
+            let is_from_tests = contacts(ContactKind::Failure)
+                .any(|(host, peer)| tests.contains(host) && peer == service);
+            // A fault may have prevented a host without any listener from starting.
+            return (is_from_tests && !wrong.listens.is_empty() && is_unreached(service))
+                .then(|| crate::notes::describe_wrong_port(wrong));
+        }
+        let mut listening = wrong.listening_hosts.iter().map(|host| pods.service(host));
+        let is_published = wrong.listens.is_empty() && plan.outline.ports.contains(&port);
+        let remedy = match listening.find(|other| is_unreached(other)) {
+            Some(other) => format!("{other}:{port}"),
+            None if is_published && !has_response => "the service's name and own port".to_owned(),
+            None => return None,
+        };
+        wrong.is_on_localhost.then(|| {
+            format!(
+                "connections to localhost:{port} were refused, because `localhost` is the \
+                 container of {service}; use {remedy}"
+            )
+        })
+    })?;
+    let name = "tests-reach-services".to_owned();
+    Some(Invariant { name, passed: None, detail, ..Invariant::default() })
+}
