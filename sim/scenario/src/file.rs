@@ -128,6 +128,8 @@ pub struct Scenario {
     pub finding: Option<SavedFinding>,
     /// Whether the run can pass although its faults have no effect. Set for generated faults.
     pub allow_ineffective_faults: bool,
+    /// Whether a library test checks the record after the run. A file cannot set this.
+    pub has_library_checks: bool,
     /// Properties of every link in the absence of faults.
     pub network: Link,
     /// Per-link overrides of `network`. If several entries match a link, the last one wins.

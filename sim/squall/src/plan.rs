@@ -51,6 +51,7 @@ impl Test {
         let has_additions = self.from_file.as_ref().is_some_and(|read| {
             scenario != Scenario { system: scenario.system.clone(), ..read.clone() }
         });
+        let scenario = Scenario { has_library_checks: !self.checks.is_empty(), ..scenario };
         let project = self.project();
         let files =
             self.directory.as_ref().map(|directory| (directory, programs.source(directory)));

@@ -88,6 +88,7 @@ impl Test {
             allow_failure: None,
             finding: None,
             allow_ineffective_faults: false,
+            has_library_checks: false,
             properties: Vec::new(),
             default_properties: Default::default(),
             commands: Vec::new(),

@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 
 use regex::Regex;
 use squall_record::{HttpResult, Invariant, Name, PropertyKind, RunRecord, Symptom};
-use squall_scenario::file::{Located, PropertyCondition, Scenario};
+use squall_scenario::file::client::ResponseCheck;
+use squall_scenario::file::{Located, PropertyCondition, Scenario, ScenarioClient};
 
 use super::run_check;
 use crate::journal::Reports;
@@ -33,9 +34,10 @@ pub(super) fn observations(
     record: &RunRecord,
 ) -> BTreeMap<Name, u64> {
     let mut observed_us = std::mem::take(&mut reports.observed_us);
-    for request in &record.requests {
+    let checked_us = requests_checked_until_us(scenario, record).unwrap_or(u64::MAX);
+    for request in record.requests.iter().filter(|request| request.sent_us <= checked_us) {
         let last_us = observed_us.entry(request.client.clone()).or_default();
-        *last_us = request.ended_us().max(*last_us);
+        *last_us = request.ended_us().min(checked_us).max(*last_us);
     }
     let mut logs = Vec::from_iter(record.pod_histories().into_keys().cloned());
     logs.retain(|pod| {
@@ -46,6 +48,19 @@ pub(super) fn observations(
     });
     observed_us.extend(workloads.into_iter().chain(logs).map(|host| (host, u64::MAX)));
     observed_us
+}
+
+/// Returns the end of the last phase with expectations, if other phases follow it and no check reads
+/// their requests.
+fn requests_checked_until_us(scenario: &Scenario, record: &RunRecord) -> Option<u64> {
+    let mut requests = scenario.clients.iter().flat_map(ScenarioClient::requests);
+    let checks_responses = requests.any(|request| request.expect != ResponseCheck::default());
+    if checks_responses || !scenario.invariants.is_empty() || scenario.has_library_checks {
+        return None;
+    }
+    let phases = &record.summary.phases;
+    let last = phases.iter().rposition(|phase| !phase.expectations.is_empty())?;
+    Some((phases.get(last + 1)?.from_ms * 1000).saturating_sub(1))
 }
 
 /// Returns the results of all properties, and adds the unmet ones to the record. `end_us` is the

@@ -224,6 +224,7 @@ pub(super) fn read(
         allow_failure,
         finding: form.finding,
         allow_ineffective_faults: form.allow_ineffective_faults,
+        has_library_checks: false,
         network,
         links,
         cpu: form.cpu,

@@ -69,6 +69,7 @@ pub(crate) fn scenario() -> impl Strategy<Value = Scenario> {
                     },
                     expected_failures: failures,
                     allow_ineffective_faults: allow_failure.is_some(),
+                    has_library_checks: false,
                     allow_failure,
                     finding: None,
                     system,
