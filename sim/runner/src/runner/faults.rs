@@ -445,6 +445,11 @@ impl<'a> FaultInjector<'a> {
                 }
                 continue;
             }
+            if process == ProcessAction::Start && !undo && self.is_running(service) {
+                let name = &service.value;
+                let note = format!("`start: {name}` had no effect: {name} was already running");
+                self.runner.journal.add_note(note);
+            }
             if let ProcessAction::Signal(signal) = process {
                 self.record_event(service, event.clone());
                 if signal.is_termination() {

@@ -299,6 +299,13 @@ fn killed_server_fails_requests_until_restarted() {
 }
 
 #[test]
+fn start_of_a_running_container_is_noted() {
+    let scenario = "phases: [{phase: p, for: 2s, steps: [kill: one, start: [one, two]]}]";
+    let notes = run_scenario("start-running", 1, scenario).summary.notes;
+    assert_eq!(notes, ["`start: two` had no effect: two was already running"]);
+}
+
+#[test]
 fn same_seed_gives_an_identical_record() {
     let strip = |mut record: RunRecord| {
         record.summary.wall_ms = 0;

@@ -12,12 +12,28 @@ use super::FaultInjector;
 use crate::platform::PodHosts;
 
 impl FaultInjector<'_> {
-    /// Returns the reason if none of a target's containers has a process.
-    pub(super) fn absence_reason(&self, target: &str) -> Option<&'static str> {
+    /// Returns true if all of a target's containers have started, and have not exited or been
+    /// stopped or paused since.
+    pub(super) fn is_running(&self, target: &str) -> bool {
+        let (pods, record) = (self.pods_named(target), self.runner.journal.timeline());
+        let is_running = |pod| {
+            latest_first(pod, &record).any(|event| *event == Event::ContainerStarted)
+                && !has_exited(pod, &record)
+                && !since_start(pod, &record).any(Event::stops_processes)
+        };
+        !pods.is_empty() && pods.iter().all(is_running)
+    }
+
+    fn pods_named(&self, target: &str) -> Vec<PodHosts> {
         let hosts = self.hosts_named(target);
         let mut pods = self.runner.system.members();
         pods.retain(|pod| hosts.contains(&pod.host));
-        let record = self.runner.journal.timeline();
+        pods
+    }
+
+    /// Returns the reason if none of a target's containers has a process.
+    pub(super) fn absence_reason(&self, target: &str) -> Option<&'static str> {
+        let (pods, record) = (self.pods_named(target), self.runner.journal.timeline());
         // A server is never a one-shot task, regardless of its exit status.
         let is_server = || {
             let mut contacts = self.runner.platform.contacts().into_iter().flatten();
