@@ -416,6 +416,7 @@ impl RunnerOutcome {
         results.extend(self.sessions.results(&self.scenario));
         results.extend(notes::unmatched_values(&self.scenario, &record));
         record.summary.invariants.extend(results);
+        record.summary.invariants.extend(notes::missing_workload(&self.scenario, &record));
         unsupported::attribute_failures(
             &contents.rejected_calls,
             &contents.command_failures_us,

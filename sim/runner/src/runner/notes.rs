@@ -79,6 +79,20 @@ pub(super) fn unmatched_values(scenario: &Scenario, record: &RunRecord) -> Vec<I
     unread.collect()
 }
 
+/// Returns the cause if a generated scenario has no workload, and therefore no checks.
+pub(super) fn missing_workload(scenario: &Scenario, record: &RunRecord) -> Option<Invariant> {
+    let has_workload = !scenario.clients.is_empty() || scenario.provides_sdk();
+    let summary = &record.summary;
+    let has_checks = scenario.has_library_checks
+        || !summary.invariants.is_empty()
+        || !summary.unmet.is_empty()
+        || summary.phases.iter().any(|phase| !phase.expectations.is_empty());
+    let detail = "no service publishes a port for HTTP; add `ports` to one, or run your tests \
+                  with `--test 'SERVICE: COMMAND'`";
+    (scenario.is_generated() && !has_workload && !has_checks)
+        .then(|| run_check("requests-are-sent", None, detail.to_owned()))
+}
+
 /// Returns a note for each client that received only 404 responses.
 pub(super) fn not_found_clients(scenario: &Scenario, record: &RunRecord) -> Vec<String> {
     let notes = scenario.clients.iter().filter_map(|client| {

@@ -306,6 +306,16 @@ fn start_of_a_running_container_is_noted() {
 }
 
 #[test]
+fn generated_scenario_without_a_published_port_states_the_cause() {
+    let file = test_directory("no-port").join("docker-compose.yml");
+    std::fs::write(&file, "services: {one: {image: test/web, x-squall: {use: web}}}").unwrap();
+    let plan = ScenarioPlan::open(&file, &registry(&[("web", load)])).unwrap();
+    let summary = simulate(&plan, 1).summary;
+    assert_eq!(summary.verdict, Verdict::Inconclusive);
+    assert!(summary.invariants[0].detail.starts_with("no service publishes a port"));
+}
+
+#[test]
 fn same_seed_gives_an_identical_record() {
     let strip = |mut record: RunRecord| {
         record.summary.wall_ms = 0;
