@@ -11,13 +11,13 @@ use squall_host::{Mutex, Program, ProgramInfo};
 use squall_learn::ProbeActivity;
 use squall_learn::source::{LOCALHOST, SourceRequest, main_requests, parse_exchange};
 use squall_platform_simulated::{ContainerExec, TrafficLog, record_http};
-use squall_record::{HttpResult, Name, RunRecord, Verdict};
+use squall_record::{HttpResult, Name, RunRecord, THE_SYSTEM_STARTS, Verdict};
 use squall_runner::call_inventory::CallSink;
 use squall_runner::journal::Journal;
 use squall_runner::{ProgressListener, RunError, RunOptions, diagnosis};
 use squall_scenario::file::{DEFAULT_STARTUP_TIMEOUT, PhaseLength, ScenarioPhase};
 use squall_scenario::timeline::Timeline;
-use squall_scenario::{Scenario, ScenarioPlan, THE_SYSTEM_STARTS, WorkloadClient};
+use squall_scenario::{Scenario, ScenarioPlan, WorkloadClient};
 use tokio::time::Instant;
 
 use crate::entry::{self, EntryPoint};

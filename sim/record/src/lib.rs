@@ -110,7 +110,7 @@ pub use squall_fault::{
 };
 pub use summary::{
     Expectation, IgnoredSetting, IneffectiveFault, Invariant, Latency, MovedRequests, Phase,
-    PlatformKind, Startup, Summary, Verdict,
+    PlatformKind, Startup, Summary, THE_SYSTEM_STARTS, Verdict,
 };
 pub use test_timing::{TestTimes, TestTiming};
 pub use timed_event::TimedEvent;

@@ -13,6 +13,9 @@ use crate::property::{Property, PropertyKind, UnmetProperty};
 use crate::scope::Scope;
 use crate::signature::Symptom;
 
+/// Name of the check that fails if the system does not start. It can appear in `expected.failures`.
+pub const THE_SYSTEM_STARTS: &str = "the-system-starts";
+
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Summary {
     pub scenario: String,

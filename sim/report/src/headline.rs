@@ -1,6 +1,8 @@
 //! The text that follows the verdict in the headline of every report.
 
-use squall_record::{Invariant, PropertyKind, ReplacedContainers, RunRecord, Summary, Verdict};
+use squall_record::{
+    Invariant, PropertyKind, ReplacedContainers, RunRecord, Summary, THE_SYSTEM_STARTS, Verdict,
+};
 
 use crate::impact;
 use squall_record::untrusted::one_line;
@@ -86,7 +88,8 @@ pub(crate) fn describe_violation(check: &Invariant) -> String {
 /// Returns true if the check's detail states what happened briefly enough for the headline.
 pub(crate) fn includes_detail(check: &Invariant) -> bool {
     let kind = check.property.as_ref().map(|property| property.kind);
-    matches!(kind, Some(PropertyKind::Command | PropertyKind::Test | PropertyKind::Default))
+    check.name == THE_SYSTEM_STARTS
+        || matches!(kind, Some(PropertyKind::Command | PropertyKind::Test | PropertyKind::Default))
 }
 
 fn unevaluated(name: &str, reason: &str) -> String {

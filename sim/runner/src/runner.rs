@@ -44,7 +44,9 @@ use std::time::Duration;
 use futures::future::{BoxFuture, join_all};
 use squall_container::hosts::{ContainerExit, HostId};
 use squall_host::Mutex;
-use squall_record::{Access, Contact, Invariant, Name, Origin, PhaseView, RunRecord, Summary};
+use squall_record::{
+    Access, Contact, Invariant, Name, Origin, PhaseView, RunRecord, Summary, THE_SYSTEM_STARTS,
+};
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
@@ -58,7 +60,6 @@ use crate::runner::fault_coverage::FaultCoverage;
 use crate::runner::faults::FaultInjector;
 use crate::runner::run::ScenarioRun;
 use crate::runner::workload::Workload;
-use squall_scenario::THE_SYSTEM_STARTS;
 use squall_scenario::file::Scenario;
 use squall_scenario::file::length::TIMEOUT_SLACK;
 use squall_scenario::plan::{PlannedBranch, SystemOutline, WorkloadClient};

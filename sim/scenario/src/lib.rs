@@ -31,6 +31,3 @@ pub use plan::{
 };
 pub use secrets::{Secrets, mask_body_credentials, mask_credentials};
 pub use servers::may_be_http;
-
-/// Name of the check that fails if the system does not start. It can appear in `expected.failures`.
-pub const THE_SYSTEM_STARTS: &str = "the-system-starts";

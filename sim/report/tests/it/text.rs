@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use squall_record::{
     Event, Expectation, Failure, Fault, HttpResult, IgnoredSetting, Invariant, KubectlVerb,
-    Latency, Phase, ProcessAction, RequestRecord, RunRecord, Summary, TimedEvent, Verdict,
+    Latency, Phase, ProcessAction, RequestRecord, RunRecord, Summary, THE_SYSTEM_STARTS,
+    TimedEvent, Verdict,
 };
 use squall_report::text::{TextReport, Verbosity};
 
@@ -175,6 +176,16 @@ fn inconclusive_headline_gives_the_reason() {
     assert!(one_screen(&record).contains(headline), "{}", one_screen(&record));
     record.summary.phases.clear();
     assert!(one_screen(&record).contains("kill-follower: the scenario has no checks"));
+}
+
+#[test]
+fn headline_of_a_failed_startup_gives_the_cause() {
+    let mut record = record();
+    let (name, detail) = (THE_SYSTEM_STARTS.to_owned(), "db exited".to_owned());
+    record.summary.invariants =
+        vec![Invariant { name, passed: Some(false), detail, ..Invariant::default() }];
+    let text = one_screen(&record);
+    assert!(text.contains("failed: kill-follower: the-system-starts: db exited"), "{text}");
 }
 
 #[test]

@@ -3,8 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use squall_record::{Event, HttpResult, Invariant, Name, RunRecord};
-use squall_scenario::THE_SYSTEM_STARTS;
+use squall_record::{Event, HttpResult, Invariant, Name, RunRecord, THE_SYSTEM_STARTS};
 use squall_scenario::file::Scenario;
 
 use super::run_check;

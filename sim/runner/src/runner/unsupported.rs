@@ -9,8 +9,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use squall_host::output::MAIN_PROCESS;
-use squall_record::{ContactKind, Event, Name, Pods, RunRecord, TimedEvent, Verdict, pod_name};
-use squall_scenario::THE_SYSTEM_STARTS;
+use squall_record::{
+    ContactKind, Event, Name, Pods, RunRecord, THE_SYSTEM_STARTS, TimedEvent, Verdict, pod_name,
+};
 
 use super::notes::EXPECTED_STATUSES;
 use crate::diagnosis;

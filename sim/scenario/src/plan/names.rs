@@ -6,11 +6,10 @@ mod failpoint;
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
-use crate::THE_SYSTEM_STARTS;
 use squall_container::limits::REPLICAS_MAX;
 use squall_host::{Diagnostics, pattern};
 use squall_record::property::TEST_PREFIX;
-use squall_record::{FailedCheck, Implementation, Signature};
+use squall_record::{FailedCheck, Implementation, Signature, THE_SYSTEM_STARTS};
 
 use crate::file::explore::ExploreFault;
 use crate::file::property::{
