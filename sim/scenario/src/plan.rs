@@ -328,6 +328,7 @@ impl ScenarioPlan {
             names::check(&scenario, &workloads, &outline, check_command, &secrets, &mut problems);
         }
         warnings.extend(lints::expectations(&scenario, &mut problems));
+        warnings.extend(lints::missing_clients(&scenario));
         warnings.extend(lints::profiles(&scenario, source));
         let cluster = problems.finish(cluster).map_err(|errors| secrets.masked_errors(errors))?;
         secrets.mask_diagnostics(&mut warnings);

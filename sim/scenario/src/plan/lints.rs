@@ -50,6 +50,18 @@ pub(super) fn expectations(scenario: &Scenario, problems: &mut FileProblems) -> 
     warnings
 }
 
+/// Returns a warning if the scenario has expectations, and nothing in it sends requests. This is not
+/// an error, because expectations also count the operations that any container reports.
+pub(super) fn missing_clients(scenario: &Scenario) -> Option<Diagnostic> {
+    let first = scenario.phases.iter().flat_map(|phase| &phase.expect).next()?;
+    let has_commands = scenario.provides_sdk() || scenario.exec_commands().next().is_some();
+    (scenario.clients.is_empty() && !has_commands).then(|| {
+        scenario
+            .diagnostic(first.line, "`expect` checks requests, but the scenario has no `clients`")
+            .help("add a client, unless a container reports operations")
+    })
+}
+
 /// Returns a warning for each active profile that no service has. `source` must have read the
 /// Compose files.
 pub(super) fn profiles(scenario: &Scenario, source: &FileSource) -> Vec<Diagnostic> {

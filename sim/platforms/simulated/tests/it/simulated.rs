@@ -467,6 +467,14 @@ phases:
 }
 
 #[test]
+fn expectation_without_clients_is_a_warning() {
+    let scenario = "phases: [{phase: p, for: 1s, expect: {success: 100%}}]";
+    let warnings = plan("no-clients", scenario).unwrap().warnings;
+    assert!(warnings[0].message.ends_with("has no `clients`"), "{warnings:?}");
+    assert!(plan("no-clients", KILL).unwrap().warnings.is_empty());
+}
+
+#[test]
 fn scenario_with_too_many_requests_is_rejected() {
     let plan = plan(
         "size",
