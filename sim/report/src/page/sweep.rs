@@ -5,7 +5,7 @@ use std::io::{self, Write};
 
 use squall_record::sweep::{
     FindingKind, FindingStatus, PropertyTally, SweepEnding, SweepOutcome, SweepSummary,
-    VerdictCounts,
+    SweepVerdict, VerdictCounts,
 };
 use squall_record::{BuildInfo, Signature};
 
@@ -54,7 +54,7 @@ pub fn select_runs(summary: &SweepSummary, not_passed: &[SweepOutcome]) -> Vec<u
 
 pub fn write(out: &mut impl Write, sweep: &SweepPage<'_>) -> io::Result<()> {
     let (summary, runs) = (sweep.report.summary, &sweep.runs);
-    let VerdictCounts { runs: all, passed, no_effect, .. } = summary.counts;
+    let VerdictCounts { runs: all, passed, failed, no_effect, .. } = summary.counts;
     let is_interrupted = summary.ended == SweepEnding::Interrupted;
     let interrupted = is_interrupted.then(|| "the sweep was interrupted".to_owned());
     let has_diverged = !summary.replays.diverged.is_empty();
@@ -66,19 +66,24 @@ pub fn write(out: &mut impl Write, sweep: &SweepPage<'_>) -> io::Result<()> {
         ref several => format!("{} scenarios", several.len()),
     };
     with_overview(out, &format!("{name}: {passed} of {all} runs passed"), runs, |out| {
-        let (class, verdict) = match (all - passed - no_effect, &inconclusive) {
-            (0, Some(_)) => ("inconclusive", "? inconclusive".to_owned()),
-            (0, None) if no_effect > 0 => ("passed", format!("✓ {passed} of {all} runs passed")),
-            (0, None) => ("passed", format!("✓ all {all} runs passed")),
-            (others, _) if others == summary.counts.inconclusive => {
-                ("inconclusive", format!("? {others} of {all} runs were inconclusive"))
+        let (class, verdict) = match (summary.verdict(), all - passed - no_effect) {
+            (SweepVerdict::Passed, _) if passed == all => {
+                ("passed", format!("✓ all {all} runs passed"))
             }
-            (others, _) => ("failed", format!("✗ {others} of {all} runs did not pass")),
+            (SweepVerdict::Passed, _) => ("passed", format!("✓ {passed} of {all} runs passed")),
+            (SweepVerdict::Inconclusive, _) => match summary.counts.inconclusive {
+                0 => ("inconclusive", "? inconclusive".to_owned()),
+                count => ("inconclusive", format!("? {count} of {all} runs were inconclusive")),
+            },
+            (SweepVerdict::Error, _) => ("failed", "✗ simulator error".to_owned()),
+            (_, others) => ("failed", format!("✗ {others} of {all} runs did not pass")),
         };
+        let allowed = (failed > 0 && !summary.has_failed())
+            .then(|| format!("{} failed, as `allow_failure` allows", run_count(failed)));
         let no_effect =
             (no_effect > 0).then(|| format!("faults had no effect in {}", run_count(no_effect)));
-        let detail =
-            inconclusive.clone().or(no_effect).unwrap_or_default() + &summary.verdict_suffix();
+        let detail = inconclusive.clone().or(allowed).or(no_effect).unwrap_or_default()
+            + &summary.verdict_suffix();
         writeln!(
             out,
             "<header>\n<p class=\"brand\">Squall</p>\n<h1>{}</h1>\n\

@@ -196,6 +196,27 @@ fn sweep_page_is_inconclusive_without_runs() {
 }
 
 #[test]
+fn sweep_page_shows_the_verdict_of_the_sweep() {
+    let allowance = json!({"rate": 0.9, "reason": "Known."});
+    for (verdict, allowance, headline) in [
+        ("failed", allowance, "✓ 1 of 2 runs passed"),
+        ("failed", Value::Null, "✗ 1 of 2 runs did not pass"),
+        ("inconclusive", Value::Null, "? 1 of 2 runs were inconclusive"),
+        ("hung", Value::Null, "✗ simulator error"),
+    ] {
+        let mut tally = SweepTally::default();
+        for (seed, verdict, allowance) in [(0, "passed", Value::Null), (1, verdict, allowance)] {
+            let outcome = json!({
+                "scenario": "shop", "file": "shop.yaml", "seed": seed, "verdict": verdict,
+                "wall_ms": 0, "allow_failure": allowance,
+            });
+            tally.add(&serde_json::from_value(outcome).unwrap());
+        }
+        assert!(sweep_page(&tally).contains(headline), "no `{headline}`");
+    }
+}
+
+#[test]
 fn sweep_page_is_inconclusive_if_a_property_was_never_satisfied() {
     let mut tally = SweepTally::default();
     for seed in 0..300 {
