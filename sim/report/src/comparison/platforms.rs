@@ -91,12 +91,10 @@ impl PlatformComparison {
     }
 }
 
-/// Returns the names of a run's failed checks and inconclusive invariants.
+/// Returns the names of a run's failed and inconclusive checks.
 fn not_passed(run: &Summary) -> Vec<String> {
-    let inconclusive = run.invariants.iter().filter(|one| one.passed.is_none());
-    let inconclusive = inconclusive.map(|one| one.name.clone());
     let failed = FailedCheck::from_summary(run).into_iter();
-    failed.map(|check| check.to_string()).chain(inconclusive).collect()
+    failed.chain(FailedCheck::inconclusive_in(run)).map(|check| check.to_string()).collect()
 }
 
 impl MetricPair {
@@ -151,7 +149,7 @@ impl MetricRange {
 
 #[cfg(test)]
 mod tests {
-    use squall_record::Invariant;
+    use squall_record::{Expectation, Invariant, Phase};
 
     use super::*;
 
@@ -198,5 +196,18 @@ mod tests {
         let failed_in_simulation = platforms(Some(false), None);
         assert_eq!(failed_in_simulation.failed_checks, [""; 0]);
         assert!(!failed_in_simulation.is_match(), "nothing was compared");
+    }
+
+    #[test]
+    fn expectation_that_is_inconclusive_only_on_real_platform_is_a_mismatch() {
+        let [simulated, real] = [Some(true), None].map(|passed| {
+            let (what, expected, actual) = ("success".to_owned(), String::new(), String::new());
+            let expectations = vec![Expectation { what, expected, actual, passed }];
+            let phase = Phase { name: "one".to_owned(), expectations, ..Phase::default() };
+            [Summary { phases: vec![phase], ..Summary::default() }]
+        });
+        let tolerance = MetricTolerance::default();
+        let comparison = PlatformComparison::new("s", String::new(), &simulated, &real, tolerance);
+        assert_eq!(comparison.failed_checks, ["success in \"one\""]);
     }
 }
