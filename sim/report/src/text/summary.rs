@@ -249,7 +249,7 @@ fn write_ignored(out: &mut impl Write, all: &[IgnoredSetting]) -> io::Result<()>
         } else {
             files.entry(&one.file).or_default().entry(&one.what)
         };
-        lines.or_default().push(one.line.to_string());
+        lines.or_default().extend((one.line > 0).then(|| one.line.to_string()));
     }
     writeln!(
         out,
@@ -257,13 +257,19 @@ fn write_ignored(out: &mut impl Write, all: &[IgnoredSetting]) -> io::Result<()>
     )?;
     for (file, settings) in files {
         let settings = settings.into_iter();
-        let settings = settings.map(|(what, lines)| format!("{what} ({})", lines.join(", ")));
+        let settings = settings.map(|(what, lines)| match lines.join(", ") {
+            lines if lines.is_empty() => what.to_owned(),
+            lines => format!("{what} ({lines})"),
+        });
         let settings: Vec<String> = settings.collect();
         writeln!(out, "    {file}: {}", settings.join(", "))?;
     }
     for (setting, files) in notes {
         let locations = files.into_iter();
-        let locations = locations.map(|(file, lines)| format!("{file}:{}", lines.join(", ")));
+        let locations = locations.map(|(file, lines)| match lines.join(", ") {
+            lines if lines.is_empty() => file.to_owned(),
+            lines => format!("{file}:{lines}"),
+        });
         let locations: Vec<String> = locations.collect();
         writeln!(out, "    {setting} ({})", locations.join("; "))?;
     }

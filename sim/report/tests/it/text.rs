@@ -99,6 +99,14 @@ fn ignored_setting(line: u32, what: &str) -> IgnoredSetting {
 }
 
 #[test]
+fn ignored_setting_of_a_whole_file_has_no_line_number() {
+    let mut record = record();
+    record.summary.ignored = vec![ignored_setting(0, "logging"), ignored_setting(0, "a: why")];
+    let text = verbose_summary(&record);
+    assert!(text.contains("compose.yml: logging\n    a: why (docker-compose.yml)\n"), "{text}");
+}
+
+#[test]
 fn text_report_has_colours_and_matches_snapshot() {
     let record = record();
     let mut text = TextReport::new(Vec::new());
