@@ -32,7 +32,7 @@ const LINE_BYTES_MAX: usize = 4096;
 const LAST_LINES: usize = 3;
 /// When reporting a process's last output, lines that precede its final line by more than this are
 /// omitted, because they may predate a restart.
-const LAST_LINES_WINDOW_US: u64 = 1_000_000;
+pub(crate) const LAST_LINES_WINDOW_US: u64 = 1_000_000;
 
 /// Maximum number of stored events.
 const EVENTS_MAX: usize = 100_000;

@@ -12,11 +12,9 @@ use squall_scenario::file::property::{
     NO_CRASH, NO_OOM_KILL, NO_UNEXPECTED_EXIT, SERVICES_RECOVER,
 };
 
-use super::symptom::error_message;
+use super::symptom::{EXCERPT_LINES, excerpt_and_message};
 use super::{PropertyTable, exits, recovery};
-
-/// Number of log lines that are reported with a violation.
-const LAST_LINES: usize = 10;
+use crate::journal::LAST_LINES_WINDOW_US;
 
 /// Something that happened to a container, and what it means for a property.
 pub(super) struct Observation<'a> {
@@ -80,9 +78,10 @@ pub(crate) fn evaluate(
                 _ => continue,
             };
             detail.extend(site.map(|site| format!(" at `{site}`")));
-            let (details, container) = (last_lines(record, container, at_us), container.clone());
-            let example = PropertyExample { at_us, container, details, exit_status };
-            let symptom = symptom(name, &example, site, &effects);
+            let (details, message) = last_output(record, container, at_us);
+            let example =
+                PropertyExample { at_us, container: container.clone(), details, exit_status };
+            let symptom = symptom(name, &example, site, message, &effects);
             state.evaluate(false, detail, example, Some(symptom));
         }
     }
@@ -95,9 +94,10 @@ fn symptom(
     property: &str,
     example: &PropertyExample,
     site: Option<&str>,
+    message: String,
     effects: &FaultEffects<'_>,
 ) -> Symptom {
-    let PropertyExample { at_us, container, details, exit_status } = example;
+    let PropertyExample { at_us, container, exit_status, .. } = example;
     let service = effects.pods.service(container.as_str());
     let child = effects.record.events.iter().find_map(|timed| match &timed.event {
         Event::ProcessCrashed { program, signal, .. }
@@ -120,7 +120,7 @@ fn symptom(
         }
         _ => (service.to_owned(), false),
     };
-    let message = details.as_str().filter(|_| has_message).map(error_message).unwrap_or_default();
+    let message = if has_message { message } else { String::new() };
     Symptom { class, message, is_crash: property == NO_CRASH, ..Symptom::default() }
 }
 
@@ -219,10 +219,13 @@ fn oom_kills(record: &RunRecord) -> Vec<Observation<'_>> {
     kills.collect()
 }
 
-fn last_lines(record: &RunRecord, container: &Name, at_us: u64) -> Value {
-    let lines = record.log.output().rev();
-    let lines = lines.filter(|line| line.host == *container && line.at_us <= at_us);
-    let mut lines: Vec<&str> = lines.take(LAST_LINES).map(|line| line.text.as_str()).collect();
-    lines.reverse();
-    if lines.is_empty() { Value::Null } else { lines.join("\n").into() }
+/// Returns an excerpt of a container's log until `at_us`, and the error message in it.
+fn last_output(record: &RunRecord, container: &Name, at_us: u64) -> (Value, String) {
+    let lines = record.log.output().filter(|line| line.host == *container && line.at_us <= at_us);
+    let lines = Vec::from_iter(lines);
+    let Some(last) = lines.last() else { return Default::default() };
+    let recent = lines.partition_point(|line| line.at_us + LAST_LINES_WINDOW_US <= last.at_us);
+    let lines = &lines[recent.min(lines.len().saturating_sub(EXCERPT_LINES))..];
+    let (excerpt, message) = excerpt_and_message(&Vec::from_iter(lines.iter().map(|it| &*it.text)));
+    (excerpt.into(), message)
 }

@@ -5,6 +5,9 @@ use crate::message::is_message;
 
 const MESSAGE_BYTES_MAX: usize = 500;
 
+/// Number of log lines that are reported with a violation.
+pub(super) const EXCERPT_LINES: usize = 10;
+
 const KEYWORDS: [&str; 6] = ["error", "fail", "panic", "fatal", "assert", "exception"];
 
 /// Returns the last diagnostic, which is a line such as `KeyError: 'id'`, followed by the last line
@@ -12,10 +15,9 @@ const KEYWORDS: [&str; 6] = ["error", "fail", "panic", "fatal", "assert", "excep
 pub(crate) fn error_message(output: &str) -> String {
     let lines = output.lines().map(str::trim).filter(|line| line.contains(char::is_alphanumeric));
     let lines = Vec::from_iter(lines);
-    let is_diagnostic = |line: &&str| from_keyword(line).is_some_and(|rest| rest.contains(':'));
-    match (lines.iter().rposition(is_diagnostic), lines.as_slice()) {
+    match (lines.iter().rposition(|line| is_diagnostic(line)), lines.as_slice()) {
         // A Python exception without a message follows the statement that raised it.
-        (_, [.., source, last]) if last.ends_with("Error") && !last.contains(' ') => {
+        (_, [.., source, last]) if is_exception_type(last) => {
             format!("{source} {last}")
         }
         (Some(start), _) => {
@@ -29,6 +31,29 @@ pub(crate) fn error_message(output: &str) -> String {
         }
         (None, all) => all.last().copied().unwrap_or_default().to_owned(),
     }
+}
+
+/// Returns an excerpt of the end of a log, and its error message. The excerpt is the last lines,
+/// unless a stack trace displaces the diagnostic from them. It then starts with the diagnostic.
+pub(super) fn excerpt_and_message(lines: &[&str]) -> (String, String) {
+    let is_indented = |line: &&str| line.starts_with([' ', '\t']);
+    // A stack frame is indented, or is followed by an indented source location.
+    let is_frame = |index: &usize| lines[*index..].iter().take(2).any(is_indented);
+    let first = (0..lines.len()).filter(|index| !is_frame(index)).nth_back(EXCERPT_LINES - 1);
+    let diagnostic = (first.unwrap_or(0)..lines.len()).rfind(|&index| {
+        let line = lines[index];
+        !is_indented(&line) && (is_diagnostic(line) || is_exception_type(line))
+    });
+    let tail = lines.len().saturating_sub(EXCERPT_LINES);
+    let Some(start) = diagnostic.filter(|start| *start < tail) else {
+        let excerpt = lines[tail..].join("\n");
+        let message = error_message(&excerpt);
+        return (excerpt, message);
+    };
+    let (lines, half) = (&lines[start..], EXCERPT_LINES / 2);
+    let excerpt = [&lines[..half], &["…"], &lines[lines.len() + 1 - half..]].concat();
+    let unindented = Vec::from_iter(lines.iter().copied().filter(|line| !is_indented(line)));
+    (excerpt.join("\n"), error_message(&unindented.join("\n")))
 }
 
 /// Completes a line that pytest has truncated to the terminal width, such as
@@ -61,6 +86,14 @@ pub(crate) fn failed_test_message(output: &str) -> Option<String> {
     let report = Vec::from_iter(lines.take_while(|line| !is_end(line))).join("\n");
     let message = format!("{} {}", heading.trim(), error_message(&report));
     Some(message[..message.floor_char_boundary(MESSAGE_BYTES_MAX)].trim_end().to_owned())
+}
+
+fn is_diagnostic(line: &str) -> bool {
+    from_keyword(line).is_some_and(|rest| rest.contains(':'))
+}
+
+fn is_exception_type(line: &str) -> bool {
+    line.ends_with("Error") && !line.contains(' ')
 }
 
 /// Returns the line in lowercase, from its first keyword on.
@@ -100,6 +133,33 @@ mod tests {
             ("  assert paid\n  ^^^^\nAssertionError", "assert paid AssertionError"),
         ] {
             assert_eq!(error_message(output), expected);
+        }
+    }
+
+    #[test]
+    fn long_stack_trace_does_not_displace_the_error_message() {
+        for (before, repeated, after, expected) in [
+            (
+                "panicked at a.rs:2:5:\nlost\nstack backtrace:\n",
+                "  1: core::panicking::panic_fmt\n      at panicking.rs:72:14\n",
+                "note: details omitted",
+                "panicked at a.rs:2:5: lost",
+            ),
+            (
+                "panic: lost\n\ngoroutine 1 [running]:\n",
+                "main.pay()\n\t/errors.go:3 +0x1d\n",
+                "",
+                "panic: lost",
+            ),
+            ("error: old\nIOException: lost\n", "\tat A.b(A.java:3)\n", "", "IOException: lost"),
+            ("error: old\nTraceback:\n", "  assert paid\n", "AssertionError", "assert paid Assert"),
+            ("error: old\n", "retrying\n", "order lost", "order lost"),
+        ] {
+            let log = format!("{before}{}{after}", repeated.repeat(20));
+            let (excerpt, message) = excerpt_and_message(&Vec::from_iter(log.lines()));
+            assert!(message.starts_with(expected), "{message}");
+            assert!(excerpt.replace('\n', " ").contains(expected), "{excerpt}");
+            assert_eq!(excerpt.lines().count(), EXCERPT_LINES);
         }
     }
 
