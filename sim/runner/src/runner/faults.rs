@@ -567,9 +567,9 @@ impl<'a> FaultInjector<'a> {
         let ended = self.active.heal(healed, &*self.runner.platform);
         let mut ends = Vec::new();
         for fault in &ended {
-            self.coverage.lock().end(fault.id, &*self.runner.platform);
             // Other parts of a combined netem fault may remain active.
             if !self.active.has(fault.id) {
+                self.coverage.lock().end(fault.id, &*self.runner.platform);
                 ends.extend(self.end_condition(&Condition::Fault(fault.id)));
             }
         }

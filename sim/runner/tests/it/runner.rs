@@ -424,6 +424,28 @@ async fn healing_one_overlapping_fault_leaves_the_others() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn partly_healed_netem_fault_counts_later_packets() {
+    let netem = "      - chaos:
+          apiVersion: chaos-mesh.org/v1alpha1
+          kind: NetworkChaos
+          metadata: {name: slow}
+          spec:
+            action: netem
+            mode: all
+            selector: {labelSelectors: {app: a}}
+            delay: {latency: 10ms}
+            duplicate: {duplicate: '1'}
+";
+    for (healed, is_missed) in [("latency", false), ("all", true)] {
+        // The phase starts at 5s.
+        let fake = Arc::new(Fake { packet_at: Some(Duration::from_secs(10)), ..Fake::default() });
+        let record = steps(&fake, "", &format!("{netem}      - {{at: 2s, heal: {healed}}}")).await;
+        let faults = &record.summary.phases[0].ineffective_faults;
+        assert_eq!(faults.iter().any(|it| it.why.contains("no packets")), is_missed, "{healed}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn host_faults_are_applied_and_healed() {
     let fake = Fake::new();
     let record = steps(

@@ -18,6 +18,7 @@ use squall_host::net::{Net, NetDriver, TcpListener, TcpStream, UdpSocket};
 use squall_host::output::StandardOutput;
 use squall_host::shutdown::Trigger;
 use squall_host::{Host, Program, Shutdown};
+use squall_record::Contact;
 use squall_runner::journal::Journal;
 use squall_runner::platform::{
     CommandFuture, ContainerCommand, Platform, PodHosts, SystemFuture, SystemUnderTest,
@@ -35,6 +36,8 @@ pub(crate) struct Fake {
     pub(crate) state: Mutex<State>,
     pub(crate) up: Result<(), String>,
     pub(crate) seed: u64,
+    /// When the only packet is sent on each link. If it is set, the run checks fault coverage.
+    pub(crate) packet_at: Option<Duration>,
 }
 
 #[derive(Default)]
@@ -66,7 +69,13 @@ const SERVICES: [&str; 2] = ["a", "b"];
 
 impl Default for Fake {
     fn default() -> Self {
-        Self { start: Instant::now(), state: Mutex::default(), up: Ok(()), seed: 3 }
+        Self {
+            start: Instant::now(),
+            state: Mutex::default(),
+            up: Ok(()),
+            seed: 3,
+            packet_at: None,
+        }
     }
 }
 
@@ -168,6 +177,12 @@ impl Platform for Handle {
     }
     fn hosts_changed(&self) -> BoxFuture<'static, ()> {
         Box::pin(std::future::pending())
+    }
+    fn contacts(&self) -> Option<BTreeSet<Contact>> {
+        self.0.packet_at.map(|_| BTreeSet::new())
+    }
+    fn faulted_packets(&self, _: HostId, _: HostId) -> u64 {
+        self.0.packet_at.is_some_and(|at| at <= self.now()).into()
     }
     fn set_link(&self, from: HostId, to: HostId, link: Link) {
         self.0.state.lock().unwrap().links.push((from.0, to.0, link));
