@@ -62,11 +62,9 @@ pub(super) fn declared_startup(system: &ComposePlan) -> Duration {
     limits.max().unwrap_or_default()
 }
 
+/// Returns true for an HTTP proxy, but not for a connection pooler on the port of a database.
 fn is_proxy(service: &ServicePlan) -> bool {
-    let image = service.image.as_ref().map_or("", |image| &image.value);
-    ["traefik", "nginx", "caddy", "haproxy", "envoy", "httpd"]
-        .iter()
-        .any(|name| image.contains(name))
+    service.known_image.is_some_and(|image| image.is_proxy && image.port.is_none_or(may_be_http))
 }
 
 fn health_paths(service: &ServicePlan) -> Vec<String> {
@@ -92,4 +90,27 @@ fn routes(service: &ServicePlan) -> Vec<ProxyRoute> {
 /// Returns the first argument of a matcher in a Traefik rule such as ``Host(`a`) && Path(`/b`)``.
 fn first_argument(rule: &str, matcher: &str) -> Option<String> {
     Some(rule.split_once(matcher)?.1.split(['`', '"']).nth(1)?.to_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use squall_scenario::{ProgramRegistry, Scenario, ScenarioPlan};
+
+    #[test]
+    fn only_http_proxies_are_ranked_first() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("compose.yaml");
+        let compose = "services:
+  api: {image: shop, ports: ['81:80']}
+  metrics: {image: nginx-exporter, ports: ['82:9113']}
+  pooler: {image: pgbouncer, ports: ['83:6432']}
+  router: {image: corp/traefik, ports: ['84:80']}";
+        std::fs::write(&path, compose).unwrap();
+        let scenario = Scenario::open_as(&path, None, &Default::default()).unwrap();
+        let programs = ProgramRegistry::for_real_platform();
+        let plan = ScenarioPlan::new(scenario, directory.path(), &programs).unwrap();
+        let entries = crate::entry::entry_points(&plan);
+        let origins = Vec::from_iter(entries.into_iter().map(|entry| entry.origin));
+        assert_eq!(origins, [84, 81, 82, 83].map(|port| format!("http://localhost:{port}")));
+    }
 }

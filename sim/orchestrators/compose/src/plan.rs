@@ -101,7 +101,7 @@ pub struct ServicePlan {
     /// Whether neither the image nor its own emulator runs.
     lacks_image_commands: bool,
     /// The well-known image that the service uses or is built on.
-    known_image: Option<&'static images::KnownImage>,
+    pub known_image: Option<&'static images::KnownImage>,
     load: ProgramLoader,
 }
 
