@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use squall_platform_simulated::TrafficLog;
-use squall_record::{Event, HttpResult, Name, RunRecord, State, pod_name};
+use squall_record::{Event, HttpResult, Name, Pods, RunRecord, State, pod_name};
 use squall_scenario::ScenarioPlan;
 
 use crate::entry::EntryPoint;
@@ -32,8 +32,8 @@ pub(crate) fn select(
     record: &RunRecord,
 ) -> Discovery {
     plan.secrets.mask(&mut results.workload.notes);
-    let workloads = pod_workloads(record);
-    let service = |host: &Name| workloads.get(host.as_str()).map(|name| (*name).to_owned());
+    let pods = Pods::new(&record.changes);
+    let service = |host: &Name| pods.get(host.as_str()).map(|pod| pod.workload.to_string());
     let candidates = results.paths.iter().filter(|path| path.works()).map(|probed| {
         let samples = probed.traces.iter().map(|trace| distinct(trace.iter().filter_map(service)));
         RequestCandidate { probed, samples: samples.collect() }
@@ -80,14 +80,6 @@ pub(crate) fn select(
         workload_host: results.workload_entry.and_then(|entry| entries[entry].host.clone()),
         workload: results.workload,
     }
-}
-
-/// Returns the workload of every pod that has existed.
-pub(crate) fn pod_workloads(record: &RunRecord) -> BTreeMap<&str, &str> {
-    BTreeMap::from_iter(record.changes.iter().filter_map(|change| match &change.state {
-        State::Pod(pod) => Some((pod.name.as_str(), pod.workload.as_str())),
-        _ => None,
-    }))
 }
 
 /// Repeatedly selects the request that reaches the most services that are not reached yet.
@@ -159,7 +151,7 @@ fn container_startup(record: &RunRecord) -> Duration {
     let ready_us = starts.into_iter().filter_map(|(name, start_us)| {
         let mut changes = record.changes.iter().filter(|change| change.at_us >= start_us);
         let ready = changes.find(
-            |one| matches!(&one.state, State::Pod(pod) if pod.ready && pod.name.as_str() == name),
+            |one| matches!(&one.state, State::Pod(pod) if pod.ready && pod.host().as_str() == name),
         );
         Some(ready?.at_us - start_us)
     });

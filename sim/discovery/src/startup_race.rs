@@ -8,7 +8,6 @@ use squall_record::{Event, RunRecord};
 use squall_scenario::{Scenario, ScenarioPlan};
 
 use crate::Discovery;
-use crate::select::pod_workloads;
 
 /// The startup time that gives the dependencies time to listen.
 const DELAY: Duration = Duration::from_secs(8);
@@ -34,8 +33,9 @@ impl StartupRace {
             let exits = events.filter(|timed| matches!(timed.event, Event::ContainerExited(1..)));
             refusal.is_some_and(|line| line.at_us + IDLE_US < end_us || exits.count() == 1)
         };
-        let pods = pod_workloads(record).into_iter().filter(|(pod, _)| has_stopped_trying(pod));
-        let services = BTreeSet::from_iter(pods.map(|(_, service)| service.to_owned()));
+        let pods = record.pod_histories().into_values().filter_map(|history| history.first()?.1);
+        let pods = pods.filter(|pod| has_stopped_trying(pod.host().as_str()));
+        let services = BTreeSet::from_iter(pods.map(|pod| pod.workload.to_string()));
         (!services.is_empty()).then_some(Self { services })
     }
 
@@ -55,5 +55,26 @@ impl StartupRace {
              `system.startup` delays the start by {} s. Retry the connection, or wait for a health check.",
             DELAY.as_secs()
         ));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+    use squall_record::Line;
+
+    use super::*;
+
+    #[test]
+    fn race_is_found_in_a_pod_that_sets_its_hostname() {
+        let change = json!({"at_us": 0, "state": {
+            "kind": "pod", "name": "api-7d-x", "hostname": "shop", "workload": "api",
+            "status": "Running", "ready": false, "restarts": 0,
+        }});
+        let mut record = RunRecord::default();
+        record.changes.push(serde_json::from_value(change).unwrap());
+        record.log.lines.push(Line::new(0, "shop", "connection refused"));
+        record.summary.virtual_ms = 60_000;
+        assert_eq!(StartupRace::find(&record).unwrap().services, ["api".to_owned()].into());
     }
 }

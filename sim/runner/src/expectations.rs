@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use squall_check::requests::is_answered;
 use squall_host::pattern;
-use squall_record::{self as record, HttpResult, Latency, Name, RequestRecord};
+use squall_record::{self as record, HttpResult, Latency, Pods, RequestRecord};
 
 use crate::journal::micros;
 use squall_scenario::file::{
@@ -15,17 +15,13 @@ use squall_scenario::file::{
 };
 use squall_scenario::units::Comparison;
 
-/// Maps pod names to their workloads, including pods that no longer exist.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct PodWorkloads(pub(crate) BTreeMap<Name, Name>);
-
-impl PodWorkloads {
-    /// Returns true if the pattern `glob` matches `name` or the name of its workload.
-    pub(crate) fn matches(&self, glob: &str, name: &str) -> bool {
-        let workload = || self.0.get(&Name::from(name));
-        pattern::text(glob, name)
-            || workload().is_some_and(|name| pattern::text(glob, name.as_str()))
-    }
+/// Returns true if the pattern `expected` matches `name`, or the pod with this name or hostname, or
+/// that pod's workload.
+pub(crate) fn matches_host(pods: &Pods<'_>, expected: &str, name: &str) -> bool {
+    // A sidecar, `POD/CONTAINER`, matches only by its own name.
+    let pod = pods.get(name).filter(|pod| pod.name.as_str() == name || pod.host().as_str() == name);
+    let aliases = pod.into_iter().flat_map(|pod| [pod.name.as_str(), pod.workload.as_str()]);
+    aliases.chain([name]).any(|name| pattern::text(expected, name))
 }
 
 /// Checks a phase that lasted from `from` to `to`. `counted` are the indices in `all` of its
@@ -36,12 +32,12 @@ pub(crate) fn check_phase(
     to: Duration,
     all: &[RequestRecord],
     counted: impl IntoIterator<Item = usize>,
-    workloads: &PodWorkloads,
+    pods: &Pods<'_>,
 ) -> record::Phase {
     let indices = &Vec::from_iter(counted);
     let records = &Vec::from_iter(indices.iter().map(|index| &all[*index]));
     let mut checked = metrics(phase, from, to, records);
-    let data = PhaseData { metrics: &checked, records, indices, workloads, from };
+    let data = PhaseData { metrics: &checked, records, indices, pods, from };
     let expectations = phase.expect.iter().map(|one| data.check(one));
     checked.expectations = expectations.collect();
     checked
@@ -109,7 +105,7 @@ struct PhaseData<'a> {
     records: &'a [&'a RequestRecord],
     /// The index of each of `records` among all requests of the run.
     indices: &'a [usize],
-    workloads: &'a PodWorkloads,
+    pods: &'a Pods<'a>,
     from: Duration,
 }
 
@@ -135,7 +131,7 @@ impl PhaseData<'_> {
             }
             ExpectedQuantity::Share(served, name, expected) => {
                 let counts = self.served(*served);
-                let matches = |of: &str| self.workloads.matches(&name.value, of);
+                let matches = |of: &str| matches_host(self.pods, &name.value, of);
                 let of_name = counts.iter().filter(|(of, _)| matches(of));
                 let count = of_name.map(|(_, count)| count).sum();
                 share(expected, count, counts.values().sum(), counts)
@@ -160,7 +156,7 @@ impl PhaseData<'_> {
                 let mut expected = texts(expected);
                 expected.sort_unstable();
                 expected.dedup();
-                let matches = |expected: &&str, of: &String| self.workloads.matches(expected, of);
+                let matches = |expected: &&str, of: &String| matches_host(self.pods, expected, of);
                 let is_expected = |of| expected.iter().any(|expected| matches(expected, of));
                 let is_present = |expected| counts.keys().any(|of| matches(expected, of));
                 let passed = counts.keys().all(is_expected) && expected.iter().all(is_present);
@@ -195,7 +191,7 @@ impl PhaseData<'_> {
 
     fn sequence(&self, runs: &[RequestRun]) -> CheckResult {
         let expected: Vec<String> = runs.iter().map(RequestRun::to_string).collect();
-        let read = sequence::match_sequence(runs, self.records, self.workloads);
+        let read = sequence::match_sequence(runs, self.records, self.pods);
         let actual = match &read {
             Ok(()) => "all requests in this order".to_owned(),
             Err(mismatch) => {
@@ -337,7 +333,7 @@ fn outage_us(from: Duration, to: Duration, records: &[&RequestRecord]) -> u64 {
 }
 
 #[cfg(test)]
-mod tests {
+pub(crate) mod tests {
     use squall_record::Failure;
 
     use super::*;
@@ -345,12 +341,26 @@ mod tests {
     use squall_scenario::units::QuantityKind;
 
     /// Checks `all` as the requests of a phase of ten seconds.
-    fn check(expect: &str, all: &[RequestRecord], workloads: &PodWorkloads) -> record::Phase {
+    pub(crate) fn pod(name: &str, hostname: Option<&str>, workload: &str) -> record::StateChange {
+        let pod = record::Pod {
+            name: name.into(),
+            hostname: hostname.map(Into::into),
+            workload: workload.into(),
+            node: None,
+            status: "Running".into(),
+            ready: true,
+            restarts: 0,
+            is_final: false,
+        };
+        record::StateChange { at_us: 0, state: record::State::Pod(pod) }
+    }
+
+    fn check(expect: &str, all: &[RequestRecord], pods: &Pods<'_>) -> record::Phase {
         let text = format!(
             "scenario: x\nsystem: {{compose: c}}\nclients: [{{name: load, get: 'http://x', rate: 1/s}}]\nphases: [{{phase: p, for: 10s, expect: {{{expect}}}}}]"
         );
         let phase = &Scenario::read("x.yaml".into(), &text).unwrap().phases[0];
-        check_phase(phase, Duration::ZERO, Duration::from_secs(10), all, 0..all.len(), workloads)
+        check_phase(phase, Duration::ZERO, Duration::from_secs(10), all, 0..all.len(), pods)
     }
 
     fn request(sent_ms: u64, latency_ms: u64, outcome: HttpResult, backend: &str) -> RequestRecord {
@@ -368,7 +378,7 @@ mod tests {
             request(7000, 30, HttpResult::Status(502), "b"),
             request(8000, 500, HttpResult::Failure(Failure::Timeout), ""),
         ];
-        let checked = check(expect, &records, &PodWorkloads::default());
+        let checked = check(expect, &records, &Pods::new(&[]));
         checked.expectations.iter().map(|one| one.passed).collect()
     }
 
@@ -408,7 +418,7 @@ mod tests {
                 })
                 .chain([request(0, 1, HttpResult::Status(503), "a")])
                 .collect();
-            check("values: [3, 4]", &records, &PodWorkloads::default()).expectations[0].passed
+            check("values: [3, 4]", &records, &Pods::new(&[])).expectations[0].passed
         };
         assert_eq!(passed(&[Some(3), Some(4)]), Some(true));
         assert_eq!(passed(&[Some(3), Some(2)]), Some(false));
@@ -424,7 +434,7 @@ mod tests {
             request(2, 30, HttpResult::Status(500), "a"),
             request(3, 900, HttpResult::Failure(Failure::Refused), ""),
         ];
-        let checked = check("requests: 4", &records, &PodWorkloads::default());
+        let checked = check("requests: 4", &records, &Pods::new(&[]));
         assert_eq!((checked.requests, checked.ok, checked.failed), (4, 2, 2));
         assert_eq!(checked.by_status["200"], 2);
         assert_eq!(checked.by_status["refused"], 1);
@@ -488,8 +498,8 @@ mod tests {
 
     #[test]
     fn expectation_that_names_a_deployment_matches_all_its_pods() {
-        let pod = |name: &str| (Name::from(name), Name::from("backend"));
-        let workloads = PodWorkloads([pod("backend-7d-x"), pod("backend-7d-y")].into());
+        let changes = ["backend-7d-x", "backend-7d-y"].map(|name| pod(name, None, "backend"));
+        let pods = Pods::new(&changes);
         let records = [
             request(0, 10, HttpResult::Status(200), "backend-7d-x"),
             request(1, 10, HttpResult::Status(200), "backend-7d-y"),
@@ -507,7 +517,7 @@ mod tests {
             ),
             ("distinct_backends: 3", true),
         ] {
-            let checked = check(expect, &records, &workloads);
+            let checked = check(expect, &records, &pods);
             assert_eq!(checked.expectations[0].passed, Some(passed), "{expect}");
         }
     }
@@ -520,7 +530,7 @@ mod tests {
         ];
         let expect =
             "sequence: [{requests: 1, backend: a}, {requests: '>= 1', status: 200, latency: < 1s}]";
-        let checked = check(expect, &records, &PodWorkloads::default());
+        let checked = check(expect, &records, &Pods::new(&[]));
         let one = &checked.expectations[0];
         assert_eq!(
             (one.what.as_str(), one.expected.as_str(), one.actual.as_str()),
@@ -537,7 +547,7 @@ mod tests {
         assert_eq!(run("databases: {d: 100%}"), [None]);
         assert_eq!(run("only_databases: [d]"), [None]);
         let expect = "success: 100%, max_latency: < 1s, latency: {p50: < 1s}, failed: 0";
-        let empty = check(expect, &[], &PodWorkloads::default());
+        let empty = check(expect, &[], &Pods::new(&[]));
         assert!(empty.expectations.iter().all(|one| one.passed.is_none()));
         assert_eq!(empty.expectations.len(), 4);
     }

@@ -19,7 +19,6 @@ use squall_record::{
     Event, Line, Log, Name, RunRecord, Startup, State, StateChange, TargetActivity, TimedEvent,
 };
 
-use crate::expectations::PodWorkloads;
 use crate::message::CallKind;
 pub(crate) use messages::Reports;
 
@@ -218,14 +217,9 @@ impl Journal {
         last.join("; ")
     }
 
-    /// Returns the workload of every pod seen so far.
-    pub(crate) fn workloads(&self) -> PodWorkloads {
-        let inner = self.0.lock();
-        let pods = inner.changes.iter().filter_map(|change| match &change.state {
-            State::Pod(pod) => Some((pod.name.clone(), pod.workload.clone())),
-            State::PodGone { .. } | State::Endpoints { .. } => None,
-        });
-        PodWorkloads(pods.collect())
+    /// Returns the state changes so far.
+    pub(crate) fn changes(&self) -> Vec<StateChange> {
+        self.0.lock().changes.clone()
     }
 
     /// Returns the current pods, grouped by node.

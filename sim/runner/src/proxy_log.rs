@@ -14,9 +14,9 @@ use std::time::Duration;
 
 use regex::Regex;
 use squall_container::images::haproxy::connection_duration_ms;
-use squall_record::{Line, Name, RequestRecord, pod_name};
+use squall_record::{Line, Name, Pods, RequestRecord, pod_name};
 
-use crate::expectations::PodWorkloads;
+use crate::expectations::matches_host;
 
 /// How long a connection may stay open after its request has completed.
 pub(crate) const SLACK: Duration = Duration::from_millis(500);
@@ -40,12 +40,12 @@ pub(crate) fn sessions(
     from_us: u64,
     of: &str,
     pattern: &Regex,
-    workloads: &PodWorkloads,
+    pods: &Pods<'_>,
 ) -> Vec<Session> {
     let first = lines.partition_point(|line| line.at_us < from_us);
     let lines = lines[first..].iter();
     let mut sessions: Vec<Session> = lines
-        .filter(|line| belongs_to(of, line.host.as_str(), workloads))
+        .filter(|line| belongs_to(of, line.host.as_str(), pods))
         .filter_map(|line| {
             let found = pattern.captures(&line.text)?;
             let database = found.get(1).or(found.get(0))?;
@@ -64,10 +64,10 @@ pub(crate) fn sessions(
 
 /// Returns true if a host belongs to the service or workload `of`. Pod names start with their
 /// workload's name.
-fn belongs_to(of: &str, host: &str, workloads: &PodWorkloads) -> bool {
+fn belongs_to(of: &str, host: &str, pods: &Pods<'_>) -> bool {
     let pod = pod_name(host);
-    match workloads.0.get(&Name::from(pod)) {
-        Some(_) => workloads.matches(of, pod),
+    match pods.get(pod) {
+        Some(_) => matches_host(pods, of, pod),
         None => pod.strip_prefix(of).is_some_and(|rest| rest.is_empty() || rest.starts_with('-')),
     }
 }
@@ -188,6 +188,7 @@ mod tests {
     use squall_record::HttpResult;
 
     use super::*;
+    use crate::expectations::tests::pod;
 
     fn line(at_ms: u64, host: &str, server: &str, duration_ms: u64) -> Line {
         Line::new(
@@ -210,7 +211,7 @@ mod tests {
 
     fn attributed(records: &[RequestRecord], lines: &[Line]) -> (Vec<String>, usize) {
         let pattern = Regex::new("pg_pool/(pg[0-9]+)").unwrap();
-        let sessions = sessions(lines, 0, "haproxy", &pattern, &PodWorkloads::default());
+        let sessions = sessions(lines, 0, "haproxy", &pattern, &Pods::new(&[]));
         let mut records = records.to_vec();
         let all = 0..records.len();
         let ambiguous = attribute(&mut records, all, |_| true, &sessions);
@@ -267,9 +268,13 @@ mod tests {
 
     #[test]
     fn host_belongs_to_a_service_if_its_deployment_or_name_prefix_matches() {
-        let pod = |name: &str, workload: &str| (Name::from(name), Name::from(workload));
-        let workloads = PodWorkloads([pod("haproxy-stats-7d-x", "haproxy-stats")].into());
+        let changes = [
+            pod("haproxy-stats-7d-x", None, "haproxy-stats"),
+            pod("haproxy-7d-y", Some("lb"), "haproxy"),
+        ];
+        let pods = Pods::new(&changes);
         for (host, is) in [
+            ("lb", true),
             ("haproxy", true),
             ("haproxy-1", true),
             ("haproxy-7d-x/haproxy", true),
@@ -277,7 +282,7 @@ mod tests {
             ("haproxy-stats-7d-x", false),
             ("my-haproxy", false),
         ] {
-            assert_eq!(belongs_to("haproxy", host, &workloads), is, "{host}");
+            assert_eq!(belongs_to("haproxy", host, &pods), is, "{host}");
         }
     }
 }

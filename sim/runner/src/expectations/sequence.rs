@@ -5,9 +5,9 @@
 //! extends each by every allowed number of matching requests. This finds the longest partial match
 //! in O(items × requests) steps.
 
-use squall_record::{Name, RequestRecord};
+use squall_record::{Name, Pods, RequestRecord};
 
-use super::PodWorkloads;
+use super::matches_host;
 use squall_scenario::file::{Located, RequestRun};
 
 /// Where matching requests against a `sequence` expectation failed: the furthest point that any
@@ -25,7 +25,7 @@ pub(super) struct Mismatch {
 pub(super) fn match_sequence(
     runs: &[RequestRun],
     requests: &[&RequestRecord],
-    workloads: &PodWorkloads,
+    pods: &Pods<'_>,
 ) -> Result<(), Mismatch> {
     let all = requests.len();
     let mut is_reachable = vec![false; all + 1];
@@ -36,7 +36,7 @@ pub(super) fn match_sequence(
         // The number of consecutive matching requests from each position.
         let mut matching_counts = vec![0; all + 1];
         for at in (0..all).rev() {
-            if matches_item(run, requests[at], workloads) {
+            if matches_item(run, requests[at], pods) {
                 matching_counts[at] = matching_counts[at + 1] + 1;
             }
         }
@@ -62,12 +62,12 @@ pub(super) fn match_sequence(
     if is_reachable[all] { Ok(()) } else { Err(mismatch) }
 }
 
-fn matches_item(run: &RequestRun, request: &RequestRecord, workloads: &PodWorkloads) -> bool {
+fn matches_item(run: &RequestRun, request: &RequestRecord, pods: &Pods<'_>) -> bool {
     let matches_any = |patterns: &[Located<String>], name: &Option<Name>| {
         let mut each = patterns.iter();
         patterns.is_empty()
             || name.as_ref().is_some_and(|name| {
-                each.any(|pattern| workloads.matches(&pattern.value, name.as_str()))
+                each.any(|pattern| matches_host(pods, &pattern.value, name.as_str()))
             })
     };
     let nanos = request.latency_us as f64 * 1e3;
@@ -102,7 +102,7 @@ mod tests {
 
     fn match_statuses(runs: &[RequestRun], statuses: &[u16]) -> Result<(), Mismatch> {
         let requests: Vec<RequestRecord> = statuses.iter().map(|status| request(*status)).collect();
-        match_sequence(runs, &Vec::from_iter(&requests), &PodWorkloads::default())
+        match_sequence(runs, &Vec::from_iter(&requests), &Pods::new(&[]))
     }
 
     #[test]
@@ -128,7 +128,7 @@ mod tests {
         (0..=statuses.len()).any(|count| {
             let (taken, left) = statuses.split_at(count);
             let all_match =
-                taken.iter().all(|s| matches_item(first, &request(*s), &PodWorkloads::default()));
+                taken.iter().all(|s| matches_item(first, &request(*s), &Pods::new(&[])));
             first.requests.holds(count as f64) && all_match && brute_force(rest, left)
         })
     }

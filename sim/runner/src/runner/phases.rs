@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use regex::Regex;
-use squall_record::{Event, PhaseView, RequestRecord};
+use squall_record::{Event, PhaseView, Pods, RequestRecord};
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::time::{sleep, sleep_until};
 
@@ -12,7 +12,7 @@ use super::Runner;
 use super::attribution::Attribution;
 use super::run::PhaseBounds;
 use crate::client::is_ignored;
-use crate::expectations::{self, PodWorkloads};
+use crate::expectations;
 use crate::journal::micros;
 use crate::proxy_log;
 use crate::recorder::Recorder;
@@ -43,11 +43,12 @@ impl Runner {
             while !recorder.is_settled(to) && end.elapsed() < timeout {
                 sleep(POLL_INTERVAL).await;
             }
-            let workloads = self.journal.workloads();
+            let changes = self.journal.changes();
+            let pods = Pods::new(&changes);
             let sources = self.sources();
             if !sources.is_empty() {
                 sleep(proxy_log::SLACK).await;
-                self.read_databases(&sources, &bounds, offset, recorder, &workloads);
+                self.read_databases(&sources, &bounds, offset, recorder, &pods);
             }
             let is_last = bounds.phase + 1 == self.scenario.phases.len();
             let end_us = (!is_last).then_some(micros(offset + to));
@@ -59,7 +60,7 @@ impl Runner {
                     offset + to,
                     requests,
                     counted,
-                    &workloads,
+                    &pods,
                 )
             };
             // Requests that their client ignores appear in the metrics, but not in the expectations.
@@ -121,7 +122,7 @@ impl Runner {
         bounds: &PhaseBounds,
         offset: Duration,
         recorder: &Recorder,
-        workloads: &PodWorkloads,
+        pods: &Pods<'_>,
     ) {
         for ((of, matches), clients) in sources {
             let Ok(pattern) = Regex::new(matches) else {
@@ -130,7 +131,7 @@ impl Runner {
             let from_us = micros(offset + bounds.from);
             let sessions = self
                 .journal
-                .with(|_, log| proxy_log::sessions(&log.lines, from_us, of, &pattern, workloads));
+                .with(|_, log| proxy_log::sessions(&log.lines, from_us, of, &pattern, pods));
             let ambiguous = recorder.with_range(bounds.from, bounds.to, |requests, range| {
                 let is_selected =
                     |request: &RequestRecord| clients.contains(request.client.as_str());

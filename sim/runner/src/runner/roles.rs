@@ -3,9 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use squall_chaos::SelectablePod;
-use squall_record::{Line, pod_name};
+use squall_record::{Line, Name, Pods, pod_name};
 
 use super::Runner;
+use crate::expectations::matches_host;
 use squall_scenario::file::{
     Fault, FaultTargets, Located, RoleRule, ScenarioRole, StepAction, texts,
 };
@@ -87,20 +88,22 @@ fn role<'a>(roles: &'a [ScenarioRole], name: &str) -> Option<&'a ScenarioRole> {
 
 fn resolve_role(role: &ScenarioRole, runner: &Runner) -> Result<String, String> {
     let (of, name) = (texts(&role.among), &role.name.value);
-    let workloads = runner.journal.workloads();
-    let is_candidate = |host: &str| of.iter().any(|pattern| workloads.matches(pattern, host));
+    let changes = runner.journal.changes();
+    let pods = Pods::new(&changes);
+    let is_candidate = |host: &str| of.iter().any(|pattern| matches_host(&pods, pattern, host));
     match &role.rule {
-        RoleRule::LastLogged(output) => runner.journal.with(|_, log| {
-            let mut lines = log.output().rev();
+        RoleRule::LastLogged(output) => {
             let is_match = |line: &&Line| {
                 line.text.contains(output.as_str()) && is_candidate(line.host.as_str())
             };
-            let last = lines.find(is_match).map(|line| line.host.to_string());
-            last.ok_or_else(|| {
+            let last =
+                runner.journal.with(|_, log| Some(log.output().rfind(is_match)?.host.clone()));
+            let host = last.ok_or_else(|| {
                 let of = of.join(", ");
                 format!("no container has the role `{name}`: none of {of} has logged `{output}`")
-            })
-        }),
+            })?;
+            target_name(&host, &pods, runner)
+        }
         RoleRule::Not(other_roles) => {
             let taken =
                 other_roles.0.iter().map(|other| match self::role(&runner.scenario.roles, other) {
@@ -117,6 +120,19 @@ fn resolve_role(role: &ScenarioRole, runner: &Runner) -> Result<String, String> 
             first.ok_or_else(|| {
                 format!("no container has the role `{name}`: there is only {}", taken.join(", "))
             })
+        }
+    }
+}
+
+/// Returns the name by which a step targets a host of the log. A pod's hostname is not a target.
+fn target_name(host: &Name, pods: &Pods<'_>, runner: &Runner) -> Result<String, String> {
+    let mut members = runner.system.members();
+    members.retain(|it| pods.get(&it.name).is_some_and(|pod| pod.hostname.as_ref() == Some(host)));
+    let mut names = BTreeSet::from_iter(members.into_iter().map(|pod| pod.member.name));
+    match names.len() {
+        0 | 1 => Ok(names.pop_first().unwrap_or_else(|| host.to_string())),
+        count => {
+            Err(format!("`last_logged` is ambiguous: {count} pods have the hostname `{host}`"))
         }
     }
 }

@@ -826,6 +826,19 @@ phases:
 }
 
 #[tokio::test(start_paused = true)]
+async fn role_resolves_to_the_only_pod_with_the_hostname_in_the_log() {
+    for (started, killed) in [("b", &["b"][..]), ("[a, b]", &[])] {
+        let fake = Arc::new(Fake { hostname: Some("primary"), ..Fake::default() });
+        let roles = "roles: {leader: {among: db, last_logged: I lead}}";
+        let text = format!("      - start: {started}\n      - {{at: 1s, kill: leader}}");
+        let record = steps(&fake, roles, &text).await;
+        assert_eq!(Vec::from_iter(&fake.state.lock().unwrap().dead), killed);
+        let is_ambiguous = record.summary.invariants.iter().any(|it| it.detail.contains("2 pods"));
+        assert_eq!(is_ambiguous, killed.is_empty());
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn role_selector_can_exclude_several_other_roles() {
     let text = format!(
         "{HEAD}

@@ -18,7 +18,7 @@ use squall_host::net::{Net, NetDriver, TcpListener, TcpStream, UdpSocket};
 use squall_host::output::StandardOutput;
 use squall_host::shutdown::Trigger;
 use squall_host::{Host, Program, Shutdown};
-use squall_record::Contact;
+use squall_record::{Contact, Pod};
 use squall_runner::journal::Journal;
 use squall_runner::platform::{
     CommandFuture, ContainerCommand, Platform, PodHosts, SystemFuture, SystemUnderTest,
@@ -38,6 +38,8 @@ pub(crate) struct Fake {
     pub(crate) seed: u64,
     /// When the only packet is sent on each link. If it is set, the run checks fault coverage.
     pub(crate) packet_at: Option<Duration>,
+    /// The hostname of both pods, if it is not their name.
+    pub(crate) hostname: Option<&'static str>,
 }
 
 #[derive(Default)]
@@ -75,6 +77,7 @@ impl Default for Fake {
             up: Ok(()),
             seed: 3,
             packet_at: None,
+            hostname: None,
         }
     }
 }
@@ -234,7 +237,21 @@ impl SystemUnderTest for Handle {
                     state.dead.remove(&target);
                     state.database.restart();
                     if let Some(log) = &state.log {
-                        log.record_line(fake.start.elapsed(), &target, "I lead now");
+                        let (now, host) = (fake.start.elapsed(), fake.hostname.unwrap_or(&target));
+                        if let Some(hostname) = fake.hostname {
+                            let pod = Pod {
+                                name: target.as_str().into(),
+                                hostname: Some(hostname.into()),
+                                workload: "db".into(),
+                                node: None,
+                                status: "Running".into(),
+                                ready: true,
+                                restarts: 0,
+                                is_final: false,
+                            };
+                            log.record_state(now, squall_record::State::Pod(pod));
+                        }
+                        log.record_line(now, host, "I lead now");
                     }
                 }
                 ProcessAction::Unpause if state.dead.contains(&target) => {
