@@ -368,7 +368,7 @@ impl DockerPlatform {
     }
 
     /// Applies an action to a container. `pod_grace` is the grace period of a pod deletion, which
-    /// overrides the service's.
+    /// overrides the service's. A pod deletion runs no `pre_stop` hooks, as in the simulation.
     async fn act_on(
         &self,
         container: &DockerContainer,
@@ -386,6 +386,9 @@ impl DockerPlatform {
             }
             _ => None,
         };
+        if matches!(process, ProcessAction::Stop | ProcessAction::Restart) && pod_grace.is_none() {
+            self.run_stop_hooks(container).await?;
+        }
         match process {
             ProcessAction::Kill => docker.kill_container(id, None).await?,
             ProcessAction::Signal(signal) => {
@@ -401,13 +404,13 @@ impl DockerPlatform {
                 let was_running = !was_processless && self.start_time(container).await.is_some();
                 docker.start_container(id, None).await?;
                 if !was_running {
-                    self.run_hooks(container).await?;
+                    self.run_start_hooks(container).await?;
                 }
             }
             ProcessAction::Restart => {
                 docker.stop_container(id, Some(stop)).await?;
                 docker.start_container(id, None).await?;
-                self.run_hooks(container).await?;
+                self.run_start_hooks(container).await?;
             }
             ProcessAction::Pause => docker.pause_container(id).await?,
             ProcessAction::Unpause => docker.unpause_container(id).await?,

@@ -1,4 +1,4 @@
-//! Runs the scenario's commands and `post_start` hooks in containers.
+//! Runs the scenario's commands and Compose's lifecycle hooks in containers.
 
 use std::time::Duration;
 
@@ -6,7 +6,9 @@ use bollard::container::LogOutput;
 use bollard::errors::Error;
 use bollard::exec::{CreateExecOptions, StartExecResults};
 use futures::StreamExt;
+use squall_compose::ComposeHook;
 use squall_compose::daemon::ContainerPhase;
+use squall_container::WithOrigin;
 use squall_container::hosts::{ContainerExit, HostId};
 use squall_host::command::CommandOutput;
 use squall_host::launch::BoxError;
@@ -60,8 +62,33 @@ impl DockerPlatform {
     }
 
     /// Runs the `post_start` hooks of a container that a step has started.
-    pub(super) async fn run_hooks(&self, container: &DockerContainer) -> Result<(), BoxError> {
-        for hook in self.service(container).into_iter().flat_map(|service| &service.post_start) {
+    pub(super) async fn run_start_hooks(
+        &self,
+        container: &DockerContainer,
+    ) -> Result<(), BoxError> {
+        let Some(service) = self.service(container) else { return Ok(()) };
+        self.run_hooks(container, "post_start", &service.post_start).await
+    }
+
+    /// Runs the `pre_stop` hooks of a container that is running and not paused.
+    pub(super) async fn run_stop_hooks(&self, container: &DockerContainer) -> Result<(), BoxError> {
+        let hooks = self.service(container).map_or(&[][..], |service| &service.pre_stop);
+        if hooks.is_empty()
+            || container.phase == ContainerPhase::Paused
+            || self.start_time(container).await.is_none()
+        {
+            return Ok(());
+        }
+        self.run_hooks(container, "pre_stop", hooks).await
+    }
+
+    async fn run_hooks(
+        &self,
+        container: &DockerContainer,
+        key: &str,
+        hooks: &[WithOrigin<ComposeHook>],
+    ) -> Result<(), BoxError> {
+        for hook in hooks {
             let variables = hook.value.environment.iter();
             let options = CreateExecOptions {
                 cmd: Some(hook.value.command.clone()),
@@ -72,7 +99,7 @@ impl DockerPlatform {
                 ..CreateExecOptions::default()
             };
             let what = format!(
-                "the post_start hook of {container} at {location}",
+                "the {key} hook of {container} at {location}",
                 container = container.name,
                 location = hook.origin
             );
