@@ -179,7 +179,9 @@ fn scenario(
         format!("a system of {containers}; its phases depend on a discovery run")
     } else {
         let phases = count(scenario.phases.len(), "phase");
-        format!("the scenario {}: {containers}, {phases}, {:?}", scenario.name, plan.timeline.end)
+        let duration =
+            file::length::describe_total(plan.timeline.end, scenario.waits_for_command());
+        format!("the scenario {}: {containers}, {phases}, {duration}", scenario.name)
     };
     let mut report = FileReport { what, without_effect: Vec::new(), warnings: Vec::new() };
     if !variants.is_empty() {

@@ -212,6 +212,11 @@ impl Scenario {
         length::max_durations(&self.clients, &self.phases)
     }
 
+    /// Returns true if a phase lasts until a command exits.
+    pub fn waits_for_command(&self) -> bool {
+        self.phases.iter().any(|phase| phase.length.workload().is_some())
+    }
+
     /// Returns the steps of all phases, in file order.
     pub fn steps(&self) -> impl Iterator<Item = &ScenarioStep> {
         self.phases.iter().flat_map(|phase| &phase.steps)

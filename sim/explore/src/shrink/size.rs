@@ -4,9 +4,9 @@
 use std::fmt;
 
 use squall_scenario::Scenario;
+use squall_scenario::file::length::describe_total;
 use squall_scenario::file::write::write;
 use squall_scenario::timeline::Timeline;
-use squall_scenario::units::text;
 
 use super::{action, failpoint};
 use crate::layout::SystemLayout;
@@ -37,6 +37,8 @@ pub struct ScenarioSize {
     pub strength: u128,
     /// Length of the serialized scenario, which favours round numbers.
     pub text_len: usize,
+    /// Whether `duration_ns` includes the timeout of a command.
+    pub waits_for_command: bool,
 }
 
 impl ScenarioSize {
@@ -75,6 +77,7 @@ impl ScenarioSize {
                 .map(|step| action::strength(&step.action) + failpoint::strength(step))
                 .sum(),
             text_len: write(scenario, "").len(),
+            waits_for_command: scenario.waits_for_command(),
         }
     }
 }
@@ -87,7 +90,7 @@ impl fmt::Display for ScenarioSize {
             "{}, {}, {}, {}",
             count(self.steps as u128, "step"),
             count(self.phases as u128, "phase"),
-            text::duration(std::time::Duration::from_nanos(duration_ns)),
+            describe_total(std::time::Duration::from_nanos(duration_ns), self.waits_for_command),
             count(self.containers.into(), "container"),
         )?;
         if self.clients > 0 {

@@ -83,6 +83,13 @@ impl PhaseLength {
     }
 }
 
+/// Formats the maximum duration of a scenario. If a phase lasts until a command exits, that duration
+/// includes the command's timeout.
+pub fn describe_total(max_duration: Duration, waits_for_command: bool) -> String {
+    let duration = crate::units::text::duration(max_duration);
+    if waits_for_command { format!("until a command exits (at most {duration})") } else { duration }
+}
+
 /// Returns the maximum duration of each phase.
 pub(crate) fn max_durations(clients: &[ScenarioClient], phases: &[ScenarioPhase]) -> Vec<Duration> {
     let mut paces = ClientPaces::new(clients);
