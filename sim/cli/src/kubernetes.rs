@@ -3,24 +3,33 @@
 use std::sync::Arc;
 
 use squall_platform_kubernetes::{ClusterContext, Error};
-use squall_record::RunRecord;
+use squall_record::{RunRecord, option_words};
 use squall_runner::{ProgressListener, RunOptions};
 use squall_scenario::{ScenarioPlan, Secrets};
 
 use crate::exit::{CommandExit, bad_input, print_masked_error, print_stderr, reject_input};
 
+/// Selects the kubectl context from the value of `--context`. Prints any error.
+pub(crate) fn context(named: Option<&str>) -> Result<ClusterContext, CommandExit> {
+    ClusterContext::choose(named).map_err(bad_input)
+}
+
+/// Returns the options that repeat a run on the same cluster, whatever the current context is.
+pub(crate) fn replay_options(context: &ClusterContext) -> Vec<String> {
+    [option_words("--on", "kubernetes"), option_words("--context", context.name())].concat()
+}
+
 pub(crate) fn run(
     plan: &ScenarioPlan,
-    context: Option<&str>,
+    context: &ClusterContext,
     options: &RunOptions,
     progress: Arc<dyn ProgressListener>,
 ) -> Result<RunRecord, CommandExit> {
-    let context = ClusterContext::choose(context).map_err(bad_input)?;
     print_stderr(format_args!(
         "note: on the cluster `{}`; images that its nodes lack are loaded first, which can take minutes",
         context.name()
     ));
-    squall_platform_kubernetes::run(plan, &context, options, progress)
+    squall_platform_kubernetes::run(plan, context, options, progress)
         .map_err(|error| report_error(error, &plan.secrets))
 }
 
@@ -33,5 +42,16 @@ fn report_error(error: Error, secrets: &Secrets) -> CommandExit {
         Error::Unsupported(_) | Error::Cluster(_) => CommandExit::BadInput,
         Error::Interrupted => CommandExit::Inconclusive,
         Error::Leftovers(_) | Error::Io(_) => CommandExit::SimulatorError,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn replay_options_name_the_context() {
+        let options = replay_options(&context(Some("staging")).unwrap());
+        assert_eq!(options, ["--on", "kubernetes", "--context", "staging"]);
     }
 }

@@ -233,13 +233,11 @@ fn run_once(
     let records_exchanges = args.record.is_some() || args.reports.need_traces();
     let options =
         RunOptions { trace, records_exchanges, records_guest_requests: true, ..run.options() };
-    let (platform, mut replay) = (args.on, replay.clone());
+    let platform = args.on;
     let is_simulated = platform == PlatformKind::Simulation;
     let mut containers = Vec::new();
     if is_simulated {
         containers = squall_platform_simulated::with_versions(&plan.outline.containers);
-    } else {
-        replay.run_options.extend(option_words("--on", &format!("{platform:?}").to_lowercase()));
     }
     let logs = args.logs.as_ref().map(|names| LogFilter::new(names, plan));
     let logs = logs.transpose().map_err(reject_input)?;
@@ -283,12 +281,16 @@ fn run_once(
             RunError::Trace { .. } => CommandExit::BadInput,
         }
     };
+    let mut run_options = Vec::new();
     let mut record = match platform {
         PlatformKind::Docker => {
+            run_options = option_words("--on", "docker");
             docker::run(plan, &options, progress).inspect_err(|_| print_partial_log())?
         }
         PlatformKind::Kubernetes => {
-            kubernetes::run(plan, args.context.as_deref(), &options, progress)
+            let context = kubernetes::context(args.context.as_deref())?;
+            run_options = kubernetes::replay_options(&context);
+            kubernetes::run(plan, &context, &options, progress)
                 .inspect_err(|_| print_partial_log())?
         }
         PlatformKind::Simulation => {
@@ -297,7 +299,7 @@ fn run_once(
     };
     drop(on_signal);
     finish_status();
-    record.origin.replay = Some(replay.clone());
+    record.origin.replay = Some(Replay { run_options, ..replay.clone() });
     if is_simulated {
         record.origin.containers = containers;
     } else {

@@ -44,7 +44,8 @@ pub(super) fn run_both(
         let record = match &real.cluster {
             PlannedSystem::Compose(_) => docker::run(&real, &options, Arc::new(()))?,
             PlannedSystem::Kubernetes(..) => {
-                kubernetes::run(&real, args.context.as_deref(), &options, Arc::new(()))?
+                let context = kubernetes::context(args.context.as_deref())?;
+                kubernetes::run(&real, &context, &options, Arc::new(()))?
             }
         };
         runs.push(record.summary.clone());
