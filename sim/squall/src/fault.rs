@@ -210,12 +210,14 @@ impl fmt::Display for Fault {
             Reset => write!(f, "reset({links})")?,
             Link(faults) => match faults[..] {
                 [LinkFault::Cut] => write!(f, "partition({links})")?,
-                [LinkFault::Loss(PacketLoss::Random(loss))] => {
+                [LinkFault::Loss(PacketLoss::Random(loss))] if loss.correlation == 0.0 => {
                     // Round away the floating-point error of the division.
                     let percent = (loss.probability * 1e8).round() / 1e6;
                     write!(f, "loss({percent:?}, {links})")?;
                 }
-                [LinkFault::Latency(LinkDelay { latency, jitter, .. })] => {
+                [LinkFault::Latency(delay @ LinkDelay { latency, jitter, .. })]
+                    if delay == (LinkDelay { jitter, ..LinkDelay::steady(latency) }) =>
+                {
                     write!(f, "latency({}, {}, {links})", Code(&latency), Code(&jitter))?;
                 }
                 _ => return f.write_str(&comment),
@@ -277,6 +279,8 @@ impl fmt::Display for Code<'_, Links> {
 
 #[cfg(test)]
 mod tests {
+    use squall_fault::link::PacketProbability;
+
     use super::*;
     use crate::{millis, secs};
 
@@ -303,6 +307,16 @@ mod tests {
         ] {
             assert_eq!(fault.to_string(), code);
             assert_eq!(format!("{fault:?}"), code);
+        }
+    }
+
+    #[test]
+    fn fault_with_a_field_that_no_constructor_sets_is_displayed_as_a_comment() {
+        let loss = PacketLoss::Random(PacketProbability { probability: 0.1, correlation: 0.5 });
+        let delay = LinkDelay { correlation: 0.5, ..LinkDelay::steady(secs(1)) };
+        for link_fault in [LinkFault::Loss(loss), LinkFault::Latency(delay)] {
+            let code = fault(StepAction::on_links(link_fault, all_links("a"))).to_string();
+            assert!(code.starts_with("/* ") && code.contains("correlation: 50%"), "{code}");
         }
     }
 }
