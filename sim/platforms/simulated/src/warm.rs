@@ -16,13 +16,14 @@ use squall_compose::daemon::{Compose, DaemonTiming};
 use squall_compose::plan::{ComposePlan, ContainerPlan};
 use squall_container::hosts::HostId;
 use squall_engine::{Config, Control, LineStream, ProcessExit};
+use squall_fault::Link;
 use squall_host::Host;
 use squall_host::disk::Disk;
 use squall_host::launch::BoxError;
 use squall_image::{ImageStore, UnpackedImage};
 use squall_runner::journal::Journal;
 use squall_runner::runner::serve_without_faults;
-use squall_scenario::file::StartMode;
+use squall_scenario::file::{CpuSettings, StartMode};
 use squall_scenario::{PlannedSystem, Scenario, ScenarioPlan};
 use tokio::time::sleep;
 use xxhash_rust::xxh3::xxh3_128;
@@ -42,50 +43,51 @@ const SETTLE: Duration = Duration::from_secs(10);
 /// The cached files of a system's containers after its first startup.
 pub(crate) struct WarmFiles(UnpackedImage);
 
-/// Returns a system's cached files, simulating its first startup on a cache miss.
-fn cached_files(
-    scenario: &Scenario,
-    plan: &ComposePlan,
-    exec: ContainerExec,
+/// The inputs of the first startup. The cache key covers all fields, and [`boot`] has no other
+/// settings.
+#[derive(Clone, Debug)]
+struct BootInputs {
+    plan: ComposePlan,
+    link: Link,
+    cpu: CpuSettings,
+    startup_timeout: Duration,
     has_sdk: bool,
-) -> Result<UnpackedImage, Box<dyn Error>> {
-    let store = ImageStore::open(ImageStore::default_directory(), ImageStore::SIZE_MAX_BYTES)?;
-    let name = format!("files of {}", plan.project);
-    store.add(&key(scenario, plan, has_sdk)?, &name, "", |root| {
-        boot(scenario, plan, exec, has_sdk, root)
-    })
 }
 
-/// Returns the warm-start cache key: a hash of all inputs that determine the containers' files.
-fn key(scenario: &Scenario, plan: &ComposePlan, has_sdk: bool) -> io::Result<String> {
-    let executable = fs::metadata(std::env::current_exe()?)?;
-    let squall = (executable.len(), executable.modified()?); // emulators have their own file formats
-    let containers = plan
-        .containers
-        .iter()
-        .map(|one| (&one.name, one.service.implementation.program(), &one.launch));
-    let binds = plan.containers.iter().flat_map(|one| one.launch.binds.values());
-    let binds = binds.filter_map(|path| fs::metadata(path).ok().filter(fs::Metadata::is_file));
-    let binds: Vec<_> = binds.map(|file| (file.len(), file.modified().ok())).collect();
-    let containers = (containers.collect::<Vec<_>>(), binds); // saved files include copies of these
-    let settings = (has_sdk, scenario.network, scenario.cpu);
-    let text =
-        format!("{squall:?} {settings:?} {:?} {containers:?}", with_versions(&plan.container_info));
-    Ok(format!("{:032x}", xxh3_128(text.as_bytes())))
+impl BootInputs {
+    fn new(scenario: &Scenario, plan: &ComposePlan, has_sdk: bool) -> Self {
+        let (link, cpu) = (scenario.network, scenario.cpu);
+        let startup_timeout = scenario.system.startup_timeout;
+        Self { plan: plan.clone(), link, cpu, startup_timeout, has_sdk }
+    }
+
+    /// Returns the cache key: a hash of the inputs and of the versions of the local files that they use.
+    fn key(&self) -> io::Result<String> {
+        let executable = fs::metadata(std::env::current_exe()?)?;
+        let squall = (executable.len(), executable.modified()?); // emulators have their own file formats
+        let binds = self.plan.containers.iter().flat_map(|one| one.launch.binds.values());
+        let binds = binds.filter_map(|path| fs::metadata(path).ok().filter(fs::Metadata::is_file));
+        let binds: Vec<_> = binds.map(|file| (file.len(), file.modified().ok())).collect(); // saved files include copies of these
+        let programs = with_versions(&self.plan.container_info);
+        let text = format!("{self:?} {squall:?} {binds:?} {programs:?}");
+        Ok(format!("{:032x}", xxh3_128(text.as_bytes())))
+    }
+}
+
+/// Returns a system's cached files, simulating its first startup on a cache miss.
+fn cached_files(inputs: &BootInputs, exec: ContainerExec) -> Result<UnpackedImage, Box<dyn Error>> {
+    let store = ImageStore::open(ImageStore::default_directory(), ImageStore::SIZE_MAX_BYTES)?;
+    let name = format!("files of {}", inputs.plan.project);
+    store.add(&inputs.key()?, &name, "", |root| boot(inputs.clone(), exec, root))
 }
 
 /// Simulates a system's first startup, one day before the run, and saves its files. Returns their
 /// size in bytes.
-fn boot(
-    scenario: &Scenario,
-    plan: &ComposePlan,
-    exec: ContainerExec,
-    has_sdk: bool,
-    root: &Path,
-) -> Result<u64, Box<dyn Error>> {
+fn boot(inputs: BootInputs, exec: ContainerExec, root: &Path) -> Result<u64, Box<dyn Error>> {
+    let BootInputs { plan, link, cpu, startup_timeout, has_sdk } = inputs;
     let default = Config::default();
     let epoch = default.epoch - DAY;
-    let (link, prefix) = (scenario.network, plan.prefix());
+    let prefix = plan.prefix();
     let journal = Arc::new(Journal::new());
     let messages = journal.clone();
     let config = Config {
@@ -103,13 +105,12 @@ fn boot(
     };
     let options = PlatformOptions {
         seed: SEED,
-        cpu: scenario.cpu,
+        cpu,
         has_sdk,
-        command_words: crate::command_words::from_compose(plan),
+        command_words: crate::command_words::from_compose(&plan),
         ..PlatformOptions::default()
     };
-    let startup_timeout = scenario.system.startup_timeout;
-    let (plan, root) = (plan.clone(), root.to_owned());
+    let root = root.to_owned();
     let outcome = squall_engine::run(config, async move |control| {
         let platform =
             Arc::new(SimulatedPlatform::new(control.clone(), exec, journal.clone(), options));
@@ -150,7 +151,8 @@ impl WarmFiles {
         if plan.scenario.system.start != StartMode::Warm {
             return None;
         }
-        let files = cached_files(&plan.scenario, system, exec, plan.provides_sdk());
+        let files =
+            cached_files(&BootInputs::new(&plan.scenario, system, plan.provides_sdk()), exec);
         journal.add_note(match &files {
             Ok(_) => "warm start: the system's first startup is not tested".to_owned(),
             Err(error) => format!(
@@ -260,26 +262,34 @@ mod tests {
     }
 
     #[test]
-    fn cache_key_depends_on_the_network_and_cpu_settings() {
+    fn cache_key_depends_on_the_settings_and_the_compose_file() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("scenario.yaml");
         let text = "scenario: test
 system: {compose: compose.yaml, use: {test/web: web}}
 phases: [{phase: one, for: 1s}]";
         fs::write(&path, text).unwrap();
-        fs::write(directory.path().join("compose.yaml"), "services: {web: {image: test/web}}")
-            .unwrap();
-        let plan =
-            ScenarioPlan::open(&path, &crate::programs([("web", idle)], |_| Ok(()))).unwrap();
-        let PlannedSystem::Compose(system) = &plan.cluster else { unreachable!() };
-        let key_after = |change: fn(&mut Scenario)| {
+        let key_with = |keys: &str, change: fn(&mut Scenario)| {
+            let compose =
+                format!("services: {{db: {{image: test/web}}, web: {{image: test/web, {keys}}}}}");
+            fs::write(directory.path().join("compose.yaml"), compose).unwrap();
+            let plan =
+                ScenarioPlan::open(&path, &crate::programs([("web", idle)], |_| Ok(()))).unwrap();
+            let PlannedSystem::Compose(system) = &plan.cluster else { unreachable!() };
             let mut scenario = Scenario::clone(&plan.scenario);
             change(&mut scenario);
-            key(&scenario, system, false).unwrap()
+            BootInputs::new(&scenario, system, false).key().unwrap()
         };
-        let unchanged = key_after(|_| {});
-        assert_eq!(key_after(|_| {}), unchanged);
-        assert_ne!(key_after(|it| it.network.latency += Duration::from_millis(1)), unchanged);
-        assert_ne!(key_after(|it| it.cpu.cores += 1), unchanged);
+        let unchanged = key_with("", |_| {});
+        assert_eq!(key_with("", |_| {}), unchanged);
+        assert_ne!(key_with("", |it| it.network.latency += Duration::from_millis(1)), unchanged);
+        assert_ne!(key_with("", |it| it.cpu.cores += 1), unchanged);
+        for keys in [
+            "depends_on: [db]",
+            "healthcheck: {test: [CMD, 'true']}",
+            "post_start: [{command: ['true']}]",
+        ] {
+            assert_ne!(key_with(keys, |_| {}), unchanged, "{keys}");
+        }
     }
 }
