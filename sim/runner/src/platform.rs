@@ -233,7 +233,7 @@ pub type SystemFuture<T = ()> = BoxFuture<'static, Result<T, String>>;
 #[derive(Clone, Debug)]
 pub struct PodHosts {
     pub member: SelectablePod,
-    /// The name used in steps and in the record.
+    /// The name used in steps.
     pub name: String,
     /// The pod's host. With several containers, the one that owns the network stack.
     pub host: HostId,

@@ -110,8 +110,8 @@ struct State {
     followed_logs: BTreeSet<String>,
     /// Uids of the Kubernetes events that have been recorded.
     recorded_events: BTreeSet<String>,
-    /// The containers that are known to have `sh`, by host name.
-    hosts_with_shell: BTreeSet<String>,
+    /// The containers that are known to have `sh`, by id.
+    containers_with_shell: BTreeSet<String>,
 }
 
 /// Messages for operations that failed. A separate type, so that proxy threads can report failures
@@ -230,12 +230,16 @@ impl ClusterPlatform {
     pub(crate) fn targets(&self, target: &str) -> Vec<ClusterPod> {
         let (scope, name) = target.split_once('/').unzip();
         let name = name.unwrap_or(target);
+        let (workload, number) = name.rsplit_once('-').unwrap_or_default();
         let mut pods = self.pods();
+        // As in the simulation, the name of a workload or of its pod implies one namespace.
+        let implied = self.workload(name).or_else(|_| self.workload(workload)).ok();
+        let is_node = pods.iter().any(|pod| pod.node.as_deref() == Some(name));
+        let scope = scope.or(implied.filter(|_| !is_node).map(|it| it.namespace.as_str()));
         pods.retain(|pod| {
             !pod.has_terminated() && scope.is_none_or(|scope| pod.namespace == namespace(scope))
         });
         pods.sort_by(|a, b| (&a.created, &a.name).cmp(&(&b.created, &b.name)));
-        let (workload, number) = name.rsplit_once('-').unwrap_or_default();
         let number = number.parse::<usize>().unwrap_or_default();
         let active = pods.iter().filter(|pod| pod.workload == workload && !pod.is_terminating);
         let numbered = active.skip(number.wrapping_sub(1)).take(1).cloned().collect();

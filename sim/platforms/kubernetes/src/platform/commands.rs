@@ -93,10 +93,12 @@ impl ClusterPlatform {
         response: String,
     ) -> Result<(), String> {
         let pods: Vec<HostId> = self.lock().pods.keys().copied().collect();
-        let target =
-            pods.iter().filter_map(|pod| self.command_target(*pod)).find(|it| it.host == host);
-        let Some(target) = target else { return Ok(()) };
-        target.shell.run(&wrapper::respond(&id, &response), "").await.map(drop)
+        // Pods in different namespaces can have the same name. Only one has the request's file.
+        let targets = pods.iter().filter_map(|pod| self.command_target(*pod));
+        for target in Vec::from_iter(targets.filter(|it| it.host == host)) {
+            target.shell.run(&wrapper::respond(&id, &response), "").await?;
+        }
+        Ok(())
     }
 
     fn command_target(&self, host: HostId) -> Option<CommandTarget> {
@@ -117,12 +119,12 @@ impl ClusterPlatform {
 
     /// Returns true if the container can run `sh`. Only a positive result is cached.
     async fn has_shell(&self, target: &CommandTarget) -> bool {
-        if self.lock().hosts_with_shell.contains(&target.host) {
+        if self.lock().containers_with_shell.contains(&target.container_id) {
             return true;
         }
         let has_shell = target.shell.run(&["sh", "-c", ":"], "").await.is_ok();
         if has_shell {
-            self.lock().hosts_with_shell.insert(target.host.clone());
+            self.lock().containers_with_shell.insert(target.container_id.clone());
         }
         has_shell
     }
