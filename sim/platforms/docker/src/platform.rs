@@ -414,11 +414,7 @@ impl DockerPlatform {
             }
             ProcessAction::Pause => docker.pause_container(id).await?,
             ProcessAction::Unpause => docker.unpause_container(id).await?,
-            ProcessAction::Recreate => {
-                let is_replica = |one: &&DockerContainer| one.service == container.service;
-                let replicas = self.lock().containers.values().filter(is_replica).count();
-                self.0.stack.recreate(&container.service, replicas).await?;
-            }
+            ProcessAction::Recreate => self.0.stack.recreate(&container.service).await?,
         }
         Ok(())
     }

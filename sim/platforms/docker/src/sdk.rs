@@ -46,12 +46,10 @@ impl SdkMounts {
         fs::create_dir_all(directory)?;
         let mut executables = Vec::new();
         for (number, (target, contents)) in EXECUTABLES.into_iter().enumerate() {
-            if !contents.is_empty() {
-                let source = directory.join(format!("executable-{number}"));
-                fs::write(&source, contents)?;
-                fs::set_permissions(&source, Permissions::from_mode(0o755))?;
-                executables.push(bind(&source, target, true));
-            }
+            let source = directory.join(format!("executable-{number}"));
+            fs::write(&source, contents)?;
+            fs::set_permissions(&source, Permissions::from_mode(0o755))?;
+            executables.push(bind(&source, target, true));
         }
         let mut readers = BTreeMap::new();
         for (name, service) in services {

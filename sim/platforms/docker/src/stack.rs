@@ -23,6 +23,7 @@ use serde_json::Value;
 use squall_compose::plan::ComposePlan;
 use squall_compose::{self as files, ComposeOptions};
 use squall_container::FileSource;
+use squall_host::Mutex;
 use squall_platform_common::{LABEL, RunOwner};
 use squall_scenario::file::SystemManifests;
 use squall_scenario::{Scenario, ScenarioPlan};
@@ -49,8 +50,8 @@ pub(crate) struct ComposeStack {
     file: PathBuf,
     directory: PathBuf,
     _lock: File,
-    /// The `--scale` arguments for Compose.
-    scale: Vec<String>,
+    /// The replica counts that override those in the file, by service.
+    replicas: Mutex<BTreeMap<String, u32>>,
     /// The loop devices of services whose disk a step fills, by full volume name.
     disks: BTreeMap<String, LoopDisk>,
     /// The message directories, if the containers get the Antithesis SDK protocol.
@@ -127,11 +128,7 @@ impl ComposeStack {
             file: directory.join(COMPOSE),
             directory,
             _lock: lock,
-            scale: scale
-                .flat_map(|(name, replicas)| {
-                    ["--scale".to_owned(), format!("{name}={}", replicas.value)]
-                })
-                .collect(),
+            replicas: Mutex::new(scale.map(|(name, it)| (name.to_string(), it.value)).collect()),
             disks: BTreeMap::new(),
             sdk: None,
         };
@@ -331,38 +328,34 @@ impl ComposeStack {
 
     /// Starts all services in dependency order.
     pub(crate) async fn up(&self) -> Result<(), StackError> {
-        let scale = self.scale.iter().map(String::as_str);
-        self.run_compose(["up", "--detach"].into_iter().chain(scale)).await
+        self.run_up(&["--detach"], None).await
     }
 
     /// Pulls images, builds those with `build:` from the current sources if `builds` is true, and
     /// creates the containers without starting them.
     pub(crate) async fn create(&self, builds: bool) -> Result<(), StackError> {
         let build = if builds { "--build" } else { "--no-build" };
-        let scale = self.scale.iter().map(String::as_str);
-        self.run_compose(["up", "--no-start", build].into_iter().chain(scale)).await
+        self.run_up(&["--no-start", build], None).await
     }
 
     /// Scales a service to `replicas` containers.
     pub(crate) async fn scale(&self, service: &str, replicas: u32) -> Result<(), StackError> {
-        let scale = format!("{service}={replicas}");
-        self.run_compose([
-            "up",
-            "--detach",
-            "--no-deps",
-            "--no-recreate",
-            "--scale",
-            &scale,
-            service,
-        ])
-        .await
+        self.replicas.lock().insert(service.to_owned(), replicas);
+        self.run_up(&["--detach", "--no-deps", "--no-recreate"], Some(service)).await
     }
 
-    /// Recreates all `replicas` containers of a service. Without `--scale`, Compose would restore
-    /// the replica count in the file.
-    pub(crate) async fn recreate(&self, service: &str, replicas: usize) -> Result<(), StackError> {
-        let scale = format!("--scale={service}={replicas}");
-        self.run_compose(["up", "--detach", "--no-deps", "--force-recreate", &scale, service]).await
+    /// Recreates all containers of a service.
+    pub(crate) async fn recreate(&self, service: &str) -> Result<(), StackError> {
+        self.run_up(&["--detach", "--no-deps", "--force-recreate"], Some(service)).await
+    }
+
+    /// Runs `compose up` for one service or for all, with the current replica counts.
+    async fn run_up(&self, options: &[&str], service: Option<&str>) -> Result<(), StackError> {
+        let mut replicas = self.replicas.lock().clone();
+        replicas.retain(|name, _| service.is_none_or(|service| service == name));
+        let scale = Vec::from_iter(replicas.iter().map(|(name, n)| format!("--scale={name}={n}")));
+        let options = options.iter().copied().chain(scale.iter().map(String::as_str));
+        self.run_compose(["up"].into_iter().chain(options).chain(service)).await
     }
 
     /// Removes containers, networks and volumes.
@@ -587,7 +580,7 @@ volumes: {data: {name: precious}}
             file: owner.directory().join("compose.yaml"),
             directory: owner.directory(),
             _lock: lock,
-            scale: vec![],
+            replicas: Mutex::default(),
             disks: BTreeMap::new(),
             sdk: None,
         };
