@@ -228,7 +228,8 @@ pub(super) enum RawAction {
     DeletePod(RawNames),
     /// Replace a workload's pods, like `kubectl rollout restart`.
     RolloutRestart(RawNames),
-    /// Change the image of workloads, like `kubectl set image`: `{WORKLOAD: IMAGE}`.
+    /// Change the image of workloads, like `kubectl set image`: `{WORKLOAD: IMAGE}`. Applies to the
+    /// container with the same image name, or else the first.
     SetImage(OrderedMap<Located<String>, String>),
     /// Evict pods from these nodes, like `kubectl drain --ignore-daemonsets`.
     Drain(RawNames),

@@ -81,6 +81,17 @@ impl Kube {
                  declare before the run; declared images: {known}"
             ));
         }
+        // A revision differs from the manifest in one image.
+        let container = |image: &str| owner.workload.container_for_image(image).map(|it| &it.name);
+        if let Some(earlier) = &owner.revision().image
+            && container(earlier) != container(image)
+        {
+            return Err(format!(
+                "cannot set the image of {} to `{image}`: changing a second container after \
+                 `{earlier}` is not simulated",
+                owner.shown
+            ));
+        }
         owner.revise(is_revision.then(|| image.to_owned()), owner.revision().restarted);
         self.inner.publish_changes(&mut state);
         Ok(())
