@@ -82,7 +82,7 @@ fn simple_commands(command: &[String]) -> Vec<Vec<String>> {
     let is_prefix = |word: &&String| PREFIXES.contains(&word.as_str()) || word.contains('=');
     let words: Vec<String> = command.iter().skip_while(is_prefix).cloned().collect();
     let inner = match words.first().map(|name| file_name(name)) {
-        Some("sh" | "ash" | "bash" | "dash") => {
+        Some(name) if crate::scripts::is_shell(name) => {
             let is_option = |word: &&String| word.starts_with('-');
             let has_script = words[1..].iter().take_while(is_option).any(|it| it.contains('c'));
             let script = words[1..].iter().find(|word| has_script && !is_option(word));

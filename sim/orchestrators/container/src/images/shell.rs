@@ -55,7 +55,7 @@ pub(crate) fn swallows_stop_signal(image: &str, written: &[String]) -> bool {
     // Official entrypoint scripts exec their arguments.
     let shell = words.find(|word| !file_name(word).contains("entrypoint"));
     match (shell.map(file_name), words.next(), words.next()) {
-        (Some(shell), Some("-c"), Some(line)) => {
+        (Some(shell), Some("-c" | "-ec"), Some(line)) => {
             let is_dash = shell == "dash" || (shell == "sh" && has_dash(image));
             is_dash && !line.split([' ', '\n', ';', '&']).any(|word| word == "exec")
         }
@@ -132,6 +132,7 @@ mod tests {
             ("nginx", "nginx -g 'daemon off;'", false),
             ("mine/api", "sh -c 'python app.py'", false),
             ("mine/api", "dash -c 'python app.py'", true),
+            ("nginx", "sh -ec nginx", true),
         ] {
             let words = crate::values::split_args(line).unwrap();
             assert_eq!(swallows_stop_signal(image, &words), expected, "{image}: {line}");
