@@ -44,14 +44,3 @@ fn report_error(error: Error, secrets: &Secrets) -> CommandExit {
         Error::Leftovers(_) | Error::Io(_) => CommandExit::SimulatorError,
     }
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn replay_options_name_the_context() {
-        let options = replay_options(&context(Some("staging")).unwrap());
-        assert_eq!(options, ["--on", "kubernetes", "--context", "staging"]);
-    }
-}

@@ -180,7 +180,7 @@ fn scenario(
     } else {
         let phases = count(scenario.phases.len(), "phase");
         let duration =
-            file::length::describe_total(plan.timeline.end, scenario.waits_for_command());
+            file::length::describe_total(plan.timeline.end, scenario.has_fixed_duration());
         format!("the scenario {}: {containers}, {phases}, {duration}", scenario.name)
     };
     let mut report = FileReport { what, without_effect: Vec::new(), warnings: Vec::new() };

@@ -212,9 +212,9 @@ impl Scenario {
         length::max_durations(&self.clients, &self.phases)
     }
 
-    /// Returns true if a phase lasts until a command exits.
-    pub fn waits_for_command(&self) -> bool {
-        self.phases.iter().any(|phase| phase.length.workload().is_some())
+    /// Returns true if every phase has a fixed duration.
+    pub fn has_fixed_duration(&self) -> bool {
+        self.phases.iter().all(|phase| phase.length.fixed().is_some())
     }
 
     /// Returns the steps of all phases, in file order.

@@ -37,8 +37,8 @@ pub struct ScenarioSize {
     pub strength: u128,
     /// Length of the serialized scenario, which favours round numbers.
     pub text_len: usize,
-    /// Whether `duration_ns` includes the timeout of a command.
-    pub waits_for_command: bool,
+    /// Whether `duration_ns` is exact, as opposed to an upper bound.
+    pub has_fixed_duration: bool,
 }
 
 impl ScenarioSize {
@@ -77,7 +77,7 @@ impl ScenarioSize {
                 .map(|step| action::strength(&step.action) + failpoint::strength(step))
                 .sum(),
             text_len: write(scenario, "").len(),
-            waits_for_command: scenario.waits_for_command(),
+            has_fixed_duration: scenario.has_fixed_duration(),
         }
     }
 }
@@ -90,7 +90,7 @@ impl fmt::Display for ScenarioSize {
             "{}, {}, {}, {}",
             count(self.steps as u128, "step"),
             count(self.phases as u128, "phase"),
-            describe_total(std::time::Duration::from_nanos(duration_ns), self.waits_for_command),
+            describe_total(std::time::Duration::from_nanos(duration_ns), self.has_fixed_duration),
             count(self.containers.into(), "container"),
         )?;
         if self.clients > 0 {

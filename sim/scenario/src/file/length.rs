@@ -83,11 +83,10 @@ impl PhaseLength {
     }
 }
 
-/// Formats the maximum duration of a scenario. If a phase lasts until a command exits, that duration
-/// includes the command's timeout.
-pub fn describe_total(max_duration: Duration, waits_for_command: bool) -> String {
+/// Formats the duration of a scenario, which is an upper bound unless `is_fixed`.
+pub fn describe_total(max_duration: Duration, is_fixed: bool) -> String {
     let duration = crate::units::text::duration(max_duration);
-    if waits_for_command { format!("until a command exits (at most {duration})") } else { duration }
+    if is_fixed { duration } else { format!("at most {duration}") }
 }
 
 /// Returns the maximum duration of each phase.
