@@ -68,7 +68,7 @@ pub(crate) struct GuestProcess {
     is_aborted_externally: bool,
     /// Whether the process is init and has sent itself a SIGABRT, which Linux discarded.
     has_discarded_abort: bool,
-    /// Whether a disk fault has made an operation of the process fail or return corrupted data.
+    /// Whether a disk fault has made an operation of the process fail.
     pub(crate) has_disk_error: bool,
 }
 

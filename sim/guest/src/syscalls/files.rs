@@ -37,13 +37,11 @@ pub(super) fn submit_to_disk(
     let disk = sandbox.host.disk.clone();
     let path = path.to_string_lossy().into_owned();
     let job = async move {
-        let (is_read, data) = (matches!(access, ExternalAccess::Read), Bytes::from(data));
-        let result = disk.simulate_access(access, &path, data.clone()).await;
+        let result = disk.simulate_access(access, &path, Bytes::from(data)).await;
         let result = result.map_err(|error| error.raw_os_error().unwrap_or(libc::EIO));
-        let is_corrupted_read = is_read && result.as_ref().is_ok_and(|it| *it != data);
         Box::new(move |sandbox: &mut Sandbox, thread| {
             let decision = decide(sandbox, thread, result);
-            let is_error = is_corrupted_read || matches!(decision, SyscallResult::Return(..0));
+            let is_error = matches!(decision, SyscallResult::Return(..0));
             sandbox.processes[sandbox.scheduler[thread].process].has_disk_error |= is_error;
             decision
         }) as CompletionHook
