@@ -23,7 +23,7 @@ use crate::tracee::{self, Syscall};
 
 /// Records the file change, if any, of a syscall that the kernel is about to execute.
 pub(crate) fn track_change(sandbox: &Sandbox, thread: ThreadId, call: &Syscall) {
-    if sandbox.files.store().is_full() {
+    if super::files::has_full_disk(sandbox) {
         sandbox.files.store().record(TreeChange::Commit); // frees the space of removed files
     }
     let change = match written_fd(call) {

@@ -133,12 +133,16 @@ fn is_on_full_disk(sandbox: &Sandbox, thread: ThreadId, path: &Path) -> bool {
     volume.as_ref().map_or(sandbox.files.store(), |volume| &volume.files).is_full()
 }
 
+/// Returns true if a disk-full fault limits the guest's own files or one of its volumes.
+pub(super) fn has_full_disk(sandbox: &Sandbox) -> bool {
+    sandbox.files.has_disk_fault()
+        && (sandbox.files.store().is_full() || volumes(&sandbox.host).any(|it| it.files.is_full()))
+}
+
 /// Records an error that the kernel returns because of a disk-full fault: ENOSPC, a short write, or
 /// a SIGBUS for a store to a mapped file.
 pub(crate) fn observe_full_disk(sandbox: &mut Sandbox, thread: ThreadId, stop: ThreadStop) {
-    let is_full =
-        || sandbox.files.store().is_full() || volumes(&sandbox.host).any(|it| it.files.is_full());
-    if !sandbox.files.has_disk_fault() || !is_full() {
+    if !has_full_disk(sandbox) {
         return;
     }
     let (tid, call) =
