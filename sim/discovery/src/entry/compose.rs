@@ -62,9 +62,9 @@ pub(super) fn declared_startup(system: &ComposePlan) -> Duration {
     limits.max().unwrap_or_default()
 }
 
-/// Returns true for an HTTP proxy, but not for a connection pooler on the port of a database.
+/// Returns true for an HTTP proxy.
 fn is_proxy(service: &ServicePlan) -> bool {
-    service.known_image.is_some_and(|image| image.is_proxy && image.port.is_none_or(may_be_http))
+    service.known_image.is_some_and(|image| image.is_proxy && !image.is_database_proxy)
 }
 
 fn health_paths(service: &ServicePlan) -> Vec<String> {
@@ -103,7 +103,7 @@ mod tests {
         let compose = "services:
   api: {image: shop, ports: ['81:80']}
   metrics: {image: nginx-exporter, ports: ['82:9113']}
-  pooler: {image: pgbouncer, ports: ['83:6432']}
+  pooler: {image: pgpool, ports: ['83:9999']}
   router: {image: corp/traefik, ports: ['84:80']}";
         std::fs::write(&path, compose).unwrap();
         let scenario = Scenario::open_as(&path, None, &Default::default()).unwrap();

@@ -40,6 +40,8 @@ pub struct KnownImage {
     pub is_monitoring: bool,
     /// Whether the server forwards requests to other services.
     pub is_proxy: bool,
+    /// Whether it is a proxy for the protocol of a database.
+    pub is_database_proxy: bool,
     /// The settings that decide whether a write is on disk when it is acknowledged.
     pub durability: Option<&'static str>,
 }
@@ -178,6 +180,7 @@ const BARE: KnownImage = KnownImage {
     stop_signal: None,
     is_monitoring: false,
     is_proxy: false,
+    is_database_proxy: false,
     durability: None,
 };
 
@@ -204,6 +207,10 @@ const fn real(
 
 const fn proxy(image: KnownImage) -> KnownImage {
     KnownImage { is_proxy: true, ..image }
+}
+
+const fn database_proxy(image: KnownImage) -> KnownImage {
+    KnownImage { is_database_proxy: true, ..proxy(image) }
 }
 
 /// The emulator rejects configurations that would use these files.
@@ -321,9 +328,9 @@ const KNOWN: &[KnownImage] = &[
     real(&["surrealdb/surrealdb"], &["surreal"], &["start"], 8000, &[]),
     real(&["amazon/dynamodb-local"], &["dynamodb-local"], &[], 8000, &[]),
     real(&["aerospike", "aerospike/aerospike-server"], &["asd"], &["--foreground"], 3000, &["/opt/aerospike/data"]),
-    proxy(real(&["edoburu/pgbouncer", "pgbouncer/pgbouncer", "pgbouncer"], &["pgbouncer"], &["/etc/pgbouncer/pgbouncer.ini"], 5432, &[])),
-    proxy(real(&["pgpool/pgpool", "pgpool"], &["pgpool"], &["-n"], 9999, &[])),
-    proxy(real(&["proxysql/proxysql"], &["proxysql"], &["-f"], 6033, &["/var/lib/proxysql"])),
+    database_proxy(real(&["edoburu/pgbouncer", "pgbouncer/pgbouncer", "pgbouncer"], &["pgbouncer"], &["/etc/pgbouncer/pgbouncer.ini"], 5432, &[])),
+    database_proxy(real(&["pgpool/pgpool", "pgpool"], &["pgpool"], &["-n"], 9999, &[])),
+    database_proxy(real(&["proxysql/proxysql"], &["proxysql"], &["-f"], 6033, &["/var/lib/proxysql"])),
 
     // Search engines.
     real(&["elasticsearch", "elasticsearch/elasticsearch"], &["elasticsearch"], &[], 9200, &["/usr/share/elasticsearch/data"]),
