@@ -10,8 +10,7 @@ use squall_record::{ContactKind, Invariant, Pods, RunRecord};
 use squall_scenario::ScenarioPlan;
 
 /// Returns an inconclusive check if connections of a workload command to a service were refused at
-/// an address that never had a listener, and either that service responded to no host or no service
-/// responded to the command's container.
+/// an address that never had a listener, and the command did not reach that service otherwise.
 pub(crate) fn check(
     plan: &ScenarioPlan,
     record: &RunRecord,
@@ -23,10 +22,11 @@ pub(crate) fn check(
         let of_kind = record.contacts.iter().flatten().filter(move |it| it.kind == kind);
         of_kind.map(|it| (pods.service(it.host.as_str()), pods.service(it.peer.as_str())))
     };
-    let has_response = contacts(ContactKind::Response).any(|(host, _)| tests.contains(host));
+    let responses = contacts(ContactKind::Response).filter(|(host, _)| tests.contains(host));
+    let responders = BTreeSet::from_iter(responses.map(|(_, peer)| peer));
     let is_unreached = |service: &str| {
         let has_served = contacts(ContactKind::Served).any(|(host, _)| host == service);
-        !(tests.contains(service) || has_response && has_served)
+        !tests.contains(service) && (responders.is_empty() || !has_served)
     };
     let detail = wrong_ports.iter().find_map(|wrong| {
         let (service, port) = (pods.service(&wrong.host), wrong.port);
@@ -34,14 +34,20 @@ pub(crate) fn check(
             let is_from_tests = contacts(ContactKind::Failure)
                 .any(|(host, peer)| tests.contains(host) && peer == service);
             // A fault may have prevented a host without any listener from starting.
-            return (is_from_tests && !wrong.listens.is_empty() && is_unreached(service))
+            return (is_from_tests && !wrong.listens.is_empty() && !responders.contains(service))
                 .then(|| crate::notes::describe_wrong_port(wrong));
         }
+        // The connections of a server in the same container cannot be told from those of the tests.
+        if !wrong.listens.is_empty() {
+            return None;
+        }
         let mut listening = wrong.listening_hosts.iter().map(|host| pods.service(host));
-        let is_published = wrong.listens.is_empty() && plan.outline.ports.contains(&port);
+        let is_published = plan.outline.ports.contains(&port);
         let remedy = match listening.find(|other| is_unreached(other)) {
             Some(other) => format!("{other}:{port}"),
-            None if is_published && !has_response => "the service's name and own port".to_owned(),
+            None if is_published && responders.is_empty() => {
+                "the service's name and own port".to_owned()
+            }
             None => return None,
         };
         wrong.is_on_localhost.then(|| {
