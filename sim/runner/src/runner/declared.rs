@@ -4,9 +4,10 @@
 use std::collections::BTreeMap;
 
 use regex::Regex;
+use squall_check::targets::is_called;
 use squall_record::{HttpResult, Invariant, Name, PropertyKind, RunRecord, Symptom};
 use squall_scenario::file::client::ResponseCheck;
-use squall_scenario::file::{Located, PropertyCondition, Scenario, ScenarioClient};
+use squall_scenario::file::{Located, PhaseLength, PropertyCondition, Scenario, ScenarioClient};
 
 use super::run_check;
 use crate::journal::Reports;
@@ -26,7 +27,7 @@ pub(super) fn register(scenario: &Scenario, reports: &mut Reports) {
 }
 
 /// Returns the last time at which a check observed each host: through a request, an operation, a
-/// command or an assertion. `workloads` and the searched logs are observed until the end.
+/// command, a rollout or an assertion. `workloads` and the searched logs are observed until the end.
 pub(super) fn observations(
     scenario: &Scenario,
     reports: &mut Reports,
@@ -39,6 +40,14 @@ pub(super) fn observations(
         let last_us = observed_us.entry(request.client.clone()).or_default();
         *last_us = request.ended_us().min(checked_us).max(*last_us);
     }
+    for (phase, checked) in scenario.phases.iter().zip(&record.summary.phases) {
+        let PhaseLength::Rollout { target, .. } = &phase.length else { continue };
+        let pods = record.pod_histories().into_keys();
+        for pod in pods.filter(|pod| is_called(record, pod.as_str(), target)) {
+            let last_us = observed_us.entry(pod.clone()).or_default();
+            *last_us = (checked.to_ms * 1000).max(*last_us);
+        }
+    }
     let mut logs = Vec::from_iter(record.pod_histories().into_keys().cloned());
     logs.retain(|pod| {
         scenario.properties.iter().any(|property| match &property.condition {
@@ -50,17 +59,17 @@ pub(super) fn observations(
     observed_us
 }
 
-/// Returns the end of the last phase with expectations, if other phases follow it and no check reads
-/// their requests.
+/// Returns the time after which no check reads the requests, or `None` if one reads them all.
 fn requests_checked_until_us(scenario: &Scenario, record: &RunRecord) -> Option<u64> {
     let mut requests = scenario.clients.iter().flat_map(ScenarioClient::requests);
-    let checks_responses = requests.any(|request| request.expect != ResponseCheck::default());
+    let checks_responses =
+        requests.any(|it| it.expect != ResponseCheck::default() || !it.capture.is_empty());
     if checks_responses || !scenario.invariants.is_empty() || scenario.has_library_checks {
         return None;
     }
-    let phases = &record.summary.phases;
-    let last = phases.iter().rposition(|phase| !phase.expectations.is_empty())?;
-    Some((phases.get(last + 1)?.from_ms * 1000).saturating_sub(1))
+    let last = scenario.phases.iter().rposition(|phase| !phase.expect.is_empty());
+    let unchecked = record.summary.phases.get(last.map_or(0, |last| last + 1))?;
+    Some((unchecked.from_ms * 1000).saturating_sub(1))
 }
 
 /// Returns the results of all properties, and adds the unmet ones to the record. `end_us` is the
@@ -125,7 +134,5 @@ pub(super) fn finish(
 
 /// Returns true if a host matches one of the patterns in `services`, or if there are none.
 fn is_selected(record: &RunRecord, host: &Name, services: &[Located<String>]) -> bool {
-    let is_called =
-        |name: &Located<String>| squall_check::targets::is_called(record, host.as_str(), name);
-    services.is_empty() || services.iter().any(is_called)
+    services.is_empty() || services.iter().any(|name| is_called(record, host.as_str(), name))
 }
