@@ -81,6 +81,11 @@ impl<'a> Pods<'a> {
         self.0.get(host).or_else(|| self.0.get(pod_name(host))).copied()
     }
 
+    /// Returns the pods with this hostname. A pod can occur twice.
+    pub fn with_hostname(&self, hostname: &str) -> impl Iterator<Item = &'a Pod> {
+        self.0.values().copied().filter(move |pod| pod.host().as_str() == hostname)
+    }
+
     /// Returns the workload of a host, or the name itself if it is not that of a pod.
     pub fn service<'n>(&self, host: &'n str) -> &'n str
     where

@@ -2,7 +2,7 @@
 
 mod sequence;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use squall_check::requests::is_answered;
@@ -112,7 +112,34 @@ struct PhaseData<'a> {
 impl PhaseData<'_> {
     fn check(&self, expectation: &PhaseExpectation) -> record::Expectation {
         let (expected, actual, passed) = self.evaluate(&expectation.quantity);
-        record::Expectation { what: expectation.quantity.name(), expected, actual, passed }
+        let what = expectation.quantity.name();
+        match self.ambiguous_hostname(&expectation.quantity) {
+            Some(name) => {
+                let actual = format!("several pods have the hostname `{name}`");
+                record::Expectation { what, expected, actual, passed: None }
+            }
+            None => record::Expectation { what, expected, actual, passed },
+        }
+    }
+
+    /// Returns a name in the responses that is the hostname of several pods, of which a pattern of
+    /// the expectation matches only some.
+    fn ambiguous_hostname(&self, of: &ExpectedQuantity) -> Option<&String> {
+        let patterns: Vec<_> = match of {
+            ExpectedQuantity::Share(_, pattern, _) => vec![pattern],
+            ExpectedQuantity::Only(_, patterns) => patterns.iter().collect(),
+            ExpectedQuantity::Sequence(runs) => {
+                runs.iter().flat_map(|run| run.backend.iter().chain(&run.database)).collect()
+            }
+            _ => return None,
+        };
+        self.metrics.by_backend.keys().chain(self.metrics.by_database.keys()).find(|name| {
+            patterns.iter().filter(|it| !pattern::text(it, name)).any(|expected| {
+                let pods = self.pods.with_hostname(name);
+                let matches = pods.map(|pod| matches_host(self.pods, expected, pod.name.as_str()));
+                BTreeSet::from_iter(matches).len() > 1
+            })
+        })
     }
 
     fn evaluate(&self, of: &ExpectedQuantity) -> CheckResult {
@@ -340,7 +367,6 @@ pub(crate) mod tests {
     use squall_scenario::file::Scenario;
     use squall_scenario::units::QuantityKind;
 
-    /// Checks `all` as the requests of a phase of ten seconds.
     pub(crate) fn pod(name: &str, hostname: Option<&str>, workload: &str) -> record::StateChange {
         let pod = record::Pod {
             name: name.into(),
@@ -355,6 +381,7 @@ pub(crate) mod tests {
         record::StateChange { at_us: 0, state: record::State::Pod(pod) }
     }
 
+    /// Checks `all` as the requests of a phase of ten seconds.
     fn check(expect: &str, all: &[RequestRecord], pods: &Pods<'_>) -> record::Phase {
         let text = format!(
             "scenario: x\nsystem: {{compose: c}}\nclients: [{{name: load, get: 'http://x', rate: 1/s}}]\nphases: [{{phase: p, for: 10s, expect: {{{expect}}}}}]"
@@ -493,6 +520,22 @@ pub(crate) mod tests {
             let all = run(expect);
             assert!(!all.is_empty(), "{expect}");
             assert!(all.iter().all(|one| *one == Some(passed)), "{expect}: {all:?}");
+        }
+    }
+
+    #[test]
+    fn expectation_is_inconclusive_if_a_shared_hostname_decides_it() {
+        let changes = ["blue", "green"].map(|name| pod(name, Some("app"), name));
+        let records = [request(0, 10, HttpResult::Status(200), "app")];
+        for (expect, passed) in [
+            ("only_backends: [green]", None),
+            ("backends: {blue: 0%}", None),
+            ("sequence: [{requests: 1, backend: green}]", None),
+            ("only_backends: [app]", Some(true)),
+            ("only_backends: [red]", Some(false)),
+        ] {
+            let checked = check(expect, &records, &Pods::new(&changes));
+            assert_eq!(checked.expectations[0].passed, passed, "{expect}");
         }
     }
 
