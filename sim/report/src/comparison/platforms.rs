@@ -23,7 +23,7 @@ pub struct PlatformComparison {
     /// The date of the real runs and the hardware that they ran on.
     pub(super) machine: String,
     pub(super) metrics: Vec<MetricPair>,
-    /// Checks that passed in every simulated run, but failed or were inconclusive in a real run.
+    /// Checks with a worse result in a real run than in every simulated run.
     pub(super) failed_checks: Vec<String>,
     /// Values for `system.startup` that match the real runs.
     pub(super) suggested_startup_ms: BTreeMap<String, u64>,
@@ -69,8 +69,14 @@ impl PlatformComparison {
         }
         let rows = rows.into_iter();
         let pairs = rows.map(|row| MetricPair::new(row, simulated.len(), tolerance));
-        let [simulated_not_passed, real_not_passed]: [BTreeSet<String>; 2] =
-            [simulated, real].map(|runs| runs.iter().flat_map(not_passed).collect());
+        let failed = FailedCheck::from_summary;
+        let not_passed = |run: &Summary| [failed(run), FailedCheck::inconclusive_in(run)].concat();
+        let only_real = |checks: &dyn Fn(&Summary) -> Vec<FailedCheck>| {
+            let [simulated, real] = [simulated, real].map(|runs| {
+                BTreeSet::from_iter(runs.iter().flat_map(checks).map(|check| check.to_string()))
+            });
+            &real - &simulated
+        };
         Self {
             scenario: scenario.to_owned(),
             simulated_runs: simulated.len(),
@@ -78,7 +84,7 @@ impl PlatformComparison {
             platform: platform.to_string(),
             machine,
             metrics: pairs.collect(),
-            failed_checks: real_not_passed.difference(&simulated_not_passed).cloned().collect(),
+            failed_checks: Vec::from_iter(&only_real(&not_passed) | &only_real(&failed)),
             suggested_startup_ms: startup::suggest(simulated, real, tolerance),
         }
     }
@@ -89,12 +95,6 @@ impl PlatformComparison {
         let has_all = self.failed_checks.is_empty() && !self.metrics.is_empty();
         has_all && self.metrics.iter().all(|pair| pair.within_tolerance)
     }
-}
-
-/// Returns the names of a run's failed and inconclusive checks.
-fn not_passed(run: &Summary) -> Vec<String> {
-    let failed = FailedCheck::from_summary(run).into_iter();
-    failed.chain(FailedCheck::inconclusive_in(run)).map(|check| check.to_string()).collect()
 }
 
 impl MetricPair {
