@@ -21,6 +21,12 @@ pub struct ShardMerger {
     summaries: Vec<(SweepShard, SweepSummary)>,
     /// The selections of each scenario, by label.
     selections: BTreeMap<String, BTreeSet<Selection>>,
+    /// The label and seed of the runs that the current file has after its last summary.
+    pending_runs: BTreeSet<(String, u64)>,
+    /// The runs that a summary follows in their file.
+    summarized_runs: BTreeSet<(String, u64)>,
+    /// The runs that no summary follows in their file.
+    unsummarized_runs: BTreeSet<(String, u64)>,
 }
 
 impl ShardMerger {
@@ -33,11 +39,13 @@ impl ShardMerger {
         let mut value: Value = serde_json::from_str(line)?;
         if let Some(summary) = value.get_mut("summary") {
             let summary: SweepSummary = serde_json::from_value(summary.take())?;
+            self.summarized_runs.append(&mut self.pending_runs);
             self.summaries.push((SweepShard::parse(&summary.shard, None)?, summary));
             self.summaries.sort_by_cached_key(|(shard, it)| (sweep_name(it), *shard, it.ended));
         } else {
             let outcome: SweepOutcome = serde_json::from_value(value)?;
             self.tally.merge(&outcome);
+            self.pending_runs.insert((outcome.label(), outcome.seed));
             self.selections
                 .entry(outcome.label())
                 .or_default()
@@ -46,12 +54,22 @@ impl ShardMerger {
         Ok(())
     }
 
+    /// Ends the file whose lines were added.
+    pub fn end_file(&mut self) {
+        self.unsummarized_runs.append(&mut self.pending_runs);
+    }
+
     /// Returns the summary of all runs, and warnings about missing or inconsistent shards.
     pub fn summary(&self) -> (SweepSummary, Vec<String>) {
         let shards = || self.sweeps().flat_map(|sweep| sweep.chunk_by(|a, b| a.0 == b.0));
         let parts = || shards().map(|attempts| &attempts[0].1);
-        let missing = self.missing();
-        let ended = parts().map(|part| part.ended).max().filter(|_| missing.is_empty());
+        let missing = self.missing().into_iter();
+        let missing = missing.map(|it| format!("{it} did not finish, or its output is missing"));
+        let mixed = self.selections.iter().filter(|(_, selections)| selections.len() > 1);
+        let mixed = mixed.map(|(label, _)| format!("the runs of {label} have different options"));
+        let mut warnings = Vec::from_iter(missing.chain(mixed));
+        let is_complete = warnings.is_empty();
+        let ended = parts().map(|part| part.ended).max().filter(|_| is_complete);
         let ended = ended.unwrap_or(SweepEnding::Interrupted);
         let planned = parts().map(|part| part.planned).fold(0, u64::saturating_add);
         let planned = planned.max(self.tally.counts().runs);
@@ -61,17 +79,12 @@ impl ShardMerger {
             summary.seeds.clone_from(seeds);
         }
         summary.has_no_scheduled_faults =
-            missing.is_empty() && parts().all(|part| part.has_no_scheduled_faults);
+            is_complete && parts().all(|part| part.has_no_scheduled_faults);
         for part in parts() {
             summary.replays.runs = summary.replays.runs.saturating_add(part.replays.runs);
             summary.replays.diverged.extend(part.replays.diverged.iter().cloned());
         }
         summary.findings = self.findings(&summary);
-        let missing =
-            missing.iter().map(|name| format!("{name} did not finish, or its output is missing"));
-        let mixed = self.selections.iter().filter(|(_, selections)| selections.len() > 1);
-        let mixed = mixed.map(|(label, _)| format!("the runs of {label} have different options"));
-        let mut warnings = Vec::from_iter(missing.chain(mixed));
         warnings.extend(self.merge_fingerprints(&mut summary));
         (summary, warnings)
     }
@@ -138,6 +151,10 @@ impl ShardMerger {
             let all = (0..total).map(|index| format!("{index}/{total}"));
             let absent = all.filter(|name| !present.contains(name));
             missing.extend(absent.map(|name| format!("shard {name}{suffix}")));
+        }
+        let run = self.unsummarized_runs.difference(&self.summarized_runs).next();
+        if let Some((label, seed)) = run.filter(|_| missing.is_empty()) {
+            missing.push(format!("the sweep that ran {label} with seed {seed}"));
         }
         missing
     }

@@ -252,7 +252,18 @@ fn merge_with_missing_shard_is_inconclusive() {
         let output = expect_status(&directory, "sweep --merge 0.jsonl other.jsonl", 2);
         assert_contains(&err(&output), &["shard 1/2 of fast.yaml with seeds 0..4 did not finish"]);
     }
+    // Neither does a shard with other options.
+    expect_status(
+        &directory,
+        "sweep fast.yaml --seeds 0..4 --shard 1/2 --use *=emulator --output other.jsonl",
+        0,
+    );
+    expect_status(&directory, "sweep --merge 0.jsonl other.jsonl", 2);
     // A killed sweep writes no summary.
+    expect_status(&directory, "sweep fast.yaml --seeds 4..6 --output other.jsonl", 0);
+    write(&directory, "other.jsonl", read(&directory, "other.jsonl").lines().next().unwrap());
+    let output = expect_status(&directory, "sweep --merge other.jsonl 0.jsonl 1.jsonl", 2);
+    assert_contains(&err(&output), &["the sweep that ran fast.yaml with seed"]);
     let text = read(&directory, "1.jsonl");
     let (runs, _) = text.trim_end().rsplit_once('\n').unwrap();
     write(&directory, "1.jsonl", runs);
