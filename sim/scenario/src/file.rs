@@ -160,8 +160,8 @@ pub const FIRST_KEY: &str = "scenario";
 /// `system` names manifests.
 pub fn is_scenario(text: &str) -> bool {
     let names_manifests = |root: YamlNode| {
-        let system = root.get("system");
-        system.is_some_and(|it| it.get("compose").or(it.get("kubernetes")).is_some())
+        let paths = root.get("system").and_then(|it| it.get("compose").or(it.get("kubernetes")));
+        paths.is_some_and(|paths| !matches!(paths.value, YamlValue::Map(_)))
     };
     has_first_key(text)
         || (text.lines().any(|line| line.starts_with("system"))

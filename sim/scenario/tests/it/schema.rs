@@ -767,6 +767,7 @@ fn duplicate_client_error_names_both_lines() {
 #[test]
 fn scenario_is_recognized_by_its_first_key_or_its_system() {
     assert!(is_scenario("senario: x\nsystem: {kubernetes: k8s}\n"));
+    assert!(!is_scenario("system: {kubernetes: {version: 1}}\n"));
     assert!(!is_scenario("system: {debug: true}\nphases: {}\n"));
     assert!(is_scenario("\n# x\n---\nscenario : x\n"));
     assert!(!is_scenario("services: {}\nscenario: x\n"));
