@@ -442,8 +442,10 @@ impl<'a> SweepRunner<'a> {
         }
         self.tally.add(outcome);
         self.not_passed.push(outcome.clone());
-        if self.error.is_none() {
-            self.error = self.line(&format!("{}\n", serde_json::json!(outcome))).err();
+        // `--output` must get the failure even if stdout is closed.
+        let result = self.line(&format!("{}\n", serde_json::json!(outcome)));
+        if self.error.as_ref().is_none_or(|error| error.kind() == io::ErrorKind::BrokenPipe) {
+            self.error = result.err().or(self.error.take());
         }
     }
 
