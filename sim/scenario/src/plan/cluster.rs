@@ -136,8 +136,14 @@ fn plan_compose(
 fn nearby_compose_file(name: &str, directory: &Path, source: &FileSource) -> Option<PathBuf> {
     let children = source.list(&directory.join(".").display().to_string());
     let prefixes = ["", ".."].into_iter().chain(children.iter().map(String::as_str));
-    let names = [name].into_iter().chain(compose::DEFAULT_FILE_NAMES.iter().copied());
-    let mut paths = names.flat_map(|name| prefixes.clone().map(move |it| Path::new(it).join(name)));
+    let mut paths = [&[name], &compose::DEFAULT_FILE_NAMES[..]]
+        .map(|names| {
+            Vec::from_iter(
+                prefixes.clone().flat_map(|it| names.iter().map(|name| Path::new(it).join(name))),
+            )
+        })
+        .concat()
+        .into_iter();
     paths.find(|path| {
         let path = directory.join(path);
         path.is_file() && source.check(&path).is_ok()
