@@ -44,7 +44,12 @@ impl SweepScenario {
     pub fn schedules_faults(&self) -> bool {
         self.selection.explore
             || self.selection.call_fault.is_some()
-            || self.testbed.base().scenario.steps().any(|step| step.action.is_fault())
+            || self
+                .testbed
+                .base()
+                .scenario
+                .steps()
+                .any(|step| step.action.is_fault() || step.action.fault().is_some())
     }
 
     /// Returns true if `outcome` is that of one of this scenario's runs.
