@@ -1,22 +1,23 @@
 #!/usr/bin/env bash
-# Runs a two-node Kubernetes 1.34 cluster on this machine, for the checks of `squall sweep --cluster`.
+# Runs a two-node Kubernetes 1.34 cluster on this machine, for the checks of `--on kubernetes` and `sweep --cluster`.
 #
 #     cargo xtask cluster up                      starts it and prints `export KUBECONFIG=…`; the context is `squall`
 #     cargo xtask cluster down                    stops it and removes its state
 #     cargo xtask cluster image NAME [PROGRAM]…   builds an image from installed programs and loads it into the nodes
 #     cargo xtask cluster kill-node N             kills node 1 or 2 without a shutdown
 #
-# Requires root, and containerd, runc, iproute2 and openssl from the distribution. The first `up` installs Kubernetes,
-# etcd and the CNI plugins from conda-forge with micromamba, in $SQUALL_CLUSTER_TOOLS (default: /var/cache/squall-cluster).
+# Requires root, and containerd, runc, iproute2, nftables and openssl from the distribution. The first `up` installs Kubernetes,
+# etcd, CoreDNS and the CNI plugins from conda-forge with micromamba, in $SQUALL_CLUSTER_TOOLS (default: /var/cache/squall-cluster).
 #
 # The control plane and each node have their own network, mount and pid namespaces. This machine gets one interface,
-# with 198.18.57.254/24. There is no registry, DNS, kube-proxy or routing between pods. The image `debian:12-slim` is a
-# substitute with only the programs that a worker needs.
+# with 198.18.57.254/24. Pod addresses and DNS caching are as in k3s. There is no registry and no storage class. The image
+# `debian:12-slim` is a substitute with only the programs that a worker needs.
 set -euo pipefail
 
 tools=${SQUALL_CLUSTER_TOOLS:-/var/cache/squall-cluster}
 state=/var/lib/squall-cluster
 net=198.18.57 # In the range that RFC 2544 reserves for tests. The control plane is .10, and node N is .N.
+pod_net=10.42 # The pods of node N are in .N.0/24.
 nodes=(1 2)
 script=$(realpath "$0")
 export PATH=$tools/bin:$PATH KUBECONFIG=$state/kubeconfig
@@ -38,13 +39,13 @@ wait_for() {
 
 install_tools() {
     local program
-    for program in containerd ctr runc ip openssl; do
-        command -v $program >/dev/null || fail "$program is not installed; on Debian: apt-get install containerd runc iproute2 openssl"
+    for program in containerd ctr runc ip nft openssl; do
+        command -v $program >/dev/null || fail "$program is not installed; on Debian: apt-get install containerd runc iproute2 nftables openssl"
     done
-    [ -x "$tools/bin/kubelet" ] && return
+    [ -x "$tools/bin/coredns" ] && return
     command -v micromamba >/dev/null || fail "micromamba is not installed; see https://mamba.readthedocs.io"
     micromamba create --yes --quiet --prefix "$tools" --channel conda-forge \
-        kubernetes-{server,node,client}=1.34 etcd cni-plugins >&2
+        kubernetes-{server,node,client}=1.34 etcd coredns cni-plugins >&2
 }
 
 # One key and certificate serve as the CA, the API server's identity and every client's identity.
@@ -62,7 +63,7 @@ END
 }
 
 create_network() {
-    local n
+    local n other
     ip netns add squall-control
     ip -n squall-control link add switch up type bridge
     ip -n squall-control address add $net.10/24 dev switch
@@ -76,6 +77,11 @@ create_network() {
         ip -n "squall-node-$n" address add "$net.$n/24" dev eth0
         ip -n "squall-node-$n" link set lo up
         ip -n squall-control link set "node-$n" master switch up
+        ip -n "squall-node-$n" route add default via $net.10
+        ip -n squall-control route add "$pod_net.$n.0/24" via "$net.$n"
+        for other in "${nodes[@]}"; do
+            [ "$other" = "$n" ] || ip -n "squall-node-$n" route add "$pod_net.$other.0/24" via "$net.$other"
+        done
     done
 }
 
@@ -108,6 +114,17 @@ run_control_plane() {
     wait_for "the API server" kubectl get --raw /readyz
     kube-controller-manager --kubeconfig "$KUBECONFIG" --leader-elect=false --secure-port 0 --root-ca-file $state/cert.pem &
     kube-scheduler --kubeconfig "$KUBECONFIG" --leader-elect=false --secure-port 0 &
+    cat >$state/Corefile <<END
+cluster.local {
+    kubernetes {
+        kubeconfig $KUBECONFIG squall
+        pods insecure
+    }
+    cache 30
+    loadbalance
+}
+END
+    coredns -conf $state/Corefile &
     wait
 }
 
@@ -116,7 +133,8 @@ configure_node() {
     bridge=$(find "$tools" -name bridge -type f -perm -u+x -print -quit)
     mkdir -p "$directory/cni"
     cat >"$directory/cni/pods.conflist" <<END
-{"cniVersion": "0.4.0", "name": "pods", "plugins": [{"type": "bridge", "ipam": {"type": "host-local", "subnet": "10.244.$n.0/24"}}]}
+{"cniVersion": "0.4.0", "name": "pods", "plugins": [{"type": "bridge", "isDefaultGateway": true, "hairpinMode": true,
+ "ipam": {"type": "host-local", "subnet": "$pod_net.$n.0/24"}}]}
 END
     cat >"$directory/containerd.toml" <<END
 version = 2
@@ -134,6 +152,8 @@ kind: KubeletConfiguration
 authentication: {x509: {clientCAFile: $state/cert.pem}, webhook: {enabled: false}}
 authorization: {mode: AlwaysAllow}
 cgroupRoot: /squall-cluster/node-$n
+clusterDNS: [$net.10]
+clusterDomain: cluster.local
 containerRuntimeEndpoint: unix://$directory/containerd.sock
 enforceNodeAllocatable: []
 evictionHard: {memory.available: 100Mi}
@@ -180,6 +200,9 @@ run_node() {
     containerd --config "$directory/containerd.toml" &
     wait_for containerd test -S "$directory/containerd.sock"
     kubelet --config "$directory/kubelet.yaml" --kubeconfig "$KUBECONFIG" --hostname-override "node-$n" --node-ip "$net.$n" &
+    # The size of the conntrack table is a global setting, which 0 leaves unchanged.
+    kube-proxy --kubeconfig "$KUBECONFIG" --hostname-override "node-$n" --proxy-mode nftables --cluster-cidr $pod_net.0.0/16 \
+        --conntrack-max-per-core 0 &
     wait
 }
 

@@ -461,34 +461,17 @@ pub(super) const CHECKS: &[Check] = &[
         name: "cluster-sweep",
         summary: "A sweep on a local cluster matches a local sweep, also after losing a pod or node",
         tier: Tier::Release,
-        needs: &[&[
-            SQUALL,
-            ROOT,
-            BUSYBOX,
-            IP,
-            KUBECTL,
-            OPENSSL,
-            PYTHON,
-            Debian("containerd", "containerd"),
-            Debian("runc", "runc"),
-            Condition { what: "micromamba", probe: "command -v micromamba" },
-        ]],
+        needs: &[&[SQUALL, BUSYBOX, PYTHON], CLUSTER],
         timeout: Duration::from_hours(1),
         command: "tests/real/cluster-sweep.py",
     },
     Check {
         name: "kubernetes",
-        summary: "A reference scenario passes on kubectl's current cluster",
+        summary: "Every fault can be injected on a local cluster, and the reference systems pass there",
         tier: Tier::Release,
-        needs: &[
-            &[SQUALL, KUBECTL, Condition { what: "a kubectl context", probe: "kubectl get nodes" }],
-            DOCKER,
-        ],
+        needs: &[&[SQUALL], CLUSTER, DOCKER],
         timeout: Duration::from_hours(1),
-        command: r#"
-            unset SQUALL_ENGINES SQUALL_PULL
-            scenarios/postgres-k8s/images/build.sh
-            "$SQUALL" run scenarios/postgres-k8s/demo-failover.yaml --on kubernetes"#,
+        command: "unset SQUALL_ENGINES SQUALL_PULL; tests/real/cluster-systems.sh",
     },
     Check {
         name: "arm64",
@@ -530,6 +513,7 @@ const IP: Need = Debian("ip", "iproute2");
 const JDK: Need = Debian("javac", "default-jdk-headless");
 const KUBECTL: Need = Conda("kubectl", "kubernetes-client=1.34");
 const MONGODB: Need = Conda("mongod", "mongodb");
+const NFT: Need = Debian("nft", "nftables");
 const NGINX: Need = Debian("nginx", "nginx-light");
 const NODE: Need = Debian("node", "nodejs");
 const NPM: Need = Debian("npm", "npm");
@@ -564,9 +548,21 @@ const DOCKER: &[Need] = &[
     Debian("dockerd", "docker.io"),
     COMPOSE,
     Debian("debugfs", "e2fsprogs"),
-    Debian("nft", "nftables"),
+    NFT,
     Debian("tc", "iproute2"),
     Condition { what: "a running Docker daemon", probe: "docker info" },
+];
+
+/// What `xtask/cluster.sh` needs.
+const CLUSTER: &[Need] = &[
+    ROOT,
+    IP,
+    KUBECTL,
+    NFT,
+    OPENSSL,
+    Debian("containerd", "containerd"),
+    Debian("runc", "runc"),
+    Condition { what: "micromamba", probe: "command -v micromamba" },
 ];
 
 /// The programs of `examples/guests`.
