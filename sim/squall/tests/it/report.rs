@@ -68,6 +68,7 @@ fn global_counter_changed_by_one_run_does_not_affect_the_next_run() {
         }
     });
     test.fault(kill("api-1").at(secs(1)).lasting(secs(1)));
+    test.invariant(EveryRequestAnswered);
     let mut trace = |seed: u64| test.seeds(seed).try_run().ok().unwrap().summary.trace_hash;
     let first = trace(1);
     assert_ne!(trace(2), first);

@@ -112,6 +112,8 @@ pub(crate) fn workload(
     replicas: u32,
     template: PodTemplate,
 ) -> WorkloadPlan {
+    let mut revision = template.clone();
+    revision.containers[0].image = "app:2".to_owned();
     WorkloadPlan {
         kind,
         namespace: "demo".to_owned(),
@@ -119,7 +121,7 @@ pub(crate) fn workload(
         origin: Origin::new("app.yaml", 1),
         replicas,
         autoscaler: None,
-        revisions: BTreeMap::from([("app:2".to_owned(), Arc::new(template.clone()))]),
+        revisions: BTreeMap::from([("app:2".to_owned(), Arc::new(revision))]),
         template: Arc::new(template),
     }
 }
