@@ -38,7 +38,7 @@ pub(crate) fn check(
                 .then(|| crate::notes::describe_wrong_port(wrong));
         }
         // The connections of a server in the same container cannot be told from those of the tests.
-        if !wrong.listens.is_empty() {
+        if wrong.listens.iter().any(|at| !at.ip().is_loopback()) {
             return None;
         }
         let mut listening = wrong.listening_hosts.iter().map(|host| pods.service(host));
