@@ -36,9 +36,12 @@ pub(super) fn observations(
 ) -> BTreeMap<Name, u64> {
     let mut observed_us = std::mem::take(&mut reports.observed_us);
     let checked_us = requests_checked_until_us(scenario, record).unwrap_or(u64::MAX);
-    for request in record.requests.iter().filter(|request| request.sent_us <= checked_us) {
+    for request in &record.requests {
+        // Every client gets an entry, because without any entry, all traffic is an observation.
         let last_us = observed_us.entry(request.client.clone()).or_default();
-        *last_us = request.ended_us().min(checked_us).max(*last_us);
+        if request.sent_us <= checked_us {
+            *last_us = request.ended_us().min(checked_us).max(*last_us);
+        }
     }
     for (phase, checked) in scenario.phases.iter().zip(&record.summary.phases) {
         let PhaseLength::Rollout { target, .. } = &phase.length else { continue };
