@@ -95,10 +95,11 @@ impl ClusterPlatform {
         let pods: Vec<HostId> = self.lock().pods.keys().copied().collect();
         // Pods in different namespaces can have the same name. Only one has the request's file.
         let targets = pods.iter().filter_map(|pod| self.command_target(*pod));
+        let mut results = Vec::new();
         for target in Vec::from_iter(targets.filter(|it| it.host == host)) {
-            target.shell.run(&wrapper::respond(&id, &response), "").await?;
+            results.push(target.shell.run(&wrapper::respond(&id, &response), "").await.map(drop));
         }
-        Ok(())
+        results.into_iter().reduce(Result::or).unwrap_or(Ok(()))
     }
 
     fn command_target(&self, host: HostId) -> Option<CommandTarget> {
