@@ -89,8 +89,8 @@ impl PlatformComparison {
         }
     }
 
-    /// Returns true if there are metrics, all are within tolerance, and no check passes only in the
-    /// simulation.
+    /// Returns true if there are metrics, all are within tolerance, and no check has a worse
+    /// result than in the simulation.
     pub fn is_match(&self) -> bool {
         let has_all = self.failed_checks.is_empty() && !self.metrics.is_empty();
         has_all && self.metrics.iter().all(|pair| pair.within_tolerance)

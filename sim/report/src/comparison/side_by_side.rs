@@ -57,7 +57,7 @@ impl PlatformComparison {
         }
         if !self.failed_checks.is_empty() {
             let checks = self.failed_checks.join(", ");
-            writeln!(out, "Passed in the simulation but not {}: {checks}.", self.platform)?;
+            writeln!(out, "Worse {} than in the simulation: {checks}.", self.platform)?;
         }
         if !self.suggested_startup_ms.is_empty() {
             let times = self.suggested_startup_ms.iter();
