@@ -6,7 +6,7 @@ use squall_explore::isolated::ChildOutcome;
 use squall_record::calls::CallFault;
 use squall_record::sweep::{FailureAllowance, SweepOutcome, label};
 use squall_record::untrusted::printable;
-use squall_record::{ReplacedContainers, Selection};
+use squall_record::{Fault, FaultClass, ReplacedContainers, Selection};
 use squall_testbed::Testbed;
 use squall_testbed::fingerprint::Fingerprint;
 
@@ -42,14 +42,11 @@ impl SweepScenario {
 
     /// Returns true if the runs have fault steps, written or generated.
     pub fn schedules_faults(&self) -> bool {
+        let mut actions = self.testbed.base().scenario.steps().map(|step| &step.action);
+        let is_change = |fault: &Fault| fault.class() != FaultClass::Repair;
         self.selection.explore
             || self.selection.call_fault.is_some()
-            || self
-                .testbed
-                .base()
-                .scenario
-                .steps()
-                .any(|step| step.action.is_fault() || step.action.fault().is_some())
+            || actions.any(|action| action.is_fault() || action.fault().is_some_and(is_change))
     }
 
     /// Returns true if `outcome` is that of one of this scenario's runs.
