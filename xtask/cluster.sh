@@ -154,7 +154,6 @@ authorization: {mode: AlwaysAllow}
 cgroupRoot: /squall-cluster/node-$n
 clusterDNS: [$net.10]
 clusterDomain: cluster.local
-containerRuntimeEndpoint: unix://$directory/containerd.sock
 enforceNodeAllocatable: []
 evictionHard: {memory.available: 100Mi}
 failSwapOn: false
@@ -199,7 +198,9 @@ run_node() {
     done
     containerd --config "$directory/containerd.toml" &
     wait_for containerd test -S "$directory/containerd.sock"
-    kubelet --config "$directory/kubelet.yaml" --kubeconfig "$KUBECONFIG" --hostname-override "node-$n" --node-ip "$net.$n" &
+    # `squall run --on kubernetes` finds the node's name and runtime in these flags.
+    kubelet --config "$directory/kubelet.yaml" --kubeconfig "$KUBECONFIG" --hostname-override "node-$n" --node-ip "$net.$n" \
+        --container-runtime-endpoint "unix://$directory/containerd.sock" &
     # The size of the conntrack table is a global setting, which 0 leaves unchanged.
     kube-proxy --kubeconfig "$KUBECONFIG" --hostname-override "node-$n" --proxy-mode nftables --cluster-cidr $pod_net.0.0/16 \
         --conntrack-max-per-core 0 &
