@@ -51,7 +51,8 @@ install_tools() {
 # One key and certificate serve as the CA, the API server's identity and every client's identity.
 create_credentials() {
     openssl req -x509 -newkey rsa:2048 -nodes -days 365 -subj /O=system:masters/CN=squall \
-        -addext "subjectAltName=IP:$net.10" -keyout $state/key.pem -out $state/cert.pem 2>/dev/null
+        -addext "subjectAltName=IP:$net.10" -keyout $state/key.pem -out $state/cert.pem 2>$state/openssl.log ||
+        fail "cannot create a certificate: $(tail -n 3 $state/openssl.log)"
     cat >"$KUBECONFIG" <<END
 apiVersion: v1
 kind: Config
