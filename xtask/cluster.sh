@@ -95,6 +95,23 @@ boot() {
     echo $! >"$state/$name.pid"
 }
 
+# The Service that manifests name as their resolver. It has no selector, because CoreDNS is not a pod.
+create_dns_service() {
+    kubectl create --namespace kube-system --filename - >/dev/null <<END
+apiVersion: v1
+kind: Service
+metadata: {name: kube-dns}
+spec: {ports: [{port: 53, protocol: UDP}]}
+---
+apiVersion: discovery.k8s.io/v1
+kind: EndpointSlice
+metadata: {name: kube-dns, labels: {kubernetes.io/service-name: kube-dns}}
+addressType: IPv4
+endpoints: [{addresses: [$net.10]}]
+ports: [{name: "", port: 53, protocol: UDP}]
+END
+}
+
 # halt NAME: kills all processes of the control plane or a node.
 halt() {
     local pid
@@ -253,6 +270,7 @@ up() {
     create_network
     boot control run_control_plane
     wait_for "the control plane" kubectl get serviceaccount default
+    create_dns_service
     for n in "${nodes[@]}"; do
         configure_node "$n"
         create_cgroup "$n"
