@@ -2,7 +2,9 @@
 # cargo build --release --bin squall-service
 FROM debian:bookworm-slim
 
-RUN apt-get update \
+# The pods in k8s/postgres.yaml run as uid 999, and initdb needs a name for it.
+RUN useradd --system --uid 999 --user-group --home-dir /var/lib/postgresql postgres \
+ && apt-get update \
  && apt-get install -y --no-install-recommends curl postgresql-15 \
  && rm -rf /var/lib/apt/lists/* /var/lib/postgresql/* \
  && chown postgres:postgres /var/lib/postgresql
