@@ -390,8 +390,9 @@ pub(super) const CHECKS: &[Check] = &[
         tier: Tier::Release,
         needs: &[&[SQUALL, YAML], DOCKER],
         timeout: Duration::from_hours(2),
+        // `SQUALL_IMAGES` selects the substitutes of examples/bugs/images.py.
         command: r#"
-            unset SQUALL_ENGINES SQUALL_PULL
+            [ -n "${SQUALL_IMAGES:-}" ] || unset SQUALL_ENGINES SQUALL_PULL
             /usr/bin/python3 examples/bugs/run.py replay
             "$SQUALL" sweep --table examples/jetstream --base --columns requests"#,
     },
