@@ -51,9 +51,9 @@ phases:
   - phase: a database is reset, a backend restarts
     for: 8s
     steps:
-      # psql exits with 2 if its connection is reset, and otherwise with 0 after 4 s.
-      - {exec: {target: postgres-slave2, command: [psql, -h, postgres-slave1, -U, postgres, -c, SELECT pg_sleep(4)], status: 2}}
-      - {at: 1s, reset: {between: postgres-slave2, and: postgres-slave1}}
+      # psql exits with 2 if its connection is reset, and otherwise with 0 after 6 s. Starting it can take over a second.
+      - {exec: {target: postgres-slave2, command: [psql, -h, postgres-slave1, -U, postgres, -c, SELECT pg_sleep(6)], status: 2}}
+      - {at: 3s, reset: {between: postgres-slave2, and: postgres-slave1}}
       - {at: 1s, restart: backend2}
 
   - phase: backend recreated
