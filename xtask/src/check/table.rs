@@ -433,7 +433,7 @@ pub(super) const CHECKS: &[Check] = &[
         name: "docker-systems",
         summary: "The other reference systems pass on Docker, and a redeploy matches the simulation",
         tier: Tier::Release,
-        needs: &[&[SQUALL, ROOT, JDK, KUBECTL, PYTHON, CURL], DOCKER],
+        needs: &[&[SQUALL, ROOT, KUBECTL, PYTHON, CURL], DOCKER, JETTY],
         timeout: Duration::from_hours(2),
         command: r#"
             unset SQUALL_ENGINES SQUALL_PULL
@@ -564,6 +564,14 @@ const CLUSTER: &[Need] = &[
     Debian("containerd", "containerd"),
     Debian("runc", "runc"),
     Condition { what: "micromamba", probe: "command -v micromamba" },
+];
+
+/// The compiler and libraries of `xtask/startup/programs/Jetty.java`.
+const JETTY: &[Need] = &[
+    JDK,
+    Debian("/usr/share/java/h2.jar", "libh2-java"),
+    Debian("/usr/share/java/jetty9-server.jar", "libjetty9-java"),
+    Debian("/usr/share/java/spring3-context.jar", "libspring-context-java"),
 ];
 
 /// The programs of `examples/guests`.
