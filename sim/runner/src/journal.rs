@@ -16,7 +16,7 @@ use squall_host::Mutex;
 use squall_host::output::MAIN_PROCESS;
 use squall_record::dump::StackDump;
 use squall_record::{
-    Event, Line, Log, Name, RunRecord, Startup, State, StateChange, TargetActivity, TimedEvent,
+    Event, Line, Log, Name, Pod, RunRecord, Startup, State, StateChange, TargetActivity, TimedEvent,
 };
 
 use crate::message::CallKind;
@@ -222,20 +222,25 @@ impl Journal {
         self.0.lock().changes.clone()
     }
 
-    /// Returns the current pods, grouped by node.
-    pub(crate) fn nodes(&self) -> BTreeMap<Name, Vec<Name>> {
-        let mut placed: BTreeMap<Name, Option<Name>> = BTreeMap::new();
-        for change in &self.0.lock().changes {
+    /// Returns the pods that exist now, sorted by name.
+    pub(crate) fn pods(&self) -> Vec<Pod> {
+        let (inner, mut pods) = (self.0.lock(), BTreeMap::new());
+        for change in &inner.changes {
             match &change.state {
-                State::Pod(pod) => drop(placed.insert(pod.name.clone(), pod.node.clone())),
-                State::PodGone { name } => drop(placed.remove(name)),
+                State::Pod(pod) => drop(pods.insert(&pod.name, pod)),
+                State::PodGone { name } => drop(pods.remove(name)),
                 State::Endpoints { .. } => {}
             }
         }
+        pods.into_values().cloned().collect()
+    }
+
+    /// Returns the current pods, grouped by node.
+    pub(crate) fn nodes(&self) -> BTreeMap<Name, Vec<Name>> {
         let mut nodes: BTreeMap<Name, Vec<Name>> = BTreeMap::new();
-        for (pod, node) in placed {
-            if let Some(node) = node {
-                nodes.entry(node).or_default().push(pod);
+        for pod in self.pods() {
+            if let Some(node) = pod.node {
+                nodes.entry(node).or_default().push(pod.name);
             }
         }
         nodes

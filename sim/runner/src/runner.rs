@@ -275,12 +275,20 @@ impl Runner {
                 biased;
                 result = &mut up => return match result {
                     Ok(result) => result,
-                    Err(_) => Err(format!("the system has not started within {within:?}")),
+                    Err(_) => Err(self.describe_startup_timeout(within)),
                 },
                 why = &mut abort => return Err(why),
                 () = self.platform.hosts_changed() => faults.hosts_changed(),
             }
         }
+    }
+
+    fn describe_startup_timeout(&self, within: Duration) -> String {
+        let mut text = format!("the system has not started within {within:?}");
+        for pod in self.journal.pods().iter().filter(|pod| !pod.ready && !pod.is_final) {
+            text += &format!("; {} is not ready ({})", pod.name, pod.status);
+        }
+        text
     }
 
     /// Waits for the SDK's `setup_complete` message, if the scenario requires it. Then sets up the

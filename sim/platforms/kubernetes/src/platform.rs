@@ -386,21 +386,11 @@ impl ClusterPlatform {
                 }
             }
         };
-        let startup = async {
-            tokio::select! {
-                all = all => all.map(drop),
-                why = stuck => Err(why),
-            }
-        };
-        timeout(system.startup_timeout, startup).await.unwrap_or_else(|_| {
-            let pods =
-                self.pods().into_iter().filter(|pod| !pod.is_ready() && !pod.has_terminated());
-            let missing = pods.map(|pod| format!("{} ({})", pod.name, pod.status)).join(", ");
-            Err(format!(
-                "the workloads are not ready after {:?}: {missing}",
-                system.startup_timeout
-            ))
-        })?;
+        // The runner applies `startup_timeout`.
+        tokio::select! {
+            all = all => drop(all?),
+            why = stuck => return Err(why),
+        }
         for one in system.manifests.forward.clone() {
             let name = one.to.value.rsplit('/').next().unwrap_or_default();
             if self.workload(name).is_ok_and(WorkloadPlan::is_generated) {

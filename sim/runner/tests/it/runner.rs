@@ -334,6 +334,25 @@ async fn run_fails_if_system_does_not_start() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn startup_timeout_names_the_pods_that_are_not_ready() {
+    let pod = squall_record::Pod {
+        name: "a".into(),
+        hostname: None,
+        workload: "a".into(),
+        node: None,
+        status: "Pending".into(),
+        ready: false,
+        restarts: 0,
+        is_final: false,
+    };
+    let fake = Arc::new(Fake { starting_pod: Some(pod), ..Fake::default() });
+    let head = HEAD.replace("system: {", "system: {startup_timeout: 1s, ");
+    let record = run_scenario(&fake, &format!("{head}\nphases: [{{phase: one, for: 1s}}]")).await;
+    let detail = &record.summary.invariants[0].detail;
+    assert_eq!(detail, "the system has not started within 1s; a is not ready (Pending)");
+}
+
+#[tokio::test(start_paused = true)]
 async fn unresolvable_name_is_a_failed_request() {
     let head = HEAD.replace("localhost", "nowhere");
     let text = format!(

@@ -35,6 +35,8 @@ pub(crate) struct Fake {
     pub(crate) start: Instant,
     pub(crate) state: Mutex<State>,
     pub(crate) up: Result<(), String>,
+    /// A pod whose state is recorded when the startup begins.
+    pub(crate) starting_pod: Option<Pod>,
     pub(crate) seed: u64,
     /// When the only packet is sent on each link. If it is set, the run checks fault coverage.
     pub(crate) packet_at: Option<Duration>,
@@ -75,6 +77,7 @@ impl Default for Fake {
             start: Instant::now(),
             state: Mutex::default(),
             up: Ok(()),
+            starting_pod: None,
             seed: 3,
             packet_at: None,
             hostname: None,
@@ -210,6 +213,9 @@ impl Platform for Handle {
 impl SystemUnderTest for Handle {
     fn up(&self) -> SystemFuture {
         let up = self.0.up.clone();
+        if let (Some(pod), Some(log)) = (&self.0.starting_pod, &self.0.state.lock().unwrap().log) {
+            log.record_state(Duration::ZERO, squall_record::State::Pod(pod.clone()));
+        }
         Box::pin(async move {
             tokio::time::sleep(Duration::from_secs(5)).await;
             up
