@@ -13,8 +13,8 @@ export KUBECONFIG=/var/lib/squall-cluster/kubeconfig
 
 substitutes=() is_own_cluster=false
 clean_up() {
+    [ ${#substitutes[@]} = 0 ] || docker image rm --no-prune "${substitutes[@]}" >/dev/null || true
     if $is_own_cluster; then xtask/cluster.sh down; fi
-    [ ${#substitutes[@]} = 0 ] || docker image rm --no-prune "${substitutes[@]}" >/dev/null
 }
 trap clean_up EXIT
 
@@ -28,6 +28,8 @@ pull() {
     docker image inspect "$1" >/dev/null 2>&1 || docker pull --quiet "$1" || { build "$@" && substitutes+=("$1"); }
 }
 
+# The images contain target/release/squall-service.
+cmp "${SQUALL%/*}/squall-service" target/release/squall-service
 scenarios/postgres-k8s/images/build.sh
 build localhost/splitdim splitdim/images/splitdim.Dockerfile
 build localhost/kvstore splitdim/images/kvstore.Dockerfile
@@ -36,7 +38,7 @@ build squall/weather-api weather-patroni/images/node.Dockerfile
 build squall/patroni weather-patroni/images/patroni.Dockerfile
 pull quay.io/coreos/etcd:v3.4.34 ha-counter/images/etcd.Dockerfile
 pull quay.io/coreos/etcd:v3.5.9 weather-patroni/images/etcd.Dockerfile
-pull nginx:1.27-alpine weather-patroni/nginx/Dockerfile
+pull nginx:1.27-alpine postgres-k8s/images/nginx/Dockerfile
 pull haproxy:2.6 weather-patroni/haproxy/Dockerfile
 
 if [ ! -e $KUBECONFIG ]; then

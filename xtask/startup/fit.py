@@ -6,7 +6,8 @@
 
 Both exit with 1 if a result differs from the measurement by more than a factor of 2. Use an idle machine.
 
-`redeploy` needs Docker and the first four Java packages. `fit` needs these Debian packages, and installs others with pip and npm:
+`cargo xtask check docker-systems --install` installs what `redeploy` needs. `fit` needs these Debian packages, and installs
+others with pip and npm:
     python3-venv npm golang-go default-jdk-headless curl libjetty9-java libh2-java libspring-context-java
     libtomcat10-embed-java libjakarta-annotation-api-java
 

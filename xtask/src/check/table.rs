@@ -390,9 +390,9 @@ pub(super) const CHECKS: &[Check] = &[
         tier: Tier::Release,
         needs: &[&[SQUALL, YAML], DOCKER],
         timeout: Duration::from_hours(2),
-        // `SQUALL_IMAGES` selects the substitutes of examples/bugs/images.py.
+        // `BUG_IMAGES` is a store with the substitutes of examples/bugs/images.py.
         command: r#"
-            [ -n "${SQUALL_IMAGES:-}" ] || unset SQUALL_ENGINES SQUALL_PULL
+            if [ -n "${BUG_IMAGES:-}" ]; then export SQUALL_IMAGES=$BUG_IMAGES; else unset SQUALL_ENGINES SQUALL_PULL; fi
             /usr/bin/python3 examples/bugs/run.py replay
             "$SQUALL" sweep --table examples/jetstream --base --columns requests"#,
     },
@@ -563,6 +563,7 @@ const CLUSTER: &[Need] = &[
     OPENSSL,
     Debian("containerd", "containerd"),
     Debian("runc", "runc"),
+    Condition { what: "the kernel module br_netfilter", probe: "test -d /proc/sys/net/bridge" },
     Condition { what: "micromamba", probe: "command -v micromamba" },
 ];
 
