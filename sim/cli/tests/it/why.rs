@@ -146,7 +146,8 @@ fn default_scenario_names_the_hop_and_the_fault_of_each_lost_or_duplicated_order
             "worker: killed",
             "lost write without worker",
         ),
-        ("ack-first", &["api"], "lost in api", "api: killed", "lost write without api"),
+        // Only the first three lost values have a path, and they precede the kill of api.
+        ("ack-first", &["api"], "lost in api", "redis: killed", "lost write without api"),
         ("swallow", &["api"], "lost in api", "redis: killed", "lost write without redis"),
         ("snapshots-only", &["api"], "lost in redis", "redis: killed", "lost write without redis"),
         (
