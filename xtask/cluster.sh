@@ -6,8 +6,9 @@
 #     cargo xtask cluster image NAME [PROGRAM]…   builds an image from installed programs and loads it into the nodes
 #     cargo xtask cluster kill-node N             kills node 1 or 2 without a shutdown
 #
-# Requires root, and containerd, runc, iproute2, nftables and openssl from the distribution. The first `up` installs Kubernetes,
-# etcd, CoreDNS and the CNI plugins from conda-forge with micromamba, in $SQUALL_CLUSTER_TOOLS (default: /var/cache/squall-cluster).
+# Requires root, the kernel module br_netfilter, and containerd, runc, iproute2, nftables and openssl from the distribution.
+# The first `up` installs Kubernetes, etcd, CoreDNS and the CNI plugins from conda-forge with micromamba, in
+# $SQUALL_CLUSTER_TOOLS (default: /var/cache/squall-cluster).
 #
 # The control plane and each node have their own network, mount and pid namespaces. This machine gets one interface,
 # with 198.18.57.254/24. Pod addresses and DNS caching are as in k3s. There is no registry and no storage class. The image

@@ -345,7 +345,9 @@ async fn startup_timeout_names_the_pods_that_are_not_ready() {
         restarts: 0,
         is_final: false,
     };
-    let fake = Arc::new(Fake { starting_pod: Some(pod), ..Fake::default() });
+    let ready = squall_record::Pod { name: "b".into(), ready: true, ..pod.clone() };
+    let completed = squall_record::Pod { name: "c".into(), is_final: true, ..pod.clone() };
+    let fake = Arc::new(Fake { starting_pods: vec![pod, ready, completed], ..Fake::default() });
     let head = HEAD.replace("system: {", "system: {startup_timeout: 1s, ");
     let record = run_scenario(&fake, &format!("{head}\nphases: [{{phase: one, for: 1s}}]")).await;
     let detail = &record.summary.invariants[0].detail;

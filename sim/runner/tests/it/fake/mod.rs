@@ -35,8 +35,8 @@ pub(crate) struct Fake {
     pub(crate) start: Instant,
     pub(crate) state: Mutex<State>,
     pub(crate) up: Result<(), String>,
-    /// A pod whose state is recorded when the startup begins.
-    pub(crate) starting_pod: Option<Pod>,
+    /// Pods whose states are recorded when the startup begins.
+    pub(crate) starting_pods: Vec<Pod>,
     pub(crate) seed: u64,
     /// When the only packet is sent on each link. If it is set, the run checks fault coverage.
     pub(crate) packet_at: Option<Duration>,
@@ -77,7 +77,7 @@ impl Default for Fake {
             start: Instant::now(),
             state: Mutex::default(),
             up: Ok(()),
-            starting_pod: None,
+            starting_pods: Vec::new(),
             seed: 3,
             packet_at: None,
             hostname: None,
@@ -213,8 +213,10 @@ impl Platform for Handle {
 impl SystemUnderTest for Handle {
     fn up(&self) -> SystemFuture {
         let up = self.0.up.clone();
-        if let (Some(pod), Some(log)) = (&self.0.starting_pod, &self.0.state.lock().unwrap().log) {
-            log.record_state(Duration::ZERO, squall_record::State::Pod(pod.clone()));
+        if let Some(log) = &self.0.state.lock().unwrap().log {
+            for pod in &self.0.starting_pods {
+                log.record_state(Duration::ZERO, squall_record::State::Pod(pod.clone()));
+            }
         }
         Box::pin(async move {
             tokio::time::sleep(Duration::from_secs(5)).await;
