@@ -143,6 +143,7 @@ phases:
       - {at: 500ms, dns: {respond: error, target: load}, for: 1s}
       - {at: 500ms, partition: {between: one, and: two}, for: 1s}
       - {at: 500ms, latency: {delay: 1ms, target: one}, for: 1s}
+invariants: [every-request-answered]
 ",
     );
     assert_eq!(
@@ -160,6 +161,15 @@ phases:
             "notes-two-1: nothing listens on port 81, but clients connected to it 4 times; it listens on 80"
         ]
     );
+}
+
+#[test]
+fn requests_that_no_check_reads_do_not_observe_a_fault() {
+    let scenario = "
+clients: [{name: load, get: 'http://localhost:8080/', think_time: 100ms}]
+phases: [{phase: one, for: 2s, steps: [{at: 500ms, pause: one, for: 500ms}]}]";
+    let faults = ineffective_faults(&run_scenario("unread", 1, scenario));
+    assert!(matches!(&faults[..], [fault] if fault.contains("no check observed")), "{faults:?}");
 }
 
 fn ineffective_faults(record: &RunRecord) -> Vec<String> {
