@@ -1,7 +1,7 @@
 //! Detects tests that cannot connect to a service because they use an address without a listener.
 //!
-//! Neither fact suffices alone. Tests of an embedded store or over a Unix socket need no connection,
-//! and tests of error handling connect to closed ports on purpose.
+//! The check requires both a refused connection and no other contact with the service. Tests of
+//! error handling connect to closed ports on purpose, and tests over a Unix socket do not use TCP.
 
 use std::collections::BTreeSet;
 

@@ -155,14 +155,20 @@ fn events_since_start<'a>(
         .map(|it| &it.event)
 }
 
-/// If the event is an abort, returns which process had received a disk error, if any.
-fn abort_disk_error(event: &Event) -> Option<Option<DiskErrorRecipient>> {
-    match event {
-        Event::InitAborted { disk_error } => Some(*disk_error),
-        Event::ProcessCrashed { signal, disk_error, .. } if signal == "SIGABRT" => {
-            Some(*disk_error)
+#[derive(Clone, Copy)]
+struct Abort {
+    disk_error: Option<DiskErrorRecipient>,
+}
+
+impl Abort {
+    fn from_event(event: &Event) -> Option<Self> {
+        match *event {
+            Event::InitAborted { disk_error } => Some(Self { disk_error }),
+            Event::ProcessCrashed { ref signal, disk_error, .. } if signal == "SIGABRT" => {
+                Some(Self { disk_error })
+            }
+            _ => None,
         }
-        _ => None,
     }
 }
 
@@ -187,20 +193,21 @@ fn crashes<'a>(record: &'a RunRecord, effects: &FaultEffects<'_>) -> Vec<Observa
         let may_be_deliberate = signal == "SIGABRT"
             && effects.faults_on(container, started_us, at_us).any(Fault::causes_disk_errors);
         // A container exits with the status of the last abort. Real platforms report only the exit.
-        let disk_error = abort_disk_error(&timed.event)
-            .or_else(|| events_since_start(record, container, at_us).find_map(abort_disk_error));
-        let (class, cause) =
-            if may_be_deliberate && disk_error == Some(Some(DiskErrorRecipient::ThisProcess)) {
-                (Class::Excused, " after disk errors")
-            } else if earlier().any(|it| matches!(it, Fault::Damage(_))) {
-                (Class::Excused, " after a fault damaged its data")
-            } else if earlier().any(Fault::can_corrupt_data) {
-                (Class::Unknown, ", possibly because a fault corrupted its data")
-            } else if may_be_deliberate && disk_error != Some(None) {
-                (Class::Unknown, ", possibly because of disk errors")
-            } else {
-                (Class::Violation, "")
-            };
+        let abort = Abort::from_event(&timed.event)
+            .or_else(|| events_since_start(record, container, at_us).find_map(Abort::from_event));
+        let (class, cause) = if may_be_deliberate
+            && abort.is_some_and(|it| it.disk_error == Some(DiskErrorRecipient::ThisProcess))
+        {
+            (Class::Excused, " after disk errors")
+        } else if earlier().any(|it| matches!(it, Fault::Damage(_))) {
+            (Class::Excused, " after a fault damaged its data")
+        } else if earlier().any(Fault::can_corrupt_data) {
+            (Class::Unknown, ", possibly because a fault corrupted its data")
+        } else if may_be_deliberate && abort.is_none_or(|it| it.disk_error.is_some()) {
+            (Class::Unknown, ", possibly because of disk errors")
+        } else {
+            (Class::Violation, "")
+        };
         let detail = format!("{process} crashed with {signal}{cause}");
         Some(Observation { container, at_us, exit_status, class, detail })
     });
