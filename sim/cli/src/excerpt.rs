@@ -11,6 +11,7 @@ use std::path::Path;
 
 use annotate_snippets::{AnnotationKind, Group, Level, Renderer, Snippet};
 use squall_container::{BaseDirectory, FileSource};
+use squall_host::diagnostic::DiagnosticKind;
 use squall_host::{Diagnostic, Diagnostics};
 use squall_scenario::{ProgramRegistry, Secrets};
 use squall_yaml::{YamlNode, YamlValue};
@@ -84,7 +85,7 @@ fn print(mut error: Diagnostic, line: Option<String>) {
         return print_error(&error);
     };
     let mut span = span::locate(&error.message, &line);
-    if error.message.starts_with("invalid YAML")
+    if error.kind == DiagnosticKind::InvalidYaml
         && error.help.is_none()
         && let Some(variable) = span::unquoted_variable(&line)
     {

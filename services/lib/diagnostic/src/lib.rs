@@ -42,8 +42,23 @@ pub struct Diagnostic {
     pub message: String,
     /// How to fix the problem.
     pub help: Option<String>,
-    /// True if the real program accepts the input but Squall's emulator does not support it.
-    pub is_unsupported: bool,
+    /// The kind of problem.
+    pub kind: DiagnosticKind,
+}
+
+/// The kinds of [`Diagnostic`] that callers treat differently.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum DiagnosticKind {
+    /// The file is not valid YAML.
+    InvalidYaml,
+    /// A mapping outside a Kubernetes object has a key that its type does not define.
+    UnknownKey,
+    /// A mapping has none of the keys that select a variant of its type.
+    MissingVariant,
+    /// The real program accepts the input, but Squall does not support it.
+    Unsupported,
+    /// Any other problem.
+    Other,
 }
 
 impl Diagnostic {
@@ -54,13 +69,19 @@ impl Diagnostic {
 
     /// Creates a diagnostic without a location.
     pub fn new(message: impl Into<String>) -> Self {
-        Self { origin: None, message: message.into(), help: None, is_unsupported: false }
+        Self { origin: None, message: message.into(), help: None, kind: DiagnosticKind::Other }
     }
 
-    /// Marks the input as valid for the real program but unsupported by its emulator.
+    /// Returns true if the kind is [`DiagnosticKind::Unsupported`].
+    #[must_use]
+    pub fn is_unsupported(&self) -> bool {
+        self.kind == DiagnosticKind::Unsupported
+    }
+
+    /// Marks the input as valid for the real program but unsupported by Squall.
     #[must_use]
     pub fn unsupported(mut self) -> Self {
-        self.is_unsupported = true;
+        self.kind = DiagnosticKind::Unsupported;
         self
     }
 
@@ -157,7 +178,7 @@ impl Diagnostics {
     /// Returns true if all diagnostics are about unsupported features, so the real program may
     /// accept the input.
     pub fn all_unsupported(&self) -> bool {
-        self.0.iter().all(|one| one.is_unsupported)
+        self.0.iter().all(Diagnostic::is_unsupported)
     }
 }
 

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use granit_parser::{Event, Options, Parser, ScalarStyle, StrInput, Tag};
-use squall_diagnostic::{Diagnostic, Origin};
+use squall_diagnostic::{Diagnostic, DiagnosticKind, Origin};
 
 use crate::plain::{YamlDialect, plain};
 use crate::tree::{YamlKey, YamlNode, YamlValue};
@@ -130,7 +130,8 @@ impl<'t> Builder<'t> {
 
     fn error<T>(&self, line: u32, message: &str) -> Result<T> {
         let origin = Origin::new(self.file, line);
-        Err(Diagnostic::at(origin, format!("invalid YAML: {message}")))
+        let error = Diagnostic::at(origin, format!("invalid YAML: {message}"));
+        Err(Diagnostic { kind: DiagnosticKind::InvalidYaml, ..error })
     }
 
     fn node(&mut self, event: Event<'t>, line: u32, depth: usize) -> Result<YamlNode> {

@@ -29,7 +29,7 @@ use crate::shapes;
 use crate::tree::{YamlKey, YamlNode, YamlValue};
 
 use access::{EntryReader, PartReaders, VariantReader};
-use error::YamlReadError;
+use error::{ErrorReason, YamlReadError};
 pub(crate) use notes::ReadNotes;
 
 /// Maximum number of deserialization passes. Each error requires another pass, and a file with more
@@ -360,7 +360,7 @@ impl<'de> Deserializer<'de> for NodeReader<'_, 'de> {
             self.report_unknown_key(key, node, variants);
         }
         match known.as_slice() {
-            [] => Err(YamlReadError::none_of(variants)),
+            [] => Err(YamlReadError::new(ErrorReason::MissingVariant(variants))),
             [(key, node)] => {
                 visitor.visit_enum(VariantReader::new(&key.text, self.entry(key, node)))
             }

@@ -15,7 +15,8 @@ use std::sync::Arc;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use squall_container::BaseDirectory;
-use squall_host::{Diagnostics, Origin};
+use squall_host::diagnostic::DiagnosticKind;
+use squall_host::{Diagnostic, Diagnostics, Origin};
 use squall_yaml::{FileProblems, Located, YamlValue, unsupported};
 
 use super::documents::ManifestReader;
@@ -101,8 +102,8 @@ pub(super) fn read(file: &str, reader: &mut ManifestReader) {
     descend(file, None, &[], &mut trial);
     let errors = trial.notes.problems.take();
     // kustomize rejects unknown keys too, but suggests no correction.
-    if errors.iter().any(|error| error.is_unsupported)
-        && !errors.iter().any(|error| error.message.contains("unknown key"))
+    if errors.iter().any(Diagnostic::is_unsupported)
+        && !errors.iter().any(|error| error.kind == DiagnosticKind::UnknownKey)
         && let Some(program) = build::find_program()
     {
         return build::read(file, program, reader);

@@ -107,7 +107,7 @@ async fn perform_step(
     let clients = Vec::from_iter(runner.clients().map(str::to_owned));
     let resolved = outline.check_steps(&steps, scenario, &clients);
     if let Err(errors) = &resolved
-        && errors.0.iter().any(|error| !error.is_unsupported)
+        && errors.0.iter().any(|error| !error.is_unsupported())
     {
         return Err(RequestError::Invalid(errors.to_string()));
     }

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 use squall_host::Diagnostics;
-use squall_host::diagnostic::is_typo;
+use squall_host::diagnostic::{DiagnosticKind, is_typo};
 
 use super::LatencyPercentile;
 use super::raw::RawScenario;
@@ -21,12 +21,12 @@ pub(super) fn add(mut errors: Diagnostics) -> Diagnostics {
     for error in &mut errors.0 {
         let Some((indexed, problem)) = error.message.split_once(": ") else { continue };
         let path = without_indexes(indexed);
-        if path == "phases.steps" && problem.starts_with("one of ") {
+        if path == "phases.steps" && error.kind == DiagnosticKind::MissingVariant {
             error.message = format!("{indexed}: the step has no action");
             error.help = Some(tables::STEP_WITHOUT_ACTION.to_owned());
             continue;
         }
-        let help = if problem == "unknown key" {
+        let help = if error.kind == DiagnosticKind::UnknownKey {
             keys.help_for_key(&path, error.help.as_deref().unwrap_or_default())
         } else if let Some(help) = help_for_value(&path, problem) {
             Some(help.to_owned())

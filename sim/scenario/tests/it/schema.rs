@@ -576,6 +576,12 @@ fn invalid_scenarios_are_reported_with_a_line_number_and_a_hint() {
             &["9: the selector is empty"],
         ),
         (
+            phase(
+                "steps: [{chaos: {apiVersion: chaos-mesh.org/v1alpha1, kind: PodChaos, metadata: {name: n}, duration: 1s, spec: {action: pod-kill, mode: all, selector: {namespaces: [a]}}}}]",
+            ),
+            &["9: duration: unknown field / expected one of: spec"],
+        ),
+        (
             with("links: [{between: a, and: b, mtu: 10}]\nphases:\n  - {phase: p, for: 1s}\n"),
             &["6: links[0].mtu: 10 is out of range / write a whole number from 68 to 65535"],
         ),

@@ -244,7 +244,8 @@ impl From<PgError> for Diagnostic {
     /// Converts the error into a configuration diagnostic without a source location.
     fn from(error: PgError) -> Self {
         let diagnostic = Self::new(error.report_message());
-        Self { help: error.hint, is_unsupported: error.is_unsupported, ..diagnostic }
+        let diagnostic = Self { help: error.hint, ..diagnostic };
+        if error.is_unsupported { diagnostic.unsupported() } else { diagnostic }
     }
 }
 

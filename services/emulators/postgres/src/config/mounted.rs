@@ -168,6 +168,6 @@ pub(super) fn check_sent_scripts(launch: &ProcessSpec, wrong: &mut Vec<Diagnosti
     for text in &launch.topology.sql_files {
         let read = script::read(text);
         let refused = read.map_or_else(Some, |steps| dry_run::first_unsupported(&steps));
-        wrong.extend(refused.filter(|refused| refused.is_unsupported));
+        wrong.extend(refused.filter(Diagnostic::is_unsupported));
     }
 }

@@ -25,6 +25,8 @@ pub(super) enum ErrorReason {
     },
     /// A required key is missing.
     Missing(&'static str),
+    /// A mapping has none of the keys that select an enum variant.
+    MissingVariant(&'static [&'static str]),
     /// A consequence of another error; not reported.
     Cascaded,
     /// The only errors are unknown keys, which are already recorded. The next deserialization pass
@@ -70,10 +72,6 @@ impl YamlReadError {
         Self::new(ErrorReason::Message { message, help })
     }
 
-    pub(super) fn none_of(known: &'static [&'static str]) -> Self {
-        Self::from_message(format!("{} is missing", one_of(known)))
-    }
-
     /// Sets the error's location if it has none. Suppresses an error that occurs only because an
     /// invalid entry was skipped.
     pub(super) fn at(mut self, reader: &NodeReader<'_, '_>) -> Self {
@@ -82,7 +80,9 @@ impl YamlReadError {
             return self;
         }
         let follows = match what {
-            ErrorReason::Message { .. } => lacks_something(reader, reader.node),
+            ErrorReason::Message { .. } | ErrorReason::MissingVariant(_) => {
+                lacks_something(reader, reader.node)
+            }
             ErrorReason::Missing(field) => lacks(reader, field),
             _ => false,
         };

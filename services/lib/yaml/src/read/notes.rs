@@ -3,14 +3,12 @@
 use std::cell::{Cell, RefCell};
 use std::sync::Arc;
 
-use squall_diagnostic::{Diagnostic, Origin};
+use squall_diagnostic::{Diagnostic, DiagnosticKind, Origin};
 
 use super::NodeReader;
-use super::error::{ErrorReason, YamlReadError};
+use super::error::{ErrorReason, YamlReadError, one_of};
 use crate::tree::YamlNode;
 
-/// kubectl's message for an unknown key.
-const UNKNOWN_FIELD: &str = "unknown field";
 /// The prefix of messages from types defined with [`unsupported!`](crate::unsupported).
 const UNSUPPORTED: &str = "not supported: ";
 
@@ -89,8 +87,8 @@ impl<'a> ReadNotes<'a> {
             return true;
         };
         self.has_errors.set(true);
-        if let Some((message, help)) = what.into_message() {
-            self.push_diagnostic(place.line, &place.path, &message, help);
+        if let Some(diagnostic) = what.into_diagnostic() {
+            self.push_diagnostic(place.line, &place.path, diagnostic);
         }
         let is_left =
             !std::ptr::eq(place.node, root) && !self.left_out.borrow().contains(&place.node);
@@ -99,18 +97,21 @@ impl<'a> ReadNotes<'a> {
     }
 
     pub(super) fn unknown(&self, entry: &NodeReader<'_, '_>, help: String) {
-        let message = if self.is_strict { UNKNOWN_FIELD } else { "unknown key" };
-        self.push_diagnostic(entry.line, &entry.path(), message, Some(help));
+        let diagnostic = if self.is_strict {
+            // kubectl's message.
+            Diagnostic::new("unknown field")
+        } else {
+            Diagnostic { kind: DiagnosticKind::UnknownKey, ..Diagnostic::new("unknown key") }
+        };
+        self.push_diagnostic(entry.line, &entry.path(), diagnostic.help(help));
         self.left_out.borrow_mut().push(entry.node);
     }
 
-    fn push_diagnostic(&self, line: u32, path: &str, message: &str, help: Option<String>) {
-        let parts = [self.subject, path, message].into_iter();
-        let parts: Vec<&str> = parts.filter(|part| !part.is_empty()).collect();
-        let mut problem = Diagnostic::at(Origin::new(self.file.clone(), line), parts.join(": "));
-        problem.help = help;
-        problem.is_unsupported = message.starts_with(UNSUPPORTED);
-        self.found.borrow_mut().push(problem);
+    fn push_diagnostic(&self, line: u32, path: &str, mut diagnostic: Diagnostic) {
+        let parts = [self.subject, path, &diagnostic.message].into_iter();
+        diagnostic.message = Vec::from_iter(parts.filter(|part| !part.is_empty())).join(": ");
+        diagnostic.origin = Some(Origin::new(self.file.clone(), line));
+        self.found.borrow_mut().push(diagnostic);
     }
 
     /// Returns a checkpoint for [`ReadNotes::roll_back`].
@@ -133,18 +134,26 @@ impl<'a> ReadNotes<'a> {
 }
 
 impl ErrorReason {
-    /// Returns the message and help text, or `None` if the error is not to be reported.
-    fn into_message(self) -> Option<(String, Option<String>)> {
-        match self {
-            Self::Message { message, help } => Some((message, help)),
+    /// Returns a diagnostic without a location, or `None` if the error is not to be reported.
+    fn into_diagnostic(self) -> Option<Diagnostic> {
+        let (kind, message, help) = match self {
+            // serde's custom errors carry only text.
+            Self::Message { message, help } if message.starts_with(UNSUPPORTED) => {
+                (DiagnosticKind::Unsupported, message, help)
+            }
+            Self::Message { message, help } => (DiagnosticKind::Other, message, help),
             Self::Mismatch { expected, found } => {
                 let is_bare =
                     expected == "a string" && !found.starts_with("a ") && found != "nothing";
                 let help = is_bare.then(|| "put it in quotes".to_owned());
-                Some((format!("expected {expected}, found {found}"), help))
+                (DiagnosticKind::Other, format!("expected {expected}, found {found}"), help)
             }
-            Self::Missing(field) => Some((format!("`{field}` is missing"), None)),
-            Self::Cascaded | Self::Noted => None,
-        }
+            Self::Missing(field) => (DiagnosticKind::Other, format!("`{field}` is missing"), None),
+            Self::MissingVariant(keys) => {
+                (DiagnosticKind::MissingVariant, format!("{} is missing", one_of(keys)), None)
+            }
+            Self::Cascaded | Self::Noted => return None,
+        };
+        Some(Diagnostic { origin: None, message, help, kind })
     }
 }
