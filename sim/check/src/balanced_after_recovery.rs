@@ -33,7 +33,13 @@ impl InvariantCheck for BalancedAfterRecovery {
     const NAME: &str = "balanced-after-recovery";
 
     fn check(&self, run: &CheckedRun<'_>) -> Result<InvariantResult, String> {
-        let (after, from_us) = requests::after_last_change(run, self.within);
+        requests::check_recovery(run, self.within, |from_us| self.check_from(run, from_us))
+    }
+}
+
+impl BalancedAfterRecovery {
+    fn check_from(&self, run: &RunRecord, from_us: u64) -> Result<InvariantResult, String> {
+        let after = run.requests.iter().filter(|one| one.sent_us >= from_us);
         let from = seconds(from_us);
         let mut counts: BTreeMap<&str, u64> = expected(run);
         for name in served(after) {

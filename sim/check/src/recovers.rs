@@ -29,23 +29,26 @@ impl InvariantCheck for Recovers {
     const NAME: &str = "recovers";
 
     fn check(&self, run: &CheckedRun<'_>) -> Result<InvariantResult, String> {
-        let (later, from_us) = requests::after_last_change(run, self.within);
-        let later = later.filter(|one| !run.is_ignored(one));
-        let from = seconds(from_us);
-        let InvariantResult { passed, detail, .. } =
-            requests::check_requests(later, |one| !one.is_ok(), "successful");
-        Ok(match stuck(run, from_us).filter(|one| !run.is_ignored(one)) {
-            Some(stuck) if passed != Some(false) => InvariantResult::fail(format!(
-                "{} sent nothing after {from}: it was still blocked on a request sent at {}, which ended with {}",
-                stuck.client,
-                seconds(stuck.sent_us),
-                stuck.outcome
-            )),
-            _ if passed.is_none() => {
-                InvariantResult::inconclusive(format!("no request was sent after {from}"))
-            }
-            _ => InvariantResult::new(passed, format!("from {from} on: {detail}")),
-        })
+        requests::check_recovery(run, self.within, |from_us| Ok(check_from(run, from_us)))
+    }
+}
+
+fn check_from(run: &CheckedRun<'_>, from_us: u64) -> InvariantResult {
+    let later = run.requests.iter().filter(|one| one.sent_us >= from_us && !run.is_ignored(one));
+    let from = seconds(from_us);
+    let InvariantResult { passed, detail, .. } =
+        requests::check_requests(later, |one| !one.is_ok(), "successful");
+    match stuck(run, from_us).filter(|one| !run.is_ignored(one)) {
+        Some(stuck) if passed != Some(false) => InvariantResult::fail(format!(
+            "{} sent nothing after {from}: it was still blocked on a request sent at {}, which ended with {}",
+            stuck.client,
+            seconds(stuck.sent_us),
+            stuck.outcome
+        )),
+        _ if passed.is_none() => InvariantResult::inconclusive(format!(
+            "no request was sent after {from}; lengthen the last phase, or reduce `within`"
+        )),
+        _ => InvariantResult::new(passed, format!("from {from} on: {detail}")),
     }
 }
 
@@ -58,6 +61,8 @@ fn stuck(record: &RunRecord, from_us: u64) -> Option<&RequestRecord> {
 
 #[cfg(test)]
 mod tests {
+    use squall_record::{Event, TimedEvent};
+
     use super::*;
     use crate::fixtures::{evaluate, fails, fault, ok, record, repair};
 
@@ -94,12 +99,24 @@ mod tests {
     }
 
     #[test]
+    fn recovery_that_may_depend_on_a_command_is_inconclusive() {
+        let mut record = record(vec![ok(0), fails(5), ok(30)]);
+        let command = TimedEvent { event: Event::Ran("pg_isready".to_owned()), ..repair(20) };
+        record.events = vec![repair(1), command];
+        assert_eq!(evaluate(&Recovers { within: WITHIN.into() }, &record).passed, None);
+        record.requests.push(fails(31));
+        assert_eq!(evaluate(&Recovers { within: WITHIN.into() }, &record).passed, Some(false));
+    }
+
+    #[test]
     fn inconclusive_when_run_ends_before_the_deadline() {
         let mut record = record(vec![ok(0), ok(21)]);
         record.events = vec![repair(20)];
         assert_eq!(
             evaluate(&Recovers { within: WITHIN.into() }, &record),
-            InvariantResult::inconclusive("no request was sent after 22.000 s")
+            InvariantResult::inconclusive(
+                "no request was sent after 22.000 s; lengthen the last phase, or reduce `within`"
+            )
         );
     }
 

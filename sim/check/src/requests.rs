@@ -1,6 +1,6 @@
 //! Queries and checks on the client requests of a run, relative to its faults.
 
-use squall_record::{Cause, Failure, HttpResult, RequestRecord, RunRecord};
+use squall_record::{Event, Failure, HttpResult, RequestRecord, RunRecord, TimedEvent};
 use squall_units::Time;
 
 use crate::{InvariantResult, seconds, us};
@@ -78,18 +78,34 @@ pub fn client_requests<'a>(
     requests.filter(move |request| request.client.as_str() == client)
 }
 
-/// Returns the requests sent at least `within` after the last fault or heal (or after the start, if
-/// there was none), and that time.
-pub fn after_last_change(
+/// Calls `check` with the time `within` after the last fault or heal, or after the start if there
+/// was none.
+///
+/// A command may have repaired the system. A failure is therefore inconclusive if the check passes
+/// from `within` after a later command.
+pub fn check_recovery(
     record: &RunRecord,
     within: Time,
-) -> (impl Iterator<Item = &RequestRecord>, u64) {
-    let changes = record.events.iter();
-    let changes = changes.filter(|one| one.event.cause() != Cause::Note);
-    let last_us = changes.map(|one| one.at_us).max();
-    let from_us = last_us.unwrap_or(0).saturating_add(us(within));
-    let requests = record.requests.iter();
-    (requests.filter(move |request| request.sent_us >= from_us), from_us)
+    check: impl Fn(u64) -> Result<InvariantResult, String>,
+) -> Result<InvariantResult, String> {
+    let check_after = |at_us: u64| check(at_us.saturating_add(us(within)));
+    let changes = record.events.iter().filter(|one| one.event.is_fault_or_heal());
+    let changed_us = changes.map(|one| one.at_us).max().unwrap_or(0);
+    let result = check_after(changed_us)?;
+    let may_repair = |one: &&TimedEvent| {
+        matches!(one.event, Event::Ran(_))
+            && one.at_us > changed_us
+            && check_after(one.at_us).is_ok_and(|it| it.passed == Some(true))
+    };
+    let mut events = record.events.iter().filter(|_| result.passed == Some(false));
+    Ok(match events.find(may_repair) {
+        Some(command) => InvariantResult::inconclusive(format!(
+            "{}; if the command at {} repairs the system, set its `affects`",
+            result.detail,
+            seconds(command.at_us)
+        )),
+        None => result,
+    })
 }
 
 /// Returns true if a fault was injected after `at_us`.

@@ -1,6 +1,6 @@
 //! Defines which reads are final, and which writes they must decide.
 
-use squall_record::{Cause, Event, Fault, FaultClass, HostFault, ProcessAction, TimedEvent};
+use squall_record::{Event, Fault, FaultClass, HostFault, ProcessAction, TimedEvent};
 
 use crate::text::{seconds, short};
 use crate::{Entry, History};
@@ -29,9 +29,7 @@ impl Ending {
         let is_step = |one: &&TimedEvent| {
             // `start` has no effect on a container that the control plane has restarted.
             let has_no_effect = one.event.is(ProcessAction::Start) && started_us < Some(one.at_us);
-            one.event.cause() != Cause::Note
-                && !has_no_effect
-                && !matches!(one.event, Event::Ran(_))
+            one.event.is_fault_or_heal() && !has_no_effect
         };
         let steps: Vec<&TimedEvent> = events.iter().filter(is_step).collect();
         let read_us = history.entries.iter().rfind(|one| one.is_read()).map(|one| one.invoked_us);

@@ -94,6 +94,12 @@ impl Event {
         }
     }
 
+    /// Returns true if this event is a step that injects or heals a fault, or reconfigures the
+    /// system. A command is not included, because its effect is unknown.
+    pub fn is_fault_or_heal(&self) -> bool {
+        matches!(self, Self::Fault { .. } | Self::Healed(_))
+    }
+
     /// Returns true if this event is a step that terminates the processes of its targets.
     pub fn ends_processes(&self) -> bool {
         self.fault().is_some_and(Fault::ends_processes)

@@ -6,8 +6,8 @@
 use std::collections::BTreeMap;
 
 use squall_record::{
-    ContactKind, Event, Fault, FaultEffects, FaultInterval, KubectlVerb, Name, Pod, ProcessLife,
-    State, StateChange, Terminator,
+    ContactKind, Fault, FaultEffects, FaultInterval, KubectlVerb, Name, Pod, ProcessLife, State,
+    StateChange, Terminator,
 };
 
 use super::defaults::{Class, Observation};
@@ -33,8 +33,7 @@ pub(super) fn observe<'a>(effects: &FaultEffects<'a>, end_us: u64) -> Vec<Observ
 pub(crate) fn pending<'a>(effects: &FaultEffects<'a>, now_us: u64) -> Vec<PendingContainer<'a>> {
     let record = effects.record;
     let Some(first_us) = effects.faults.first().map(|it| it.from_us) else { return Vec::new() };
-    let last_step =
-        record.events.iter().rfind(|it| matches!(it.event, Event::Fault { .. } | Event::Healed(_)));
+    let last_step = record.events.iter().rfind(|it| it.event.is_fault_or_heal());
     let times =
         RecoveryTimes { first_us, step_us: last_step.map_or(first_us, |it| it.at_us), now_us };
     let (before, now) = (pods_at(&record.changes, first_us), pods_at(&record.changes, now_us + 1));
