@@ -305,6 +305,11 @@ pub trait SystemUnderTest: Send + Sync + 'static {
     /// Returns the service that currently has this address.
     fn service_at(&self, address: IpAddr) -> Option<String>;
 
+    /// Returns the container with this short id, which is its default hostname under Compose.
+    fn container_with_id(&self, _id: &str) -> Option<String> {
+        None
+    }
+
     /// Performs an action on a target's processes, like `docker kill` and related commands.
     /// Completes when the Docker command would return.
     fn act(&self, target: &str, process: ProcessAction) -> SystemFuture;

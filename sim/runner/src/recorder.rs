@@ -27,15 +27,15 @@ pub(crate) use reported::{ReportedEvent, ReportedOperation};
 /// Maximum number of distinct backend and database names. Further names are grouped as one.
 const NAMES_MAX: usize = 10_000;
 
-/// Returns the service that has an address.
-pub type ServiceAt = Arc<dyn Fn(IpAddr) -> Option<String> + Send + Sync>;
+/// Returns the service that has an IP address, or the container that has a short id.
+pub type NameResolver = Arc<dyn Fn(&str) -> Option<String> + Send + Sync>;
 
 /// Records the requests of all clients in a run. Clones share their state.
 #[derive(Clone)]
 pub struct Recorder {
     /// The start of the scenario, as an `Instant` and as time since the start of the run.
     start: (Instant, Duration),
-    service_at: ServiceAt,
+    resolve: NameResolver,
     records_exchanges: bool,
     inner: Arc<Mutex<Inner>>,
 }
@@ -77,10 +77,10 @@ pub(crate) struct ExtractedValues {
 impl Recorder {
     /// Creates a recorder for a scenario that starts now. `start` is the time elapsed since the
     /// start of the run.
-    pub fn new(start: Duration, service_at: ServiceAt) -> Self {
+    pub fn new(start: Duration, resolve: NameResolver) -> Self {
         Self {
             start: (Instant::now(), start),
-            service_at,
+            resolve,
             records_exchanges: false,
             inner: Arc::default(),
         }
@@ -261,15 +261,17 @@ impl Recorder {
         name
     }
 
-    /// Resolves an address to its service name. Other values are returned unchanged.
+    /// Resolves an address or a container id to a name. Other values are returned unchanged.
     fn resolve_name(&self, raw: &str) -> String {
         // nginx's `$upstream_addr` lists every server that was tried; the last one responded.
         let last = raw.rsplit([',', ' ']).next().unwrap_or(raw);
         let socket = || Some(last.parse::<SocketAddr>().ok()?.ip());
         let address: Option<IpAddr> = last.parse().ok().or_else(socket);
         match address {
-            Some(address) => (self.service_at)(address).unwrap_or_else(|| last.to_owned()),
-            None => raw.to_owned(),
+            Some(address) => {
+                (self.resolve)(&address.to_string()).unwrap_or_else(|| last.to_owned())
+            }
+            None => (self.resolve)(raw).unwrap_or_else(|| raw.to_owned()),
         }
     }
 
@@ -293,9 +295,7 @@ mod tests {
     use super::*;
 
     fn recorder() -> Recorder {
-        let service = |address: IpAddr| {
-            (address == IpAddr::from([172, 19, 0, 3])).then(|| "postgres-slave2".to_owned())
-        };
+        let service = |name: &str| (name == "172.19.0.3").then(|| "postgres-slave2".to_owned());
         Recorder::new(Duration::from_secs(5), Arc::new(service))
     }
 

@@ -215,7 +215,11 @@ impl Runner {
         self.progress.pods_scheduled(&self.journal.nodes());
         self.progress.hosts_known(&*self.system);
         let system = self.system.clone();
-        let recorder = Recorder::new(start, Arc::new(move |address| system.service_at(address)));
+        let resolve = move |name: &str| match name.parse() {
+            Ok(address) => system.service_at(address),
+            Err(_) => system.container_with_id(name),
+        };
+        let recorder = Recorder::new(start, Arc::new(resolve));
         let recorder = recorder.with_exchanges(self.records_exchanges);
         self.journal.reports().attach(&recorder);
         let (scenario_clients, workloads) = clients.split_at(self.scenario.clients.len());

@@ -25,6 +25,17 @@ fn step(step: &str) -> String {
 }
 
 #[test]
+fn backend_that_responds_with_its_hostname_is_identified_after_recreate() {
+    let services = "  tests: {image: example/tests, ports: ['8080:80'], stop_grace_period: 1s, \
+                    command: [python3, -m, http.server, '80', -d, /etc]}\n";
+    let scenario = r"
+clients: [{name: load, get: 'http://localhost:8080/hostname', rate: 2/s, backend: {matches: '(\w+)'}}]
+phases: [{phase: p, for: 10s, steps: [{at: 3s, recreate: tests}], expect: {backends: {tests: 100%}}}]";
+    let Some(run) = Run::new("container-backend", services, scenario, &[]) else { return };
+    assert_eq!(run.0["verdict"], "passed", "{:#}", run.0);
+}
+
+#[test]
 fn anonymous_volume_survives_recreate() {
     let phases = [
         script("write", "touch /data/file /file"),

@@ -37,6 +37,7 @@ use api::EventLog;
 use container::SupervisedContainer;
 
 pub use api::{DOCKER_API_VERSION, DockerApiBody, DockerApiResponse};
+pub use identity::short_id;
 pub use states::pod;
 
 /// The name of the Docker host, which is created only if a container uses the host network.

@@ -667,6 +667,13 @@ impl SystemUnderTest for DockerPlatform {
         Some(found.service.clone())
     }
 
+    fn container_with_id(&self, id: &str) -> Option<String> {
+        let state = self.lock();
+        let found =
+            state.containers.values().find(|it| squall_compose::daemon::short_id(&it.id) == id)?;
+        Some(found.name.clone())
+    }
+
     fn act(&self, target: &str, process: ProcessAction) -> BoxFuture<'static, Result<(), String>> {
         stringify_error(self.clone().act_on_target(target.to_owned(), process, None))
     }

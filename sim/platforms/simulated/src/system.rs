@@ -61,6 +61,10 @@ impl SystemUnderTest for ComposeSystem {
             .map(|status| status.service)
     }
 
+    fn container_with_id(&self, id: &str) -> Option<String> {
+        self.compose.container_with_id(id)
+    }
+
     fn act(&self, service: &str, process: ProcessAction) -> SystemFuture {
         let (compose, service) = (self.compose.clone(), service.to_owned());
         Box::pin(async move {

@@ -111,9 +111,8 @@ async fn run_schedule(
     );
     let scenario = Scenario::read("x.yaml".into(), &text).unwrap();
     let client = &scenario.clients[0];
-    let service = |address: std::net::IpAddr| {
-        let last = address.to_string().rsplit('.').next().unwrap().to_owned();
-        Some(format!("service{last}"))
+    let service = |name: &str| {
+        Some(format!("service{}", name.parse::<std::net::Ipv4Addr>().ok()?.octets()[3]))
     };
     let recorder = Recorder::new(Duration::from_secs(7), Arc::new(service));
     let schedule = schedule(client.pace);

@@ -6,9 +6,21 @@ use squall_fault::SeededRandom;
 use squall_host::ProcessSpec;
 
 use super::container::SupervisedContainer;
-use super::{ComposeState, DOCKER_HOST, namespace};
+use super::{Compose, ComposeState, DOCKER_HOST, namespace};
 
-const SHORT_ID_DIGITS: usize = 12;
+/// Returns the short form of a container id.
+pub fn short_id(id: &str) -> &str {
+    id.get(..12).unwrap_or(id)
+}
+
+impl Compose {
+    /// Returns the name of the container with this short id.
+    pub fn container_with_id(&self, id: &str) -> Option<String> {
+        let state = self.inner.lock();
+        let found = state.members.iter().find(|member| short_id(&member.id) == id)?;
+        Some(found.container.name.clone())
+    }
+}
 
 impl SupervisedContainer {
     /// Gives a container that is not running a new id. Docker's DNS server resolves its short form.
@@ -16,8 +28,8 @@ impl SupervisedContainer {
         let previous = std::mem::replace(&mut self.id, generate_id(ids));
         let names = &mut self.container.names;
         if self.container.service.implementation.is_real() && !names.is_empty() {
-            names.retain(|name| Some(name.as_str()) != previous.get(..SHORT_ID_DIGITS));
-            names.push(self.id[..SHORT_ID_DIGITS].to_owned());
+            names.retain(|name| name != short_id(&previous));
+            names.push(short_id(&self.id).to_owned());
         }
     }
 }
@@ -33,7 +45,7 @@ impl ComposeState {
         } else if container.service.host_network {
             DOCKER_HOST
         } else {
-            &member.id[..SHORT_ID_DIGITS]
+            short_id(&member.id)
         }
     }
 
@@ -55,7 +67,7 @@ pub(super) fn random_id(random: &mut SeededRandom) -> String {
 fn generate_id(random: &mut SeededRandom) -> String {
     loop {
         let id = random_id(random);
-        if id[..SHORT_ID_DIGITS].contains(char::is_alphabetic) {
+        if short_id(&id).contains(char::is_alphabetic) {
             return id;
         }
     }
