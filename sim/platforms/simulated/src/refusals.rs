@@ -8,6 +8,7 @@ use std::collections::BTreeSet;
 use squall_engine::WrongPort;
 use squall_record::{ContactKind, Invariant, Pods, RunRecord};
 use squall_scenario::ScenarioPlan;
+use squall_scenario::plan::PlannedSystem;
 
 /// Returns an inconclusive check if connections of a workload command to a service were refused at
 /// an address that never had a listener, and the command did not reach that service otherwise.
@@ -42,12 +43,13 @@ pub(crate) fn check(
             return None;
         }
         let mut listening = wrong.listening_hosts.iter().map(|host| pods.service(host));
-        let is_published = plan.outline.ports.contains(&port);
+        let misses_published = publisher(plan, port)
+            .map_or(plan.outline.ports.contains(&port) && responders.is_empty(), |other| {
+                !tests.contains(other) && !responders.contains(other)
+            });
         let remedy = match listening.find(|other| is_unreached(other)) {
             Some(other) => format!("{other}:{port}"),
-            None if is_published && responders.is_empty() => {
-                "the service's name and own port".to_owned()
-            }
+            None if misses_published => "the service's name and own port".to_owned(),
             None => return None,
         };
         wrong.is_on_localhost.then(|| {
@@ -59,4 +61,14 @@ pub(crate) fn check(
     })?;
     let name = "tests-reach-services".to_owned();
     Some(Invariant { name, passed: None, detail, ..Invariant::default() })
+}
+
+/// Returns the Compose service that publishes a TCP port.
+fn publisher(plan: &ScenarioPlan, port: u16) -> Option<&str> {
+    let PlannedSystem::Compose(compose) = &plan.cluster else { return None };
+    let found = compose
+        .containers
+        .iter()
+        .find(|container| container.published.iter().any(|it| !it.udp && it.host.port() == port))?;
+    Some(&found.service.name)
 }

@@ -173,6 +173,7 @@ fn tests_that_use_a_wrong_address_for_a_service_are_inconclusive() {
     for (addresses, cause) in [
         ("localhost, db", Some("`localhost` is the container of tests; use app:80")),
         ("'localhost:8080'", Some("use the service's name and own port")),
+        ("'localhost:8080', db", Some("use the service's name and own port")),
         ("'app:81', db", Some("app-1: nothing listens on port 81")),
         ("", None),
         ("'localhost:1'", None),
