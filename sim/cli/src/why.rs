@@ -18,7 +18,9 @@ use squall_view::output::OutputFormat;
 
 use crate::args::{FailureArg, SelectedRun};
 use crate::context::Context;
-use crate::exit::{CommandExit, CommandResult, check_stdout, inconclusive, simulator_error};
+use crate::exit::{
+    CommandExit, CommandResult, bad_input, check_stdout, inconclusive, simulator_error,
+};
 use crate::options::Format;
 use crate::{files, origin, output, replay};
 
@@ -110,7 +112,7 @@ pub(crate) fn why(args: &WhyArgs, context: &Context) -> CommandResult {
     let value = failure.as_ref().and_then(|failure| failure.value_traces.first());
     let request = match &failure {
         Some(failure) => failure.request(),
-        None => Some(args.choose(&record, explained).map_err(inconclusive)?),
+        None => Some(args.choose(&record, explained)?),
     };
     let traces = run.trace_requests(&record, request).map_err(simulator_error)?;
     let trace = traces.values().next();
@@ -129,8 +131,12 @@ pub(crate) fn why(args: &WhyArgs, context: &Context) -> CommandResult {
 }
 
 impl WhyArgs {
-    /// Returns the index of the request to trace, or the reason why there is none.
-    fn choose(&self, record: &RunRecord, failure: Option<&Signature>) -> Result<usize, String> {
+    /// Returns the index of the request to trace, or prints why there is none.
+    fn choose(
+        &self,
+        record: &RunRecord,
+        failure: Option<&Signature>,
+    ) -> Result<usize, CommandExit> {
         let requests = &record.requests;
         let (request, none) = match self.request {
             Some(RequestSelector::Number(number))
@@ -140,9 +146,9 @@ impl WhyArgs {
             }
             Some(RequestSelector::Number(number)) if number >= requests.len() => {
                 let sent = requests.len();
-                return Err(format!(
-                    "error: there is no request {number}: {sent} were sent, and the first is request 0"
-                ));
+                return Err(bad_input(format_args!(
+                    "there is no request {number}: {sent} were sent, and the first is request 0"
+                )));
             }
             Some(RequestSelector::Number(number)) => (Some(number), ""),
             _ if !requests.is_empty() && requests.iter().all(|one| one.is_reported()) => {
@@ -155,7 +161,7 @@ impl WhyArgs {
                 "no request was sent",
             ),
         };
-        request.ok_or_else(|| none.to_owned())
+        request.ok_or_else(|| inconclusive(none))
     }
 }
 
