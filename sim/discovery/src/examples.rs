@@ -91,7 +91,9 @@ impl Prober<'_> {
             }
             None => return Ok(None),
         };
-        Ok(Some((entry, ApiDocument::parse(&self.entries[entry].origin, &name, &text)?)))
+        let document = ApiDocument::parse(&self.entries[entry].origin, &name, &text)
+            .map_err(|error| format!("{error}; to pass an example request, write `curl URL`"))?;
+        Ok(Some((entry, document)))
     }
 
     /// Derives the workload at the entry point of the examples' writes, among `probed`. Fails if

@@ -121,6 +121,7 @@ impl<T: ApiTransport> Search<'_, T> {
             200..400 => format!("{failed}it accepts a unique value in none of its fields"),
             400 | 415 | 422 => format!("{failed}check its body and `Content-Type`, or {ADD_SETUP}"),
             404 | 405 => format!("{failed}check its method and path, or {ADD_SETUP}"),
+            0 | 500.. => format!("{failed}look for the cause with `--logs`, or {ADD_SETUP}"),
             _ => format!("{failed}{ADD_SETUP}"),
         };
         // A form that redirects after a success is rejected with status 200.
