@@ -216,7 +216,8 @@ pub(super) struct RawClient {
     /// Request rate, such as `50/s`. Requests are sent regardless of responses (open loop). Set
     /// either `rate` or `think_time`.
     rate: Option<Every>,
-    /// Pause between a response and the next request (closed loop). Alternative to `rate`.
+    /// Pause between a response and the next request (closed loop). Alternative to `rate`. Depending
+    /// on the seed, the first pause of a phase is up to twice as long.
     think_time: Option<Located<Time>>,
     /// Number of concurrent closed loops. Requires `think_time`. Default: 1.
     users: Option<Located<BoundedInteger<1, 1_000>>>,
