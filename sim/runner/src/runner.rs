@@ -426,7 +426,7 @@ impl RunnerOutcome {
             }
             results.push(run_check(FAULTS_ARE_NOTICED, None, why.to_string()));
         }
-        results.extend(self.sessions.results(&self.scenario));
+        results.extend(self.sessions.results(&self.scenario, &record));
         results.extend(notes::unmatched_values(&self.scenario, &record));
         record.summary.invariants.extend(results);
         record.summary.invariants.extend(notes::missing_workload(&self.scenario, &record));

@@ -3,9 +3,10 @@
 
 use std::collections::BTreeMap;
 
-use squall_record::{Invariant, Property, PropertyExample, PropertyKind, Symptom};
+use squall_check::requests;
+use squall_record::{Invariant, Property, PropertyExample, PropertyKind, RunRecord, Symptom};
 use squall_scenario::file::client::{FlowRequest, ResponseCheck, StatusRange};
-use squall_scenario::file::{Scenario, ScenarioClient};
+use squall_scenario::file::{ExpectedQuantity, Scenario, ScenarioClient};
 
 use crate::runner::run_check;
 
@@ -47,9 +48,14 @@ pub(super) fn step_name(request: &FlowRequest) -> String {
 impl FlowTally {
     /// Returns the checks that did not pass. Passed ones are omitted, because they would let a
     /// scenario without checks pass.
-    pub(super) fn results(&self, scenario: &Scenario, client: &ScenarioClient) -> Vec<Invariant> {
+    pub(super) fn results(
+        &self,
+        scenario: &Scenario,
+        client: &ScenarioClient,
+        record: &RunRecord,
+    ) -> Vec<Invariant> {
         let name = &client.name.value;
-        if self.violations.is_empty() && self.is_untested(client) {
+        if self.violations.is_empty() && self.is_untested(scenario, client, record) {
             let reason = self.first_rejection.as_deref().or(self.first_error.as_deref());
             let reason = reason.unwrap_or("its load ended before the last step");
             let detail = format!("{name} completed no iteration: {reason}");
@@ -84,14 +90,40 @@ impl FlowTally {
         results.collect()
     }
 
-    /// A client that repeats one request without checks may be expected to fail throughout, so only
-    /// unexpected responses count against it.
-    fn is_untested(&self, client: &ScenarioClient) -> bool {
+    /// A client that repeats one request without checks needs only a response that is not an
+    /// unexpected redirect. It may have no response if a fault or the scenario explains that.
+    fn is_untested(
+        &self,
+        scenario: &Scenario,
+        client: &ScenarioClient,
+        record: &RunRecord,
+    ) -> bool {
         let has_checks =
             |one: &FlowRequest| one.expect != ResponseCheck::default() || !one.capture.is_empty();
         let is_flow =
             client.login.len() + client.flow.len() > 1 || client.requests().any(has_checks);
-        let is_always_rejected = self.first_rejection.is_some() && !self.has_regular_response;
-        self.has_sent && !self.has_completed && (is_flow || is_always_rejected)
+        let is_explained = || {
+            let fault_us = requests::faults_us(record).next().unwrap_or(u64::MAX);
+            let mut sent = requests::client_requests(record, &client.name.value);
+            sent.all(|one| one.ended_us() >= fault_us) || requires_failed_requests(scenario)
+        };
+        let is_exempt =
+            self.has_regular_response || (self.first_rejection.is_none() && is_explained());
+        self.has_sent && !self.has_completed && (is_flow || !is_exempt)
     }
+}
+
+/// Returns true if a check may require that requests fail without a response.
+fn requires_failed_requests(scenario: &Scenario) -> bool {
+    let mut expectations = scenario.phases.iter().flat_map(|phase| &phase.expect);
+    scenario.has_library_checks
+        || expectations.any(|expectation| match &expectation.quantity {
+            ExpectedQuantity::Success(share) => !share.holds(1.0),
+            ExpectedQuantity::Failed(count) => !count.holds(0.0),
+            ExpectedQuantity::StatusShare(status, share) => {
+                !status.starts_with(|c: char| c.is_ascii_digit()) && !share.holds(0.0)
+            }
+            ExpectedQuantity::Sequence(_) => true,
+            _ => false,
+        })
 }

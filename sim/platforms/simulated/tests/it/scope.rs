@@ -198,3 +198,28 @@ phases:
         assert!(cause.is_none_or(has_cause), "{addresses}: {invariants:?}");
     }
 }
+
+#[test]
+fn client_without_any_response_is_inconclusive_unless_failures_are_expected() {
+    for (checks, verdict) in [
+        ("expect: {max_latency: < 1s}}]", Verdict::Inconclusive),
+        ("expect: {status: {5xx: 0%}}}]", Verdict::Inconclusive),
+        ("}]\ninvariants: [no-server-error]", Verdict::Inconclusive),
+        ("expect: {success: 100%}}]", Verdict::Failed),
+        ("expect: {success: < 100%}}]", Verdict::Passed),
+        ("steps: [kill: app], expect: {max_latency: < 1m}}]", Verdict::Passed),
+    ] {
+        let scenario = format!(
+            "scenario: test
+system: {{compose: docker-compose.yml, use: {{test/web: web, test/app: app}}}}
+clients:
+  - {{name: right, get: 'http://app/', rate: 5/s}}
+  - {{name: wrong, get: 'http://app:81/', rate: 5/s}}
+phases: [{{phase: all, for: 2s, {checks}"
+        );
+        let files = [("docker-compose.yml", COMPOSE)];
+        let plan =
+            valid_plan("scope-no-response", &scenario, &files, &[("web", load), ("app", load_app)]);
+        assert_eq!(simulate(&plan, 1).summary.verdict, verdict, "{checks}");
+    }
+}
