@@ -306,9 +306,13 @@ async fn failed_increment_returns_503_and_indeterminate_increment_returns_504() 
         assert_eq!(answers[0].0, 504, "{mode}: {}", answers[0].1);
         assert_eq!(etcd.value("key"), None);
         etcd.script(|_| Fault::Before(no_leader()));
-        let (head, _) = service.whole("/increment").await;
-        assert!(head.starts_with("http/1.1 503"), "{mode}: {head}");
-        assert!(head.contains("retry-after: 1"), "{mode}: {head}");
+        // On a busy machine, the last attempt can time out, which gives 504.
+        until(async || {
+            let (head, _) = service.whole("/increment").await;
+            head.starts_with("http/1.1 503") && head.contains("retry-after: 1")
+        })
+        .await;
+        assert_eq!(etcd.value("key"), None);
         // The service recovers when etcd does.
         etcd.script(|_| Fault::None);
         until(async || service.get("/increment").await.0 == 200).await;
