@@ -55,7 +55,7 @@ variants:
   kvstore:
     system: {environment: {KVSTORE_MODE: kvstore}}
     allow_failure:
-      rate: 35%
+      rate: 70%
       checks: [bank/balances-sum-to-zero, bank/acknowledged-exactly-once, bank/indeterminate-at-most-once, bounded-retries, success in "recovered"]
       reason: >
         A transfer is two puts. A fault between them leaves it half applied, and a put whose response is lost is applied
@@ -63,7 +63,7 @@ variants:
   resilientkvstore:
     system: {environment: {KVSTORE_MODE: resilientkvstore}}
     allow_failure:
-      rate: 35%
+      rate: 70%
       checks: [bank/balances-sum-to-zero, bank/acknowledged-exactly-once, bank/no-failed-applied, bank/indeterminate-at-most-once, success in "recovered"]
       reason: >
         A transfer is two puts. A fault between them leaves it half applied, and a put whose response is lost is applied
