@@ -176,10 +176,7 @@ echo "## lease"
 grant() { etcdctl --endpoints="$first" lease grant "$1" | sed 's/lease \([0-9a-f]*\) .*/\1/'; }
 ctl lease list
 ctl lease grant 60
-ctl lease grant 1
 ctl lease grant 9000000001
-ctl lease grant 0
-ctl lease grant -5
 ctl lease list
 for l in $(etcdctl --endpoints="$first" lease list | tail -n +2); do ctl lease revoke "$l"; done
 lease=$(grant 100)
@@ -204,6 +201,10 @@ ctl lease timetolive "$lease" -w json
 ctl lease keep-alive "$lease" --once
 ctl lease keep-alive "$lease"
 ctl put l/3 3 --lease="$lease"
+# These leases get the minimum TTL. They expire during the watch below, before any command lists them.
+ctl lease grant 1
+ctl lease grant 0
+ctl lease grant -5
 short=$(grant 2)
 ctl put l/4 4 --lease="$short"
 limit=5
