@@ -11,7 +11,7 @@ use crate::processes;
 const IMPORT: &str = r#"
 id=$(docker image inspect --format '{{.Id}}' "$1")
 export CONTAINERD_ADDRESS=$2 CONTAINERD_NAMESPACE=k8s.io
-known=$(ctr images ls --quiet | grep --count --extended-regexp "^$id\$|(^|/)$1(:latest)?\$")
+known=$(ctr images ls --quiet | grep --count --line-regexp -E "$id|(docker.io/(library/)?)?$1(:latest)?")
 [ "$known" = 2 ] || docker save "$1" | ctr images import -"#;
 
 /// Loads the `wanted` images that exist locally, replacing older images of the same name on the
