@@ -292,7 +292,7 @@ def other_architectures():
     """A real `getpid` by the entry for 32-bit programs, and by that of x32."""
     made = []
     codes = {"int 0x80": b"\xb8\x14\0\0\0\xcd\x80\xc3", "x32": b"\xb8\x27\0\0\x40\x0f\x05\xc3"}
-    for name, code in codes.items():
+    for name, code in native(codes, {}).items():
         child = os.fork()
         if child == 0:
             memory = mmap.mmap(-1, 4096, prot=mmap.PROT_READ | mmap.PROT_WRITE | mmap.PROT_EXEC)
