@@ -162,8 +162,8 @@ data:
         option httpchk OPTIONS /primary
         http-check expect status 200
         default-server inter 3s fastinter 1s fall 3 rise 4 on-marked-down shutdown-sessions init-addr none resolvers k8s
-        server pg-0 pg-0.pg.default.svc.cluster.local:5432 maxconn 100 check port 8008
-        server pg-1 pg-1.pg.default.svc.cluster.local:5432 maxconn 100 check port 8008
+        server pg-0 "pg-0.pg.${NAMESPACE}.svc.cluster.local:5432" maxconn 100 check port 8008
+        server pg-1 "pg-1.pg.${NAMESPACE}.svc.cluster.local:5432" maxconn 100 check port 8008
 
     listen replicas
         bind *:5001
@@ -171,8 +171,8 @@ data:
         option httpchk OPTIONS /replica
         http-check expect status 200
         default-server inter 3s fastinter 1s fall 3 rise 2 on-marked-down shutdown-sessions init-addr none resolvers k8s
-        server pg-0 pg-0.pg.default.svc.cluster.local:5432 maxconn 100 check port 8008
-        server pg-1 pg-1.pg.default.svc.cluster.local:5432 maxconn 100 check port 8008
+        server pg-0 "pg-0.pg.${NAMESPACE}.svc.cluster.local:5432" maxconn 100 check port 8008
+        server pg-1 "pg-1.pg.${NAMESPACE}.svc.cluster.local:5432" maxconn 100 check port 8008
 
     listen replicas_sync
         bind *:5002
@@ -180,8 +180,8 @@ data:
         option httpchk OPTIONS /sync
         http-check expect status 200
         default-server inter 3s fastinter 1s fall 3 rise 2 on-marked-down shutdown-sessions init-addr none resolvers k8s
-        server pg-0 pg-0.pg.default.svc.cluster.local:5432 maxconn 100 check port 8008
-        server pg-1 pg-1.pg.default.svc.cluster.local:5432 maxconn 100 check port 8008
+        server pg-0 "pg-0.pg.${NAMESPACE}.svc.cluster.local:5432" maxconn 100 check port 8008
+        server pg-1 "pg-1.pg.${NAMESPACE}.svc.cluster.local:5432" maxconn 100 check port 8008
 
     listen replicas_async
         bind *:5003
@@ -189,8 +189,8 @@ data:
         option httpchk OPTIONS /async
         http-check expect status 200
         default-server inter 3s fastinter 1s fall 3 rise 2 on-marked-down shutdown-sessions init-addr none resolvers k8s
-        server pg-0 pg-0.pg.default.svc.cluster.local:5432 maxconn 100 check port 8008
-        server pg-1 pg-1.pg.default.svc.cluster.local:5432 maxconn 100 check port 8008
+        server pg-0 "pg-0.pg.${NAMESPACE}.svc.cluster.local:5432" maxconn 100 check port 8008
+        server pg-1 "pg-1.pg.${NAMESPACE}.svc.cluster.local:5432" maxconn 100 check port 8008
 ---
 apiVersion: v1
 kind: Service
@@ -224,6 +224,10 @@ spec:
         - name: haproxy
           image: haproxy:2.6
           args: [haproxy, -f, /usr/local/etc/haproxy/haproxy.cfg]
+          env:
+            - name: NAMESPACE
+              valueFrom:
+                fieldRef: {fieldPath: metadata.namespace}
           ports:
             - containerPort: 5000
             - containerPort: 5001
