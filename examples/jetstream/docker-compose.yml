@@ -1,6 +1,6 @@
 services:
   nats:
-    image: nats:2
+    image: nats:2-alpine
     command: [nats-server, -c, /etc/nats/nats.conf]
     volumes: ["./${CONFIG:-default.conf}:/etc/nats/nats.conf", data:/data]
     restart: always
