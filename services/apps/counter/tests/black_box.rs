@@ -309,7 +309,9 @@ async fn failed_increment_returns_503_and_indeterminate_increment_returns_504() 
         // On a busy machine, the last attempt can time out, which gives 504.
         until(async || {
             let (head, _) = service.whole("/increment").await;
-            head.starts_with("http/1.1 503") && head.contains("retry-after: 1")
+            let is_rejected = head.starts_with("http/1.1 503") && head.contains("retry-after: 1");
+            assert!(is_rejected || head.starts_with("http/1.1 504"), "{mode}: {head}");
+            is_rejected
         })
         .await;
         assert_eq!(etcd.value("key"), None);
