@@ -10,8 +10,7 @@ use std::io;
 use std::ops::RangeInclusive;
 
 use super::code::SYSCALL_INSTRUCTION;
-use crate::proc;
-use crate::sys::ptrace::{exchange, ptrace};
+use crate::sys::ptrace::{exchange, ptrace, set_signal_info, signal_info};
 use crate::tracee::{self, Syscall};
 
 const NT_PRSTATUS: usize = 1;
@@ -21,6 +20,8 @@ const NT_ARM_SYSTEM_CALL: usize = 0x404;
 /// The values of `op` in `struct ptrace_syscall_info` at syscall-entry and syscall-exit stops.
 const ENTRY_STOP: u8 = 1;
 const EXIT_STOP: u8 = 2;
+/// The `si_code` of a seccomp stop.
+const SECCOMP_STOP_CODE: u64 = (libc::SIGTRAP | libc::PTRACE_EVENT_SECCOMP << 8) as u64;
 
 const NO_SYSCALL: i32 = -1;
 const ERESTARTSYS: i64 = 512;
@@ -55,8 +56,9 @@ pub fn set_registers(thread: i32, registers: &Registers) {
     {
         words[7] = current[7]; // the thread may now be at a stop where the write takes effect
     }
-    set_register_set(thread, NT_PRSTATUS, &words);
+    // In the other order, the result of a skipped syscall could replace its `orig_x0`.
     set_register_set(thread, NT_ARM_SYSTEM_CALL, &[registers.number as u64]);
+    set_register_set(thread, NT_PRSTATUS, &words);
 }
 
 /// Returns the raw floating-point registers, or zeros if the request fails.
@@ -79,11 +81,7 @@ pub fn interrupted_syscall(thread: i32) -> Option<(Registers, i64)> {
     if !is_syscall(at.pc.wrapping_sub(length as u64)) {
         return None;
     }
-    // Only /proc exposes the original first argument, and only while the number is set.
-    set_register_set(thread, NT_ARM_SYSTEM_CALL, &[at.x[8]]);
-    let call = proc::read(format_args!("{thread}/syscall"));
-    set_register_set(thread, NT_ARM_SYSTEM_CALL, &[at.number as u64]);
-    entry.x[0] = u64::from_str_radix(call?.split(' ').nth(1)?.strip_prefix("0x")?, 16).ok()?;
+    entry.x[0] = original_first_argument(thread)?;
     Some((entry, at.result()))
 }
 
@@ -181,6 +179,22 @@ impl Registers {
         words[31..].copy_from_slice(&[self.sp, self.pc, self.pstate]);
         words
     }
+}
+
+/// Returns the first argument of the thread's last syscall (the kernel's `orig_x0`).
+///
+/// `PTRACE_GET_SYSCALL_INFO` reports it at a seccomp stop, which it identifies by `si_code`.
+/// `/proc/TID/syscall` reports it only while the syscall number is set. In that state, Linux
+/// 6.12.122 copies `x0` to `orig_x0` on every register write, except at a syscall-exit stop.
+fn original_first_argument(thread: i32) -> Option<u64> {
+    let actual = signal_info(thread)?;
+    let mut seccomp = [0; _];
+    seccomp[..2].copy_from_slice(&[libc::SIGTRAP as u64, SECCOMP_STOP_CODE]);
+    set_signal_info(thread, &seccomp).ok()?;
+    // SAFETY: the request writes at most the given number of bytes.
+    let info = unsafe { exchange(libc::PTRACE_GET_SYSCALL_INFO, thread, 5 * 8, [0_u64; 5]) };
+    set_signal_info(thread, &actual).ok()?;
+    info.ok().map(|[_header, _pc, _sp, _number, first]| first)
 }
 
 /// Reads the start of a register set (`PTRACE_GETREGSET`).
