@@ -92,13 +92,15 @@ pub fn check_recovery(
     let changes = record.events.iter().filter(|one| one.event.is_fault_or_heal());
     let changed_us = changes.map(|one| one.at_us).max().unwrap_or(0);
     let result = check_after(changed_us)?;
+    if result.passed != Some(false) {
+        return Ok(result);
+    }
     let may_repair = |one: &&TimedEvent| {
         matches!(one.event, Event::Ran(_))
             && one.at_us > changed_us
             && check_after(one.at_us).is_ok_and(|it| it.passed == Some(true))
     };
-    let mut events = record.events.iter().filter(|_| result.passed == Some(false));
-    Ok(match events.find(may_repair) {
+    Ok(match record.events.iter().find(may_repair) {
         Some(command) => InvariantResult::inconclusive(format!(
             "{}; if the command at {} repairs the system, set its `affects`",
             result.detail,

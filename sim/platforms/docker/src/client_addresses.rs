@@ -10,6 +10,7 @@ use std::path::Path;
 
 use bollard::Docker;
 use bollard::query_parameters::ListNetworksOptionsBuilder;
+use squall_compose::daemon::short_id;
 use squall_host::launch::BoxError;
 
 use crate::containers::{DockerContainer, project_filter};
@@ -33,7 +34,7 @@ pub(crate) async fn assign<'a>(
             let id = network.id?;
             let mut options = network.options.unwrap_or_default();
             let named = options.remove("com.docker.network.bridge.name");
-            let bridge = named.unwrap_or_else(|| format!("br-{}", id.get(..12).unwrap_or(&id)));
+            let bridge = named.unwrap_or_else(|| format!("br-{}", short_id(&id)));
             let is_local = Path::new("/sys/class/net").join(&bridge).is_dir();
             is_local.then_some((id, bridge))
         })
