@@ -11,7 +11,7 @@ libc = ctypes.CDLL(None, use_errno=True)
 
 
 def native(x86_64, arm64):
-    """Selects the value of this architecture."""
+    """Selects the value for this architecture."""
     return arm64 if os.uname().machine == "aarch64" else x86_64
 
 
