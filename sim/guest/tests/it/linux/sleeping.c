@@ -18,9 +18,9 @@
 #define SHOW(name, value) printf("%s: %ld\n", name, (long)(value))
 
 static char data[1 << 20];
-static volatile int handler_tid;
+static volatile int handler_tid, has_started;
 static void on_signal(int signal) { handler_tid = gettid(); }
-static void *open_reader(void *_) { return (void *)(long)open("f", O_RDONLY); }
+static void *open_reader(void *_) { has_started = 1; return (void *)(long)open("f", O_RDONLY); }
 static int status(void) { int status; wait(&status); return status; }
 static void handle(int signal, int flags) {
     sigaction(signal, &(struct sigaction){.sa_handler = on_signal, .sa_flags = flags}, 0);
@@ -74,6 +74,7 @@ static void signals_go_to_the_main_thread(void) {
     void *fd;
     int handled = 0;
     pthread_create(&thread, 0, open_reader, 0);
+    UNTIL(has_started); // a starting thread unblocks its signals, and may then dequeue a pending one
     for (int i = 0; i < 10; i++) {
         handler_tid = 0;
         ualarm(1000, 0);
