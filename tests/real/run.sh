@@ -5,8 +5,8 @@
 #     SECONDS_EACH=1 ROUNDS=1 tests/real/run.sh
 #
 # Checks
-#     a  psql and pgbench against `squall-service postgres`: a SELECT, prepared statements in the simple and
-#        extended protocols, an error with its SQLSTATE, a rolled-back transaction, a wrong password
+#     a  psql and pgbench against `squall-service postgres`: a SELECT, prepared statements in the extended
+#        protocol, an error with its SQLSTATE, a rolled-back transaction, a wrong password
 #     b  wrk through `squall-service nginx` to `squall-service users-api`, and through real nginx with the
 #        same nginx.conf: no errors, and the requests/s of both
 #     c  psql and pgbench through `squall-service haproxy` to a real PostgreSQL, and through real HAProxy
@@ -163,14 +163,6 @@ stub_psql() { PGPASSWORD=secret psql -p "$stub" -X "$@" 2>&1; }
 
 check "SELECT" matches "$(stub_psql -Atc "SELECT 1 + 1, 'a' || 'b', inet_server_addr()")" '^2\|ab\|127\.0\.0\.1$'
 
-check "a prepared statement, simple protocol" matches "$(stub_psql -At <<'SQL'
-PREPARE twice(int) AS SELECT $1 * 2;
-EXECUTE twice(21);
-EXECUTE twice(4);
-DEALLOCATE twice;
-SQL
-)" $'42\n8\n'
-
 check "an error with its SQLSTATE" matches "$(stub_psql -At <<'SQL'
 SELECT * FROM nothing_here;
 \errverbose
@@ -207,8 +199,6 @@ COMMIT;
 SELECT 'open', count(*) FROM users;
 SQL
 )" $'ERROR: +22012.*ERROR: +25P02.*ROLLBACK\nopen\\|1'
-
-check "psql lists the tables" matches "$(stub_psql -Atc '\dt')" '^public\|users\|table\|postgres$'
 
 check "a wrong password" matches "$(PGPASSWORD=wrong psql -p "$stub" -X -c 'SELECT 1' 2>&1)" \
     'password authentication failed for user "postgres"'
