@@ -182,6 +182,16 @@ async fn errors_have_postgresql_sqlstates() {
 }
 
 #[tokio::test]
+async fn deallocate_removes_statements_of_the_extended_protocol() {
+    let server = start(&[]).await;
+    let client = server.connect().await;
+    let statement = client.prepare("SELECT 1").await.unwrap();
+    client.query(&statement, &[]).await.unwrap();
+    client.batch_execute("DEALLOCATE ALL").await.unwrap();
+    assert_eq!(code(&client.query(&statement, &[]).await.unwrap_err()), "26000");
+}
+
+#[tokio::test]
 async fn literals_resembling_placeholders_are_preserved() {
     let server = start(&[]).await;
     let client = server.connect().await;
