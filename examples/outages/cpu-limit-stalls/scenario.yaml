@@ -8,8 +8,9 @@ system: {kubernetes: api.yaml, use: {example.com/api: stub}}
 # A request takes about 15 ms of CPU time.
 cpu: {poll: 5ms}
 
+# The request interval is not a multiple of the 100 ms CFS period, so arrival offsets within the period vary.
 clients:
-  - {name: users, get: 'http://localhost:30080/', rate: 2/s, timeout: 5s}
+  - {name: users, get: 'http://localhost:30080/', rate: 1.9/s, timeout: 5s}
 
 phases:
   - phase: settle
@@ -18,9 +19,9 @@ phases:
   - phase: light load
     for: 30s
     load: on
-    expect: {latency: {p50: < 50ms}}
+    expect: {latency: {p90: < 50ms}}
 
-expected: {failures: [latency p50 in "light load"]}
+expected: {failures: [latency p90 in "light load"]}
 
 variants:
   fixed:
