@@ -20,8 +20,9 @@ phases:
   - phase: the wrong server
     for: 20s
     steps:
-      - exec: {target: db1, command: [rm, -rf, /var/lib/postgresql/data]}
-      - {at: 1s, kill: db1}
+      # Kill first: PostgreSQL can abort if its files are deleted while it runs, which fails `no-crash`.
+      - kill: db1
+      - {at: 1s, wipe: db1}
       - {at: 5s, exec: {target: db2, command: [psql, -U, postgres, -c, SELECT pg_promote()]}}
 
 invariants:
