@@ -19,9 +19,9 @@ phases:
   - phase: light load
     for: 30s
     load: on
-    expect: {latency: {p90: < 50ms}}
+    expect: {latency: {p50: < 50ms}}
 
-expected: {failures: [latency p90 in "light load"]}
+expected: {failures: [latency p50 in "light load"]}
 
 variants:
   fixed:
