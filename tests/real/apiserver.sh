@@ -16,11 +16,13 @@ openssl genrsa -out "$state/key" 2048 2>/dev/null
 etcd --data-dir "$state/etcd" --unsafe-no-fsync --listen-client-urls $etcd --advertise-client-urls $etcd \
     --listen-peer-urls $peers --initial-advertise-peer-urls $peers --initial-cluster default=$peers \
     >"$state/etcd.log" 2>&1 &
+# The watch cache is disabled because it needs the progress notifications of etcd 3.4.31 or later. With an older etcd,
+# a watch without a resource version can fail with "Too large resource version".
 kube-apiserver --etcd-servers $etcd --cert-dir "$state/certificates" --bind-address 127.0.0.1 --secure-port 16443 \
     --advertise-address 10.0.0.1 --service-cluster-ip-range 10.43.0.0/16 --token-auth-file "$state/tokens.csv" \
     --authorization-mode RBAC --allow-privileged --service-account-key-file "$state/key" \
     --service-account-signing-key-file "$state/key" --service-account-issuer https://kubernetes.default.svc \
-    >"$state/server.log" 2>&1 &
+    --watch-cache=false >"$state/server.log" 2>&1 &
 
 export KUBECONFIG=$state/kubeconfig
 cat >"$KUBECONFIG" <<C
