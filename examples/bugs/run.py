@@ -11,7 +11,7 @@ reports this counts too. Other failures, such as a crash, are counted separately
 except 8, which the NATS scenarios all permit and which has no fix.
 Sweep results and logs are saved in `--output`. `$SQUALL` is the binary. Default: `squall`.
 
-Exits with 1 if a fixed variant does not pass or a replay does not fail. Needs Linux and PyYAML.
+Exits with 1 if a fixed variant does not pass or `replay` does not reproduce a bug. Needs Linux and PyYAML.
 """
 
 import argparse
@@ -34,6 +34,8 @@ import yaml
 HERE = Path(__file__).resolve().parent
 SQUALL = os.environ.get("SQUALL", "squall")
 FIXED_SEEDS = 10
+REPLAY_SEEDS = 100
+PASSING = ("passed", "no_effect")
 DAMAGE_STEPS = {"bit_flip", "truncate", "wipe"}
 PR_SET_CHILD_SUBREAPER = 36
 
@@ -68,8 +70,11 @@ class Bug:
             subprocess.run([SQUALL, "shrink", os.path.relpath(self.scenario), *arguments], stdout=log, stderr=log)
         return self.shrunk.exists()
 
-    def replay(self, is_fixed):
-        """Runs shrunk.yaml with its seed, and returns the result."""
+    def saved_seed(self):
+        return yaml.safe_load(self.shrunk.read_text())["seed"]
+
+    def replay(self, first_seed, count, is_fixed):
+        """Runs shrunk.yaml with up to `count` seeds. Returns the first run that does not pass, or the last run."""
         scenario = yaml.safe_load(self.shrunk.read_text())
         scenario.pop("expected", None)
         if is_fixed:
@@ -77,8 +82,12 @@ class Bug:
         # Paths in a scenario are relative to its directory.
         with tempfile.NamedTemporaryFile("w", dir=self.shrunk.parent, prefix=".replay-", suffix=".yaml") as file:
             yaml.safe_dump(scenario, file, sort_keys=False)
-            [run] = self.sweep("replay-fixed" if is_fixed else "replay", file.name, "--seeds", str(scenario["seed"]))
-        return run
+            seeds = f"{first_seed}..{first_seed + count}"
+            with contextlib.closing(self.sweep("replay-fixed" if is_fixed else "replay", file.name, "--seeds", seeds)) as sweep:
+                for run in sweep:
+                    if run["verdict"] not in PASSING or run["seed"] == first_seed + count - 1:
+                        return run
+        sys.exit(f"{self.name}: the sweep ended early; see the logs in {self.options.output}")
 
     def sweep_fixed(self, first_seed):
         seeds = f"{first_seed}..{first_seed + FIXED_SEEDS}"
@@ -138,9 +147,9 @@ def search(bugs, options):
             if not bug.shrink(seed):
                 fixed[0], is_ok = "shrinking failed", False
             elif bug.fixed:
-                replay, further = bug.replay(is_fixed=True), bug.sweep_fixed(seed + 1)
+                replay, further = bug.replay(bug.saved_seed(), 1, is_fixed=True), bug.sweep_fixed(seed + 1)
                 fixed = [replay["verdict"], count_verdicts(further)]
-                is_ok &= all(run["verdict"] in ("passed", "no_effect") for run in [replay, *further])
+                is_ok &= all(run["verdict"] in PASSING for run in [replay, *further])
         found = "no" if seed is None else f"seed {seed}"
         cells = [bug.name, found, str(len(runs)), f"{cpu_s:.0f} s", count_verdicts(others), *fixed]
         print(f"| {' | '.join(cells)} |", flush=True)
@@ -153,10 +162,12 @@ def replay(bugs, _):
         sys.exit("error: no selected directory has a shrunk.yaml; run `search` first")
     is_ok = True
     for bug in bugs:
-        is_found = bug.is_found(bug.replay(is_fixed=False))
-        fixed = bug.replay(is_fixed=True)["verdict"] if bug.fixed else "none"
-        print(f"{bug.name}: {'reproduced' if is_found else 'NOT reproduced'}; fixed variant: {fixed}", flush=True)
-        is_ok &= is_found and fixed in ("passed", "no_effect", "none")
+        run = bug.replay(bug.saved_seed(), REPLAY_SEEDS, is_fixed=False)
+        is_found = bug.is_found(run)
+        fixed = bug.replay(run["seed"], FIXED_SEEDS, is_fixed=True)["verdict"] if bug.fixed else "none"
+        result = "reproduced" if is_found else "NOT reproduced"
+        print(f"{bug.name}: {result} (seed {run['seed']}: {run['verdict']}); fixed variant: {fixed}", flush=True)
+        is_ok &= is_found and fixed in (*PASSING, "none")
     return is_ok
 
 
