@@ -7,11 +7,11 @@ use serde_json::Value;
 use squall_record::Selection;
 use squall_record::sweep::{
     FailureCounts, FindingStatus, SweepEnding, SweepOutcome, SweepSummary, SweepTally,
-    TrackedFinding,
+    SweepVerdict, TrackedFinding,
 };
 use squall_testbed::fingerprint;
 
-use crate::SweepShard;
+use crate::{SeedRange, SweepShard};
 
 /// The runs and summaries of the shards that have been read so far.
 #[derive(Debug, Default)]
@@ -21,6 +21,8 @@ pub struct ShardMerger {
     summaries: Vec<(SweepShard, SweepSummary)>,
     /// The selections of each scenario, by label.
     selections: BTreeMap<String, BTreeSet<Selection>>,
+    /// The seed and selection of each run, by label and verdict.
+    runs: BTreeMap<(String, SweepVerdict), BTreeSet<(u64, Selection)>>,
     /// The label and seed of the runs that the current file has after its last summary.
     pending_runs: BTreeSet<(String, u64)>,
     /// The runs that a summary follows in their file.
@@ -45,6 +47,8 @@ impl ShardMerger {
         } else {
             let outcome: SweepOutcome = serde_json::from_value(value)?;
             self.tally.merge(&outcome);
+            let runs = self.runs.entry((outcome.label(), outcome.verdict)).or_default();
+            runs.insert((outcome.seed, outcome.selection.clone()));
             self.pending_runs.insert((outcome.label(), outcome.seed));
             self.selections
                 .entry(outcome.label())
@@ -61,8 +65,7 @@ impl ShardMerger {
 
     /// Returns the summary of all runs, and warnings about missing or inconsistent shards.
     pub fn summary(&self) -> (SweepSummary, Vec<String>) {
-        let shards = || self.sweeps().flat_map(|sweep| sweep.chunk_by(|a, b| a.0 == b.0));
-        let parts = || shards().map(|attempts| &attempts[0].1);
+        let parts = || self.sweeps().flat_map(best_attempts).map(|(_, part)| part);
         let missing = self.missing().into_iter();
         let missing = missing.map(|it| format!("{it} did not finish, or its output is missing"));
         let mixed = self.selections.iter().filter(|(_, selections)| selections.len() > 1);
@@ -75,6 +78,11 @@ impl ShardMerger {
         let planned = planned.max(self.tally.counts().runs);
         let wall_ms = parts().map(|part| part.wall_ms).max().unwrap_or(0);
         let mut summary = self.tally.summary("0/1".to_owned(), planned, ended, wall_ms);
+        // A failed trial of a saved finding can have a seed outside the range.
+        if let Some(warning) = self.missing_runs().filter(|_| !summary.has_failed()) {
+            summary.ended = SweepEnding::Interrupted;
+            warnings.push(warning);
+        }
         if let [seeds] = Vec::from_iter(BTreeSet::from_iter(parts().map(|part| &part.seeds)))[..] {
             summary.seeds.clone_from(seeds);
         }
@@ -134,6 +142,28 @@ impl ShardMerger {
         self.summaries.chunk_by(|a, b| sweep_name(&a.1) == sweep_name(&b.1))
     }
 
+    /// Returns a warning if the summaries of a sweep count more runs than were read for its seeds.
+    fn missing_runs(&self) -> Option<String> {
+        self.sweeps().find_map(|sweep| {
+            // Only shards with the same total are disjoint.
+            let mut expected: BTreeMap<_, u128> = BTreeMap::new();
+            for (shard, part) in best_attempts(sweep) {
+                for (label, counts) in &part.scenarios {
+                    for verdict in SweepVerdict::ALL {
+                        let key = (shard.total(), (label.clone(), verdict));
+                        *expected.entry(key).or_default() += u128::from(counts.get(verdict));
+                    }
+                }
+            }
+            let seeds = sweep[0].1.seeds.parse().map_or(0..=u64::MAX, SeedRange::range);
+            let ((_, (label, _)), _) = expected.iter().find(|((_, key), count)| {
+                let runs = self.runs.get(key).into_iter().flatten();
+                (runs.filter(|(seed, _)| seeds.contains(seed)).count() as u128) < **count
+            })?;
+            Some(format!("runs of {label} are missing; pass the whole output of each shard"))
+        })
+    }
+
     /// Returns the names of the shards that have no summary.
     fn missing(&self) -> Vec<String> {
         if self.summaries.is_empty() {
@@ -158,6 +188,13 @@ impl ShardMerger {
         }
         missing
     }
+}
+
+/// Returns the most complete attempt of each shard of a sweep.
+fn best_attempts(
+    sweep: &[(SweepShard, SweepSummary)],
+) -> impl Iterator<Item = &(SweepShard, SweepSummary)> {
+    sweep.chunk_by(|a, b| a.0 == b.0).map(|attempts| &attempts[0])
 }
 
 /// Identifies the sweep of a shard by its scenarios and seeds, which determine the runs of `I/N`.

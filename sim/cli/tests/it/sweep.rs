@@ -265,7 +265,16 @@ fn merge_with_missing_shard_is_inconclusive() {
     let output = expect_status(&directory, "sweep --merge other.jsonl 0.jsonl 1.jsonl", 2);
     assert_contains(&err(&output), &["the sweep that ran fast.yaml with seed"]);
     let text = read(&directory, "1.jsonl");
-    let (runs, _) = text.trim_end().rsplit_once('\n').unwrap();
+    let (runs, summary) = text.trim_end().rsplit_once('\n').unwrap();
+    // Neither repeated runs nor other seeds replace the runs that a truncated log lacks.
+    expect_status(&directory, "sweep fast.yaml --seeds 4..6 --output other.jsonl", 0);
+    for rest in [summary, text.split_once('\n').unwrap().1] {
+        write(&directory, "rest.jsonl", rest);
+        let output =
+            expect_status(&directory, "sweep --merge 0.jsonl 0.jsonl other.jsonl rest.jsonl", 2);
+        assert_contains(&err(&output), &["runs of fast.yaml are missing"]);
+        expect_status(&directory, "sweep --merge 0.jsonl 1.jsonl rest.jsonl", 0);
+    }
     write(&directory, "1.jsonl", runs);
     assert_eq!(merge(&["0.jsonl", "1.jsonl"]).status.code(), Some(2));
     // The same run with a different trace hash.
