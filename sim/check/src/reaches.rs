@@ -14,6 +14,7 @@ pub struct Reaches {
 
 impl InvariantCheck for Reaches {
     const NAME: &str = "reaches";
+    const CAN_FAIL: bool = false;
 
     fn check(&self, run: &CheckedRun<'_>) -> Result<InvariantResult, String> {
         let scope = &run.summary.scope;

@@ -37,7 +37,8 @@ pub(crate) fn find(project: &Project, scope: CallScope) -> Result<CallInventory,
     let (summary, inventory) =
         child::run(frontend, status, |_| simulate(project, &run, scope)).map_err(no_result)?;
     // An invariant such as `recovers` can be decided only in a run with a fault.
-    let may_need_fault = !base.scenario.invariants.is_empty() && summary.unsupported.is_empty();
+    let may_need_fault =
+        base.scenario.invariants.iter().any(|it| it.can_fail()) && summary.unsupported.is_empty();
     let (verdict, checks) = match summary.verdict {
         Verdict::Failed => (SweepVerdict::Failed, FailedCheck::from_summary(&summary)),
         Verdict::Inconclusive if !may_need_fault => {

@@ -67,7 +67,8 @@ fn requests_checked_until_us(scenario: &Scenario, record: &RunRecord) -> Option<
     let mut requests = scenario.clients.iter().flat_map(ScenarioClient::requests);
     let checks_responses =
         requests.any(|it| it.expect != ResponseCheck::default() || !it.capture.is_empty());
-    if checks_responses || !scenario.invariants.is_empty() || scenario.has_library_checks {
+    let has_invariant = scenario.invariants.iter().any(|it| it.can_fail());
+    if checks_responses || has_invariant || scenario.has_library_checks {
         return None;
     }
     let last = scenario.phases.iter().rposition(|phase| !phase.expect.is_empty());

@@ -7,8 +7,11 @@ use squall_scenario::file::Scenario;
 
 use crate::client;
 
-/// Returns the result of each invariant. `record` is unchanged afterwards.
+/// Returns the results of the invariants. `record` is unchanged afterwards.
 pub(super) fn check(scenario: &Scenario, record: &mut RunRecord) -> Vec<Invariant> {
+    // Coverage alone must not pass a run whose faults no check observed.
+    let omits_passes =
+        record.summary.faults_had_no_effect && !scenario.invariants.iter().any(|it| it.can_fail());
     let is_ignored = |request: &RequestRecord| client::is_ignored(&scenario.clients, request);
     let check_kind = |record: &RunRecord, checks_history: bool| {
         let mut selected = scenario.invariants.clone();
@@ -29,7 +32,7 @@ pub(super) fn check(scenario: &Scenario, record: &mut RunRecord) -> Vec<Invarian
         .invariants
         .iter()
         .filter_map(|one| if one.checks_history() { checkers.next() } else { others.next() });
-    results.collect()
+    results.filter(|it| !omits_passes || it.passed != Some(true)).collect()
 }
 
 /// Removes and returns the items that are later than `end_us`.

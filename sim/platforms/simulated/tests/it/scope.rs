@@ -65,7 +65,7 @@ phases:
       - {{at: 3s, kill: db, for: 2s}}
       - {{at: 7s, partition: {{between: db, and: [app]}}, for: 2s}}
       {step}
-invariants: [reaches: {{all: [app, db]}}]"
+invariants: [every-request-answered, reaches: {{all: [app, db]}}]"
     );
     let files = [("docker-compose.yml", COMPOSE)];
     simulate(&valid_plan(test, &scenario, &files, &[("web", load), ("app", load_app)]), 1).summary
