@@ -1,5 +1,6 @@
 //! Computes the metrics of a phase and checks them against the scenario's expectations.
 
+pub(crate) mod names;
 mod sequence;
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -51,7 +51,7 @@ use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use crate::calls::ResponseTally;
-use crate::expectations::millis;
+use crate::expectations::{self, millis};
 use crate::journal::{Journal, micros};
 use crate::platform::{Platform, SystemUnderTest};
 use crate::recorder::Recorder;
@@ -428,6 +428,7 @@ impl RunnerOutcome {
         }
         results.extend(self.sessions.results(&self.scenario, &record));
         results.extend(notes::unmatched_values(&self.scenario, &record));
+        results.extend(expectations::names::check(&self.scenario, &record));
         record.summary.invariants.extend(results);
         record.summary.invariants.extend(notes::missing_workload(&self.scenario, &record));
         unsupported::attribute_failures(

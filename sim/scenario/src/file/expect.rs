@@ -217,7 +217,8 @@ impl Serialize for RawExpect {
 }
 
 impl ExpectedQuantity {
-    fn key(&self) -> &'static str {
+    /// Returns the key under `expect` in a scenario file.
+    pub fn key(&self) -> &'static str {
         match self {
             Self::Success(_) => "success",
             Self::OnlyStatus(_) | Self::StatusShare(..) => "status",

@@ -172,6 +172,24 @@ phases: [{phase: one, for: 2s, steps: [{at: 500ms, pause: one, for: 500ms}]}]";
     assert!(matches!(&faults[..], [fault] if fault.contains("no check observed")), "{faults:?}");
 }
 
+#[test]
+fn share_of_an_unknown_backend_is_inconclusive() {
+    for (share, verdict) in [
+        ("first: <= 100%", Verdict::Passed),
+        ("frist: 0%", Verdict::Inconclusive),
+        ("one: < 10%", Verdict::Inconclusive),
+        ("frist: 100%", Verdict::Failed),
+    ] {
+        let scenario = format!(
+            "
+clients: [{{name: load, get: 'http://localhost:8080/', rate: 5/s, backend: $.name}}]
+phases: [{{phase: all, for: 1s, expect: {{backends: {{{share}}}}}}}]"
+        );
+        let summary = run_scenario("unknown-backend", 1, &scenario).summary;
+        assert_eq!(summary.verdict, verdict, "{share}: {:?}", summary.invariants);
+    }
+}
+
 fn ineffective_faults(record: &RunRecord) -> Vec<String> {
     let phases = record.summary.phases.iter();
     let all = phases.flat_map(|phase| &phase.ineffective_faults);
