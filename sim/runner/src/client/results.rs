@@ -4,7 +4,10 @@
 use std::collections::BTreeMap;
 
 use squall_check::requests;
-use squall_record::{Invariant, Property, PropertyExample, PropertyKind, RunRecord, Symptom};
+use squall_record::{
+    Failure, FaultEffects, HttpResult, Invariant, Property, PropertyExample, PropertyKind,
+    RunRecord, Symptom,
+};
 use squall_scenario::file::client::{FlowRequest, ResponseCheck, StatusRange};
 use squall_scenario::file::{ExpectedQuantity, Scenario, ScenarioClient};
 
@@ -103,14 +106,30 @@ impl FlowTally {
         let is_flow =
             client.login.len() + client.flow.len() > 1 || client.requests().any(has_checks);
         let is_explained = || {
-            let fault_us = requests::faults_us(record).next().unwrap_or(u64::MAX);
-            let mut sent = requests::client_requests(record, &client.name.value);
-            sent.all(|one| one.ended_us() >= fault_us) || requires_failed_requests(scenario)
+            requires_failed_requests(scenario) || is_always_under_fault(record, &client.name.value)
         };
         let is_exempt =
             self.has_regular_response || (self.first_rejection.is_none() && is_explained());
         self.has_sent && !self.has_completed && (is_flow || !is_exempt)
     }
+}
+
+/// Returns true if each request of a client overlaps a fault that can have influenced the client.
+/// Only the termination of the client's own peer explains a refused connection.
+fn is_always_under_fault(record: &RunRecord, client: &str) -> bool {
+    let effects = FaultEffects::new(record);
+    let (mut direct, mut all) = (effects.faults.clone(), effects.faults.clone());
+    direct.retain(|fault| fault.event.event.ends_processes());
+    if record.contacts.is_some() {
+        let contacts = record.contacts_of(&client.into(), 0);
+        direct.retain(|fault| contacts.clone().any(|contact| effects.spans(fault, contact)));
+        all.retain(|fault| effects.influences(fault, client));
+    }
+    requests::client_requests(record, client).all(|request| {
+        let is_refused = request.outcome == HttpResult::Failure(Failure::Refused);
+        let faults = if is_refused { &direct } else { &all };
+        faults.iter().any(|fault| fault.overlaps(request.sent_us, request.ended_us()))
+    })
 }
 
 /// Returns true if a check may require that requests fail without a response.

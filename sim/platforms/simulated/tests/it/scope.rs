@@ -208,6 +208,12 @@ fn client_without_any_response_is_inconclusive_unless_failures_are_expected() {
         ("expect: {success: 100%}}]", Verdict::Failed),
         ("expect: {success: < 100%}}]", Verdict::Passed),
         ("steps: [kill: app], expect: {max_latency: < 1m}}]", Verdict::Passed),
+        ("steps: [kill: db], expect: {max_latency: < 1m}}]", Verdict::Inconclusive),
+        (
+            "steps: [latency: {delay: 5ms, target: app}], expect: {max_latency: < 1m}}]",
+            Verdict::Inconclusive,
+        ),
+        ("steps: [{pause: app, for: 1s}], expect: {max_latency: < 1m}}]", Verdict::Inconclusive),
     ] {
         let scenario = format!(
             "scenario: test
@@ -221,5 +227,27 @@ phases: [{{phase: all, for: 2s, {checks}"
         let plan =
             valid_plan("scope-no-response", &scenario, &files, &[("web", load), ("app", load_app)]);
         assert_eq!(simulate(&plan, 1).summary.verdict, verdict, "{checks}");
+    }
+}
+
+#[test]
+fn fault_explains_missing_responses_only_for_clients_of_its_target() {
+    for (address, verdict) in [
+        ("localhost:8080", Verdict::Passed),
+        ("app", Verdict::Passed),
+        ("db:81", Verdict::Inconclusive),
+    ] {
+        let scenario = format!(
+            "scenario: test
+system: {{compose: docker-compose.yml, use: {{test/web: web, test/app: web}}}}
+clients:
+  - {{name: first, get: 'http://app/', rate: 5/s}}
+  - {{name: second, get: 'http://{address}/', rate: 5/s}}
+phases: [{{phase: all, for: 2s, steps: [kill: app], expect: {{max_latency: < 1m}}}}]"
+        );
+        let files = [("docker-compose.yml", COMPOSE)];
+        let plan = valid_plan("scope-other-fault", &scenario, &files, &[("web", load)]);
+        let summary = simulate(&plan, 1).summary;
+        assert_eq!(summary.verdict, verdict, "{address}: {:?}", summary.invariants);
     }
 }
