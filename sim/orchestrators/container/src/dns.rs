@@ -69,7 +69,7 @@ pub struct DnsZone {
     on_unknown_name: Option<UnknownNameObserver>,
 }
 
-/// Receives the client's address and the canonical name for each NXDOMAIN response.
+/// Receives the client's address and the name, as queried, for each NXDOMAIN response.
 pub type UnknownNameObserver = Box<dyn Fn(IpAddr, &str) + Send + Sync>;
 
 /// A cached response, positive or negative.
@@ -216,7 +216,8 @@ impl DnsZone {
             *reply.rcode_mut() = RCODE::Refused;
             return reply.build_bytes_vec_compressed().ok();
         }
-        let name = canonical(&question.qname.to_string());
+        let queried = question.qname.to_string();
+        let name = canonical(&queried);
         let (found, ttl_s) = match self.faults.fault_for(client, &name) {
             None => (self.visible_addresses(client, &name), self.caching.ttl_s),
             Some(QueryFault::Error) => {
@@ -228,7 +229,7 @@ impl DnsZone {
         match found {
             None => {
                 *reply.rcode_mut() = RCODE::NameError;
-                self.on_unknown_name.iter().for_each(|observer| observer(client, &name));
+                self.on_unknown_name.iter().for_each(|observer| observer(client, &queried));
             }
             Some(addresses) => {
                 // A record takes at least 16 bytes, so no more than this many can fit.

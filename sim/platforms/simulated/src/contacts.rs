@@ -11,6 +11,11 @@ use squall_container::hosts::HostId;
 use squall_engine::Control;
 use squall_record::{Contact, ContactKind, Name, pod_name};
 
+use crate::lookups::FailedLookups;
+
+/// The names that each pod or client looked up, and that never had an address.
+pub(super) type UnknownNames = BTreeMap<Name, BTreeSet<String>>;
+
 pub(super) struct ContactLog {
     control: Control,
     /// The containers and clients. Contacts with unregistered hosts, such as the name server, are
@@ -23,6 +28,7 @@ pub(super) struct ContactLog {
     owners: BTreeMap<IpAddr, HostId>,
     /// The hosts to which each DNS name last resolved.
     resolved: BTreeMap<String, Vec<HostId>>,
+    failed_lookups: BTreeMap<HostId, FailedLookups>,
     /// The hosts that mount each shared volume.
     volumes: BTreeMap<String, Vec<HostId>>,
     collected: BTreeSet<Contact>,
@@ -30,8 +36,19 @@ pub(super) struct ContactLog {
 
 impl ContactLog {
     pub(super) fn new(control: Control) -> Self {
-        let (names, users, servers, owners, resolved, volumes, collected) = Default::default();
-        Self { control, names, users, servers, owners, resolved, volumes, collected }
+        let (names, users, servers, owners, resolved, failed_lookups, volumes, collected) =
+            Default::default();
+        Self {
+            control,
+            names,
+            users,
+            servers,
+            owners,
+            resolved,
+            failed_lookups,
+            volumes,
+            collected,
+        }
     }
 
     /// Registers a host that uses the network stack of `network`, which may be itself.
@@ -57,16 +74,32 @@ impl ContactLog {
         }
     }
 
+    pub(super) fn set_search_domains(&mut self, host: HostId, search: Vec<String>) {
+        self.failed_lookups.insert(host, FailedLookups::new(search));
+    }
+
     pub(super) fn add_mount(&mut self, host: HostId, volume: &str) {
         self.volumes.entry(volume.to_owned()).or_default().push(host);
     }
 
-    /// Records that a lookup of `name` failed, if that name belonged to a container.
-    pub(super) fn record_unknown_name(&self, client: IpAddr, name: &str) {
+    /// Records that a lookup of `name` failed. It is a contact if that name belonged to a container.
+    pub(super) fn record_unknown_name(&mut self, client: IpAddr, name: &str) {
         let Some(host) = self.owners.get(&client) else { return };
-        for peer in self.resolved.get(name).into_iter().flatten() {
+        self.failed_lookups.entry(*host).or_default().add(name);
+        for peer in self.resolved.get(&canonical(name)).into_iter().flatten() {
             self.control.contacts.record(*host, *peer, ContactKind::Failure, self.control.now());
         }
+    }
+
+    pub(super) fn unknown_names(&self) -> UnknownNames {
+        let mut unknown = UnknownNames::new();
+        for (host, lookups) in &self.failed_lookups {
+            let names = lookups.unknown(|name| self.resolved.contains_key(name));
+            for user in self.users.get(host).into_iter().flatten() {
+                unknown.entry(user.clone()).or_default().extend(names.iter().cloned());
+            }
+        }
+        unknown
     }
 
     /// Copies the latest contacts of a host that owns a network stack.

@@ -3,7 +3,7 @@
 //! | module | contents |
 //! |---|---|
 //! | `run` | configures the engine for a plan, and builds the record |
-//! | `notes` | notes on wrong ports, preemptions and TLS |
+//! | `notes` | notes on wrong ports, unknown names, preemptions and TLS |
 //! | `programs` | the program registry, including guests from the local machine |
 //! | `package` | versions of locally installed programs |
 //! | `platform` | hosts, links and DNS, on top of the engine's `Control` |
@@ -25,7 +25,8 @@
 //! | `contacts` | which hosts communicated, for the run record |
 //! | `request_trace` | tracing of requests and values |
 //! | `reach` | which hosts the workload reached |
-//! | `refusals` | tests that connect to an address without a listener |
+//! | `lookups` | failed DNS lookups |
+//! | `refusals` | tests that use a wrong address or name |
 //! | `traffic` | which hosts communicate, for discovery |
 //! | `http_log` | the HTTP messages of commands, for discovery |
 //! | `written` | recognizes written values in data |
@@ -45,6 +46,7 @@ mod http_log;
 mod inspect;
 mod kubernetes;
 mod kubernetes_api;
+mod lookups;
 mod notes;
 mod package;
 mod platform;

@@ -1,12 +1,17 @@
 //! Describes observations of the engine for the summary of a run.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 
 use squall_engine::WrongPort;
 use squall_host::net::LOCALHOST_V6;
-use squall_record::{Failure, HttpResult, RunRecord};
+use squall_record::untrusted::{list_names, one_line};
+use squall_record::{Failure, HttpResult, Pods, RunRecord};
 use squall_scenario::plan::{PlannedSystem, ScenarioPlan};
+
+use crate::contacts::UnknownNames;
+
+const NAMES_MAX: usize = 3;
 
 /// Describes failed TLS handshakes that the generated ingress controller may have caused.
 pub(crate) fn unterminated_tls(plan: &ScenarioPlan, record: &RunRecord) -> Option<String> {
@@ -36,6 +41,32 @@ pub(crate) fn describe_wrong_port(wrong_port: &WrongPort) -> String {
         format!("; it listens on {}", listens.join(", "))
     };
     format!("{host}: nothing listens on port {port}, but clients connected to it {times}{listens}")
+}
+
+/// Returns a note for each service that looked up unknown names without a domain. Other unknown
+/// names are usually external.
+pub(crate) fn unknown_service_names(
+    record: &RunRecord,
+    unknown: &UnknownNames,
+) -> BTreeSet<String> {
+    let pods = Pods::new(&record.changes);
+    let notes = unknown.iter().filter_map(|(host, names)| {
+        let names = names.iter().filter(|name| !name.contains('.'));
+        describe_unknown_names(pods.service(host.as_str()), names)
+    });
+    notes.collect()
+}
+
+/// Describes failed lookups, if there are any.
+pub(crate) fn describe_unknown_names<'a>(
+    service: &str,
+    names: impl IntoIterator<Item = &'a String>,
+) -> Option<String> {
+    let names = list_names(
+        Vec::from_iter(names).into_iter().map(|name| format!("`{}`", one_line(name, usize::MAX))),
+        NAMES_MAX,
+    );
+    (!names.is_empty()).then(|| format!("{service} looked up {names}, which never resolved"))
 }
 
 /// Returns a note on how often guest threads were preempted, if any guest had threads.

@@ -64,7 +64,7 @@ pub(super) struct SimulatedPlatform {
     host_added: Arc<Notify>,
     sandbox_cache: Arc<SandboxCache>,
     policies: OnceLock<Arc<PolicyEnforcer>>,
-    contacts: Arc<Mutex<ContactLog>>,
+    pub(super) contacts: Arc<Mutex<ContactLog>>,
 }
 
 /// The settings and observers of a run that apply to its hosts.

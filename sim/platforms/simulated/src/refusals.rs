@@ -1,6 +1,6 @@
-//! Detects tests that cannot connect to a service because they use an address without a listener.
+//! Detects tests that cannot connect to a service because they use a wrong address or name.
 //!
-//! The check requires both a refused connection and no other contact with the service. Tests of
+//! The check requires both a failed attempt and no other contact with the service. Tests of
 //! error handling connect to closed ports on purpose, and tests over a Unix socket do not use TCP.
 
 use std::collections::BTreeSet;
@@ -10,12 +10,17 @@ use squall_record::{ContactKind, Invariant, Pods, RunRecord};
 use squall_scenario::ScenarioPlan;
 use squall_scenario::plan::PlannedSystem;
 
+use crate::contacts::UnknownNames;
+use crate::notes::{describe_unknown_names, describe_wrong_port};
+
 /// Returns an inconclusive check if connections of a workload command to a service were refused at
 /// an address that never had a listener, and the command did not reach that service otherwise.
+/// The same applies if it looked up an unknown name and contacted no service.
 pub(crate) fn check(
     plan: &ScenarioPlan,
     record: &RunRecord,
     wrong_ports: &[WrongPort],
+    unknown_names: &UnknownNames,
 ) -> Option<Invariant> {
     let pods = Pods::new(&record.changes);
     let tests = BTreeSet::from_iter(plan.scenario.workloads().map(|it| pods.service(&it.target)));
@@ -29,14 +34,14 @@ pub(crate) fn check(
         let has_served = contacts(ContactKind::Served).any(|(host, _)| host == service);
         !tests.contains(service) && (responders.is_empty() || !has_served)
     };
-    let detail = wrong_ports.iter().find_map(|wrong| {
+    let wrong_port = wrong_ports.iter().find_map(|wrong| {
         let (service, port) = (pods.service(&wrong.host), wrong.port);
         if !tests.contains(service) {
             let is_from_tests = contacts(ContactKind::Failure)
                 .any(|(host, peer)| tests.contains(host) && peer == service);
             // A fault may have prevented a host without any listener from starting.
             return (is_from_tests && !wrong.listens.is_empty() && !responders.contains(service))
-                .then(|| crate::notes::describe_wrong_port(wrong));
+                .then(|| describe_wrong_port(wrong));
         }
         // The connections of a server in the same container cannot be told from those of the tests.
         if wrong.listens.iter().any(|at| !at.ip().is_loopback()) {
@@ -58,7 +63,22 @@ pub(crate) fn check(
                  container of {service}; use {remedy}"
             )
         })
-    })?;
+    });
+    let wrong_name = unknown_names.iter().find_map(|(host, names)| {
+        let service = pods.service(host.as_str());
+        let has = |kind| contacts(kind).any(|(host, _)| host == service);
+        let uses_network =
+            [ContactKind::Listen, ContactKind::Request, ContactKind::Failure].into_iter().any(has);
+        let has_server = contacts(ContactKind::Listen).next().is_some();
+        if !tests.contains(service) || uses_network || !has_server {
+            return None;
+        }
+        // Tests over a Unix socket may look up external names, for example to check for updates.
+        let names = names.iter().filter(|it| !it.contains('.') || !has(ContactKind::SharedVolume));
+        let lookups = describe_unknown_names(service, names)?;
+        Some(format!("{lookups}, and contacted no service; use the name of a running service"))
+    });
+    let detail = wrong_port.or(wrong_name)?;
     let name = "tests-reach-services".to_owned();
     Some(Invariant { name, passed: None, detail, ..Invariant::default() })
 }

@@ -141,7 +141,8 @@ pub(crate) fn run_plan(
         };
         let names = || host_names(&plan.scenario, &*system, &platform);
         observers.fill_sinks(&options, platform.now(), names);
-        (outcome, platform.contacts())
+        let unknown_names = platform.contacts.lock().unknown_names();
+        (outcome, platform.contacts(), unknown_names)
     })
     .map_err(|error| RunError::Simulator {
         host: error.host,
@@ -156,7 +157,7 @@ pub(crate) fn run_plan(
                 .retain(|(class, _)| !observers.failpoints.has_secret(class, &plan.secrets));
         }
     }
-    let ((runner_outcome, shell_check), contacts) = outcome.value;
+    let ((runner_outcome, shell_check), contacts, unknown_names) = outcome.value;
     let timeline = RunRecord { contacts, ..journal.timeline() };
     let measurements = RunMeasurements {
         seed: options.seed,
@@ -169,7 +170,9 @@ pub(crate) fn run_plan(
     };
     let mut record = runner_outcome.into_record(measurements, journal);
     record.summary.invariants.extend(shell_check);
-    record.summary.invariants.extend(refusals::check(plan, &record, &outcome.wrong_ports));
+    let wrong_address = refusals::check(plan, &record, &outcome.wrong_ports, &unknown_names);
+    record.summary.invariants.extend(wrong_address);
+    record.summary.notes.extend(notes::unknown_service_names(&record, &unknown_names));
     add_plan_facts(&mut record, plan);
     observers.add_to(&mut record, plan, options, &outcome.wrong_ports);
     Ok(record)

@@ -81,13 +81,14 @@ impl HostManager for SimulatedPlatform {
         let address = spec.address.into();
         let engine_spec = HostSpec {
             name: spec.name,
-            search,
+            search: search.clone(),
             ndots,
             cpu: Some(self.cpu_model(spec.cpu_limit)),
             disk_of: spec.volumes.map(|source| (source.from, source.directories)),
             ..HostSpec::default()
         };
         let host = self.add_routed_host(engine_spec, address);
+        self.contacts.lock().set_search_domains(host, search);
         self.attach_to_networks(host, address, spec.place);
         self.apply_dns_rules(host); // replaces the rules of the address's previous owner
         host

@@ -175,6 +175,9 @@ fn tests_that_use_a_wrong_address_for_a_service_are_inconclusive() {
         ("'localhost:8080'", Some("use the service's name and own port")),
         ("'localhost:8080', db", Some("use the service's name and own port")),
         ("'app:81', db", Some("app-1: nothing listens on port 81")),
+        ("ap", Some("tests looked up `ap`, which never resolved, and contacted no service")),
+        ("app.example", Some("tests looked up `app.example`")),
+        ("ap, app", None),
         ("", None),
         ("'localhost:1'", None),
         ("localhost, 'localhost:8080', 'app:81', app, db", None),
@@ -191,7 +194,9 @@ phases:
             valid_plan("scope-refused", &scenario, &files, &[("web", load), ("idle", load_idle)]);
         let options = RunOptions::default();
         let record = squall_platform_simulated::run(&plan, request_all, &options, Arc::new(()));
-        let Summary { verdict, invariants, .. } = record.unwrap().summary;
+        let Summary { verdict, invariants, notes, .. } = record.unwrap().summary;
+        let has_note = notes.iter().any(|note| note.starts_with("tests looked up"));
+        assert_eq!(has_note, addresses.split(", ").any(|it| it == "ap"), "{addresses}: {notes:?}");
         let expected = if cause.is_some() { Verdict::Inconclusive } else { Verdict::Passed };
         assert_eq!(verdict, expected, "{addresses}: {invariants:?}");
         let has_cause = |cause| invariants.iter().any(|check| check.detail.contains(cause));
