@@ -40,6 +40,7 @@ impl SystemUnderTest for KubernetesSystem {
         Box::pin(async move {
             kube.up(timeout).await?;
             startup.wait_until_loaded().await;
+            kube.wait_for_endpoints().await;
             for one in forward {
                 kube.forward(one.port, &one.to.value, one.to_port)?;
             }

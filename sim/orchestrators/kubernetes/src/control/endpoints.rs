@@ -96,6 +96,11 @@ impl KubeState {
         self.selected_pods(service).filter_map(endpoint).collect()
     }
 
+    /// Computes the backends of each port of a service from its EndpointSlice.
+    fn desired_routes(&self, at: usize) -> Vec<Vec<SocketAddr>> {
+        (0..self.services[at].ports.len()).map(|port| backends(&self.slices[at], port)).collect()
+    }
+
     /// Returns the pods that a service selects.
     pub(super) fn selected_pods(&self, service: &KubeService) -> impl Iterator<Item = &ClusterPod> {
         let pods = self.pods().filter(|pod| !pod.finished());
@@ -112,6 +117,19 @@ impl KubeState {
 }
 
 impl Kube {
+    /// Waits until kube-proxy and CoreDNS have applied the endpoints of each service.
+    pub async fn wait_for_endpoints(&self) {
+        let services = self.inner.lock().services.clone();
+        for (at, service) in services.iter().enumerate() {
+            let is_applied = |state: &KubeState| {
+                state.slice(service) == state.slices[at]
+                    && state.desired_routes(at) == state.routes[at]
+                    && state.records(at, service) == state.served_records[at]
+            };
+            self.inner.when(is_applied).await;
+        }
+    }
+
     /// Returns the host of every pod that a service selects, ready or not, with its mapping from
     /// service ports to pod ports. Empty if the service does not exist.
     pub fn service_backends(
@@ -162,19 +180,15 @@ impl ControlPlane {
     /// Runs the kube-proxy loop for one service, for all nodes at once.
     pub(super) async fn proxy(self: Arc<Self>, at: usize, service: Arc<KubeService>) {
         let (watch, sync) = (self.parameters.watch, self.parameters.proxy_sync);
-        let ports = service.ports.len();
-        let rules = |state: &KubeState| -> Vec<Vec<SocketAddr>> {
-            (0..ports).map(|port| backends(&state.slices[at], port)).collect()
-        };
-        let mut applied = vec![Vec::new(); ports];
-        self.apply_routes(&service, &applied);
+        self.apply_routes(&service, &vec![Vec::new(); service.ports.len()]);
         loop {
-            self.when(|state| rules(state) != applied).await;
+            self.when(|state| state.desired_routes(at) != state.routes[at]).await;
             tokio::time::sleep(self.jittered(watch)).await;
             let next = self.lock().proxy_schedule.after(Instant::now());
             tokio::time::sleep_until(next + self.jittered(sync)).await;
-            applied = rules(&self.lock());
-            self.apply_routes(&service, &applied);
+            let routes = self.lock().desired_routes(at);
+            self.apply_routes(&service, &routes);
+            self.change(|state| state.routes[at] = routes);
         }
     }
 

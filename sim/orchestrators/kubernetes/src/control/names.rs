@@ -50,7 +50,11 @@ impl KubeState {
     }
 
     /// Returns the DNS records for a service.
-    fn records(&self, at: usize, service: &KubeService) -> BTreeMap<String, Vec<IpAddr>> {
+    pub(super) fn records(
+        &self,
+        at: usize,
+        service: &KubeService,
+    ) -> BTreeMap<String, Vec<IpAddr>> {
         let name = service.full_name();
         match &service.address {
             ServiceAddress::Virtual(address) => BTreeMap::from([(name, vec![(*address).into()])]),
@@ -82,8 +86,8 @@ fn headless(name: String, slice: &[Endpoint]) -> BTreeMap<String, Vec<IpAddr>> {
 impl ControlPlane {
     /// Runs the CoreDNS update loop for one service.
     pub(super) async fn resolve(self: Arc<Self>, at: usize, service: Arc<KubeService>) {
-        let mut known: BTreeMap<String, Vec<IpAddr>> = BTreeMap::new();
         loop {
+            let known = self.lock().served_records[at].clone();
             self.when(|state| state.records(at, &service) != known).await;
             tokio::time::sleep(self.jittered(self.parameters.watch)).await;
             let records = self.lock().records(at, &service);
@@ -95,7 +99,7 @@ impl ControlPlane {
                     self.manager.set_name(name, addresses.clone());
                 }
             }
-            known = records;
+            self.change(|state| state.served_records[at] = records);
         }
     }
 }

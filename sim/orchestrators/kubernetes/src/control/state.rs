@@ -1,7 +1,7 @@
 //! The object table shared by all controllers.
 
 use std::collections::BTreeMap;
-use std::net::{IpAddr, Ipv4Addr};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -39,6 +39,10 @@ pub(super) struct KubeState {
     pub(super) claims: BTreeMap<(String, String), HostId>,
     /// The EndpointSlice of each service.
     pub(super) slices: Vec<Vec<Endpoint>>,
+    /// The backends to which kube-proxy routes each port of each service.
+    pub(super) routes: Vec<Vec<Vec<SocketAddr>>>,
+    /// The records that CoreDNS serves for each service.
+    pub(super) served_records: Vec<BTreeMap<String, Vec<IpAddr>>>,
     pub(super) proxy_schedule: ProxySchedule,
     pub(super) seed: u64,
     next_id: u64,
@@ -59,6 +63,8 @@ pub(super) struct NewPod {
 impl KubeState {
     pub(super) fn new(plan: KubePlan, parameters: &ClusterParameters, seed: u64) -> Self {
         let slices = vec![Vec::new(); plan.services.len()];
+        let routes = plan.services.iter().map(|it| vec![Vec::new(); it.ports.len()]).collect();
+        let served_records = vec![BTreeMap::new(); plan.services.len()];
         Self {
             owners: WorkloadState::all(&plan.workloads, seed),
             services: plan.services,
@@ -74,6 +80,8 @@ impl KubeState {
             addresses: BTreeMap::new(),
             claims: BTreeMap::new(),
             slices,
+            routes,
+            served_records,
             proxy_schedule: Default::default(),
             seed,
             next_id: 0,

@@ -88,6 +88,22 @@ fn backends(record: &RunRecord, phase: usize, client: &str) -> Vec<(String, u32)
     names
 }
 
+#[test]
+fn services_are_reachable_when_the_first_phase_starts() {
+    let headless = SYSTEM.replace("type: NodePort", "clusterIP: None");
+    let headless = headless.replace(", nodePort: 30080", "").replace(", nodePort: 30081", "");
+    let scenario = "scenario: test
+system: {kubernetes: [system.yaml], use: {test/web: web}}
+clients: [{name: load, get: 'http://web.default.svc.cluster.local/', think_time: 1ms}]
+phases: [{phase: first, for: 50ms, expect: {success: 100%}}]";
+    for system in [SYSTEM, &headless] {
+        let plan =
+            valid_plan("first-request", scenario, &[("system.yaml", system)], &[("web", load)]);
+        let summary = simulate(&plan, 1).summary;
+        assert_eq!(summary.verdict, Verdict::Passed, "{:?}", summary.phases);
+    }
+}
+
 const KILLS: &str = "
 clients:
   - {name: main, get: 'http://localhost:30080/', rate: 10/s, timeout: 1s, backend: $.by}
