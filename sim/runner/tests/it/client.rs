@@ -214,7 +214,7 @@ async fn idle_connection_closed_by_server_is_not_a_request_failure() {
     assert!(requests.iter().all(RequestRecord::is_ok), "{requests:?}");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn open_loop_does_not_wait_for_responses() {
     let (address, _) = server();
     let requests =
