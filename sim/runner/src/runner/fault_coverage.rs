@@ -159,10 +159,10 @@ impl TrackedFault {
                 .flatten()
                 .filter(|it| it.kind != ContactKind::Listen && it.host != it.peer);
             let is_later = |host: &Name, at_us| {
-                at_us >= self.from_us && influenced.contains(pods.service(host.as_str()))
+                at_us >= self.from_us
+                    && (self.targets.is_empty() || influenced.contains(pods.service(host.as_str())))
             };
-            self.targets.is_empty()
-                || observed_us.iter().any(|(host, at_us)| is_later(host, *at_us))
+            observed_us.iter().any(|(host, at_us)| is_later(host, *at_us))
                 || (observed_us.is_empty() && contacts.any(|it| is_later(&it.host, it.at_us)))
         };
         let unobserved = || (!is_observed()).then(|| "no check observed it afterwards".to_owned());

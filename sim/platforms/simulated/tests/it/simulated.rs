@@ -242,17 +242,19 @@ fn fault_after_the_last_expectation_needs_another_check() {
         ("invariants: [every-request-answered]", Verdict::Passed),
         ("  - {phase: later, for: 1s, expect: {success: 100%}}", Verdict::Passed),
     ] {
-        // A request is in flight when the fault begins.
-        let scenario = format!(
-            "
+        for fault in ["pause: one", "latency: 10ms"] {
+            // A request is in flight when the fault begins.
+            let scenario = format!(
+                "
 clients: [{{name: load, get: 'http://localhost:8080/', think_time: 1ms, users: 3}}]
 phases:
   - {{phase: steady, for: 100ms, expect: {{success: 100%}}}}
-  - {{phase: paused, for: 200ms, steps: [{{pause: one, for: 100ms}}]}}
+  - {{phase: fault, for: 200ms, steps: [{{{fault}, for: 100ms}}]}}
 {rest}"
-        );
-        let summary = run_scenario("unchecked", 1, &scenario).summary;
-        assert_eq!(summary.verdict, verdict, "{rest}: {:?}", summary.invariants);
+            );
+            let summary = run_scenario("unchecked", 1, &scenario).summary;
+            assert_eq!(summary.verdict, verdict, "{fault}, {rest}: {:?}", summary.invariants);
+        }
     }
 }
 
