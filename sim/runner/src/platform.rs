@@ -334,6 +334,11 @@ pub trait SystemUnderTest: Send + Sync + 'static {
     /// and address remain, and connections are refused.
     fn stop_without_restart(&self, target: &str) -> SystemFuture;
 
+    /// Returns the number of replicas that a service is scaled to.
+    fn replicas(&self, service: &str) -> usize {
+        self.hosts(service).len()
+    }
+
     /// Scales a service to `replicas` containers.
     fn scale(&self, service: &str, replicas: u32) -> SystemFuture;
 

@@ -149,6 +149,12 @@ impl Kube {
         matches!(kind, Ok(WorkloadKind::CronJob(_)))
     }
 
+    /// Returns `spec.replicas` of a workload, or `None` if there is no such workload.
+    pub fn replicas(&self, workload: &str) -> Option<u32> {
+        let state = self.inner.lock();
+        state.owner(workload).ok().map(|owner| state.owners[owner].replicas)
+    }
+
     /// Returns the workload whose pod has this address, or had it most recently.
     pub fn workload_at(&self, address: IpAddr) -> Option<String> {
         self.inner.lock().addresses.get(&address).cloned()

@@ -137,6 +137,10 @@ impl SystemUnderTest for KubernetesSystem {
         Box::pin(async move { result })
     }
 
+    fn replicas(&self, workload: &str) -> usize {
+        self.kube.replicas(&self.target(workload)).unwrap_or(0) as usize
+    }
+
     fn scale(&self, workload: &str, replicas: u32) -> SystemFuture {
         let (kube, workload) = (self.kube.clone(), self.target(workload));
         Box::pin(async move { kube.scale(&workload, replicas).await })

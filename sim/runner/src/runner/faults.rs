@@ -220,12 +220,7 @@ impl<'a> FaultInjector<'a> {
             }
             Fault::Damage(damage) => return self.damage(&names, damage),
             Fault::Scale(replicas) => {
-                let scale = |name: &Located<String>| {
-                    self.record_event(name, fault.clone().into());
-                    let done = self.runner.system.scale(name, *replicas);
-                    (format!("scale {} to {replicas}", name.value), done)
-                };
-                return names.iter().map(scale).collect();
+                return names.iter().map(|name| self.scale(name, *replicas)).collect();
             }
             Fault::Link(faults) => {
                 if faults.contains(&LinkFault::Cut) {
@@ -541,6 +536,17 @@ impl<'a> FaultInjector<'a> {
             }
         }
         steps
+    }
+
+    /// Scales a service. Only the removal of containers is tracked as a fault.
+    fn scale(&self, service: &str, replicas: u32) -> RunningStep {
+        let what = format!("scale {service} to {replicas}");
+        let targets = self.target_names([service]);
+        if !targets.is_empty() && (replicas as usize) < self.runner.system.replicas(service) {
+            self.track_instant_on(&what, targets);
+        }
+        self.record_event(service, Fault::Scale(replicas).into());
+        (what, self.runner.system.scale(service, replicas))
     }
 
     fn kubectl(&self, verb: &KubectlVerb, target: &str) -> RunningStep {

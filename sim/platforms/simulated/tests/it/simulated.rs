@@ -206,6 +206,7 @@ fn fault_on_an_unused_container_is_inconclusive() {
         "{pause: IT, for: 1s}",
         "restart: IT",
         "power_off: IT",
+        "scale: {IT: 0}",
         "{stress: {cpu: 1, target: IT}, for: 1s}",
         "{clock: {offset: 1s, target: IT}, for: 1s}",
         "{latency: {delay: 1ms, target: IT}, for: 1s}",
@@ -231,6 +232,14 @@ invariants: [every-request-answered]
             }
         }
     }
+}
+
+#[test]
+fn scaling_up_does_not_count_as_a_tested_fault() {
+    let scenario = "
+clients: [{name: load, get: 'http://two/', think_time: 100ms}]
+phases: [{phase: all, for: 2s, steps: [scale: {two: 2}, kill: one], expect: {success: 100%}}]";
+    assert_eq!(run_scenario("scaled-up", 1, scenario).summary.verdict, Verdict::Inconclusive);
 }
 
 #[test]
