@@ -21,8 +21,9 @@ pub struct ShardMerger {
     summaries: Vec<(SweepShard, SweepSummary)>,
     /// The selections of each scenario, by label.
     selections: BTreeMap<String, BTreeSet<Selection>>,
-    /// The seed and selection of each run, by label and verdict.
-    runs: BTreeMap<(String, SweepVerdict), BTreeSet<(u64, Selection)>>,
+    current_file: FileContents,
+    /// The files that lack runs.
+    truncated_files: BTreeSet<String>,
     /// The label and seed of the runs that the current file has after its last summary.
     pending_runs: BTreeSet<(String, u64)>,
     /// The runs that a summary follows in their file.
@@ -41,13 +42,16 @@ impl ShardMerger {
         let mut value: Value = serde_json::from_str(line)?;
         if let Some(summary) = value.get_mut("summary") {
             let summary: SweepSummary = serde_json::from_value(summary.take())?;
+            let shard = SweepShard::parse(&summary.shard, None)?;
             self.summarized_runs.append(&mut self.pending_runs);
-            self.summaries.push((SweepShard::parse(&summary.shard, None)?, summary));
+            self.current_file.summaries.push((shard, summary.clone()));
+            self.summaries.push((shard, summary));
             self.summaries.sort_by_cached_key(|(shard, it)| (sweep_name(it), *shard, it.ended));
         } else {
             let outcome: SweepOutcome = serde_json::from_value(value)?;
             self.tally.merge(&outcome);
-            let runs = self.runs.entry((outcome.label(), outcome.verdict)).or_default();
+            let runs =
+                self.current_file.runs.entry((outcome.label(), outcome.verdict)).or_default();
             runs.insert((outcome.seed, outcome.selection.clone()));
             self.pending_runs.insert((outcome.label(), outcome.seed));
             self.selections
@@ -58,14 +62,18 @@ impl ShardMerger {
         Ok(())
     }
 
-    /// Ends the file whose lines were added.
-    pub fn end_file(&mut self) {
+    /// Ends the file whose lines were added. Warnings refer to it as `name`.
+    pub fn end_file(&mut self, name: &str) {
+        if std::mem::take(&mut self.current_file).lacks_runs() {
+            self.truncated_files.insert(name.to_owned());
+        }
         self.unsummarized_runs.append(&mut self.pending_runs);
     }
 
     /// Returns the summary of all runs, and warnings about missing or inconsistent shards.
     pub fn summary(&self) -> (SweepSummary, Vec<String>) {
-        let parts = || self.sweeps().flat_map(best_attempts).map(|(_, part)| part);
+        let shards = || self.sweeps().flat_map(|sweep| sweep.chunk_by(|a, b| a.0 == b.0));
+        let parts = || shards().map(|attempts| &attempts[0].1);
         let missing = self.missing().into_iter();
         let missing = missing.map(|it| format!("{it} did not finish, or its output is missing"));
         let mixed = self.selections.iter().filter(|(_, selections)| selections.len() > 1);
@@ -79,9 +87,11 @@ impl ShardMerger {
         let wall_ms = parts().map(|part| part.wall_ms).max().unwrap_or(0);
         let mut summary = self.tally.summary("0/1".to_owned(), planned, ended, wall_ms);
         // A failed trial of a saved finding can have a seed outside the range.
-        if let Some(warning) = self.missing_runs().filter(|_| !summary.has_failed()) {
-            summary.ended = SweepEnding::Interrupted;
-            warnings.push(warning);
+        if !summary.has_failed() {
+            for name in &self.truncated_files {
+                summary.ended = SweepEnding::Interrupted;
+                warnings.push(format!("{name} lacks runs; pass the whole output of each shard"));
+            }
         }
         if let [seeds] = Vec::from_iter(BTreeSet::from_iter(parts().map(|part| &part.seeds)))[..] {
             summary.seeds.clone_from(seeds);
@@ -142,28 +152,6 @@ impl ShardMerger {
         self.summaries.chunk_by(|a, b| sweep_name(&a.1) == sweep_name(&b.1))
     }
 
-    /// Returns a warning if the summaries of a sweep count more runs than were read for its seeds.
-    fn missing_runs(&self) -> Option<String> {
-        self.sweeps().find_map(|sweep| {
-            // Only shards with the same total are disjoint.
-            let mut expected: BTreeMap<_, u128> = BTreeMap::new();
-            for (shard, part) in best_attempts(sweep) {
-                for (label, counts) in &part.scenarios {
-                    for verdict in SweepVerdict::ALL {
-                        let key = (shard.total(), (label.clone(), verdict));
-                        *expected.entry(key).or_default() += u128::from(counts.get(verdict));
-                    }
-                }
-            }
-            let seeds = sweep[0].1.seeds.parse().map_or(0..=u64::MAX, SeedRange::range);
-            let ((_, (label, _)), _) = expected.iter().find(|((_, key), count)| {
-                let runs = self.runs.get(key).into_iter().flatten();
-                (runs.filter(|(seed, _)| seeds.contains(seed)).count() as u128) < **count
-            })?;
-            Some(format!("runs of {label} are missing; pass the whole output of each shard"))
-        })
-    }
-
     /// Returns the names of the shards that have no summary.
     fn missing(&self) -> Vec<String> {
         if self.summaries.is_empty() {
@@ -190,11 +178,35 @@ impl ShardMerger {
     }
 }
 
-/// Returns the most complete attempt of each shard of a sweep.
-fn best_attempts(
-    sweep: &[(SweepShard, SweepSummary)],
-) -> impl Iterator<Item = &(SweepShard, SweepSummary)> {
-    sweep.chunk_by(|a, b| a.0 == b.0).map(|attempts| &attempts[0])
+#[derive(Debug, Default)]
+struct FileContents {
+    /// The seed and selection of each run, by label and verdict.
+    runs: BTreeMap<(String, SweepVerdict), BTreeSet<(u64, Selection)>>,
+    summaries: Vec<(SweepShard, SweepSummary)>,
+}
+
+impl FileContents {
+    /// Returns true if the summaries of a sweep count more runs than the file has for its seeds.
+    fn lacks_runs(&self) -> bool {
+        let mut expected: BTreeMap<_, BTreeMap<SweepShard, u64>> = BTreeMap::new();
+        for (shard, part) in &self.summaries {
+            for (label, counts) in &part.scenarios {
+                for verdict in SweepVerdict::ALL {
+                    // Only shards with the same total are disjoint. Their attempts are not.
+                    let sweep = (sweep_name(part), shard.total());
+                    let shards = expected.entry((sweep, &part.seeds, (label.clone(), verdict)));
+                    let count = shards.or_default().entry(*shard).or_default();
+                    *count = counts.get(verdict).max(*count);
+                }
+            }
+        }
+        expected.into_iter().any(|((_, seeds, key), shards)| {
+            let seeds = seeds.parse().map_or(0..=u64::MAX, SeedRange::range);
+            let runs = self.runs.get(&key).into_iter().flatten();
+            let count = runs.filter(|(seed, _)| seeds.contains(seed)).count() as u64;
+            count < shards.into_values().fold(0, u64::saturating_add)
+        })
+    }
 }
 
 /// Identifies the sweep of a shard by its scenarios and seeds, which determine the runs of `I/N`.

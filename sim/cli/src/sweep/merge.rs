@@ -66,6 +66,6 @@ fn read(path: &Path, merger: &mut ShardMerger) -> Result<(), Diagnostic> {
                 .help("pass files written by `squall sweep --output FILE`, and delete any truncated last line")
         })?;
     }
-    merger.end_file();
+    merger.end_file(&shown);
     Ok(())
 }

@@ -266,14 +266,25 @@ fn merge_with_missing_shard_is_inconclusive() {
     assert_contains(&err(&output), &["the sweep that ran fast.yaml with seed"]);
     let text = read(&directory, "1.jsonl");
     let (runs, summary) = text.trim_end().rsplit_once('\n').unwrap();
-    // Neither repeated runs nor other seeds replace the runs that a truncated log lacks.
-    expect_status(&directory, "sweep fast.yaml --seeds 4..6 --output other.jsonl", 0);
+    // Another attempt does not replace the runs that a truncated log lacks: they may have failed.
     for rest in [summary, text.split_once('\n').unwrap().1] {
         write(&directory, "rest.jsonl", rest);
-        let output =
-            expect_status(&directory, "sweep --merge 0.jsonl 0.jsonl other.jsonl rest.jsonl", 2);
-        assert_contains(&err(&output), &["runs of fast.yaml are missing"]);
-        expect_status(&directory, "sweep --merge 0.jsonl 1.jsonl rest.jsonl", 0);
+        for files in ["rest.jsonl", "1.jsonl rest.jsonl", "rest.jsonl 1.jsonl"] {
+            let output = expect_status(&directory, &format!("sweep --merge 0.jsonl {files}"), 2);
+            assert_contains(&err(&output), &["rest.jsonl lacks runs"]);
+        }
+        // Neither do repeated runs in the same file.
+        write(&directory, "cat.jsonl", &(read(&directory, "0.jsonl").repeat(2) + rest));
+        expect_status(&directory, "sweep --merge cat.jsonl", 2);
+    }
+    // Passed runs do not replace failed ones, and a repeated summary counts no further runs.
+    let failed = summary.replace(
+        r#""passed":2,"no_effect":0,"failed":0"#,
+        r#""passed":0,"no_effect":0,"failed":2"#,
+    );
+    for (last, status) in [(failed.as_str(), 2), (summary, 0)] {
+        write(&directory, "cat.jsonl", &format!("{text}{last}"));
+        expect_status(&directory, "sweep --merge 0.jsonl cat.jsonl", status);
     }
     write(&directory, "1.jsonl", runs);
     assert_eq!(merge(&["0.jsonl", "1.jsonl"]).status.code(), Some(2));
