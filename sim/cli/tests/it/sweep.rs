@@ -266,6 +266,8 @@ fn merge_with_missing_shard_is_inconclusive() {
     assert_contains(&err(&output), &["the sweep that ran fast.yaml with seed"]);
     let text = read(&directory, "1.jsonl");
     let (runs, summary) = text.trim_end().rsplit_once('\n').unwrap();
+    expect_status(&directory, "sweep fast.yaml --seeds 4..6 --output other.jsonl", 0);
+    let others = read(&directory, "0.jsonl").repeat(2) + &read(&directory, "other.jsonl");
     // Another attempt does not replace the runs that a truncated log lacks: they may have failed.
     for rest in [summary, text.split_once('\n').unwrap().1] {
         write(&directory, "rest.jsonl", rest);
@@ -273,8 +275,8 @@ fn merge_with_missing_shard_is_inconclusive() {
             let output = expect_status(&directory, &format!("sweep --merge 0.jsonl {files}"), 2);
             assert_contains(&err(&output), &["rest.jsonl lacks runs"]);
         }
-        // Neither do repeated runs in the same file.
-        write(&directory, "cat.jsonl", &(read(&directory, "0.jsonl").repeat(2) + rest));
+        // Neither do repeated runs or other seeds in the same file.
+        write(&directory, "cat.jsonl", &format!("{others}{rest}"));
         expect_status(&directory, "sweep --merge cat.jsonl", 2);
     }
     // Passed runs do not replace failed ones, and a repeated summary counts no further runs.
