@@ -339,6 +339,12 @@ pub trait SystemUnderTest: Send + Sync + 'static {
         self.hosts(service).len()
     }
 
+    /// Returns the pods that a drain of `node` would evict. Needed only on a platform that records
+    /// contacts.
+    fn evictable_pods(&self, _node: &str) -> Vec<String> {
+        Vec::new()
+    }
+
     /// Scales a service to `replicas` containers.
     fn scale(&self, service: &str, replicas: u32) -> SystemFuture;
 

@@ -141,6 +141,10 @@ impl SystemUnderTest for KubernetesSystem {
         self.kube.replicas(&self.target(workload)).unwrap_or(0) as usize
     }
 
+    fn evictable_pods(&self, node: &str) -> Vec<String> {
+        self.kube.evictable_pods(node)
+    }
+
     fn scale(&self, workload: &str, replicas: u32) -> SystemFuture {
         let (kube, workload) = (self.kube.clone(), self.target(workload));
         Box::pin(async move { kube.scale(&workload, replicas).await })

@@ -8,6 +8,7 @@ use squall_container::hosts::HostId;
 use squall_fault::http::HttpRule;
 use squall_fault::{Fault, HostFault, Link, host, network};
 
+use super::fault_coverage::NO_CONTAINERS;
 use crate::platform::{Platform, SystemUnderTest};
 use squall_scenario::file::HealScope;
 
@@ -33,6 +34,7 @@ impl ActiveFault {
                 let is_missed = faulted_packets(pairs, platform) <= self.packets_before;
                 is_missed.then(|| "no packets were sent on these links".to_owned())
             }
+            (ActiveTargets::Hosts(hosts), _) if hosts.is_empty() => Some(NO_CONTAINERS.to_owned()),
             (targets, Fault::Host(fault)) => {
                 Some(format!("{} {}", targets.names().join(", "), fault.ineffective_reason()?))
             }

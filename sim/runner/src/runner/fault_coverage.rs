@@ -17,6 +17,9 @@ use crate::platform::Platform;
 /// at 1.
 pub(super) const INSTANT_ID: usize = 0;
 
+/// Why a fault on an empty node, or on a service without replicas, has no effect.
+pub(super) const NO_CONTAINERS: &str = "the fault affected no container";
+
 /// The faults of a run, in the order in which they began.
 #[derive(Debug, Default)]
 pub(super) struct FaultCoverage {

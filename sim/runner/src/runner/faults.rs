@@ -12,7 +12,7 @@ use futures::future::{FutureExt, ready};
 use squall_container::hosts::HostId;
 use squall_fault::{Fault, HostFault, Kind, KubectlVerb, Link, LinkFault, ProcessAction, Undo};
 use squall_host::Mutex;
-use squall_record::{Event, Name, TimedEvent};
+use squall_record::{Event, Name, TimedEvent, pod_name};
 use tokio::time::sleep;
 
 use super::Runner;
@@ -20,7 +20,7 @@ use super::active_faults::{
     ActiveFault, ActiveFaults, ActiveTargets, LinkSet, RecurringTarget, backend_faults,
 };
 use super::choose::TargetChooser;
-use super::fault_coverage::{FaultCoverage, INSTANT_ID};
+use super::fault_coverage::{FaultCoverage, INSTANT_ID, NO_CONTAINERS};
 use super::roles::RoleBindings;
 use crate::journal::micros;
 use crate::platform::SystemFuture;
@@ -252,16 +252,21 @@ impl<'a> FaultInjector<'a> {
         let description = format!("{}: {}", Fault::Reset, describe(links));
         let (targets, peers) = self.ends(links);
         if is_tracked {
-            self.track_instant_on(&description, [&targets[..], &peers].concat());
+            let (now, mut coverage) = (self.runner.platform.now(), self.coverage.lock());
+            coverage.track_hosts(INSTANT_ID, &description, [&targets[..], &peers].concat(), now);
+            coverage.end_for_target(&description, now);
         }
         let reset = self.new_event(NETWORK, Event::Fault { fault: Fault::Reset, description });
         self.runner.journal.record(TimedEvent { targets, peers, ..reset });
     }
 
     fn reset(&self, links: &Links) {
-        self.record_reset(links, true);
         let platform = &self.runner.platform;
         let pairs = self.between(links).pairs(&self.all_hosts(), &**platform);
+        self.record_reset(links, !pairs.is_empty());
+        if pairs.is_empty() {
+            self.track_miss(&format!("{}: {}", Fault::Reset, describe(links)), NO_CONTAINERS);
+        }
         // One reset affects both directions of a connection.
         let once = pairs.into_iter().filter(|(a, b)| !links.both_ways || a < b);
         once.for_each(|(a, b)| platform.reset(a, b));
@@ -306,7 +311,9 @@ impl<'a> FaultInjector<'a> {
         }
         let is_lasting = !exec.undo.is_empty();
         self.record_condition(target, fault.into(), Condition::Fault(id), is_lasting);
-        self.track_instant(target);
+        // A role can resolve to `POD/CONTAINER`.
+        let has_hosts = !self.hosts_named(target).is_empty();
+        self.track_instant(if has_hosts { target } else { pod_name(target) });
     }
 
     /// Remembers the targets of a fault whose later hosts it also affects.
@@ -324,27 +331,40 @@ impl<'a> FaultInjector<'a> {
     /// Tracks an active fault, to report later whether it was tested. `ends` are those of its links.
     fn track_fault(&self, fault: &ActiveFault, ends: Vec<Name>) {
         let (now, names) = (self.runner.platform.now(), fault.targets.names());
-        let mut coverage = self.coverage.lock();
-        match &fault.fault {
-            // These faults affect everything that the host does.
-            Fault::Host(HostFault::Stress(_) | HostFault::Clock(_)) | Fault::Pod(_) => {
-                for name in names {
-                    coverage.track_hosts(fault.id, name, self.target_names([name]), now);
-                }
-            }
-            _ => coverage.track_counted(fault, [ends, self.target_names(names)].concat(), now),
+        // These faults affect everything that the host does.
+        let affects_whole_hosts = matches!(
+            fault.fault,
+            Fault::Host(HostFault::Stress(_) | HostFault::Clock(_)) | Fault::Pod(_)
+        );
+        if affects_whole_hosts && !names.is_empty() {
+            names.into_iter().for_each(|name| self.track_targets(fault.id, name, &[name]));
+        } else {
+            let targets = [ends, self.target_names(names)].concat();
+            self.coverage.lock().track_counted(fault, targets, now);
         }
     }
 
     /// Tracks an instantaneous action on a target.
     fn track_instant(&self, target: &str) {
-        self.track_instant_on(target, self.target_names([target]));
+        self.track_instant_on(target, &[target]);
     }
 
-    fn track_instant_on(&self, what: &str, targets: Vec<Name>) {
-        let (mut coverage, now) = (self.coverage.lock(), self.runner.platform.now());
-        coverage.track_hosts(INSTANT_ID, what, targets, now);
-        coverage.end_for_target(what, now);
+    fn track_instant_on(&self, what: &str, targets: &[&str]) {
+        self.track_targets(INSTANT_ID, what, targets);
+        self.coverage.lock().end_for_target(what, self.runner.platform.now());
+    }
+
+    /// Tracks a fault on the current hosts of its targets. Without hosts, it has no effect.
+    fn track_targets(&self, id: usize, what: &str, targets: &[&str]) {
+        let targets = self.target_names(targets.iter().copied());
+        if targets.is_empty() {
+            return self.track_miss(what, NO_CONTAINERS);
+        }
+        self.coverage.lock().track_hosts(id, what, targets, self.runner.platform.now());
+    }
+
+    fn track_miss(&self, what: &str, why: &str) {
+        self.coverage.lock().track_miss(what, why, self.runner.platform.now());
     }
 
     fn on_fault_ended(&mut self, fault: &ActiveFault) -> Vec<RunningStep> {
@@ -425,7 +445,7 @@ impl<'a> FaultInjector<'a> {
         for service in services {
             let what = format!("{} {}", process.name(), service.value);
             if needs_process && let Some(why) = self.absence_reason(service) {
-                self.coverage.lock().track_miss(service, why, self.runner.platform.now());
+                self.track_miss(service, why);
                 self.missed.insert((id, service.value.clone()));
                 continue;
             }
@@ -474,9 +494,8 @@ impl<'a> FaultInjector<'a> {
 
     /// Tracks an action on a target's processes.
     fn track_process_action(&self, target: &str, process: ProcessAction) {
-        let (now, mut coverage) = (self.runner.platform.now(), self.coverage.lock());
         if !matches!(process, ProcessAction::Start | ProcessAction::Unpause) {
-            coverage.track_hosts(INSTANT_ID, target, self.target_names([target]), now);
+            self.track_targets(INSTANT_ID, target, &[target]);
         }
         let is_lasting = match process {
             // The kubelet restarts a killed container.
@@ -488,7 +507,7 @@ impl<'a> FaultInjector<'a> {
             _ => false,
         };
         if !is_lasting {
-            coverage.end_for_target(target, now);
+            self.coverage.lock().end_for_target(target, self.runner.platform.now());
         }
     }
 
@@ -541,9 +560,8 @@ impl<'a> FaultInjector<'a> {
     /// Scales a service. Only the removal of containers is tracked as a fault.
     fn scale(&self, service: &str, replicas: u32) -> RunningStep {
         let what = format!("scale {service} to {replicas}");
-        let targets = self.target_names([service]);
-        if !targets.is_empty() && (replicas as usize) < self.runner.system.replicas(service) {
-            self.track_instant_on(&what, targets);
+        if (replicas as usize) < self.runner.system.replicas(service) {
+            self.track_instant_on(&what, &[service]);
         }
         self.record_event(service, Fault::Scale(replicas).into());
         (what, self.runner.system.scale(service, replicas))
@@ -553,7 +571,12 @@ impl<'a> FaultInjector<'a> {
         let event = Event::from(verb.clone());
         if event.ends_processes() {
             self.record_event(target, event);
-            self.track_instant(target);
+            if *verb == KubectlVerb::Drain {
+                let pods = self.runner.system.evictable_pods(target);
+                self.track_instant_on(target, &Vec::from_iter(pods.iter().map(String::as_str)));
+            } else {
+                self.track_instant(target);
+            }
         } else {
             // A cordon does not affect the pods that are on the node.
             let event = self.new_event(target, event);

@@ -15,6 +15,14 @@ use crate::plan::{DisruptionBudget, DisruptionLimit, selects};
 const EVICTION_RETRY: Duration = Duration::from_secs(5);
 
 impl Kube {
+    /// Returns the active pods that [`Kube::drain`] would evict. Empty for an unknown node.
+    pub fn evictable_pods(&self, node: &str) -> Vec<String> {
+        let state = self.inner.lock();
+        let ids = state.node(node).map(|node| state.evictable_pods(node)).unwrap_or_default();
+        let pods = ids.into_iter().filter_map(|id| state.pod(id));
+        pods.filter(|pod| pod.active()).map(|pod| state.shown(pod)).collect()
+    }
+
     /// `kubectl drain`: cordons the node, evicts its pods and waits until they are gone. As in
     /// Kubernetes, this waits forever if a budget never allows an eviction.
     pub async fn drain(&self, node: &str) -> Result<(), String> {

@@ -230,7 +230,7 @@ impl KubeState {
 
     /// Returns the pod's name for the run record, with the namespace if the workload's name is
     /// ambiguous without it.
-    fn shown(&self, pod: &ClusterPod) -> String {
+    pub(super) fn shown(&self, pod: &ClusterPod) -> String {
         let owner = &self.owners[pod.owner];
         if owner.shown == owner.workload.name {
             pod.name.clone()

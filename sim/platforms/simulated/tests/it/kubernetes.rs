@@ -265,6 +265,62 @@ fn every_fault_step_yields_an_interval_with_its_fault() {
 }
 
 #[test]
+fn fault_on_a_target_without_containers_is_inconclusive() {
+    let chaos = "chaos: {apiVersion: chaos-mesh.org/v1alpha1, kind: PodChaos, metadata: {name: x}, \
+        spec: {action: pod-kill, mode: all, selector: {labelSelectors: {app: web}}}}";
+    let steps = [
+        "drain: spare",
+        "power_off: spare, for: 1s",
+        "kill: web",
+        "stop: web",
+        "delete_pod: web",
+        "rollout_restart: web",
+        "reset: web",
+        "stress: {cpu: 1, target: web}, for: 1s",
+        "clock: {offset: 1s, target: web}, for: 1s",
+        chaos,
+    ];
+    let other = SYSTEM.replace("web}", "other}").replace("nodePort: 300", "nodePort: 310");
+    for step in steps {
+        let scenario = format!(
+            "scenario: test
+system:
+  kubernetes: [web.yaml, other.yaml]
+  use: {{test/web: web}}
+  cluster: {{nodes: [used, spare]}}
+clients: [{{name: load, get: 'http://localhost:31080/', think_time: 100ms}}]
+phases:
+  - {{phase: prepare, for: 5s, steps: [scale: {{web: 0}}, drain: spare], load: off}}
+  - {{phase: fault, for: 3s, steps: [{{{step}}}], load: on, expect: {{success: 100%}}}}"
+        );
+        let files = [("web.yaml", SYSTEM), ("other.yaml", &other)];
+        let record = simulate(&valid_plan("kube-empty", &scenario, &files, &[("web", load)]), 1);
+        let phase = &record.summary.phases[1];
+        let reasons = Vec::from_iter(phase.ineffective_faults.iter().map(|it| it.why.as_str()));
+        assert_eq!(reasons, ["the fault affected no container"], "{step}");
+        assert_eq!(phase.expectations[0].passed, None, "{step}");
+        assert_eq!(record.summary.verdict, Verdict::Inconclusive, "{step}");
+    }
+}
+
+#[test]
+fn drain_is_tested_only_if_it_evicts_a_pod() {
+    let scenario = "scenario: test
+system: {kubernetes: [system.yaml], use: {test/web: web}, cluster: {nodes: [only]}}
+clients: [{name: load, get: 'http://localhost:30080/', think_time: 100ms, timeout: 1s}]
+phases: [{phase: all, for: 5s, steps: [{at: 1s, drain: only}]}]
+invariants: [every-request-answered]";
+    for (kind, is_tested) in [("Deployment", true), ("DaemonSet", false)] {
+        let system = SYSTEM.replace("Deployment", kind);
+        let plan =
+            valid_plan("kube-drain", scenario, &[("system.yaml", &system)], &[("web", load)]);
+        let summary = simulate(&plan, 1).summary;
+        assert_eq!(summary.phases[0].ineffective_faults.is_empty(), is_tested, "{kind}");
+        assert_eq!(summary.verdict == Verdict::Inconclusive, !is_tested, "{kind}");
+    }
+}
+
+#[test]
 fn power_off_of_a_pod_or_role_affects_its_node_until_power_on() {
     // The role `any` resolves to the only pod.
     let roles = "roles: {any: {last_logged: serving, among: [logger]}}";
