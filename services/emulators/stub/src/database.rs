@@ -305,7 +305,7 @@ mod tests {
         };
         let official =
             [("POSTGRES_USER", "root"), ("POSTGRES_PASSWORD", "top"), ("POSTGRES_DB", "shop")];
-        let around = ServiceTopology {
+        let topology = ServiceTopology {
             neighbours: vec![
                 neighbour("db", "postgres", &official),
                 neighbour("pool", "haproxy", &[]),
@@ -315,7 +315,7 @@ mod tests {
             ..ServiceTopology::default()
         };
         let launch =
-            ProcessSpec { env: env(own), topology: Arc::new(around), ..ProcessSpec::default() };
+            ProcessSpec { env: env(own), topology: Arc::new(topology), ..ProcessSpec::default() };
         match find(&launch).0 {
             Some(DatabaseTarget { host, port, user, password, name, needs_tls }) => {
                 let tls = if needs_tls { " in TLS" } else { "" };

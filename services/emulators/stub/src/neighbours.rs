@@ -166,10 +166,10 @@ mod tests {
 
     fn called(env: &[(&str, &str)], neighbours: Vec<NeighbourService>) -> Vec<String> {
         let pair = |(name, value): &(&str, &str)| ((*name).to_owned(), (*value).to_owned());
-        let around = ServiceTopology { neighbours, ..ServiceTopology::default() };
+        let topology = ServiceTopology { neighbours, ..ServiceTopology::default() };
         let launch = ProcessSpec {
             env: env.iter().map(pair).collect(),
-            topology: Arc::new(around),
+            topology: Arc::new(topology),
             ..ProcessSpec::default()
         };
         let output = find(&launch, None).into_iter().map(|call| {

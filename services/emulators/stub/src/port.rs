@@ -73,14 +73,14 @@ pub(crate) fn find(launch: &ProcessSpec) -> (Vec<u16>, String) {
     (ports, why)
 }
 
-fn from_topology(around: &ServiceTopology) -> (Vec<u16>, String) {
+fn from_topology(topology: &ServiceTopology) -> (Vec<u16>, String) {
     let ServiceTopology {
         client_ports: called,
         health_check_ports: checked,
         published,
         exposed,
         ..
-    } = around;
+    } = topology;
     for (all, description) in [
         (called, "connects to it"),
         (published, "publishes it"),
@@ -166,18 +166,18 @@ mod tests {
 
     use super::*;
 
-    fn launch(env: &[(&str, &str)], around: ServiceTopology) -> ProcessSpec {
+    fn launch(env: &[(&str, &str)], topology: ServiceTopology) -> ProcessSpec {
         let pair = |(name, value): &(&str, &str)| ((*name).to_owned(), (*value).to_owned());
         ProcessSpec {
             env: env.iter().map(pair).collect(),
-            topology: Arc::new(around),
+            topology: Arc::new(topology),
             ..ProcessSpec::default()
         }
     }
 
     #[test]
     fn port_set_in_the_environment_overrides_the_port_that_clients_use() {
-        let around = || ServiceTopology {
+        let topology = || ServiceTopology {
             client_ports: vec![(3000, Origin::new("nginx.conf", 4))],
             ..ServiceTopology::default()
         };
@@ -194,34 +194,34 @@ mod tests {
             ("WEB_SERVICE_PORT", "80", vec![3000]),
             ("WEB_PORT", "tcp://10.0.0.1:80", vec![3000]),
         ] {
-            assert_eq!(find(&launch(&[(name, value)], around())).0, ports, "{name}");
+            assert_eq!(find(&launch(&[(name, value)], topology())).0, ports, "{name}");
         }
         // Kubernetes sets `API_PORT` for a Service named `api`.
         let both = [("API_PORT", "tcp://10.0.0.1:80"), ("PORT", "80")];
-        assert_eq!(find(&launch(&both, around())).0, [80]);
+        assert_eq!(find(&launch(&both, topology())).0, [80]);
     }
 
     #[test]
     fn warns_if_health_check_port_differs_from_listen_port() {
-        let around = |port| ServiceTopology {
+        let topology = |port| ServiceTopology {
             name: "api".to_owned(),
             health_check_ports: vec![(port, Origin::new("docker-compose.yml", 7))],
             ..ServiceTopology::default()
         };
-        let reported = launch(&[("PORT", "3000")], around(8080));
+        let reported = launch(&[("PORT", "3000")], topology(8080));
         let (ports, why) = find(&reported);
         assert_eq!(ports, [3000, 8080]);
         assert_eq!(why, "PORT in its environment; its health check uses 8080");
         let doubts = port_warnings(&reported);
         let expected = "docker-compose.yml:7: the health check uses port 8080, but api listens on 3000 (PORT in its environment)";
         assert_eq!(doubts[0].to_string().lines().next(), Some(expected));
-        assert!(super::port_warnings(&launch(&[("PORT", "3000")], around(3000))).is_empty());
+        assert!(super::port_warnings(&launch(&[("PORT", "3000")], topology(3000))).is_empty());
     }
 
     #[test]
     fn listen_port_is_inferred_from_clients_then_published_then_exposed_ports() {
         let at = |port| vec![(port, Origin::new("f", 7))];
-        let mut around = ServiceTopology {
+        let mut topology = ServiceTopology {
             client_ports: vec![
                 (81, Origin::new("nginx.conf", 4)),
                 (80, Origin::new("nginx.conf", 9)),
@@ -232,17 +232,17 @@ mod tests {
             exposed: at(3),
             ..ServiceTopology::default()
         };
-        let (ports, why) = find(&launch(&[], around.clone()));
+        let (ports, why) = find(&launch(&[], topology.clone()));
         assert_eq!(
             (ports, &*why),
             (vec![2, 80, 81], "nginx.conf:4 connects to it; its health check uses 2")
         );
-        around.client_ports.clear();
-        assert_eq!(find(&launch(&[], around.clone())).0, [1, 2]);
-        around.published.clear();
-        assert_eq!(find(&launch(&[], around.clone())).0, [2]);
-        around.health_check_ports.clear();
-        assert_eq!(find(&launch(&[], around)).0, [3]);
+        topology.client_ports.clear();
+        assert_eq!(find(&launch(&[], topology.clone())).0, [1, 2]);
+        topology.published.clear();
+        assert_eq!(find(&launch(&[], topology.clone())).0, [2]);
+        topology.health_check_ports.clear();
+        assert_eq!(find(&launch(&[], topology)).0, [3]);
         assert_eq!(find(&launch(&[], ServiceTopology::default())).0, [DEFAULT_PORT]);
     }
 }

@@ -94,8 +94,8 @@ async fn stub_creates_missing_database_only_if_container_command_creates_it() {
     let (api, _api) = service(&host, &env, "").await;
     assert_eq!(send_request(&host, Method::POST, api, "/").await.0, 500);
     let mut prepared = launch(&env, "");
-    let around = Arc::make_mut(&mut prepared.topology);
-    around.commands = vec!["bin/wait-for db:5432 -- bin/rails db:prepare".to_owned()];
+    let topology = Arc::make_mut(&mut prepared.topology);
+    topology.commands = vec!["bin/wait-for db:5432 -- bin/rails db:prepare".to_owned()];
     let (prepared, _prepared) = start(&host, prepared).await;
     assert_eq!(send_request(&host, Method::POST, prepared, "/").await.0, 200);
     assert_eq!(send_request(&host, Method::POST, api, "/").await.0, 200);

@@ -149,10 +149,11 @@ mod tests {
             ("nginx", "pid /mounted/pid;", "", None),
         ] {
             let commands = vec![command.to_owned()];
-            let around = ServiceTopology { base: image.to_owned(), commands, ..Default::default() };
+            let topology =
+                ServiceTopology { base: image.to_owned(), commands, ..Default::default() };
             let directories = vec!["/mounted/".to_owned()];
             let launch =
-                ProcessSpec { topology: Arc::new(around), directories, ..ProcessSpec::default() };
+                ProcessSpec { topology: Arc::new(topology), directories, ..ProcessSpec::default() };
             let tree = syntax::parse(&"f".into(), line).unwrap();
             let mut found = Vec::new();
             check(&tree, "/etc/nginx", &launch, &mut found);

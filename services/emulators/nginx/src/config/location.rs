@@ -161,21 +161,21 @@ impl RawLocation {
     }
 
     fn check_nesting(&self, d: &Directive, outer: &Self) -> Result<(), Diagnostic> {
-        let (name, around) = (&self.name, &outer.name);
+        let (name, outer_name) = (&self.name, &outer.name);
         Err(match (&self.kind, &outer.kind) {
             (Kind::Named, _) => {
                 d.error(format!("named location \"{name}\" can be on the server level only"))
             }
             (_, Kind::Exact | Kind::Named) => {
-                d.error(format!("location \"{name}\" cannot be inside \"{around}\""))
+                d.error(format!("location \"{name}\" cannot be inside \"{outer_name}\""))
             }
             (_, Kind::Pattern(_)) => d
                 .error("the nginx emulator does not support locations nested in a regex location")
                 .unsupported()
                 .help("move it out of the regex location"),
             (Kind::Pattern(_), _) => return Ok(()),
-            _ if name.starts_with(around) => return Ok(()),
-            _ => d.error(format!("location \"{name}\" is outside location \"{around}\"")),
+            _ if name.starts_with(outer_name) => return Ok(()),
+            _ => d.error(format!("location \"{name}\" is outside location \"{outer_name}\"")),
         })
     }
 

@@ -168,9 +168,10 @@ mod tests {
             ("postgres:16", "LANG", "de_DE.utf8", Some("de_DE.utf8")),
             ("postgres:16", "LANG", "C.UTF-8", None),
         ] {
-            let around = ServiceTopology { base: image.to_owned(), ..Default::default() };
+            let topology = ServiceTopology { base: image.to_owned(), ..Default::default() };
             let env = [(name.to_owned(), value.to_owned())].into();
-            let launch = ProcessSpec { env, topology: Arc::new(around), ..ProcessSpec::default() };
+            let launch =
+                ProcessSpec { env, topology: Arc::new(topology), ..ProcessSpec::default() };
             let mut wrong = Vec::new();
             check(&launch, &mut wrong);
             let reported = wrong.first().map(|it| it.message.clone());

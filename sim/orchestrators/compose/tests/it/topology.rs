@@ -98,8 +98,8 @@ fn password_of_another_service_is_read_from_its_secret_file() {
     let text = "services:\n  api: {image: mine/api}\n  db:\n    image: postgres\n    secrets: [pw]\n    \
                 environment: {POSTGRES_PASSWORD_FILE: /run/secrets/pw}\nsecrets: {pw: {content: \"x\\n\"}}\n";
     let plan = plan(text);
-    let around = &plan.services[0].launch.topology;
-    assert_eq!(around.neighbours[0].env["POSTGRES_PASSWORD"], "x");
+    let topology = &plan.services[0].launch.topology;
+    assert_eq!(topology.neighbours[0].env["POSTGRES_PASSWORD"], "x");
 }
 
 #[test]
