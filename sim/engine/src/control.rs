@@ -11,10 +11,10 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
-use squall_fault::Link;
 use squall_fault::clock::ClockSkew;
 use squall_fault::cpu::{CpuLoad, CpuModel};
 use squall_fault::disk::{DiscardedChange, DiskRule, DiskSpeed};
+use squall_fault::{Link, RuleHit};
 use squall_host::launch::{BoxError, chain};
 use squall_host::{Host, Mutex, Shutdown};
 use tokio::sync::oneshot;
@@ -363,12 +363,12 @@ impl Control {
         });
     }
 
-    /// Resets every TCP connection between two hosts, at both ends.
-    pub fn reset_connections(&self, one: HostId, other: HostId) {
+    /// Resets every TCP connection between two hosts, at both ends. Sets `hit` if one was in use.
+    pub fn reset_connections(&self, one: HostId, other: HostId, hit: RuleHit) {
         let text = format!("reset connections {} - {}", one.0, other.0);
         self.enqueue_fallible(ROOT_HOST, text, move |engine| {
-            engine.reset_connections(one, other)?;
-            engine.reset_connections(other, one)
+            engine.reset_connections(one, other, &hit)?;
+            engine.reset_connections(other, one, &hit)
         });
     }
 

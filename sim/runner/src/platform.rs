@@ -14,7 +14,7 @@ use futures::future::BoxFuture;
 use squall_chaos::{SelectablePod, ServiceRef};
 use squall_container::hosts::{ContainerExit, HostId};
 use squall_fault::disk::FileDamage;
-use squall_fault::{HostFault, Link, http};
+use squall_fault::{HostFault, Link, RuleHit, http};
 use squall_host::Program;
 use squall_host::command::CommandOutput;
 use squall_record::Contact;
@@ -115,8 +115,9 @@ pub trait Platform: Send + Sync + 'static {
     /// not affected.
     fn set_link(&self, from: HostId, to: HostId, link: Link);
 
-    /// Resets every open TCP connection between two hosts. Both ends get `ECONNRESET`.
-    fn reset(&self, a: HostId, b: HostId);
+    /// Resets every open TCP connection between two hosts. Both ends get `ECONNRESET`. A
+    /// platform that records contacts sets `hit` if there was such a connection.
+    fn reset(&self, a: HostId, b: HostId, hit: &RuleHit);
 
     /// Powers a host off or on. Powering off kills its processes, silently drops its packets and
     /// loses unsynced data. After power-on it has no process until one is started.

@@ -4,6 +4,7 @@ use std::io;
 use std::time::Duration;
 
 use squall_engine::{Control, Link, ProcessExit};
+use squall_fault::RuleHit;
 use squall_fault::link::PacketLoss;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::{Instant, sleep};
@@ -271,10 +272,29 @@ fn reset_fault_causes_econnreset() {
     let error = run_client(1, async |host, control| {
         let mut stream = connect(&host).await.unwrap();
         ping(&mut stream).await.unwrap();
-        control.reset_connections(SERVER, CLIENT);
+        control.reset_connections(SERVER, CLIENT, RuleHit::default());
         stream.read(&mut [0; 8]).await.unwrap_err()
     });
     assert_eq!(error.raw_os_error(), Some(104), "{error}");
+}
+
+#[test]
+fn reset_sets_hit_only_for_a_connection_in_use() {
+    let hits = run_client(1, async |host, control| {
+        let reset = async || {
+            let hit = RuleHit::default();
+            sleep(Duration::from_millis(100)).await;
+            control.reset_connections(SERVER, CLIENT, hit.clone());
+            sleep(Duration::from_millis(100)).await;
+            hit.is_set()
+        };
+        let before = reset().await;
+        drop(connect(&host).await.unwrap());
+        let in_time_wait = reset().await;
+        let _stream = connect(&host).await.unwrap();
+        [before, in_time_wait, reset().await, reset().await]
+    });
+    assert_eq!(hits, [false, false, true, false]);
 }
 
 #[test]
@@ -283,7 +303,7 @@ fn data_received_before_reset_is_read_first() {
         let mut stream = connect(&host).await.unwrap();
         stream.write_all(b"abc").await.unwrap();
         sleep(Duration::from_millis(5)).await;
-        control.reset_connections(SERVER, CLIENT);
+        control.reset_connections(SERVER, CLIENT, RuleHit::default());
         sleep(Duration::from_millis(5)).await;
         let mut buf = [0; 8];
         let length = stream.read(&mut buf).await.unwrap();

@@ -86,6 +86,17 @@ fn faults_on_a_cron_job_apply_to_pods_that_start_later() {
 }
 
 #[test]
+fn faults_on_later_pods_and_on_backends_must_be_observed() {
+    let record = run("unobserved-faults", None).unwrap();
+    assert_verdict(&record, Verdict::Inconclusive);
+    for phase in &record.summary.phases {
+        let reasons = Vec::from_iter(phase.ineffective_faults.iter().map(|it| it.why.as_str()));
+        assert_eq!(reasons, ["no check observed it afterwards"], "{phase:?}");
+    }
+    assert_verdict(&run("unobserved-faults", Some("observed")).unwrap(), Verdict::Passed);
+}
+
+#[test]
 fn http_routes_match_split_rewrite_and_redirect() {
     let record = run("http-route", None).unwrap();
     assert_verdict(&record, Verdict::Passed);

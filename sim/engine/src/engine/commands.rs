@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use squall_fault::SeededRandom;
+use squall_fault::{RuleHit, SeededRandom};
 use squall_host::output::ProcessEvent;
 
 use super::{Engine, ROOT_HOST};
@@ -256,9 +256,10 @@ impl Engine {
         &mut self,
         on: HostId,
         peer: HostId,
+        hit: &RuleHit,
     ) -> Result<(), SimulatorError> {
         let peers = &self.hosts[peer].addresses;
-        self.hosts[on].kernel.lock().reset_connections(peers);
+        self.hosts[on].kernel.lock().reset_connections(peers, hit);
         self.run_if_woken(on)
     }
 }

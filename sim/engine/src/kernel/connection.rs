@@ -348,6 +348,12 @@ impl TcpConnection {
         self.state == TcpState::Closed && !self.open
     }
 
+    /// Returns true if the connection has not ended, and a process holds it or can accept it.
+    pub(crate) fn is_in_use(&self) -> bool {
+        !matches!(self.state, TcpState::Closed | TcpState::TimeWait)
+            && (self.open || self.listener.is_some())
+    }
+
     fn take_failure(&mut self, io: &mut StackOutput) -> Option<io::Error> {
         let error = errno(self.failure.take()?);
         io.record_call(self.ends, SocketOperation::Fail(error.kind()));

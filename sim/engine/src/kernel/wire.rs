@@ -3,6 +3,8 @@
 
 use std::net::{IpAddr, SocketAddr};
 
+use squall_fault::RuleHit;
+
 use super::neighbour::{self, NeighbourActions};
 use super::packet::{ArpOperation, Packet, PacketBody, SEGMENT_HEADERS, TcpFlags, TcpSegment};
 use super::{
@@ -149,11 +151,16 @@ impl Kernel {
     }
 
     /// Resets every connection to one of `peers`, as an injected fault.
-    pub(crate) fn reset_connections(&mut self, peers: &[IpAddr]) {
+    pub(crate) fn reset_connections(&mut self, peers: &[IpAddr], hit: &RuleHit) {
         self.update_time();
         let ids = self.connection_ids(|connection| peers.contains(&connection.ends.1.ip()));
         for id in ids {
-            self.update_connection(id, TcpConnection::on_fault_reset);
+            self.update_connection(id, |connection, io| {
+                if connection.is_in_use() {
+                    hit.set();
+                }
+                connection.on_fault_reset(io);
+            });
         }
     }
 

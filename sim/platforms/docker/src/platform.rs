@@ -24,7 +24,7 @@ use squall_compose::daemon::ContainerPhase;
 use squall_compose::plan::ServicePlan;
 use squall_container::hosts::{ContainerExit, HostId};
 use squall_fault::clock::ClockSkew;
-use squall_fault::{HostFault, Link};
+use squall_fault::{HostFault, Link, RuleHit};
 use squall_host::launch::BoxError;
 use squall_host::{Mutex, Program};
 use squall_platform_common::commands::CommandTasks;
@@ -595,7 +595,7 @@ impl Platform for DockerPlatform {
         all.find(|(_, one)| one.id == *id).map_or(host, |(owner, _)| *owner)
     }
 
-    fn reset(&self, a: HostId, b: HostId) {
+    fn reset(&self, a: HostId, b: HostId, _: &RuleHit) {
         let (near, others) = {
             let state = self.lock();
             let (near, far) = if state.containers.contains_key(&a) { (a, b) } else { (b, a) };

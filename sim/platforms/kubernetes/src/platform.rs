@@ -16,7 +16,7 @@ use itertools::Itertools;
 use rustix::process::Signal;
 use serde_json::Value;
 use squall_container::hosts::{ContainerExit, HostId};
-use squall_fault::{HostFault, Link, SeededRandom};
+use squall_fault::{HostFault, Link, RuleHit, SeededRandom};
 use squall_host::{Mutex, Program};
 use squall_kubernetes::KubePlan;
 use squall_kubernetes::plan::{KubeService, WorkloadKind, WorkloadPlan};
@@ -551,7 +551,7 @@ impl Platform for ClusterPlatform {
         self.reconcile(to);
     }
 
-    fn reset(&self, a: HostId, b: HostId) {
+    fn reset(&self, a: HostId, b: HostId, _: &RuleHit) {
         let mut state = self.lock();
         if let Some((client, pod)) =
             [(a, b), (b, a)].into_iter().find(|(one, _)| state.clients.contains_key(one))

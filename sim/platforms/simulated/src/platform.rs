@@ -24,7 +24,7 @@ use squall_container::hosts::{ContainerExit, HostId, HostSignal, NetworkAttachme
 use squall_engine::{Control, HostSpec};
 use squall_fault::dns::DnsRule;
 use squall_fault::http::HttpRule;
-use squall_fault::{HostFault, Link, disk};
+use squall_fault::{HostFault, Link, RuleHit, disk};
 use squall_guest::{GuestHandle, SandboxCache};
 use squall_host::launch::BoxError;
 use squall_host::{Files, Host, Mutex, ProcessSpec, Program};
@@ -373,9 +373,9 @@ impl Platform for SimulatedPlatform {
         }
     }
 
-    fn reset(&self, a: HostId, b: HostId) {
+    fn reset(&self, a: HostId, b: HostId, hit: &RuleHit) {
         if let Some((a, b)) = self.lock().ends(a, b) {
-            self.control.reset_connections(a, b);
+            self.control.reset_connections(a, b, hit.clone());
         }
     }
 

@@ -8,7 +8,6 @@ use squall_container::hosts::HostId;
 use squall_fault::http::HttpRule;
 use squall_fault::{Fault, HostFault, Link, host, network};
 
-use super::fault_coverage::NO_CONTAINERS;
 use crate::platform::{Platform, SystemUnderTest};
 use squall_scenario::file::HealScope;
 
@@ -34,7 +33,6 @@ impl ActiveFault {
                 let is_missed = faulted_packets(pairs, platform) <= self.packets_before;
                 is_missed.then(|| "no packets were sent on these links".to_owned())
             }
-            (ActiveTargets::Hosts(hosts), _) if hosts.is_empty() => Some(NO_CONTAINERS.to_owned()),
             (targets, Fault::Host(fault)) => {
                 Some(format!("{} {}", targets.names().join(", "), fault.ineffective_reason()?))
             }
@@ -119,6 +117,10 @@ impl LinkSet {
         pairs.sort_unstable();
         pairs.dedup();
         pairs
+    }
+
+    pub(super) fn is_all_links(&self) -> bool {
+        self.from.is_none() && self.to.is_none()
     }
 
     fn is_open(&self) -> bool {

@@ -2,11 +2,12 @@
 //!
 //! A fault is tested if a check later observed its target, or a service that was in contact with the
 //! target after the fault began. A link, disk, HTTP or DNS fault must also have matched a packet or an
-//! operation.
+//! operation, and a reset must have closed a connection.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use squall_fault::RuleHit;
 use squall_record::{ContactKind, IneffectiveFault, Name, Pods, RunRecord};
 
 use super::active_faults::ActiveFault;
@@ -17,8 +18,15 @@ use crate::platform::Platform;
 /// at 1.
 pub(super) const INSTANT_ID: usize = 0;
 
-/// Why a fault on an empty node, or on a service without replicas, has no effect.
-pub(super) const NO_CONTAINERS: &str = "the fault affected no container";
+/// The hosts that a fault affected.
+#[derive(Debug)]
+pub(super) enum FaultScope {
+    AllHosts,
+    /// Empty if the fault affected no container.
+    Hosts(Vec<Name>),
+    /// The fault was not injected, for this reason.
+    Skipped(String),
+}
 
 /// The faults of a run, in the order in which they began.
 #[derive(Debug, Default)]
@@ -34,45 +42,56 @@ struct TrackedFault {
     from_us: u64,
     /// `None` while the fault is active.
     to_us: Option<u64>,
-    /// Empty for a fault on all hosts.
-    targets: Vec<Name>,
+    scope: FaultScope,
     /// A fault that counts the packets or operations that it matches.
     counted: Option<Box<ActiveFault>>,
-    /// The reason why the fault affected nothing.
+    /// The reason why a counted fault matched nothing.
     miss: Option<String>,
+    /// For a reset, the flag that the platform sets if it closes a connection.
+    reset: Option<RuleHit>,
 }
 
 impl FaultCoverage {
-    /// Tracks a fault that affects whole hosts from now on.
-    pub(super) fn track_hosts(&mut self, id: usize, what: &str, targets: Vec<Name>, now: Duration) {
-        let (what, from_us) = (what.to_owned(), micros(now));
-        let (to_us, counted, miss) = (None, None, None);
-        self.all.push(TrackedFault { id, what, from_us, to_us, targets, counted, miss });
+    /// Tracks a fault that affects whole hosts from now on. Without hosts, it ends immediately.
+    pub(super) fn track_hosts(&mut self, id: usize, what: &str, hosts: Vec<Name>, now: Duration) {
+        let to_us = hosts.is_empty().then(|| micros(now));
+        let fault = TrackedFault::new(id, what, FaultScope::Hosts(hosts), now);
+        self.all.push(TrackedFault { to_us, ..fault });
     }
 
     /// Tracks a fault that affects only the packets or operations that it matches.
-    pub(super) fn track_counted(&mut self, fault: &ActiveFault, targets: Vec<Name>, now: Duration) {
+    pub(super) fn track_counted(&mut self, fault: &ActiveFault, scope: FaultScope, now: Duration) {
         let what = format!("{}{}", fault.what, fault.targets.suffix());
-        self.track_hosts(fault.id, &what, targets, now);
-        if let Some(tracked) = self.all.last_mut() {
-            tracked.counted = Some(Box::new(fault.clone()));
-        }
+        let counted = Some(Box::new(fault.clone()));
+        self.all.push(TrackedFault { counted, ..TrackedFault::new(fault.id, &what, scope, now) });
+    }
+
+    /// Tracks a reset. `hit` is `None` if it is known to have closed a connection.
+    pub(super) fn track_reset(
+        &mut self,
+        what: &str,
+        scope: FaultScope,
+        hit: Option<RuleHit>,
+        now: Duration,
+    ) {
+        let fault = TrackedFault::new(INSTANT_ID, what, scope, now);
+        self.all.push(TrackedFault { to_us: Some(fault.from_us), reset: hit, ..fault });
     }
 
     /// Records that a fault was not injected, and why.
     pub(super) fn track_miss(&mut self, what: &str, why: &str, now: Duration) {
-        self.track_hosts(INSTANT_ID, what, Vec::new(), now);
-        if let Some(tracked) = self.all.last_mut() {
-            (tracked.to_us, tracked.miss) = (Some(tracked.from_us), Some(why.to_owned()));
-        }
+        let fault = TrackedFault::new(INSTANT_ID, what, FaultScope::Skipped(why.to_owned()), now);
+        self.all.push(TrackedFault { to_us: Some(fault.from_us), ..fault });
     }
 
-    /// Updates the tracked faults, whose targets may have changed.
-    pub(super) fn update_targets(&mut self, active: &[ActiveFault]) {
-        for counted in self.all.iter_mut().flat_map(|tracked| &mut tracked.counted) {
-            if let Some(fault) = active.iter().find(|fault| fault.id == counted.id) {
-                **counted = fault.clone();
-            }
+    /// Updates a counted fault after its hosts have changed, and adds `names` to its scope.
+    pub(super) fn update_targets(&mut self, fault: &ActiveFault, mut names: Vec<Name>) {
+        let mut counted = self.all.iter_mut().filter(|it| it.counted.is_some());
+        let Some(tracked) = counted.rfind(|it| it.id == fault.id) else { return };
+        tracked.counted = Some(Box::new(fault.clone()));
+        if let FaultScope::Hosts(affected) = &mut tracked.scope {
+            names.retain(|name| !affected.contains(name));
+            affected.extend(names);
         }
     }
 
@@ -136,6 +155,11 @@ impl FaultCoverage {
 }
 
 impl TrackedFault {
+    fn new(id: usize, what: &str, scope: FaultScope, now: Duration) -> Self {
+        let (what, from_us) = (what.to_owned(), micros(now));
+        Self { id, what, from_us, to_us: None, scope, counted: None, miss: None, reset: None }
+    }
+
     fn count(&mut self, platform: &dyn Platform) {
         if let Some(fault) = &self.counted {
             self.miss = fault.miss(platform);
@@ -154,23 +178,44 @@ impl TrackedFault {
         record: &RunRecord,
         pods: &Pods<'_>,
     ) -> Option<IneffectiveFault> {
-        let is_observed = || {
-            let influenced = record.influenced(pods, &self.targets, self.from_us);
-            let mut contacts = record
-                .contacts
-                .iter()
-                .flatten()
-                .filter(|it| it.kind != ContactKind::Listen && it.host != it.peer);
-            let is_later = |host: &Name, at_us| {
-                at_us >= self.from_us
-                    && (self.targets.is_empty() || influenced.contains(pods.service(host.as_str())))
-            };
-            observed_us.iter().any(|(host, at_us)| is_later(host, *at_us))
-                || (observed_us.is_empty() && contacts.any(|it| is_later(&it.host, it.at_us)))
+        let miss = match &self.scope {
+            FaultScope::Skipped(why) => Some(why.as_str()),
+            FaultScope::Hosts(names) if names.is_empty() => Some("the fault affected no container"),
+            _ if self.reset.as_ref().is_some_and(|hit| !hit.is_set()) => {
+                Some("no connection was open")
+            }
+            FaultScope::Hosts(_) | FaultScope::AllHosts => self.miss.as_deref(),
         };
-        let unobserved = || (!is_observed()).then(|| "no check observed it afterwards".to_owned());
-        let why = self.miss.clone().or_else(unobserved)?;
-        let id = self.counted.as_ref().filter(|_| self.miss.is_some()).map(|it| it.record_id);
-        Some(IneffectiveFault { what: self.what.clone(), why, at_us: self.from_us, id })
+        if miss.is_none() && self.is_observed(observed_us, record, pods) {
+            return None;
+        }
+        Some(IneffectiveFault {
+            what: self.what.clone(),
+            why: miss.unwrap_or("no check observed it afterwards").to_owned(),
+            at_us: self.from_us,
+            id: miss.and(self.counted.as_ref()).map(|it| it.record_id),
+        })
+    }
+
+    fn is_observed(
+        &self,
+        observed_us: &BTreeMap<Name, u64>,
+        record: &RunRecord,
+        pods: &Pods<'_>,
+    ) -> bool {
+        let influenced = match &self.scope {
+            FaultScope::AllHosts => None,
+            FaultScope::Hosts(names) => Some(record.influenced(pods, names, self.from_us)),
+            FaultScope::Skipped(_) => return false,
+        };
+        let contacts = record.contacts.iter().flatten();
+        let mut contacts =
+            contacts.filter(|it| it.kind != ContactKind::Listen && it.host != it.peer);
+        let is_later = |host: &Name, at_us| {
+            at_us >= self.from_us
+                && influenced.as_ref().is_none_or(|all| all.contains(pods.service(host.as_str())))
+        };
+        observed_us.iter().any(|(host, at_us)| is_later(host, *at_us))
+            || (observed_us.is_empty() && contacts.any(|it| is_later(&it.host, it.at_us)))
     }
 }

@@ -1,6 +1,7 @@
 //! Executes scenario steps on services and links. Chaos Mesh and Istio faults are in `inject`.
 
 mod absent;
+mod coverage;
 mod damage;
 mod failpoint;
 mod inject;
@@ -10,7 +11,7 @@ use std::time::Duration;
 
 use futures::future::{FutureExt, ready};
 use squall_container::hosts::HostId;
-use squall_fault::{Fault, HostFault, Kind, KubectlVerb, Link, LinkFault, ProcessAction, Undo};
+use squall_fault::{Fault, Kind, KubectlVerb, Link, LinkFault, ProcessAction, RuleHit, Undo};
 use squall_host::Mutex;
 use squall_record::{Event, Name, TimedEvent, pod_name};
 use tokio::time::sleep;
@@ -20,7 +21,7 @@ use super::active_faults::{
     ActiveFault, ActiveFaults, ActiveTargets, LinkSet, RecurringTarget, backend_faults,
 };
 use super::choose::TargetChooser;
-use super::fault_coverage::{FaultCoverage, INSTANT_ID, NO_CONTAINERS};
+use super::fault_coverage::{FaultCoverage, INSTANT_ID};
 use super::roles::RoleBindings;
 use crate::journal::micros;
 use crate::platform::SystemFuture;
@@ -114,7 +115,7 @@ impl<'a> FaultInjector<'a> {
             self.active.extend(target, &system.hosts(&target.name), &all_hosts, platform);
         }
         self.active.hosts_changed(&all_hosts, system, platform);
-        self.coverage.lock().update_targets(&self.active.all);
+        self.track_new_hosts();
     }
 
     /// Executes or undoes a timeline event.
@@ -248,28 +249,22 @@ impl<'a> FaultInjector<'a> {
         vec![]
     }
 
-    fn record_reset(&self, links: &Links, is_tracked: bool) {
-        let description = format!("{}: {}", Fault::Reset, describe(links));
+    /// Records a reset, and returns its description.
+    fn record_reset(&self, links: &Links) -> String {
+        let what = format!("{}: {}", Fault::Reset, describe(links));
         let (targets, peers) = self.ends(links);
-        if is_tracked {
-            let (now, mut coverage) = (self.runner.platform.now(), self.coverage.lock());
-            coverage.track_hosts(INSTANT_ID, &description, [&targets[..], &peers].concat(), now);
-            coverage.end_for_target(&description, now);
-        }
-        let reset = self.new_event(NETWORK, Event::Fault { fault: Fault::Reset, description });
-        self.runner.journal.record(TimedEvent { targets, peers, ..reset });
+        let event = Event::Fault { fault: Fault::Reset, description: what.clone() };
+        self.runner.journal.record(TimedEvent { targets, peers, ..self.new_event(NETWORK, event) });
+        what
     }
 
     fn reset(&self, links: &Links) {
-        let platform = &self.runner.platform;
+        let (platform, hit) = (&self.runner.platform, RuleHit::default());
+        self.track_reset(&self.record_reset(links), links, Some(hit.clone()));
         let pairs = self.between(links).pairs(&self.all_hosts(), &**platform);
-        self.record_reset(links, !pairs.is_empty());
-        if pairs.is_empty() {
-            self.track_miss(&format!("{}: {}", Fault::Reset, describe(links)), NO_CONTAINERS);
-        }
         // One reset affects both directions of a connection.
         let once = pairs.into_iter().filter(|(a, b)| !links.both_ways || a < b);
-        once.for_each(|(a, b)| platform.reset(a, b));
+        once.for_each(|(a, b)| platform.reset(a, b, &hit));
     }
 
     /// Activates a fault that lasts until it is removed. `what` describes it without its targets.
@@ -326,45 +321,6 @@ impl<'a> FaultInjector<'a> {
         for name in names.filter(|name| self.runner.system.is_recurring(name)) {
             self.recurring.push(RecurringTarget { fault_id, name: name.value.clone(), is_source });
         }
-    }
-
-    /// Tracks an active fault, to report later whether it was tested. `ends` are those of its links.
-    fn track_fault(&self, fault: &ActiveFault, ends: Vec<Name>) {
-        let (now, names) = (self.runner.platform.now(), fault.targets.names());
-        // These faults affect everything that the host does.
-        let affects_whole_hosts = matches!(
-            fault.fault,
-            Fault::Host(HostFault::Stress(_) | HostFault::Clock(_)) | Fault::Pod(_)
-        );
-        if affects_whole_hosts && !names.is_empty() {
-            names.into_iter().for_each(|name| self.track_targets(fault.id, name, &[name]));
-        } else {
-            let targets = [ends, self.target_names(names)].concat();
-            self.coverage.lock().track_counted(fault, targets, now);
-        }
-    }
-
-    /// Tracks an instantaneous action on a target.
-    fn track_instant(&self, target: &str) {
-        self.track_instant_on(target, &[target]);
-    }
-
-    fn track_instant_on(&self, what: &str, targets: &[&str]) {
-        self.track_targets(INSTANT_ID, what, targets);
-        self.coverage.lock().end_for_target(what, self.runner.platform.now());
-    }
-
-    /// Tracks a fault on the current hosts of its targets. Without hosts, it has no effect.
-    fn track_targets(&self, id: usize, what: &str, targets: &[&str]) {
-        let targets = self.target_names(targets.iter().copied());
-        if targets.is_empty() {
-            return self.track_miss(what, NO_CONTAINERS);
-        }
-        self.coverage.lock().track_hosts(id, what, targets, self.runner.platform.now());
-    }
-
-    fn track_miss(&self, what: &str, why: &str) {
-        self.coverage.lock().track_miss(what, why, self.runner.platform.now());
     }
 
     fn on_fault_ended(&mut self, fault: &ActiveFault) -> Vec<RunningStep> {
@@ -490,25 +446,6 @@ impl<'a> FaultInjector<'a> {
             steps.push((what, done));
         }
         steps
-    }
-
-    /// Tracks an action on a target's processes.
-    fn track_process_action(&self, target: &str, process: ProcessAction) {
-        if !matches!(process, ProcessAction::Start | ProcessAction::Unpause) {
-            self.track_targets(INSTANT_ID, target, &[target]);
-        }
-        let is_lasting = match process {
-            // The kubelet restarts a killed container.
-            ProcessAction::Kill => matches!(
-                self.runner.scenario.system.manifests,
-                squall_scenario::file::SystemManifests::Compose(_)
-            ),
-            ProcessAction::Stop | ProcessAction::Pause => true,
-            _ => false,
-        };
-        if !is_lasting {
-            self.coverage.lock().end_for_target(target, self.runner.platform.now());
-        }
     }
 
     /// Returns true if all of a target's hosts are powered off.

@@ -291,7 +291,8 @@ system:
 clients: [{{name: load, get: 'http://localhost:31080/', think_time: 100ms}}]
 phases:
   - {{phase: prepare, for: 5s, steps: [scale: {{web: 0}}, drain: spare], load: off}}
-  - {{phase: fault, for: 3s, steps: [{{{step}}}], load: on, expect: {{success: 100%}}}}"
+  - {{phase: fault, for: 3s, steps: [{{{step}}}], load: on, expect: {{success: 100%}}}}
+  - {{phase: later, for: 1s, expect: {{success: 100%}}}}"
         );
         let files = [("web.yaml", SYSTEM), ("other.yaml", &other)];
         let record = simulate(&valid_plan("kube-empty", &scenario, &files, &[("web", load)]), 1);
@@ -299,7 +300,29 @@ phases:
         let reasons = Vec::from_iter(phase.ineffective_faults.iter().map(|it| it.why.as_str()));
         assert_eq!(reasons, ["the fault affected no container"], "{step}");
         assert_eq!(phase.expectations[0].passed, None, "{step}");
+        assert_eq!(record.summary.phases[2].ineffective_faults, [], "{step}");
         assert_eq!(record.summary.verdict, Verdict::Inconclusive, "{step}");
+    }
+}
+
+#[test]
+fn reset_is_tested_only_if_it_closes_a_connection() {
+    for keep_alive in [false, true] {
+        let scenario = format!(
+            "clients:
+  - {{name: load, get: 'http://localhost:30080/', think_time: 100ms, keep_alive: {keep_alive}}}
+phases:
+  - {{phase: before, for: 1s}}
+  - {{phase: idle, for: 2s, load: off, steps: [{{at: 1s, reset: web}}]}}
+  - {{phase: after, for: 2s, load: on, expect: {{success: '>= 90%'}}}}"
+        );
+        let summary = run_scenario("kube-reset", &scenario).summary;
+        let reason = summary.phases[1].ineffective_faults.first().map(|it| it.why.as_str());
+        assert_eq!(reason, (!keep_alive).then_some("no connection was open"));
+        assert_eq!(
+            summary.verdict,
+            if keep_alive { Verdict::Passed } else { Verdict::Inconclusive }
+        );
     }
 }
 

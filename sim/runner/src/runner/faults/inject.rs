@@ -12,7 +12,6 @@ use super::{AffectedHosts, FaultInjector, RunningStep};
 use crate::platform::PodHosts;
 use crate::runner::active_faults::{ActiveTargets, LinkSet};
 use crate::runner::choose::FaultRandom;
-use crate::runner::fault_coverage::NO_CONTAINERS;
 
 impl FaultInjector<'_> {
     pub(super) fn inject(&mut self, id: usize, injection: &Injection) -> Vec<RunningStep> {
@@ -32,7 +31,7 @@ impl FaultInjector<'_> {
         let mut stream = self.chooser.stream(&injection.name);
         let pods = self.select(selection, &mut stream);
         if pods.is_empty() {
-            self.track_miss(&name, NO_CONTAINERS);
+            self.track_instant_on(&name, &[]);
             let why = format!("{name}: the selector matches no pods");
             self.runner.journal.add_note(why.clone());
             self.record_event("scenario", Event::Note(why));

@@ -11,7 +11,7 @@ use std::time::Duration;
 use futures::future::BoxFuture;
 use squall_chaos::SelectablePod;
 use squall_container::hosts::{ContainerExit, HostId};
-use squall_fault::{HostFault, Link};
+use squall_fault::{HostFault, Link, RuleHit};
 use squall_host::command::CommandOutput;
 use squall_host::disk::Disk;
 use squall_host::net::{Net, NetDriver, TcpListener, TcpStream, UdpSocket};
@@ -193,7 +193,7 @@ impl Platform for Handle {
     fn set_link(&self, from: HostId, to: HostId, link: Link) {
         self.0.state.lock().unwrap().links.push((from.0, to.0, link));
     }
-    fn reset(&self, a: HostId, b: HostId) {
+    fn reset(&self, a: HostId, b: HostId, _: &RuleHit) {
         self.0.state.lock().unwrap().resets.push((a.0, b.0));
     }
     fn set_power(&self, host: HostId, on: bool) {
