@@ -12,7 +12,8 @@ use crate::{Contact, FaultInterval, Name, Pods, ProcessLife, RunRecord, TimedEve
 pub struct FaultEffects<'a> {
     pub processes: Vec<ProcessLife<'a>>,
     pub pods: Pods<'a>,
-    /// The steps that can make a process fail, except those that affected no packet or operation.
+    /// The steps that can make a process fail, except those that affected no packet, operation or
+    /// connection.
     pub faults: Vec<FaultInterval<'a>>,
     pub record: &'a RunRecord,
 }

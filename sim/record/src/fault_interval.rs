@@ -95,7 +95,8 @@ fn find_end(
     later: &[TimedEvent],
     pods: &PodHistories<'_>,
 ) -> (Option<u64>, Option<u64>) {
-    let healed = fault.begins.map(|id| later.iter().find(|one| one.ends.contains(&id)));
+    let mut from_fault = std::iter::once(fault).chain(later);
+    let healed = fault.begins.map(|id| from_fault.find(|one| one.ends.contains(&id)));
     let restored_us = later.iter().find(|step| restores(step, fault)).map(|step| step.at_us);
     if !fault.event.ends_processes() {
         return match healed {

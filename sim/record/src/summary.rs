@@ -240,7 +240,8 @@ pub struct IneffectiveFault {
     #[serde(default)]
     pub at_us: u64,
     /// The fault's id, as in [`TimedEvent::begins`](crate::TimedEvent::begins), for a link, disk,
-    /// HTTP or DNS fault that matched no packet or operation.
+    /// HTTP or DNS fault that matched no packet or operation, and for a reset that closed no
+    /// connection.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub id: Option<u32>,
 }

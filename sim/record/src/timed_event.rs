@@ -21,7 +21,7 @@ pub struct TimedEvent {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub peers: Vec<Name>,
     /// Id of the fault that this event activates, unique within the run. `None` for instantaneous
-    /// faults such as a kill.
+    /// faults such as a kill, except for a reset, which begins and ends in one event.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub begins: Option<u32>,
     /// Ids of the active faults that this event ends.

@@ -297,10 +297,10 @@ pub trait SystemUnderTest: Send + Sync + 'static {
         None
     }
 
-    /// Returns true if the target is a CronJob. Its pods are short-lived, so a fault on it also
-    /// applies to those that start later.
-    fn is_recurring(&self, _target: &str) -> bool {
-        false
+    /// If `target` is a CronJob, returns its workload name as in the run record. A fault on a CronJob
+    /// also applies to pods that start later.
+    fn recurring_workload(&self, _target: &str) -> Option<String> {
+        None
     }
 
     /// Returns the service that currently has this address.

@@ -97,6 +97,25 @@ fn faults_on_later_pods_and_on_backends_must_be_observed() {
 }
 
 #[test]
+fn fault_on_a_cron_job_without_pods_excuses_the_exit_that_it_causes() {
+    for (variant, status) in [("dns", 6), ("partition-in-namespace", 28)] {
+        let record = run("excused-exits", Some(variant)).unwrap();
+        assert_verdict(&record, Verdict::Passed);
+        let (notes, text) = (&record.summary.notes, format!("exited with status {status} after `"));
+        assert!(notes.iter().any(|it| it.contains(&text)), "{variant}: {notes:?}");
+    }
+}
+
+#[test]
+fn fault_on_other_links_or_without_connections_excuses_no_exit() {
+    for variant in ["latency", "reset-without-connection"] {
+        let record = run("excused-exits", Some(variant)).unwrap();
+        let exits = record.summary.invariants.iter().find(|it| it.name == "no-unexpected-exit");
+        assert_eq!(exits.unwrap().passed, Some(false), "{variant}: {exits:?}");
+    }
+}
+
+#[test]
 fn http_routes_match_split_rewrite_and_redirect() {
     let record = run("http-route", None).unwrap();
     assert_verdict(&record, Verdict::Passed);

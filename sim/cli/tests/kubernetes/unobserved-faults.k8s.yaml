@@ -7,8 +7,8 @@ spec:
     spec:
       template:
         spec:
-          restartPolicy: Never
-          containers: [{name: main, image: curlimages/curl, command: [curl, 'http://front/']}]
+          restartPolicy: OnFailure
+          containers: [{name: main, image: curlimages/curl, command: [curl, -m, '2', 'http://front/']}]
 ---
 apiVersion: v1
 kind: Pod

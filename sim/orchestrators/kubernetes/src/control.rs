@@ -142,11 +142,11 @@ impl Kube {
         self.inner.lock().owners.iter().map(|owner| owner.shown.clone()).collect()
     }
 
-    /// Returns true if a target is the name of a CronJob.
-    pub fn is_cron_job(&self, target: &str) -> bool {
+    /// Returns the workload name of the CronJob that `target` names, if there is one.
+    pub fn cron_job(&self, target: &str) -> Option<String> {
         let state = self.inner.lock();
-        let kind = state.owner(target).map(|owner| &state.owners[owner].workload.kind);
-        matches!(kind, Ok(WorkloadKind::CronJob(_)))
+        let owner = &state.owners[state.owner(target).ok()?];
+        matches!(owner.workload.kind, WorkloadKind::CronJob(_)).then(|| owner.shown.clone())
     }
 
     /// Returns `spec.replicas` of a workload, or `None` if there is no such workload.

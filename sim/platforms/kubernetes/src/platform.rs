@@ -604,8 +604,9 @@ impl SystemUnderTest for ClusterPlatform {
         pods.iter().map(|pod| state.pod_host_id(pod)).collect()
     }
 
-    fn is_recurring(&self, target: &str) -> bool {
-        self.workload(target).is_ok_and(|it| matches!(it.kind, WorkloadKind::CronJob(_)))
+    fn recurring_workload(&self, target: &str) -> Option<String> {
+        let workload = self.workload(target).ok()?;
+        matches!(workload.kind, WorkloadKind::CronJob(_)).then(|| workload.name.clone())
     }
 
     /// Returns the name of the pod at an address, rather than its workload, because scenarios check

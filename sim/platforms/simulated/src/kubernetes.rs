@@ -61,8 +61,8 @@ impl SystemUnderTest for KubernetesSystem {
         self.api_server
     }
 
-    fn is_recurring(&self, target: &str) -> bool {
-        self.kube.is_cron_job(&self.target(target))
+    fn recurring_workload(&self, target: &str) -> Option<String> {
+        self.kube.cron_job(&self.target(target))
     }
 
     /// Returns the name of the pod at an address, rather than its workload, because scenarios check

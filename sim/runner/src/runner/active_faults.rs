@@ -142,7 +142,8 @@ pub(super) fn backend_faults(
     faults_by_host.into_iter().map(|(host, rules)| (host, HostFault::Http(rules))).collect()
 }
 
-/// A fault's target whose later hosts are also affected. See [`SystemUnderTest::is_recurring`].
+/// A fault's target whose later hosts are also affected.
+/// See [`SystemUnderTest::recurring_workload`].
 pub(super) struct RecurringTarget {
     pub(super) fault_id: usize,
     pub(super) name: String,

@@ -47,8 +47,8 @@ struct TrackedFault {
     counted: Option<Box<ActiveFault>>,
     /// The reason why a counted fault matched nothing.
     miss: Option<String>,
-    /// For a reset, the flag that the platform sets if it closes a connection.
-    reset: Option<RuleHit>,
+    /// For a reset, its id in the run record, and whether it closed a connection.
+    reset: Option<(u32, RuleHit)>,
 }
 
 impl FaultCoverage {
@@ -66,16 +66,18 @@ impl FaultCoverage {
         self.all.push(TrackedFault { counted, ..TrackedFault::new(fault.id, &what, scope, now) });
     }
 
-    /// Tracks a reset. `hit` is `None` if it is known to have closed a connection.
+    /// Tracks a reset. Returns the flag to set if it closes a connection.
     pub(super) fn track_reset(
         &mut self,
         what: &str,
+        record_id: u32,
         scope: FaultScope,
-        hit: Option<RuleHit>,
         now: Duration,
-    ) {
-        let fault = TrackedFault::new(INSTANT_ID, what, scope, now);
-        self.all.push(TrackedFault { to_us: Some(fault.from_us), reset: hit, ..fault });
+    ) -> RuleHit {
+        let (hit, fault) = (RuleHit::default(), TrackedFault::new(INSTANT_ID, what, scope, now));
+        let (to_us, reset) = (Some(fault.from_us), Some((record_id, hit.clone())));
+        self.all.push(TrackedFault { to_us, reset, ..fault });
+        hit
     }
 
     /// Records that a fault was not injected, and why.
@@ -181,7 +183,7 @@ impl TrackedFault {
         let miss = match &self.scope {
             FaultScope::Skipped(why) => Some(why.as_str()),
             FaultScope::Hosts(names) if names.is_empty() => Some("the fault affected no container"),
-            _ if self.reset.as_ref().is_some_and(|hit| !hit.is_set()) => {
+            _ if self.reset.as_ref().is_some_and(|(_, hit)| !hit.is_set()) => {
                 Some("no connection was open")
             }
             FaultScope::Hosts(_) | FaultScope::AllHosts => self.miss.as_deref(),
@@ -189,11 +191,12 @@ impl TrackedFault {
         if miss.is_none() && self.is_observed(observed_us, record, pods) {
             return None;
         }
+        let counted_id = self.counted.as_ref().map(|it| it.record_id);
         Some(IneffectiveFault {
             what: self.what.clone(),
             why: miss.unwrap_or("no check observed it afterwards").to_owned(),
             at_us: self.from_us,
-            id: miss.and(self.counted.as_ref()).map(|it| it.record_id),
+            id: miss.and(counted_id.or(self.reset.as_ref().map(|(id, _)| *id))),
         })
     }
 

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use futures::future::{FutureExt, ready};
 use squall_container::hosts::HostId;
-use squall_fault::{Fault, Kind, KubectlVerb, Link, LinkFault, ProcessAction, RuleHit, Undo};
+use squall_fault::{Fault, Kind, KubectlVerb, Link, LinkFault, ProcessAction, Undo};
 use squall_host::Mutex;
 use squall_record::{Event, Name, TimedEvent, pod_name};
 use tokio::time::sleep;
@@ -239,8 +239,8 @@ impl<'a> FaultInjector<'a> {
                     hosts.map(|host| (name.value.clone(), host))
                 });
                 let targets = ActiveTargets::Hosts(hosts.collect());
-                self.begin(id, fault.to_string(), fault, targets, AffectedHosts::default());
                 self.track_recurring(id, names.iter(), false);
+                self.begin(id, fault.to_string(), fault, targets, AffectedHosts::default());
             }
             Fault::Reset => self.reset(&links),
             // A failpoint, a chaos document or an `exec` step injects these.
@@ -249,18 +249,21 @@ impl<'a> FaultInjector<'a> {
         vec![]
     }
 
-    /// Records a reset, and returns its description.
-    fn record_reset(&self, links: &Links) -> String {
-        let what = format!("{}: {}", Fault::Reset, describe(links));
+    /// Records a reset, and returns its description and its id in the run record.
+    fn record_reset(&mut self, links: &Links) -> (String, u32) {
+        self.last_record_id += 1;
+        let (what, id) = (format!("{}: {}", Fault::Reset, describe(links)), self.last_record_id);
         let (targets, peers) = self.ends(links);
         let event = Event::Fault { fault: Fault::Reset, description: what.clone() };
-        self.runner.journal.record(TimedEvent { targets, peers, ..self.new_event(NETWORK, event) });
-        what
+        let event = TimedEvent { targets, peers, ..self.new_event(NETWORK, event) };
+        self.runner.journal.record(TimedEvent { begins: Some(id), ends: vec![id], ..event });
+        (what, id)
     }
 
-    fn reset(&self, links: &Links) {
-        let (platform, hit) = (&self.runner.platform, RuleHit::default());
-        self.track_reset(&self.record_reset(links), links, Some(hit.clone()));
+    fn reset(&mut self, links: &Links) {
+        let (what, record_id) = self.record_reset(links);
+        let hit = self.track_reset(&what, record_id, links);
+        let platform = &self.runner.platform;
         let pairs = self.between(links).pairs(&self.all_hosts(), &**platform);
         // One reset affects both directions of a connection.
         let once = pairs.into_iter().filter(|(a, b)| !links.both_ways || a < b);
@@ -281,6 +284,7 @@ impl<'a> FaultInjector<'a> {
         let event = self.new_event(NETWORK, Event::Fault { fault: fault.clone(), description });
         let ends = [&target_ends[..], &peers].concat();
         self.record_on(
+            id,
             &targets,
             &TimedEvent { targets: target_ends, peers, begins: Some(record_id), ..event },
         );
@@ -318,9 +322,13 @@ impl<'a> FaultInjector<'a> {
         names: impl Iterator<Item = &'n Located<String>>,
         is_source: bool,
     ) {
-        for name in names.filter(|name| self.runner.system.is_recurring(name)) {
+        for name in names.filter(|name| self.runner.system.recurring_workload(name).is_some()) {
             self.recurring.push(RecurringTarget { fault_id, name: name.value.clone(), is_source });
         }
+    }
+
+    fn recurring_names(&self, fault_id: usize) -> impl Iterator<Item = &str> {
+        self.recurring.iter().filter(move |it| it.fault_id == fault_id).map(|it| it.name.as_str())
     }
 
     fn on_fault_ended(&mut self, fault: &ActiveFault) -> Vec<RunningStep> {
@@ -330,7 +338,7 @@ impl<'a> FaultInjector<'a> {
             ends: self.end_condition(&Condition::Fault(fault.id)),
             ..self.new_event(NETWORK, Event::Healed(what))
         };
-        self.record_on(&fault.targets, &timed);
+        self.record_on(fault.id, &fault.targets, &timed);
         self.recover(fault)
     }
 
@@ -362,15 +370,17 @@ impl<'a> FaultInjector<'a> {
         self.conditions.remove(what).into_iter().collect()
     }
 
-    /// Records an event for each target, or once for the network.
-    fn record_on(&self, targets: &ActiveTargets, timed: &TimedEvent) {
+    /// Records an event for each target of the timeline event `id`, or once for the network.
+    fn record_on(&self, id: usize, targets: &ActiveTargets, timed: &TimedEvent) {
         if let ActiveTargets::Links { .. } = targets {
             return self.runner.journal.record(timed.clone());
         }
-        for name in targets.names() {
+        let mut names = targets.names();
+        names.extend(Vec::from_iter(self.recurring_names(id).filter(|name| !names.contains(name))));
+        for name in names {
             self.runner.journal.record(TimedEvent {
                 host: name.into(),
-                targets: self.target_names([name]),
+                targets: self.target_names_or_recurring([name]),
                 ..timed.clone()
             });
         }
@@ -606,8 +616,9 @@ impl<'a> FaultInjector<'a> {
 
     /// Returns the names at both ends of links, for the record.
     fn ends(&self, links: &Links) -> AffectedHosts {
-        let [from, to] = [&links.from, &links.to]
-            .map(|end| self.target_names(end.iter().flatten().map(|name| name.value.as_str())));
+        let [from, to] = [&links.from, &links.to].map(|end| {
+            self.target_names_or_recurring(end.iter().flatten().map(|name| name.value.as_str()))
+        });
         if from.is_empty() { (to, from) } else { (from, to) }
     }
 
@@ -628,6 +639,19 @@ impl<'a> FaultInjector<'a> {
                 }
             }
         }
+        targets
+    }
+
+    /// Like `target_names`, but adds the workload name of each recurring target.
+    fn target_names_or_recurring<'n>(
+        &self,
+        names: impl IntoIterator<Item = &'n str> + Clone,
+    ) -> Vec<Name> {
+        let mut targets = self.target_names(names.clone());
+        let workloads =
+            names.into_iter().filter_map(|it| self.runner.system.recurring_workload(it));
+        let added = Vec::from_iter(workloads.map(Name::from).filter(|it| !targets.contains(it)));
+        targets.extend(added);
         targets
     }
 

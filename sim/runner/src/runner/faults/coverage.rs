@@ -31,8 +31,7 @@ impl FaultInjector<'_> {
     /// Adds the new hosts of recurring targets and of routes to the tracked faults.
     pub(super) fn track_new_hosts(&self) {
         for fault in &self.active.all {
-            let recurring = self.recurring.iter().filter(|it| it.fault_id == fault.id);
-            let mut names = self.target_names(recurring.map(|it| it.name.as_str()));
+            let mut names = self.target_names(self.recurring_names(fault.id));
             names.extend(self.backend_names(fault));
             self.coverage.lock().update_targets(fault, names);
         }
@@ -56,10 +55,10 @@ impl FaultInjector<'_> {
         }
     }
 
-    pub(super) fn track_reset(&self, what: &str, links: &Links, hit: Option<RuleHit>) {
+    pub(super) fn track_reset(&self, what: &str, record_id: u32, links: &Links) -> RuleHit {
         let (targets, peers) = self.ends(links);
         let scope = link_scope(&self.between(links), [targets, peers].concat());
-        self.coverage.lock().track_reset(what, scope, hit, self.runner.platform.now());
+        self.coverage.lock().track_reset(what, record_id, scope, self.runner.platform.now())
     }
 
     /// Tracks an instantaneous action on a target.

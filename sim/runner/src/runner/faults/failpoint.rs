@@ -67,10 +67,10 @@ impl FaultInjector<'_> {
 
     /// Records that the connection of a call was reset. If the message was stalled, it has been
     /// missing since the stall began, so only the stall must be observed by a check.
-    pub(in crate::runner) fn record_call_reset(&self, id: usize, links: &Links) {
-        let what = self.record_reset(links);
+    pub(in crate::runner) fn record_call_reset(&mut self, id: usize, links: &Links) {
+        let (what, record_id) = self.record_reset(links);
         if !self.conditions.contains_key(&Condition::Fault(id)) {
-            self.track_reset(&what, links, None);
+            self.track_reset(&what, record_id, links).set();
         }
     }
 
