@@ -14,6 +14,7 @@
 //! | `declared` | evaluates the properties of the scenario |
 //! | `roles` | resolves the roles that steps target |
 //! | `fault_coverage` | detects faults that the run did not test |
+//! | `recurring` | removes CronJobs without active pods from the recorded targets of faults |
 //! | `scope` | what the workload exercised |
 //! | `notes` | diagnostics that no check produces |
 //! | `unsupported` | attributes failures to rejected syscalls |
@@ -30,6 +31,7 @@ mod faults;
 mod invariants;
 mod notes;
 mod phases;
+mod recurring;
 mod requests;
 mod roles;
 mod run;
@@ -135,6 +137,8 @@ pub struct RunnerOutcome {
     /// Checks of the run itself: run errors, and whether the workloads finished.
     run_checks: Vec<Invariant>,
     coverage: FaultCoverage,
+    /// The workload names of the CronJobs.
+    recurring: Vec<Name>,
     /// The names of the workloads that ran on their own hosts.
     workloads: Vec<Name>,
     /// When the run ended, or `None` if the system did not start.
@@ -182,6 +186,7 @@ impl Runner {
             access: None,
             run_checks: Vec::new(),
             coverage: FaultCoverage::default(),
+            recurring: Vec::new(),
             workloads: self.workloads.iter().map(|it| it.name.value.as_str().into()).collect(),
             end: None,
         };
@@ -245,6 +250,9 @@ impl Runner {
             let detail = "this platform collects SDK assertions only from commands, not from the main processes of containers";
             outcome.run_checks.push(run_check("assertions-are-collected", None, detail.to_owned()));
         }
+        let services = self.system.services();
+        let recurring = services.iter().filter_map(|it| self.system.recurring_workload(it));
+        outcome.recurring = recurring.map(Name::from).collect();
         outcome.coverage = std::mem::take(&mut *coverage.lock()).finish(&*self.platform);
         outcome.end = Some(self.platform.now());
         let has_programs = !self.workloads.is_empty() || self.journal.reports().has_commands();
@@ -395,6 +403,7 @@ impl RunnerOutcome {
             origin: Origin { description: self.scenario.description.clone(), ..Origin::default() },
             ..RunRecord::default()
         };
+        recurring::remove_absent_targets(&self.recurring, &mut record);
         if self.access.is_some() || !record.requests.is_empty() {
             let reached_hosts = measured.reached_hosts.as_ref();
             record.summary.scope = scope::from_record(&record, self.access, reached_hosts);

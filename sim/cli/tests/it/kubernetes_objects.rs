@@ -107,12 +107,23 @@ fn fault_on_a_cron_job_without_pods_excuses_the_exit_that_it_causes() {
 }
 
 #[test]
-fn fault_on_other_links_or_without_connections_excuses_no_exit() {
-    for variant in ["latency", "reset-without-connection"] {
+fn fault_that_did_not_affect_a_cron_job_does_not_excuse_its_exit() {
+    for variant in
+        ["latency", "reset-without-connection", "short-latency", "short-clock", "early-reset"]
+    {
         let record = run("excused-exits", Some(variant)).unwrap();
         let exits = record.summary.invariants.iter().find(|it| it.name == "no-unexpected-exit");
         assert_eq!(exits.unwrap().passed, Some(false), "{variant}: {exits:?}");
     }
+}
+
+#[test]
+fn cron_job_is_not_a_target_of_a_fault_between_its_jobs() {
+    let record = run("excused-exits", Some("between-jobs")).unwrap();
+    let faults = record.fault_intervals();
+    assert_eq!(faults[0].event.targets, ["web".into()]);
+    // Without its only target, the fault would be recorded for all links.
+    assert!(faults[1].event.targets.contains(&"poll".into()));
 }
 
 #[test]

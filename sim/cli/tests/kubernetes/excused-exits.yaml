@@ -1,5 +1,5 @@
 scenario: excused-exits
-description: No CronJob has a pod when the faults begin.
+description: No targeted CronJob has an active pod when the faults begin.
 system: {kubernetes: [unobserved-faults.k8s.yaml, excused-exits.k8s.yaml], use: {"*": emulator}}
 clients: [{name: load, get: 'http://localhost:30080/', rate: 1/s}]
 allow_ineffective_faults: true
@@ -12,6 +12,19 @@ variants:
     phases: {all: {steps: [{latency: {delay: 1ms, target: poll}, for: 99s}]}}
   reset-without-connection:
     phases: {all: {steps: [{at: 5s, reset: other}]}}
+  short-latency:
+    phases: {all: {steps: [{latency: {delay: 1ms, target: [web, broken]}, for: 5s}]}}
+  short-clock:
+    phases: {all: {steps: [{clock: {offset: 1s, target: [web, broken]}, for: 5s}]}}
+  early-reset:
+    clients: [{name: load, get: 'http://localhost:30080/', think_time: 700ms, keep_alive: true}]
+    phases: {all: {steps: [{at: 2s, reset: {target: [web, broken]}}]}}
+  between-jobs:
+    phases:
+      all:
+        steps:
+          - {at: 70s, latency: {delay: 1ms, target: [web, poll]}, for: 5s}
+          - {at: 80s, latency: {delay: 1ms, target: poll}, for: 5s}
   partition-in-namespace:
     system: {kubernetes: [unobserved-faults.k8s.yaml, second-namespace.k8s.yaml], namespace: default}
     phases: {all: {steps: [{partition: {between: poll, and: web}, for: 65s}]}}
