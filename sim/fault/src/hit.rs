@@ -5,8 +5,8 @@ use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-/// A flag that is set when a request or operation matches a rule. Clones share the flag. It is
-/// ignored when rules are compared.
+/// A flag that is set when a request or operation matches a rule, or when a reset closes a
+/// connection. Clones share the flag. It is ignored when rules are compared.
 #[derive(Clone, Default)]
 pub struct RuleHit(Arc<AtomicBool>);
 

@@ -14,6 +14,7 @@ pub struct TimedEvent {
     pub event: Event,
     /// The step's targets: the names in the step, plus those of their containers or pods. For a
     /// link fault, one end of the links. Empty for notes and for faults that affect all hosts.
+    /// A CronJob without a pod during the fault is omitted, unless the list would be empty.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub targets: Vec<Name>,
     /// For a link fault, the hosts at the opposite end of the links from `targets`. Empty means all

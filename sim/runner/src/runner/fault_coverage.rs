@@ -24,8 +24,6 @@ pub(super) enum FaultScope {
     AllHosts,
     /// Empty if the fault affected no container.
     Hosts(Vec<Name>),
-    /// The fault was not injected, for this reason.
-    Skipped(String),
 }
 
 /// The faults of a run, in the order in which they began.
@@ -43,12 +41,21 @@ struct TrackedFault {
     /// `None` while the fault is active.
     to_us: Option<u64>,
     scope: FaultScope,
-    /// A fault that counts the packets or operations that it matches.
-    counted: Option<Box<ActiveFault>>,
-    /// The reason why a counted fault matched nothing.
-    miss: Option<String>,
-    /// For a reset, its id in the run record, and whether it closed a connection.
-    reset: Option<(u32, RuleHit)>,
+    effect: Effect,
+}
+
+/// Determines whether a fault had an effect on the hosts in its scope.
+#[derive(Debug)]
+enum Effect {
+    /// The fault always has an effect.
+    Unconditional,
+    /// The fault counts the packets or operations that it matches. `miss` is the reason why it
+    /// matched none.
+    Counted { fault: Box<ActiveFault>, miss: Option<String> },
+    /// `hit` is set if the reset closed a connection.
+    Reset { record_id: u32, hit: RuleHit },
+    /// The fault was not injected, for this reason.
+    Skipped(String),
 }
 
 impl FaultCoverage {
@@ -62,8 +69,8 @@ impl FaultCoverage {
     /// Tracks a fault that affects only the packets or operations that it matches.
     pub(super) fn track_counted(&mut self, fault: &ActiveFault, scope: FaultScope, now: Duration) {
         let what = format!("{}{}", fault.what, fault.targets.suffix());
-        let counted = Some(Box::new(fault.clone()));
-        self.all.push(TrackedFault { counted, ..TrackedFault::new(fault.id, &what, scope, now) });
+        let effect = Effect::Counted { fault: Box::new(fault.clone()), miss: None };
+        self.all.push(TrackedFault { effect, ..TrackedFault::new(fault.id, &what, scope, now) });
     }
 
     /// Tracks a reset. Returns the flag to set if it closes a connection.
@@ -75,23 +82,29 @@ impl FaultCoverage {
         now: Duration,
     ) -> RuleHit {
         let (hit, fault) = (RuleHit::default(), TrackedFault::new(INSTANT_ID, what, scope, now));
-        let (to_us, reset) = (Some(fault.from_us), Some((record_id, hit.clone())));
-        self.all.push(TrackedFault { to_us, reset, ..fault });
+        let effect = Effect::Reset { record_id, hit: hit.clone() };
+        self.all.push(TrackedFault { to_us: Some(fault.from_us), effect, ..fault });
         hit
     }
 
     /// Records that a fault was not injected, and why.
     pub(super) fn track_miss(&mut self, what: &str, why: &str, now: Duration) {
-        let fault = TrackedFault::new(INSTANT_ID, what, FaultScope::Skipped(why.to_owned()), now);
-        self.all.push(TrackedFault { to_us: Some(fault.from_us), ..fault });
+        let fault = TrackedFault::new(INSTANT_ID, what, FaultScope::Hosts(Vec::new()), now);
+        let effect = Effect::Skipped(why.to_owned());
+        self.all.push(TrackedFault { to_us: Some(fault.from_us), effect, ..fault });
     }
 
     /// Updates a counted fault after its hosts have changed, and adds `names` to its scope.
     pub(super) fn update_targets(&mut self, fault: &ActiveFault, mut names: Vec<Name>) {
-        let mut counted = self.all.iter_mut().filter(|it| it.counted.is_some());
-        let Some(tracked) = counted.rfind(|it| it.id == fault.id) else { return };
-        tracked.counted = Some(Box::new(fault.clone()));
-        if let FaultScope::Hosts(affected) = &mut tracked.scope {
+        let mut tracked = self.all.iter_mut().rev().filter(|it| it.id == fault.id);
+        let Some((counted, scope)) = tracked.find_map(|it| match &mut it.effect {
+            Effect::Counted { fault, .. } => Some((fault, &mut it.scope)),
+            _ => None,
+        }) else {
+            return;
+        };
+        **counted = fault.clone();
+        if let FaultScope::Hosts(affected) = scope {
             names.retain(|name| !affected.contains(name));
             affected.extend(names);
         }
@@ -159,12 +172,12 @@ impl FaultCoverage {
 impl TrackedFault {
     fn new(id: usize, what: &str, scope: FaultScope, now: Duration) -> Self {
         let (what, from_us) = (what.to_owned(), micros(now));
-        Self { id, what, from_us, to_us: None, scope, counted: None, miss: None, reset: None }
+        Self { id, what, from_us, to_us: None, scope, effect: Effect::Unconditional }
     }
 
     fn count(&mut self, platform: &dyn Platform) {
-        if let Some(fault) = &self.counted {
-            self.miss = fault.miss(platform);
+        if let Effect::Counted { fault, miss } = &mut self.effect {
+            *miss = fault.miss(platform);
         }
     }
 
@@ -180,23 +193,28 @@ impl TrackedFault {
         record: &RunRecord,
         pods: &Pods<'_>,
     ) -> Option<IneffectiveFault> {
-        let miss = match &self.scope {
-            FaultScope::Skipped(why) => Some(why.as_str()),
-            FaultScope::Hosts(names) if names.is_empty() => Some("the fault affected no container"),
-            _ if self.reset.as_ref().is_some_and(|(_, hit)| !hit.is_set()) => {
-                Some("no connection was open")
+        let miss = match (&self.effect, &self.scope) {
+            (Effect::Skipped(why), _) => Some(why.as_str()),
+            (_, FaultScope::Hosts(names)) if names.is_empty() => {
+                Some("the fault affected no container")
             }
-            FaultScope::Hosts(_) | FaultScope::AllHosts => self.miss.as_deref(),
+            (Effect::Unconditional, _) => None,
+            (Effect::Counted { miss, .. }, _) => miss.as_deref(),
+            (Effect::Reset { hit, .. }, _) => (!hit.is_set()).then_some("no connection was open"),
         };
         if miss.is_none() && self.is_observed(observed_us, record, pods) {
             return None;
         }
-        let counted_id = self.counted.as_ref().map(|it| it.record_id);
+        let record_id = match &self.effect {
+            Effect::Counted { fault, .. } => Some(fault.record_id),
+            Effect::Reset { record_id, .. } => Some(*record_id),
+            Effect::Unconditional | Effect::Skipped(_) => None,
+        };
         Some(IneffectiveFault {
             what: self.what.clone(),
             why: miss.unwrap_or("no check observed it afterwards").to_owned(),
             at_us: self.from_us,
-            id: miss.and(counted_id.or(self.reset.as_ref().map(|(id, _)| *id))),
+            id: miss.and(record_id),
         })
     }
 
@@ -209,7 +227,6 @@ impl TrackedFault {
         let influenced = match &self.scope {
             FaultScope::AllHosts => None,
             FaultScope::Hosts(names) => Some(record.influenced(pods, names, self.from_us)),
-            FaultScope::Skipped(_) => return false,
         };
         let contacts = record.contacts.iter().flatten();
         let mut contacts =
