@@ -58,6 +58,8 @@ impl Engine {
         };
         if is_undelivered {
             self.record_contact(from, to, ContactKind::Failure);
+        } else if matches!(packet.body, PacketBody::Arp(_)) {
+            self.network.count_arp(from, to);
         }
         let is_to_client = EPHEMERAL.contains(&packet.target.port());
         let is_refusal = flags.rst || matches!(packet.body, PacketBody::PortUnreachable);
@@ -65,6 +67,12 @@ impl Engine {
             self.record_contact(to, from, ContactKind::Failure);
         } else if flags.fin && is_to_client {
             self.record_contact(to, from, ContactKind::Closed);
+        }
+        if flags.rst
+            && !is_lost
+            && self.hosts[from].kernel.lock().is_wrong_port(packet.source.port())
+        {
+            self.record_contact(to, from, ContactKind::WrongPort);
         }
         if (flags.syn && !flags.ack) || (has_data && !is_to_client) {
             self.record_contact(from, to, ContactKind::Request);

@@ -95,6 +95,13 @@ impl NetworkLinks {
         }
     }
 
+    /// Counts an ARP packet as traffic of its link if a fault delays it.
+    pub(crate) fn count_arp(&self, from: HostId, to: HostId) {
+        if let Some(channel) = self.channels.get(&(from, to)) {
+            channel.count_arp(self.default_link.latency);
+        }
+    }
+
     pub(crate) fn transmit(
         &mut self,
         from: HostId,

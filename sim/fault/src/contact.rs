@@ -17,6 +17,9 @@ pub enum ContactKind {
     /// A packet between them was dropped, a datagram was refused, a connection was refused, reset
     /// or closed by the exit of the peer, or the peer's name did not resolve.
     Failure,
+    /// The peer refused a TCP connection to a port on which it had not listened yet, although it
+    /// had listened on another. It sorts after the `Failure` that is recorded at the same time.
+    WrongPort,
     /// Both mount the same shared volume.
     SharedVolume,
     /// Its last listening TCP socket was closed. The peer is the host itself.

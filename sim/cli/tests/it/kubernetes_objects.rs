@@ -97,8 +97,14 @@ fn faults_on_later_pods_and_on_backends_must_be_observed() {
 }
 
 #[test]
-fn fault_on_a_cron_job_without_pods_excuses_the_exit_that_it_causes() {
-    for (variant, status) in [("dns", 6), ("partition-in-namespace", 28)] {
+fn cron_job_exit_caused_by_a_fault_is_excused() {
+    for (variant, status) in [
+        ("dns", 6),
+        ("partition-in-namespace", 28),
+        ("killed-server", 7),
+        ("init-container", 6),
+        ("wrong-port-after-partition", 7),
+    ] {
         let record = run("excused-exits", Some(variant)).unwrap();
         assert_verdict(&record, Verdict::Passed);
         let (notes, text) = (&record.summary.notes, format!("exited with status {status} after `"));
@@ -114,6 +120,22 @@ fn fault_that_did_not_affect_a_cron_job_does_not_excuse_its_exit() {
         let record = run("excused-exits", Some(variant)).unwrap();
         let exits = record.summary.invariants.iter().find(|it| it.name == "no-unexpected-exit");
         assert_eq!(exits.unwrap().passed, Some(false), "{variant}: {exits:?}");
+    }
+}
+
+#[test]
+fn exit_is_inconclusive_if_a_fault_is_only_a_possible_cause() {
+    for (variant, reason) in [
+        ("long-latency", "does not listen"),
+        ("wrong-port-and-kill", "does not listen"),
+        ("never-succeeds", "or succeeded afterwards"),
+        // The job times out while it waits for an ARP reply, which is not a contact.
+        ("delayed-arp", "may or may not be the cause"),
+    ] {
+        let record = run("excused-exits", Some(variant)).unwrap();
+        let exits = record.summary.invariants.iter().find(|it| it.name == "no-unexpected-exit");
+        assert!(exits.unwrap().detail.contains(reason), "{variant}: {exits:?}");
+        assert_verdict(&record, Verdict::Inconclusive);
     }
 }
 

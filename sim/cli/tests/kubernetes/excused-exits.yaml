@@ -28,3 +28,23 @@ variants:
   partition-in-namespace:
     system: {kubernetes: [unobserved-faults.k8s.yaml, second-namespace.k8s.yaml], namespace: default}
     phases: {all: {steps: [{partition: {between: poll, and: web}, for: 65s}]}}
+  long-latency:
+    phases: {all: {steps: [{latency: {delay: 1ms, target: other}, for: 99s}]}}
+  never-succeeds:
+    system: {kubernetes: [unobserved-faults.k8s.yaml, failing-job.k8s.yaml]}
+    phases: {all: {steps: [{clock: {offset: 1s, target: [web, failing]}, for: 99s}]}}
+  wrong-port-and-kill:
+    phases: {all: {steps: [{at: 5s, kill: other}, {at: 30s, clock: {offset: 1s, target: broken}, for: 69s}]}}
+  killed-server:
+    system: {kubernetes: [unobserved-faults.k8s.yaml]}
+    clients: [{name: load, get: 'http://localhost:30081/', rate: 1/s}]
+    phases: {all: {steps: [{at: 40s, kill: web}, {at: 45s, kill: web}, {at: 58s, kill: web}]}}
+  delayed-arp:
+    system: {kubernetes: [unobserved-faults.k8s.yaml]}
+    phases: {all: {steps: [{latency: {delay: 3s, target: poll}, for: 65s}]}}
+  wrong-port-after-partition:
+    system: {kubernetes: [unobserved-faults.k8s.yaml, notifying-job.k8s.yaml]}
+    phases: {all: {steps: [{partition: {between: notify, and: web}, for: 65s}]}}
+  init-container:
+    system: {kubernetes: [unobserved-faults.k8s.yaml, init-job.k8s.yaml]}
+    phases: {all: {steps: [{dns: {respond: error, names: ['front*'], target: prepare}, for: 65s}]}}

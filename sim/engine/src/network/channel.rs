@@ -9,6 +9,7 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
 
 use squall_fault::Link;
 use squall_fault::SeededRandom;
@@ -42,7 +43,7 @@ pub(super) struct LinkChannel {
     jitter: CorrelatedRandom,
     since_reorder: u32,
     last_arrival_ns: u64,
-    /// Number of packets sent on this link, excluding ARP.
+    /// Number of packets sent on this link. ARP packets count only if a fault delayed them.
     packets: Arc<AtomicU64>,
 }
 
@@ -60,6 +61,13 @@ impl LinkChannel {
         }
     }
 
+    /// Counts an ARP packet if a fault has raised the latency above `default_latency`.
+    pub(super) fn count_arp(&self, default_latency: Duration) {
+        if self.link.latency > default_latency {
+            self.packets.fetch_add(1, Ordering::Relaxed);
+        }
+    }
+
     pub(super) fn transmit(
         &mut self,
         packet: &Packet,
@@ -67,7 +75,7 @@ impl LinkChannel {
         random: &mut SeededRandom,
     ) -> PacketOutcome {
         let (bytes, is_datagram) = match &packet.body {
-            // IP-layer faults do not affect ARP.
+            // Latency is the only fault that affects ARP.
             PacketBody::Arp(_) => {
                 let at_ns = now_ns.saturating_add(ns(self.link.latency));
                 return PacketOutcome::Arrives { at_ns };

@@ -1,9 +1,12 @@
 //! The default property `no-unexpected-exit`.
 
 use squall_check::targets::is_called;
-use squall_record::ContactKind::{self, Closed, Failure, Listen, Request, Response};
+use squall_record::ContactKind::{
+    self, Closed, Failure, Listen, Request, Response, SharedVolume, Unlisten, WrongPort,
+};
 use squall_record::{
-    Contact, FaultEffects, ProcessExit, ProcessLife, ProcessSignal, Terminator, TimedEvent,
+    Contact, FaultEffects, Name, ProcessExit, ProcessLife, ProcessSignal, Terminator, TimedEvent,
+    pod_name,
 };
 use squall_scenario::file::Located;
 
@@ -47,12 +50,14 @@ impl<'a> ExitCase<'_, 'a> {
     fn failure(&self) -> (Class, String) {
         let Self { effects, process, exit } = *self;
         let has_started = self.has(Listen) || self.has(Response);
+        let cause = process.fault.or_else(|| effects.preceding(process));
+        let other_cause = cause.and_then(|fault| self.other_cause(fault));
+        let excuse = cause.filter(|_| other_cause.is_none());
         if !exit.is_restarted {
-            let cause = process.fault.or_else(|| effects.preceding(process)).map(after);
-            (Violation, format!("{} and was not restarted", cause.unwrap_or_default()))
+            (Violation, format!("{} and was not restarted", cause.map(after).unwrap_or_default()))
         } else if let Some(signal) = self.fatal_signal() {
             (Violation, format!(" after it received {signal}"))
-        } else if let Some(fault) = process.fault {
+        } else if let Some(fault) = excuse.filter(|_| process.fault.is_some()) {
             (Excused, after(fault))
         } else if self.is_during_startup() {
             (Excused, " while the system was starting".into())
@@ -65,8 +70,10 @@ impl<'a> ExitCase<'_, 'a> {
             (Excused, format!(" before it could connect to {peer}"))
         } else if !self.has(Listen) && self.listens_since(exit.at_us) {
             (Excused, " before it listened on a port".into())
-        } else if let Some(fault) = effects.preceding(process).filter(|_| !has_started) {
+        } else if let Some(fault) = excuse.filter(|_| !has_started) {
             (Excused, format!(" when it was started{}", after(fault)))
+        } else if let Some((fault, other_cause)) = cause.zip(other_cause) {
+            (Unknown, format!("{}, but {other_cause}", after(fault)))
         } else if let Some(fault) = effects.influencing(process) {
             (Unknown, format!("{}, which may or may not be the cause", after(fault)))
         } else if let Some(Contact { host, peer, .. }) = self.failure_of_server() {
@@ -106,6 +113,71 @@ impl<'a> ExitCase<'_, 'a> {
         let why = format!("{} and was not restarted, so the fault may have ended it", after(fault));
         (is_server || is_disconnected || is_premature || unobserved.is_some())
             .then_some((class, why))
+    }
+
+    /// Describes why the process may have failed without `fault`, if the record shows a reason and
+    /// no fault disrupted a contact of the process.
+    fn other_cause(&self, fault: &TimedEvent) -> Option<String> {
+        if self.effects.record.contacts.is_none() || self.has_disrupted_contact() {
+            None
+        } else if let Some(peer) = self.peer_with_wrong_port(fault.at_us) {
+            Some(format!("its last connection was to a port on which {peer} does not listen"))
+        } else {
+            let why = "no process of this container ran before the fault or succeeded afterwards";
+            (!self.ran_before_or_succeeded(fault)).then(|| why.into())
+        }
+    }
+
+    /// Returns true if a contact with a target of a fault, or over one of its links, failed or was
+    /// left unanswered. A connection to a wrong port fails without the fault.
+    fn has_disrupted_contact(&self) -> bool {
+        let contacts = self.effects.contacts(self.process);
+        let is_followed_by = |contact: &Contact, kind| {
+            let mut later = contacts.clone().filter(|it| it.at_us >= contact.at_us);
+            later.any(|it| it.peer == contact.peer && it.kind == kind)
+        };
+        let mut failed = contacts.clone().filter(|it| {
+            (it.kind == Failure || (it.kind == Request && !is_followed_by(it, Response)))
+                && !is_followed_by(it, WrongPort)
+        });
+        failed.any(|contact| {
+            let mut earlier = self.effects.faults.iter().filter(|it| it.from_us <= contact.at_us);
+            earlier.any(|fault| self.effects.spans(fault, contact))
+        })
+    }
+
+    /// Returns the peer of the last contact if that was a connection to a wrong port since `from_us`,
+    /// unless a process of the peer began to listen later.
+    fn peer_with_wrong_port(&self, from_us: u64) -> Option<&'a Name> {
+        let effects = self.effects;
+        let last = effects
+            .contacts(self.process)
+            .filter(|it| !matches!(it.kind, SharedVolume | Unlisten))
+            .last();
+        let Contact { peer, at_us, .. } =
+            last.filter(|it| it.kind == WrongPort && it.at_us >= from_us)?;
+        let started =
+            effects.processes.iter().filter(|it| it.host() == peer && it.started_us <= *at_us);
+        let mut contacts = started.flat_map(|process| effects.contacts(process));
+        (!contacts.any(|it| it.kind == Listen && it.at_us > *at_us)).then_some(peer)
+    }
+
+    /// Returns true if a process of this container, in any replica, started before `fault`, listened,
+    /// exited with status 0, or was running at the end and had run for longer than this process.
+    fn ran_before_or_succeeded(&self, fault: &TimedEvent) -> bool {
+        let Self { effects, process, exit } = *self;
+        let template = |name: &'a Name| {
+            let name = name.as_str();
+            (effects.pods.service(name), name.strip_prefix(pod_name(name)))
+        };
+        let is_replica = |name| template(name) == template(process.container);
+        let end_us = effects.record.summary.virtual_ms * 1000;
+        let last_start_us = end_us.saturating_sub(exit.at_us - process.started_us);
+        effects.processes.iter().filter(|it| is_replica(it.container)).any(|it| {
+            it.started_us < fault.at_us
+                || it.exit.map_or(it.started_us < last_start_us, |exit| exit.status == 0)
+                || effects.contacts(it).any(|contact| contact.kind == Listen)
+        })
     }
 
     /// Returns the signal that a step sent, if the process neither worked nor had a fault afterwards.
