@@ -1,5 +1,7 @@
 //! Finds the faults that affected an exchange between two hosts.
 
+use std::io::ErrorKind;
+
 use squall_record::request_trace::FaultHit;
 use squall_record::{Fault, Name, RequestTrace, RunRecord, TimedEvent};
 
@@ -29,12 +31,20 @@ impl<'a> MatchedFault<'a> {
         let mut packets = exchange.packets.iter();
         let is_delayed =
             packets.any(|packet| packet.arrived_us.is_none_or(|us| is_late(packet, us)));
+        let is_reset = matches!(
+            exchange.end,
+            Some((_, ExchangeEnd::Failed(ErrorKind::ConnectionReset | ErrorKind::BrokenPipe)))
+        );
+        let has_link_effect = |timed: &TimedEvent| match timed.event.fault() {
+            Some(Fault::Reset) => is_reset,
+            _ => is_delayed,
+        };
         let faults = fault_events(record);
         let until = || faults.iter().copied().filter(|(one, _)| one.at_us <= end_us);
         let mut matched: Vec<Self> = Vec::new();
         for (timed, to_us) in until() {
             let hosts = match timed.host.as_str() {
-                "network" if is_delayed && is_between(timed, from, to) => {
+                "network" if has_link_effect(timed) && is_between(timed, from, to) => {
                     vec![from.clone(), to.clone()]
                 }
                 "network" => continue,
@@ -65,7 +75,7 @@ impl<'a> MatchedFault<'a> {
 
     pub(super) fn describe(&self) -> String {
         let TimedEvent { event, at_us, .. } = self.timed;
-        if self.is_action() {
+        if self.is_action() || event.fault() == Some(&Fault::Reset) {
             format!("{event} at {}", format_time(*at_us))
         } else {
             format!("{event}, since {}", format_time(*at_us))

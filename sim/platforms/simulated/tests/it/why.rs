@@ -190,6 +190,16 @@ fn trace_attributes_failure_to_the_partition() {
 }
 
 #[test]
+fn trace_attributes_failure_to_an_injected_reset() {
+    let client = "get: 'http://one/slow', rate: 10/s";
+    let (plan, record) = run_scenario("reset", client, "{at: 1s, reset: one}");
+    let traces = squall_platform_simulated::trace_requests(&plan, exec, &record, [0]).unwrap();
+    let trace = &traces[&0];
+    assert_eq!(trace.faults.len(), 1, "{}", trace.why);
+    assert!(trace.why.contains(&format!("({} at ", trace.faults[0].what)), "{}", trace.why);
+}
+
+#[test]
 fn trace_shows_lost_packets_and_retransmissions() {
     let (_, trace) = slowest("loss", "http://one/", "{loss: {percent: 30%, to: one}}");
     let messages = messages(&trace);
