@@ -85,6 +85,41 @@ async fn curl_and_wget_exit_statuses_match_the_real_tools() {
     }
 }
 
+/// The messages are the beginnings of those of curl 7.88.
+#[tokio::test]
+async fn curl_prints_errors_unless_it_is_silent() {
+    let (server, closed) = (http_server().await, free_address());
+    let curl = async |args: &str| {
+        let command = Vec::from_iter(format!("curl {args}").split(' ').map(str::to_owned));
+        exec(&Host::real(), &BTreeMap::new(), &command).await.stderr
+    };
+    for (args, message) in [
+        (format!("http://{closed}/"), "curl: (7) Failed to connect to 127.0.0.1 port"),
+        (format!("-fsS http://{server}/bad"), "curl: (22) The requested URL returned error: 503"),
+        (format!("-Ss -m 0.2 http://{server}/slow"), "curl: (28) Operation timed out"),
+    ] {
+        let stderr = curl(&args).await;
+        assert!(stderr.starts_with(message), "{args}: {stderr}");
+    }
+    assert_eq!(curl(&format!("-s http://{closed}/")).await, "");
+}
+
+#[tokio::test]
+async fn grep_matches_the_real_tool() {
+    let patterns =
+        ["f(x)", r"f\(x\)", "a|z", r"a\|z", "a+", r"a\+", r"a\{2\}", "[+?]", r"\.", "b?"];
+    for flags in ["-e", "-E", "-F", "-o", "-oE", "-v"] {
+        for pattern in patterns {
+            let line = format!("echo 'aa+ f(x) fx.' | grep {flags} '{pattern}'");
+            let real = std::process::Command::new("sh").args(["-c", &line]).output().unwrap();
+            let real = (real.status.code().unwrap(), String::from_utf8(real.stdout).unwrap());
+            let command = ["sh", "-c", &line].map(str::to_owned);
+            let emulated = exec(&Host::real(), &BTreeMap::new(), &command).await;
+            assert_eq!((emulated.status, emulated.stdout), real, "{line}");
+        }
+    }
+}
+
 #[tokio::test]
 async fn nc_detects_open_and_closed_ports() {
     let server = http_server().await;

@@ -135,7 +135,7 @@ async fn stderr_goes_to_the_log_unless_redirected() {
         (format!("{asked} >/dev/null 2>&1"), &[]),
         (format!("{asked} 2>&1 | grep Error; false"), &unhealthy[1..]),
         (
-            format!("ETCDCTL_ENDPOINTS=127.0.0.1:2 {asked} 2>&1 | grep -o conflicting; false"),
+            format!("ETCDCTL_ENDPOINTS=127.0.0.1:2 {asked} 2>&1 | grep conflicting; false"),
             &[
                 "Error: conflicting environment variable \"ETCDCTL_ENDPOINTS\" is shadowed by corresponding command-line flag (either unset environment variable or disable flag)",
             ],

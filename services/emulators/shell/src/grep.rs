@@ -12,11 +12,12 @@ pub(crate) struct Grep {
     pattern: regex::Regex,
     quiet: bool,
     inverted: bool,
+    only_matching: bool,
 }
 
 pub(crate) fn grep(args: &[&str]) -> Result<Grep, String> {
     let (mut quiet, mut inverted, mut ignore_case, mut fixed) = (false, false, false, false);
-    let mut pattern = None;
+    let (mut extended, mut only_matching, mut pattern) = (false, false, None);
     for arg in args {
         match arg.strip_prefix('-').filter(|letters| !letters.is_empty()) {
             Some(letters) if pattern.is_none() => {
@@ -26,7 +27,9 @@ pub(crate) fn grep(args: &[&str]) -> Result<Grep, String> {
                         'v' => inverted = true,
                         'i' => ignore_case = true,
                         'F' => fixed = true,
-                        'E' | 'e' | 'o' => {}
+                        'E' => extended = true,
+                        'o' => only_matching = true,
+                        'e' => {}
                         _ => return Err(format!("grep: unsupported option -{letter}")),
                     }
                 }
@@ -36,12 +39,30 @@ pub(crate) fn grep(args: &[&str]) -> Result<Grep, String> {
         }
     }
     let pattern = pattern.ok_or("grep: missing pattern")?;
-    let pattern = if fixed { regex::escape(pattern) } else { pattern.to_owned() };
+    let pattern = match (fixed, extended) {
+        (true, _) => regex::escape(pattern),
+        (false, true) => pattern.to_owned(),
+        (false, false) => basic_to_extended(pattern),
+    };
     let pattern = regex::RegexBuilder::new(&pattern)
         .case_insensitive(ignore_case)
         .build()
         .map_err(|error| format!("grep: {error}"))?;
-    Ok(Grep { pattern, quiet, inverted })
+    Ok(Grep { pattern, quiet, inverted, only_matching })
+}
+
+/// Converts a basic regular expression, in which `(){}|+?` are operators only after a backslash.
+fn basic_to_extended(basic: &str) -> String {
+    let (mut extended, mut chars) = (String::new(), basic.chars());
+    while let Some(first) = chars.next() {
+        let escaped = if first == '\\' { chars.next() } else { None };
+        let character = escaped.unwrap_or(first);
+        if escaped.is_some() != "(){}|+?".contains(character) {
+            extended.push('\\');
+        }
+        extended.push(character);
+    }
+    extended
 }
 
 impl ShellTool for Grep {
@@ -50,9 +71,14 @@ impl ShellTool for Grep {
         for line in at.input.lines() {
             if self.pattern.is_match(line) != self.inverted {
                 done.status = 0;
-                if !self.quiet && done.stdout.len() < OUTPUT_BYTES_MAX {
-                    done.stdout.push_str(line);
-                    done.stdout.push('\n');
+                if self.quiet || done.stdout.len() >= OUTPUT_BYTES_MAX {
+                    continue;
+                }
+                if self.only_matching {
+                    let matches = self.pattern.find_iter(line).filter(|it| !it.is_empty());
+                    done.stdout.extend(matches.flat_map(|it| [it.as_str(), "\n"]));
+                } else {
+                    done.stdout.extend([line, "\n"]);
                 }
             }
         }

@@ -30,6 +30,9 @@ pub(super) struct Fetch {
     fail: bool,
     follow: bool,
     print: bool,
+    /// curl's `-s` and `-S`. Errors are printed unless only the first is set.
+    is_silent: bool,
+    shows_errors: bool,
     /// The format of curl's `-w`. Only the status code variables are supported.
     write_out: String,
     timeout: Duration,
@@ -73,6 +76,8 @@ fn fetch(is_wget: bool) -> Fetch {
         fail: is_wget,
         follow: is_wget,
         print: !is_wget,
+        is_silent: false,
+        shows_errors: false,
         write_out: String::new(),
         timeout: Duration::from_secs(300),
         connect_timeout: Duration::from_secs(120),
@@ -138,8 +143,10 @@ pub(super) fn curl(args: &[&str]) -> Result<Fetch, String> {
             "A" | "--user-agent" => {
                 fetch.headers.push(("user-agent".into(), value()?.into()));
             }
-            "s" | "S" | "k" | "v" | "g" | "4" | "q" | "N" => {}
-            "--silent" | "--show-error" | "--insecure" | "--verbose" | "--globoff" => {}
+            "s" | "--silent" => fetch.is_silent = true,
+            "S" | "--show-error" => fetch.shows_errors = true,
+            "k" | "v" | "g" | "4" | "q" | "N" => {}
+            "--insecure" | "--verbose" | "--globoff" => {}
             "--ipv4" | "--no-buffer" | "--http1.1" | "--compressed" | "--no-progress-meter" => {}
             _ => return Err(format!("curl: unsupported option {name}")),
         }
@@ -197,17 +204,43 @@ impl Fetch {
             wait = (wait * 2).min(RETRY_LAST);
             result = self.attempt(host).await;
         }
-        let status = |Failure(curl, wget)| if self.is_wget { wget } else { curl };
         let (code, body) = match result {
             Ok(answer) => answer,
-            Err(failure) => return CommandOutput::status(status(failure)),
+            Err(failure) => return self.failure_output(failure, 0),
         };
         let failed = self.fail && code >= 400;
         let body = if self.print && !failed { body } else { String::new() };
+        let output =
+            if failed { self.failure_output(HTTP, code) } else { CommandOutput::status(0) };
         let code = code.to_string();
         let more = self.write_out.replace("%{http_code}", &code);
         let more = more.replace("%{response_code}", &code).replace("\\n", "\n");
-        CommandOutput::with_stdout(if failed { status(HTTP) } else { 0 }, body + &more)
+        CommandOutput { stdout: body + &more, ..output }
+    }
+
+    /// Returns the exit status of a failure and, for curl, the beginning of its error message.
+    /// `code` is the HTTP status, if there was a response.
+    fn failure_output(&self, failure: Failure, code: u16) -> CommandOutput {
+        let Failure(curl, wget) = failure;
+        if self.is_wget {
+            return CommandOutput::status(wget);
+        } else if self.is_silent && !self.shows_errors {
+            return CommandOutput::status(curl);
+        }
+        let (host, port) = (self.url.host().unwrap_or_default(), self.url.port_u16().unwrap_or(80));
+        let message = match failure {
+            RESOLVE => format!("Could not resolve host: {host}"),
+            CONNECT => format!("Failed to connect to {host} port {port}"),
+            HTTP => format!("The requested URL returned error: {code}"),
+            TIMEOUT => "Operation timed out".to_owned(),
+            REDIRECTS => format!("Maximum ({REDIRECTS_MAX}) redirects followed"),
+            RECEIVE => "Recv failure".to_owned(),
+            _ => "Unsupported protocol".to_owned(),
+        };
+        CommandOutput {
+            stderr: format!("curl: ({curl}) {message}\n"),
+            ..CommandOutput::status(curl)
+        }
     }
 
     async fn attempt(&self, host: &Host) -> Result<(u16, String), Failure> {
