@@ -78,6 +78,14 @@ mod tests {
         stats.filter(is_member).count()
     }
 
+    fn wait_until(what: &str, condition: impl Fn() -> bool) {
+        let start = Instant::now();
+        while !condition() {
+            assert!(start.elapsed() < Duration::from_secs(10), "timed out waiting until {what}");
+            std::thread::sleep(Duration::from_millis(10));
+        }
+    }
+
     #[tokio::test]
     async fn cpu_stress_loops_run_until_stress_setting_changes() {
         let groups = Mutex::new(Vec::new());
@@ -93,16 +101,12 @@ mod tests {
         stress.reconcile(wanted.clone(), shell).await.unwrap();
         let started = groups.lock().clone();
         assert_eq!(started.len(), 2);
-        assert!(started.iter().all(|group| members(group) >= 2));
+        // The subshell closes its output before it forks the loop.
+        wait_until("the loops start", || started.iter().all(|group| members(group) >= 2));
         stress.reconcile(wanted, shell).await.unwrap();
         assert_eq!(groups.lock().len(), 2, "the loops are not restarted");
         stress.reconcile(vec![], shell).await.unwrap();
-        // Killed processes may take a moment to exit.
-        let start = Instant::now();
-        while started.iter().any(|group| members(group) > 0) {
-            assert!(start.elapsed() < Duration::from_secs(10), "the loops are still running");
-            std::thread::sleep(Duration::from_millis(10));
-        }
+        wait_until("the loops exit", || started.iter().all(|group| members(group) == 0));
     }
 
     #[tokio::test]
