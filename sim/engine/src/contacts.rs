@@ -56,6 +56,10 @@ impl Engine {
             PacketBody::Udp { .. } => (TcpFlags::default(), true),
             PacketBody::Tcp(segment) => (segment.flags, !segment.data.is_empty()),
         };
+        if is_lost {
+            self.record_contact(from, to, ContactKind::Lost);
+            self.record_contact(to, from, ContactKind::Lost);
+        }
         if is_undelivered {
             self.record_contact(from, to, ContactKind::Failure);
         } else if matches!(packet.body, PacketBody::Arp(_)) {

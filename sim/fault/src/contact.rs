@@ -14,11 +14,13 @@ pub enum ContactKind {
     Served,
     /// The peer closed a connection that the host had opened.
     Closed,
+    /// Their link lost a packet. A `Failure` is recorded at the same time.
+    Lost,
     /// A packet between them was dropped, a datagram was refused, a connection was refused, reset
     /// or closed by the exit of the peer, or the peer's name did not resolve.
     Failure,
-    /// The peer refused a TCP connection to a port on which it had not listened yet, although it
-    /// had listened on another. It sorts after the `Failure` that is recorded at the same time.
+    /// The peer refused a TCP connection to a port on which it had not listened yet. It sorts
+    /// after the `Failure` that is recorded at the same time.
     WrongPort,
     /// Both mount the same shared volume.
     SharedVolume,

@@ -105,7 +105,7 @@ impl<'a> FaultEffects<'a> {
 
     /// Returns true if a fault affected a process until it ended: as its target, through a failed
     /// contact, or through a server that the fault affected.
-    fn affects(&self, fault: &FaultInterval<'_>, process: &ProcessLife<'a>) -> bool {
+    pub fn affects(&self, fault: &FaultInterval<'_>, process: &ProcessLife<'a>) -> bool {
         let (to_us, ended_us) = (fault.end_us(), process.ended_us());
         if fault.from_us > ended_us {
             return false;

@@ -109,6 +109,58 @@ fn exit_is_excused_only_by_a_fault_that_affected_the_process() {
 }
 
 #[test]
+fn ended_fault_excuses_an_exit_only_if_no_response_followed_a_lost_packet() {
+    if !has_program("curl") || !has_program("python3") {
+        return;
+    }
+    let server = "python3 -m http.server 80 & sleep 8; kill $$!; sleep 9999";
+    let client = "test -e /tmp/once && sleep 9999; touch /tmp/once; sleep 2; \
+        while curl -so /dev/null http://web/; do sleep 0.5; done; exit 1";
+    // The image name makes `web` a guest too.
+    let services = format!(
+        "  web: {{image: tests, command: [sh, -c, {server:?}]}}
+  tests: {{image: example/worker, restart: always, command: [sh, -c, {client:?}]}}\n"
+    );
+    for (name, step, verdict) in [
+        ("ended-latency", "at: 3s, latency: {delay: 1ms, target: web}", "inconclusive"),
+        ("ended-partition", "at: 3s, partition: {between: tests, and: web}", "inconclusive"),
+        ("ended-clock", "at: 3s, clock: {offset: 1s, target: [web, tests]}", "inconclusive"),
+        ("late-refusal", "at: 7s, partition: {between: tests, and: web}", "passed"),
+    ] {
+        let scenario = with_steps("15s", &format!("{{{step}, for: 2s}}"))
+            + "\ndefault_properties: {services-recover: false}";
+        let Some(run) = Run::new(name, &services, &scenario, &[]) else { return };
+        let check = run.expect(verdict, "no-unexpected-exit");
+        let has_expired = check["detail"].as_str().unwrap().contains("had ended before the exit");
+        assert_eq!(has_expired, verdict == "inconclusive", "{name}: {check}");
+    }
+}
+
+#[test]
+fn exit_is_excused_if_a_fault_terminated_the_server() {
+    if !has_program("curl") || !has_program("python3") {
+        return;
+    }
+    let server = "python3 -m http.server 80 & sleep 1; \
+        while curl -so /dev/null -m 3 http://db/; do sleep 0.5; done; exit 1";
+    // It retries after a timeout, and exits after a refused connection.
+    let client = "sleep 2; \
+        while curl -so /dev/null -m 0.3 http://web/ || [ $$? = 28 ]; do sleep 0.1; done; exit 1";
+    let services = format!(
+        "  db: {{image: nginx}}
+  web: {{image: tests, restart: always, command: [sh, -c, {server:?}]}}
+  tests: {{image: tests, restart: always, command: [sh, -c, {client:?}]}}\n"
+    );
+    let overlapping = "{at: 4s, partition: {between: web, and: db}, for: 4s}, \
+        {at: 5s, latency: {delay: 1ms, between: tests, and: web}, for: 1s}";
+    for (name, steps) in [("late", "{at: 4s, isolate: web, for: 2.5s}"), ("overlap", overlapping)] {
+        let Some(run) = Run::new(name, &services, &with_steps("10s", steps), &[]) else { return };
+        run.expect("passed", "no-unexpected-exit");
+        assert!(run.0["notes"].to_string().contains("and 1 more"), "{name}: {}", run.0["notes"]);
+    }
+}
+
+#[test]
 fn crash_of_a_forked_worker_fails_the_run() {
     for (name, worker) in [("own", "sh -c 'kill -SEGV $$$$'"), ("sent", "sleep 9 & kill -SEGV $$!")]
     {

@@ -128,6 +128,7 @@ fn exit_is_inconclusive_if_a_fault_is_only_a_possible_cause() {
     for (variant, reason) in [
         ("long-latency", "does not listen"),
         ("wrong-port-and-kill", "does not listen"),
+        ("no-listener", "does not listen"),
         ("never-succeeds", "or succeeded afterwards"),
         // The job times out while it waits for an ARP reply, which is not a contact.
         ("delayed-arp", "may or may not be the cause"),

@@ -48,3 +48,6 @@ variants:
   init-container:
     system: {kubernetes: [unobserved-faults.k8s.yaml, init-job.k8s.yaml]}
     phases: {all: {steps: [{dns: {respond: error, names: ['front*'], target: prepare}, for: 65s}]}}
+  no-listener:
+    system: {kubernetes: [unobserved-faults.k8s.yaml, no-listener.k8s.yaml]}
+    phases: {all: {steps: [{latency: {delay: 1ms, target: idle}, for: 99s}]}}

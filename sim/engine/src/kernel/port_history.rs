@@ -48,13 +48,9 @@ impl Kernel {
         self.port_history.listened.iter().any(|at| at.port() == port)
     }
 
-    /// Returns true if `port` has refused a connection and has never had a listener, although
-    /// another port has had one.
+    /// Returns true if `port` has refused a connection and has never had a listener.
     pub(crate) fn is_wrong_port(&self, port: u16) -> bool {
-        let PortHistory { listened, refused, .. } = &self.port_history;
-        !listened.is_empty()
-            && !self.has_listened_on(port)
-            && refused.keys().any(|at| at.port() == port)
+        !self.has_listened_on(port) && self.port_history.refused.keys().any(|at| at.port() == port)
     }
 
     /// Returns the ports that refused connections and never had a listener on the requested

@@ -2,11 +2,12 @@
 
 use squall_check::targets::is_called;
 use squall_record::ContactKind::{
-    self, Closed, Failure, Listen, Request, Response, SharedVolume, Unlisten, WrongPort,
+    self, Closed, Failure, Listen, Lost, Request, Response, Served, SharedVolume, Unlisten,
+    WrongPort,
 };
 use squall_record::{
-    Contact, FaultEffects, Name, ProcessExit, ProcessLife, ProcessSignal, Terminator, TimedEvent,
-    pod_name,
+    Contact, Fault, FaultEffects, FaultInterval, Name, ProcessExit, ProcessLife, ProcessSignal,
+    Terminator, TimedEvent, pod_name,
 };
 use squall_scenario::file::Located;
 
@@ -122,32 +123,55 @@ impl<'a> ExitCase<'_, 'a> {
             None
         } else if let Some(peer) = self.peer_with_wrong_port(fault.at_us) {
             Some(format!("its last connection was to a port on which {peer} does not listen"))
+        } else if self.have_faults_expired() {
+            Some("the fault had ended before the exit".into())
         } else {
             let why = "no process of this container ran before the fault or succeeded afterwards";
             (!self.ran_before_or_succeeded(fault)).then(|| why.into())
         }
     }
 
-    /// Returns true if a contact with a target of a fault, or over one of its links, failed or was
-    /// left unanswered. A connection to a wrong port fails without the fault.
+    /// Returns true if a fault disrupted a contact, and no response to or from that peer followed.
+    /// A connection to a wrong port does not count.
     fn has_disrupted_contact(&self) -> bool {
         let contacts = self.effects.contacts(self.process);
-        let is_followed_by = |contact: &Contact, kind| {
-            let mut later = contacts.clone().filter(|it| it.at_us >= contact.at_us);
-            later.any(|it| it.peer == contact.peer && it.kind == kind)
-        };
-        let mut failed = contacts.clone().filter(|it| {
-            (it.kind == Failure || (it.kind == Request && !is_followed_by(it, Response)))
-                && !is_followed_by(it, WrongPort)
+        let mut unanswered = contacts.clone().filter(|contact| {
+            let mut later =
+                contacts.clone().filter(|it| it.at_us >= contact.at_us && it.peer == contact.peer);
+            matches!(contact.kind, Request | Lost | Failure)
+                && !later.any(|it| matches!(it.kind, Response | Served | WrongPort))
         });
-        failed.any(|contact| {
-            let mut earlier = self.effects.faults.iter().filter(|it| it.from_us <= contact.at_us);
-            earlier.any(|fault| self.effects.spans(fault, contact))
-        })
+        unanswered.any(|contact| self.effects.faults.iter().any(|it| self.disrupts(it, contact)))
+    }
+
+    /// Returns true if a fault spans a contact and began no later than it, and either had not
+    /// expired by then or affected a process of the peer that exited no later than this one.
+    fn disrupts(&self, fault: &FaultInterval<'_>, contact: &Contact) -> bool {
+        let Self { effects, exit, .. } = *self;
+        let of_peer = effects.processes.iter().filter(|it| *it.host() == contact.peer);
+        let mut exited =
+            of_peer.filter(|it| it.started_us <= fault.end_us() && it.ended_us() <= exit.at_us);
+        fault.from_us <= contact.at_us
+            && effects.spans(fault, contact)
+            && (!has_expired(fault, contact.at_us) || exited.any(|it| effects.affects(fault, it)))
+    }
+
+    /// Returns true if faults affected the process, and all of them expired before the exit. A fault
+    /// does not expire for a target that did not work afterwards.
+    fn have_faults_expired(&self) -> bool {
+        let Self { effects, process, exit } = *self;
+        let mut affecting = effects.faults.iter().filter(|it| effects.affects(it, process));
+        process.fault.is_some()
+            && affecting.all(|fault| {
+                let is_target = process.started_us <= fault.end_us()
+                    && effects.targets(fault, process.container.as_str());
+                has_expired(fault, exit.at_us)
+                    && (!is_target || effects.has_worked_since(process, fault.end_us()))
+            })
     }
 
     /// Returns the peer of the last contact if that was a connection to a wrong port since `from_us`,
-    /// unless a process of the peer began to listen later.
+    /// unless a running process of the peer listened later, or the peer's first `Listen` is later.
     fn peer_with_wrong_port(&self, from_us: u64) -> Option<&'a Name> {
         let effects = self.effects;
         let last = effects
@@ -156,9 +180,10 @@ impl<'a> ExitCase<'_, 'a> {
             .last();
         let Contact { peer, at_us, .. } =
             last.filter(|it| it.kind == WrongPort && it.at_us >= from_us)?;
+        let first_listen = effects.record.contacts_of(peer, 0).find(|it| it.kind == Listen);
         let started =
             effects.processes.iter().filter(|it| it.host() == peer && it.started_us <= *at_us);
-        let mut contacts = started.flat_map(|process| effects.contacts(process));
+        let mut contacts = started.flat_map(|it| effects.contacts(it)).chain(first_listen);
         (!contacts.any(|it| it.kind == Listen && it.at_us > *at_us)).then_some(peer)
     }
 
@@ -221,6 +246,13 @@ impl<'a> ExitCase<'_, 'a> {
         let mut contacts = self.effects.record.contacts_of(self.process.host(), from_us);
         contacts.any(|it| it.kind == Listen && it.peer == *self.process.container)
     }
+}
+
+/// Returns true if a [`Fault::Link`] or [`Fault::Host`] ended before `at_us`. Other faults do not
+/// expire: a restarted process may listen much later, and a reset connection fails on its next use.
+fn has_expired(fault: &FaultInterval<'_>, at_us: u64) -> bool {
+    matches!(fault.event.event.fault(), Some(Fault::Link(_) | Fault::Host(_)))
+        && fault.end_us() < at_us
 }
 
 fn after(fault: &TimedEvent) -> String {
