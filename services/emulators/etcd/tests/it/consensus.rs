@@ -301,6 +301,8 @@ async fn learner_does_not_vote_until_promoted() {
     joining.start().await;
     let joined = joining.group().clone();
     until(|| peek(&joined, "a").is_some()).await;
+    // A member updates its status after it applies entries, and before it completes a read.
+    assert_eq!(get(&joined, "a").await, Ok(Some("2".to_owned())));
     assert!(joined.status().is_learner);
     // The learner forwards the promotion to the leader.
     while joined.promote_member(id).await.is_err() {
