@@ -113,26 +113,34 @@ fn ended_fault_excuses_an_exit_only_if_no_response_followed_a_lost_packet() {
     if !has_program("curl") || !has_program("python3") {
         return;
     }
-    let server = "python3 -m http.server 80 & sleep 8; kill $$!; sleep 9999";
+    let stops = "python3 -m http.server 80 & sleep 8; kill $$!; sleep 9999";
+    let stops_if_idle = "python3 -c 'from http.server import *
+server = HTTPServer((\"\", 80), SimpleHTTPRequestHandler)
+server.handle_request()
+server.timeout, server.handle_timeout = 1.5, exit
+while True: server.handle_request()'; sleep 9999";
     let client = "test -e /tmp/once && sleep 9999; touch /tmp/once; sleep 2; \
         while curl -so /dev/null http://web/; do sleep 0.5; done; exit 1";
-    // The image name makes `web` a guest too.
-    let services = format!(
-        "  web: {{image: tests, command: [sh, -c, {server:?}]}}
-  tests: {{image: example/worker, restart: always, command: [sh, -c, {client:?}]}}\n"
-    );
-    for (name, step, verdict) in [
-        ("ended-latency", "at: 3s, latency: {delay: 1ms, target: web}", "inconclusive"),
-        ("ended-partition", "at: 3s, partition: {between: tests, and: web}", "inconclusive"),
-        ("ended-clock", "at: 3s, clock: {offset: 1s, target: [web, tests]}", "inconclusive"),
-        ("late-refusal", "at: 7s, partition: {between: tests, and: web}", "passed"),
+    let partition = "at: 3s, partition: {between: tests, and: web}";
+    for (name, server, step, verdict) in [
+        ("ended-latency", stops, "at: 3s, latency: {delay: 1ms, target: web}", "inconclusive"),
+        ("ended-partition", stops, partition, "inconclusive"),
+        ("ended-clock", stops, "at: 3s, clock: {offset: 1s, target: [web, tests]}", "inconclusive"),
+        ("late-refusal", stops_if_idle, partition, "passed"),
     ] {
+        // The image name makes `web` a guest too.
+        let services = format!(
+            "  web: {{image: tests, command: [sh, -c, {server:?}]}}
+  tests: {{image: example/worker, restart: always, command: [sh, -c, {client:?}]}}\n"
+        );
         let scenario = with_steps("15s", &format!("{{{step}, for: 2s}}"))
             + "\ndefault_properties: {services-recover: false}";
         let Some(run) = Run::new(name, &services, &scenario, &[]) else { return };
         let check = run.expect(verdict, "no-unexpected-exit");
         let has_expired = check["detail"].as_str().unwrap().contains("had ended before the exit");
         assert_eq!(has_expired, verdict == "inconclusive", "{name}: {check}");
+        let is_excused = run.0["notes"].to_string().contains("tests-1 exited with status 1 after");
+        assert_eq!(is_excused, verdict == "passed", "{name}: {}", run.0["notes"]);
     }
 }
 
