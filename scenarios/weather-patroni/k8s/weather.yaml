@@ -32,6 +32,8 @@ spec:
             - {name: ConnectionStrings__PgConnection, value: "Host=haproxy;Port=5000;Database=weather;Username=weather;Password=weather"}
             - {name: ConnectionStrings__PgReadConnection, value: "Host=haproxy;Port=5001;Database=weather;Username=weather;Password=weather"}
             - {name: ASPNETCORE_URLS, value: "http://+:8080"}
+            # Limits concurrent logins, which can exceed the connect timeout on two cores.
+            - {name: POOL_MAX, value: "4"}
             - name: ON_DATABASE_LOSS
               valueFrom:
                 configMapKeyRef: {name: weather, key: on-database-loss}
