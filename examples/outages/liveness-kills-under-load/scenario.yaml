@@ -31,13 +31,9 @@ phases:
 
 default_properties: {no-unexpected-exit: {strict: 'api*'}}
 
-expected: {verdict: failed}
+expected: {failures: [success in "normal load again", no-unexpected-exit]}
 
 variants:
-  slow-recovery:
-    description: With this seed, requests still fail after the overload.
-    seed: 1
-    expected: {failures: [success in "normal load again", no-unexpected-exit]}
   fixed:
     description: The liveness probe tolerates more delay than the readiness probe.
     system: {kubernetes: api-fixed.yaml}
