@@ -45,19 +45,16 @@ enum PatternScope {
 impl SecretPattern {
     /// Returns the patterns of a secret.
     pub(super) fn all(value: &str, placeholder: &str, public: &BTreeSet<String>) -> Vec<Self> {
-        let json = Value::from(value).to_string();
-        let (json, form) = (&json[1..json.len() - 1], encode_form_value(value));
+        let form = encode_form_value(value);
         let mut texts = BTreeSet::from([
             value.to_owned(),
             printable(value),
-            json.to_owned(),
-            json.replace('/', "\\/"),
-            escape_like_go(json),
             encode_url(value),
             form.replace("%20", "+"),
             form.replace("%2F", "/"),
             form,
         ]);
+        texts.extend(json_forms(value));
         // A log stores each line of a value separately.
         let lines = value.lines().map(str::trim).filter(|line| line.len() >= PREFIX_BYTES);
         texts.extend(lines.map(str::to_owned));
@@ -139,9 +136,30 @@ fn starts_word(before: &str) -> bool {
         || matches!(before.as_bytes(), [.., b'\\', _] | [.., b'%', _, _])
 }
 
-/// Escapes the characters that Go's `encoding/json` escapes in addition to those that JSON requires.
-fn escape_like_go(json: &str) -> String {
-    json.replace('&', "\\u0026").replace('<', "\\u003c").replace('>', "\\u003e")
+/// Returns `value` as the content of a JSON string. Encoders differ in which optional escapes they
+/// use.
+fn json_forms(value: &str) -> [String; 6] {
+    let json = Value::from(value).to_string();
+    let json = &json[1..json.len() - 1];
+    let (lower, upper) = (|unit| format!("\\u{unit:04x}"), |unit| format!("\\u{unit:04X}"));
+    let go = escape_utf16(json, |c| "&<>".contains(c), lower);
+    let python = escape_utf16(json, |c| c > '~', lower);
+    let php = python.replace('/', "\\/");
+    let dotnet = escape_utf16(json, |c| c > '~' || "&'+<>`".contains(c), upper);
+    [json.to_owned(), json.replace('/', "\\/"), go, python, php, dotnet.replace("\\\"", "\\u0022")]
+}
+
+/// Replaces each selected character with the escapes of its UTF-16 code units.
+fn escape_utf16(text: &str, is_selected: fn(char) -> bool, escape: fn(u16) -> String) -> String {
+    let mut escaped = String::new();
+    for c in text.chars() {
+        if is_selected(c) {
+            escaped.extend(c.encode_utf16(&mut [0; 2]).iter().copied().map(escape));
+        } else {
+            escaped.push(c);
+        }
+    }
+    escaped
 }
 
 /// Returns the Base64 characters that depend only on `value`, for each of its three alignments in a

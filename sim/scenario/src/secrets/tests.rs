@@ -55,6 +55,18 @@ fn encoded_and_truncated_secrets_are_masked() {
 }
 
 #[test]
+fn secrets_with_unicode_escapes_are_masked() {
+    let secrets = from_variables(&[("PW", "Zq8é/+\"😀4Rt7")]);
+    for (encoder, text) in [
+        ("Python", r#"Zq8\u00e9/+\"\ud83d\ude004Rt7"#),
+        ("PHP", r#"Zq8\u00e9\/+\"\ud83d\ude004Rt7"#),
+        (".NET", r"Zq8\u00E9/\u002B\u0022\uD83D\uDE004Rt7"),
+    ] {
+        assert_eq!(secrets.masked(text), "${PW}", "{encoder}");
+    }
+}
+
+#[test]
 fn trivial_secrets_are_masked_only_in_password_positions() {
     let secrets = from_variables(&[
         ("A_PASSWORD", "postgres"),
