@@ -39,8 +39,30 @@ pub(super) fn read(
         let mut bytes = Vec::new();
         file.take(remaining_bytes.max(HEAD_BYTES)).read_to_end(&mut bytes).ok()?;
         remaining_bytes = remaining_bytes.saturating_sub(bytes.len() as u64);
-        let text = String::from_utf8_lossy(&bytes).into_owned();
-        Some(WrittenFile { path: path.to_string_lossy().into_owned(), text, age })
+        Some(WrittenFile { path: path.to_string_lossy().into_owned(), text: decode(&bytes), age })
     });
     files.collect()
+}
+
+/// Decodes the two encodings that every XML parser must accept: UTF-8, and UTF-16 with a byte
+/// order mark (XML 1.0, section 4.3.3).
+fn decode(bytes: &[u8]) -> String {
+    let (units, from_bytes): (_, fn([u8; 2]) -> u16) = match bytes.as_chunks().0 {
+        [[0xff, 0xfe], units @ ..] => (units, u16::from_le_bytes),
+        [[0xfe, 0xff], units @ ..] => (units, u16::from_be_bytes),
+        _ => return String::from_utf8_lossy(bytes).into_owned(),
+    };
+    String::from_utf16_lossy(&Vec::from_iter(units.iter().copied().map(from_bytes)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn byte_order_mark_selects_utf16() {
+        for bytes in [&b"<\xc3\xa9"[..], b"\xff\xfe<\0\xe9\0", b"\xfe\xff\0<\0\xe9"] {
+            assert_eq!(decode(bytes), "<é", "{bytes:?}");
+        }
+    }
 }
