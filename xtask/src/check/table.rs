@@ -354,11 +354,12 @@ pub(super) const CHECKS: &[Check] = &[
         tier: Tier::Release,
         needs: &[&[SQUALL], PROMETHEUS, OUTAGE_PROGRAMS],
         timeout: Duration::from_hours(5),
+        // The outage sweep is last because it has a known failure: see docs/src/checks.md.
         command: r#"
             xtask/sweep.py --minutes 60
             sim/guest/tests/seeds/twice.sh 200..1000
-            "$SQUALL" sweep --table examples/outages --run-timeout 20m --base --seeds 2..6 --columns requests
-            "$SQUALL" sweep --table tests/injected-bugs --seeds 20..200 --columns requests"#,
+            "$SQUALL" sweep --table tests/injected-bugs --seeds 20..200 --columns requests
+            "$SQUALL" sweep --table examples/outages --run-timeout 20m --base --seeds 2..6 --columns requests"#,
     },
     Check {
         name: "same-trace",
