@@ -13,7 +13,7 @@ const HEAD: &str = "\
 # Limitations
 
 A simulation simplifies the real system. A passing run does not verify the behaviours listed here. This page is
-generated from the documentation of each crate, and from the differences that the comparisons with Docker accept.
+generated from the crates' documentation and the accepted differences from Docker.
 
 The report of a run also lists settings in your files that were accepted but ignored. `squall validate FILE` prints
 the same list without a run. [Emulators](emulators.md) describes each emulator and the settings that it rejects.
