@@ -5,7 +5,7 @@ use squall_tests::{plan, root, run_seed};
 
 #[test]
 fn unknown_images_run_as_stubs_and_report_inferred_settings() {
-    let plan = plan(&root().join("tests/app/first-try.yaml"));
+    let plan = plan(&root().join("tests/fixtures/app/first-try.yaml"));
     let plan = plan.unwrap_or_else(|problems| panic!("{problems}"));
     let cast = &plan.outline.containers;
     assert_eq!(
@@ -30,7 +30,7 @@ fn unknown_images_run_as_stubs_and_report_inferred_settings() {
 
 #[test]
 fn proxy_reaches_stubs_through_shared_unix_sockets() {
-    let plan = plan(&root().join("tests/app/sockets/scenario.yaml"));
+    let plan = plan(&root().join("tests/fixtures/app/sockets/scenario.yaml"));
     let plan = plan.unwrap_or_else(|problems| panic!("{problems}"));
     let summary = run_seed(&plan, 1).unwrap().summary;
     assert_eq!(summary.verdict, Verdict::Passed, "{summary:#?}");

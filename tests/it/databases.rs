@@ -26,7 +26,7 @@ invariants:
     );
     let scenario = Scenario::read("databases.yaml".into(), &text);
     let scenario = scenario.unwrap_or_else(|problems| panic!("{problems}"));
-    let plan = plan_scenario(scenario, &root().join("tests/databases"));
+    let plan = plan_scenario(scenario, &root().join("tests/fixtures/databases"));
     run_seed(&plan.unwrap_or_else(|problems| panic!("{problems}")), 1).unwrap()
 }
 

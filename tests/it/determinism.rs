@@ -14,7 +14,7 @@ const CHILD_ENV: &str = "SQUALL_TEST_OTHER_PROCESS";
 
 /// Scenario file, seed count in the regular test, and seed count in the slow test.
 const SCENARIOS: [(&str, u64, u64); 4] = [
-    ("tests/determinism.yaml", 4, 100),
+    ("tests/fixtures/determinism.yaml", 4, 100),
     ("scenarios/postgres-k8s/demo-failover.yaml", 0, 5),
     ("scenarios/splitdim/answers-lost.yaml", 1, 2),
     ("scenarios/ha-counter/power-off-etcd-leader.yaml", 0, 2),

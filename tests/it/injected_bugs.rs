@@ -15,10 +15,10 @@ use squall_tests::{plan_scenario, root, run_seed};
 /// The seeds that are tried for each bug.
 const SEEDS: Range<u64> = 0..100;
 
-/// Plans a scenario from `tests/injected-bugs` with the named bug enabled, or none if the name is
+/// Plans a scenario from `tests/fixtures/injected-bugs` with the named bug enabled, or none if the name is
 /// empty.
 fn plan(scenario: &str, bug: &str) -> ScenarioPlan {
-    let directory = root().join("tests/injected-bugs");
+    let directory = root().join("tests/fixtures/injected-bugs");
     let path = directory.join(format!("{scenario}.yaml"));
     let mut scenario = Scenario::open_as(&path, None, &squall_tests::invariants())
         .unwrap_or_else(|problems| panic!("{problems}"));
@@ -52,7 +52,7 @@ fn assert_detected(bug: &InjectedBug) {
     let correct = run(&plan(scenario, ""), seed);
     assert!(
         correct.summary.verdict == Verdict::Passed,
-        "{:?} failed without a bug\nreplay: cargo squall run tests/injected-bugs/{scenario}.yaml --seed {seed}",
+        "{:?} failed without a bug\nreplay: cargo squall run tests/fixtures/injected-bugs/{scenario}.yaml --seed {seed}",
         failed_checks(&correct)
     );
 }

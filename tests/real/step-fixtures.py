@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Checks that the tests of examples/step-fixtures have the same verdicts in the simulation and on Docker.
+"""Checks that the tests of examples/backend/step-fixtures have the same verdicts in the simulation and on Docker.
 
 Needs Docker and the image `debian:bookworm-slim`. SQUALL is the binary to test (default: target/release/squall).
 """
@@ -22,7 +22,7 @@ def main():
     errors = 0
     for test, expected, platform in itertools.product(TESTS, VARIANTS, PLATFORMS):
         options = TESTS[test] + VARIANTS[expected] + PLATFORMS[platform]
-        command = [SQUALL, "run", "examples/step-fixtures/scenario.yaml", "--format", "json", *options]
+        command = [SQUALL, "run", "examples/backend/step-fixtures/scenario.yaml", "--format", "json", *options]
         output = subprocess.run(command, cwd=ROOT, stdout=subprocess.PIPE, text=True).stdout
         verdict = json.loads(output)["verdict"] if output else "no result"
         # A broken test would also fail.

@@ -6,8 +6,8 @@ set -euo pipefail
 cd "$(dirname "$0")/../.."
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
-mkdir "$work/examples"
-cp -r examples/payments "$work/examples"
+mkdir -p "$work/examples/backend"
+cp -r examples/backend/payments "$work/examples/backend"
 cp target/dist/*.whl "$work"
 grep -A 1 '^    pip install' README.md >"$work/readme.sh"
 # The container has no network.
@@ -29,9 +29,9 @@ if command -v cargo rustc cc docker; then exit 1; fi
 python3 -m venv /venv
 source /venv/bin/activate
 bash -e readme.sh || [ $? = 1 ]
-squall run examples/payments/squall/findings/*.yaml | grep 'AssertionError: charged twice'
-sed -i 's/order_id TEXT/order_id TEXT PRIMARY KEY/' examples/payments/payments.py
-squall run examples/payments/squall/findings/*.yaml --quiet | grep '^passed'
+squall run examples/backend/payments/squall/findings/*.yaml | grep 'AssertionError: charged twice'
+sed -i 's/order_id TEXT/order_id TEXT PRIMARY KEY/' examples/backend/payments/payments.py
+squall run examples/backend/payments/squall/findings/*.yaml --quiet | grep '^passed'
 END
 
 # With Docker's default permissions, the run is inconclusive and names the option.
@@ -39,7 +39,7 @@ in_container <<'END'
 python3 -m zipfile -e squall_sim-*_"$(uname -m)".whl .
 install squall_sim-*.data/scripts/squall /usr/local/bin
 status=0
-squall run examples/payments/scenario.yaml >report || status=$?
+squall run examples/backend/payments/scenario.yaml >report || status=$?
 grep -e --privileged report
 [ $status = 2 ]
 END

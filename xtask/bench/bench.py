@@ -9,7 +9,7 @@
 #     cargo xtask bench --shadow BINARY          interleaved with Shadow
 #     cargo xtask bench jdk --write DIR          writes the project to DIR/jdk, for profiling
 #
-# Needs perf, cc, javac, nginx, ab and etcd. `shop` also needs the programs of examples/guests, and the Git history.
+# Needs perf, cc, javac, nginx, ab and etcd. `shop` also needs the programs of examples/backend/guests, and the Git history.
 
 import argparse
 import copy

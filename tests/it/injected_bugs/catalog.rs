@@ -6,7 +6,7 @@ pub(crate) struct InjectedBug {
     pub(crate) name: &'static str,
     /// The incorrect behaviour.
     pub(crate) description: &'static str,
-    /// The scenario in `tests/injected-bugs` that should detect the bug.
+    /// The scenario in `tests/fixtures/injected-bugs` that should detect the bug.
     pub(crate) scenario: &'static str,
     /// The check that fails, or `None` if no scenario detects the bug.
     pub(crate) caught_by: Option<&'static str>,

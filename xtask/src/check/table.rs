@@ -57,7 +57,7 @@ pub(super) const CHECKS: &[Check] = &[
         needs: &[TEST_PROGRAMS],
         timeout: Duration::from_mins(40),
         // Some tests read the metadata of all dependencies, including those of other platforms.
-        command: "cargo fetch --locked; tests/concurrent.sh",
+        command: "cargo fetch --locked; tools/test-concurrently",
     },
     Check {
         name: "lints",
@@ -76,7 +76,7 @@ pub(super) const CHECKS: &[Check] = &[
         tier: Tier::Nightly,
         needs: &[TEST_PROGRAMS, SLOW_TEST_PROGRAMS, PATRONI, PROMETHEUS],
         timeout: Duration::from_mins(60),
-        command: "tests/ignored.sh --skip on_real_postgres --skip on_real_etcd --skip porcupine:: --skip fixture_",
+        command: "tools/test-ignored --skip on_real_postgres --skip on_real_etcd --skip porcupine:: --skip fixture_",
     },
     Check {
         name: "schema",
@@ -84,7 +84,7 @@ pub(super) const CHECKS: &[Check] = &[
         tier: Tier::Nightly,
         needs: &[&[SQUALL, YAML, Python("jsonschema", "python3-jsonschema")]],
         timeout: Duration::from_mins(5),
-        command: r#""$SQUALL" schema | /usr/bin/python3 tests/schema.py"#,
+        command: r#""$SQUALL" schema | /usr/bin/python3 tests/real/schema.py"#,
     },
     Check {
         name: "scenarios",
@@ -118,7 +118,7 @@ pub(super) const CHECKS: &[Check] = &[
         tier: Tier::Nightly,
         needs: &[&[SQUALL]],
         timeout: Duration::from_mins(20),
-        command: r#""$SQUALL" sweep --table tests/injected-bugs --seeds 0..20 --columns requests"#,
+        command: r#""$SQUALL" sweep --table tests/fixtures/injected-bugs --seeds 0..20 --columns requests"#,
     },
     Check {
         name: "determinism",
@@ -128,7 +128,7 @@ pub(super) const CHECKS: &[Check] = &[
         timeout: Duration::from_mins(20),
         command: r#"
             sim/guest/tests/seeds/twice.sh 0..200
-            tests/same-place.sh
+            tests/simulated/same-place.sh
             "$SQUALL" run sim/guest/tests/mongodb/replica-set.yaml --check-determinism"#,
     },
     Check {
@@ -145,7 +145,7 @@ pub(super) const CHECKS: &[Check] = &[
         tier: Tier::Nightly,
         needs: &[&[SQUALL, CC, PYTHON]],
         timeout: Duration::from_mins(20),
-        command: "SQUALL_PULL=never SQUALL_ENGINES= tests/causality/check.py",
+        command: "SQUALL_PULL=never SQUALL_ENGINES= tests/simulated/causality/check.py",
     },
     Check {
         name: "inspect",
@@ -165,7 +165,7 @@ pub(super) const CHECKS: &[Check] = &[
         tier: Tier::Nightly,
         needs: &[&[SQUALL, PYTHON, Python("pytest", "python3-pytest")]],
         timeout: Duration::from_mins(60),
-        command: "SQUALL_PULL=never SQUALL_ENGINES= tests/findings/check.py",
+        command: "SQUALL_PULL=never SQUALL_ENGINES= tests/simulated/findings/check.py",
     },
     Check {
         name: "default-scenario",
@@ -173,7 +173,7 @@ pub(super) const CHECKS: &[Check] = &[
         tier: Tier::Nightly,
         needs: &[&[SQUALL, PYTHON, REDIS]],
         timeout: Duration::from_mins(30),
-        command: "SQUALL_PULL=never SQUALL_ENGINES= tests/default-scenario.py",
+        command: "SQUALL_PULL=never SQUALL_ENGINES= tests/simulated/default-scenario.py",
     },
     Check {
         name: "each-call",
@@ -181,7 +181,7 @@ pub(super) const CHECKS: &[Check] = &[
         tier: Tier::Nightly,
         needs: &[&[SQUALL, PYTHON, POSTGRES, PSYCOPG]],
         timeout: Duration::from_mins(45),
-        command: "SQUALL_PULL=never SQUALL_ENGINES= tests/calls/check.py",
+        command: "SQUALL_PULL=never SQUALL_ENGINES= tests/simulated/calls/check.py",
     },
     Check {
         name: "lost-writes",
@@ -189,7 +189,7 @@ pub(super) const CHECKS: &[Check] = &[
         tier: Tier::Nightly,
         needs: &[&[SQUALL, REDIS, SENTINEL, RABBITMQ, PIKA, POSTGRES, PSYCOPG]],
         timeout: Duration::from_mins(45),
-        command: "tests/losses.py",
+        command: "tests/simulated/losses.py",
     },
     Check {
         name: "power-loss",
@@ -234,7 +234,7 @@ pub(super) const CHECKS: &[Check] = &[
         timeout: Duration::from_mins(30),
         command: r#"
             services/emulators/postgres/differential/psql.sh
-            pg_virtualenv -t -i --auth=trust sh -c 'SQUALL_PG=127.0.0.1:$PGPORT tests/ignored.sh on_real_postgres --test-threads=1'"#,
+            pg_virtualenv -t -i --auth=trust sh -c 'SQUALL_PG=127.0.0.1:$PGPORT tools/test-ignored on_real_postgres --test-threads=1'"#,
     },
     Check {
         name: "etcd",
@@ -358,7 +358,7 @@ pub(super) const CHECKS: &[Check] = &[
         command: r#"
             xtask/sweep.py --minutes 60
             sim/guest/tests/seeds/twice.sh 200..1000
-            "$SQUALL" sweep --table tests/injected-bugs --seeds 20..200 --columns requests
+            "$SQUALL" sweep --table tests/fixtures/injected-bugs --seeds 20..200 --columns requests
             "$SQUALL" sweep --table examples/outages --run-timeout 20m --base --seeds 2..6 --columns requests"#,
     },
     Check {
@@ -367,7 +367,7 @@ pub(super) const CHECKS: &[Check] = &[
         tier: Tier::Release,
         needs: &[&[SQUALL], PROMETHEUS],
         timeout: Duration::from_hours(3),
-        command: "tests/same-trace.sh",
+        command: "tests/simulated/same-trace.sh",
     },
     Check {
         name: "tested-programs",
@@ -391,11 +391,11 @@ pub(super) const CHECKS: &[Check] = &[
         tier: Tier::Release,
         needs: &[&[SQUALL, YAML], DOCKER],
         timeout: Duration::from_hours(2),
-        // `BUG_IMAGES` is a store with the substitutes of examples/bugs/images.py.
+        // `BUG_IMAGES` is a store with the substitutes of examples/databases/bugs/images.py.
         command: r#"
             if [ -n "${BUG_IMAGES:-}" ]; then export SQUALL_IMAGES=$BUG_IMAGES; else unset SQUALL_ENGINES SQUALL_PULL; fi
-            /usr/bin/python3 examples/bugs/run.py replay
-            "$SQUALL" sweep --table examples/jetstream --base --columns requests"#,
+            /usr/bin/python3 examples/databases/bugs/run.py replay
+            "$SQUALL" sweep --table examples/databases/jetstream --base --columns requests"#,
     },
     Check {
         name: "porcupine",
@@ -406,7 +406,7 @@ pub(super) const CHECKS: &[Check] = &[
         command: r#"
             export PORCUPINE_DIR=${PORCUPINE_DIR:-$PWD/target/porcupine}
             [ -d "$PORCUPINE_DIR" ] || git clone --depth 1 https://github.com/anishathalye/porcupine "$PORCUPINE_DIR"
-            tests/ignored.sh porcupine::"#,
+            tools/test-ignored porcupine::"#,
     },
     Check {
         name: "outside-workspace",
@@ -415,7 +415,7 @@ pub(super) const CHECKS: &[Check] = &[
         needs: &[&[Debian("git", "git"), Debian("c++", "g++"), PYTHON]],
         timeout: Duration::from_hours(1),
         command: "
-            tests/outside-crate.py
+            tests/real/outside-crate.py
             cargo check --manifest-path fuzz/Cargo.toml
             cargo test --locked --workspace --doc",
     },
@@ -576,7 +576,7 @@ const JETTY: &[Need] = &[
     Debian("/usr/share/java/spring3-context.jar", "libspring-context-java"),
 ];
 
-/// The programs of `examples/guests`.
+/// The programs of `examples/backend/guests`.
 const SHOP_PROGRAMS: &[Need] = &[NGINX, NODE, POSTGRES, PSYCOPG, REDIS];
 
 const TEST_PROGRAMS: &[Need] = &[

@@ -10,4 +10,4 @@ etcd --data-dir "$data/etcd" --listen-client-urls $SQUALL_ETCD --advertise-clien
 trap 'kill $!; wait; rm -r "$data"' EXIT
 trap 'exit 1' INT TERM
 curl -fsS --retry 30 --retry-delay 1 --retry-all-errors $SQUALL_ETCD/health
-tests/ignored.sh store_responses_match_those_on_real_etcd
+tools/test-ignored store_responses_match_those_on_real_etcd

@@ -6,7 +6,7 @@ use squall_testing::has_program;
 
 use crate::common::{assert_contains, directory_with, run, run_guests};
 
-const SQLITE_CLIENT: &str = include_str!("../../../../examples/clients/sqlite.py");
+const SQLITE_CLIENT: &str = include_str!("../../../../examples/databases/clients/sqlite.py");
 
 /// Returns a project whose only container runs SQLite, and loses power once.
 fn sqlite(name: &str, client: &str, pragmas: &str) -> PathBuf {

@@ -336,7 +336,7 @@ fn systems_in_this_repository_are_not_pulled() {
     let Some(project) = Project::new("repository") else { return };
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
     // Unlike the tutorial, this system selects no substitutes.
-    let file = root.join("examples/sentinel/docker-compose.yml");
+    let file = root.join("examples/platform/sentinel/docker-compose.yml");
     // The unknown target ends the command after the images are looked up.
     let phases = "phases: [{phase: a, for: 1s, steps: [kill: absent]}]";
     project.write("s.yaml", &format!("{{scenario: a, system: {{compose: {file:?}}}, {phases}}}"));

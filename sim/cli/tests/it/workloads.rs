@@ -267,7 +267,7 @@ fn pytest_finds_the_duplicate_charge_only_under_a_fault() {
     if !has_package("python3-pytest", "/usr/bin/pytest-3") {
         return;
     }
-    let example = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../examples/payments");
+    let example = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../examples/backend/payments");
     let output = squall(&example, &["run", "scenario.yaml"]);
     if had_real_programs(&output) {
         assert_eq!(output.status.code(), Some(0), "{}", out(&output));

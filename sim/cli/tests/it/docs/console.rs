@@ -45,7 +45,11 @@ fn fix_guide_shows_the_output_of_its_commands() {
 #[ignore = "takes two minutes"]
 fn pytest_tutorial_shows_the_output_of_its_commands() {
     if has_package("python3-pytest", "/usr/bin/pytest-3") {
-        check_tutorial(PYTEST_TUTORIAL, "examples/payments", &["payments.py", "scenario.yaml"]);
+        check_tutorial(
+            PYTEST_TUTORIAL,
+            "examples/backend/payments",
+            &["payments.py", "scenario.yaml"],
+        );
     }
 }
 

@@ -1,0 +1,44 @@
+# Written by: squall shrink examples/databases/bugs/14-sqlite-wal-reset/scenario.yaml --explore --seed 40033
+# Failed check: set
+# Before: 3 steps, 1 phase, 5s, 1 container, at most 1000 requests
+# After 10 runs: 2 steps, 1 phase, 3.7s, 1 container, at most 740 requests
+# Replay: squall run examples/databases/bugs/14-sqlite-wal-reset/shrunk.yaml
+# Trace when this was written: 428b5e3023d45533
+
+scenario: sqlite-wal-reset-shrunk
+description: "Shrunk from sqlite-wal-reset at seed 40033: set fails."
+seed: 40033
+expected: {failures: "set: lost"}
+
+finding:
+  source: scenario.yaml
+  signature: "set: lost"
+  digest: cc776f7170e7f878
+
+system:
+  compose: docker-compose.yml
+  override:
+    services:
+      client:
+        entrypoint: [sleep]
+        command: [infinity]
+        healthcheck: {disable: true}
+  use: {"*": real, client: real}
+
+workload:
+  generate: set
+  client: [python3, /clients/sqlite.py]
+  service: client
+  concurrency: 4
+  rate: 200/s
+  maintenance: [checkpoint, vacuum]
+
+phases:
+  - phase: faults
+    for: 3.7s
+    steps:
+      - for: 3.56s
+        stress: {cpu: 13, target: client}
+      - {at: 1.16s, for: 540ms, stop: client}
+
+invariants: [set]

@@ -1,0 +1,77 @@
+#!/usr/bin/env python3
+"""Builds the crate from the book's Rust tutorial outside the workspace, and runs its tests.
+
+The crate depends on this repository's HEAD as a git dependency and has no lock file, so it gets the newest version of
+every dependency. It is tested with the newest tokio and with the oldest that Squall allows. With each, the tests must
+pass, and must fail once a bug is injected. Finally, the self-test must report a tokio whose wakeup counter is broken.
+
+Set CARGO_TARGET_DIR to reuse a build.
+"""
+
+import json
+import os
+import re
+import shutil
+import subprocess
+import sys
+import tempfile
+import tomllib
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[2]
+PAGE = ROOT / "docs/src/library.md"
+# A code block whose first line is a comment with a file name.
+FILE = re.compile(r"^```\w+\n((?:#|//|--) ([\w./-]+)\n.*?)^```", re.M | re.S)
+
+
+def cargo(*args, succeeds=True, prints=()):
+    print("$ cargo", *args, flush=True)
+    done = subprocess.run(["cargo", *args], text=True, capture_output=True)
+    output = done.stdout + done.stderr
+    missing = [text for text in prints if text not in output]
+    if (done.returncode == 0) != succeeds or missing:
+        sys.exit(f"{output}\nunexpected result: exit status {done.returncode}, missing output {missing}")
+    return done.stdout
+
+
+def replace(path, old, new):
+    text = path.read_text()
+    assert old in text, f"{path} does not contain {old!r}"
+    path.write_text(text.replace(old, new))
+
+
+def resolved_tokio():
+    packages = json.loads(cargo("metadata", "--format-version", "1"))["packages"]
+    return next(package for package in packages if package["name"] == "tokio")
+
+
+def test_with_and_without_bug():
+    print("tokio", resolved_tokio()["version"])
+    cargo("test", prints=["replica_is_killed ... ok", "other_replica ... ok"])
+    correct, bug = "proxy_connect_timeout 1s;", "proxy_connect_timeout 1s; proxy_next_upstream off;"
+    replace(Path("nginx.conf"), correct, bug)
+    cargo("test", "--test", "compose", succeeds=False, prints=["no-failed-request", "SQUALL_SEED="])
+    replace(Path("nginx.conf"), bug, correct)
+
+
+def test_broken_wakeups():
+    tokio = resolved_tokio()
+    copy = Path(f"patched/tokio-{tokio['version']}").resolve()
+    shutil.copytree(Path(tokio["manifest_path"]).parent, copy)
+    scheduler = copy / "src/runtime/scheduler/current_thread/mod.rs"
+    replace(scheduler, "self.shared.scheduler_metrics.inc_remote_schedule_count();", "")
+    expected = [f"does not work with tokio {tokio['version']}", "remote_schedule_count"]
+    cargo("test", "--config", f"patch.crates-io.tokio.path='{copy}'", succeeds=False, prints=expected)
+
+
+with tempfile.TemporaryDirectory() as directory:
+    os.chdir(directory)
+    for text, name in FILE.findall(PAGE.read_text()):
+        Path(name).parent.mkdir(exist_ok=True)
+        Path(name).write_text(text.replace("SQUALL_URL", ROOT.as_uri()))
+    test_with_and_without_bug()
+    oldest = tomllib.loads((ROOT / "Cargo.toml").read_text())["workspace"]["dependencies"]["tokio"]["version"]
+    cargo("update", "tokio", "--precise", oldest)
+    test_with_and_without_bug()
+    test_broken_wakeups()
+print("ok")

@@ -1,0 +1,125 @@
+#!/usr/bin/env python3
+"""Checks that `squall run .` fails each order system that has a bug, for that bug, and passes the others.
+
+    tests/simulated/default-scenario.py                all projects
+    tests/simulated/default-scenario.py lost-update    only the named ones
+
+Needs Python and Redis. SQUALL is the binary to test (default: target/release/squall).
+"""
+
+import json
+import os
+import shutil
+import subprocess
+import sys
+import tempfile
+from dataclasses import dataclass
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[2]
+SQUALL = os.path.abspath(os.environ.get("SQUALL", ROOT / "target/release/squall"))
+REQUEST = """curl -d '{"name":"x"}' localhost:8000/orders"""
+NGINX = """events {}
+http {
+  upstream apis { server api:8000; server api2:8000; }
+  server { listen 8000; location / { proxy_pass http://apis; proxy_next_upstream RETRY; } }
+}
+"""
+
+
+@dataclass
+class Project:
+    bug: str = "none"
+    # Parts of the report. A project without any must pass.
+    report: tuple = ()
+    backend: str = ""
+    redis: str = "--appendonly yes --appendfsync always"
+    has_volume: bool = True
+    has_openapi: bool = True
+    # The value of `proxy_next_upstream` for an nginx in front of two API services.
+    proxy: str = ""
+    status: int = 201
+    seeds: tuple = (1,)
+    # Unsynced data survives some power losses, so one failed seed is enough.
+    is_random: bool = False
+
+
+PROJECTS = {
+    "correct": Project(),
+    "correct-worker": Project("queue-idempotent", backend="worker"),
+    "correct-proxy": Project(proxy="error timeout"),
+    "ack-first": Project("ack-first", ("was lost in api", "fault: api: killed")),
+    "swallow": Project("swallow", ("was lost in api", "fault: redis: killed")),
+    "lost-update": Project("lost-update", ("path: concurrent-orders", "no fault is known"), seeds=(1, 2, 3)),
+    "queue-pop": Project("queue-pop", ("was lost in worker", "fault: worker: killed"), "worker"),
+    "accepted": Project("queue-pop", ("was lost in worker",), "worker", has_openapi=False, status=202),
+    "queue-redeliver": Project("queue-redeliver", ("duplicated", "was repeated"), "worker"),
+    "retry": Project("retry", ("was repeated from api to ledger",), "ledger"),
+    "reset-retry": Project("reset-retry", ("duplicated", "the system repeated the write"), seeds=(1, 2, 3)),
+    "proxy-retry": Project(report=("duplicated", "the system repeated the write"), proxy="error timeout non_idempotent"),
+    "dual-write": Project("dual-write", (" lost: ",), seeds=(1, 2, 3)),
+    "snapshots-only": Project(report=("fault: redis: killed", "`appendonly yes`"), redis=""),
+    "everysec": Project(
+        report=("fault: redis: power lost", "`appendfsync always`"), redis="--appendonly yes", seeds=(1, 2, 3), is_random=True
+    ),
+    "no-fsync": Project("file", ("written to /data/orders", "fault: api: power lost"), seeds=(1, 2, 3), is_random=True),
+    "no-volume": Project(report=("fault: redis: disk wiped", "`volumes: [redis-data:/data]`"), has_volume=False),
+    "no-openapi": Project("swallow", ("was lost in api",), has_openapi=False),
+}
+
+
+def write(directory, project):
+    def own(name):
+        return {
+            "image": "python:3.11-slim",
+            "command": f"python3 /app/app.py {name}",
+            "volumes": ["./app.py:/app/app.py:ro", f"{name}:/data"],
+            "restart": "always",
+            "environment": {"BUG": project.bug, "STATUS": str(project.status)} | ({} if project.has_openapi else {"NO_OPENAPI": "1"}),
+            "depends_on": ["redis"],
+        }
+
+    services = {name: own(name) for name in ["api", project.backend] if name}
+    services["api"]["ports"] = ["8000:8000"]
+    services["redis"] = {
+        "image": "redis:7",
+        "command": f"redis-server {project.redis}",
+        "restart": "always",
+        "volumes": ["redis:/data"] * project.has_volume,
+    }
+    directory.mkdir()
+    if project.proxy:
+        services["api2"] = own("api2")
+        services["proxy"] = {
+            "image": "nginx:1",
+            "ports": services["api"].pop("ports"),
+            "volumes": ["./nginx.conf:/etc/nginx/nginx.conf:ro"],
+            "restart": "always",
+            "depends_on": ["api", "api2"],
+        }
+        (directory / "nginx.conf").write_text(NGINX.replace("RETRY", project.proxy))
+    shutil.copy(ROOT / "sim/cli/tests/orders/app.py", directory)
+    compose = {"services": services, "volumes": {name: {} for name in services}}
+    (directory / "compose.yaml").write_text(json.dumps(compose, indent=2))
+
+
+def is_as_expected(directory, project, seed):
+    command = [SQUALL, "run", ".", "--seed", str(seed)] + ["--request", REQUEST] * (not project.has_openapi)
+    done = subprocess.run(command, cwd=directory, stdout=subprocess.PIPE, text=True)
+    report = " ".join(done.stdout.split())
+    parts = ("FAIL set", *project.report) if project.report else ("PASS set", "PASS reaches")
+    is_ok = done.returncode == bool(project.report) and all(part in report for part in parts)
+    print(f"{directory.name}, seed {seed}:", "ok" if is_ok else f"expected {parts} in\n{done.stdout}", flush=True)
+    return is_ok
+
+
+def check(directory, project):
+    write(directory, project)
+    return (any if project.is_random else all)(is_as_expected(directory, project, seed) for seed in project.seeds)
+
+
+if __name__ == "__main__":
+    with tempfile.TemporaryDirectory() as temporary:
+        wrong = [name for name in sys.argv[1:] or PROJECTS if not check(Path(temporary) / name, PROJECTS[name])]
+    print("wrong result:", ", ".join(wrong) or "none")
+    sys.exit(bool(wrong))
