@@ -45,7 +45,8 @@ impl<'a> Shell<'a> {
         command.args(["bash", "-euo", "pipefail", "-c", script]).stdin(Stdio::null());
         // Simulations run the installed programs, whichever images this machine has.
         command.env("SQUALL_ENGINES", "").env("SQUALL_PULL", "never");
-        // With `CI`, a test fails instead of skipping itself if a program is missing.
+        // A test fails instead of being skipped if a program or a permission is missing.
+        command.env("SQUALL_TEST_NO_SKIPS", "1");
         command.current_dir(&self.workspace.root).env("PATH", &self.path).env("CI", "true");
         command
     }

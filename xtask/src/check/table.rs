@@ -579,6 +579,7 @@ const JETTY: &[Need] = &[
 /// The programs of `examples/backend/guests`.
 const SHOP_PROGRAMS: &[Need] = &[NGINX, NODE, POSTGRES, PSYCOPG, REDIS];
 
+/// The packages in `tools/test-harness/src/needs.rs`, except those that only ignored tests need.
 const TEST_PROGRAMS: &[Need] = &[
     BUSYBOX,
     CC,
@@ -590,12 +591,14 @@ const TEST_PROGRAMS: &[Need] = &[
     NODE,
     OPENSSL,
     POSTGRES,
+    PYTHON,
     REDIS,
     Debian("/usr/include/stdio.h", "libc6-dev"),
     Debian("/usr/lib/nginx/modules/ngx_stream_module.so", "libnginx-mod-stream"),
     Debian("docker-registry", "docker-registry"),
-    Debian("killall", "psmisc"),
-    Debian("perl", "perl"),
+    Debian("fuser", "psmisc"),
+    // `perl-base` has the interpreter, but not the `threads` module.
+    Debian("prove", "perl"),
     Python("pytest", "python3-pytest"),
 ];
 
