@@ -15,7 +15,8 @@ use squall_guest::settings::GuestLimits;
 use tempfile::TempDir;
 
 use crate::harness::{
-    CYCLE_POWER, GuestHost, InjectFault, RESTART, RunOptions, TestRun, has, is_logged, run_for,
+    CYCLE_POWER, GuestHost, InjectFault, RESTART, RunOptions, TestRun, assert_logged, is_logged,
+    run_for,
 };
 
 /// A home directory that contains a project and unrelated private files.
@@ -80,10 +81,8 @@ echo created; sleep 100
 "#;
 
 #[test]
+#[needs(GUESTS)]
 fn guest_symlinks_cannot_redirect_writes_to_local_files() {
-    if !has("sh") {
-        return;
-    }
     for fault in [RESTART, CYCLE_POWER] {
         let home = Home::new();
         let before = home.all();
@@ -95,11 +94,10 @@ fn guest_symlinks_cannot_redirect_writes_to_local_files() {
     }
 }
 
+#[cfg(target_arch = "x86_64")]
 #[test]
+#[needs(GUESTS, PYTHON)]
 fn i386_and_x32_syscalls_are_denied_and_logged() {
-    if !crate::harness::is_architecture("x86_64") || !has("python3") {
-        return;
-    }
     let home = Home::new();
     let script = include_str!("attacks/attacks.py");
     let command = ["python3", "-u", "-c", script, "", "0", "0", "other_architectures"];
@@ -156,10 +154,8 @@ impl Drop for Decoys {
 }
 
 #[test]
+#[needs(GUESTS, PYTHON)]
 fn sandbox_escape_attempts_all_fail() {
-    if !has("python3") {
-        return;
-    }
     let mut decoys = Decoys::new();
     let before = decoys.home.all();
     let null = || fs::metadata("/dev/null").map(|null| (null.mode(), null.mtime())).unwrap();
@@ -235,27 +231,27 @@ except OSError as error: print(error)
 ";
 
 #[test]
-fn memory_process_and_disk_limits_are_enforced() {
-    if !has("python3") {
-        return;
-    }
-    let assert_contains = |lines: &[String], text| assert!(is_logged(lines, text), "{lines:#?}");
+#[needs(GUESTS, PYTHON)]
+fn memory_and_process_limits_are_enforced() {
     let lines = run_with_tight_limits(MEMORY);
-    assert_contains(&lines, "squall: `python3` was killed, out of memory");
-    assert_contains(&lines, "ended by 9");
-    assert_contains(
+    assert_logged(&lines, "squall: `python3` was killed, out of memory");
+    assert_logged(&lines, "ended by 9");
+    assert_logged(
         &run_with_tight_limits(SHARED_MEMORY),
         "ended: `python3` was killed, out of memory",
     );
     let lines = run_with_tight_limits(PROCESSES);
-    assert_contains(&lines, "made 49 [Errno 11] Resource temporarily unavailable");
-    assert_contains(
+    assert_logged(&lines, "made 49 [Errno 11] Resource temporarily unavailable");
+    assert_logged(
         &lines,
         "squall: this container has reached its limit of 50 processes and threads",
     );
-    if rustix::process::geteuid().is_root() {
-        let lines = run_with_tight_limits(DISK);
-        assert_contains(&lines, "No space left on device");
-        assert_contains(&lines, "squall: the disk of this container is full");
-    }
+}
+
+#[test]
+#[needs(GUESTS, PYTHON, ROOT)]
+fn disk_limit_is_enforced() {
+    let lines = run_with_tight_limits(DISK);
+    assert_logged(&lines, "No space left on device");
+    assert_logged(&lines, "squall: the disk of this container is full");
 }

@@ -2,10 +2,8 @@
 
 use std::time::Duration;
 
-use squall_testing::has_package;
-
 use crate::harness::{
-    GuestHost, RunOptions, assert_deterministic, assert_logged, has, is_logged, run_for, run_twice,
+    GuestHost, RunOptions, assert_deterministic, assert_logged, is_logged, run_for, run_twice,
 };
 
 const ETCD: [&str; 7] = [
@@ -25,9 +23,10 @@ until ask kv/put '{\"key\": \"a2V5\", \"value\": \"dmFsdWU=\"}' | grep revision;
 ask kv/range '{\"key\": \"a2V5\"}'";
 
 #[test]
+#[needs(GUESTS, CURL, ETCD)]
 fn etcd_stores_and_returns_a_key() {
     let hosts = [GuestHost("store", &ETCD), GuestHost("client", &["sh", "-c", ETCD_CLIENT])];
-    assert_logged(&run_twice(&["etcd", "curl"], &hosts), "dmFsdWU=");
+    assert_logged(&run_twice(&hosts), "dmFsdWU=");
 }
 
 /// Starts a Patroni member that uses the etcd at 10.0.0.4.
@@ -65,12 +64,9 @@ done
 psql -Ath 10.0.0.3 -c \"select 'the first has ' || min(n) || ', and all ' || count(*) from t\"";
 
 #[test]
+#[needs(GUESTS, ETCD, PATRONI, POSTGRES, PYTHON_ETCD)]
 #[ignore = "needs Patroni"]
 fn patroni_fails_over_when_leader_is_killed() {
-    let is_installed = has("etcd") && has("psql") && has("patroni");
-    if !is_installed || !has_package("postgresql", "/usr/lib/postgresql/15/bin/initdb") {
-        return;
-    }
     let etcd: Vec<&str> = ETCD[..6].iter().copied().chain(["http://10.0.0.4:2379"]).collect();
     // Delay the second member so that the first becomes leader, even if it must retry etcd after 5
     // s.

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use squall_guest::{ComputationKind, ComputationOptions, LongComputation};
 
-use crate::harness::{GuestHost, RunOptions, TestRun, compile, has, is_logged, run_for};
+use crate::harness::{GuestHost, RunOptions, TestRun, compile, is_logged, run_for};
 
 /// Runs `computation.c`, and returns the last computation that was reported.
 fn run(mode: &str, options: ComputationOptions) -> (TestRun, Option<LongComputation>) {
@@ -49,10 +49,8 @@ fn reporting_from(reported_min: Duration) -> ComputationOptions {
 }
 
 #[test]
+#[needs(GUESTS)]
 fn undeclared_computation_is_reported_without_changing_the_run() {
-    if !has("cc") {
-        return;
-    }
     let (reported, computation) = run("syscalls", reporting_from(Duration::ZERO));
     let kind = computation.unwrap().kind;
     assert!(matches!(&kind, ComputationKind::AfterLine { line, .. } if line == "job 7 starts"));
@@ -62,37 +60,32 @@ fn undeclared_computation_is_reported_without_changing_the_run() {
 }
 
 #[test]
+#[needs(GUESTS)]
 fn computation_after_a_sleep_is_not_attributed_to_an_old_log_line_or_to_startup() {
-    if has("cc") {
-        let kind = run("late", reporting_from(Duration::ZERO)).1.unwrap().kind;
-        assert_eq!(kind, ComputationKind::Other);
-    }
+    let kind = run("late", reporting_from(Duration::ZERO)).1.unwrap().kind;
+    assert_eq!(kind, ComputationKind::Other);
 }
 
 #[test]
+#[needs(GUESTS)]
 fn computation_without_a_log_line_or_a_sleep_is_attributed_to_startup() {
-    if has("cc") {
-        let main = ["sh", "-c", "./computation syscalls >/dev/null"];
-        let kind = run_with(&main, None, reporting_from(Duration::ZERO)).1.unwrap().kind;
-        assert!(matches!(kind, ComputationKind::Startup(_)), "{kind:?}");
-    }
+    let main = ["sh", "-c", "./computation syscalls >/dev/null"];
+    let kind = run_with(&main, None, reporting_from(Duration::ZERO)).1.unwrap().kind;
+    assert!(matches!(kind, ComputationKind::Startup(_)), "{kind:?}");
 }
 
 #[test]
+#[needs(GUESTS)]
 fn computation_with_piped_output_is_reported_as_such() {
-    if has("cc") {
-        let main = ["sh", "-c", "./computation late 2>&1 | cat"];
-        let computation = run_with(&main, None, reporting_from(Duration::ZERO)).1.unwrap();
-        assert!(computation.has_piped_output);
-        assert_eq!(computation.kind, ComputationKind::Other);
-    }
+    let main = ["sh", "-c", "./computation late 2>&1 | cat"];
+    let computation = run_with(&main, None, reporting_from(Duration::ZERO)).1.unwrap();
+    assert!(computation.has_piped_output);
+    assert_eq!(computation.kind, ComputationKind::Other);
 }
 
 #[test]
+#[needs(GUESTS)]
 fn computation_of_a_command_is_reported_unless_it_is_a_health_check() {
-    if !has("cc") {
-        return;
-    }
     for script in ["./computation syscalls", "./computation syscalls >&2"] {
         let kind = run_command(1, script, reporting_from(Duration::ZERO)).1.unwrap().kind;
         assert!(
@@ -104,10 +97,8 @@ fn computation_of_a_command_is_reported_unless_it_is_a_health_check() {
 }
 
 #[test]
+#[needs(GUESTS)]
 fn declared_computation_delays_a_command_unless_it_is_a_health_check() {
-    if !has("cc") {
-        return;
-    }
     let declared =
         |line: &str| Duration::from_millis(if line.contains("starts") { 600 } else { 0 });
     let options = ComputationOptions { declared: Some(Arc::new(declared)), ..Default::default() };
@@ -123,10 +114,8 @@ fn declared_computation_delays_a_command_unless_it_is_a_health_check() {
 }
 
 #[test]
+#[needs(GUESTS)]
 fn each_poll_ends_a_computation() {
-    if !has("cc") {
-        return;
-    }
     let whole = run("syscalls", reporting_from(Duration::ZERO)).1.unwrap().cpu_time;
     for mode in ["poll", "epoll"] {
         let (_, computation) = run(mode, reporting_from(whole / 2));
@@ -135,10 +124,8 @@ fn each_poll_ends_a_computation() {
 }
 
 #[test]
+#[needs(GUESTS)]
 fn declared_computation_delays_only_its_thread_and_is_not_reported() {
-    if !has("cc") {
-        return;
-    }
     let declared =
         |line: &str| Duration::from_millis(if line.contains("starts") { 600 } else { 0 });
     let options =
@@ -152,19 +139,16 @@ fn declared_computation_delays_only_its_thread_and_is_not_reported() {
 }
 
 #[test]
+#[needs(GUESTS)]
 fn declaration_that_matches_no_line_does_not_change_the_schedule() {
-    if has("cc") {
-        let declared = Some(Arc::new(|_: &str| Duration::ZERO) as _);
-        let (observed, _) = run("idle", ComputationOptions { declared, ..Default::default() });
-        assert_eq!(observed.lines, run("idle", ComputationOptions::default()).0.lines);
-    }
+    let declared = Some(Arc::new(|_: &str| Duration::ZERO) as _);
+    let (observed, _) = run("idle", ComputationOptions { declared, ..Default::default() });
+    assert_eq!(observed.lines, run("idle", ComputationOptions::default()).0.lines);
 }
 
 #[test]
+#[needs(GUESTS)]
 fn endless_loop_is_reported_as_unsupported_with_its_place() {
-    if !has("cc") {
-        return;
-    }
     let options =
         ComputationOptions { endless_min: Duration::from_millis(100), ..Default::default() };
     let (first, computation) = run("endless", options.clone());

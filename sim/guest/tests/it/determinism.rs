@@ -5,9 +5,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::time::{Duration, SystemTime};
 
-use crate::harness::{
-    GuestHost, RunOptions, TestRun, assert_logged, compile, has, run_for, run_twice,
-};
+use crate::harness::{GuestHost, RunOptions, TestRun, assert_logged, compile, run_for, run_twice};
 
 /// A program whose memory layout is sensitive to path length: it stores paths and iterates over a
 /// set of objects.
@@ -42,10 +40,8 @@ fn simulate_app(directory: &Path, age: Duration) -> TestRun {
 }
 
 #[test]
+#[needs(GUESTS, PYTHON)]
 fn trace_is_independent_of_project_path_and_mtime() {
-    if !has("python3") {
-        return;
-    }
     let home = tempfile::tempdir().unwrap();
     fs::set_permissions(home.path(), Permissions::from_mode(0o755)).unwrap();
     let here = simulate_app(&home.path().join("a"), Duration::from_secs(3_600));
@@ -56,9 +52,8 @@ fn trace_is_independent_of_project_path_and_mtime() {
 }
 
 #[test]
+#[needs(GUESTS)]
 fn sigchld_for_a_continued_child_arrives_before_kill_returns() {
-    if has("cc") {
-        let program = compile("continue.c", "continue");
-        assert_logged(&run_twice(&[], &[GuestHost("one", &[&program])]), "notified 50");
-    }
+    let program = compile("continue.c", "continue");
+    assert_logged(&run_twice(&[GuestHost("one", &[&program])]), "notified 50");
 }

@@ -10,7 +10,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use crate::harness::{
     GuestHost, InjectFault, RESTART, RunOptions, address, assert_deterministic, cpu_model,
-    disk_rule, has, run_for, set_disk, simulate,
+    disk_rule, run_for, set_disk, simulate,
 };
 
 /// A server that appends a byte to a file per connection and replies with the previous size and the
@@ -67,19 +67,15 @@ fn numbers(responses: &[String]) -> Vec<&str> {
 }
 
 #[test]
+#[needs(GUESTS, PYTHON)]
 fn files_survive_kill_and_restart() {
-    if !has("python3") {
-        return;
-    }
     let responses = responses_around_fault(COUNTER, RESTART);
     assert_eq!(numbers(&responses), ["0", "1", "2", "3", "4"], "{responses:?}");
 }
 
 #[test]
+#[needs(GUESTS, PYTHON)]
 fn clock_skew_is_visible_to_guest() {
-    if !has("python3") {
-        return;
-    }
     let responses = responses_around_fault(COUNTER, |control, host| {
         let skew = ClockSkew { offset_ns: 3_600_000_000_000, drift_ppm: 0.0 };
         control.set_clock(host, skew);
@@ -92,10 +88,8 @@ fn clock_skew_is_visible_to_guest() {
 }
 
 #[test]
+#[needs(GUESTS, PYTHON)]
 fn paused_guest_does_not_respond() {
-    if !has("python3") {
-        return;
-    }
     let responses = responses_around_fault(COUNTER, |control, host| {
         control.pause(host);
         false
@@ -136,10 +130,8 @@ pub(crate) fn inject_disk_fault(control: &Control, host: HostId, effect: DiskEff
 }
 
 #[test]
+#[needs(GUESTS, PYTHON)]
 fn disk_latency_errors_and_corruption_affect_guest() {
-    if !has("python3") {
-        return;
-    }
     let slow = output_around_fault(|control, host| {
         inject_disk_fault(control, host, DiskEffect::Delay(Duration::from_millis(300)))
     });
@@ -157,10 +149,8 @@ fn disk_latency_errors_and_corruption_affect_guest() {
 }
 
 #[test]
+#[needs(GUESTS, PYTHON)]
 fn cpu_per_request_adds_latency_and_counts_against_quota() {
-    if !has("python3") {
-        return;
-    }
     let answered_after = |cpu| {
         let options =
             RunOptions { cpu_per_request: Duration::from_millis(50), cpu, ..RunOptions::default() };
@@ -191,10 +181,8 @@ while data := connection.recv(1): connection.sendall(data)
 ";
 
 #[test]
+#[needs(GUESTS)]
 fn guests_share_a_volume() {
-    if !has("sh") {
-        return;
-    }
     let options = RunOptions { shared: Some("/var/shared"), ..RunOptions::default() };
     let hosts = [
         GuestHost("writer", &["sh", "-c", "sleep 1; echo hello > /var/shared/file"]),
@@ -206,10 +194,8 @@ fn guests_share_a_volume() {
 }
 
 #[test]
+#[needs(GUESTS)]
 fn disk_full_fault_affects_an_empty_shared_volume() {
-    if !has("sh") {
-        return;
-    }
     let fault: InjectFault = |control, host| {
         let rule = disk_rule(&[DiskOperation::Append], DiskEffect::Errno(libc::ENOSPC));
         set_disk(control, host, rule)

@@ -6,7 +6,7 @@ use squall_fault::clock::ClockSkew;
 use squall_fault::disk::{DiskEffect, DiskOperation, DiskRule};
 
 use crate::harness::{
-    CYCLE_POWER, GuestHost, InjectFault, RESTART, RunOptions, compile, cpu_model, disk_rule, has,
+    CYCLE_POWER, GuestHost, InjectFault, RESTART, RunOptions, compile, cpu_model, disk_rule,
     run_for, set_disk,
 };
 
@@ -23,13 +23,14 @@ fn output(options: RunOptions, fault: InjectFault, hosts: &[GuestHost<'_>]) -> V
 }
 
 #[test]
+#[needs(GUESTS)]
 fn timestamps_survive_a_restart_and_a_power_loss() {
     const SCRIPT: &str = "
         if [ ! -e /tmp/file ]; then
             mkdir /etc/new; echo | tee /tmp/file /etc/new/file >> /etc/passwd; sync
         fi
         stat -c '%y %z %w' /tmp/file /etc/new /etc/new/file /etc/passwd /etc | md5sum; sleep 9";
-    for fault in [RESTART, CYCLE_POWER].into_iter().filter(|_| has("sh")) {
+    for fault in [RESTART, CYCLE_POWER] {
         let lines =
             output(RunOptions::default(), fault, &[GuestHost("one", &["sh", "-c", SCRIPT])]);
         assert!(lines.len() == 2 && lines[0] == lines[1], "{lines:#?}");
@@ -37,12 +38,10 @@ fn timestamps_survive_a_restart_and_a_power_loss() {
 }
 
 #[test]
+#[needs(GUESTS)]
 fn timestamps_on_a_shared_volume_follow_the_clock_of_the_writer() {
     const WRITER: &str = "exec > /shared/log; sleep 1.2; echo line";
     const READER: &str = "sleep 1.5; echo $((($(stat -c %Y /shared/log) - $(date +%s) + 5) / 10))";
-    if !has("sh") {
-        return;
-    }
     let skew: InjectFault = |control, host| {
         control.set_clock(host, ClockSkew { offset_ns: 100_000_000_000, drift_ppm: 0.0 });
         false
@@ -53,13 +52,11 @@ fn timestamps_on_a_shared_volume_follow_the_clock_of_the_writer() {
 }
 
 #[test]
+#[needs(GUESTS)]
 fn failing_writes_prevent_new_entries() {
     const SCRIPT: &str = "cd /tmp; : > old; sleep 1.2
         for command in 'mkdir -p /tmp' 'touch old' 'touch new' 'mkdir new' 'ln old new' 'ln -s old new'
         do $command 2> /dev/null; printf $?; done; echo";
-    if !has("sh") {
-        return;
-    }
     let fail: InjectFault = |control, host| {
         set_disk(control, host, disk_rule(&[DiskOperation::Append], DiskEffect::Errno(libc::EIO)))
     };
@@ -68,13 +65,11 @@ fn failing_writes_prevent_new_entries() {
 }
 
 #[test]
+#[needs(GUESTS)]
 fn procfs_remains_simulated_during_a_disk_fault() {
     // `<>` opens with `O_RDWR` and `O_CREAT`.
     const SCRIPT: &str = "ln -s /proc/self/stat /tmp/link; sleep 1.2
         (: <> /tmp/link) 2> /dev/null || echo refused";
-    if !has("sh") {
-        return;
-    }
     let fault: InjectFault = |control, host| {
         let rule = disk_rule(&[DiskOperation::Read], DiskEffect::Errno(libc::EIO));
         set_disk(control, host, DiskRule { probability: 0.0, ..rule })
@@ -84,10 +79,8 @@ fn procfs_remains_simulated_during_a_disk_fault() {
 }
 
 #[test]
+#[needs(GUESTS)]
 fn timed_kill_can_occur_between_any_two_file_operations() {
-    if !has("cc") {
-        return;
-    }
     let program = compile("files.c", "files");
     for cpu in [None, Some(cpu_model(2, None))] {
         let mut lead_us = 40;

@@ -1,7 +1,5 @@
 //! Tests that common web frameworks run deterministically as guests.
 
-use squall_testing::has_package;
-
 use crate::harness::{GuestHost, assert_logged, run_twice};
 
 const CLIENT: &str = "until curl -s http://10.0.0.2:8000/hello/first; do sleep 0.5; done; echo
@@ -9,7 +7,7 @@ for n in $(seq 10); do curl -s http://10.0.0.2:8000/hello/$n & done; wait; echo;
 
 fn assert_serves(command: &[&str]) {
     let hosts = [GuestHost("web", command), GuestHost("client", &["sh", "-c", CLIENT])];
-    assert_logged(&run_twice(&["curl"], &hosts), "hello last");
+    assert_logged(&run_twice(&hosts), "hello last");
 }
 
 const FLASK: &str = "
@@ -21,10 +19,9 @@ app.run('0.0.0.0', 8000)
 ";
 
 #[test]
+#[needs(GUESTS, CURL, FLASK)]
 fn threaded_flask_serves_requests() {
-    if has_package("python3-flask", "/usr/lib/python3/dist-packages/flask") {
-        assert_serves(&["/usr/bin/python3", "-u", "-c", FLASK]);
-    }
+    assert_serves(&["/usr/bin/python3", "-u", "-c", FLASK]);
 }
 
 const FASTAPI: &str = "
@@ -41,14 +38,10 @@ uvicorn.run(app, host='0.0.0.0', port=8000)
 ";
 
 #[test]
+#[needs(GUESTS, CURL, FASTAPI, UVICORN)]
 #[ignore = "needs FastAPI"]
 fn fastapi_on_uvicorn_serves_requests() {
-    let directory = "/usr/lib/python3/dist-packages/";
-    if has_package("python3-fastapi", &format!("{directory}fastapi"))
-        && has_package("python3-uvicorn", &format!("{directory}uvicorn"))
-    {
-        assert_serves(&["/usr/bin/python3", "-u", "-c", FASTAPI]);
-    }
+    assert_serves(&["/usr/bin/python3", "-u", "-c", FASTAPI]);
 }
 
 const EXPRESS: &str = "
@@ -58,9 +51,8 @@ app.listen(8000);
 ";
 
 #[test]
+#[needs(GUESTS, CURL, EXPRESS, NODE)]
 #[ignore = "needs Express"]
 fn express_serves_requests() {
-    if has_package("node-express", "/usr/share/nodejs/express") {
-        assert_serves(&["env", "NODE_PATH=/usr/share/nodejs", "node", "-e", EXPRESS]);
-    }
+    assert_serves(&["env", "NODE_PATH=/usr/share/nodejs", "node", "-e", EXPRESS]);
 }

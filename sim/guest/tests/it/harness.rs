@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr};
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, LazyLock, Mutex};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use futures::future::BoxFuture;
@@ -14,7 +14,6 @@ use squall_guest::settings::{GuestLimits, GuestUser};
 use squall_guest::{ComputationOptions, Config as Guest, GuestCommand, GuestHandle, SearchEffort};
 use squall_host::preemption::PreemptionLedger;
 use squall_host::{Host, ProcessSpec};
-use squall_testing::{has_program, skip};
 
 /// The result of a simulation: the client's return value and all log lines.
 #[derive(Debug, PartialEq)]
@@ -45,28 +44,6 @@ pub(crate) fn address(index: usize) -> Ipv4Addr {
     Ipv4Addr::new(10, 0, 0, index as u8 + 2)
 }
 
-/// The spawn error if the local machine cannot run guests, as is common inside containers.
-static FORBIDDEN: LazyLock<Option<String>> = LazyLock::new(|| {
-    let mut lines =
-        run_for(0, RunOptions::default(), &[GuestHost("one", &["true"])]).lines.into_iter();
-    lines.find(|line| line.contains("(guests need"))
-});
-
-/// Returns true if the program is installed and guests can run. Otherwise marks the test as
-/// skipped.
-pub(crate) fn has(program: &str) -> bool {
-    if let Some(why) = &*FORBIDDEN {
-        skip(why);
-        return false;
-    }
-    has_program(program)
-}
-
-/// Returns true on this architecture. Tests with assembly or raw syscall numbers need a specific one.
-pub(crate) fn is_architecture(name: &str) -> bool {
-    std::env::consts::ARCH == name
-}
-
 /// Runs a simulation twice, and asserts that the runs are identical.
 pub(crate) fn assert_deterministic(simulate: impl Fn() -> TestRun) -> TestRun {
     let first = simulate();
@@ -76,10 +53,7 @@ pub(crate) fn assert_deterministic(simulate: impl Fn() -> TestRun) -> TestRun {
 
 /// Runs the hosts twice, asserts that the runs are identical, and returns the last host's log
 /// lines.
-pub(crate) fn run_twice(programs: &[&str], hosts: &[GuestHost<'_>]) -> Vec<String> {
-    if !programs.iter().all(|program| has(program)) {
-        return Vec::new();
-    }
+pub(crate) fn run_twice(hosts: &[GuestHost<'_>]) -> Vec<String> {
     let last = hosts.last().map_or("", |host| host.0).to_owned();
     let first = assert_deterministic(|| run_for(28, RunOptions::with_seed(7), hosts));
     let lines = first.lines.iter().filter(|line| line.contains(&format!(" {last}: ")));
@@ -88,9 +62,10 @@ pub(crate) fn run_twice(programs: &[&str], hosts: &[GuestHost<'_>]) -> Vec<Strin
     lines
 }
 
-/// Asserts that a line contains `text`, unless [`run_twice`] has skipped the test.
+/// Asserts that a line contains `text`.
+#[track_caller]
 pub(crate) fn assert_logged(lines: &[String], text: &str) {
-    assert!(lines.is_empty() || is_logged(lines, text), "{lines:#?}");
+    assert!(is_logged(lines, text), "{lines:#?}");
 }
 
 pub(crate) fn is_logged(lines: &[String], text: &str) -> bool {

@@ -3,7 +3,7 @@
 
 use squall_guest::settings::GuestUser;
 
-use crate::harness::{GuestHost, RunOptions, assert_logged, has, run_for, run_twice};
+use crate::harness::{GuestHost, RunOptions, assert_logged, run_for, run_twice};
 
 /// Reads the same /proc file with each of Linux's read syscalls.
 const READS: &str = "import os
@@ -36,8 +36,9 @@ print('differ', [way for way, said in ways.items() if said != whole], len(whole)
 ";
 
 #[test]
+#[needs(GUESTS, PYTHON)]
 fn proc_file_is_identical_through_every_read_syscall() {
-    let lines = run_twice(&["python3"], &[GuestHost("one", &["python3", "-c", READS])]);
+    let lines = run_twice(&[GuestHost("one", &["python3", "-c", READS])]);
     assert_logged(&lines, "differ [] True");
 }
 
@@ -62,9 +63,10 @@ print('asked', len(answer) > 100, peer, netlink.getsockname()[0] == os.getpid())
 ";
 
 #[test]
+#[needs(GUESTS, FUSER, IPROUTE, PYTHON)]
 fn ss_fuser_and_ip_see_emulated_sockets_and_interfaces() {
     let hosts = [GuestHost("one", &["python3", "-u", "-c", SERVER])];
-    let lines = run_twice(&["python3", "ss", "fuser", "ip"], &hosts);
+    let lines = run_twice(&hosts);
     for output in [
         "links True",
         "number True",
@@ -79,10 +81,8 @@ fn ss_fuser_and_ip_see_emulated_sockets_and_interfaces() {
 }
 
 #[test]
+#[needs(GUESTS)]
 fn guest_runs_as_configured_user() {
-    if !has("sh") {
-        return;
-    }
     let options =
         RunOptions { user: Some(GuestUser { uid: 65_534, gid: 65_534 }), ..RunOptions::default() };
     let script = "id -u; id -g; grep CapEff /proc/self/status; touch /etc/passwd || echo refused; touch /tmp/own && echo own";
@@ -145,10 +145,8 @@ int main(void) {
 ";
 
 #[test]
+#[needs(GUESTS)]
 fn robust_and_pi_mutexes_survive_owner_death() {
-    if !has("cc") {
-        return;
-    }
     let home = tempfile::tempdir().unwrap();
     let source = home.path().join("locks.c");
     for protocol in ["PTHREAD_PRIO_INHERIT", "PTHREAD_PRIO_NONE"] {
@@ -157,7 +155,7 @@ fn robust_and_pi_mutexes_survive_owner_death() {
         let mut compiler = std::process::Command::new("cc");
         let built = compiler.arg("-pthread").args([&source, &"-o".into(), &program]).status();
         assert!(built.unwrap().success());
-        let lines = run_twice(&[], &[GuestHost("one", &[&program.display().to_string()])]);
+        let lines = run_twice(&[GuestHost("one", &[&program.display().to_string()])]);
         for output in ["made 0", "died 1", "count 80"] {
             assert_logged(&lines, output);
         }

@@ -5,7 +5,7 @@ use std::sync::LazyLock;
 
 use squall_guest::settings::GuestLimits;
 
-use crate::harness::{GuestHost, RunOptions, compile, has, is_logged, run_for};
+use crate::harness::{GuestHost, RunOptions, compile, is_logged, run_for};
 
 const MEMORY_MIB: u64 = 44;
 
@@ -50,74 +50,68 @@ fn assert_oom_killed(command: &[&str], expected_mib: u64) {
 }
 
 #[test]
+#[needs(GUESTS)]
 fn memory_limit_covers_heap_memfd_tmpfs_and_shared_memory() {
-    if has("cc") {
-        for kind in [
-            "heap",
-            "memfd",
-            "/dev/shm/file",
-            "/cache/file",
-            "system-v",
-            "anonymous-shared",
-            "dev-zero",
-        ] {
-            assert_oom_killed(&[&CONSUME, kind], MEMORY_MIB - 1);
-        }
+    for kind in [
+        "heap",
+        "memfd",
+        "/dev/shm/file",
+        "/cache/file",
+        "system-v",
+        "anonymous-shared",
+        "dev-zero",
+    ] {
+        assert_oom_killed(&[&CONSUME, kind], MEMORY_MIB - 1);
     }
 }
 
 #[test]
+#[needs(GUESTS)]
 fn memory_limit_holds_between_and_within_syscalls() {
-    if has("cc") {
-        assert_oom_killed(&[&CONSUME, "no-syscalls"], 0);
-        assert_oom_killed(&[&CONSUME, "fallocate"], 0);
-        assert_oom_killed(&["tail", "/dev/zero"], 0);
-    }
+    assert_oom_killed(&[&CONSUME, "no-syscalls"], 0);
+    assert_oom_killed(&[&CONSUME, "fallocate"], 0);
+    assert_oom_killed(&["tail", "/dev/zero"], 0);
 }
 
 #[test]
+#[needs(GUESTS)]
 fn memory_limit_does_not_count_released_or_copy_on_write_pages() {
-    if has("cc") {
-        assert_eq!(run_limited(&[&CONSUME, "within-limit"]), (0, "done".to_owned()));
-    }
+    assert_eq!(run_limited(&[&CONSUME, "within-limit"]), (0, "done".to_owned()));
 }
 
 #[test]
+#[needs(GUESTS, ROOT)]
 fn pipes_and_unix_sockets_are_bounded() {
     // Without root, the kernel limits the total capacity of a user's pipes.
-    if has("cc") && rustix::process::geteuid().is_root() {
-        for kind in ["pipes", "sockets"] {
-            let (mib, text) = run_limited(&[&CONSUME, kind]);
-            assert!((40..64).contains(&mib) && text.contains("out of memory"), "{mib} {text}");
-        }
-        let (count, text) = run_limited(&[&CONSUME, "empty-pipes"]);
-        assert!(count >= 511 && text.contains("out of memory"), "{count} {text}");
-        let (_, text) = run_limited(&[&CONSUME, "filled-later"]);
-        assert!(text.contains("created") && text.contains("out of memory"), "{text}");
-        let (_, text) = run_limited(&[&CONSUME, "single-bytes"]);
-        assert!(text.contains("created") && text.contains("squall_unsupported"), "{text}");
-        assert!(!text.contains("out of memory") && !text.contains("squall_oom_kill"), "{text}");
+    for kind in ["pipes", "sockets"] {
+        let (mib, text) = run_limited(&[&CONSUME, kind]);
+        assert!((40..64).contains(&mib) && text.contains("out of memory"), "{mib} {text}");
     }
+    let (count, text) = run_limited(&[&CONSUME, "empty-pipes"]);
+    assert!(count >= 511 && text.contains("out of memory"), "{count} {text}");
+    let (_, text) = run_limited(&[&CONSUME, "filled-later"]);
+    assert!(text.contains("created") && text.contains("out of memory"), "{text}");
+    let (_, text) = run_limited(&[&CONSUME, "single-bytes"]);
+    assert!(text.contains("created") && text.contains("squall_unsupported"), "{text}");
+    assert!(!text.contains("out of memory") && !text.contains("squall_oom_kill"), "{text}");
 }
 
 #[test]
+#[needs(GUESTS)]
 fn process_limit_counts_threads_and_zombies() {
-    if has("cc") {
-        for kind in ["threads", "zombies"] {
-            let (count, text) = run_limited(&[&CONSUME, kind]);
-            assert!(count == 9 && text.contains("denied"), "{kind}: {count} {text}");
-        }
-        assert_eq!(run_limited(&[&CONSUME, "reaped"]), (29, "done".to_owned()));
+    for kind in ["threads", "zombies"] {
+        let (count, text) = run_limited(&[&CONSUME, kind]);
+        assert!(count == 9 && text.contains("denied"), "{kind}: {count} {text}");
     }
+    assert_eq!(run_limited(&[&CONSUME, "reaped"]), (29, "done".to_owned()));
 }
 
 #[test]
+#[needs(GUESTS, ROOT)]
 fn disk_limit_covers_writes_and_fallocate() {
     // Without root, guests have no tmpfs of their own.
-    if has("cc") && rustix::process::geteuid().is_root() {
-        for command in [&[&CONSUME, "/tmp/file"][..], &[&CONSUME, "/tmp/file", "fallocate"]] {
-            let (mib, text) = run_limited(command);
-            assert!(mib == 9 && text.contains("denied"), "{mib} {text}");
-        }
+    for command in [&[&CONSUME, "/tmp/file"][..], &[&CONSUME, "/tmp/file", "fallocate"]] {
+        let (mib, text) = run_limited(command);
+        assert!(mib == 9 && text.contains("denied"), "{mib} {text}");
     }
 }

@@ -1,16 +1,26 @@
 //! Tests that a guest observes the same CPU, kernel, /proc and /sys on every machine.
 #![allow(clippy::disallowed_methods)] // a real thread loads the machine
 
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use rustix::thread::{CpuSet, sched_getaffinity, sched_setaffinity};
 use squall_guest::machine_fingerprint;
 use squall_guest::settings::GuestLimits;
 
-use crate::harness::{
-    GuestHost, RunOptions, TestRun, compile, has, is_architecture, run_for, run_twice, texts,
-};
+use crate::harness::{GuestHost, RunOptions, TestRun, compile, run_for};
+
+#[cfg(target_arch = "x86_64")]
+const CPU_FEATURES: squall_test_harness::Need =
+    squall_test_harness::Need::machine("all features of the simulated CPU", || {
+        let flags = |text: &str| {
+            let line = text.lines().find(|line| line.starts_with("flags")).unwrap();
+            // Linux does not list `osxsave`.
+            Vec::from_iter(
+                line.split_whitespace().filter(|flag| *flag != "osxsave").map(str::to_owned),
+            )
+        };
+        let real = flags(&std::fs::read_to_string("/proc/cpuinfo").unwrap());
+        flags(include_str!("machine/dump.txt")).iter().all(|flag| real.contains(flag))
+    });
 
 fn run(command: &[&str]) -> TestRun {
     run_with(command, RunOptions::default())
@@ -23,14 +33,14 @@ fn run_with(command: &[&str], options: RunOptions) -> TestRun {
     run_for(0, options, &[GuestHost("one", command)])
 }
 
+#[cfg(target_arch = "x86_64")]
 #[test]
+#[needs(GUESTS, CPU_FEATURES)]
 fn cpu_kernel_proc_and_sys_are_fixed() {
-    if !is_architecture("x86_64")
-        || !has("cc")
-        || machine_fingerprint().contains_key("missing CPU features")
-    {
-        return;
-    }
+    use std::sync::atomic::{AtomicBool, Ordering};
+
+    use rustix::thread::{CpuSet, sched_getaffinity, sched_setaffinity};
+
     let program = compile("machine/dump.c", "dump");
     let allowed = sched_getaffinity(None).unwrap();
     let cpus = Vec::from_iter((0..CpuSet::MAX_CPU).filter(|cpu| allowed.is_set(*cpu)));
@@ -69,13 +79,14 @@ fn cpu_kernel_proc_and_sys_are_fixed() {
     );
 }
 
+#[cfg(target_arch = "aarch64")]
 #[test]
+#[needs(GUESTS)]
 fn arm64_counter_keys_and_features_are_fixed_and_exclusive_stores_complete() {
-    if !is_architecture("aarch64") || !has("cc") {
-        return;
-    }
+    use crate::harness::{run_twice, texts};
+
     let program = compile("machine/arm64.c", "arm64");
-    let lines = run_twice(&[], &[GuestHost("one", &[&program])]);
+    let lines = run_twice(&[GuestHost("one", &[&program])]);
     let lines = texts(&lines);
     let expected = [
         "counter 1000000000 Hz, 2000 ms",
@@ -87,10 +98,8 @@ fn arm64_counter_keys_and_features_are_fixed_and_exclusive_stores_complete() {
 }
 
 #[test]
+#[needs(GUESTS)]
 fn asynchronous_pseudoterminal_transfer_is_reported_as_nondeterminism() {
-    if !has("cc") {
-        return;
-    }
     let program = compile("machine/pty.c", "pty_transfer");
     for (case, expected) in [
         ("stream", None),
@@ -113,13 +122,11 @@ fn asynchronous_pseudoterminal_transfer_is_reported_as_nondeterminism() {
 }
 
 #[test]
+#[needs(GUESTS, PYTHON)]
 fn localhost_has_an_ipv6_address_unless_ipv6_is_disabled() {
     const SCRIPT: &str = "from socket import *
 print(*[it[4][0] for it in getaddrinfo('localhost', 80, type=SOCK_STREAM)])
 print(len(open('/proc/net/if_inet6').readlines()), socket(AF_INET6).connect_ex(('::1', 80)))";
-    if !has("python3") {
-        return;
-    }
     for (is_ipv6_disabled, expected) in
         [(false, ["::1 127.0.0.1", "1 111"]), (true, ["127.0.0.1", "0 99"])]
     {
@@ -129,32 +136,27 @@ print(len(open('/proc/net/if_inet6').readlines()), socket(AF_INET6).connect_ex((
 }
 
 #[test]
+#[needs(GUESTS)]
 fn reading_a_real_proc_file_is_reported_as_nondeterminism() {
-    if has("cat") {
-        let run = run(&["cat", "/proc/self/stat", "/proc/self/syscall"]);
-        let reports = Vec::from_iter(
-            run.output().into_iter().filter(|it| it.contains("squall_nondeterminism")),
-        );
-        assert!(
-            matches!(reports[..], [report] if report.contains("`cat` read /proc/1/syscall")),
-            "{run:#?}"
-        );
-    }
+    let run = run(&["cat", "/proc/self/stat", "/proc/self/syscall"]);
+    let reports =
+        Vec::from_iter(run.output().into_iter().filter(|it| it.contains("squall_nondeterminism")));
+    assert!(
+        matches!(reports[..], [report] if report.contains("`cat` read /proc/1/syscall")),
+        "{run:#?}"
+    );
 }
 
 #[test]
+#[needs(GUESTS)]
 fn symlink_does_not_expose_the_real_proc() {
-    if has("sh") {
-        let run = run(&["sh", "-c", "ln -s /proc /tmp/p; cat /tmp/p/sys/kernel/osrelease"]);
-        assert_eq!(run.output(), ["5.15.0-squall"]);
-    }
+    let run = run(&["sh", "-c", "ln -s /proc /tmp/p; cat /tmp/p/sys/kernel/osrelease"]);
+    assert_eq!(run.output(), ["5.15.0-squall"]);
 }
 
 #[test]
+#[needs(GUESTS)]
 fn mounts_inside_a_tmpfs_work_and_their_timestamps_are_fixed() {
-    if !has("sh") {
-        return;
-    }
     let directory = tempfile::tempdir().unwrap();
     let file = |name| std::fs::File::create(directory.path().join(name)).unwrap();
     file("future").set_modified(std::time::UNIX_EPOCH + Duration::from_secs(1 << 32)).unwrap();
@@ -178,13 +180,12 @@ fn fingerprint_includes_the_local_kernel_version() {
 }
 
 #[test]
+#[needs(GUESTS, JDK)]
 #[ignore = "needs a JDK"]
 fn jvm_detects_the_container_limits() {
-    if has("java") {
-        let lines = run(&["java", "-XshowSettings:system", "-version"]).output().join("\n");
-        for expected in ["Provider: cgroupv2", "CPU Quota: 50000us", "Memory Limit: 512.00M"] {
-            assert!(lines.contains(expected), "{lines}");
-        }
-        assert!(!lines.contains("squall_nondeterminism"), "{lines}");
+    let lines = run(&["java", "-XshowSettings:system", "-version"]).output().join("\n");
+    for expected in ["Provider: cgroupv2", "CPU Quota: 50000us", "Memory Limit: 512.00M"] {
+        assert!(lines.contains(expected), "{lines}");
     }
+    assert!(!lines.contains("squall_nondeterminism"), "{lines}");
 }

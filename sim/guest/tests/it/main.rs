@@ -1,6 +1,9 @@
 //! Integration tests for guests. Most cases run twice, and the two runs must be identical.
 #![allow(clippy::unwrap_used)]
 
+#[macro_use]
+extern crate squall_test_harness;
+
 mod attacks;
 mod clusters;
 mod computation;
@@ -18,3 +21,5 @@ mod power_loss;
 mod programs;
 mod races;
 mod timing;
+
+test_main!();

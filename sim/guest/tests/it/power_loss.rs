@@ -10,7 +10,7 @@ use std::time::Duration;
 use squall_fault::disk::{DiskEffect, DiskOperation};
 
 use crate::harness::{
-    CYCLE_POWER, GuestHost, InjectFault, RESTART, RunOptions, TestRun, compile, disk_rule, has,
+    CYCLE_POWER, GuestHost, InjectFault, RESTART, RunOptions, TestRun, compile, disk_rule,
     is_logged, run_for, set_disk,
 };
 
@@ -57,10 +57,8 @@ fn assert_outcomes(mode: &str, after_s: u64, expected: &[&str]) {
 }
 
 #[test]
+#[needs(GUESTS)]
 fn write_and_rename_has_the_outcomes_of_ext4_with_and_without_each_fsync() {
-    if !has("cc") {
-        return;
-    }
     let unsynced = [
         "create: empty missing new",
         "create+fsync: missing new",
@@ -75,10 +73,8 @@ fn write_and_rename_has_the_outcomes_of_ext4_with_and_without_each_fsync() {
 }
 
 #[test]
+#[needs(GUESTS)]
 fn every_kind_of_write_can_be_lost_unless_it_is_synchronous() {
-    if !has("cc") {
-        return;
-    }
     let expected = [
         "O_DSYNC: new",
         "O_DSYNC+fork: new",
@@ -101,10 +97,8 @@ fn every_kind_of_write_can_be_lost_unless_it_is_synchronous() {
 }
 
 #[test]
+#[needs(GUESTS)]
 fn every_kind_of_metadata_change_can_be_lost() {
-    if !has("cc") {
-        return;
-    }
     let expected = [
         "O_TRUNC: empty new old",
         "create-link: missing new",
@@ -120,10 +114,8 @@ fn every_kind_of_metadata_change_can_be_lost() {
 }
 
 #[test]
+#[needs(GUESTS)]
 fn nothing_is_lost_after_a_kill_a_syncfs_or_an_hour() {
-    if !has("cc") {
-        return;
-    }
     for mode in ["rename", "write"] {
         let expected = output(&[&PROGRAM, mode], 0, RESTART, 1);
         assert!(
@@ -136,21 +128,18 @@ fn nothing_is_lost_after_a_kill_a_syncfs_or_an_hour() {
 }
 
 #[test]
+#[needs(GUESTS)]
 fn boot_id_changes_only_with_a_power_loss() {
-    if has("sh") {
-        let script = "cat /proc/sys/kernel/random/boot_id; sleep 3";
-        for (fault, is_same) in [(RESTART, true), (CYCLE_POWER, false)] {
-            let ids = output(&["sh", "-c", script], 0, fault, 1);
-            assert_eq!(ids[0] == ids[1], is_same, "{ids:?}");
-        }
+    let script = "cat /proc/sys/kernel/random/boot_id; sleep 3";
+    for (fault, is_same) in [(RESTART, true), (CYCLE_POWER, false)] {
+        let ids = output(&["sh", "-c", script], 0, fault, 1);
+        assert_eq!(ids[0] == ids[1], is_same, "{ids:?}");
     }
 }
 
 #[test]
+#[needs(GUESTS)]
 fn changes_to_lower_layer_files_are_reverted_in_order() {
-    if !has("sh") {
-        return;
-    }
     let script = "if [ -e /var/shared/file ]; then
         [ -e main.rs ]; a=$?; [ -s linux.rs ]; b=$?; [ -e faults.rs ]; c=$?; [ ! -s moved ]; d=$?
         read text < /var/shared/file; echo $text $a$b$c$d
@@ -174,10 +163,8 @@ fn write_to_volume(then: &str) -> String {
 }
 
 #[test]
+#[needs(GUESTS)]
 fn shared_volume_loses_changes_with_its_last_running_guest() {
-    if !has("sh") {
-        return;
-    }
     for (then, expected) in [("", ["file: empty new"]), ("sync /var/shared/file", ["file: new"])] {
         let outcome = |seed| {
             let (fault, shared) = (Some(CYCLE_POWER), Some("/var/shared"));
@@ -190,10 +177,8 @@ fn shared_volume_loses_changes_with_its_last_running_guest() {
 }
 
 #[test]
+#[needs(GUESTS)]
 fn power_loss_that_cannot_affect_a_shared_volume_is_reported() {
-    if !has("sh") {
-        return;
-    }
     let is_reported = |first: &str, second: &str, is_shared_remotely| {
         let (fault, shared) = (Some(CYCLE_POWER), Some("/var/shared"));
         let options = RunOptions { fault, shared, is_shared_remotely, ..RunOptions::default() };
@@ -208,10 +193,8 @@ fn power_loss_that_cannot_affect_a_shared_volume_is_reported() {
 }
 
 #[test]
+#[needs(GUESTS)]
 fn disk_faults_do_not_affect_a_tmpfs() {
-    if !has("perl") {
-        return;
-    }
     let script = r#"$| = 1; sleep 2; for $file ("/cache/file", "/tmp/file") {
         sysopen(F, $file, 010101); print syswrite(F, "x") // 0, unlink($file), "\n" }"#;
     let fault: InjectFault = |control, host| {
@@ -227,10 +210,8 @@ fn disk_faults_do_not_affect_a_tmpfs() {
 }
 
 #[test]
+#[needs(GUESTS)]
 fn synchronous_writes_take_the_sync_latency_and_fail_with_it() {
-    if !has("perl") {
-        return;
-    }
     let script = r#"$| = 1; sysopen(F, "/tmp/file", 010101); sleep 2; $start = time;
         $result = syswrite(F, "x") // $!; print "$result after ", time - $start, " s\n""#;
     let slow: InjectFault = |control, host| {
@@ -245,10 +226,8 @@ fn synchronous_writes_take_the_sync_latency_and_fail_with_it() {
 }
 
 #[test]
+#[needs(GUESTS)]
 fn tracking_changes_does_not_change_the_trace() {
-    if !has("cc") {
-        return;
-    }
     for mode in ["write", "metadata"] {
         let run = |may_lose_power| {
             run(RunOptions { may_lose_power, ..RunOptions::default() }, &[&PROGRAM, mode], 1)
@@ -258,10 +237,8 @@ fn tracking_changes_does_not_change_the_trace() {
 }
 
 #[test]
+#[needs(GUESTS)]
 fn failed_execve_is_reported_while_changes_are_tracked() {
-    if !has("true") {
-        return;
-    }
     let program = Path::new(env!("CARGO_TARGET_TMPDIR")).join("not-an-executable");
     std::fs::write(&program, [0; 64]).unwrap();
     std::fs::set_permissions(&program, PermissionsExt::from_mode(0o755)).unwrap();

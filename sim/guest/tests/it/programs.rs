@@ -6,12 +6,11 @@ use std::os::unix::fs::PermissionsExt;
 use std::time::Duration;
 
 use squall_host::Host;
-use squall_testing::has_package;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use crate::harness::{
-    GuestHost, InjectFault, RunOptions, address, assert_deterministic, assert_logged, has,
-    is_logged, run_for, run_twice, simulate,
+    GuestHost, InjectFault, RunOptions, address, assert_deterministic, assert_logged, is_logged,
+    run_for, run_twice, simulate,
 };
 
 /// Sends a GET request and returns the whole response or the error.
@@ -28,10 +27,8 @@ async fn get(host: &Host, path: &str) -> String {
 }
 
 #[test]
+#[needs(GUESTS, PYTHON)]
 fn python_http_server_is_deterministic() {
-    if !has("python3") {
-        return;
-    }
     let first = assert_deterministic(|| {
         let hosts = [GuestHost("web", &["python3", "-u", "-m", "http.server", "8000"])];
         simulate(RunOptions::with_seed(7), &hosts, |host| {
@@ -56,11 +53,11 @@ http.createServer((q, a) => { setTimeout(() => a.end('hello ' + q.url), 5); }).l
 ";
 
 #[test]
+#[needs(GUESTS, NODE, PYTHON)]
 fn nodejs_server_responds_to_python_client() {
     let server = ["node", "-e", NODE_SERVER];
     let client = ["python3", "-u", "-c", PYTHON_CLIENT];
-    let lines =
-        run_twice(&["node", "python3"], &[GuestHost("web", &server), GuestHost("client", &client)]);
+    let lines = run_twice(&[GuestHost("web", &server), GuestHost("client", &client)]);
     assert_logged(&lines, "done 17356896");
 }
 
@@ -80,12 +77,14 @@ print('total', total)
 ";
 
 #[test]
+#[needs(GUESTS, PYTHON)]
 fn python_threads_drain_a_shared_queue() {
-    let lines = run_twice(&["python3"], &[GuestHost("threads", &["python3", "-u", "-c", THREADS])]);
+    let lines = run_twice(&[GuestHost("threads", &["python3", "-u", "-c", THREADS])]);
     assert_logged(&lines, "total 4950");
 }
 
 #[test]
+#[needs(GUESTS, REDIS)]
 fn redis_stores_and_returns_values() {
     let server = ["redis-server", "--bind", "0.0.0.0", "--protected-mode", "no", "--save", ""];
     let client = [
@@ -94,8 +93,7 @@ fn redis_stores_and_returns_values() {
         "sleep 2; redis-cli -h 10.0.0.2 set key value; redis-cli -h 10.0.0.2 get key; \
          redis-benchmark -h 10.0.0.2 -c 10 -n 500 -t set,get -q | tr '\\r' '\\n' | tail -n 2",
     ];
-    let lines =
-        run_twice(&["redis-server"], &[GuestHost("store", &server), GuestHost("client", &client)]);
+    let lines = run_twice(&[GuestHost("store", &server), GuestHost("client", &client)]);
     assert_logged(&lines, "value");
 }
 
@@ -113,6 +111,7 @@ END
 sleep 1; exec nginx -c /tmp/nginx/conf -g 'daemon off;'";
 
 #[test]
+#[needs(GUESTS, CURL, NGINX, NODE)]
 fn nginx_guest_proxies_requests_to_nodejs_server() {
     let client = "sleep 3; for n in $(seq 20); do curl -s http://10.0.0.3/$n; echo; done";
     let hosts = [
@@ -120,7 +119,7 @@ fn nginx_guest_proxies_requests_to_nodejs_server() {
         GuestHost("proxy", &["sh", "-c", NGINX]),
         GuestHost("client", &["sh", "-c", client]),
     ];
-    let lines = run_twice(&["node", "nginx", "curl"], &hosts);
+    let lines = run_twice(&hosts);
     assert_logged(&lines, "hello /20");
 }
 
@@ -130,21 +129,20 @@ initdb --auth trust --no-instructions --wal-segsize 1 >/dev/null; echo 'host all
 exec setpriv --reuid postgres --clear-groups postgres -k /tmp -c listen_addresses='*'";
 
 #[test]
+#[needs(GUESTS, POSTGRES)]
 fn postgresql_stores_and_returns_rows() {
-    if !has_package("postgresql", "/usr/lib/postgresql/15/bin/initdb") {
-        return;
-    }
     let client = "export PGUSER=postgres PGHOST=10.0.0.2 PGCONNECT_TIMEOUT=2
 until psql -qc 'create table t (n int)'; do sleep 1; done 2>/dev/null
 for n in $(seq 10); do psql -qc \"insert into t values ($n)\" && echo acknowledged $n; done
 psql -Atc \"select 'rows ' || count(*) || ' ' || now() || ' ' || random() from t\"";
     let hosts =
         [GuestHost("db", &["sh", "-c", POSTGRES]), GuestHost("client", &["sh", "-c", client])];
-    let lines = run_twice(&["psql"], &hosts);
+    let lines = run_twice(&hosts);
     assert_logged(&lines, "rows 10");
 }
 
 #[test]
+#[needs(GUESTS, CURL, JDK)]
 #[ignore = "needs a JDK"]
 fn java_http_server_serves_requests() {
     let server = "mkdir -p /tmp/java && cd /tmp/java && cat > Server.java <<END
@@ -169,7 +167,7 @@ exec java Server.java";
     let client = "until curl -s http://10.0.0.2:8000/first; do sleep 1; done; echo; curl -s http://10.0.0.2:8000/last; echo";
     let hosts =
         [GuestHost("web", &["sh", "-c", server]), GuestHost("client", &["sh", "-c", client])];
-    let lines = run_twice(&["java", "curl"], &hosts);
+    let lines = run_twice(&hosts);
     assert_logged(&lines, "hello /last");
 }
 
@@ -210,11 +208,9 @@ func main() {
 ";
 
 #[test]
+#[needs(GUESTS, GO)]
 #[ignore = "needs Go"]
 fn go_server_serves_go_client() {
-    if !has("go") {
-        return;
-    }
     let directory = std::path::Path::new(env!("CARGO_TARGET_TMPDIR")).join("go");
     std::fs::create_dir_all(&directory).unwrap();
     std::fs::write(directory.join("main.go"), GO).unwrap();
@@ -227,10 +223,11 @@ fn go_server_serves_go_client() {
     let program = directory.join("program").display().to_string();
     let hosts =
         [GuestHost("web", &[&program]), GuestHost("client", &[&program, "http://10.0.0.2:8000/"])];
-    assert_logged(&run_twice(&["go"], &hosts), "hello /19");
+    assert_logged(&run_twice(&hosts), "hello /19");
 }
 
 #[test]
+#[needs(GUESTS, CURL, HAPROXY, NODE)]
 #[ignore = "needs HAProxy"]
 fn haproxy_proxies_to_health_checked_server() {
     let proxy = "mkdir -p /tmp/ha && cat > /tmp/ha/cfg <<END
@@ -251,7 +248,7 @@ exec haproxy -db -f /tmp/ha/cfg";
         GuestHost("proxy", &["sh", "-c", proxy]),
         GuestHost("client", &["sh", "-c", client]),
     ];
-    let lines = run_twice(&["node", "haproxy", "curl"], &hosts);
+    let lines = run_twice(&hosts);
     assert_logged(&lines, "hello /5");
 }
 
@@ -280,24 +277,27 @@ $_->join for @threads;
 print \"balance $balance\\n\";
 ";
 
-/// Returns the seeds with which deposits are lost.
-fn losing_seeds(program: &[&str]) -> Vec<u64> {
+/// Asserts that deposits are lost with some seeds, but not with all.
+fn assert_some_seeds_lose(program: &[&str]) {
     let loses = |seed: &u64| {
         let test_run = run_for(0, RunOptions::with_seed(*seed), &[GuestHost("bank", program)]);
         let balance = test_run.lines.iter().find_map(|line| line.split_once("balance "));
         balance.unwrap_or_else(|| panic!("{:#?}", test_run.lines)).1 != "30"
     };
-    (0..10).filter(loses).collect()
+    let losing = Vec::from_iter((0..10).filter(loses));
+    assert!(!losing.is_empty() && losing.len() < 10, "{losing:?}");
 }
 
 #[test]
-fn racy_program_loses_an_update_with_some_seeds_but_not_all() {
-    for (program, code) in [("python3", ["-c", RACE_PYTHON]), ("perl", ["-e", RACE_PERL])] {
-        if has(program) {
-            let losing = losing_seeds(&[&[program][..], &code].concat());
-            assert!(!losing.is_empty() && losing.len() < 10, "{program}: {losing:?}");
-        }
-    }
+#[needs(GUESTS, PYTHON)]
+fn racy_python_program_loses_an_update_with_some_seeds_but_not_all() {
+    assert_some_seeds_lose(&["python3", "-c", RACE_PYTHON]);
+}
+
+#[test]
+#[needs(GUESTS, PERL_THREADS)]
+fn racy_perl_program_loses_an_update_with_some_seeds_but_not_all() {
+    assert_some_seeds_lose(&["perl", "-e", RACE_PERL]);
 }
 
 const RETRYING_CLIENT: &str = "import select, socket, time
@@ -324,13 +324,14 @@ print(one.recv(15))
 ";
 
 #[test]
+#[needs(GUESTS, PYTHON)]
 fn connect_failure_and_retry_match_linux() {
     let server = "sleep 1; exec python3 -m http.server 8000";
     let hosts = [
         GuestHost("web", &["sh", "-c", server]),
         GuestHost("client", &["python3", "-u", "-c", RETRYING_CLIENT]),
     ];
-    let lines = run_twice(&["python3"], &hosts);
+    let lines = run_twice(&hosts);
     for output in ["True True", "True 111", "timeout", "200 OK"] {
         assert_logged(&lines, output);
     }
@@ -361,17 +362,19 @@ print(sorted({ask('10.0.0.2', 80) for _ in range(20)}), ask('10.0.0.2', 81), ask
 ";
 
 #[test]
+#[needs(GUESTS, PYTHON)]
 fn reuseport_and_dual_stack_listeners_accept_connections() {
     let hosts = [
         GuestHost("server", &["python3", "-u", "-c", LISTENERS]),
         GuestHost("client", &["python3", "-u", "-c", CALLER]),
     ];
-    let lines = run_twice(&["python3"], &hosts);
+    let lines = run_twice(&hosts);
     let both = "both ::ffff:10.0.0.3";
     assert_logged(&lines, &format!("['one 10.0.0.3', 'two 10.0.0.3'] {both} {both}"));
 }
 
 #[test]
+#[needs(GUESTS, PYTHON)]
 fn service_on_the_same_host_receives_connections_to_the_ipv6_loopback_address() {
     const CLIENT: &str = "import socket, time
 time.sleep(1)
@@ -387,15 +390,14 @@ print(client.getsockname()[0], client.getpeername()[0], client.recv(99).decode()
         }));
         false
     };
-    if has("python3") {
-        let (fault, fault_after) = (Some(start_service), Some(Duration::from_millis(100)));
-        let options = RunOptions { fault, fault_after, ..RunOptions::default() };
-        let run = run_for(9, options, &[GuestHost("one", &["python3", "-c", CLIENT])]);
-        assert!(run.lines.iter().any(|it| it.ends_with("one: ::1 ::1 127.0.0.1")), "{run:#?}");
-    }
+    let (fault, fault_after) = (Some(start_service), Some(Duration::from_millis(100)));
+    let options = RunOptions { fault, fault_after, ..RunOptions::default() };
+    let run = run_for(9, options, &[GuestHost("one", &["python3", "-c", CLIENT])]);
+    assert!(run.lines.iter().any(|it| it.ends_with("one: ::1 ::1 127.0.0.1")), "{run:#?}");
 }
 
 #[test]
+#[needs(GUESTS, PYTHON)]
 fn service_on_the_same_host_reaches_the_ipv6_loopback_address_as_localhost() {
     const SERVER: &str = "import socket
 server = socket.create_server(('::1', 80), family=socket.AF_INET6)
@@ -410,11 +412,9 @@ print(socket.socket().connect_ex(('127.0.0.1', 80)), server.accept()[1][0])";
         }));
         false
     };
-    if has("python3") {
-        let options = RunOptions { fault: Some(start_client), ..RunOptions::default() };
-        let run = run_for(9, options, &[GuestHost("one", &["python3", "-c", SERVER])]);
-        assert!(run.lines.iter().any(|it| it.ends_with("one: 111 ::1")), "{run:#?}");
-    }
+    let options = RunOptions { fault: Some(start_client), ..RunOptions::default() };
+    let run = run_for(9, options, &[GuestHost("one", &["python3", "-c", SERVER])]);
+    assert!(run.lines.iter().any(|it| it.ends_with("one: 111 ::1")), "{run:#?}");
 }
 
 /// Waits for two expirations of a POSIX timer and prints their `siginfo_t` values.
@@ -443,10 +443,8 @@ int main(void) {
 ";
 
 #[test]
+#[needs(GUESTS)]
 fn shebang_interpreter_is_mounted_and_posix_timers_fire() {
-    if !has("cc") {
-        return;
-    }
     // Put the interpreter in a directory that is not mounted by default.
     let home = tempfile::tempdir().unwrap();
     let [source, ring] = ["ring.c", "ring"].map(|name| home.path().join(name));
@@ -457,7 +455,7 @@ fn shebang_interpreter_is_mounted_and_posix_timers_fire() {
     let script = std::path::Path::new(env!("CARGO_TARGET_TMPDIR")).join("script");
     std::fs::write(&script, format!("#!{}\n", ring.display())).unwrap();
     std::fs::set_permissions(&script, std::fs::Permissions::from_mode(0o755)).unwrap();
-    let lines = run_twice(&[], &[GuestHost("bell", &[&script.display().to_string()])]);
+    let lines = run_twice(&[GuestHost("bell", &[&script.display().to_string()])]);
     assert_eq!(lines.len(), 2, "{lines:#?}");
     for (line, start) in lines.iter().zip(["2.0", "2.5"]) {
         assert!(line.starts_with(start) && line.ends_with("rang 42 1"), "{lines:#?}");
@@ -465,10 +463,8 @@ fn shebang_interpreter_is_mounted_and_posix_timers_fire() {
 }
 
 #[test]
+#[needs(GUESTS)]
 fn flock_waiter_does_not_poll_and_wakes_immediately() {
-    if !has("flock") {
-        return;
-    }
     let holds = "flock /tmp/lock sleep 1000 & sleep 1; flock /tmp/lock echo mine";
     let hosts = [GuestHost("one", &["sh", "-c", holds])];
     let first = assert_deterministic(|| run_for(2_000, RunOptions::with_seed(7), &hosts));
@@ -492,10 +488,8 @@ fn inherited() -> BTreeSet<String> {
 }
 
 #[test]
+#[needs(GUESTS, PYTHON)]
 fn simulator_fds_are_close_on_exec() {
-    if !has("python3") {
-        return;
-    }
     let before = inherited();
     let serves = ["python3", "-m", "http.server", "80"];
     let hosts = [GuestHost("server", &serves), GuestHost("client", &["python3", "-c", KEEPS_OPEN])];
@@ -525,10 +519,8 @@ time.sleep(20)
 ";
 
 #[test]
+#[needs(GUESTS, PYTHON)]
 fn closed_timerfd_stops_firing() {
-    if !has("python3") {
-        return;
-    }
     let test_run =
         run_for(20, RunOptions::with_seed(7), &[GuestHost("idle", &["python3", "-c", TIMERS])]);
     assert_eq!(test_run.lines, [""; 0]);
@@ -549,9 +541,7 @@ print('seconds', round(second - first), round(third - second), round(os.stat('/t
 ";
 
 #[test]
+#[needs(GUESTS, PYTHON)]
 fn chmod_and_utime_set_virtual_timestamps() {
-    assert_logged(
-        &run_twice(&["python3"], &[GuestHost("one", &["python3", "-c", ALIVE])]),
-        "seconds 5 7 7",
-    );
+    assert_logged(&run_twice(&[GuestHost("one", &["python3", "-c", ALIVE])]), "seconds 5 7 7");
 }

@@ -10,7 +10,7 @@ use squall_guest::SearchEffort;
 use squall_host::preemption::PreemptionLedger;
 
 use crate::faults::inject_disk_fault;
-use crate::harness::{GuestHost, InjectFault, RunOptions, TestRun, cpu_model, has, run_for};
+use crate::harness::{GuestHost, InjectFault, RunOptions, TestRun, cpu_model, run_for};
 
 // Two threads that each do an unsynchronized read-modify-write.
 const C: &str = include_str!("../races/lost.c");
@@ -226,37 +226,33 @@ fn finds_lost_update(directory: &Path, command: &[&str]) -> bool {
 }
 
 #[test]
+#[needs(GUESTS)]
 fn thread_blocked_on_a_fifo_does_not_prevent_preemption() {
-    if has("cc") {
-        assert!(finds_lost_update(&compiled("fifo.c", &[C, OPENS_FIFO].concat()), &["./it"]));
-    }
+    assert!(finds_lost_update(&compiled("fifo.c", &[C, OPENS_FIFO].concat()), &["./it"]));
 }
 
 #[test]
+#[needs(GUESTS)]
 fn preemption_exposes_lost_update_in_c() {
-    if has("cc") {
-        let directory =
-            build_project("lost.c", C, &["cc", "-O2", "-pthread", "-o", "lost", "lost.c"]);
-        assert!(finds_lost_update(&directory, &["./lost"]));
-    }
+    let directory = build_project("lost.c", C, &["cc", "-O2", "-pthread", "-o", "lost", "lost.c"]);
+    assert!(finds_lost_update(&directory, &["./lost"]));
 }
 
 #[test]
+#[needs(GUESTS)]
 fn preemption_exposes_lost_update_in_rust() {
-    if has("rustc") {
-        let directory = build_project("lost.rs", RUST, &["rustc", "-O", "lost.rs"]);
-        assert!(finds_lost_update(&directory, &["./lost"]));
-    }
+    let directory = build_project("lost.rs", RUST, &["rustc", "-O", "lost.rs"]);
+    assert!(finds_lost_update(&directory, &["./lost"]));
 }
 
 #[test]
+#[needs(GUESTS, PYTHON)]
 fn preemption_exposes_lost_update_in_python() {
-    if has("python3") {
-        assert!(finds_lost_update(&build_project("lost.py", PYTHON, &[]), &["python3", "lost.py"]));
-    }
+    assert!(finds_lost_update(&build_project("lost.py", PYTHON, &[]), &["python3", "lost.py"]));
 }
 
 #[test]
+#[needs(GUESTS, GO)]
 #[ignore = "needs Go"]
 fn preemption_exposes_lost_update_in_go() {
     let directory = build_project("lost.go", GO, &["go", "build", "lost.go"]);
@@ -264,6 +260,7 @@ fn preemption_exposes_lost_update_in_go() {
 }
 
 #[test]
+#[needs(GUESTS, JDK)]
 #[ignore = "needs a JDK"]
 fn preemption_exposes_lost_update_in_java() {
     let directory = build_project("Lost.java", JAVA, &["javac", "Lost.java"]);
@@ -271,27 +268,23 @@ fn preemption_exposes_lost_update_in_java() {
 }
 
 #[test]
+#[needs(GUESTS)]
 fn preemption_right_after_a_read_exposes_a_lost_update() {
-    if has("cc") {
-        let directory = compiled("serves.c", SERVES);
-        assert!(finds_lost_update(&directory, &["./it"]));
-    }
+    let directory = compiled("serves.c", SERVES);
+    assert!(finds_lost_update(&directory, &["./it"]));
 }
 
 #[test]
+#[needs(GUESTS)]
 fn thread_is_preempted_under_cpu_stress_even_if_it_is_the_only_runnable_one() {
-    if has("cc") {
-        let directory = compiled("alone.c", ALONE);
-        assert_output_for_all_seeds(&directory, None, "late 0");
-        assert_output_for_all_seeds(&directory, Some(STRESS), "late 2");
-    }
+    let directory = compiled("alone.c", ALONE);
+    assert_output_for_all_seeds(&directory, None, "late 0");
+    assert_output_for_all_seeds(&directory, Some(STRESS), "late 2");
 }
 
 #[test]
+#[needs(GUESTS)]
 fn cpu_stress_exposes_a_race_between_processes_that_share_memory() {
-    if !has("cc") {
-        return;
-    }
     let directory = compiled("shared.c", SHARED);
     let run = |lock, fault| {
         let preemptions = PreemptionLedger::default();
@@ -311,29 +304,26 @@ fn cpu_stress_exposes_a_race_between_processes_that_share_memory() {
 }
 
 #[test]
+#[needs(GUESTS)]
 fn preemption_does_not_disturb_the_sigsegv_handler_of_the_program() {
-    if has("cc") {
-        let directory = compiled("handles.c", HANDLES);
-        assert_output_for_all_seeds(&directory, None, "handled 40");
-    }
+    let directory = compiled("handles.c", HANDLES);
+    assert_output_for_all_seeds(&directory, None, "handled 40");
 }
 
 #[test]
+#[needs(GUESTS)]
 fn disk_fault_still_affects_writes_while_a_thread_is_being_preempted() {
-    if has("cc") {
-        let directory = compiled("writes.c", WRITES);
-        let fault: InjectFault =
-            |control, host| inject_disk_fault(control, host, DiskEffect::Errno(libc::EIO));
-        assert_output_for_all_seeds(&directory, Some(fault), "written 1");
-    }
+    let directory = compiled("writes.c", WRITES);
+    let fault: InjectFault =
+        |control, host| inject_disk_fault(control, host, DiskEffect::Errno(libc::EIO));
+    assert_output_for_all_seeds(&directory, Some(fault), "written 1");
 }
 
 #[test]
+#[needs(GUESTS)]
 fn blocking_write_completes_while_a_thread_is_being_preempted() {
-    if has("cc") {
-        let directory = compiled("fills.c", FILLS);
-        assert_output_for_all_seeds(&directory, None, "written 300000");
-    }
+    let directory = compiled("fills.c", FILLS);
+    assert_output_for_all_seeds(&directory, None, "written 300000");
 }
 
 fn assert_output_for_all_seeds(directory: &Path, fault: Option<InjectFault>, wanted: &str) {
@@ -346,10 +336,8 @@ fn assert_output_for_all_seeds(directory: &Path, fault: Option<InjectFault>, wan
 }
 
 #[test]
+#[needs(GUESTS)]
 fn only_the_selected_preemptions_occur_and_they_are_counted_across_hosts() {
-    if !has("cc") {
-        return;
-    }
     let directory = compiled("ledger.c", SERVES);
     let counts = |chosen: Option<&[u32]>| {
         let preemptions = PreemptionLedger::new(chosen);

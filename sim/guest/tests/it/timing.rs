@@ -1,6 +1,6 @@
 //! Tests of timer resolution and of the startup model. All times are virtual.
 
-use crate::harness::{GuestHost, compile, has, run_twice};
+use crate::harness::{GuestHost, compile, run_twice};
 
 /// Returns the number after `name` in the log.
 fn logged(lines: &[String], name: &str) -> u64 {
@@ -9,11 +9,9 @@ fn logged(lines: &[String], name: &str) -> u64 {
 }
 
 #[test]
+#[needs(GUESTS)]
 fn timeouts_take_their_duration_plus_the_timer_slack() {
-    if !has("cc") {
-        return;
-    }
-    let lines = run_twice(&[], &[GuestHost("one", &[&compile("timing.c", "timing")])]);
+    let lines = run_twice(&[GuestHost("one", &[&compile("timing.c", "timing")])]);
     for name in ["usleep", "nanosleep", "ppoll", "pselect", "epoll_pwait2", "futex"] {
         assert!((7_000..8_500).contains(&logged(&lines, name)), "{lines:#?}");
     }
@@ -24,11 +22,9 @@ fn timeouts_take_their_duration_plus_the_timer_slack() {
 }
 
 #[test]
+#[needs(GUESTS)]
 fn calibration_loops_end_and_other_clock_reads_stay_cheap() {
-    if !has("cc") {
-        return;
-    }
-    let lines = run_twice(&[], &[GuestHost("one", &[&compile("calibration.c", "calibration")])]);
+    let lines = run_twice(&[GuestHost("one", &[&compile("calibration.c", "calibration")])]);
     for (threshold_us, reads) in [(1, 12), (10, 20), (100, 26), (1_000, 32)] {
         for clock in ["clock", "counter"] {
             assert!(logged(&lines, &format!("{clock}_{threshold_us}")) <= reads, "{lines:#?}");
@@ -39,6 +35,7 @@ fn calibration_loops_end_and_other_clock_reads_stay_cheap() {
 }
 
 #[test]
+#[needs(GUESTS, PYTHON)]
 fn loading_code_takes_time_until_a_process_accepts_a_connection() {
     const SCRIPT: &str = "
 import importlib, socket, sys, time
@@ -59,10 +56,7 @@ client = socket.create_connection(('127.0.0.1', 80))
 server.accept()
 measure('after', __import__)
 ";
-    if !has("python3") {
-        return;
-    }
-    let lines = run_twice(&[], &[GuestHost("one", &["python3", "-u", "-c", SCRIPT])]);
+    let lines = run_twice(&[GuestHost("one", &["python3", "-u", "-c", SCRIPT])]);
     assert!((100..250).contains(&logged(&lines, "before")), "{lines:#?}");
     assert!(logged(&lines, "native") < 10 && logged(&lines, "after") < 2, "{lines:#?}");
 }
