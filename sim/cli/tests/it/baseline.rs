@@ -3,10 +3,8 @@
 use std::fs;
 use std::os::unix::fs::MetadataExt;
 
-use squall_testing::has_package;
-
-use crate::common::{command, directory, err, had_real_programs, out, write};
-use crate::images::{BUSYBOX, save};
+use crate::common::{command, directory, err, out, write};
+use crate::images::save;
 
 const COMPOSE: &str = "services:
   web:
@@ -23,10 +21,8 @@ properties: [{unreachable: the first word, log: first}]
 ";
 
 #[test]
+#[needs(GUESTS, BUSYBOX)]
 fn baseline_is_reused_with_the_same_result_until_an_input_changes() {
-    if !has_package("busybox-static", BUSYBOX) {
-        return;
-    }
     let (project, cache) = (&directory("baseline"), directory("baseline-cache"));
     save(&project.join("web.tar"));
     write(project, "compose.yaml", COMPOSE);
@@ -46,9 +42,6 @@ fn baseline_is_reused_with_the_same_result_until_an_input_changes() {
         Vec::from_iter(entries.map(|entry| entry.unwrap().metadata().unwrap().ino()))
     };
     let uncached = generate();
-    if !had_real_programs(&uncached) {
-        return;
-    }
     let (written, cached) = (entries(), generate());
     assert!(written.len() == 1 && written == entries());
     assert_eq!(out(&cached), out(&uncached));

@@ -3,9 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use squall_testing::{has_package, has_program};
-
-use crate::common::{assert_contains, directory_with, run_guests};
+use crate::common::{assert_contains, directory_with, run_unwrapped};
 use crate::images;
 
 const RUN: &str = "run scenario.yaml --logs --verbose";
@@ -15,10 +13,8 @@ fn project(name: &str, compose: &str, scenario: &str) -> PathBuf {
 }
 
 #[test]
+#[needs(GUESTS, BUSYBOX)]
 fn containers_share_a_network_namespace_and_the_volumes_of_an_image() {
-    if !has_package("busybox-static", images::BUSYBOX) {
-        return;
-    }
     let compose = "x-idle: &idle {image: 'acme/web:1', healthcheck: {disable: true}, init: true}
 services:
   vpn:
@@ -46,16 +42,14 @@ phases:
 ";
     let project = project("compose-shared", compose, scenario);
     images::save(&project.join("web.tar"));
-    let Some(text) = run_guests(&project, RUN, 1) else { return };
+    let text = run_unwrapped(&project, RUN, 1);
     assert!(text.contains("localhost has written"), "{text}");
     assert!(text.contains("failed: shared: services-recover: "), "{text}");
 }
 
 #[test]
+#[needs(GUESTS, CURL)]
 fn docker_socket_serves_the_simulated_system_and_rejects_writes() {
-    if !has_program("curl") {
-        return;
-    }
     let compose = r#"name: shop
 services:
   agent:
@@ -77,7 +71,7 @@ phases:
       - {at: 1s, kill: web}
 "#;
     let project = project("compose-socket", compose, scenario);
-    let Some(text) = run_guests(&project, &format!("{RUN} --check-determinism"), 2) else { return };
+    let text = run_unwrapped(&project, &format!("{RUN} --check-determinism"), 2);
     let parts = [
         r#""DB_PASSWORD=${DB_PASSWORD}""#,
         r#""Action":"die""#,
@@ -89,6 +83,7 @@ phases:
 }
 
 #[test]
+#[needs(GUESTS, TRAEFIK)]
 #[ignore = "needs traefik"]
 fn traefik_routes_by_docker_labels() {
     let project = project("compose-traefik", "", "");
@@ -96,5 +91,5 @@ fn traefik_routes_by_docker_labels() {
     for name in ["compose.yaml", "scenario.yaml"] {
         fs::copy(fixture.join(name), project.join(name)).unwrap();
     }
-    run_guests(&project, &format!("{RUN} --check-determinism"), 0).unwrap();
+    run_unwrapped(&project, &format!("{RUN} --check-determinism"), 0);
 }

@@ -6,8 +6,7 @@ use std::path::PathBuf;
 use std::process::Output;
 
 use crate::common::{
-    assert_contains, combined, command, directory, err, had_real_programs, out, unwrapped,
-    write_executable,
+    assert_contains, combined, command, directory, err, out, unwrapped, write_executable,
 };
 
 const SECRET: &str = "hunter2hunter2";
@@ -236,7 +235,17 @@ fn project_without_a_repository_can_use_sibling_directories() {
 
 #[test]
 fn mounted_directory_exposes_neither_symlink_targets_nor_git() {
-    let project = Project::new("confine-mounted");
+    check_mounted_directory("confine-mounted", false);
+}
+
+#[test]
+#[needs(GUESTS)]
+fn mounted_directory_exposes_neither_symlink_targets_nor_git_to_a_guest() {
+    check_mounted_directory("confine-mounted-guest", true);
+}
+
+fn check_mounted_directory(name: &str, is_guest: bool) {
+    let project = Project::new(name);
     project.link("key", &format!("{}/.ssh/id", project.home.display()));
     project.write("public", "visible\n");
     let script = |reader: &str| {
@@ -248,14 +257,11 @@ fn mounted_directory_exposes_neither_symlink_targets_nor_git() {
         format!("image: busybox, command: {}, volumes: ['.:/p']", script("envsubst </p/"));
     project.write("compose.yaml", &format!("services: {{a: {{{service}}}}}"));
     let guest = format!(", use: {{a: {{run: {}}}}}", script("cat "));
-    for programs in ["", &guest] {
-        project.scenario(&format!("compose: compose.yaml{programs}"), PHASES);
-        let run = project.squall("run s.yaml --logs");
-        if had_real_programs(&run) {
-            let log = err(&run);
-            assert!(log.contains("| visible") && !log.contains(SECRET), "{log}");
-        }
-    }
+    let programs = if is_guest { &guest } else { "" };
+    project.scenario(&format!("compose: compose.yaml{programs}"), PHASES);
+    let run = project.squall("run s.yaml --logs");
+    let log = err(&run);
+    assert!(log.contains("| visible") && !log.contains(SECRET), "{log}");
 }
 
 #[test]

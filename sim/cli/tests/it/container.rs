@@ -9,9 +9,7 @@ fn expect(verdict: &str, name: &str, keys: &str, phases: &[String]) {
         "  tests: {{image: example/tests, command: [sleep, infinity], stop_grace_period: 1s, {keys}}}\n"
     );
     let scenario = format!("phases: [{}]", phases.join(", "));
-    let Some(run) = Run::new(&format!("container-{name}"), &services, &scenario, &[]) else {
-        return;
-    };
+    let run = Run::new(&format!("container-{name}"), &services, &scenario, &[]);
     assert_eq!(run.0["verdict"], verdict, "{name}: {:#}", run.0);
 }
 
@@ -25,17 +23,19 @@ fn step(step: &str) -> String {
 }
 
 #[test]
+#[needs(GUESTS, PYTHON)]
 fn backend_that_responds_with_its_hostname_is_identified_after_recreate() {
     let services = "  tests: {image: example/tests, ports: ['8080:80'], stop_grace_period: 1s, \
                     command: [python3, -m, http.server, '80', -d, /etc]}\n";
     let scenario = r"
 clients: [{name: load, get: 'http://localhost:8080/hostname', rate: 2/s, backend: {matches: '(\w+)'}}]
 phases: [{phase: p, for: 10s, steps: [{at: 3s, recreate: tests}], expect: {backends: {tests: 100%}}}]";
-    let Some(run) = Run::new("container-backend", services, scenario, &[]) else { return };
+    let run = Run::new("container-backend", services, scenario, &[]);
     assert_eq!(run.0["verdict"], "passed", "{:#}", run.0);
 }
 
 #[test]
+#[needs(GUESTS)]
 fn anonymous_volume_survives_recreate() {
     let phases = [
         script("write", "touch /data/file /file"),
@@ -46,6 +46,7 @@ fn anonymous_volume_survives_recreate() {
 }
 
 #[test]
+#[needs(GUESTS)]
 fn dev_shm_has_64_mib_unless_it_is_configured() {
     let phases = [script("fill", "fallocate -l 65M /dev/shm/file")];
     expect("failed", "shm", "", &phases);
@@ -54,6 +55,7 @@ fn dev_shm_has_64_mib_unless_it_is_configured() {
 }
 
 #[test]
+#[needs(GUESTS)]
 fn runtime_settings_apply_to_commands() {
     let keys =
         "tmpfs: ['/small:size=1m,mode=750', '/bin2:exec'], ulimits: {nofile: 99}, pids_limit: 30";
@@ -66,17 +68,17 @@ fn runtime_settings_apply_to_commands() {
 }
 
 #[test]
+#[needs(GUESTS)]
 fn open_stdin_blocks_the_reader() {
     let services = "  tests: {image: example/tests, command: [cat], stdin_open: true}\n";
     // A workload would replace the command of a service named `tests`.
     let exec = "{at: 1s, exec: {target: tests, command: [grep, cat, /proc/1/comm]}}";
     let scenario = format!("phases: [{{phase: check, for: 3s, steps: [{exec}]}}]");
-    if let Some(run) = Run::new("container-stdin", services, &scenario, &[]) {
-        run.expect("passed", "exits with 0");
-    }
+    Run::new("container-stdin", services, &scenario, &[]).expect("passed", "exits with 0");
 }
 
 #[test]
+#[needs(GUESTS)]
 fn hostname_is_the_container_id_and_changes_only_on_recreate() {
     let check = "uname -n | grep -Ex '[0-9a-f]{12}'; test $(printenv HOSTNAME) = $(uname -n); \
                  test $(cat /etc/hostname) = $(uname -n); : >/etc/hosts; getent ahostsv4 $(uname -n)";
@@ -91,6 +93,7 @@ fn hostname_is_the_container_id_and_changes_only_on_recreate() {
 }
 
 #[test]
+#[needs(GUESTS)]
 fn orphans_fill_the_pids_limit_unless_an_init_process_reaps_them() {
     let phases = [script("orphans", "for i in $(seq 20); do (sleep 0.1 &); sleep 1; done")];
     expect("failed", "zombies", "pids_limit: 12", &phases);
@@ -98,6 +101,7 @@ fn orphans_fill_the_pids_limit_unless_an_init_process_reaps_them() {
 }
 
 #[test]
+#[needs(GUESTS)]
 fn stop_signal_reaches_an_installed_shell() {
     let scenario = "phases: [{phase: stop, for: 4s, steps: [{at: 1s, stop: tests}]}]
 properties: [{reachable: bye, log: bye, service: tests}]";
@@ -106,17 +110,19 @@ properties: [{reachable: bye, log: bye, service: tests}]";
         let services =
             format!("  tests: {{image: 'python:3.11', init: {init}, command: {command}}}\n");
         let name = format!("container-trap-{init}");
-        let Some(run) = Run::new(&name, &services, scenario, &[]) else { return };
+        let run = Run::new(&name, &services, scenario, &[]);
         assert_eq!(run.expect("passed", "bye")["passed"], true);
     }
 }
 
 #[test]
+#[needs(GUESTS)]
 fn pseudo_terminal_can_be_opened() {
     expect("passed", "pty", "", &[script("open", "exec 3<>/dev/ptmx; test -c /dev/pts/0")]);
 }
 
 #[test]
+#[needs(GUESTS)]
 fn starting_health_check_counts_towards_the_pids_limit() {
     let forks = "set +x; for i in $(seq 60); do sleep 0.01; done";
     let check = "healthcheck: {test: [CMD, sleep, '0'], interval: 100ms}";

@@ -1,7 +1,5 @@
 //! Tests that the default properties and fault coverage follow from what each fault affected.
 
-use squall_testing::has_program;
-
 use crate::workloads::Run;
 
 /// A check that passes, and that observes every container.
@@ -9,7 +7,7 @@ const LOG_PROPERTY: &str = "properties: [{unreachable: a panic, log: panicked}]"
 
 /// Runs `script` as a container with `restart: always` and these further keys, next to an nginx
 /// emulator.
-fn run(name: &str, keys: &str, script: &str, scenario: &str) -> Option<Run> {
+fn run(name: &str, keys: &str, script: &str, scenario: &str) -> Run {
     let services = format!(
         "  web: {{image: nginx}}
   tests: {{image: example/worker, restart: always, {keys} command: [sh, -c, {script:?}]}}\n"
@@ -22,6 +20,7 @@ fn with_steps(duration: &str, steps: &str) -> String {
 }
 
 #[test]
+#[needs(GUESTS)]
 fn service_that_does_not_start_after_a_kill_fails_to_recover() {
     let locked =
         "test -e /tmp/lock && { echo stale lock file; exit 1; }; touch /tmp/lock; sleep 9999";
@@ -32,7 +31,7 @@ fn service_that_does_not_start_after_a_kill_fails_to_recover() {
         ("stale-unhealed", "", format!("{kill}, {{at: 1s, kill: web}}")),
         ("stale-stopped", "", format!("{kill}, {{at: 6s, stop: tests}}")),
     ] {
-        let Some(run) = run(name, keys, locked, &with_steps("8s", &steps)) else { return };
+        let run = run(name, keys, locked, &with_steps("8s", &steps));
         let check = run.expect("failed", "services-recover");
         assert_eq!(
             check["property"]["example"]["details"].as_str().unwrap().lines().last(),
@@ -43,44 +42,38 @@ fn service_that_does_not_start_after_a_kill_fails_to_recover() {
 }
 
 #[test]
+#[needs(GUESTS)]
 fn crash_loop_under_a_supervisor_does_not_pass() {
     let child = "sh -c 'test -e /tmp/lock && exit 1; touch /tmp/lock; sleep 9999'";
     let scenario = with_steps("8s", "{at: 2s, kill: tests, for: 1s}");
-    let Some(run) =
-        run("supervised", "", &format!("while :; do {child}; sleep 2; done"), &scenario)
-    else {
-        return;
-    };
+    let run = run("supervised", "", &format!("while :; do {child}; sleep 2; done"), &scenario);
     assert!(run.expect("inconclusive", "services-recover")["passed"].is_null());
 }
 
 #[test]
+#[needs(GUESTS, PYTHON)]
 fn server_that_stops_listening_during_a_fault_does_not_pass() {
-    if !has_program("python3") {
-        return;
-    }
     let script = "python3 -m http.server 80 & sleep 4; kill $$!; sleep 9999";
     let scenario = with_steps("8s", "{at: 3s, kill: web, for: 2s}")
         + "\nclients: [{name: load, get: 'http://tests/none', rate: 1/s}]";
-    let Some(run) = run("closed", "", script, &scenario) else { return };
+    let run = run("closed", "", script, &scenario);
     assert!(run.expect("inconclusive", "services-recover")["passed"].is_null());
 }
 
 #[test]
+#[needs(GUESTS)]
 fn service_that_starts_at_the_third_attempt_passes_with_a_note() {
     let script =
         "echo >> /tmp/starts; case `wc -l < /tmp/starts` in 2|3) exit 1;; esac; sleep 9999";
     let scenario = with_steps("4s", "{at: 2s, kill: tests, for: 1s}");
-    let Some(run) = run("third-attempt", "hostname: other,", script, &scenario) else { return };
+    let run = run("third-attempt", "hostname: other,", script, &scenario);
     assert_eq!(run.expect("passed", "services-recover")["passed"], true);
     assert!(run.0["notes"].to_string().contains("killed`, and 1 more"), "{}", run.0["notes"]);
 }
 
 #[test]
+#[needs(GUESTS, CURL)]
 fn exit_is_excused_only_by_a_fault_that_affected_the_process() {
-    if !has_program("curl") {
-        return;
-    }
     let get = "curl -so /dev/null -m 1 http://web/";
     let once = "test -e /tmp/once && sleep 9999; touch /tmp/once; sleep 1";
     let kill = "{at: 3s, kill: web, for: 2s}";
@@ -98,7 +91,7 @@ fn exit_is_excused_only_by_a_fault_that_affected_the_process() {
         ("delayed", &survivor, "{at: 3s, latency: {delay: 1ms, target: web}}", "inconclusive"),
     ] {
         let script = format!("{once}; {work}; exit 1");
-        let Some(run) = run(name, "", &script, &with_steps("15s", step)) else { return };
+        let run = run(name, "", &script, &with_steps("15s", step));
         let check = run.expect(verdict, "no-unexpected-exit");
         assert_eq!(
             check["passed"].as_bool(),
@@ -109,10 +102,8 @@ fn exit_is_excused_only_by_a_fault_that_affected_the_process() {
 }
 
 #[test]
+#[needs(GUESTS, CURL, PYTHON)]
 fn ended_fault_excuses_an_exit_only_if_no_response_followed_a_lost_packet() {
-    if !has_program("curl") || !has_program("python3") {
-        return;
-    }
     let stops = "python3 -m http.server 80 & sleep 8; kill $$!; sleep 9999";
     let stops_if_idle = "python3 -c 'from http.server import *
 server = HTTPServer((\"\", 80), SimpleHTTPRequestHandler)
@@ -135,7 +126,7 @@ while True: server.handle_request()'; sleep 9999";
         );
         let scenario = with_steps("15s", &format!("{{{step}, for: 2s}}"))
             + "\ndefault_properties: {services-recover: false}";
-        let Some(run) = Run::new(name, &services, &scenario, &[]) else { return };
+        let run = Run::new(name, &services, &scenario, &[]);
         let check = run.expect(verdict, "no-unexpected-exit");
         let has_expired = check["detail"].as_str().unwrap().contains("had ended before the exit");
         assert_eq!(has_expired, verdict == "inconclusive", "{name}: {check}");
@@ -145,10 +136,8 @@ while True: server.handle_request()'; sleep 9999";
 }
 
 #[test]
+#[needs(GUESTS, CURL, PYTHON)]
 fn exit_is_excused_if_a_fault_terminated_the_server() {
-    if !has_program("curl") || !has_program("python3") {
-        return;
-    }
     let server = "python3 -m http.server 80 & sleep 1; \
         while curl -so /dev/null -m 3 http://db/; do sleep 0.5; done; exit 1";
     // It retries after a timeout, and exits after a refused connection.
@@ -162,36 +151,36 @@ fn exit_is_excused_if_a_fault_terminated_the_server() {
     let overlapping = "{at: 4s, partition: {between: web, and: db}, for: 4s}, \
         {at: 5s, latency: {delay: 1ms, between: tests, and: web}, for: 1s}";
     for (name, steps) in [("late", "{at: 4s, isolate: web, for: 2.5s}"), ("overlap", overlapping)] {
-        let Some(run) = Run::new(name, &services, &with_steps("10s", steps), &[]) else { return };
+        let run = Run::new(name, &services, &with_steps("10s", steps), &[]);
         run.expect("passed", "no-unexpected-exit");
         assert!(run.0["notes"].to_string().contains("and 1 more"), "{name}: {}", run.0["notes"]);
     }
 }
 
 #[test]
+#[needs(GUESTS)]
 fn crash_of_a_forked_worker_fails_the_run() {
     for (name, worker) in [("own", "sh -c 'kill -SEGV $$$$'"), ("sent", "sleep 9 & kill -SEGV $$!")]
     {
         let script = format!("while sleep 2; do {worker}; done");
-        let Some(run) = run(name, "", &script, &with_steps("5s", "")) else { return };
+        let run = run(name, "", &script, &with_steps("5s", ""));
         assert_eq!(run.expect("failed", "no-crash")["passed"], false);
     }
 }
 
 #[test]
+#[needs(GUESTS)]
 fn log_pattern_matches_coloured_text() {
     let script = r"printf '\033[1;31mFATAL\033[0m: disk\r\n'; sleep 9999";
     let scenario =
         "phases: [{phase: a, for: 2s}]\nproperties: [{unreachable: x, log: '^FATAL: disk$'}]";
-    let Some(run) = run("coloured", "", script, scenario) else { return };
+    let run = run("coloured", "", script, scenario);
     assert_eq!(run.expect("failed", "x")["property"]["example"]["details"], "FATAL: disk");
 }
 
 #[test]
+#[needs(GUESTS, CURL)]
 fn fault_is_tested_if_a_later_command_observes_its_target() {
-    if !has_program("curl") {
-        return;
-    }
     for (name, fault, command, verdict) in [
         ("observed", "kill: web", "curl -so /dev/null http://web/", "passed"),
         ("observed-power", "power_off: web", "curl -so /dev/null http://web/", "passed"),
@@ -202,7 +191,7 @@ fn fault_is_tested_if_a_later_command_observes_its_target() {
             "phases: [{{phase: a, for: 30s, steps: [{{at: 1s, {fault}, for: 1s}}]}}]
 properties: [{{finally: it works, service: tests, command: {command}}}]"
         );
-        let Some(run) = run(name, "", "sleep 9999", &scenario) else { return };
+        let run = run(name, "", "sleep 9999", &scenario);
         run.expect(verdict, "it works");
         assert_eq!(
             run.0["phases"][0]["ineffective_faults"].is_null(),

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use crate::common::{
     assert_contains, directory, directory_with, edit, err, expect_status, out, out_json, read,
-    run_guests, squall, unwrapped, write,
+    squall, unwrapped, write,
 };
 use crate::why::orders;
 
@@ -53,12 +53,11 @@ fn init_selects_the_routed_health_check_path_that_reaches_the_most_services() {
 }
 
 #[test]
+#[needs(GUESTS, PYTHON, REDIS)]
 fn only_the_service_that_stores_writes_loses_power_and_its_anonymous_volume() {
-    let Some(project) = orders("datastore", "none", &["api"]) else { return };
+    let project = orders("datastore", "none", &["api"]);
     edit(&project, "compose.yaml", "'data:/data'", "");
-    if run_guests(&project, "init", 0).is_none() {
-        return;
-    }
+    expect_status(&project, "init", 0);
     let text = unwrapped(&read(&project, "scenario.yaml"));
     let parts = [
         "phase: concurrent writes",
@@ -95,6 +94,7 @@ fn warm_up_covers_a_server_that_starts_slowly() {
 }
 
 #[test]
+#[needs(GUESTS, CURL, NGINX)]
 fn service_that_starts_before_its_dependency_is_delayed_and_reported() {
     let services =
         "cache: {image: nginx, command: [sh, -c, \"sleep 3; exec nginx -g 'daemon off;'\"]},

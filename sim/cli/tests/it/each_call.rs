@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use serde_json::{Value, json};
 
 use crate::common::{
-    NGINX, assert_contains, directory_with, expect_status, out, read, run, run_guests, unwrapped,
+    NGINX, assert_contains, directory_with, expect_status, out, read, run, unwrapped,
 };
 
 const COMPOSE: &str = "services:
@@ -105,6 +105,7 @@ fn sweep_stops_if_the_run_without_faults_does_not_pass() {
 }
 
 #[test]
+#[needs(GUESTS)]
 fn container_of_the_workload_is_not_killed_and_a_lost_message_may_outlast_the_workload() {
     let compose = "services:
   web: {image: 'nginx:1.27', volumes: ['./web.conf:/etc/nginx/nginx.conf:ro']}
@@ -119,7 +120,7 @@ do sleep 1; done";
     let files =
         [("compose.yaml", compose), ("web.conf", NGINX), ("x.yaml", scenario), ("t.sh", test)];
     let project = directory_with("each-call-workload", &files);
-    let Some(_) = run_guests(&project, "run x.yaml", 0) else { return };
+    run(&project, "run x.yaml", 0);
     let text = unwrapped(&run(&project, "sweep x.yaml --each-call", 0));
     assert_contains(&text, &["app → web GET / passed passed passed n/a", "passed: 3 runs"]);
 }

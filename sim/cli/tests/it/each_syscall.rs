@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use crate::common::{assert_contains, directory_with, edit, read, run, run_guests, unwrapped};
+use crate::common::{assert_contains, directory_with, edit, read, run, run_unwrapped, unwrapped};
 
 /// Stores a set. Each `add` writes all elements to a new file with the commands in the argument.
 const STORE: &str = r#"cd /data
@@ -52,10 +52,11 @@ invariants: [set: {{lag: 0s}}]
 }
 
 #[test]
+#[needs(GUESTS)]
 fn removal_before_the_sync_of_the_replacement_fails_after_a_power_loss() {
     let project = project("each-syscall-removal", REMOVES_BEFORE_SYNC, "{model: [power_loss]}");
     let line = "sweep x.yaml --each-call --until-failure";
-    let Some(text) = run_guests(&project, line, 1) else { return };
+    let text = run_unwrapped(&project, line, 1);
     let expected = [
         "syscall kill before kill after power loss before power loss after",
         "db remove /data/*.db #2 n/a n/a passed FAILED (data)",
@@ -65,11 +66,12 @@ fn removal_before_the_sync_of_the_replacement_fails_after_a_power_loss() {
 }
 
 #[test]
+#[needs(GUESTS)]
 #[ignore = "takes several seconds"]
 fn finding_is_not_verified_with_another_row_of_its_syscall() {
     let project = project("each-syscall-rename", RENAMES_BEFORE_SYNC, "{}");
     let line = "sweep x.yaml --each-call=storage --until-failure --shrink";
-    let Some(_) = run_guests(&project, line, 1) else { return };
+    run(&project, line, 1);
     let finding = std::fs::read_dir(project.join("squall/findings")).unwrap().next().unwrap();
     let path = format!("squall/findings/{}", finding.unwrap().file_name().display());
     assert_contains(&read(&project, &path), &["power_off: ", "discard_unsynced: "]);
@@ -80,31 +82,34 @@ fn finding_is_not_verified_with_another_row_of_its_syscall() {
 }
 
 #[test]
+#[needs(GUESTS)]
 #[ignore = "takes several seconds"]
 fn correct_store_passes_every_crash() {
     let project = project("each-syscall-correct", CORRECT, "{}");
-    let Some(text) = run_guests(&project, "sweep x.yaml --each-call", 0) else { return };
+    let text = run_unwrapped(&project, "sweep x.yaml --each-call", 0);
     assert!(!text.contains("n/a") && text.contains("rename /data/*.db"), "{text}");
 }
 
 #[test]
+#[needs(GUESTS)]
 #[ignore = "takes several seconds"]
 fn only_the_crashes_that_the_budget_permits_are_tested() {
     let commit = "write $new; rm -f $old";
     let kills = project("each-syscall-kills", commit, "{faults: [kill]}");
-    let Some(text) = run_guests(&kills, "sweep x.yaml --each-call", 0) else { return };
+    let text = run_unwrapped(&kills, "sweep x.yaml --each-call", 0);
     assert_contains(&text, &["passed passed n/a n/a"]);
     let text = unwrapped(&run(&kills, "sweep x.yaml --each-call=network", 2));
     assert_contains(&text, &["no service called another"]);
 }
 
 #[test]
+#[needs(GUESTS)]
 fn service_that_the_budget_protects_is_not_crashed() {
     for budget in
         ["{faults: [pause]}", "{faults: [kill], min_healthy: {db: 1}}", "{target_sets: [minority]}"]
     {
         let project = project("each-syscall-forbidden", "sync .", budget);
-        let Some(text) = run_guests(&project, "sweep x.yaml --each-call", 2) else { return };
-        assert_contains(&unwrapped(&text), &["`explore` permits no crash"]);
+        let text = run_unwrapped(&project, "sweep x.yaml --each-call", 2);
+        assert_contains(&text, &["`explore` permits no crash"]);
     }
 }

@@ -3,12 +3,10 @@
 use std::path::PathBuf;
 use std::process::Output;
 
-use squall_testing::has_program;
-
 use crate::common::{
     NGINX_COMPOSE, assert_contains, combined, directory_with, edit, err, expect_error,
-    expect_status, had_real_programs, nginx_directory, out, read, run_guests, squall, squall_line,
-    unwrapped, write,
+    expect_status, nginx_directory, out, read, run_unwrapped, squall, squall_line, unwrapped,
+    write,
 };
 
 const SPARE: &str =
@@ -108,16 +106,14 @@ fn one_shot_container_that_has_exited_does_not_fail_the_run() {
 }
 
 #[test]
+#[needs(GUESTS, PYTHON)]
 fn server_that_exits_0_is_not_a_finished_job() {
-    if !has_program("python3") {
-        return;
-    }
     let directory =
         web_with_task("finished-server", "true", "{at: 3s, kill: task}, {at: 4s, kill: web}");
     write(&directory, "ends.py", "import socket\nsocket.create_server(('', 5000))\n");
     let real = ".yml, use: {task: {run: [python3, ends.py]}}}";
     edit(&directory, "scenario.yaml", ".yml}", real);
-    let Some(text) = run_guests(&directory, "run scenario.yaml", 2) else { return };
+    let text = run_unwrapped(&directory, "run scenario.yaml", 2);
     assert_contains(&text, &["every-step-is-done", "kill task"]);
 }
 
@@ -244,11 +240,9 @@ HTTPServer(('', 8000), Answer).serve_forever()
 ";
 
 #[test]
+#[needs(GUESTS, PYTHON)]
 #[ignore = "slow: runs real programs for many seconds"]
 fn data_race_shrinks_to_the_preemptions_that_it_needs() {
-    if !has_program("python3") {
-        return;
-    }
     let compose = "services: {one: {image: python, ports: ['8000:8000']}}";
     let scenario = "scenario: race
 system: {compose: docker-compose.yml, use: {one: {run: [python3, lost.py]}}}
@@ -259,9 +253,6 @@ invariants: [no-failed-request]
     let files = [("lost.py", LOST), ("docker-compose.yml", compose), ("race.yaml", scenario)];
     let directory = directory_with("explore-race", &files);
     let swept = squall_line(&directory, "sweep race.yaml --seeds 0..40 --until-failure --shrink");
-    if !had_real_programs(&swept) {
-        return;
-    }
     let output = err(&swept);
     let (_, shrunk) = output.rsplit_once("replay: squall run ").expect(&output);
     let (shrunk, _) = shrunk.split_once(" --expect-trace ").unwrap();

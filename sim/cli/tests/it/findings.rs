@@ -6,7 +6,7 @@ use std::process::Stdio;
 
 use crate::common::{
     NGINX_COMPOSE, assert_contains, command, directory_with, expect_status, out, read, run,
-    run_guests, unwrapped, write,
+    run_unwrapped, unwrapped, write,
 };
 
 const SCENARIO: &str = "scenario: x
@@ -18,15 +18,15 @@ workload: {service: tests, command: sh t.sh}
 const BUGGY: &str =
     "[ $(od -An -N1 -tu1 /dev/urandom) -lt 64 ] || { echo FAILED order lost; exit 1; }";
 
-/// Returns a project with one saved finding, or `None` if this machine cannot run guests.
-fn project(name: &str) -> Option<PathBuf> {
+/// Returns a project with one saved finding.
+fn project(name: &str) -> PathBuf {
     let compose = "services: {tests: {image: example/tests}}";
     let files = [("compose.yaml", compose), ("x.yaml", SCENARIO), ("t.sh", BUGGY)];
     let project = directory_with(name, &files);
-    let text = run_guests(&project, "sweep x.yaml --until-failure --shrink --html s.html", 1)?;
+    let text = run_unwrapped(&project, "sweep x.yaml --until-failure --shrink --html s.html", 1);
     assert_contains(&text, &["NEW", "saved as squall/findings/"]);
     assert_contains(&read(&project, "s.html"), &["<h2>Findings</h2>", "order lost"]);
-    Some(project)
+    project
 }
 
 /// Returns the statuses and reasons of a sweep's findings.
@@ -40,8 +40,9 @@ fn statuses(project: &Path, seeds: &str, status: i32) -> String {
 }
 
 #[test]
+#[needs(GUESTS)]
 fn finding_is_fixed_only_after_enough_passing_runs() {
-    let Some(project) = project("findings-fixed") else { return };
+    let project = project("findings-fixed");
     let file = project.join("squall/findings").read_dir().unwrap().next().unwrap().unwrap();
     let replay = format!("run squall/findings/{}", file.file_name().to_str().unwrap());
     run(&project, &replay, 1);
@@ -55,8 +56,9 @@ fn finding_is_fixed_only_after_enough_passing_runs() {
 }
 
 #[test]
+#[needs(GUESTS)]
 fn finding_is_not_fixed_by_another_message_or_another_check() {
-    let Some(project) = project("findings-stale") else { return };
+    let project = project("findings-stale");
     write(&project, "t.sh", &BUGGY.replace("lost", "missing"));
     assert_contains(&statuses(&project, "0..10", 1), &["new, unseen, the check now fails as"]);
 
@@ -65,6 +67,7 @@ fn finding_is_not_fixed_by_another_message_or_another_check() {
 }
 
 #[test]
+#[needs(GUESTS)]
 fn edit_that_moves_a_bug_away_from_a_written_step_is_not_a_fix() {
     let scenario = "scenario: x
 system: {compose: compose.yaml, use: {a: {run: [sh, store.sh]}}}
@@ -84,7 +87,7 @@ sleep 0.2; sleep 1.5 > /tmp/new; rm /tmp/new; exec sleep infinity
     let (project, saved) = (directory_with("findings-shifted", &files), files[3].0);
     // Neither shrink nor measure, to save time.
     let shrink = format!("shrink x.yaml --max-runs 0 --output {saved}");
-    let Some(_) = run_guests(&project, &shrink, 1) else { return };
+    run(&project, &shrink, 1);
     let text = read(&project, saved);
     assert!(!text.contains("failed: 0") && !text.contains("passed: 0"), "{text}");
     write(&project, saved, &text.replace("digest: ", "failed: 10\n  digest: "));

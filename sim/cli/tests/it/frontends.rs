@@ -2,13 +2,9 @@
 
 use serde_json::{Value, json};
 use squall::{Failure, Test};
-use squall_testing::has_package;
 
-use crate::common::{
-    combined, directory, expect_status, had_real_programs, isolated, out_json, read, run, squall,
-    write,
-};
-use crate::images::{BUSYBOX, save};
+use crate::common::{combined, directory, expect_status, isolated, out_json, read, run, write};
+use crate::images::save;
 
 /// If this variable is set, the test only runs the scenario through the library. It is then in a
 /// process with the same environment as the commands.
@@ -37,6 +33,7 @@ phases:
 ";
 
 #[test]
+#[needs(GUESTS, BUSYBOX)]
 fn commands_and_library_agree_on_verdict_and_trace() {
     if std::env::var_os(LIBRARY).is_some() {
         let Err(Failure::Seed(failed)) = Test::from_file("x.yaml").seeds(3).try_run() else {
@@ -45,18 +42,11 @@ fn commands_and_library_agree_on_verdict_and_trace() {
         let summary = failed.cause.unwrap().summary;
         return println!("{} with trace {}", summary.verdict.as_str(), summary.trace_hash);
     }
-    if !has_package("busybox-static", BUSYBOX) {
-        return;
-    }
     let project = &directory("frontends");
     save(&project.join("web.tar"));
     write(project, "compose.yaml", COMPOSE);
     write(project, "other.yaml", &format!("{COMPOSE}# another version\n"));
     write(project, "x.yaml", SCENARIO);
-    if !had_real_programs(&squall(project, &["run", "x.yaml"])) {
-        return;
-    }
-
     let run_output = run(project, "run x.yaml --explore --seed 3 --record run.json", 1);
     let record: Value = serde_json::from_str(&read(project, "run.json")).unwrap();
     let trace = record["summary"]["trace_hash"].as_str().unwrap();

@@ -5,10 +5,8 @@ use std::io::{BufRead, BufReader};
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 
-use squall_testing::has_package;
-
-use crate::common::{combined, command, directory, had_real_programs, run, squall, write};
-use crate::images::{BUSYBOX, save};
+use crate::common::{combined, command, directory, run, squall, write};
+use crate::images::save;
 
 const SERVICE: &str = "{image: 'acme/web:1', entrypoint: [sh, -c, 'ls -lAR /app; cat /app/src/a /b; sleep 9'], \
     healthcheck: {disable: true}, volumes: ['.:/app', './b:/b']}";
@@ -20,12 +18,9 @@ clients: [{name: load, get: 'http://one:8000/', rate: 1/s}]
 phases: [{phase: a, for: 2s, steps: [{at: 1s, kill: one}], expect: {success: 100%}}]
 ";
 
-/// Creates a project whose services list it, or returns `None` if this machine cannot run it. Two
-/// services share a copy of the directory, whereas one gets an overlay.
-fn project(name: &str, services: &[&str]) -> Option<PathBuf> {
-    if !has_package("busybox-static", BUSYBOX) {
-        return None;
-    }
+/// Creates a project whose services list it. Two services share a copy of the directory, whereas
+/// one gets an overlay.
+fn project(name: &str, services: &[&str]) -> PathBuf {
     let root = directory(name);
     save(&root.join("web.tar"));
     let project = root.join("shop");
@@ -42,7 +37,7 @@ fn project(name: &str, services: &[&str]) -> Option<PathBuf> {
     ] {
         write(&project, path, text);
     }
-    had_real_programs(&squall(&project, &["run", "s.yaml"])).then_some(project)
+    project
 }
 
 fn check_outputs_are_hidden(project: &Path) {
@@ -63,8 +58,9 @@ fn check_outputs_are_hidden(project: &Path) {
 }
 
 #[test]
+#[needs(GUESTS, BUSYBOX)]
 fn outputs_are_hidden_and_a_replay_names_other_files() {
-    let Some(project) = project("view-overlay", &["one"]) else { return };
+    let project = project("view-overlay", &["one"]);
     check_outputs_are_hidden(&project);
     write(&project, "src/__init__.py", "");
     fs::create_dir(project.join("data")).unwrap();
@@ -75,8 +71,9 @@ fn outputs_are_hidden_and_a_replay_names_other_files() {
 }
 
 #[test]
+#[needs(GUESTS, BUSYBOX)]
 fn test_command_that_lists_the_project_replays_and_shrinks() {
-    let Some(project) = project("view-test", &["one"]) else { return };
+    let project = project("view-test", &["one"]);
     write(
         &project,
         "s.yaml",
@@ -92,9 +89,10 @@ fn test_command_that_lists_the_project_replays_and_shrinks() {
 }
 
 #[test]
+#[needs(GUESTS, BUSYBOX)]
 fn outputs_are_hidden_next_to_dependencies_and_in_shared_mounts() {
     for services in [&["one"][..], &["one", "two"]] {
-        let Some(project) = project("view-live", services) else { return };
+        let project = project("view-live", services);
         fs::create_dir(project.join("node_modules")).unwrap();
         write(&project, "node_modules/left-pad", "");
         let args = ["run", "s.yaml", "--record=run.json", "--junit=src/r.xml"];
@@ -108,8 +106,9 @@ fn outputs_are_hidden_next_to_dependencies_and_in_shared_mounts() {
 }
 
 #[test]
+#[needs(GUESTS, BUSYBOX)]
 fn edits_during_a_sweep_do_not_affect_it() {
-    let Some(project) = project("view-sweep", &["one"]) else { return };
+    let project = project("view-sweep", &["one"]);
     let args =
         ["sweep", "s.yaml", "--seeds=0..4", "--jobs=1", "--replay-sample=100%", "--format=json"];
     let mut sweep = command(&project, &args).stdout(Stdio::piped()).spawn().unwrap();

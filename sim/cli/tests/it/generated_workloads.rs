@@ -2,9 +2,7 @@
 
 use std::path::PathBuf;
 
-use squall_testing::has_program;
-
-use crate::common::{assert_contains, directory_with, run, run_guests};
+use crate::common::{assert_contains, directory_with, run, run_unwrapped};
 
 const SQLITE_CLIENT: &str = include_str!("../../../../examples/databases/clients/sqlite.py");
 
@@ -29,21 +27,20 @@ phases: [{{phase: all, for: 2s, steps: [{{at: 1s, power_off: store, for: 200ms}}
 }
 
 #[test]
+#[needs(GUESTS, PYTHON)]
 fn embedded_store_is_reopened_after_a_power_loss_and_loses_only_unsynced_commits() {
-    if !has_program("/usr/bin/python3") {
-        return;
-    }
     let client = "/usr/bin/python3 -S /client.py";
     let synced = sqlite("generated-synced", client, "");
-    let Some(text) = run_guests(&synced, "run x.yaml --check-determinism", 0) else { return };
+    let text = run_unwrapped(&synced, "run x.yaml --check-determinism", 0);
     assert_contains(&text, &["acknowledged elements were read", "deterministic"]);
     let unsynced = sqlite("generated-unsynced", client, "pragma synchronous = normal");
     assert_contains(&run(&unsynced, "run x.yaml", 1), &["FAIL"]);
 }
 
 #[test]
+#[needs(GUESTS)]
 fn client_that_cannot_start_is_inconclusive() {
     let project = sqlite("generated-missing", "no-such-client", "");
-    let Some(text) = run_guests(&project, "run x.yaml", 2) else { return };
+    let text = run_unwrapped(&project, "run x.yaml", 2);
     assert_contains(&text, &["setup-completes", "cannot run the client in store"]);
 }

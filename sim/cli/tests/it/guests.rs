@@ -2,11 +2,9 @@
 
 use std::path::PathBuf;
 
-use squall_testing::{has_package, has_program};
-
 use crate::common::{
-    assert_contains, combined, directory_with, err, expect_status, had_real_programs, out, run,
-    squall, unwrapped, write,
+    assert_contains, combined, directory_with, err, expect_status, out, run, squall, unwrapped,
+    write,
 };
 
 fn project(name: &str, compose: &str, scenario: &str) -> PathBuf {
@@ -80,30 +78,23 @@ phases: [{phase: it runs, for: 20s}]
 ";
 
 #[test]
+#[needs(GUESTS, POSTGRES)]
 #[ignore = "slow: runs real programs for many seconds"]
 fn replica_container_streams_from_an_unmodified_postgresql_primary() {
-    if !has_package("postgresql", "/usr/lib/postgresql") {
-        return;
-    }
     let directory = project("group", GROUP, GROUP_SCENARIO);
     let hba = r#"echo 'host replication all all trust' >> "$PGDATA/pg_hba.conf""#;
     write(&directory, "hba.sh", hba);
     let once = || {
         let output = squall(&directory, &["run", "scenario.yaml", "--logs", "--verbose"]);
-        if !had_real_programs(&output) {
-            return None;
-        }
         let text = out(&output);
         // The date follows on a later line.
         let trace = text.lines().find_map(|line| Some(line.split_once("trace ")?.1.to_owned()));
-        Some((trace, err(&output)))
+        (trace, err(&output))
     };
-    let Some((trace, log)) = once() else {
-        return;
-    };
+    let (trace, log) = once();
     assert!(log.contains("42|t"), "{log}");
     assert!(trace.is_some());
-    assert_eq!(Some((trace, log)), once());
+    assert_eq!((trace, log), once());
 }
 
 #[test]
@@ -125,13 +116,11 @@ phases: [{phase: it runs, for: 1s}]
 }
 
 #[test]
+#[needs(GUESTS)]
 fn guest_gets_container_workdir_memory_and_stop_signal() {
     let directory = project("guests", COMPOSE, SCENARIO);
     std::fs::create_dir_all(directory.join("notes")).unwrap();
     let output = squall(&directory, &["run", "scenario.yaml", "--logs"]);
-    if !had_real_programs(&output) {
-        return;
-    }
     let (text, log) = (out(&output), err(&output));
     for (printed, times) in [
         ("memory: 67108864", 2),
@@ -145,23 +134,18 @@ fn guest_gets_container_workdir_memory_and_stop_signal() {
 }
 
 #[test]
+#[needs(GUESTS)]
 fn step_finishing_after_last_phase_is_inconclusive() {
     let directory = project("stubborn", IGNORES_SIGTERM, IGNORES_SIGTERM_SCENARIO);
     let output = squall(&directory, &["run", "scenario.yaml"]);
-    if !had_real_programs(&output) {
-        return;
-    }
     let text = out(&output);
     assert!(text.contains("restart job: finished 5"), "{text}");
     assert!(text.contains("inconclusive: stubborn"), "{text}");
 }
 
 #[test]
+#[needs(GUESTS, NGINX, NGINX_STREAM)]
 fn nginx_stream_module_proxies_tcp() {
-    let module = "/usr/lib/nginx/modules/ngx_stream_module.so";
-    if !has_package("libnginx-mod-stream", module) {
-        return;
-    }
     let compose = "services:
   web: {image: nginx, ports: ['8080:8080'], volumes: ['./nginx.conf:/etc/nginx/nginx.conf:ro']}
   api: {image: example/api, environment: {PORT: 80}}
@@ -178,21 +162,15 @@ phases: [{phase: it runs, for: 2s, expect: {success: 100%}}]
 }
 
 #[test]
+#[needs(GUESTS, ALERTMANAGER, POSTGRES_EXPORTER, PROMETHEUS)]
 #[ignore = "needs Prometheus"]
 fn unmodified_prometheus_fires_and_resolves_an_alert_in_the_simulation() {
-    let programs = ["prometheus", "prometheus-alertmanager", "prometheus-postgres-exporter"];
-    if !programs.into_iter().all(has_program) {
-        return;
-    }
     let root = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
     let scenario = "scenarios/weather-patroni/alert.yaml";
     let output = squall(
         root.as_ref(),
         &["run", scenario, "--variant", "races", "--check-determinism", "-v"],
     );
-    if !had_real_programs(&output) {
-        return;
-    }
     let text = unwrapped(&combined(&output));
     let parts = ["1 alerts fired and resolved in time", "times in prometheus", "deterministic:"];
     assert_contains(&text, &parts);
@@ -209,17 +187,12 @@ HTTPServer(('', 8000), Answer).serve_forever()
 ";
 
 #[test]
+#[needs(GUESTS, PYTHON)]
 fn mounted_script_in_a_python_image_runs_in_the_real_interpreter() {
-    if !has_program("python3") {
-        return;
-    }
     let compose = "services: {web: {image: 'python:3', command: python app.py, working_dir: /app, volumes: ['.:/app'], ports: ['8080:8000']}}";
     let directory =
         directory_with("guests-script", &[("app.py", SCRIPT), ("docker-compose.yml", compose)]);
     let run = squall(&directory, &["run", "docker-compose.yml", "--verbose"]);
-    if !had_real_programs(&run) {
-        return;
-    }
     let printed = unwrapped(&out(&run));
     assert!(printed.contains("web: the real python"), "{printed}");
     assert!(printed.contains("GET http://localhost:8080/: status 404"), "{printed}");

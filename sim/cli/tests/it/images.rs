@@ -7,12 +7,10 @@ use std::process::Output;
 use std::time::{Duration, UNIX_EPOCH};
 
 use sha2::{Digest, Sha256};
-use squall_testing::has_package;
 use tar::{Builder, EntryType, Header};
 
 use crate::common::{
-    NGINX, assert_contains, command, directory_with, err, had_real_programs, out, unwrapped, write,
-    write_executable,
+    NGINX, assert_contains, command, directory_with, err, out, unwrapped, write, write_executable,
 };
 
 pub(crate) const BUSYBOX: &str = "/bin/busybox";
@@ -153,21 +151,17 @@ fn squall(directory: &Path, engine: impl AsRef<OsStr>, line: &str) -> Output {
 }
 
 /// Runs `squall` verbosely with `engine` as the container engine. Returns its unwrapped stdout and
-/// its stderr, or `None` if guests are unavailable.
-fn run(directory: &Path, engine: impl AsRef<OsStr>, line: &str) -> Option<(String, String)> {
+/// its stderr.
+fn run(directory: &Path, engine: impl AsRef<OsStr>, line: &str) -> (String, String) {
     let output = squall(directory, engine, &format!("{line} --verbose"));
-    had_real_programs(&output).then(|| (unwrapped(&out(&output)), err(&output)))
+    (unwrapped(&out(&output)), err(&output))
 }
 
 #[test]
+#[needs(GUESTS, BUSYBOX)]
 fn compose_container_gets_user_workdir_and_environment_as_under_docker() {
-    if !has_package("busybox-static", BUSYBOX) {
-        return;
-    }
     let directory = project("image");
-    let Some((text, log)) = run(&directory, "", "run scenario.yaml --logs") else {
-        return;
-    };
+    let (text, log) = run(&directory, "", "run scenario.yaml --logs");
     for output in [
         "app in /srv, groups 1000 7, GREETING=file",
         "kept: content, mounted: of the project",
@@ -185,7 +179,7 @@ fn compose_container_gets_user_workdir_and_environment_as_under_docker() {
     assert_contains(&text, &parts);
     // Unpacked images are reused, and the project's path does not affect the trace.
     let elsewhere = project("elsewhere/with-another-name");
-    let (other, log) = run(&elsewhere, "", "run scenario.yaml --check-determinism").unwrap();
+    let (other, log) = run(&elsewhere, "", "run scenario.yaml --check-determinism");
     assert_eq!(log.matches("unpacking").count(), 1, "{log}");
     assert_eq!(trace(&text), trace(&other), "{text}{other}");
 }
@@ -238,10 +232,8 @@ spec: {type: NodePort, selector: {app: web}, ports: [{port: 80, targetPort: 8000
 ";
 
 #[test]
+#[needs(GUESTS, BUSYBOX)]
 fn pod_gets_image_settings_config_maps_and_secrets_as_under_kubernetes() {
-    if !has_package("busybox-static", BUSYBOX) {
-        return;
-    }
     let directory = project("pods");
     write(&directory, "web.yaml", MANIFEST);
     let scenario = "scenario: pods
@@ -252,9 +244,7 @@ phases:
   - {phase: a pod is deleted, for: 10s, steps: [delete_pod: web], expect: {success: '> 90%'}}
 ";
     write(&directory, "pods.yaml", scenario);
-    let Some((text, log)) = run(&directory, "", "run pods.yaml --logs --check-determinism") else {
-        return;
-    };
+    let (text, log) = run(&directory, "", "run pods.yaml --logs --check-determinism");
     for output in ["app in /srv", "GREETING=config", "prepared", "secret"] {
         assert!(log.contains(output), "no `{output}` in\n{log}{text}");
     }
@@ -285,10 +275,8 @@ volumes: {state: {}}
 ";
 
 #[test]
+#[needs(GUESTS, BUSYBOX)]
 fn containers_share_a_directory_of_the_project() {
-    if !has_package("busybox-static", BUSYBOX) {
-        return;
-    }
     let run_in = |name: &str| {
         let directory = project(name);
         fs::create_dir_all(directory.join("code/state")).unwrap();
@@ -296,31 +284,25 @@ fn containers_share_a_directory_of_the_project() {
         write(&directory, "docker-compose.yml", SHARED);
         let scenario = "scenario: shared\nsystem: {compose: docker-compose.yml, images: [web.tar]}\nphases: [{phase: all, for: 10s}]\n";
         write(&directory, "scenario.yaml", scenario);
-        let output = run(&directory, "", "run scenario.yaml --logs --check-determinism")?;
+        let output = run(&directory, "", "run scenario.yaml --logs --check-determinism");
         assert!(!directory.join("code/second").exists(), "the project stays as it is");
-        Some(output)
+        output
     };
-    let Some((text, log)) = run_in("shared") else {
-        return;
-    };
+    let (text, log) = run_in("shared");
     for output in ["of the project", "news", "refused", "kept"] {
         assert!(log.contains(output), "no `{output}` in\n{log}{text}");
     }
-    let (other, _) = run_in("elsewhere/also-shared").unwrap();
+    let (other, _) = run_in("elsewhere/also-shared");
     assert_eq!(trace(&text), trace(&other), "{text}{other}");
 }
 
 #[test]
+#[needs(GUESTS, BUSYBOX)]
 fn warm_start_keeps_volume_data_written_during_the_first_startup() {
-    if !has_package("busybox-static", BUSYBOX) {
-        return;
-    }
     let directory = project("warm");
     let warm = SCENARIO.replace("images: [web.tar]", "images: [web.tar], start: warm");
     write(&directory, "warm.yaml", &warm);
-    let Some((text, log)) = run(&directory, "", "run warm.yaml --logs --check-determinism") else {
-        return;
-    };
+    let (text, log) = run(&directory, "", "run warm.yaml --logs --check-determinism");
     // The warm start counts as the first start, and the restart after the kill as the third.
     for output in ["start 2", "start 3", "kept: content"] {
         assert!(log.contains(output), "no `{output}` in\n{log}{text}");
@@ -330,10 +312,8 @@ fn warm_start_keeps_volume_data_written_during_the_first_startup() {
 }
 
 #[test]
+#[needs(GUESTS, BUSYBOX)]
 fn image_is_exported_from_docker_or_else_the_report_suggests_pulling_it() {
-    if !has_package("busybox-static", BUSYBOX) {
-        return;
-    }
     let directory = project("engine");
     let script = r#"#!/bin/sh
 case "$*" in
@@ -349,7 +329,7 @@ esac
     let compose = "services: {web: {image: 'acme/web:1', ports: ['80:8000'], volumes: ['./note:/srv/note', './note:/srv/index.html']}, api: {build: ., volumes: ['./note:/srv/note']}, mail: {image: 'acme/mail:3'}}";
     write(&directory, "compose.yml", compose);
     write(&directory, "Dockerfile", "FROM python\nCMD [\"serve\"]\n");
-    let (text, log) = run(&directory, docker, "run compose.yml").unwrap();
+    let (text, log) = run(&directory, docker, "run compose.yml");
     for output in [
         "web, api: unmodified image", // `api` is found under its docker-compose v1 name
         "mail: stub, replacing your service",
@@ -400,16 +380,14 @@ fn docker_is_not_queried_for_a_service_that_selects_its_emulator() {
     ];
     let directory = directory_with("known", &files);
     let docker = write_executable(&directory, "docker", "#!/bin/sh\ntouch asked\n");
-    let (text, _) = run(&directory, docker, "run .").unwrap();
+    let (text, _) = run(&directory, docker, "run .");
     assert!(text.contains("web: built-in emulator up after"), "{text}");
     assert!(!directory.join("asked").exists());
 }
 
 #[test]
+#[needs(BUSYBOX)]
 fn docker_is_not_queried_for_an_image_in_an_archive() {
-    if !has_package("busybox-static", BUSYBOX) {
-        return;
-    }
     let directory = project("archive-without-engine");
     let script = "#!/bin/sh\ntouch asked\nkill -KILL $$\n";
     let docker = write_executable(&directory, "docker", script);
@@ -419,10 +397,8 @@ fn docker_is_not_queried_for_an_image_in_an_archive() {
 }
 
 #[test]
+#[needs(GUESTS, BUSYBOX)]
 fn non_root_user_can_write_to_an_empty_dir_and_to_a_claim_with_fs_group() {
-    if !has_package("busybox-static", BUSYBOX) {
-        return;
-    }
     let manifest = "apiVersion: v1
 kind: PersistentVolumeClaim
 metadata: {name: data}
@@ -451,8 +427,6 @@ phases: [{phase: run, for: 1s}]
     let directory = project("image-volumes");
     write(&directory, "pod.yaml", manifest);
     write(&directory, "scenario.yaml", scenario);
-    let Some((text, log)) = run(&directory, "", "run scenario.yaml --logs") else {
-        return;
-    };
+    let (text, log) = run(&directory, "", "run scenario.yaml --logs");
     assert!(log.contains("main wrote") && log.contains("side wrote"), "{log}{text}");
 }

@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use crate::common::{
     NGINX, assert_contains, combined, command, directory_with, isolated, nginx_directory, out_json,
-    run, run_guests, write,
+    run, run_unwrapped, write,
 };
 
 const LOSSY: &str = "
@@ -45,8 +45,8 @@ phases: [{phase: all, for: 4s, steps: [exec: {target: app, command: [./bugs], wi
 ";
 
 /// Creates a project with `bugs.c` and a scenario, and records its run in `run.json`. Returns the
-/// directory and the report, or `None` if this machine cannot run guests.
-fn recorded(name: &str, scenario: &str, status: i32) -> Option<(PathBuf, String)> {
+/// directory and the report.
+fn recorded(name: &str, scenario: &str, status: i32) -> (PathBuf, String) {
     let files = [
         ("bugs.c", include_str!("inspect/bugs.c")),
         ("compose.yaml", "services: {app: {image: example/app, container_name: app}}"),
@@ -56,8 +56,8 @@ fn recorded(name: &str, scenario: &str, status: i32) -> Option<(PathBuf, String)
     let compiler = isolated("cc", &directory).args(["-pthread", "-o", "bugs", "bugs.c"]).output();
     let compiler = compiler.unwrap();
     assert!(compiler.status.success(), "{}", combined(&compiler));
-    let report = run_guests(&directory, "run f.yaml --record run.json", status)?;
-    Some((directory, report))
+    let report = run_unwrapped(&directory, "run f.yaml --record run.json", status);
+    (directory, report)
 }
 
 /// Inspects `run.json`, and returns the JSON output.
@@ -85,8 +85,9 @@ fn core_threads(core: &Value) -> Vec<(u32, u32)> {
 }
 
 #[test]
+#[needs(GUESTS)]
 fn core_has_the_thread_ids_of_the_guest_and_leaves_the_trace_unchanged() {
-    let Some((directory, _)) = recorded("inspect-core", DEADLOCK, 2) else { return };
+    let (directory, _) = recorded("inspect-core", DEADLOCK, 2);
     let output = inspect(&directory, &["--at", "4s", "--core", "app"]);
     let [core] = &output["cores"].as_array().unwrap()[..] else { panic!("{output}") };
     assert_eq!(core_threads(core), [(0, 1), (0, 2)]);
@@ -104,8 +105,9 @@ fn core_has_the_thread_ids_of_the_guest_and_leaves_the_trace_unchanged() {
 }
 
 #[test]
+#[needs(GUESTS)]
 fn stacks_show_both_threads_of_a_deadlock_and_leave_the_trace_unchanged() {
-    let Some((directory, _)) = recorded("inspect-stacks", DEADLOCK, 2) else { return };
+    let (directory, _) = recorded("inspect-stacks", DEADLOCK, 2);
     let text = run(&directory, "inspect run.json --at 4s --stacks", 0);
     assert_contains(&text, &["reproduced: inconclusive", "app at 00:04.000\n  process 1 (bugs)"]);
     let (main, other) = text.split_once("thread 2 (bugs)").unwrap_or_else(|| panic!("{text}"));
@@ -114,8 +116,9 @@ fn stacks_show_both_threads_of_a_deadlock_and_leave_the_trace_unchanged() {
 }
 
 #[test]
+#[needs(GUESTS)]
 fn report_shows_the_stacks_of_a_command_that_timed_out() {
-    let Some((directory, report)) = recorded("inspect-timeout", DEADLOCK, 2) else { return };
+    let (directory, report) = recorded("inspect-timeout", DEADLOCK, 2);
     assert_contains(&report, &["STACKS app at", "bugs` timed out", "charge (", "refund ("]);
     assert!(!report.contains("process 1 "), "{report}");
     // The timeout is the failure, and the command is still running then.
@@ -124,6 +127,7 @@ fn report_shows_the_stacks_of_a_command_that_timed_out() {
 }
 
 #[test]
+#[needs(GUESTS)]
 fn crash_has_a_stack_in_the_report_and_a_core_file_at_the_failure() {
     for (name, program) in [
         ("inspect-crash", "[./bugs, crash]"),
@@ -138,7 +142,7 @@ fn crash_has_a_stack_in_the_report_and_a_core_file_at_the_failure() {
 system: {{compose: compose.yaml, use: {{app: {{run: {program}}}}}}}
 phases: [{{phase: all, for: 4s}}]"
         );
-        let Some((directory, report)) = recorded(name, &scenario, 1) else { return };
+        let (directory, report) = recorded(name, &scenario, 1);
         assert_contains(&report, &["STACKS app at", "(bugs) corrupt (bugs+0x", "main (bugs+0x"]);
         let output = inspect(&directory, &["--core", "app"]);
         let core = output["cores"].as_array().unwrap().last().unwrap();
@@ -150,13 +154,14 @@ phases: [{{phase: all, for: 4s}}]"
 }
 
 #[test]
+#[needs(GUESTS)]
 fn failure_option_selects_the_time() {
     let scenario = "
 scenario: two-failures
 system: {compose: compose.yaml, use: {app: {run: [./bugs, crash]}}}
 phases: [{phase: all, for: 4s, steps: [exec: {target: app, command: ['false']}]}]
 ";
-    let Some((directory, _)) = recorded("inspect-failure", scenario, 1) else { return };
+    let (directory, _) = recorded("inspect-failure", scenario, 1);
     let stacks = inspect(&directory, &["--failure", "false exits", "--stacks"]).to_string();
     assert!(stacks.contains(r#""main""#) && !stacks.contains("corrupt"), "{stacks}");
     let unknown = run(&directory, "inspect run.json --failure other --stacks", 254);

@@ -4,19 +4,15 @@ use std::fs;
 use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::{Path, PathBuf};
 
-use squall_testing::{has_program, skip};
-
-use crate::common::{
-    combined, command, directory_with, had_real_programs, read, run_guests, squall, write,
-};
+use crate::common::{combined, command, directory_with, read, run_unwrapped, squall, write};
 
 /// The exit status of an inconclusive run, such as one without checks or requests.
 const INCONCLUSIVE: i32 = 2;
 
 /// Runs `scenario.yaml`, asserts its exit status, and returns the logs and the report.
 #[track_caller]
-fn run(directory: &Path, status: i32) -> Option<String> {
-    run_guests(directory, "run scenario.yaml --logs --verbose", status)
+fn run(directory: &Path, status: i32) -> String {
+    run_unwrapped(directory, "run scenario.yaml --logs --verbose", status)
 }
 
 fn assert_in_order(text: &str, expected: &[&str]) {
@@ -26,6 +22,7 @@ fn assert_in_order(text: &str, expected: &[&str]) {
 }
 
 #[test]
+#[needs(GUESTS)]
 fn bind_mounts_keep_binaries_large_files_modes_and_symlinks() {
     let compose = r#"services:
   box:
@@ -56,11 +53,12 @@ phases:
     large.set_len(5 << 20).unwrap();
     large.set_permissions(fs::Permissions::from_mode(0o640)).unwrap();
     symlink("large", directory.join("files/link")).unwrap();
-    let Some(text) = run(&directory, 0) else { return };
+    let text = run(&directory, 0);
     assert!(text.contains("| ready") && text.contains("5242880 640 large hidden"), "{text}");
 }
 
 #[test]
+#[needs(GUESTS)]
 fn restart_keeps_all_changes_and_recreate_keeps_those_in_bind_mounts() {
     let compose = r#"services:
   box:
@@ -89,7 +87,7 @@ phases:
         ("data/b", "b\n"),
     ];
     let directory = directory_with("installed-restarts", &files);
-    let Some(text) = run(&directory, INCONCLUSIVE) else { return };
+    let text = run(&directory, INCONCLUSIVE);
     assert!(text.contains("cannot remove '/note': Device or resource busy"), "{text}");
     let states = [
         "state: old a b old old /etc/passwd .",
@@ -101,6 +99,7 @@ phases:
 }
 
 #[test]
+#[needs(GUESTS)]
 fn user_read_only_root_health_check_and_shared_mounts_apply_without_an_image() {
     let compose = r#"services:
   writer:
@@ -131,11 +130,12 @@ phases: [{phase: run, for: 2s}]
         ("shared/a", "a\n"),
         ("own", "own\n"),
     ];
-    let Some(text) = run(&directory_with("installed-users", &files), INCONCLUSIVE) else { return };
+    let text = run(&directory_with("installed-users", &files), INCONCLUSIVE);
     assert!(text.contains("read: a 56 2 own") && !text.contains("healthcheck:"), "{text}");
 }
 
 #[test]
+#[needs(GUESTS)]
 fn build_context_and_mounts_are_both_in_the_working_directory() {
     let compose = "services:
   box:
@@ -154,13 +154,12 @@ phases: [{phase: run, for: 1s}]
         ("app/code", "code\n"),
         ("data/a", "a\n"),
     ];
-    let Some(text) = run(&directory_with("installed-context", &files), INCONCLUSIVE) else {
-        return;
-    };
+    let text = run(&directory_with("installed-context", &files), INCONCLUSIVE);
     assert!(text.contains("files: code a in /app"), "{text}");
 }
 
 #[test]
+#[needs(GUESTS)]
 fn pod_gets_its_user_probe_hook_and_signal_without_an_image() {
     let manifest = r#"apiVersion: v1
 kind: ConfigMap
@@ -186,7 +185,7 @@ system: {kubernetes: pod.yaml, use: {box: real}}
 phases: [{phase: run, for: 3s, steps: [signal: {box: HUP}]}]
 ";
     let files = [("pod.yaml", manifest), ("scenario.yaml", scenario)];
-    let Some(text) = run(&directory_with("installed-pod", &files), INCONCLUSIVE) else { return };
+    let text = run(&directory_with("installed-pod", &files), INCONCLUSIVE);
     assert!(text.contains("reloaded as 1234"), "{text}");
 }
 
@@ -216,10 +215,8 @@ phases:{phases}"
 }
 
 #[test]
+#[needs(GUESTS, CURL, NGINX)]
 fn nginx_reloads_by_signal_and_by_command_without_a_failed_request() {
-    if !has_program("nginx") || !has_program("curl") {
-        return;
-    }
     let phases = "
   - phase: reload
     for: 4s
@@ -231,10 +228,7 @@ fn nginx_reloads_by_signal_and_by_command_without_a_failed_request() {
       - {at: 2s, exec: {target: proxy, command: 'cp /next/three /etc/nginx/nginx.conf && nginx -s reload'}}
       - {at: 3s, exec: {target: proxy, command: 'curl -s localhost | grep three'}}
 ";
-    let Some(text) = run(&nginx_project("installed-reload", "use: {proxy: real}", phases), 0)
-    else {
-        return;
-    };
+    let text = run(&nginx_project("installed-reload", "use: {proxy: real}", phases), 0);
     assert!(text.contains("received SIGHUP"), "{text}");
 }
 
@@ -255,6 +249,7 @@ fn emulator_reports_a_reload_a_fast_shutdown_or_a_changed_configuration_as_unsup
 }
 
 #[test]
+#[needs(GUESTS)]
 fn exit_is_expected_only_after_a_termination_signal() {
     let compose = "services:
   box: {image: example/box, command: [sh, -c, 'trap \"exit 3\" HUP TERM; while :; do sleep 1; done']}
@@ -269,17 +264,15 @@ phases: [{{phase: signal, for: 4s, steps: [{{at: 1s, signal: {step}}}]}}]
 "
         );
         let files = [("docker-compose.yml", compose), ("scenario.yaml", &scenario)];
-        let Some(text) = run(&directory_with("installed-exits", &files), status) else { return };
+        let text = run(&directory_with("installed-exits", &files), status);
         assert!(text.contains("exited with status 3"), "{text}");
         assert_eq!(text.contains("exited with status 0"), status == INCONCLUSIVE, "{text}");
     }
 }
 
 #[test]
+#[needs(GUESTS, PYTHON)]
 fn paths_next_to_the_scenario_directory_work_without_a_git_repository() {
-    if !has_program("python3") {
-        return;
-    }
     let scenario = "scenario: siblings
 system:
   compose: docker-compose.yml
@@ -300,16 +293,15 @@ time.sleep(99)
         ("secret", ""),
     ];
     files.iter().for_each(|(file, text)| write(root.path(), file, text));
-    let mut venv = std::process::Command::new("python3");
+    let mut venv = std::process::Command::new("/usr/bin/python3");
     venv.args(["-m", "venv", "--without-pip"]).arg(root.path().join("venv"));
-    if !venv.status().unwrap().success() {
-        return skip("python3 has no venv module");
-    }
-    let Some(text) = run(&root.path().join("app"), INCONCLUSIVE) else { return };
+    assert!(venv.status().unwrap().success());
+    let text = run(&root.path().join("app"), INCONCLUSIVE);
     assert!(text.contains("/project/venv words ['app', 'models', 'venv']"), "{text}");
 }
 
 #[test]
+#[needs(GUESTS)]
 fn init_lets_the_stop_signal_terminate_a_program_without_a_handler() {
     let compose = "services:
   box: {image: example/box, command: [sleep, infinity], init: true}
@@ -324,11 +316,12 @@ phases:
       - {at: 1s, restart: box}
 ";
     let files = [("docker-compose.yml", compose), ("scenario.yaml", scenario)];
-    let Some(text) = run(&directory_with("installed-init", &files), INCONCLUSIVE) else { return };
+    let text = run(&directory_with("installed-init", &files), INCONCLUSIVE);
     assert!(text.contains("143") && !text.contains("grace period expired"), "{text}");
 }
 
 #[test]
+#[needs(GUESTS)]
 fn stop_signal_terminates_the_shell_of_a_simple_command_only_under_an_init_process() {
     let scenario = "
 scenario: stop
@@ -342,26 +335,22 @@ phases: [{phase: stop, for: 4s, steps: [{at: 1s, stop: box}]}]
         );
         let files = [("docker-compose.yml", compose.as_str()), ("scenario.yaml", scenario)];
         let project = directory_with(&format!("installed-shell-init-{init}"), &files);
-        let Some(text) = run(&project, INCONCLUSIVE) else { return };
+        let text = run(&project, INCONCLUSIVE);
         assert!(text.contains(&format!("exited with status {status}")), "{text}");
         assert_eq!(text.contains("grace period expired"), !init, "{text}");
     }
 }
 
 #[test]
+#[needs(GUESTS, NGINX)]
 fn nginx_logs_to_stdout_and_stderr() {
-    if !has_program("nginx") {
-        return;
-    }
     let phases = "
   - phase: reload
     for: 1s
     steps:
       - exec: {target: proxy, command: 'test $(readlink /var/log/nginx/error.log) = /dev/stderr'}
 ";
-    let Some(text) = run(&nginx_project("installed-logs", "use: {proxy: real}", phases), 0) else {
-        return;
-    };
+    let text = run(&nginx_project("installed-logs", "use: {proxy: real}", phases), 0);
     assert!(text.contains("\"GET / HTTP/1.1\" 200"), "{text}");
 }
 
@@ -376,16 +365,12 @@ pm.max_children = 1
 ";
 
 #[test]
+#[needs(GUESTS, NGINX, PHP_FPM)]
 #[ignore = "needs PHP-FPM"]
 fn nginx_has_its_own_fastcgi_params_and_php_fpm_stops_gracefully() {
     let programs = fs::read_dir("/usr/sbin").unwrap().map(|entry| entry.unwrap().file_name());
     let mut programs = programs.filter_map(|name| name.into_string().ok());
-    let Some(fpm) = programs.find(|name| name.starts_with("php-fpm")) else {
-        return skip("PHP-FPM is not installed");
-    };
-    if !has_program("nginx") {
-        return;
-    }
+    let fpm = programs.find(|name| name.starts_with("php-fpm")).unwrap();
     let compose = format!(
         "services:
   web: {{image: 'nginx:1.22', ports: ['8080:80'], volumes: ['./site.conf:/etc/nginx/conf.d/default.conf'], depends_on: [php]}}
@@ -408,16 +393,14 @@ phases:
         ("fpm.conf", FPM_CONF),
         ("index.php", "<?php http_response_code(500);"),
     ];
-    let Some(text) = run(&directory_with("installed-fastcgi", &files), 1) else { return };
+    let text = run(&directory_with("installed-fastcgi", &files), 1);
     assert!(text.contains("expected 100%: 0.0%") && text.contains("HTTP/1.1\" 500"), "{text}");
     assert!(text.contains("Finishing") && !text.contains("Terminating"), "{text}");
 }
 
 #[test]
+#[needs(GUESTS, PYTHON)]
 fn active_virtual_environment_precedes_the_system_python() {
-    if !has_program("python3") {
-        return;
-    }
     let compose = "services:
   app: {image: 'python:3.11', command: [python3, -c, 'import sys, time; assert sys.prefix != sys.base_prefix; time.sleep(99)']}
   tests: {image: 'python:3.11', command: [sleep, infinity]}";
@@ -428,12 +411,10 @@ workload: {service: tests, command: [python3, -c, 'import sys; assert sys.prefix
         "installed-venv",
         &[("docker-compose.yml", compose), ("scenario.yaml", scenario)],
     );
-    let mut venv = std::process::Command::new("python3");
+    let mut venv = std::process::Command::new("/usr/bin/python3");
     venv.args(["-m", "venv", "--without-pip"]).arg(directory.join(".venv"));
-    if !venv.status().unwrap().success() {
-        return skip("python3 has no venv module");
-    }
+    assert!(venv.status().unwrap().success());
     let path = format!("{}/.venv/bin:{}", directory.display(), std::env::var("PATH").unwrap());
     let output = command(&directory, &["run", "scenario.yaml"]).env("PATH", path).output().unwrap();
-    assert!(!had_real_programs(&output) || output.status.success(), "{}", combined(&output));
+    assert!(output.status.success(), "{}", combined(&output));
 }

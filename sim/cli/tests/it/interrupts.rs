@@ -8,7 +8,7 @@ use std::process::Stdio;
 use rustix::process::{Pid, Signal, geteuid, kill_process};
 use squall_testing::wait_for;
 
-use crate::common::{err, had_real_programs};
+use crate::common::err;
 
 /// A user without subordinate ids.
 const UNPRIVILEGED: u32 = 54_321;
@@ -19,7 +19,7 @@ const SCENARIO: &str = "scenario: s
 system:
   compose: compose.yaml
   use: {a: {run: [sh, -c, 'echo started; sleep 1; exec sh -c \"while :; do sleep 0.01; done\" MARK']}}
-phases: [{phase: all, for: DURATION}]
+phases: [{phase: all, for: 10h}]
 ";
 
 /// Returns the command lines that contain `text`.
@@ -39,6 +39,7 @@ fn shared_files(uid: u32) -> Vec<String> {
 }
 
 #[test]
+#[needs(ROOTLESS_GUESTS)]
 fn interrupted_commands_leave_nothing_behind() {
     // Another user may be unable to reach the target directory, so pass the binary as an fd.
     let directory = tempfile::tempdir().unwrap();
@@ -50,8 +51,7 @@ fn interrupted_commands_leave_nothing_behind() {
     let uid = if geteuid().is_root() { UNPRIVILEGED } else { geteuid().as_raw() };
     let file = project.join("s.yaml");
     let mark = format!("guest-of{}", directory.path().display());
-    let write =
-        |duration| fs::write(&file, SCENARIO.replace("MARK", &mark).replace("DURATION", duration));
+    fs::write(&file, SCENARIO.replace("MARK", &mark)).unwrap();
     fs::write(project.join("compose.yaml"), COMPOSE).unwrap();
     let squall = |args: &str| {
         let mut command = squall_testing::command("/proc/self/fd/0");
@@ -62,11 +62,6 @@ fn interrupted_commands_leave_nothing_behind() {
         command.stdout(Stdio::piped()).stderr(Stdio::piped());
         command
     };
-    write("10ms").unwrap();
-    if !had_real_programs(&squall("run").output().unwrap()) {
-        return;
-    }
-    write("10h").unwrap();
     let before = shared_files(uid);
     for (args, signal) in [
         ("run --logs", Signal::INT),

@@ -4,30 +4,28 @@
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
-use std::process::Command;
 
 use squall_record::{Event, Pod, RunRecord, State, Verdict};
-use squall_testing::{has_program, skip};
 
-use crate::common::{combined, directory, had_real_programs, squall};
+use crate::common::{combined, directory, squall};
 
 #[test]
 fn network_policies_drop_only_the_traffic_that_they_do_not_allow() {
-    let record = run("network-policy", None).unwrap();
+    let record = run("network-policy", None);
     assert_verdict(&record, Verdict::Passed);
     let note = "(egress) dropped traffic from no-dns to the cluster DNS, UDP port 53";
     assert!(record.summary.notes.iter().any(|it| it.ends_with(note)), "{:?}", record.summary.notes);
-    assert_verdict(&run("network-policy", Some("closed-node-port")).unwrap(), Verdict::Passed);
+    assert_verdict(&run("network-policy", Some("closed-node-port")), Verdict::Passed);
 }
 
 #[test]
 fn policy_that_may_admit_the_real_ingress_controller_is_inconclusive() {
-    assert_unsupported(&run("network-policy", Some("ingress")).unwrap(), "may have other labels");
+    assert_unsupported(&run("network-policy", Some("ingress")), "may have other labels");
 }
 
 #[test]
 fn daemon_sets_and_autoscalers_maintain_their_pods() {
-    let record = run("workloads", None).unwrap();
+    let record = run("workloads", None);
     let phases = &record.summary.phases;
     let at_end = |workload, phase: usize| ready_pods(&record, workload, phases[phase].to_ms);
     let nodes = |pods: &[&Pod]| Vec::from_iter(pods.iter().map(|pod| pod.node.clone().unwrap()));
@@ -54,7 +52,7 @@ fn daemon_sets_and_autoscalers_maintain_their_pods() {
 
 #[test]
 fn cron_jobs_follow_their_schedule_and_concurrency_policy() {
-    let record = run("cron-job", None).unwrap();
+    let record = run("cron-job", None);
     // Each Job takes 70 s. Start times are rounded down to 10 s.
     for (workload, starts_s, running) in [
         ("allow", &[60, 120, 180][..], 2),
@@ -76,7 +74,7 @@ fn cron_jobs_follow_their_schedule_and_concurrency_policy() {
 
 #[test]
 fn faults_on_a_cron_job_apply_to_pods_that_start_later() {
-    let record = run("cron-job-faults", None).unwrap();
+    let record = run("cron-job-faults", None);
     let exits = record.events.iter().filter_map(|it| match it.event {
         Event::ContainerExited(status) => Some(status),
         _ => None,
@@ -87,13 +85,13 @@ fn faults_on_a_cron_job_apply_to_pods_that_start_later() {
 
 #[test]
 fn faults_on_later_pods_and_on_backends_must_be_observed() {
-    let record = run("unobserved-faults", None).unwrap();
+    let record = run("unobserved-faults", None);
     assert_verdict(&record, Verdict::Inconclusive);
     for phase in &record.summary.phases {
         let reasons = Vec::from_iter(phase.ineffective_faults.iter().map(|it| it.why.as_str()));
         assert_eq!(reasons, ["no check observed it afterwards"], "{phase:?}");
     }
-    assert_verdict(&run("unobserved-faults", Some("observed")).unwrap(), Verdict::Passed);
+    assert_verdict(&run("unobserved-faults", Some("observed")), Verdict::Passed);
 }
 
 #[test]
@@ -105,7 +103,7 @@ fn cron_job_exit_caused_by_a_fault_is_excused() {
         ("init-container", 6),
         ("wrong-port-after-partition", 7),
     ] {
-        let record = run("excused-exits", Some(variant)).unwrap();
+        let record = run("excused-exits", Some(variant));
         assert_verdict(&record, Verdict::Passed);
         let (notes, text) = (&record.summary.notes, format!("exited with status {status} after `"));
         assert!(notes.iter().any(|it| it.contains(&text)), "{variant}: {notes:?}");
@@ -117,7 +115,7 @@ fn fault_that_did_not_affect_a_cron_job_does_not_excuse_its_exit() {
     for variant in
         ["latency", "reset-without-connection", "short-latency", "short-clock", "early-reset"]
     {
-        let record = run("excused-exits", Some(variant)).unwrap();
+        let record = run("excused-exits", Some(variant));
         let exits = record.summary.invariants.iter().find(|it| it.name == "no-unexpected-exit");
         assert_eq!(exits.unwrap().passed, Some(false), "{variant}: {exits:?}");
     }
@@ -133,7 +131,7 @@ fn exit_is_inconclusive_if_a_fault_is_only_a_possible_cause() {
         // The job times out while it waits for an ARP reply, which is not a contact.
         ("delayed-arp", "may or may not be the cause"),
     ] {
-        let record = run("excused-exits", Some(variant)).unwrap();
+        let record = run("excused-exits", Some(variant));
         let exits = record.summary.invariants.iter().find(|it| it.name == "no-unexpected-exit");
         assert!(exits.unwrap().detail.contains(reason), "{variant}: {exits:?}");
         assert_verdict(&record, Verdict::Inconclusive);
@@ -142,7 +140,7 @@ fn exit_is_inconclusive_if_a_fault_is_only_a_possible_cause() {
 
 #[test]
 fn cron_job_is_not_a_target_of_a_fault_between_its_jobs() {
-    let record = run("excused-exits", Some("between-jobs")).unwrap();
+    let record = run("excused-exits", Some("between-jobs"));
     let faults = record.fault_intervals();
     assert_eq!(faults[0].event.targets, ["web".into()]);
     // Without its only target, the fault would be recorded for all links.
@@ -151,7 +149,7 @@ fn cron_job_is_not_a_target_of_a_fault_between_its_jobs() {
 
 #[test]
 fn http_routes_match_split_rewrite_and_redirect() {
-    let record = run("http-route", None).unwrap();
+    let record = run("http-route", None);
     assert_verdict(&record, Verdict::Passed);
     let flow = record.requests.iter().filter(|request| request.client.as_str() == "rules");
     assert_eq!(flow.count(), 19, "every step of the flow ran");
@@ -159,21 +157,25 @@ fn http_routes_match_split_rewrite_and_redirect() {
 
 #[test]
 fn unsupported_route_features_are_inconclusive() {
-    assert_unsupported(&run("http-route", Some("mirror")).unwrap(), "RequestMirror");
-    assert_unsupported(&run("http-route", Some("tls")).unwrap(), "does not terminate TLS");
+    assert_unsupported(&run("http-route", Some("mirror")), "RequestMirror");
+    assert_unsupported(&run("http-route", Some("tls")), "does not terminate TLS");
 }
 
 #[test]
 fn sub_paths_are_directories_of_one_volume() {
-    for record in [None, Some("guests")].into_iter().filter_map(|variant| run("sub-paths", variant))
-    {
-        assert_verdict(&record, Verdict::Passed);
-    }
+    assert_verdict(&run("sub-paths", None), Verdict::Passed);
 }
 
 #[test]
+#[needs(GUESTS)]
+fn sub_paths_are_directories_of_one_volume_in_guests() {
+    assert_verdict(&run("sub-paths", Some("guests")), Verdict::Passed);
+}
+
+#[test]
+#[needs(GUESTS)]
 fn shared_process_namespace_changes_signals_and_reports_its_limits() {
-    let Some(record) = run("processes", Some("reloader")) else { return };
+    let record = run("processes", Some("reloader"));
     assert_unsupported(&record, "container reloader uses `pkill`");
     // As pid 1, `sleep` would ignore SIGTERM for the whole grace period.
     assert_eq!(pods(&record, "shared", record.summary.phases[0].to_ms).len(), 1);
@@ -182,20 +184,22 @@ fn shared_process_namespace_changes_signals_and_reports_its_limits() {
 
 #[test]
 fn https_probe_needs_a_tls_server_unless_the_container_is_a_stub() {
-    let stub = run("https-probe-stub", None).unwrap();
+    let stub = run("https-probe-stub", None);
     assert_verdict(&stub, Verdict::Passed);
     assert!(is_noted(&stub, "the request uses plain HTTP"));
-    assert_verdict(&run("https-probe-stub", Some("plain")).unwrap(), Verdict::Failed);
-    if has_program("openssl")
-        && let Some(record) = run("https-probe", None)
-    {
-        assert_verdict(&record, Verdict::Passed);
-    }
+    assert_verdict(&run("https-probe-stub", Some("plain")), Verdict::Failed);
 }
 
 #[test]
+#[needs(GUESTS, OPENSSL)]
+fn https_probe_succeeds_with_a_tls_server() {
+    assert_verdict(&run("https-probe", None), Verdict::Passed);
+}
+
+#[test]
+#[needs(GUESTS)]
 fn startup_and_computation_settings_apply_to_pods() {
-    let Some(record) = run("timing", None) else { return };
+    let record = run("timing", None);
     for (workload, time_s) in [("deployment", 1), ("set", 2), ("job", 3)] {
         assert_eq!(record.summary.startups[workload].assumed_ms, time_s * 1_000, "{workload}");
         let logged_us = |text: &str| {
@@ -207,42 +211,35 @@ fn startup_and_computation_settings_apply_to_pods() {
 }
 
 #[test]
+#[needs(GUESTS, PYTHON)]
 fn lease_moves_when_its_holder_cannot_reach_the_api_server() {
-    if has_program("python3")
-        && let Some(record) = run("lease", None)
-    {
-        assert_verdict(&record, Verdict::Passed);
-        assert_eq!(leaders(&record), ["app-0", "app-1", "app-0"]);
-        let mut contacts = record.contacts.iter().flatten();
-        assert!(contacts.any(|it| it.peer.as_str() == "kube-apiserver"));
-        let notes = &record.summary.notes;
-        assert!(notes.iter().any(|it| it.contains("cannot list resource \"pods\"")), "{notes:?}");
-    }
+    let record = run("lease", None);
+    assert_verdict(&record, Verdict::Passed);
+    assert_eq!(leaders(&record), ["app-0", "app-1", "app-0"]);
+    let mut contacts = record.contacts.iter().flatten();
+    assert!(contacts.any(|it| it.peer.as_str() == "kube-apiserver"));
+    let notes = &record.summary.notes;
+    assert!(notes.iter().any(|it| it.contains("cannot list resource \"pods\"")), "{notes:?}");
 }
 
 #[test]
+#[needs(GUESTS, PYTHON)]
 fn other_api_requests_are_inconclusive() {
-    if has_program("python3")
-        && let Some(record) = run("lease", Some("unsupported"))
-    {
-        assert_unsupported(&record, "`GET /apis/apps/v1/deployments` is not simulated");
-    }
+    let record = run("lease", Some("unsupported"));
+    assert_unsupported(&record, "`GET /apis/apps/v1/deployments` is not simulated");
 }
 
 #[test]
+#[needs(GUESTS, PYTHON, PYTHON_KUBERNETES)]
 #[ignore = "needs the Python package `kubernetes`"]
 fn official_python_client_elects_a_leader() {
-    let import = Command::new("/usr/bin/python3").args(["-c", "import kubernetes"]).output();
-    if !import.is_ok_and(|output| output.status.success()) {
-        return skip("Python package `kubernetes` is not installed");
-    }
-    let Some(record) = run("lease", Some("official-client")) else { return };
+    let record = run("lease", Some("official-client"));
     assert_eq!(record.summary.unsupported, [""; 0]);
     assert_eq!(leaders(&record)[..2], ["app-0", "app-1"]);
 }
 
-/// Runs a scenario. Returns `None` if it has guests and this machine cannot run them.
-fn run(scenario: &str, variant: Option<&str>) -> Option<RunRecord> {
+/// Runs a scenario.
+fn run(scenario: &str, variant: Option<&str>) -> RunRecord {
     let project = directory(&format!("kubernetes-{scenario}-{}", variant.unwrap_or("default")));
     let sources = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/kubernetes");
     for file in fs::read_dir(sources).unwrap().flatten() {
@@ -252,11 +249,9 @@ fn run(scenario: &str, variant: Option<&str>) -> Option<RunRecord> {
     let mut args = vec!["run", &file, "--record", "run.json"];
     args.extend(variant.into_iter().flat_map(|name| ["--variant", name]));
     let output = squall(&project, &args);
-    had_real_programs(&output).then(|| {
-        let record = fs::read(project.join("run.json"));
-        let record = record.unwrap_or_else(|_| panic!("{}", combined(&output)));
-        serde_json::from_slice(&record).unwrap()
-    })
+    let record = fs::read(project.join("run.json"));
+    let record = record.unwrap_or_else(|_| panic!("{}", combined(&output)));
+    serde_json::from_slice(&record).unwrap()
 }
 
 #[track_caller]

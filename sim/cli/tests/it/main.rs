@@ -1,6 +1,9 @@
 //! End-to-end tests of the `squall` binary.
 #![allow(clippy::unwrap_used)]
 
+#[macro_use]
+extern crate squall_test_harness;
+
 mod baseline;
 mod bounds;
 mod causality;
@@ -50,3 +53,5 @@ mod user_tests;
 mod variants;
 mod why;
 mod workloads;
+
+test_main!();

@@ -137,6 +137,7 @@ fn validation_defers_a_container_whose_image_a_run_would_pull() {
 }
 
 #[test]
+#[needs(USER_NAMESPACES)]
 fn random_values_of_a_chart_are_reused_and_a_change_is_reported() {
     let files = [("Chart.yaml", CHART), ("templates/web.yaml", WEB), ("mine.yaml", "size: 3")];
     let project = Project::new("manifests-chart", &files);
@@ -155,6 +156,7 @@ fn random_values_of_a_chart_are_reused_and_a_change_is_reported() {
 }
 
 #[test]
+#[needs(USER_NAMESPACES)]
 fn renderers_see_only_the_project() {
     let files = [
         ("chart/Chart.yaml", CHART),
@@ -187,6 +189,7 @@ fn renderers_see_only_the_project() {
 }
 
 #[test]
+#[needs(USER_NAMESPACES)]
 fn renderer_follows_a_symlink_to_an_allowed_path() {
     let files = [
         ("k/kustomization.yaml", "namePrefix: a-\nbases: [../../shared]"),
@@ -202,6 +205,7 @@ fn renderer_follows_a_symlink_to_an_allowed_path() {
 }
 
 #[test]
+#[needs(USER_NAMESPACES)]
 fn renderer_can_be_a_symlink_to_a_shim() {
     let files = [("kustomization.yaml", "namePrefix: a-"), ("web.yaml", WEB)];
     let project = Project::new("manifests-shim", &files);
@@ -215,6 +219,7 @@ fn renderer_can_be_a_symlink_to_a_shim() {
 }
 
 #[test]
+#[needs(KUSTOMIZE, USER_NAMESPACES)]
 #[ignore = "needs helm and kustomize"]
 fn installed_kustomize_gets_neither_outside_paths_nor_urls_nor_plugins() {
     let files =
@@ -238,6 +243,7 @@ fn installed_kustomize_gets_neither_outside_paths_nor_urls_nor_plugins() {
 }
 
 #[test]
+#[needs(HELM, KUSTOMIZE, USER_NAMESPACES)]
 #[ignore = "needs helm and kustomize"]
 fn installed_helm_and_kustomize_render_manifests() {
     let template = WEB.replace("{name: web}\nspec: {", "{name: {{ .Values.name }} }\nspec: {");

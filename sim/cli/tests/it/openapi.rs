@@ -2,15 +2,13 @@
 
 use std::path::Path;
 
-use crate::common::{combined, had_real_programs, out_json, squall_line};
+use crate::common::{combined, out_json, squall_line};
 
 #[test]
+#[needs(GUESTS, FLASK, REDIS)]
 fn duplicate_on_retry_and_acknowledgement_before_commit_are_found_without_a_scenario() {
     let project = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/openapi");
     let output = squall_line(&project, "run . --use api=real --use redis=real --format json");
-    if !had_real_programs(&output) {
-        return;
-    }
     let text = combined(&output);
     assert!(output.status.code() == Some(1) && !text.contains("not-a-real-key"), "{text}");
     let summary = out_json(&output);

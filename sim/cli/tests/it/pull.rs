@@ -7,11 +7,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 
-use squall_testing::has_package;
-
 use crate::common::{
-    assert_contains, command, directory, err, had_real_programs, offline_engine, out, unwrapped,
-    write_executable,
+    assert_contains, command, directory, err, offline_engine, out, unwrapped, write_executable,
 };
 use crate::images::BUSYBOX;
 use registry::{Action, FORWARD, Proxy, Published, Registry};
@@ -29,15 +26,12 @@ const BASIC: &str = "YWxpY2U6d29uZGVybGFuZDc=";
 struct Project(PathBuf);
 
 impl Project {
-    /// Returns `None` if the programs that the tests need are not installed.
-    fn new(name: &str) -> Option<Self> {
+    fn new(name: &str) -> Self {
         let project = Self(directory(&format!("pull-{name}")));
         // The repository's `.squall-no-pull` does not apply to a nested repository.
         fs::create_dir(project.0.join(".git")).unwrap();
         project.write("s.yaml", SCENARIO);
-        let has_programs = has_package("docker-registry", registry::PROGRAM)
-            && has_package("busybox-static", BUSYBOX);
-        has_programs.then_some(project)
+        project
     }
 
     fn write(&self, name: &str, text: &str) {
@@ -99,8 +93,9 @@ fn publish_data(registry: &Registry) -> Published {
 }
 
 #[test]
+#[needs(GUESTS, BUSYBOX, REGISTRY)]
 fn project_runs_without_an_engine_and_a_moved_tag_is_not_followed_silently() {
-    let Some(project) = Project::new("run") else { return };
+    let project = Project::new("run");
     let registry = Registry::start(&project.0, "", "");
     let first = publish_server(&registry, "first");
     let proxy = Proxy::start(&registry.address, |_, _| FORWARD);
@@ -115,9 +110,6 @@ fn project_runs_without_an_engine_and_a_moved_tag_is_not_followed_silently() {
         project.command(args).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap()
     });
     let [run, sweep] = children.map(|child| child.wait_with_output().unwrap());
-    if !had_real_programs(&run) {
-        return;
-    }
     assert_contains(&text(&run), &["web the image", "passed: pull", "status Some(0)"]);
     assert_contains(&text(&sweep), &["status Some(0)"]);
     assert_contains(&(text(&run) + &text(&sweep)), &[&format!("digest {}", first.index)]);
@@ -131,8 +123,9 @@ fn project_runs_without_an_engine_and_a_moved_tag_is_not_followed_silently() {
 }
 
 #[test]
+#[needs(GUESTS, BUSYBOX, REGISTRY)]
 fn shared_files_have_one_link_in_a_guest() {
-    let Some(project) = Project::new("links") else { return };
+    let project = Project::new("links");
     let registry = Registry::start(&project.0, "", "");
     let layer = layer(&[("busybox", &fs::read(BUSYBOX).unwrap())]);
     let [first, second] = ["first", "second"].map(|name| {
@@ -146,9 +139,7 @@ fn shared_files_have_one_link_in_a_guest() {
         "{scenario: a, system: {compose: compose.yml}, phases: [{phase: a, for: 1s}]}",
     );
     let output = project.command("run s.yaml --logs").output().unwrap();
-    if had_real_programs(&output) {
-        assert_contains(&text(&output), &["first has 1 links", "second has 1 links"]);
-    }
+    assert_contains(&text(&output), &["first has 1 links", "second has 1 links"]);
     let entries = fs::read_dir(project.0.join("store")).unwrap();
     let files = entries.filter_map(|it| it.unwrap().path().join("root/busybox").metadata().ok());
     let links = Vec::from_iter(files.map(|file| std::os::unix::fs::MetadataExt::nlink(&file)));
@@ -156,8 +147,9 @@ fn shared_files_have_one_link_in_a_guest() {
 }
 
 #[test]
+#[needs(REGISTRY)]
 fn basic_authentication_uses_dockers_config_and_helpers() {
-    let Some(project) = Project::new("basic") else { return };
+    let project = Project::new("basic");
     project.write("htpasswd", HTPASSWD);
     let registry = Registry::start(&project.0, "", "auth: {htpasswd: {realm: a, path: htpasswd}}");
     publish_data(&registry);
@@ -184,8 +176,9 @@ fn basic_authentication_uses_dockers_config_and_helpers() {
 }
 
 #[test]
+#[needs(REGISTRY)]
 fn token_is_not_sent_to_a_redirect_target() {
-    let Some(project) = Project::new("token") else { return };
+    let project = Project::new("token");
     let registry = Registry::start(&project.0, "", "");
     let image = publish_data(&registry);
     let storage = Proxy::start(&registry.address, |_, _| FORWARD);
@@ -218,8 +211,9 @@ fn token_is_not_sent_to_a_redirect_target() {
 }
 
 #[test]
+#[needs(REGISTRY)]
 fn corrupt_layer_or_manifest_is_an_error_and_is_not_cached() {
-    let Some(project) = Project::new("corrupt") else { return };
+    let project = Project::new("corrupt");
     let registry = Registry::start(&project.0, "", "");
     let image = publish_data(&registry);
     project.use_image(&format!("{}/web:1", registry.address), "");
@@ -238,8 +232,9 @@ fn corrupt_layer_or_manifest_is_an_error_and_is_not_cached() {
 }
 
 #[test]
+#[needs(REGISTRY)]
 fn interrupted_download_resumes_in_the_same_and_in_the_next_process() {
-    let Some(project) = Project::new("interrupted") else { return };
+    let project = Project::new("interrupted");
     let registry = Registry::start(&project.0, "", "");
     let image = publish_data(&registry);
     let (layer, mut count) = (image.layer.clone(), 0);
@@ -260,9 +255,9 @@ fn interrupted_download_resumes_in_the_same_and_in_the_next_process() {
 }
 
 #[test]
+#[needs(OPENSSL, REGISTRY)]
 fn https_registry_is_reached_through_a_proxy_and_its_certificate_is_verified() {
-    let project = Project::new("https").filter(|_| has_package("openssl", "/usr/bin/openssl"));
-    let Some(project) = project else { return };
+    let project = Project::new("https");
     let args = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout key.pem \
         -out cert.pem -subj /CN=test -addext subjectAltName=DNS:registry.test \
         -addext basicConstraints=CA:FALSE";
@@ -285,7 +280,7 @@ fn https_registry_is_reached_through_a_proxy_and_its_certificate_is_verified() {
 
 #[test]
 fn failed_pull_is_an_error_instead_of_a_stub() {
-    let Some(project) = Project::new("offline") else { return };
+    let project = Project::new("offline");
     project.use_image("registry.test/web:1", "");
     let parts = ["cannot pull registry.test/web:1", "cannot reach", "`--pull never`", "Some(254)"];
     assert_contains(&project.run("run s.yaml"), &parts);
@@ -306,7 +301,7 @@ fn pulls(project: &Project, args: &str) -> String {
 
 #[test]
 fn engine_pulls_only_what_the_policies_allow() {
-    let Some(project) = Project::new("engine") else { return };
+    let project = Project::new("engine");
     let services = "services:
   a: {image: 'team/a', pull_policy: never}
   b: {image: 'localhost/b'}
@@ -333,7 +328,7 @@ fn engine_pulls_only_what_the_policies_allow() {
 
 #[test]
 fn systems_in_this_repository_are_not_pulled() {
-    let Some(project) = Project::new("repository") else { return };
+    let project = Project::new("repository");
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
     // Unlike the tutorial, this system selects no substitutes.
     let file = root.join("examples/platform/sentinel/docker-compose.yml");

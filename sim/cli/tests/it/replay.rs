@@ -5,11 +5,9 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
-use squall_testing::{has_package, skip};
 
 use crate::common::{
-    NGINX, assert_contains, command, directory, edit, err, had_real_programs, out, out_json, read,
-    write,
+    NGINX, assert_contains, command, directory, edit, err, out, out_json, read, write,
 };
 use crate::images;
 
@@ -73,19 +71,15 @@ fn replay_matches_in_a_moved_checkout_and_names_a_changed_file() {
 }
 
 #[test]
+#[needs(GUESTS, BUSYBOX)]
 fn replay_names_a_changed_image_and_changed_cpu_features() {
-    if !has_package("busybox-static", images::BUSYBOX) {
-        return;
-    }
     let directory = project("replay-image");
     let compose = "services: {web: {image: 'acme/web:1', entrypoint: [sh, -c, 'echo $$(cat /data/first); sleep 9'], healthcheck: {disable: true}}}";
     write(&directory, "compose.yaml", compose);
     let scenario = "scenario: s\nsystem: {compose: compose.yaml, images: [web.tar]}\nphases: [{phase: a, for: 1s}]";
     write(&directory, "s.yaml", scenario);
     images::save(&directory.join("web.tar"));
-    if !had_real_programs(&squall(&directory, "run s.yaml --record run.json").output().unwrap()) {
-        return;
-    }
+    squall(&directory, "run s.yaml --record run.json").output().unwrap();
     images::save_with_data(&directory.join("web.tar"), "another version");
     // With CPUID faulting, guests cannot see the real features, and the record does not list them.
     let lists_features = read(&directory, "run.json").contains("\"CPU features\"");
@@ -238,10 +232,8 @@ fn random_program() -> Vec<u8> {
 }
 
 #[test]
+#[needs(GUESTS, RDRAND)]
 fn sweep_detects_a_nondeterministic_program() {
-    if !fs::read_to_string("/proc/cpuinfo").unwrap().contains(" rdrand") {
-        return skip("the CPU has no RDRAND");
-    }
     let directory = project("replay-random");
     fs::write(directory.join("random"), random_program()).unwrap();
     fs::set_permissions(directory.join("random"), fs::Permissions::from_mode(0o755)).unwrap();
@@ -249,9 +241,6 @@ fn sweep_detects_a_nondeterministic_program() {
     write(&directory, "compose.yaml", compose);
     edit(&directory, "s.yaml", ".yaml}", ".yaml, use: {job: {run: [./random]}}}");
     let output = squall(&directory, "run s.yaml --format json").output().unwrap();
-    if !had_real_programs(&output) {
-        return;
-    }
     assert_contains(&out(&output), &["\"program random\": "]);
 
     let text =

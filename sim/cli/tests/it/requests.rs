@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 use serde_json::json;
 
 use crate::common::{
-    NGINX, NGINX_COMPOSE, assert_contains, combined, directory_with, err, expect_status,
-    had_real_programs, out, read, run, squall, unwrapped, write,
+    NGINX, NGINX_COMPOSE, assert_contains, combined, directory_with, err, expect_status, out, read,
+    run, squall, unwrapped, write,
 };
 
 /// Has no OpenAPI document at a well-known path, and rejects a foreign `Origin`.
@@ -67,12 +67,10 @@ fn project(name: &str, ports: &str) -> PathBuf {
 #[track_caller]
 fn assert_derives(project: &Path, example: &str, parts: &[&str]) {
     let output = squall(project, &["init", "--output", "-", "--request", example]);
-    if had_real_programs(&output) {
-        assert!(output.status.success(), "{}", combined(&output));
-        let text = unwrapped(&out(&output));
-        assert_contains(&text, &["- set:", "/orders"]);
-        assert_contains(&text, parts);
-    }
+    assert!(output.status.success(), "{}", combined(&output));
+    let text = unwrapped(&out(&output));
+    assert_contains(&text, &["- set:", "/orders"]);
+    assert_contains(&text, parts);
 }
 
 fn static_site(name: &str) -> PathBuf {
@@ -82,6 +80,7 @@ fn static_site(name: &str) -> PathBuf {
 }
 
 #[test]
+#[needs(GUESTS, PYTHON)]
 fn curl_command_is_sent_to_the_entry_point_of_its_port() {
     let curl = r#"curl --json '{"name":"x"}' 127.0.0.1:9000/orders | jq"#;
     let client = "base_url: 'http://localhost:9000'";
@@ -89,6 +88,7 @@ fn curl_command_is_sent_to_the_entry_point_of_its_port() {
 }
 
 #[test]
+#[needs(GUESTS, PYTHON)]
 fn har_file_of_a_public_host_is_sent_to_the_entry_point_that_has_its_paths() {
     let entry = |method: &str, body: &str, response: &str| {
         let headers = json!([{"name": "Origin", "value": "https://shop.test"}]);
@@ -107,6 +107,7 @@ fn har_file_of_a_public_host_is_sent_to_the_entry_point_that_has_its_paths() {
 }
 
 #[test]
+#[needs(GUESTS, PYTHON)]
 fn openapi_file_or_url_replaces_the_search() {
     let project = project("openapi", "'9000:8000'");
     let document = "openapi: 3.0.3
@@ -120,6 +121,7 @@ paths:
 }
 
 #[test]
+#[needs(GUESTS, CURL, PYTHON)]
 fn requests_of_tests_are_recorded_and_the_tests_do_not_run_in_the_scenario() {
     let parts = ["base_url: 'http://api:8000'", "exclude: tests"];
     assert_derives(&project("tests", ""), "tests: sh /app/test.sh api", &parts);
@@ -128,12 +130,11 @@ fn requests_of_tests_are_recorded_and_the_tests_do_not_run_in_the_scenario() {
 }
 
 #[test]
+#[needs(GUESTS)]
 fn tests_that_send_no_http_are_inconclusive() {
     let output = squall(&static_site("no-http"), &["run", ".", "--request", "tests: true"]);
-    if had_real_programs(&output) {
-        assert_eq!(output.status.code(), Some(2), "{}", combined(&output));
-        assert_contains(&unwrapped(&out(&output)), &["the tests got no plaintext HTTP/1 response"]);
-    }
+    assert_eq!(output.status.code(), Some(2), "{}", combined(&output));
+    assert_contains(&unwrapped(&out(&output)), &["the tests got no plaintext HTTP/1 response"]);
 }
 
 #[test]

@@ -7,9 +7,7 @@ use std::process::Stdio;
 
 use rustix::process::{Pid, Signal, kill_process};
 
-use crate::common::{
-    assert_contains, command, directory_with, had_real_programs, read, run, squall,
-};
+use crate::common::{assert_contains, command, directory_with, read, run};
 
 /// The workload fails once the step has run, and never exits without it.
 const SCENARIO: &str = "scenario: x
@@ -22,8 +20,8 @@ phases:
     steps: [{at: 20ms, exec: {service: a, command: [touch, /tmp/stop]}}]
 ";
 
-/// Creates a project with the scenario in `system/`. Returns `None` if guests cannot run.
-fn project(name: &str) -> Option<PathBuf> {
+/// Creates a project with the scenario in `system/`.
+fn project(name: &str) -> PathBuf {
     let files = [
         ("system/compose.yaml", "services: {a: {image: acme/a}}"),
         ("system/idle.sh", "exec sleep infinity"),
@@ -32,12 +30,13 @@ fn project(name: &str) -> Option<PathBuf> {
     ];
     let project = directory_with(name, &files);
     fs::create_dir(project.join("failures")).unwrap();
-    had_real_programs(&squall(&project, &["run", "system/x.yaml"])).then_some(project)
+    project
 }
 
 #[test]
+#[needs(GUESTS)]
 fn interrupted_shrink_writes_a_file_that_replays_from_another_directory() {
-    let Some(project) = project("shrink-interrupted") else { return };
+    let project = project("shrink-interrupted");
     let args = ["shrink", "system/x.yaml", "--output", "failures/x.yaml"];
     let mut child = command(&project, &args).stderr(Stdio::piped()).spawn().unwrap();
     let mut lines = BufReader::new(child.stderr.take().unwrap()).lines().map(Result::unwrap);
@@ -53,6 +52,7 @@ fn interrupted_shrink_writes_a_file_that_replays_from_another_directory() {
 }
 
 #[test]
+#[needs(GUESTS)]
 fn shrink_shows_what_the_target_of_a_kill_was_doing() {
     let scenario = "scenario: x
 system:
@@ -69,9 +69,6 @@ echo compacting; exec sleep infinity > /tmp/new
         ("x.yaml", scenario),
     ];
     let project = directory_with("shrink-activity", &files);
-    if !had_real_programs(&squall(&project, &["run", "x.yaml"])) {
-        return;
-    }
     for (command, status) in
         [("run x.yaml", 1), ("why x.yaml", 0), ("shrink x.yaml --max-runs 2", 1)]
     {

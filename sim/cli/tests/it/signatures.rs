@@ -3,9 +3,8 @@
 use std::path::{Path, PathBuf};
 
 use serde_json::Value;
-use squall_testing::{has_package, has_program};
 
-use crate::common::{assert_contains, directory_with, isolated, read, run, run_guests, write};
+use crate::common::{assert_contains, directory_with, isolated, read, run, run_unwrapped, write};
 use crate::workloads::Run;
 
 /// Creates a project whose workload runs `command` with the local machine's programs.
@@ -20,16 +19,18 @@ workload: {{service: tests, command: {command:?}}}\n"
     directory_with(&format!("signatures-{name}"), &files)
 }
 
-/// Returns the signatures of a sweep that fails, or `None` if this machine cannot run guests.
-fn sweep(project: &Path, seeds: u32) -> Option<Vec<String>> {
+/// Returns the signatures of a sweep that fails.
+fn sweep(project: &Path, seeds: u32) -> Vec<String> {
     let line = format!("sweep x.yaml --seeds 0..{seeds} --output s.json --junit s.xml");
-    run_guests(project, &line, 1)?;
-    let last: Value = serde_json::from_str(read(project, "s.json").lines().last()?).unwrap();
+    run(project, &line, 1);
+    let last: Value =
+        serde_json::from_str(read(project, "s.json").lines().last().unwrap()).unwrap();
     let failures = last["summary"]["failures"].as_array().unwrap().iter();
-    Some(failures.map(|it| it["signature"]["text"].as_str().unwrap().to_owned()).collect())
+    failures.map(|it| it["signature"]["text"].as_str().unwrap().to_owned()).collect()
 }
 
 #[test]
+#[needs(GUESTS)]
 fn command_that_fails_in_two_ways_gives_two_findings_whatever_their_ids() {
     let script = r#"id=$(od -An -N8 -tx8 /dev/urandom | tr 0-9a-f g-v)
 case $(( $(od -An -N1 -tu1 /dev/urandom) % 2 )) in
@@ -38,7 +39,7 @@ case $(( $(od -An -N1 -tu1 /dev/urandom) % 2 )) in
 esac
 echo "1 failed"; exit 1"#;
     let project = project("two-failures", "sh t.sh", ("t.sh", script));
-    let Some(signatures) = sweep(&project, 24) else { return };
+    let signatures = sweep(&project, 24);
     let expected = ["test_order: order * lost", "test_refund: order * refunded twice"];
     let expected = expected.map(|end| format!("sh t.sh exits with 0: status 1: FAILED {end}"));
     assert_eq!(signatures, expected);
@@ -56,10 +57,8 @@ echo "1 failed"; exit 1"#;
 }
 
 #[test]
+#[needs(GUESTS, PYTEST)]
 fn two_bugs_in_a_pytest_suite_give_two_findings() {
-    if !has_package("python3-pytest", "/usr/bin/pytest-3") {
-        return;
-    }
     let tests = "import random, string
 id = ''.join(random.choices(string.ascii_lowercase, k=8))
 def test_login(): pass
@@ -68,9 +67,7 @@ def test_refund():
 def test_order():
     assert [id] == []\n";
     let command = "/usr/bin/python3 -m pytest --junitxml=out/report.xml || true";
-    let Some(signatures) = sweep(&project("pytest", command, ("test_a.py", tests)), 2) else {
-        return;
-    };
+    let signatures = sweep(&project("pytest", command, ("test_a.py", tests)), 2);
     let expected = [
         "test test_a::test_order: assert [id] == []",
         "test test_a::test_refund: raise ValueError('order %s refunded twice' % id)",
@@ -79,18 +76,14 @@ def test_order():
 }
 
 #[test]
+#[needs(GUESTS, NODE)]
 fn two_bugs_in_a_node_suite_give_two_findings() {
-    if !has_program("node") {
-        return;
-    }
     let tests = "const test = require('node:test'), id = require('crypto').randomUUID();
 test('login', () => {});
 test('refund', () => { throw new Error(`order ${id} refunded twice`) });
 test('order', () => { throw new Error(`order ${id} lost`) });";
     let command = "node --test-reporter=junit a.test.js";
-    let Some(signatures) = sweep(&project("node", command, ("a.test.js", tests)), 2) else {
-        return;
-    };
+    let signatures = sweep(&project("node", command, ("a.test.js", tests)), 2);
     assert_eq!(signatures, ["test order: order * lost", "test refund: order * refunded twice"]);
 
     let tests = "const { describe, it } = require('node:test');
@@ -99,10 +92,11 @@ describe('shop', () => {
   for (let i = 0; i < 10; i++) it('login', () => {});
 });";
     let tap = project("tap", "node --test-reporter=tap a.test.js", ("a.test.js", tests));
-    assert_contains(&sweep(&tap, 1).unwrap()[0], &["not ok * - refund error: 'refunded twice'"]);
+    assert_contains(&sweep(&tap, 1)[0], &["not ok * - refund error: 'refunded twice'"]);
 }
 
 #[test]
+#[needs(GUESTS)]
 fn crashes_in_different_functions_are_different_findings() {
     let source = r#"#include <stdlib.h>
 #include <string.h>
@@ -113,7 +107,7 @@ int check(void) { abort(); }
 int main(int count, char **words) { return count == 1 ? parse() : count == 2 ? measure() : check(); }"#;
     let project = project("crash-sites", "./a; ./a 1; ./a; ./a 1 2; true", ("a.c", source));
     assert!(isolated("cc", &project).args(["-o", "a", "a.c"]).status().unwrap().success());
-    let Some(signatures) = sweep(&project, 1) else { return };
+    let signatures = sweep(&project, 1);
     let expected = [("SIGABRT", "check"), ("SIGSEGV", "measure"), ("SIGSEGV", "parse")];
     let expected =
         expected.map(|(signal, site)| format!("no-crash: {signal} of a in tests at {site}"));
@@ -121,6 +115,7 @@ int main(int count, char **words) { return count == 1 ? parse() : count == 2 ? m
 }
 
 #[test]
+#[needs(GUESTS)]
 fn abort_is_allowed_only_after_disk_errors_in_the_same_process() {
     let source = r#"#include <fcntl.h>
 #include <stdlib.h>
@@ -153,17 +148,18 @@ default_properties: {{services-recover: false}}
 phases: [{{phase: a, for: 9s, steps: [{steps}]}}]"
         );
         write(&project, "x.yaml", &scenario);
-        let Some(text) = run_guests(&project, "run x.yaml", status) else { return };
+        let text = run_unwrapped(&project, "run x.yaml", status);
         assert_contains(&text, &[expected]);
     }
 }
 
 #[test]
+#[needs(GUESTS)]
 fn commands_agree_on_the_default_failure_and_can_select_another() {
     let case = |name: &str| format!("<testcase name='{name}'><failure message='no'/></testcase>");
     let xml = format!("<testsuite>{}{}</testsuite>", case("order"), case("refund"));
     let project = project("selection", "cat r.xml; exit 1", ("r.xml", xml.as_str()));
-    let Some(text) = run_guests(&project, "sweep x.yaml --seeds 0..1", 1) else { return };
+    let text = run_unwrapped(&project, "sweep x.yaml --seeds 0..1", 1);
     assert_eq!(text.matches("--failure").count(), 1, "{text}");
     assert_contains(&text, &["--failure 'test refund: no'"]);
     for (option, failure) in [("", "test order: no"), ("--failure refund", "test refund: no")] {
@@ -175,6 +171,7 @@ fn commands_agree_on_the_default_failure_and_can_select_another() {
 }
 
 #[test]
+#[needs(GUESTS)]
 fn failed_test_overrides_the_exit_status_only_if_its_suite_has_the_simulated_date() {
     let passed = "<testsuite><testcase name='a'/></testsuite>";
     let fail = "sed 's,/>,><error/></testcase>,' junit.xml > t; mv t new.xml";
@@ -189,27 +186,26 @@ fn failed_test_overrides_the_exit_status_only_if_its_suite_has_the_simulated_dat
         (dated("2023-05-06T07:08:09").as_str(), 0, "passed"),
     ] {
         let project = project("report", command, ("junit.xml", passed));
-        let Some(text) = run_guests(&project, "run x.yaml", status) else { return };
+        let text = run_unwrapped(&project, "run x.yaml", status);
         assert_contains(&text, &[part]);
     }
 }
 
 #[test]
+#[needs(GUESTS)]
 fn eventually_property_is_retried_while_a_test_fails() {
     let script = r#"[ -e /tmp/ready ] || failure='<failure/>'; touch /tmp/ready
 echo "<testsuite timestamp='$(date +%FT%T)'><testcase name='a'>$failure</testcase></testsuite>""#;
     let project = project("retried", "sh -c true", ("t.sh", script));
     let property = "properties: [{eventually: ready, service: tests, command: sh t.sh}]\n";
     write(&project, "x.yaml", &(read(&project, "x.yaml") + property));
-    let Some(text) = run_guests(&project, "run x.yaml", 0) else { return };
+    let text = run_unwrapped(&project, "run x.yaml", 0);
     assert_contains(&text, &["held after 1."]);
 }
 
 #[test]
+#[needs(GUESTS, CURL)]
 fn test_that_fails_after_healing_precedes_one_that_fails_during_a_fault() {
-    if !has_program("curl") {
-        return;
-    }
     let services = "  web: {image: nginx}\n  spare: {image: nginx}
   tests: {image: example/tests, command: [sleep, infinity]}\n";
     let case = |name: &str, seconds: u32| {
@@ -222,7 +218,7 @@ fn test_that_fails_after_healing_precedes_one_that_fails_during_a_fault() {
         "phases: [{{phase: all, workload: {{service: tests, command: [sh, -c, {script:?}]}}, \
          steps: [{{at: 2s, kill: web, for: 8s}}, {{at: 12s, kill: spare}}]}}]"
     );
-    let Some(run) = Run::new("healing", services, &scenario, &[]) else { return };
+    let run = Run::new("healing", services, &scenario, &[]);
     assert_contains(run.expect("failed", "test a")["detail"].as_str().unwrap(), &["during `web"]);
     let mut checks = run.0["invariants"].as_array().unwrap().iter();
     let first = checks.find(|check| check["passed"] == false).unwrap();

@@ -2,26 +2,20 @@
 
 use std::path::Path;
 
-use squall_testing::{has_package, has_program};
+use crate::common::{combined, command, directory, read, unwrapped, write, write_executable};
+use crate::images::save;
 
-use crate::common::{
-    combined, command, directory, had_real_programs, read, unwrapped, write, write_executable,
-};
-use crate::images::{BUSYBOX, save};
-
-/// Runs `squall`, and returns its exit status and all its output, or `None` without guests.
-fn squall(project: &Path, args: &[&str]) -> Option<(i32, String)> {
+/// Runs `squall`, and returns its exit status and all its output.
+fn squall(project: &Path, args: &[&str]) -> (i32, String) {
     let output =
         command(project, args).env("SQUALL_IMAGES", project.join("store")).output().unwrap();
     let text = unwrapped(&combined(&output));
-    had_real_programs(&output).then(|| (output.status.code().unwrap(), text))
+    (output.status.code().unwrap(), text)
 }
 
 #[test]
+#[needs(GUESTS, BUSYBOX)]
 fn antithesis_test_commands_run_after_setup_and_shrink_to_those_that_fail() {
-    if !has_package("busybox-static", BUSYBOX) {
-        return;
-    }
     let project = directory("template");
     save(&project.join("web.tar"));
     let setup = r#"sleep 2; touch /tmp/up; echo '{"antithesis_setup": {"status": "complete"}}' >$ANTITHESIS_OUTPUT_DIR/sdk.jsonl; sleep 999"#;
@@ -44,38 +38,36 @@ fn antithesis_test_commands_run_after_setup_and_shrink_to_those_that_fail() {
     ] {
         write_executable(&project.join("t"), name, &format!("#!/bin/sh\n{script}\n"));
     }
-    let generate = |seed: &str| squall(&project, &["init", "x.yaml", "--seed", seed]).unwrap().1;
+    let generate = |seed: &str| squall(&project, &["init", "x.yaml", "--seed", seed]).1;
     let mut seeds = (0..20).map(|seed| seed.to_string());
     let seed = seeds.find(|seed| generate(seed).contains("finally_empty")).unwrap();
     let args = ["run", "x.yaml", "--seed", &seed, "--format", "json"];
-    let Some((status, text)) = squall(&project, &args) else { return };
+    let (status, text) = squall(&project, &args);
     let unmet = text.split_once("\"unmet\"").map_or("", |(_, unmet)| unmet);
     assert!(status == 1 && unmet.contains("eventually_exists exits with 0"), "{text}");
     let (status, text) =
-        squall(&project, &["shrink", "x.yaml", "--seed", &seed, "--max-runs", "8"]).unwrap();
+        squall(&project, &["shrink", "x.yaml", "--seed", &seed, "--max-runs", "8"]);
     assert!(status == 1 && text.contains(": finally_empty exits with 0"), "{text}");
     let shrunk = read(&project, "x-shrunk.yaml");
     assert!(shrunk.contains("first_init") && shrunk.contains("singleton_driver_add"), "{shrunk}");
 }
 
 #[test]
+#[needs(GUESTS, CURL)]
 fn test_flag_overrides_a_service_command_and_appears_in_the_replay_command() {
-    if !has_program("curl") {
-        return;
-    }
     let project = directory("test-option");
     let compose = "services:\n  web: {image: nginx}\n  tests: {image: busybox, command: sh -c 'sleep 3; exit 1'}";
     write(&project, "compose.yaml", compose);
-    let Some((status, text)) = squall(&project, &["run", "."]) else { return };
+    let (status, text) = squall(&project, &["run", "."]);
     assert!(
         status == 1 && text.contains("no-unexpected-exit") && text.contains("--test"),
         "{text}"
     );
     let test = "tests: sh -c 'sleep 4; curl -so /dev/null -m 1 http://web/'";
-    let Some((status, text)) = squall(&project, &["run", ".", "--test", test]) else { return };
+    let (status, text) = squall(&project, &["run", ".", "--test", test]);
     assert_eq!(status, 0, "{text}");
     let args = ["sweep", ".", "--test", test, "--explore", "--until-failure", "--shrink"];
-    let (status, text) = squall(&project, &args).unwrap();
+    let (status, text) = squall(&project, &args);
     let quoted =
         r"--test 'tests: sh -c '\''sleep 4; curl -so /dev/null -m 1 http://web/'\''' --explore";
     assert!(status == 1 && text.contains(quoted) && text.contains("runs: 1 step"), "{text}");

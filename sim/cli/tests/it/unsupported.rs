@@ -3,11 +3,9 @@
 
 use std::path::{Path, PathBuf};
 
-use squall_testing::has_program;
-
 use crate::common::{
-    self, NGINX, assert_contains, combined, directory, directory_with, had_real_programs, read,
-    squall, unwrapped, write,
+    self, NGINX, assert_contains, combined, directory, directory_with, read, squall, unwrapped,
+    write,
 };
 
 /// `/` returns 500 and redirects internally to `/file`, which returns 200.
@@ -57,13 +55,9 @@ fn failed_check_is_inconclusive_after_unsupported_behaviour() {
 }
 
 #[test]
+#[needs(GUESTS, NGINX)]
 fn unsupported_behaviour_is_inconclusive_in_every_command_until_the_real_program_is_selected() {
     let project = project("unsupported-real", ACCEL, "", "", CLIENT);
-    if !has_program("nginx")
-        || !had_real_programs(&squall(&project, &["run", "x.yaml", "--use", "web=real"]))
-    {
-        return;
-    }
     for command in [
         "run x.yaml",
         "run compose.yaml",
@@ -161,10 +155,7 @@ fn every_verdict_names_the_substitutes_and_the_scope() {
 }
 
 /// Runs `script` as the service `app`, and returns the exit status and the output of Squall.
-fn run_python(name: &str, script: &str, settings: &str, rest: &str) -> Option<(i32, String)> {
-    if !has_program("python3") {
-        return None;
-    }
+fn run_python(name: &str, script: &str, settings: &str, rest: &str) -> (i32, String) {
     let (io_setup, io_submit) = if cfg!(target_arch = "x86_64") { (206, 209) } else { (0, 2) };
     let script = format!(
         "import ctypes, os, signal, socket, time
@@ -187,11 +178,11 @@ def on_hangup(handler):
     let system = "{compose: compose.yaml, use: {app: real}, startup_timeout: 5s}";
     write(&project, "x.yaml", &format!("scenario: x\nsystem: {system}\n{rest}"));
     let output = squall(&project, &["run", "x.yaml"]);
-    had_real_programs(&output)
-        .then(|| (output.status.code().unwrap(), unwrapped(&combined(&output))))
+    (output.status.code().unwrap(), unwrapped(&combined(&output)))
 }
 
 #[test]
+#[needs(GUESTS, PYTHON)]
 fn unsupported_syscall_is_inconclusive_only_if_its_caller_fails_before_the_next_fault() {
     let unhealthy = ", healthcheck: {test: [CMD, 'false'], interval: 1s}";
     let hangup = "clients: [{name: load, get: 'http://localhost:8080/', rate: 2/s}]
@@ -216,13 +207,14 @@ properties: [{finally: done, service: app, command: [test, -e, /tmp/done]}]";
         ("fault", "call(IO_SETUP); on_hangup(lambda: os._exit(1)); serve(200)", "", hangup, 1),
         ("recovery", "on_hangup(lambda: (call(IO_SETUP), os._exit(1))); serve(200)", "", hangup, 2),
     ] {
-        let Some((status, text)) = run_python(name, script, settings, rest) else { return };
+        let (status, text) = run_python(name, script, settings, rest);
         assert_eq!(status, expected, "{name}: {text}");
         assert!(text.contains("`python3` made the unsupported syscall `io_setup`"), "{text}");
     }
 }
 
 #[test]
+#[needs(GUESTS, PYTHON)]
 fn unsupported_syscall_is_attributed_to_each_command_that_fails_a_check() {
     let exec = |status: u8, keys: &str| {
         format!("exec: {{target: app, command: [python3, /tmp/p.py, '{status}']{keys}}}")
@@ -236,12 +228,13 @@ fn unsupported_syscall_is_attributed_to_each_command_that_fails_a_check() {
     ] {
         let steps = format!("{{at: 1s, {first}}}, {{at: 2s, {middle}}}, {{at: 3s, {last}}}");
         let rest = format!("phases: [{{phase: run, for: 4s, steps: [{steps}]}}]");
-        let Some((status, text)) = run_python(name, script, "", &rest) else { return };
+        let (status, text) = run_python(name, script, "", &rest);
         assert_eq!(status, expected, "{name}: {text}");
     }
 }
 
 #[test]
+#[needs(GUESTS, PYTHON)]
 fn syscall_of_a_command_explains_only_its_own_failed_check() {
     let exec = |script: &str, status: u8| {
         let script = format!("import ctypes; call = ctypes.CDLL(None).syscall; {script}");
@@ -259,23 +252,25 @@ fn syscall_of_a_command_explains_only_its_own_failed_check() {
         ("response", "serve(200)", exec(request, 0), 1),
     ] {
         let rest = format!("phases: [{{phase: run, for: 3s, steps: [{steps}]}}]");
-        let Some((status, text)) = run_python(name, script, settings, &rest) else { return };
+        let (status, text) = run_python(name, script, settings, &rest);
         assert_eq!(status, expected, "{name}: {text}");
     }
 }
 
 #[test]
+#[needs(GUESTS, PYTHON)]
 fn recent_syscall_is_unsupported() {
     let script = "FUTEX_WAITV = 449; call(FUTEX_WAITV); os._exit(1)";
-    let Some((status, text)) = run_python("recent", script, "", CLIENT) else { return };
+    let (status, text) = run_python("recent", script, "", CLIENT);
     assert!(status == 2 && text.contains("the unsupported syscall `futex_waitv`"), "{text}");
 }
 
 #[test]
+#[needs(GUESTS, PYTHON)]
 fn io_uring_is_mentioned_only_if_its_caller_fails() {
     for (name, then, expected) in [("probe", "serve(200)", 0), ("required", "serve(500)", 1)] {
         let script = format!("call(IO_URING_SETUP); {then}");
-        let Some((status, text)) = run_python(name, &script, "", CLIENT) else { return };
+        let (status, text) = run_python(name, &script, "", CLIENT);
         assert_eq!(
             (status, text.contains("`io_uring_setup`")),
             (expected, expected != 0),
@@ -285,6 +280,7 @@ fn io_uring_is_mentioned_only_if_its_caller_fails() {
 }
 
 #[test]
+#[needs(GUESTS, PYTHON)]
 fn io_uring_is_unsupported_without_the_default_seccomp_profile() {
     let unconfined = ", security_opt: ['seccomp:unconfined']";
     let restarts = ", privileged: true, restart: always";
@@ -303,17 +299,15 @@ phases: [{phase: settle, for: 2s}, {phase: kill, for: 2s, steps: [kill: app], ex
         ("unrelated-crash", crashes_once, restarts, settled, 1),
     ] {
         let script = format!("call(IO_URING_SETUP); {then}");
-        let Some((status, text)) = run_python(name, &script, settings, rest) else { return };
+        let (status, text) = run_python(name, &script, settings, rest);
         let is_reported = text.contains("unsupported syscall `io_uring_setup`");
         assert_eq!((status, is_reported), (expected, expected == 2), "{name}: {text}");
     }
 }
 
 #[test]
+#[needs(GUESTS, PYTHON)]
 fn pod_denies_io_uring_only_with_the_default_seccomp_profile() {
-    if !has_program("python3") {
-        return;
-    }
     let default = "seccompProfile: {type: RuntimeDefault}";
     for (pod_context, container_context, expected) in [
         ("", "", 2),
@@ -340,17 +334,13 @@ spec:
         let scenario = format!("scenario: x\nsystem: {system}\nphases: [{{phase: run, for: 1s}}]");
         write(&project, "x.yaml", &scenario);
         let output = squall(&project, &["run", "x.yaml"]);
-        if had_real_programs(&output) {
-            assert_eq!(output.status.code(), Some(expected), "{}", combined(&output));
-        }
+        assert_eq!(output.status.code(), Some(expected), "{}", combined(&output));
     }
 }
 
 #[test]
+#[needs(GUESTS, PYTHON)]
 fn declared_computation_delays_a_real_program() {
-    if !has_program("python3") {
-        return;
-    }
     let script = "import os, time; t = time.time(); os.write(1, b\"job starts\\n\"); \
         print(\"took\", round(time.time() - t), int(time.process_time()), flush=True); time.sleep(999)";
     let service =
@@ -361,8 +351,6 @@ fn declared_computation_delays_a_real_program() {
     let project =
         project("computation", "events {} http { server { return 200; } }", &service, system, rest);
     let output = squall(&project, &["run", "x.yaml", "--logs"]);
-    if had_real_programs(&output) {
-        let text = combined(&output);
-        assert!(text.contains("| took 2 1"), "{text}");
-    }
+    let text = combined(&output);
+    assert!(text.contains("| took 2 1"), "{text}");
 }

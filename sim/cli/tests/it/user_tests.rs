@@ -3,7 +3,7 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::common::{assert_contains, directory, read, run_guests, write};
+use crate::common::{assert_contains, directory, read, run_unwrapped, write};
 
 const IDLE: &str = "tests: {image: example/tests, command: [sleep, infinity]}";
 const HEAD: &str = "scenario: x\nsystem: {compose: compose.yaml}\n";
@@ -17,15 +17,14 @@ fn project(name: &str, services: &str, scenario: Option<&str>) -> PathBuf {
     project
 }
 
-/// Asserts the exit status and a part of the output. Returns false without guests.
+/// Asserts the exit status and a part of the output.
 #[track_caller]
-fn check(project: &Path, line: &str, status: i32, part: &str) -> bool {
-    let Some(text) = run_guests(project, line, status) else { return false };
-    assert_contains(&text, &[part]);
-    true
+fn check(project: &Path, line: &str, status: i32, part: &str) {
+    assert_contains(&run_unwrapped(project, line, status), &[part]);
 }
 
 #[test]
+#[needs(GUESTS)]
 fn workload_runs_against_the_stub_only_if_it_is_selected() {
     let services = format!("web: {{image: example/web, command: no-such-server}}, {IDLE}");
     let project = project("stub", &services, None);
@@ -36,6 +35,7 @@ fn workload_runs_against_the_stub_only_if_it_is_selected() {
 }
 
 #[test]
+#[needs(GUESTS)]
 fn test_service_without_an_image_runs_or_is_inconclusive() {
     let services = |command| {
         format!(
@@ -52,15 +52,14 @@ fn test_service_without_an_image_runs_or_is_inconclusive() {
 }
 
 #[test]
+#[needs(GUESTS)]
 fn workload_in_a_file_enables_its_service_and_a_sweep_writes_junit() {
     let services =
         "web: {image: nginx}, tests: {image: example/tests, command: 'false', profiles: [ci]}";
     let scenario = "workload: {service: tests, command: [sh, -c, 'sleep 2; exit 3'], name: suite}
 properties: [{sometimes: retried, log: retry}]";
     let project = project("profile", services, Some(scenario));
-    if !check(&project, "run x.yaml", 1, "this run has no generated faults") {
-        return;
-    }
+    check(&project, "run x.yaml", 1, "this run has no generated faults");
     check(&project, "sweep x.yaml --seeds 0..2 --junit j.xml", 1, "own command");
     let xml = read(&project, "j.xml");
     assert!(xml.contains(r#"failures="2" errors="0" skipped="1""#), "{xml}");
@@ -69,6 +68,7 @@ properties: [{sometimes: retried, log: retry}]";
 }
 
 #[test]
+#[needs(GUESTS)]
 fn shrinking_keeps_the_command_that_causes_the_failure() {
     let writer = "service: tests, command: [sh, -c, 'echo 1 > /tmp/n']";
     let steps = |command: &str| {
@@ -88,9 +88,8 @@ properties: [{{finally: zero, service: tests, command: cat /tmp/n, stdout: '0'}}
         let project = project("shrink", IDLE, None);
         let head = "scenario: x\nsystem: {compose: compose.yaml, use: {tests: real}}\n";
         write(&project, "x.yaml", &format!("{head}{scenario}"));
-        if check(&project, "shrink x.yaml --max-runs 8", 1, "fails in the same way") {
-            let shrunk = read(&project, "x-shrunk.yaml");
-            assert!(shrunk.contains("echo 1") && !shrunk.contains("0 requests"), "{shrunk}");
-        }
+        check(&project, "shrink x.yaml --max-runs 8", 1, "fails in the same way");
+        let shrunk = read(&project, "x-shrunk.yaml");
+        assert!(shrunk.contains("echo 1") && !shrunk.contains("0 requests"), "{shrunk}");
     }
 }

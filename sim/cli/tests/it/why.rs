@@ -2,11 +2,9 @@
 
 use std::path::PathBuf;
 
-use squall_testing::has_program;
-
 use crate::common::{
     assert_contains, directory_with, err, expect_status, nginx_directory, out, out_json, read,
-    run_guests, squall, squall_line, write,
+    run_unwrapped, squall, squall_line, write,
 };
 
 const SCENARIO: &str = "
@@ -46,7 +44,7 @@ fn failed_run_prints_a_command_that_explains_the_failed_request() {
 }
 
 /// Creates the order system with a bug of `app.py`, and these services in addition to Redis.
-pub(crate) fn orders(test: &str, bug: &str, services: &[&str]) -> Option<PathBuf> {
+pub(crate) fn orders(test: &str, bug: &str, services: &[&str]) -> PathBuf {
     let is_durable = !["encoded", "snapshots-only"].contains(&bug);
     let options = if is_durable { " --appendonly yes --appendfsync always" } else { "" };
     let mut compose = format!(
@@ -62,13 +60,12 @@ pub(crate) fn orders(test: &str, bug: &str, services: &[&str]) -> Option<PathBuf
         );
     }
     let files = [("compose.yaml", compose.as_str()), ("app.py", include_str!("../orders/app.py"))];
-    (has_program("python3") && has_program("redis-server"))
-        .then(|| directory_with(&format!("why-{test}-{bug}"), &files))
+    directory_with(&format!("why-{test}-{bug}"), &files)
 }
 
 /// Runs `command` on a short scenario in which `step` interrupts a series of writes.
-fn interrupt_writes(bug: &str, services: &[&str], step: &str, command: &str) -> Option<String> {
-    let project = orders("short", bug, services)?;
+fn interrupt_writes(bug: &str, services: &[&str], step: &str, command: &str) -> String {
+    let project = orders("short", bug, services);
     let scenario = format!(
         "scenario: x
 system: {{compose: compose.yaml}}
@@ -85,13 +82,13 @@ phases:
 invariants: [set]"
     );
     write(&project, "x.yaml", &scenario);
-    run_guests(&project, &format!("{command} x.yaml"), i32::from(command == "run"))
+    run_unwrapped(&project, &format!("{command} x.yaml"), i32::from(command == "run"))
 }
 
 #[test]
+#[needs(GUESTS, PYTHON, REDIS)]
 fn run_names_the_hop_and_the_fault_of_a_lost_write() {
     let text = interrupt_writes("queue-pop", &["api", "worker"], "kill: worker", "run");
-    let Some(text) = text else { return };
     let parts = [
         " acknowledged write",
         "without worker \"order",
@@ -103,10 +100,9 @@ fn run_names_the_hop_and_the_fault_of_a_lost_write() {
 }
 
 #[test]
+#[needs(GUESTS, PYTHON, REDIS)]
 fn write_that_a_datastore_did_not_persist_is_reported_with_its_settings() {
-    let Some(text) = interrupt_writes("snapshots-only", &["api"], "kill: redis", "run") else {
-        return;
-    };
+    let text = interrupt_writes("snapshots-only", &["api"], "kill: redis", "run");
     assert_contains(
         &text,
         &["was lost in redis", "only with `appendonly yes` and `appendfsync always`"],
@@ -114,9 +110,10 @@ fn write_that_a_datastore_did_not_persist_is_reported_with_its_settings() {
 }
 
 #[test]
+#[needs(GUESTS, PYTHON, REDIS)]
 fn why_names_the_repeated_hop_of_a_duplicate_and_shows_file_writes() {
     let step = "partition: {between: redis, and: [ledger]}";
-    let Some(text) = interrupt_writes("retry", &["api", "ledger"], step, "why") else { return };
+    let text = interrupt_writes("retry", &["api", "ledger"], step, "why");
     let parts = [
         " duplicated",
         "was repeated from api to ledger",
@@ -128,14 +125,16 @@ fn why_names_the_repeated_hop_of_a_duplicate_and_shows_file_writes() {
 }
 
 #[test]
+#[needs(GUESTS, PYTHON, REDIS)]
 fn loss_behind_an_encoded_hop_is_not_attributed_to_the_last_visible_host() {
-    let Some(text) = interrupt_writes("encoded", &["api"], "kill: redis", "why") else { return };
+    let text = interrupt_writes("encoded", &["api"], "kill: redis", "why");
     let parts = ["was last seen in api", "api may have sent it to redis", "fault redis: killed"];
     assert_contains(&text, &parts);
     assert!(!text.contains("was lost in api"), "{text}");
 }
 
 #[test]
+#[needs(GUESTS, PYTHON, REDIS)]
 #[ignore = "takes two minutes"]
 fn default_scenario_names_the_hop_and_the_fault_of_each_lost_or_duplicated_order() {
     for (bug, services, hop, fault, finding) in [
@@ -158,13 +157,14 @@ fn default_scenario_names_the_hop_and_the_fault_of_each_lost_or_duplicated_order
             "duplicate partition",
         ),
     ] {
-        let Some(project) = orders("default", bug, services) else { return };
-        let Some(text) = run_guests(&project, "run .", 1) else { return };
+        let project = orders("default", bug, services);
+        let text = run_unwrapped(&project, "run .", 1);
         assert_contains(&text, &[&format!("was {hop}"), &format!("fault: {fault}"), finding]);
     }
 }
 
 #[test]
+#[needs(GUESTS, CURL)]
 fn failed_command_is_explained_with_its_requests_and_the_earlier_fault() {
     let compose = "services: {web: {image: nginx}, tests: {image: example/tests, command: [sleep, infinity]}}";
     let scenario = "scenario: x
@@ -174,10 +174,7 @@ phases:
     workload: {service: tests, command: 'curl -s -m 1 web/first; sleep 2; curl -sS -m 1 web/second'}
     steps: [{at: 1s, partition: {between: web, and: [tests]}}]";
     let project = directory_with("why-command", &[("compose.yaml", compose), ("x.yaml", scenario)]);
-    if !has_program("curl") {
-        return;
-    }
-    let Some(text) = run_guests(&project, "run x.yaml --record run.json", 1) else { return };
+    let text = run_unwrapped(&project, "run x.yaml --record run.json", 1);
     assert_contains(&text, &["REQUESTS total 2", "why: squall why x.yaml"]);
     let record: serde_json::Value = serde_json::from_str(&read(&project, "run.json")).unwrap();
     assert_eq!(record["exchanges"]["0"]["url"], "http://web/first");
@@ -194,6 +191,7 @@ phases:
 }
 
 #[test]
+#[needs(GUESTS)]
 fn crash_is_explained_without_any_request() {
     let compose =
         "services: {app: {image: example/app, command: [sh, -c, 'sleep 2; echo oops; exit 139']}}";
@@ -201,7 +199,7 @@ fn crash_is_explained_without_any_request() {
 system: {compose: compose.yaml, use: {app: real}}
 phases: [{phase: a, for: 4s}]";
     let project = directory_with("why-crash", &[("compose.yaml", compose), ("x.yaml", scenario)]);
-    let Some(text) = run_guests(&project, "why x.yaml", 0) else { return };
+    let text = run_unwrapped(&project, "why x.yaml", 0);
     assert_contains(&text, &["no-crash: ", "crashed with SIGSEGV", "│ oops", "No earlier fault"]);
     let json = out_json(&expect_status(&project, "why x.yaml --format json", 0));
     assert_eq!(json["check"]["name"], "no-crash");

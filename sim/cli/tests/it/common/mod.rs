@@ -7,7 +7,6 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 
 use squall_container::values::split_args;
-use squall_testing::skip;
 
 /// An nginx configuration that returns a fixed response.
 pub(crate) const NGINX: &str = "events {}\nhttp {\n  server {\n    listen 80;\n    location / { return 200 \"hello\"; }\n  }\n}\n";
@@ -144,16 +143,10 @@ pub(crate) fn run(directory: &Path, line: &str, status: i32) -> String {
     combined(&expect_status(directory, line, status))
 }
 
-/// Like [`run`], but returns [`unwrapped`] text, or `None` if this machine cannot run guests.
+/// Like [`run`], but returns [`unwrapped`] text.
 #[track_caller]
-pub(crate) fn run_guests(directory: &Path, line: &str, status: i32) -> Option<String> {
-    let output = squall_line(directory, line);
-    if !had_real_programs(&output) {
-        return None;
-    }
-    let text = combined(&output);
-    assert_eq!(output.status.code(), Some(status), "{line}: {text}");
-    Some(unwrapped(&text))
+pub(crate) fn run_unwrapped(directory: &Path, line: &str, status: i32) -> String {
+    unwrapped(&run(directory, line, status))
 }
 
 pub(crate) fn out(output: &Output) -> String {
@@ -186,12 +179,4 @@ pub(crate) fn assert_contains(text: &str, parts: &[&str]) {
     for part in parts {
         assert!(text.contains(part), "no `{part}` in\n{text}");
     }
-}
-
-/// Returns true if this machine can run guests. Otherwise marks the test as skipped.
-pub(crate) fn had_real_programs(output: &Output) -> bool {
-    let text = combined(output);
-    let mut lines = text.lines();
-    let forbidden = lines.find(|line| line.contains("(guests need"));
-    forbidden.inspect(|why| skip(why)).is_none()
 }

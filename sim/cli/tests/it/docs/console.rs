@@ -9,7 +9,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use squall_testing::{assert_snapshot, has_package};
+use squall_testing::assert_snapshot;
 
 use super::{root, sample};
 use crate::common::{err, isolated, offline_engine, out};
@@ -42,15 +42,10 @@ fn fix_guide_shows_the_output_of_its_commands() {
 }
 
 #[test]
+#[needs(GUESTS, PYTEST)]
 #[ignore = "takes two minutes"]
 fn pytest_tutorial_shows_the_output_of_its_commands() {
-    if has_package("python3-pytest", "/usr/bin/pytest-3") {
-        check_tutorial(
-            PYTEST_TUTORIAL,
-            "examples/backend/payments",
-            &["payments.py", "scenario.yaml"],
-        );
-    }
+    check_tutorial(PYTEST_TUTORIAL, "examples/backend/payments", &["payments.py", "scenario.yaml"]);
 }
 
 /// Returns the Markdown files below `directory`. Skips build output, hidden directories and nested

@@ -11,7 +11,7 @@ use std::{fs, thread};
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 
-pub(super) const PROGRAM: &str = "/usr/bin/docker-registry";
+const PROGRAM: &str = "/usr/bin/docker-registry";
 
 /// A registry with the repository `web`.
 pub(super) struct Registry {
