@@ -471,6 +471,23 @@ fn unit_tests_are_enabled_exactly_for_crates_that_have_them() {
     }
 }
 
+/// Without libtest, the compiler silently removes functions with the built-in `test` attribute, to
+/// which attributes such as that of tokio expand.
+#[test]
+fn targets_with_the_custom_harness_use_only_its_test_attribute() {
+    let other_attribute = regex::Regex::new(r"(?m)^ *#\[[a-z0-9_:]+::test[(\]]").unwrap();
+    let mut roots = sources();
+    roots.retain(|path| path.ends_with("main.rs") || path.ends_with("lib.rs"));
+    roots.retain(|path| words(std::slice::from_ref(path)).contains("squall_test_harness"));
+    assert!(roots.len() > 5, "{roots:?}");
+    for root in roots {
+        let mut files = Vec::new();
+        walk(root.parent().unwrap(), ".rs", &mut files);
+        files.retain(|file| other_attribute.is_match(&fs::read_to_string(file).unwrap()));
+        assert!(files.is_empty(), "use `#[test]` followed by `#[tokio::main]` in {files:?}");
+    }
+}
+
 /// A dependency whose features differ is compiled again, with every crate that depends on it.
 #[test]
 fn tests_reuse_the_dependencies_that_cargo_run_has_built() {

@@ -15,6 +15,10 @@
 //! | `collection`, `read_back` | verify that a read returns every write |
 //! | `render` | writes the scenario text |
 
+#[cfg(test)]
+#[macro_use]
+extern crate squall_test_harness;
+
 mod access;
 mod collection;
 mod example;
@@ -28,6 +32,9 @@ mod replay;
 pub mod source;
 mod step;
 mod url;
+
+#[cfg(test)]
+test_main!();
 
 pub use collection::{ProbeActivity, WRITES_PER_SAMPLE};
 pub use example::{ExampleRequest, ExampleResponse};

@@ -6,12 +6,19 @@
 //!
 //! Out of scope: guests (`squall-guest`), and forked simulations (`squall-explore`).
 
+#[cfg(test)]
+#[macro_use]
+extern crate squall_test_harness;
+
 pub mod cache;
 pub mod installation;
 pub mod kubectl;
 mod probe;
 pub mod sandbox;
 mod sys;
+
+#[cfg(test)]
+test_main!();
 
 use std::fs::File;
 use std::io::{self, Read, Seek};
@@ -217,7 +224,8 @@ fn contents(file: &mut File) -> io::Result<Vec<u8>> {
 mod tests {
     use super::*;
 
-    #[tokio::test]
+    #[test]
+    #[tokio::main(flavor = "current_thread")]
     async fn command_receives_its_input_and_returns_only_stdout() {
         let words = ["sh", "-c", "cat; echo no >&2"];
         assert_eq!(run(&words, "a\nb").unwrap(), "a\nb");

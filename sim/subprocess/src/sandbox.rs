@@ -226,6 +226,7 @@ mod tests {
     }
 
     #[test]
+    #[needs(USER_NAMESPACES)]
     fn only_programs_and_libraries_of_usr_are_visible() {
         let sandbox = Sandbox::for_program(Path::new("/usr/bin/env"));
         assert!(succeeds(&sandbox, "/usr/bin/env true"));
@@ -235,6 +236,7 @@ mod tests {
     }
 
     #[test]
+    #[needs(USER_NAMESPACES)]
     fn temporary_directory_can_be_a_symlink() {
         let temporary = tempfile::tempdir().unwrap();
         let directory = temporary.path();
@@ -248,6 +250,7 @@ mod tests {
     }
 
     #[test]
+    #[needs(USER_NAMESPACES)]
     fn inherited_fds_are_closed() {
         // `dup` does not set close-on-exec.
         let fd = rustix::io::dup(File::open("/dev/null").unwrap()).unwrap();

@@ -6,7 +6,6 @@
 //! | `free` | reserves loopback ports |
 //! | `lines` | captures a program's output |
 //! | `process` | runs isolated child processes with a deadline |
-//! | `programs` | checks for installed programs that a test needs |
 //! | `snapshot` | compares or rewrites generated documentation |
 //! | `sockets` | records the socket options that a program sets |
 //! | [`conformance`] | a conformance suite for disk drivers |
@@ -19,7 +18,6 @@ mod disk;
 mod free;
 mod lines;
 mod process;
-mod programs;
 mod snapshot;
 mod sockets;
 mod sys;
@@ -28,6 +26,5 @@ pub use disk::{TestDisk, next_random};
 pub use free::{free_address, free_port};
 pub use lines::OutputLines;
 pub use process::{command, wait_for};
-pub use programs::{has_package, has_program, skip};
 pub use snapshot::assert_snapshot;
 pub use sockets::SocketOptions;

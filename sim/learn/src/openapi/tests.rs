@@ -95,7 +95,8 @@ impl ApiTransport for StaticServer {
     }
 }
 
-#[tokio::test]
+#[test]
+#[tokio::main(flavor = "current_thread")]
 async fn document_is_found_through_a_documentation_page_and_behind_a_prefix() {
     const DOCUMENT: &str = r#"{"swagger": "2.0", "paths": {"/items": {"get": {}}}}"#;
     const SCRIPT: &str = r#"var o = {"swaggerDoc": {"openapi": "3.0.0", "paths": {"/items": {"get": {}}}}, "x": 1};"#;

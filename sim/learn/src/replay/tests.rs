@@ -33,7 +33,8 @@ impl ApiTransport for Server {
     }
 }
 
-#[tokio::test(start_paused = true)]
+#[test]
+#[tokio::main(flavor = "current_thread", start_paused = true)]
 async fn get_writes_letter_keys_path_prefixes_and_sign_ups_are_derived() {
     let sign_up = "curl a/users -d 'name=ann&password=x'; curl -u ann:x -X POST a/tokens
         curl -H 'Authorization: Bearer Stale0123456789' a/users/1";

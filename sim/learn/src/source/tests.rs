@@ -52,10 +52,8 @@ fn sent_by_curl(command: &str) -> ExampleRequest {
 }
 
 #[test]
+#[needs(CURL)]
 fn commands_give_the_requests_that_curl_sends() {
-    if !squall_testing::has_program("curl") || !squall_testing::has_program("bash") {
-        return;
-    }
     let normalized = |mut request: ExampleRequest| {
         request.headers.retain(|(_, value)| value != "*/*" && !value.starts_with("curl/"));
         let content_type = header(&request.headers, "content-type").unwrap_or_default().to_owned();

@@ -28,6 +28,10 @@
 //! - There is no memory-pressure eviction.
 //! - Scaling under load, volume attach delays and admission webhooks are not modelled.
 
+#[cfg(test)]
+#[macro_use]
+extern crate squall_test_harness;
+
 mod api;
 pub mod api_server;
 pub mod control;
@@ -53,6 +57,9 @@ mod start;
 mod subprocess;
 mod supported;
 mod unmodeled;
+
+#[cfg(test)]
+test_main!();
 
 pub use control::{FilteredFlow, Kube, PodPhase, PodStatus, PolicyDenial, PolicyFilter};
 pub use documents::{ParsedManifests, read, read_text, read_with};

@@ -86,6 +86,7 @@ mod tests {
     }
 
     #[test]
+    #[needs(USER_NAMESPACES)]
     fn renderers_have_limits_and_do_not_inherit_the_environment() {
         let error = shell("exec sleep 30", Duration::from_millis(50)).unwrap_err();
         assert!(error.starts_with("timed out"), "{error}");
@@ -96,6 +97,7 @@ mod tests {
     }
 
     #[test]
+    #[needs(USER_NAMESPACES)]
     #[allow(clippy::disallowed_types)]
     fn renderers_cannot_connect_to_localhost() {
         let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();

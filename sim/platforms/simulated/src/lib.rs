@@ -35,6 +35,10 @@
 //! DNS is served by a dedicated host outside the system. Every host has a route to it from the
 //! standard name server address: 127.0.0.11 on Docker, or 10.43.0.10 on Kubernetes.
 
+#[cfg(test)]
+#[macro_use]
+extern crate squall_test_harness;
+
 mod calls;
 mod command_words;
 mod computation;
@@ -65,6 +69,9 @@ mod trace_file;
 mod traffic;
 mod warm;
 mod written;
+
+#[cfg(test)]
+test_main!();
 
 use std::collections::BTreeMap;
 

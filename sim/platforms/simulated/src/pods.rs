@@ -38,7 +38,8 @@ impl Kubelet {
 mod tests {
     use super::*;
 
-    #[tokio::test(start_paused = true)]
+    #[test]
+    #[tokio::main(flavor = "current_thread", start_paused = true)]
     async fn kubelet_restart_backoff_doubles_and_resets() {
         let (mut kubelet, start) = (Kubelet::default(), Instant::now());
         let backoffs: Vec<u64> = [0, 1, 20, 50, 100, 1000]

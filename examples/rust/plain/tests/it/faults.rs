@@ -9,6 +9,7 @@ fn service(role: &str) -> Guest {
 }
 
 #[test]
+#[needs(GUESTS)]
 fn no_parcel_is_lost_when_the_database_dies() {
     let mut test = Test::compose("docker-compose.yml");
     test.program("parcels", service("parcels"));

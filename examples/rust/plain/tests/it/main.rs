@@ -1,3 +1,9 @@
 //! Tests the service's behaviour when its database or its upstream service fails.
 
+// This harness only skips the test on machines that cannot run guests. Squall does not require it.
+#[macro_use]
+extern crate squall_test_harness;
+
 mod faults;
+
+test_main!();

@@ -16,7 +16,6 @@ use squall_host::command::CommandOutput;
 use squall_host::launch::ImageFiles;
 use squall_host::{Host, Mutex, ProcessSpec, Program, ProgramInfo};
 use squall_runner::platform::{CommandError, CommandFuture, ContainerCommand, Platform};
-use squall_testing::{has_package, has_program, skip};
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::platform::{PlatformOptions, SimulatedPlatform};
@@ -94,29 +93,25 @@ fn simulate<T: Send + 'static, F: Future<Output = T> + Send + 'static>(
     (outcome.value, outcome.trace_hash)
 }
 
-/// Like [`simulate`] with a guest. Returns `None` if the local machine cannot run guests.
+/// Like [`simulate`] with a guest.
 fn simulate_guest<T: Send + 'static, F: Future<Output = T> + Send + 'static>(
     seed: u64,
     spec: ProcessSpec,
     test: impl FnOnce(Container) -> F + Send + 'static,
-) -> Option<(T, u64)> {
+) -> (T, u64) {
     // As in a run, the program is loaded before the platform decides on the SDK.
     let program = squall_guest::load(&ProcessSpec { has_sdk: false, ..spec.clone() }).unwrap();
-    let (result, trace_hash) = simulate(seed, program, spec, async |container| {
-        if container.shell(1_000, ":").await.is_ok() {
-            return Ok(test(container).await);
+    simulate(seed, program, spec, async |container| {
+        if container.shell(1_000, ":").await.is_err() {
+            container.platform.exit(container.host).await;
+            panic!("{}", container.platform.last_output(container.host));
         }
-        container.platform.exit(container.host).await;
-        Err(container.platform.last_output(container.host))
-    });
-    if let Err(error) = &result {
-        assert!(error.contains("(guests need"), "{error}");
-        skip(error);
-    }
-    Some((result.ok()?, trace_hash))
+        test(container).await
+    })
 }
 
 #[test]
+#[needs(GUESTS)]
 fn command_inherits_the_container_environment_and_keeps_stdout_and_stderr_apart() {
     let mut spec = spec(&["sh", "-c", "cd /usr; exec tail -f /dev/null"]);
     spec.env.insert("NAME".to_owned(), "value".to_owned());
@@ -132,6 +127,7 @@ fn command_inherits_the_container_environment_and_keeps_stdout_and_stderr_apart(
 }
 
 #[test]
+#[needs(GUESTS)]
 fn long_json_lines_are_not_split() {
     let script = "printf '{'; head -c 1200000 /dev/zero | tr '\\0' x; echo";
     simulate_guest(1, spec(&["sh", "-c", &format!("{script}; sleep 9")]), async |container| {
@@ -145,6 +141,7 @@ fn long_json_lines_are_not_split() {
 }
 
 #[test]
+#[needs(GUESTS)]
 fn missing_program_and_stopped_container_give_different_errors() {
     simulate_guest(1, spec(&["sleep", "infinity"]), async |container| {
         let Container { platform, host, .. } = &container;
@@ -165,6 +162,7 @@ fn missing_program_and_stopped_container_give_different_errors() {
 }
 
 #[test]
+#[needs(GUESTS)]
 fn command_is_stopped_when_main_process_exits() {
     simulate_guest(1, spec(&["sleep", "5"]), async |container| {
         assert_eq!(container.run(1, &["sleep", "9"]).await, Err(CommandError::ContainerStopped));
@@ -172,6 +170,7 @@ fn command_is_stopped_when_main_process_exits() {
 }
 
 #[test]
+#[needs(GUESTS)]
 fn dropping_command_kills_only_its_descendants() {
     simulate_guest(1, spec(&["sleep", "infinity"]), async |container| {
         let daemon = "(setsid sh -c 'sleep 10; echo alive' &)";
@@ -186,6 +185,7 @@ fn dropping_command_kills_only_its_descendants() {
 }
 
 #[test]
+#[needs(GUESTS)]
 fn concurrent_commands_are_deterministic() {
     let run = || {
         let spec = ProcessSpec { has_sdk: true, ..spec(&["sleep", "infinity"]) };
@@ -216,10 +216,8 @@ fn emulated_container_rejects_unknown_program() {
 }
 
 #[test]
+#[needs(GUESTS, BUSYBOX)]
 fn sdk_messages_are_kept_if_their_file_is_truncated_in_a_read_only_container() {
-    if !has_package("busybox-static", "/bin/busybox") {
-        return;
-    }
     let root = tempfile::tempdir().unwrap();
     for directory in ["bin", "usr", "lib"] {
         fs::create_dir(root.path().join(directory)).unwrap();
@@ -252,13 +250,11 @@ fn sdk_messages_are_kept_if_their_file_is_truncated_in_a_read_only_container() {
 }
 
 #[test]
+#[needs(GUESTS, PYTHON)]
 fn antithesis_library_gives_seeded_random_values_and_is_immune_to_disk_faults() {
-    if !has_program("python3") {
-        return;
-    }
     let run = |seed| {
         let spec = ProcessSpec { has_sdk: true, ..spec(&["sleep", "infinity"]) };
-        let result = simulate_guest(seed, spec, async |container| {
+        let (messages, _) = simulate_guest(seed, spec, async |container| {
             let script = "import ctypes, os, time
 time.sleep(2)
 library = ctypes.CDLL('/usr/lib/libvoidstar.so')
@@ -283,15 +279,15 @@ for path in os.environ['SQUALL_HISTORY'], '/tmp/file':
             assert_eq!(container.lines(LineStream::Message(1)), ["[]"]);
             container.lines(LineStream::Message(0))
         });
-        result.map(|(messages, _)| messages)
+        messages
     };
-    if let Some(messages) = run(1) {
-        assert_eq!(run(1).as_ref(), Some(&messages));
-        assert_ne!(run(2), Some(messages));
-    }
+    let messages = run(1);
+    assert_eq!(run(1), messages);
+    assert_ne!(run(2), messages);
 }
 
 #[test]
+#[needs(GUESTS)]
 fn oom_kill_is_reported() {
     let spec = ProcessSpec { memory_limit_bytes: Some(16 << 20), ..spec(&["sleep", "infinity"]) };
     simulate_guest(1, spec, async |container| {
@@ -304,6 +300,7 @@ fn oom_kill_is_reported() {
 }
 
 #[test]
+#[needs(GUESTS)]
 fn fatal_signal_is_a_crash_unless_it_is_an_abort_by_another_process() {
     simulate_guest(1, spec(&["sleep", "infinity"]), async |container| {
         let cases = [

@@ -48,15 +48,12 @@ phases: [{{phase: one, for: 4500ms, steps: [{steps}]}}]
     Ok((plan, directory))
 }
 
-/// Returns `None`, and skips the test, if this machine cannot run guests.
-fn run_with(steps: &str, options: &RunOptions) -> Option<RunRecord> {
+fn run_with(steps: &str, options: &RunOptions) -> RunRecord {
     let (plan, _directory) = plan(steps).unwrap();
-    let record = simulate_with(&plan, options);
-    let forbidden = events(&record).into_iter().find(|event| event.contains("(guests need"));
-    forbidden.inspect(|why| squall_testing::skip(why)).is_none().then_some(record)
+    simulate_with(&plan, options)
 }
 
-fn run(steps: &str) -> Option<RunRecord> {
+fn run(steps: &str) -> RunRecord {
     run_with(steps, &RunOptions::default())
 }
 
@@ -72,19 +69,21 @@ fn log(record: &RunRecord) -> String {
 }
 
 #[test]
+#[needs(GUESTS)]
 fn kill_at_a_rename_leaves_the_old_or_the_new_file() {
     for (edge, expected) in [
         ("before", "synced 2|found new: version 2|found state: version 1|"),
         ("after", "synced 2|found state: version 2|"),
     ] {
         let when = format!("{{{edge}: rename, path: '*/state', nth: 2, in: db}}");
-        let Some(record) = run(&format!("{{when: {when}, kill: self, for: 1s}}")) else { return };
+        let record = run(&format!("{{when: {when}, kill: self, for: 1s}}"));
         assert!(log(&record).contains(expected), "{}", log(&record));
         assert!(events(&record).contains(&format!("failpoint {edge} rename of /data/state")));
     }
 }
 
 #[test]
+#[needs(GUESTS)]
 fn container_executes_nothing_after_the_event() {
     for (when, action, last) in [
         ("log: 'wrote *', nth: 2, in: 'd*'", "pause", "wrote 2|"),
@@ -92,18 +91,19 @@ fn container_executes_nothing_after_the_event() {
         ("after: sync, in: db", "power_off", "wrote 1|"),
         ("after: send, peer: web, port: 80, in: db", "kill", "renamed 1|"),
     ] {
-        let Some(record) = run(&format!("{{when: {{{when}}}, {action}: self}}")) else { return };
+        let record = run(&format!("{{when: {{{when}}}, {action}: self}}"));
         assert!(log(&record).ends_with(last), "{when}: {}", log(&record));
     }
 }
 
 #[test]
+#[needs(GUESTS)]
 fn stall_blocks_only_the_calling_thread() {
     for (step, last) in [
         ("{when: {before: sync, in: db}, stall: 1s}", "sent 3|"),
         ("{when: {after: sync, in: db, stall: 1s}, kill: db}", "wrote 1|"),
     ] {
-        let Some(record) = run(step) else { return };
+        let record = run(step);
         let lines = record.log.lines.iter().skip_while(|line| line.text != "wrote 1");
         assert_eq!(lines.map(|line| &*line.text).nth(1), Some("tick"), "{step}");
         assert!(log(&record).ends_with(last), "{step}: {}", log(&record));
@@ -112,8 +112,9 @@ fn stall_blocks_only_the_calling_thread() {
 }
 
 #[test]
+#[needs(GUESTS)]
 fn failpoint_that_never_fires_makes_the_run_inconclusive() {
-    let Some(record) = run("{when: {after: sync, nth: 9, in: db}, kill: db}") else { return };
+    let record = run("{when: {after: sync, nth: 9, in: db}, kill: db}");
     assert_eq!(record.summary.verdict, Verdict::Inconclusive);
     let check = record.summary.invariants.iter().find(|check| check.name == "failpoints-fire");
     assert!(check.unwrap().detail.ends_with("`nth` is 9, but the count was 3"));
@@ -121,12 +122,13 @@ fn failpoint_that_never_fires_makes_the_run_inconclusive() {
 }
 
 #[test]
+#[needs(GUESTS)]
 fn step_that_outlasts_the_scenario_makes_the_run_inconclusive() {
     for (step, reason) in [
         ("{when: {log: wrote 3, in: db, stall: 3s}, kill: db}", "its stall was cut short"),
         ("{when: {log: wrote 3, in: db}, kill: db, for: 3s}", "lengthen the last phase"),
     ] {
-        let Some(record) = run(step) else { return };
+        let record = run(step);
         assert_eq!(record.summary.verdict, Verdict::Inconclusive);
         let check = record.summary.invariants.iter().find(|check| check.name == "failpoints-fire");
         assert!(check.unwrap().detail.ends_with(reason), "{check:?}");
@@ -134,10 +136,11 @@ fn step_that_outlasts_the_scenario_makes_the_run_inconclusive() {
 }
 
 #[test]
+#[needs(GUESTS)]
 fn counting_events_does_not_change_the_run() {
     let sink = EventCountsSink::default();
     let options = RunOptions { event_counts: Some(sink.clone()), ..RunOptions::default() };
-    let Some((plain, counted)) = run("").zip(run_with("", &options)) else { return };
+    let (plain, counted) = (run(""), run_with("", &options));
     assert_eq!(plain.log, counted.log);
     assert_eq!(plain.summary.events, counted.summary.events);
     let classes = &sink.lock()["db"].classes;
@@ -153,9 +156,10 @@ fn counting_events_does_not_change_the_run() {
 }
 
 #[test]
+#[needs(GUESTS)]
 fn activity_at_a_failpoint_has_the_syscall_the_changed_files_and_the_last_lines() {
     let step = "{when: {after: rename, nth: 2, in: db}, kill: self}";
-    let Some((record, again)) = run(step).zip(run(step)) else { return };
+    let (record, again) = (run(step), run(step));
     assert_eq!(record.activities, again.activities);
     let excerpts = record.activity_excerpts();
     let [excerpt] = &excerpts[..] else { panic!("{excerpts:#?}") };
@@ -172,12 +176,10 @@ fn activity_at_a_failpoint_has_the_syscall_the_changed_files_and_the_last_lines(
 }
 
 #[test]
+#[needs(GUESTS)]
 fn activity_has_a_blocked_sync_and_the_files_that_are_open_for_writing() {
-    let Some(record) = run("{when: {after: write, path: /data/new, in: db}, stall: 1ms},
-         {disk: {target: db, operations: sync, slow: 3s}, for: 4s}, {at: 2500ms, pause: db}")
-    else {
-        return;
-    };
+    let record = run("{when: {after: write, path: /data/new, in: db}, stall: 1ms},
+         {disk: {target: db, operations: sync, slow: 3s}, for: 4s}, {at: 2500ms, pause: db}");
     let [write, pause] = &record.activities[..] else { panic!("{:#?}", record.activities) };
     let file = &write.guest.as_ref().unwrap().files[0];
     assert!(file.path == "/data/new" && file.is_open_for_writing, "{file:?}");
@@ -192,12 +194,13 @@ fn activity_has_a_blocked_sync_and_the_files_that_are_open_for_writing() {
 }
 
 #[test]
+#[needs(GUESTS)]
 fn activity_at_a_power_loss_has_the_changes_that_the_restarted_guest_lacks() {
     let steps = "{when: {log: wrote 1, in: db}, power_off: self, for: 500ms}";
     let mut losses = 0;
     for seed in 0..4 {
         let options = RunOptions { seed, ..RunOptions::default() };
-        let Some(record) = run_with(steps, &options) else { return };
+        let record = run_with(steps, &options);
         let discarded = &record.activities[0].discarded;
         assert!(discarded.iter().all(|change| change.path == "/data/new"), "{discarded:?}");
         let is_removed = discarded.iter().any(|change| change.kind == DiscardedKind::Creation);
@@ -209,30 +212,31 @@ fn activity_at_a_power_loss_has_the_changes_that_the_restarted_guest_lacks() {
 }
 
 #[test]
+#[needs(GUESTS)]
 fn stopped_container_finds_its_files_damaged() {
     let found = |step: &str| {
-        let record = run(&format!("{{at: 1500ms, kill: db, for: 1s}}, {{at: 1500ms, {step}}}"))?;
+        let record = run(&format!("{{at: 1500ms, kill: db, for: 1s}}, {{at: 1500ms, {step}}}"));
         assert!(matches!(record.fault_intervals()[1].event.event.fault(), Some(Fault::Damage(_))));
         let found = record.log.lines.iter().find_map(|it| it.text.strip_prefix("found state: "));
-        Some((found.map(str::to_owned), events(&record).join("\n")))
+        (found.map(str::to_owned), events(&record).join("\n"))
     };
-    let Some((content, events)) = found("wipe: db") else { return };
+    let (content, events) = found("wipe: db");
     assert!(content.is_none() && events.contains("disk wiped"), "{events}");
-    let (content, events) = found("truncate: {target: db, bytes: 4}").unwrap();
+    let (content, events) = found("truncate: {target: db, bytes: 4}");
     assert_eq!(content.as_deref(), Some("versio"));
     assert!(events.contains("/data/state truncated from 10 to 6 bytes"), "{events}");
-    let (content, events) = found("bit_flip: db").unwrap();
+    let (content, events) = found("bit_flip: db");
     assert_ne!(content.unwrap(), "version 1");
     assert!(events.contains("bit flip in /data/state: byte "), "{events}");
 }
 
 #[test]
+#[needs(GUESTS)]
 fn damage_does_not_depend_on_earlier_damage() {
     let last_flip = |earlier: &str| {
         let steps =
             format!("{{at: 1500ms, kill: db, for: 2s}}, {earlier} {{at: 3s, bit_flip: db}}");
-        let last = events(&run(&steps)?).into_iter().rfind(|it| it.contains("bit flip in"));
-        Some(last.unwrap())
+        events(&run(&steps)).into_iter().rfind(|it| it.contains("bit flip in")).unwrap()
     };
     assert_eq!(last_flip(""), last_flip("{at: 1600ms, bit_flip: db},"));
 }
@@ -243,7 +247,12 @@ fn unsupported_targets_are_errors() {
         let errors = plan(step).unwrap_err().to_string();
         assert!(errors.contains("not supported in an emulated container"), "{errors}");
     }
-    let Some(record) = run("{at: 2s, wipe: db}") else { return };
+}
+
+#[test]
+#[needs(GUESTS)]
+fn wipe_of_a_running_container_is_inconclusive() {
+    let record = run("{at: 2s, wipe: db}");
     assert_eq!(record.summary.verdict, Verdict::Inconclusive);
     assert!(events(&record).iter().any(|event| event.contains("the container is running")));
 }

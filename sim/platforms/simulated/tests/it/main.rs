@@ -1,6 +1,9 @@
 //! Integration tests that run scenario plans on the simulated platform.
 #![allow(clippy::unwrap_used)]
 
+#[macro_use]
+extern crate squall_test_harness;
+
 mod calls;
 mod common;
 mod failpoints;
@@ -16,3 +19,5 @@ mod step_sequences;
 mod timing;
 mod verdicts;
 mod why;
+
+test_main!();

@@ -86,17 +86,20 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(24))]
 
     #[test]
+    #[needs(GUESTS)]
     fn on_compose(steps in steps(COMPOSE_STEPS, ["web", "db"]), seed in 0..100_u64) {
         run("compose", COMPOSE, &steps, seed)?;
     }
 
     #[test]
+    #[needs(GUESTS)]
     fn on_kubernetes(steps in steps(KUBERNETES_STEPS, ["agent-0", "agent-1"]), seed in 0..100_u64) {
         run("kubernetes", KUBERNETES, &steps, seed)?;
     }
 }
 
 #[test]
+#[needs(GUESTS)]
 fn power_loss_during_the_boot_after_a_power_loss() {
     for at_ms in [2_050, 2_100, 2_200] {
         let steps =
@@ -132,10 +135,6 @@ phases: [{{phase: one, for: 7s, steps: [{}]}}]",
     Arc::make_mut(&mut plan.scenario).allow_ineffective_faults = seed.is_multiple_of(2);
     let options = RunOptions { seed, ..RunOptions::default() };
     let record = squall_platform_simulated::run(&plan, exec, &options, Arc::new(()))?;
-    let mut events = record.events.iter().map(|timed| timed.event.to_string());
-    match events.find(|event| event.contains("(guests need")) {
-        Some(reason) => squall_testing::skip(&reason),
-        None => prop_assert_eq!(record.summary.phases.len(), 1, "the system did not start"),
-    }
+    prop_assert_eq!(record.summary.phases.len(), 1, "the system did not start");
     Ok(())
 }

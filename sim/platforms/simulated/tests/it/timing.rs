@@ -1,7 +1,5 @@
 //! Tests of startup times, of the seed's time shifts, and of fault intervals in simulated runs.
 
-use std::path::Path;
-
 use squall_record::{ProcessAction, RunRecord, Startup, Verdict};
 
 use crate::common::{load, simulate, valid_plan};
@@ -102,21 +100,18 @@ phases: [{phase: start, for: 4s, load: off}, {phase: deploy, for: 6s, load: on, 
 }
 
 #[test]
+#[needs(GUESTS, PYTHON)]
 fn startup_setting_replaces_the_estimate_of_a_guest() {
-    if !Path::new("/usr/bin/python3").exists() {
-        return;
-    }
     let startup = |setting: &str| {
         let server = "import socket, time; server = socket.create_server(('', 80)); time.sleep(9)";
         let programs = format!("{{db: web, web: {{run: [/usr/bin/python3, -c, \"{server}\"]}}}}");
         let system = format!("use: {programs}, {setting}");
         let record = run("guest-startup", 1, &system, "phases: [{phase: start, for: 3s}]");
-        record.summary.startups.get("web").copied()
+        record.summary.startups["web"]
     };
-    // There is no estimate if this machine cannot run guests.
-    let Some(estimated) = startup("") else { return };
+    let estimated = startup("");
     assert!((5..200).contains(&estimated.assumed_ms), "{estimated:?}");
-    let Startup { assumed_ms, listening_ms } = startup("startup: {web: 2s}").unwrap();
+    let Startup { assumed_ms, listening_ms } = startup("startup: {web: 2s}");
     assert_eq!((assumed_ms, listening_ms.unwrap() / 10), (2_000, 200));
 }
 
