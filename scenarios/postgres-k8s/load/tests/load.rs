@@ -206,8 +206,8 @@ fn load_tool_prints_its_summary_when_interrupted() {
     let mut reader = BufReader::new(child.stdout.take().unwrap());
     reader.read_line(&mut first).unwrap();
     assert!(first.starts_with("[01] "), "{first}");
-    let id = child.id().to_string();
-    squall_testing::command("kill").args(["-INT", &id]).status().unwrap();
+    let kill = format!("kill -INT {}", child.id());
+    assert!(squall_testing::command("sh").args(["-c", &kill]).status().unwrap().success());
     let output = child.wait_with_output().unwrap();
     assert_eq!(output.status.code(), Some(0));
     let message = err(&output);

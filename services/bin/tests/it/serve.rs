@@ -52,10 +52,8 @@ fn service_serves_and_exits_cleanly_on_sigterm() {
     let child = nginx(&config("serve.conf", &text));
     let answer = get(address);
     assert!(answer.starts_with("HTTP/1.1 204"), "{answer}");
-    let signalled = command("kill")
-        .args(["-TERM", &child.id().to_string()])
-        .status()
-        .expect("kill(1) is everywhere");
+    let kill = format!("kill -TERM {}", child.id());
+    let signalled = command("sh").args(["-c", &kill]).status().unwrap();
     assert!(signalled.success());
     let output = end(child);
     let logs = String::from_utf8_lossy(&output.stderr);
