@@ -2,6 +2,7 @@
 //!
 //! | module | purpose |
 //! |---|---|
+//! | `compile` | compiles C programs |
 //! | `disk` | an in-memory disk with failures and power loss |
 //! | `free` | reserves loopback ports |
 //! | `lines` | captures a program's output |
@@ -13,6 +14,7 @@
 //! Helpers that are specific to one service belong with that service's tests.
 #![allow(clippy::unwrap_used)] // A panic here fails the calling test.
 
+mod compile;
 pub mod conformance;
 mod disk;
 mod free;
@@ -22,6 +24,7 @@ mod snapshot;
 mod sockets;
 mod sys;
 
+pub use compile::compile;
 pub use disk::{TestDisk, next_random};
 pub use free::{free_address, free_port};
 pub use lines::OutputLines;

@@ -23,12 +23,12 @@ fn step(step: &str) -> String {
 }
 
 #[test]
-#[needs(GUESTS, PYTHON)]
+#[needs(GUESTS)]
 fn backend_that_responds_with_its_hostname_is_identified_after_recreate() {
     let services = "  tests: {image: example/tests, ports: ['8080:80'], stop_grace_period: 1s, \
-                    command: [python3, -m, http.server, '80', -d, /etc]}\n";
+                    command: [http, serve], volumes: [./http:/usr/local/bin/http]}\n";
     let scenario = r"
-clients: [{name: load, get: 'http://localhost:8080/hostname', rate: 2/s, backend: {matches: '(\w+)'}}]
+clients: [{name: load, get: 'http://localhost:8080/etc/hostname', rate: 2/s, backend: {matches: '(\w+)'}}]
 phases: [{phase: p, for: 10s, steps: [{at: 3s, recreate: tests}], expect: {backends: {tests: 100%}}}]";
     let run = Run::new("container-backend", services, scenario, &[]);
     assert_eq!(run.0["verdict"], "passed", "{:#}", run.0);

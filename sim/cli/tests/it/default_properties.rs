@@ -2,6 +2,8 @@
 
 use crate::workloads::Run;
 
+const HTTP: &str = "volumes: [./http:/usr/local/bin/http]";
+
 /// A check that passes, and that observes every container.
 const LOG_PROPERTY: &str = "properties: [{unreachable: a panic, log: panicked}]";
 
@@ -10,7 +12,7 @@ const LOG_PROPERTY: &str = "properties: [{unreachable: a panic, log: panicked}]"
 fn run(name: &str, keys: &str, script: &str, scenario: &str) -> Run {
     let services = format!(
         "  web: {{image: nginx}}
-  tests: {{image: example/worker, restart: always, {keys} command: [sh, -c, {script:?}]}}\n"
+  tests: {{image: example/worker, restart: always, {keys} {HTTP}, command: [sh, -c, {script:?}]}}\n"
     );
     Run::new(name, &services, scenario, &[])
 }
@@ -51,9 +53,9 @@ fn crash_loop_under_a_supervisor_does_not_pass() {
 }
 
 #[test]
-#[needs(GUESTS, PYTHON)]
+#[needs(GUESTS)]
 fn server_that_stops_listening_during_a_fault_does_not_pass() {
-    let script = "python3 -m http.server 80 & sleep 4; kill $$!; sleep 9999";
+    let script = "http serve & sleep 4; kill $$!; sleep 9999";
     let scenario = with_steps("8s", "{at: 3s, kill: web, for: 2s}")
         + "\nclients: [{name: load, get: 'http://tests/none', rate: 1/s}]";
     let run = run("closed", "", script, &scenario);
@@ -72,9 +74,9 @@ fn service_that_starts_at_the_third_attempt_passes_with_a_note() {
 }
 
 #[test]
-#[needs(GUESTS, CURL)]
+#[needs(GUESTS)]
 fn exit_is_excused_only_by_a_fault_that_affected_the_process() {
-    let get = "curl -so /dev/null -m 1 http://web/";
+    let get = "http get web 1";
     let once = "test -e /tmp/once && sleep 9999; touch /tmp/once; sleep 1";
     let kill = "{at: 3s, kill: web, for: 2s}";
     let partition = "{at: 3s, partition: {between: tests, and: web}, for: 2s}";
@@ -102,16 +104,12 @@ fn exit_is_excused_only_by_a_fault_that_affected_the_process() {
 }
 
 #[test]
-#[needs(GUESTS, CURL, PYTHON)]
+#[needs(GUESTS)]
 fn ended_fault_excuses_an_exit_only_if_no_response_followed_a_lost_packet() {
-    let stops = "python3 -m http.server 80 & sleep 8; kill $$!; sleep 9999";
-    let stops_if_idle = "python3 -c 'from http.server import *
-server = HTTPServer((\"\", 80), SimpleHTTPRequestHandler)
-server.handle_request()
-server.timeout, server.handle_timeout = 1.5, exit
-while True: server.handle_request()'; sleep 9999";
+    let stops = "http serve & sleep 8; kill $$!; sleep 9999";
+    let stops_if_idle = "http serve 1.5; sleep 9999";
     let client = "test -e /tmp/once && sleep 9999; touch /tmp/once; sleep 2; \
-        while curl -so /dev/null http://web/; do sleep 0.5; done; exit 1";
+        while http get web; do sleep 0.5; done; exit 1";
     let partition = "at: 3s, partition: {between: tests, and: web}";
     for (name, server, step, verdict) in [
         ("ended-latency", stops, "at: 3s, latency: {delay: 1ms, target: web}", "inconclusive"),
@@ -121,8 +119,8 @@ while True: server.handle_request()'; sleep 9999";
     ] {
         // The image name makes `web` a guest too.
         let services = format!(
-            "  web: {{image: tests, command: [sh, -c, {server:?}]}}
-  tests: {{image: example/worker, restart: always, command: [sh, -c, {client:?}]}}\n"
+            "  web: {{image: tests, {HTTP}, command: [sh, -c, {server:?}]}}
+  tests: {{image: example/worker, restart: always, {HTTP}, command: [sh, -c, {client:?}]}}\n"
         );
         let scenario = with_steps("15s", &format!("{{{step}, for: 2s}}"))
             + "\ndefault_properties: {services-recover: false}";
@@ -136,17 +134,17 @@ while True: server.handle_request()'; sleep 9999";
 }
 
 #[test]
-#[needs(GUESTS, CURL, PYTHON)]
+#[needs(GUESTS)]
 fn exit_is_excused_if_a_fault_terminated_the_server() {
-    let server = "python3 -m http.server 80 & sleep 1; \
-        while curl -so /dev/null -m 3 http://db/; do sleep 0.5; done; exit 1";
+    let server = "http serve & sleep 1; \
+        while http get db 3; do sleep 0.5; done; exit 1";
     // It retries after a timeout, and exits after a refused connection.
     let client = "sleep 2; \
-        while curl -so /dev/null -m 0.3 http://web/ || [ $$? = 28 ]; do sleep 0.1; done; exit 1";
+        while http get web 0.3 || [ $$? = 28 ]; do sleep 0.1; done; exit 1";
     let services = format!(
         "  db: {{image: nginx}}
-  web: {{image: tests, restart: always, command: [sh, -c, {server:?}]}}
-  tests: {{image: tests, restart: always, command: [sh, -c, {client:?}]}}\n"
+  web: {{image: tests, restart: always, {HTTP}, command: [sh, -c, {server:?}]}}
+  tests: {{image: tests, restart: always, {HTTP}, command: [sh, -c, {client:?}]}}\n"
     );
     let overlapping = "{at: 4s, partition: {between: web, and: db}, for: 4s}, \
         {at: 5s, latency: {delay: 1ms, between: tests, and: web}, for: 1s}";
@@ -179,11 +177,11 @@ fn log_pattern_matches_coloured_text() {
 }
 
 #[test]
-#[needs(GUESTS, CURL)]
+#[needs(GUESTS)]
 fn fault_is_tested_if_a_later_command_observes_its_target() {
     for (name, fault, command, verdict) in [
-        ("observed", "kill: web", "curl -so /dev/null http://web/", "passed"),
-        ("observed-power", "power_off: web", "curl -so /dev/null http://web/", "passed"),
+        ("observed", "kill: web", "http get web", "passed"),
+        ("observed-power", "power_off: web", "http get web", "passed"),
         ("observed-inside", "kill: tests", "test -d /", "passed"),
         ("unobserved", "kill: web", "test -d /", "inconclusive"),
     ] {

@@ -1,17 +1,17 @@
 //! Tests the steps that a test requests with `$SQUALL step`.
 
-use crate::common::{assert_contains, directory_with, run_unwrapped};
+use crate::common::{add_http_program, assert_contains, directory_with, run_unwrapped};
 use crate::workloads::Run;
 
 const SERVICES: &str = "  web: {image: nginx}
-  tests: {image: example/tests, command: [sleep, infinity]}
+  tests: {image: example/tests, command: [sleep, infinity], volumes: [./http:/usr/local/bin/http]}
 ";
 
 /// Shell functions. `up` and `down` assert whether `web` responds, and `fails` asserts the exit
 /// status of a step and a part of its error.
 const PRELUDE: &str = r#"set -ex
 step() { "$SQUALL" step "$1"; }
-up() { curl -so /dev/null -m 1 http://web/; }
+up() { http get web 1; }
 down() { ! up; }
 fails() {
   status=0; error=$(step "$2" 2>&1) || status=$?
@@ -30,7 +30,7 @@ fn run(name: &str, scenario: &str, script: &str) -> Run {
 }
 
 #[test]
-#[needs(GUESTS, CURL)]
+#[needs(GUESTS)]
 fn step_is_in_effect_when_the_helper_returns_and_the_run_is_deterministic() {
     let script = r#"up
 step 'pause: web'; down; step 'unpause: web'; up
@@ -47,7 +47,7 @@ up; printf '%s\n' 'a "b" \ $c'; down"#;
 }
 
 #[test]
-#[needs(GUESTS, CURL)]
+#[needs(GUESTS)]
 fn invalid_step_exits_with_2_and_makes_the_run_inconclusive() {
     let script = "fails 2 'kill: wep' 'did you mean `web`?'
 fails 2 'resume: web' 'unpause: SERVICE'
@@ -60,7 +60,7 @@ up";
 }
 
 #[test]
-#[needs(GUESTS, CURL)]
+#[needs(GUESTS)]
 fn step_that_is_not_performed_makes_a_failed_test_inconclusive() {
     for (script, reason) in [
         ("step 'power_off: web'", "track_writes: true"),
@@ -75,7 +75,7 @@ fn step_that_is_not_performed_makes_a_failed_test_inconclusive() {
 }
 
 #[test]
-#[needs(GUESTS, CURL)]
+#[needs(GUESTS)]
 fn requested_faults_ignore_quiet_periods_outlast_the_phases_and_are_healed() {
     let script = "$ANTITHESIS_STOP_FAULTS 100; step '{pause: web, for: 6s}'
 sleep 3; down; sleep 3; up; step 'kill: web'; down";
@@ -90,14 +90,14 @@ properties: [{{finally: healed, service: tests, command: [sh, -c, {:?}]}}]",
 }
 
 #[test]
-#[needs(GUESTS, CURL)]
+#[needs(GUESTS)]
 fn requested_fault_that_affects_nothing_is_not_evidence() {
     let run = run("idle", "WORKLOAD", "step '{isolate: web, for: 1s}'; sleep 2; up");
     run.expect("inconclusive", "faults-are-noticed");
 }
 
 #[test]
-#[needs(GUESTS, CURL)]
+#[needs(GUESTS)]
 fn test_option_and_power_loss_work_with_requested_steps() {
     let compose = format!("services:\n{SERVICES}");
     let script = format!("{PRELUDE}up; step '{{power_off: web, for: 2s}}'; down; sleep 5; up");
@@ -106,8 +106,9 @@ fn test_option_and_power_loss_work_with_requested_steps() {
 workload: {{service: tests, command: [sh, -c, {script:?}]}}"
     );
     let project = directory_with("step-test", &[("compose.yaml", &compose), ("x.yaml", &scenario)]);
+    add_http_program(&project);
     let text = run_unwrapped(&project, "run x.yaml", 0);
     assert_contains(&text, &["web power lost"]);
-    let test = r#"tests: $SQUALL step "pause: web" && ! curl -sm 1 http://web/"#;
+    let test = r#"tests: $SQUALL step "pause: web" && ! http get web 1"#;
     run_unwrapped(&project, &format!("run compose.yaml --test '{test}'"), 0);
 }

@@ -204,15 +204,15 @@ echo "<testsuite timestamp='$(date +%FT%T)'><testcase name='a'>$failure</testcas
 }
 
 #[test]
-#[needs(GUESTS, CURL)]
+#[needs(GUESTS)]
 fn test_that_fails_after_healing_precedes_one_that_fails_during_a_fault() {
     let services = "  web: {image: nginx}\n  spare: {image: nginx}
-  tests: {image: example/tests, command: [sleep, infinity]}\n";
+  tests: {image: example/tests, command: [sleep, infinity], volumes: [./http:/usr/local/bin/http]}\n";
     let case = |name: &str, seconds: u32| {
         format!("<testcase name='{name}' time='{seconds}'><failure message='no'/></testcase>")
     };
     let xml = format!("<testsuite>{}{}{}</testsuite>", case("a", 5), case("b", 10), case("c", 5));
-    let get = "curl -so /dev/null -m 1 http://web/";
+    let get = "http get web 1";
     let script = format!("{get}; sleep 20; {get}; echo \"{xml}\" > /tmp/r.xml; exit 1");
     let scenario = format!(
         "phases: [{{phase: all, workload: {{service: tests, command: [sh, -c, {script:?}]}}, \

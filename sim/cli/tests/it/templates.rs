@@ -2,7 +2,9 @@
 
 use std::path::Path;
 
-use crate::common::{combined, command, directory, read, unwrapped, write, write_executable};
+use crate::common::{
+    add_http_program, combined, command, directory, read, unwrapped, write, write_executable,
+};
 use crate::images::save;
 
 /// Runs `squall`, and returns its exit status and all its output.
@@ -53,23 +55,24 @@ fn antithesis_test_commands_run_after_setup_and_shrink_to_those_that_fail() {
 }
 
 #[test]
-#[needs(GUESTS, CURL)]
+#[needs(GUESTS)]
 fn test_flag_overrides_a_service_command_and_appears_in_the_replay_command() {
     let project = directory("test-option");
-    let compose = "services:\n  web: {image: nginx}\n  tests: {image: busybox, command: sh -c 'sleep 3; exit 1'}";
+    add_http_program(&project);
+    let compose = "services:\n  web: {image: nginx}\n  tests: {image: busybox, command: sh -c 'sleep 3; exit 1', \
+        volumes: [./http:/usr/local/bin/http]}";
     write(&project, "compose.yaml", compose);
     let (status, text) = squall(&project, &["run", "."]);
     assert!(
         status == 1 && text.contains("no-unexpected-exit") && text.contains("--test"),
         "{text}"
     );
-    let test = "tests: sh -c 'sleep 4; curl -so /dev/null -m 1 http://web/'";
+    let test = "tests: sh -c 'sleep 4; http get web 1'";
     let (status, text) = squall(&project, &["run", ".", "--test", test]);
     assert_eq!(status, 0, "{text}");
     let args = ["sweep", ".", "--test", test, "--explore", "--until-failure", "--shrink"];
     let (status, text) = squall(&project, &args);
-    let quoted =
-        r"--test 'tests: sh -c '\''sleep 4; curl -so /dev/null -m 1 http://web/'\''' --explore";
+    let quoted = r"--test 'tests: sh -c '\''sleep 4; http get web 1'\''' --explore";
     assert!(status == 1 && text.contains(quoted) && text.contains("runs: 1 step"), "{text}");
     assert!(text.contains("replayed to the same trace"), "{text}");
 }

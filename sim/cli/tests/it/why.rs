@@ -3,8 +3,8 @@
 use std::path::PathBuf;
 
 use crate::common::{
-    assert_contains, directory_with, err, expect_status, nginx_directory, out, out_json, read,
-    run_unwrapped, squall, squall_line, write,
+    add_http_program, assert_contains, directory_with, err, expect_status, nginx_directory, out,
+    out_json, read, run_unwrapped, squall, squall_line, write,
 };
 
 const SCENARIO: &str = "
@@ -164,16 +164,18 @@ fn default_scenario_names_the_hop_and_the_fault_of_each_lost_or_duplicated_order
 }
 
 #[test]
-#[needs(GUESTS, CURL)]
+#[needs(GUESTS)]
 fn failed_command_is_explained_with_its_requests_and_the_earlier_fault() {
-    let compose = "services: {web: {image: nginx}, tests: {image: example/tests, command: [sleep, infinity]}}";
+    let compose = "services: {web: {image: nginx},
+        tests: {image: example/tests, command: [sleep, infinity], volumes: [./http:/usr/local/bin/http]}}";
     let scenario = "scenario: x
 system: {compose: compose.yaml, use: {tests: real}}
 phases:
   - phase: a
-    workload: {service: tests, command: 'curl -s -m 1 web/first; sleep 2; curl -sS -m 1 web/second'}
+    workload: {service: tests, command: 'http get web/first 1; sleep 2; http get web/second 1'}
     steps: [{at: 1s, partition: {between: web, and: [tests]}}]";
     let project = directory_with("why-command", &[("compose.yaml", compose), ("x.yaml", scenario)]);
+    add_http_program(&project);
     let text = run_unwrapped(&project, "run x.yaml --record run.json", 1);
     assert_contains(&text, &["REQUESTS total 2", "why: squall why x.yaml"]);
     let record: serde_json::Value = serde_json::from_str(&read(&project, "run.json")).unwrap();

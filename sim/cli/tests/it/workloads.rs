@@ -5,22 +5,24 @@ use std::path::Path;
 use serde_json::Value;
 
 use crate::common::{
-    assert_contains, directory, directory_with, expect_status, out, out_json, squall, write,
+    add_http_program, assert_contains, directory, directory_with, expect_status, out, out_json,
+    squall, write,
 };
 
-const IDLE: &str = "  tests: {image: example/tests, command: [sleep, infinity]}\n";
+const IDLE: &str = "  tests: {image: example/tests, command: [sleep, infinity], volumes: [./http:/usr/local/bin/http]}\n";
 
 /// An nginx emulator, and a shell command that succeeds if it responds.
 const WEB: &str = "  web: {image: nginx}\n";
-const GET: &str = "curl -so /dev/null -m 1 http://web/";
+const GET: &str = "http get web 1";
 
 /// The JSON summary of a run.
 pub(crate) struct Run(pub(crate) Value);
 
 impl Run {
-    /// Runs a scenario in which `tests` is a guest.
+    /// Runs a scenario in which `tests` is a guest. The project contains the program `http`.
     pub(crate) fn new(name: &str, services: &str, scenario: &str, files: &[(&str, &str)]) -> Self {
         let project = directory_with(&format!("workload-{name}"), files);
+        add_http_program(&project);
         let head = "scenario: x\nsystem: {compose: compose.yaml, use: {tests: real}}\n";
         write(&project, "compose.yaml", &format!("services:\n{services}"));
         write(&project, "x.yaml", &format!("{head}{scenario}"));
@@ -108,7 +110,7 @@ fn failing_exec_step_fails_the_run() {
 }
 
 #[test]
-#[needs(GUESTS, CURL)]
+#[needs(GUESTS)]
 fn ending_heals_all_faults_and_evaluates_each_kind_of_property() {
     let (get, count) = (shell(GET), shell("echo 1"));
     let scenario = format!(
@@ -140,7 +142,7 @@ properties:
 }
 
 #[test]
-#[needs(GUESTS, CURL)]
+#[needs(GUESTS)]
 fn stop_faults_heals_active_faults_and_suppresses_new_ones() {
     let script =
         format!("sleep 1; {GET} && exit 1; $ANTITHESIS_STOP_FAULTS 10; {GET} && sleep 5 && {GET}");
@@ -152,7 +154,7 @@ fn stop_faults_heals_active_faults_and_suppresses_new_ones() {
 }
 
 #[test]
-#[needs(GUESTS, CURL)]
+#[needs(GUESTS)]
 fn log_failpoint_fires_at_the_output_of_a_workload() {
     for redirect in ["", ">&2"] {
         let script = format!("set -e; {GET}; echo cut here {redirect}; ! {GET}");
@@ -198,14 +200,15 @@ op invoke read null; op ok read "$1"
 }
 
 #[test]
-#[needs(GUESTS, CURL)]
+#[needs(GUESTS)]
 fn worker_that_exits_with_its_dependency_fails_the_run_unless_it_is_restarted() {
     let script = format!("sleep 1; while {GET}; do sleep 1; done; exit 1");
     let scenario = "phases: [{phase: a, for: 20s, steps: [{at: 5s, kill: web, for: 3s}]}]
 properties: [{unreachable: a panic, log: panicked}]";
     for (restart, verdict) in [("no", "failed"), ("always", "passed")] {
         let worker = format!(
-            "  tests: {{image: example/worker, restart: '{restart}', command: [sh, -c, {script:?}]}}\n"
+            "  tests: {{image: example/worker, restart: '{restart}', volumes: [./http:/usr/local/bin/http], \
+             command: [sh, -c, {script:?}]}}\n"
         );
         let run = Run::new("worker", &format!("{WEB}{worker}"), scenario, &[]);
         assert_eq!(run.expect(verdict, "no-unexpected-exit")["passed"], verdict == "passed");

@@ -75,21 +75,9 @@ pub(crate) fn is_logged(lines: &[String], text: &str) -> bool {
 /// Compiles a C file in `tests/it` and returns the program's path.
 pub(crate) fn compile(source: &str, name: &str) -> String {
     // The tests of all crates share the parent directory.
-    let directory = Path::new(env!("CARGO_TARGET_TMPDIR")).join("guest-programs");
-    std::fs::create_dir_all(&directory).unwrap();
-    let program = directory.join(name);
+    let program = Path::new(env!("CARGO_TARGET_TMPDIR")).join("guest-programs").join(name);
     let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/it").join(source);
-    // Another test may be compiling or running the same program. Guests must not see it replaced.
-    let lock = std::fs::File::create(program.with_extension("lock")).unwrap();
-    lock.lock().unwrap();
-    let modified = |path: &Path| path.metadata().and_then(|it| it.modified()).ok();
-    if modified(&program) <= modified(&source) {
-        let partial = program.with_extension("partial");
-        let mut compiler = std::process::Command::new("cc");
-        compiler.args(["-O1", "-pthread", "-o"]).args([&partial, &source]);
-        assert!(compiler.status().unwrap().success());
-        std::fs::rename(partial, &program).unwrap();
-    }
+    squall_testing::compile(&source, &program);
     program.display().to_string()
 }
 

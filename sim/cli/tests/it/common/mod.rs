@@ -43,6 +43,15 @@ pub(crate) fn nginx_directory(name: &str, files: &[(&str, &str)]) -> PathBuf {
     directory_with(name, &[&system[..], files].concat())
 }
 
+/// Adds the program of `http.c` to a project. A service mounts it with `./http:/usr/local/bin/http`.
+pub(crate) fn add_http_program(project: &Path) {
+    let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/it/common/http.c");
+    let program = Path::new(env!("CARGO_TARGET_TMPDIR")).join("guest-programs/http");
+    squall_testing::compile(&source, &program);
+    // Executing a copy fails with ETXTBSY while a concurrently forked process has it open.
+    fs::hard_link(program, project.join("http")).unwrap();
+}
+
 /// Writes a file, and creates its parent directories.
 pub(crate) fn write(directory: &Path, file: &str, text: &str) {
     let path = directory.join(file);
