@@ -24,6 +24,8 @@ pub use format::{csv, json, markdown, plain};
 pub struct TableRow {
     pub file: String,
     pub scenario: String,
+    /// The description of the variant, or else of the scenario.
+    pub description: Option<String>,
     pub selection: Selection,
     pub runs: Vec<TableRun>,
 }
@@ -39,6 +41,9 @@ pub struct TableRun {
     /// How the result differs from the scenario's `expected`, if it does.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub contradiction: Option<String>,
+    /// The summary of the run, unless it ended with a simulator error.
+    #[serde(skip)]
+    pub summary: Option<Summary>,
 }
 
 /// Returns the request counts by outcome and the maximum latency, of one client or of all.

@@ -10,7 +10,9 @@ use std::collections::BTreeMap;
 use std::io::{self, Write};
 
 use anstyle::{AnsiColor, Style};
-use squall_record::{ContainerInfo, Log, Name, PhaseView, PlatformKind, RunRecord, Verdict};
+use squall_record::{
+    ContainerInfo, Log, Name, PhaseView, PlatformKind, RunRecord, Summary, Verdict,
+};
 
 use crate::time::{clock, span};
 use crate::{containers, headline, operation};
@@ -80,6 +82,14 @@ impl<W: Write> TextReport<W> {
         for line in description.unwrap_or_default().lines() {
             self.out.write_paragraph(&format!("  {}", line.trim_end()))?;
         }
+        self.out.flush()
+    }
+
+    /// Writes the result of each check, without evidence.
+    pub fn checks(&mut self, summary: &Summary) -> io::Result<()> {
+        let (table, omitted) = checks::table(summary, None, self.verbosity == Verbosity::Verbose);
+        table.write(&mut self.out)?;
+        summary::write_omitted(&mut self.out, omitted)?;
         self.out.flush()
     }
 

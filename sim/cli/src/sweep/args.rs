@@ -115,7 +115,7 @@ pub(crate) struct SweepArgs {
     #[arg(long, value_name = "MIB", default_value_t = 2048, value_parser = clap::value_parser!(u64).range(1..=1 << 30))]
     pub(crate) memory_limit: u64,
     /// Print a table with one row per variant, or per scenario if it has no variants. With several
-    /// seeds, a cell shows min..max
+    /// seeds, a cell shows min..max. For one file and one seed, `text` also shows each run's checks
     #[arg(long, help_heading = "Table", value_name = "FORMAT", value_enum, num_args = 0..=1, require_equals = true, default_missing_value = "text")]
     pub(crate) table: Option<TableFormat>,
     /// The columns to show, in order: `requests`, `ok`, `failed`, `indeterminate` or an invariant's

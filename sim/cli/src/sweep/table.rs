@@ -10,12 +10,13 @@
 mod runs;
 mod update;
 
-use std::io::Write;
+use std::io::{self, Write};
 use std::path::Path;
 
 use squall_host::{Diagnostic, Diagnostics};
-use squall_record::Selection;
+use squall_record::{Selection, Verdict};
 use squall_report::table::{self, ResultTable, TableRow, UnknownColumns};
+use squall_report::text::{TextReport, Verbosity, wrap};
 use squall_scenario::file;
 
 use super::args::{SweepArgs, TableFormat};
@@ -23,8 +24,8 @@ use crate::context::Context;
 use crate::exit::{
     CommandExit, CommandResult, bad_input, check_stdout, print_stderr, reject_input,
 };
-use crate::options;
 use crate::text_stdout::TextStdout;
+use crate::{options, output};
 
 pub(super) use update::update;
 
@@ -32,16 +33,47 @@ pub(super) use update::update;
 pub(super) fn run(args: &SweepArgs, format: TableFormat, context: &Context) -> CommandResult {
     let (rows, table) = build(args, context)?;
     let text = match format {
-        TableFormat::Text => table::plain(&table),
+        TableFormat::Text => {
+            check_stdout(print_runs(&rows, context))?;
+            table::plain(&table)
+        }
         TableFormat::Markdown => table::markdown(&table),
         TableFormat::Csv => table::csv(&table),
         TableFormat::Json => table::json(&rows),
     };
     check_stdout(match format {
-        TableFormat::Json => std::io::stdout().write_all(text.as_bytes()),
+        TableFormat::Json => io::stdout().write_all(text.as_bytes()),
         _ => TextStdout::default().write_all(text.as_bytes()),
     })?;
     Ok(check_expected(&rows, context))
+}
+
+/// Prints the checks of each run, if the table has one file and one run per row.
+fn print_runs(rows: &[TableRow], context: &Context) -> io::Result<()> {
+    let Some(first) = rows.first() else { return Ok(()) };
+    if rows.iter().any(|row| row.file != first.file || row.runs.len() != 1) {
+        return Ok(());
+    }
+    let (mut out, width) = (TextStdout::default(), output::width(io::stdout()));
+    let shared = title(Path::new(&first.file)).and_then(|title| title.description);
+    if let Some(description) = &shared {
+        writeln!(out, "{}\n", wrap(description, width).trim_end())?;
+    }
+    for row in rows {
+        let Some(summary) = &row.runs[0].summary else { continue };
+        let description = row.description.as_deref().map(str::trim);
+        let description = description.filter(|_| description != shared.as_deref());
+        let mut report = TextReport::with_layout(&mut out, Verbosity::Normal, width);
+        report.head(&summary.scenario, description, summary.seed)?;
+        report.checks(summary)?;
+        // `check_expected` prints the command for an unexpected result.
+        if summary.verdict != Verdict::Passed && row.runs[0].contradiction.is_none() {
+            let command = context.invocation.run_command(&row.file, &row.selection, summary.seed);
+            report.note("replay", &command)?;
+        }
+        writeln!(report.into_inner())?;
+    }
+    Ok(())
 }
 
 fn build(args: &SweepArgs, context: &Context) -> Result<(Vec<TableRow>, ResultTable), CommandExit> {

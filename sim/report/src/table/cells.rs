@@ -118,6 +118,7 @@ mod tests {
             fails: fails.iter().map(|&name| name.to_owned()).collect(),
             metrics: metrics.collect(),
             contradiction: None,
+            summary: None,
         }
     }
 
@@ -125,6 +126,7 @@ mod tests {
         TableRow {
             file: "s.yaml".into(),
             scenario: "s".to_owned(),
+            description: None,
             selection: squall_record::Selection::from_variant(variant),
             runs,
         }

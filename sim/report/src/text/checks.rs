@@ -36,8 +36,12 @@ struct Row<'a> {
 }
 
 /// Returns the table of checks, and the number of failed and inconclusive checks that it omits.
-pub(super) fn table(record: &RunRecord, is_verbose: bool) -> (TextTable, usize) {
-    let summary = &record.summary;
+/// The table has evidence only if `record` is given.
+pub(super) fn table(
+    summary: &Summary,
+    record: Option<&RunRecord>,
+    is_verbose: bool,
+) -> (TextTable, usize) {
     let (rows, omitted) = rows(summary, is_verbose);
     let marks = rows.iter().map(|row| mark(row.passed).1.len());
     let mark_width = marks.chain(summary.unmet.first().map(|_| UNMET.len())).max().unwrap_or(0);
@@ -55,7 +59,9 @@ pub(super) fn table(record: &RunRecord, is_verbose: bool) -> (TextTable, usize) 
         }
         let lines_max =
             if is_verbose { Some(&evidence::LINES_MAX) } else { DETAIL_LINES.get(index) };
-        let lines = row.check.map(|one| evidence::lines(record, one, *lines_max.unwrap_or(&0)));
+        let lines = record
+            .zip(row.check)
+            .map(|(record, one)| evidence::lines(record, one, *lines_max.unwrap_or(&0)));
         for line in lines.unwrap_or_default() {
             let line = if is_verbose { line } else { one_line(&line, EVIDENCE_CHARS_MAX) };
             table.line(format!("{:mark_width$}     {line}", ""));

@@ -181,7 +181,7 @@ pub(super) fn write_checks(
     record: &RunRecord,
     is_verbose: bool,
 ) -> io::Result<()> {
-    let (table, omitted) = checks::table(record, is_verbose);
+    let (table, omitted) = checks::table(&record.summary, Some(record), is_verbose);
     write_section(out, "CHECKS", &table)?;
     write_omitted(out, omitted)
 }
@@ -287,7 +287,7 @@ fn write_heading(out: &mut impl Write, heading: &str) -> io::Result<()> {
     writeln!(out, "\n{STRONG}{heading}{STRONG:#}")
 }
 
-fn write_omitted(out: &mut impl Write, count: usize) -> io::Result<()> {
+pub(super) fn write_omitted(out: &mut impl Write, count: usize) -> io::Result<()> {
     match count {
         0 => Ok(()),
         _ => writeln!(out, "  {QUIET}and {count} more; `--verbose` lists all{QUIET:#}"),

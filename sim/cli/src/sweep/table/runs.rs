@@ -50,6 +50,7 @@ pub(super) fn run_all(
             scenario: super::title(Path::new(file))
                 .filter(|title| !title.name.is_empty())
                 .map_or_else(|| testbed.base().scenario.name.clone(), |title| title.name),
+            description: testbed.base().scenario.description.clone(),
             selection: selection.clone(),
             runs: Vec::new(),
         });
@@ -74,18 +75,22 @@ fn run(testbed: &Testbed, seed: u64, ended: ChildOutcome<Measured>) -> TableRun 
         measured.result
     });
     let outcome = squall_sweep::outcome(&scenario.name, "", seed, &ended, Duration::ZERO);
-    let (fails, contradiction) = match &ended {
+    let (fails, contradiction, summary) = match ended {
         ChildOutcome::Value(ChildRunResult::Completed(summary)) => {
-            add_metrics(&mut metrics, summary);
-            let contradiction = is_declared.then(|| scenario.expected_mismatch(summary));
+            add_metrics(&mut metrics, &summary);
+            let contradiction = is_declared.then(|| scenario.expected_mismatch(&summary));
             let contradiction = contradiction.flatten();
-            let fails = FailedCheck::from_summary(summary);
-            (fails.iter().map(FailedCheck::to_string).collect(), contradiction)
+            let fails = FailedCheck::from_summary(&summary);
+            (fails.iter().map(FailedCheck::to_string).collect(), contradiction, Some(summary))
         }
-        _ => (Vec::new(), Some(format!("simulator error: {}", parallel::error_message(&outcome)))),
+        _ => (
+            Vec::new(),
+            Some(format!("simulator error: {}", parallel::error_message(&outcome))),
+            None,
+        ),
     };
     // A table shows the verdict that `squall run` prints.
     let verdict =
         if outcome.verdict.has_passed_checks() { SweepVerdict::Passed } else { outcome.verdict };
-    TableRun { seed, verdict, fails, metrics, contradiction }
+    TableRun { seed, verdict, fails, metrics, contradiction, summary }
 }
