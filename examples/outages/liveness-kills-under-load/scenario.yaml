@@ -1,6 +1,6 @@
 scenario: liveness-kills-under-load
 description: >
-  For 15 s the load exceeds the capacity of two pods. Liveness probes queue behind the requests and time out, so the
+  For 20 s the load exceeds the capacity of two pods. Liveness probes queue behind the requests and time out, so the
   kubelet restarts the pods repeatedly.
 
 system: {kubernetes: api.yaml, use: {example.com/api: stub}}
@@ -20,7 +20,7 @@ phases:
     load: on
     expect: {success: 100%}
   - phase: too many requests
-    for: 15s
+    for: 20s
     load: 100/s
   - phase: the queues drain
     for: 5s
