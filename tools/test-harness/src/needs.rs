@@ -1,6 +1,6 @@
 //! The needs that tests can declare.
 //!
-//! Rust, `cc` and the programs of `debian:bookworm-slim` need no declaration. Add each new package to
+//! `cc` and the programs of `debian:bookworm-slim` need no declaration. Add each new package to
 //! `TEST_PROGRAMS` or `SLOW_TEST_PROGRAMS` in `xtask/src/check/table.rs`.
 
 use crate::Need;
@@ -19,6 +19,8 @@ pub const USER_NAMESPACES: Need = Need::permission("user namespaces", || {
 pub const RDRAND: Need =
     Need::machine("a CPU that has RDRAND", || succeeds("grep -qw rdrand /proc/cpuinfo"));
 pub const ROOT: Need = Need::machine("root privileges", probe::is_root);
+/// The machine that runs cross-compiled tests may have no Rust toolchain.
+pub const RUSTC: Need = Need::machine("rustc", || in_path("rustc"));
 
 pub const ALERTMANAGER: Need =
     Need::debian("prometheus-alertmanager", || in_system_path("prometheus-alertmanager"));

@@ -30,6 +30,8 @@ pub fn run() -> ExitCode {
     tests.sort_by_key(|test| test.path);
     let args = arguments::parse(tests.iter().map(|test| test.name()));
     let allows_skips = env::var_os(NO_SKIPS).is_none();
+    // nextest runs an ignored test only on request, and would report a skip as a pass.
+    let reports_skips = args.list || env::var_os("NEXTEST").is_none();
     let mut probed = BTreeMap::new();
     let (mut trials, mut skipped) = (Vec::new(), Vec::new());
     for test in tests {
@@ -38,16 +40,17 @@ pub fn run() -> ExitCode {
         let is_unmet = |need: &&Need| !*probed.entry(need.name).or_insert_with(need.probe);
         let unmet = Vec::from_iter(test.needs.iter().filter(|_| is_selected).filter(is_unmet));
         let names = Vec::from_iter(unmet.iter().map(|need| need.name)).join(", ");
-        let is_skipped = unmet.iter().any(|need| allows_skips || need.kind == Kind::Machine);
+        let is_skipped =
+            reports_skips && unmet.iter().any(|need| allows_skips || need.kind == Kind::Machine);
+        // libtest-mimic prints no reason for a test with this flag, so it is set only for selection.
+        let is_ignored = args.ignored && (test.ignore.is_some() || is_skipped || !reports_skips);
         skipped.extend(is_skipped.then_some(unmet));
         let trial = Trial::ignorable_test(test.name(), move || match ignore {
             Some(reason) => Ok(Completion::ignored_with(reason)),
             None if is_skipped => Ok(Completion::ignored_with(format!("needs {names}"))),
             None if names.is_empty() => Ok(test.run()),
-            None => Err(format!("needs {names}, and {NO_SKIPS} is set").into()),
+            None => Err(format!("needs {names}, and skips are not allowed").into()),
         });
-        // libtest-mimic prints no reason for a test with this flag, so it is set only for selection.
-        let is_ignored = args.ignored && (test.ignore.is_some() || is_skipped);
         trials.push(trial.with_ignored_flag(is_ignored));
     }
     let conclusion = libtest_mimic::run(&args, trials);

@@ -15,7 +15,8 @@ test_main!();
 fn check(args: &str, env: &[(&str, &str)], status: i32, parts: &[&str]) -> String {
     let mut command = Command::new(std::env::current_exe().unwrap());
     command.args(args.split(' ')).arg("--color=never").env(fixture::CHILD, "1");
-    let output = command.env_remove("SQUALL_TEST_NO_SKIPS").envs(env.to_vec()).output().unwrap();
+    command.env_remove("SQUALL_TEST_NO_SKIPS").env_remove("NEXTEST");
+    let output = command.envs(env.to_vec()).output().unwrap();
     let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
     let text = Vec::from_iter(text.split_whitespace()).join(" ");
     assert_eq!(output.status.code(), Some(status), "{text}");
@@ -33,13 +34,18 @@ fn skipped_tests_are_reported_with_instructions() {
         "apt-get install first second allow namespaces",
         "run with another CPU",
     ];
-    check("fixture:: --skip fails", &[("CI", "true")], 0, &parts);
+    check("fixture:: --skip fails", &[], 0, &parts);
 }
 
 #[test]
 fn no_skips_does_not_apply_to_properties_of_the_machine() {
     let parts = ["0 passed; 2 failed; 1 ignored", "needs first, second, and", "skipped 1 test "];
     check("fixture::needs", &[("SQUALL_TEST_NO_SKIPS", "1")], 101, &parts);
+}
+
+#[test]
+fn unmet_need_is_a_failure_if_nextest_runs_the_test() {
+    check("fixture::needs_cpu --ignored", &[("NEXTEST", "1")], 101, &["0 passed; 1 failed"]);
 }
 
 #[test]
