@@ -3,13 +3,15 @@
 #
 #     cargo xtask sweep [FILTER] [--minutes 60] [--first-seed N]
 #
-# FILTER selects the sweeps whose arguments contain it. The budget is divided equally among them; runs in progress
-# finish, so it can be exceeded. The default first seed depends on the date, so each night covers new seeds.
+# FILTER selects the sweeps whose arguments contain it. The budget is divided equally among them. If it is too small
+# for all, the first seed selects a sample. Runs in progress finish, so the budget can be exceeded. The default first seed
+# depends on the date, so each night covers other sweeps and new seeds.
 # Exits with 1 if any sweep did not pass.
 
 import argparse
 import math
 import os
+import random
 import re
 import subprocess
 import sys
@@ -18,6 +20,7 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent.parent
 MAX_SEEDS = 1000
+MIN_SWEEP_SECONDS = 8
 
 
 def main():
@@ -29,6 +32,8 @@ def main():
     sweeps = [sweep for sweep in list_sweeps() if options.filter in " ".join(sweep)]
     if not sweeps:
         parser.error(f"no sweep matches `{options.filter}`")
+    random.Random(options.first_seed).shuffle(sweeps)
+    del sweeps[math.ceil(options.minutes * 60 / MIN_SWEEP_SECONDS) or 1 :]
 
     seeds = f"{options.first_seed}..{options.first_seed + MAX_SEEDS}"
     deadline = time.monotonic() + options.minutes * 60

@@ -66,6 +66,8 @@ def test_broken_wakeups():
 
 with tempfile.TemporaryDirectory() as directory:
     os.chdir(directory)
+    # These settings only shorten the three builds.
+    os.environ.update(CARGO_INCREMENTAL="0", CARGO_PROFILE_DEV_DEBUG="false")
     for text, name in FILE.findall(PAGE.read_text()):
         Path(name).parent.mkdir(exist_ok=True)
         Path(name).write_text(text.replace("SQUALL_URL", ROOT.as_uri()))

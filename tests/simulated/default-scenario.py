@@ -13,6 +13,7 @@ import shutil
 import subprocess
 import sys
 import tempfile
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -119,7 +120,9 @@ def check(directory, project):
 
 
 if __name__ == "__main__":
-    with tempfile.TemporaryDirectory() as temporary:
-        wrong = [name for name in sys.argv[1:] or PROJECTS if not check(Path(temporary) / name, PROJECTS[name])]
+    names = sys.argv[1:] or PROJECTS
+    with tempfile.TemporaryDirectory() as temporary, ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool:
+        results = pool.map(lambda name: check(Path(temporary) / name, PROJECTS[name]), names)
+        wrong = [name for name, is_ok in zip(names, results) if not is_ok]
     print("wrong result:", ", ".join(wrong) or "none")
     sys.exit(bool(wrong))

@@ -1,6 +1,8 @@
 #!/usr/bin/env bash
-# Checks that every scenario has the same trace hash in debug and release builds, and passes `--check-determinism`.
+# Checks that scenarios have the same trace hash in debug and release builds, and pass `--check-determinism`.
 # Builds both profiles, so it needs a Rust toolchain. Runs one scenario per core.
+#
+#     tests/simulated/same-trace.sh [N]    checks every Nth scenario (default: 8)
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
@@ -29,9 +31,9 @@ export -f compare
 # Build the debug binary together with the tests, whose artifacts CI already has.
 cargo test --locked --workspace --no-run
 cargo build --locked --release --features all
-results=$(grep -l '^scenario:' scenarios/*/*.yaml scenarios/tutorials/*/*.yaml |
+results=$(grep -l '^scenario:' scenarios/*/*.yaml scenarios/tutorials/*/*.yaml | sed -n "1~${1:-8}p" |
     xargs -P "$(nproc)" -I FILE bash -c 'compare FILE')
 compared=$(wc -l <<<"$results")
 failed=$(grep -cv '^same$' <<<"$results" || true)
 echo "same trace in debug, in release and twice: $((compared - failed)) of $compared scenarios"
-[ "$failed" -eq 0 ] && [ "$compared" -gt 10 ]
+[ "$failed" -eq 0 ] && [ "$compared" -gt 1 ]

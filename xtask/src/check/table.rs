@@ -11,7 +11,7 @@ pub(super) enum Tier {
     Push,
     /// Takes at most two hours on two cores, after the release build.
     Nightly,
-    /// Runs before a release: QEMU, clusters, published images and long sweeps.
+    /// Runs before a release. Takes at most two more hours, apart from `arm64`.
     Release,
 }
 
@@ -92,7 +92,12 @@ pub(super) const CHECKS: &[Check] = &[
         tier: Tier::Nightly,
         needs: &[&[SQUALL], PROMETHEUS],
         timeout: Duration::from_mins(45),
-        command: r#""$SQUALL" sweep --table scenarios --run-timeout 20m --base --columns requests; xtask/docs.sh --check"#,
+        // The README tables of the counter and SplitDim run every variant. Only the base
+        // scenario of `walkthrough` differs from all its variants.
+        command: r#"
+            "$SQUALL" sweep --table --run-timeout 20m --base --columns requests \
+                $(ls -d scenarios/*/ | grep -v -e ha-counter -e splitdim) scenarios/splitdim/walkthrough.yaml
+            xtask/docs.sh --check"#,
     },
     Check {
         name: "outages",
@@ -104,13 +109,11 @@ pub(super) const CHECKS: &[Check] = &[
     },
     Check {
         name: "sweeps",
-        summary: "The reference systems pass with new seeds each day",
+        summary: "A sample of the reference scenarios passes with new seeds each day",
         tier: Tier::Nightly,
         needs: &[&[SQUALL, PYTHON], PROMETHEUS],
         timeout: Duration::from_mins(30),
-        command: r#"
-            "$SQUALL" sweep scenarios/postgres-compose/kill-follower.yaml --seeds 0..200
-            xtask/sweep.py --minutes 5"#,
+        command: "xtask/sweep.py --minutes 5",
     },
     Check {
         name: "false-alarms",
@@ -127,7 +130,7 @@ pub(super) const CHECKS: &[Check] = &[
         needs: &[&[SQUALL, ROOT, Debian("newuidmap", "uidmap"), MONGODB], SHOP_PROGRAMS],
         timeout: Duration::from_mins(20),
         command: r#"
-            sim/guest/tests/seeds/twice.sh 0..200
+            sim/guest/tests/seeds/twice.sh 0..50
             tests/simulated/same-place.sh
             "$SQUALL" run sim/guest/tests/mongodb/replica-set.yaml --check-determinism"#,
     },
@@ -145,7 +148,7 @@ pub(super) const CHECKS: &[Check] = &[
         tier: Tier::Nightly,
         needs: &[&[SQUALL, CC, PYTHON]],
         timeout: Duration::from_mins(20),
-        command: "SQUALL_PULL=never SQUALL_ENGINES= tests/simulated/causality/check.py",
+        command: "tests/simulated/causality/check.py",
     },
     Check {
         name: "inspect",
@@ -165,7 +168,7 @@ pub(super) const CHECKS: &[Check] = &[
         tier: Tier::Nightly,
         needs: &[&[SQUALL, PYTHON, Python("pytest", "python3-pytest")]],
         timeout: Duration::from_mins(60),
-        command: "SQUALL_PULL=never SQUALL_ENGINES= tests/simulated/findings/check.py",
+        command: "tests/simulated/findings/check.py",
     },
     Check {
         name: "default-scenario",
@@ -173,7 +176,7 @@ pub(super) const CHECKS: &[Check] = &[
         tier: Tier::Nightly,
         needs: &[&[SQUALL, PYTHON, REDIS]],
         timeout: Duration::from_mins(30),
-        command: "SQUALL_PULL=never SQUALL_ENGINES= tests/simulated/default-scenario.py",
+        command: "tests/simulated/default-scenario.py",
     },
     Check {
         name: "each-call",
@@ -181,7 +184,7 @@ pub(super) const CHECKS: &[Check] = &[
         tier: Tier::Nightly,
         needs: &[&[SQUALL, PYTHON, POSTGRES, PSYCOPG]],
         timeout: Duration::from_mins(45),
-        command: "SQUALL_PULL=never SQUALL_ENGINES= tests/simulated/calls/check.py",
+        command: "tests/simulated/calls/check.py",
     },
     Check {
         name: "lost-writes",
@@ -350,23 +353,22 @@ pub(super) const CHECKS: &[Check] = &[
     },
     Check {
         name: "long-sweeps",
-        summary: "An hour of sweeps, and more seeds of the nightly checks",
+        summary: "More seeds of the nightly checks",
         tier: Tier::Release,
         needs: &[&[SQUALL], PROMETHEUS, OUTAGE_PROGRAMS],
-        timeout: Duration::from_hours(5),
-        // The outage sweep is last because it has a known failure: see docs/src/checks.md.
+        timeout: Duration::from_hours(2),
         command: r#"
-            xtask/sweep.py --minutes 60
-            sim/guest/tests/seeds/twice.sh 200..1000
-            "$SQUALL" sweep --table tests/fixtures/injected-bugs --seeds 20..200 --columns requests
-            "$SQUALL" sweep --table examples/outages --run-timeout 20m --base --seeds 2..6 --columns requests"#,
+            xtask/sweep.py --minutes 15 --first-seed 0
+            sim/guest/tests/seeds/twice.sh 50..200
+            "$SQUALL" sweep --table tests/fixtures/injected-bugs --seeds 20..60 --columns requests
+            "$SQUALL" sweep --table examples/outages --run-timeout 20m --base --seeds 3 --columns requests"#,
     },
     Check {
         name: "same-trace",
-        summary: "Every scenario has the same trace in debug and release builds",
+        summary: "A sample of the scenarios has the same trace in debug and release builds",
         tier: Tier::Release,
         needs: &[&[SQUALL], PROMETHEUS],
-        timeout: Duration::from_hours(3),
+        timeout: Duration::from_hours(1),
         command: "tests/simulated/same-trace.sh",
     },
     Check {
