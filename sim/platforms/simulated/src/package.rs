@@ -62,12 +62,13 @@ impl InstalledPackages {
             files.is_ok_and(|it| it.contains(&suffix) && lines.iter().any(|line| it.contains(line)))
         };
         // Check packages with a similar name first: `postgres` is in postgresql-15, and `sh` is a
-        // symlink to `dash`.
+        // symlink to `dash`. Many other commands are in coreutils.
         let prefixes = [program, target.file_name()?.to_str()?];
         let prefixes = prefixes.map(|name| name.chars().take(4).collect::<String>());
         let names = self.names.get_or_init(package_names).iter();
-        let (likely, others): (Vec<_>, Vec<_>) =
-            names.partition(|name| prefixes.iter().any(|start| name.starts_with(start)));
+        let (likely, others): (Vec<_>, Vec<_>) = names.partition(|name| {
+            *name == "coreutils" || prefixes.iter().any(|start| name.starts_with(start))
+        });
         likely.into_iter().chain(others).find(provides_program)?.split(':').next()
     }
 }
