@@ -33,12 +33,10 @@ fn split_args(line: &str) -> Vec<String> {
 }
 
 /// Returns an error if a possibly incomplete command line uses an unknown subcommand or option.
-fn usage_error(mention: &str) -> Option<String> {
+fn usage_error(all: &Command, mention: &str) -> Option<String> {
     let end = mention.find([';', '|', '>']).unwrap_or(mention.len());
     let words = split_args(&mention[..end]);
     let name = words.first().filter(|word| word.starts_with(char::is_alphabetic))?;
-    let mut all = CliArgs::command();
-    all.build(); // adds the global options to the subcommands
     // `squall outages NAME` accepts the options of `squall run`.
     let subcommand = if name == "outages" { "run" } else { name };
     let Some(command) = all.find_subcommand(subcommand) else {
@@ -140,6 +138,8 @@ fn help_examples_parse_and_their_files_exist() {
 
 #[test]
 fn docs_mention_only_existing_commands_and_options() {
+    let mut all = CliArgs::command();
+    all.build(); // adds the global options to the subcommands
     let mut errors = Vec::new();
     let mut count = 0;
     for (suffix, directory) in SCANNED {
@@ -152,7 +152,8 @@ fn docs_mention_only_existing_commands_and_options() {
             let text = fs::read_to_string(&path).unwrap();
             for command in mentioned_commands(&text, suffix != ".rs") {
                 count += 1;
-                let error = usage_error(command).map(|why| format!("{}: {why}", path.display()));
+                let error =
+                    usage_error(&all, command).map(|why| format!("{}: {why}", path.display()));
                 errors.extend(error);
             }
         }

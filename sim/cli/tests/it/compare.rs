@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use crate::common::{
     NGINX, assert_contains, directory_with, expect_error, expect_status, out, out_json, read,
-    squall, write,
+    squall, unwrapped, write,
 };
 
 const PROXY: &str = "events {}
@@ -34,10 +34,10 @@ const COMPOSE: &str = "services:
 const SCENARIO: &str = "scenario: kill
 system: {compose: compose.yaml, use: {web: emulator}}
 clients:
-  - {name: load, get: 'http://localhost:8080/', rate: 20/s, timeout: 5s}
+  - {name: load, get: 'http://localhost:8080/', rate: 4/s, timeout: 5s}
 phases:
   - {phase: both, for: 1s}
-  - {phase: one, for: 3s, steps: [{at: 20ms, power_off: a}]}
+  - {phase: one, for: 1s, steps: [{at: 20ms, power_off: a}]}
 invariants: [no-failed-request]
 ";
 
@@ -140,7 +140,7 @@ fn comparing_two_saved_runs_writes_an_html_report() {
     }
     let text =
         out(&expect_status(&directory, "compare before.json after.json --html page.html", 1));
-    assert!(text.contains("before") && text.contains("max latency   in “one”"), "{text}");
+    assert!(text.contains("before") && unwrapped(&text).contains("max latency in “one”"), "{text}");
     let page = read(&directory, "page.html");
     assert_contains(&page, &["data-name=\"before\"", "data-name=\"after\"", "Differences"]);
     let same = squall(&directory, &["compare", "before.json", "before.json"]);

@@ -109,7 +109,7 @@ fn ended_fault_excuses_an_exit_only_if_no_response_followed_a_lost_packet() {
     let stops = "http serve & sleep 8; kill $$!; sleep 9999";
     let stops_if_idle = "http serve 1.5; sleep 9999";
     let client = "test -e /tmp/once && sleep 9999; touch /tmp/once; sleep 2; \
-        while http get web; do sleep 0.5; done; exit 1";
+        while http get web; do sleep 1; done; exit 1";
     let partition = "at: 3s, partition: {between: tests, and: web}";
     for (name, server, step, verdict) in [
         ("ended-latency", stops, "at: 3s, latency: {delay: 1ms, target: web}", "inconclusive"),
@@ -140,7 +140,7 @@ fn exit_is_excused_if_a_fault_terminated_the_server() {
         while http get db 3; do sleep 0.5; done; exit 1";
     // It retries after a timeout, and exits after a refused connection.
     let client = "sleep 2; \
-        while http get web 0.3 || [ $$? = 28 ]; do sleep 0.1; done; exit 1";
+        while http get web 0.3 || [ $$? = 28 ]; do sleep 0.4; done; exit 1";
     let services = format!(
         "  db: {{image: nginx}}
   web: {{image: tests, restart: always, {HTTP}, command: [sh, -c, {server:?}]}}

@@ -15,6 +15,8 @@ mod terminal;
 
 use std::path::{Path, PathBuf};
 
+pub(crate) use console::{TUTORIAL_OUTPUTS, without_colours};
+
 /// Returns the root of the repository.
 fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().nth(2).unwrap().to_owned()

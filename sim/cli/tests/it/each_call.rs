@@ -72,8 +72,9 @@ fn kills_that_a_fault_model_forbids_are_omitted() {
 
 #[test]
 fn failure_at_a_call_is_saved_with_its_failpoint() {
-    let project = project("each-call-shrink", SCENARIO);
-    let line = "sweep x.yaml --each-call --until-failure --shrink --format json";
+    let scenario = SCENARIO.replace("for: 2s", "for: 1s");
+    let project = project("each-call-shrink", &scenario);
+    let line = "sweep x.yaml --each-call --until-failure --shrink --jobs 1 --format json";
     let text = out(&expect_status(&project, line, 1));
     let last: Value = serde_json::from_str(text.lines().last().unwrap()).unwrap();
     let (row, finding) = (&last["summary"]["calls"]["rows"][1], &last["summary"]["findings"][0]);

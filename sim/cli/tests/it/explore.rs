@@ -15,7 +15,7 @@ const SPARE: &str =
 /// Creates a system with two independent servers, only one of which receives requests.
 fn web(name: &str, phases: &str) -> PathBuf {
     let compose = format!("{NGINX_COMPOSE}{SPARE}");
-    let head = "scenario: web\nsystem: {compose: docker-compose.yml}\nclients:\n  - {name: load, get: 'http://localhost:8080/', rate: 10/s, timeout: 5s}\n";
+    let head = "scenario: web\nsystem: {compose: docker-compose.yml}\nclients:\n  - {name: load, get: 'http://localhost:8080/', rate: 2/s, timeout: 5s}\n";
     let scenario = format!("{head}phases:\n{phases}");
     nginx_directory(name, &[("docker-compose.yml", &compose), ("scenario.yaml", &scenario)])
 }
@@ -178,7 +178,7 @@ fn shrink_writes_a_scenario_file_that_reproduces_the_failure() {
 invariants: [every-request-answered]
 ";
     let directory = web("explore-shrink", phases);
-    let shrunk = expect_status(&directory, "shrink scenario.yaml --seed 5", 1);
+    let shrunk = expect_status(&directory, "shrink scenario.yaml --seed 5 --jobs 1", 1);
     let output = err(&shrunk);
     assert!(output.contains("fails at seed 5: every-request-answered"), "{output}");
     assert!(output.contains("fails as well: success in \"faults\""), "{output}");

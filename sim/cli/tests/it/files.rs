@@ -25,7 +25,7 @@ fn unrelated_files_are_not_overwritten() {
     write(&directory, "steady.yaml", SCENARIO);
     let run = ["--record", "--html", "--junit", "--markdown", "--perfetto", "--trace"];
     let run = run.map(|option| ("run", option));
-    let others = [("shrink", "--output"), ("sweep", "--output"), ("why", "--svg")];
+    let others = [("shrink", "--output"), ("sweep --seeds 0..2", "--output"), ("why", "--svg")];
     for (what, option) in run.into_iter().chain(others) {
         for named in ["steady.yaml", "nginx.conf"] {
             let error = format!("{named}: cannot write the file: refusing to overwrite");

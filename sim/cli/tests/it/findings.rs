@@ -3,6 +3,7 @@
 use std::io::{BufRead, BufReader};
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
+use std::sync::LazyLock;
 
 use crate::common::{
     NGINX_COMPOSE, assert_contains, command, directory_with, expect_status, out, read, run,
@@ -18,20 +19,34 @@ workload: {service: tests, command: sh t.sh}
 const BUGGY: &str =
     "[ $(od -An -N1 -tu1 /dev/urandom) -lt 64 ] || { echo FAILED order lost; exit 1; }";
 
-/// Returns a project with one saved finding.
-fn project(name: &str) -> PathBuf {
-    let compose = "services: {tests: {image: example/tests}}";
-    let files = [("compose.yaml", compose), ("x.yaml", SCENARIO), ("t.sh", BUGGY)];
-    let project = directory_with(name, &files);
+const FILES: [(&str, &str); 3] = [
+    ("compose.yaml", "services: {tests: {image: example/tests}}"),
+    ("x.yaml", SCENARIO),
+    ("t.sh", BUGGY),
+];
+
+/// The path and the text of the finding that a sweep of [`FILES`] saves.
+static FINDING: LazyLock<(String, String)> = LazyLock::new(|| {
+    let project = directory_with("findings-saved", &FILES);
     let text = run_unwrapped(&project, "sweep x.yaml --until-failure --shrink --html s.html", 1);
     assert_contains(&text, &["NEW", "saved as squall/findings/"]);
     assert_contains(&read(&project, "s.html"), &["<h2>Findings</h2>", "order lost"]);
+    let file = project.join("squall/findings").read_dir().unwrap().next().unwrap().unwrap();
+    let path = format!("squall/findings/{}", file.file_name().to_str().unwrap());
+    let text = read(&project, &path);
+    (path, text)
+});
+
+/// Returns a project with one saved finding.
+fn project(name: &str) -> PathBuf {
+    let (project, (path, text)) = (directory_with(name, &FILES), &*FINDING);
+    write(&project, path, text);
     project
 }
 
 /// Returns the statuses and reasons of a sweep's findings.
 fn statuses(project: &Path, seeds: &str, status: i32) -> String {
-    let line = format!("sweep . --seeds {seeds} --until-failure --format json");
+    let line = format!("sweep . --seeds {seeds} --jobs 1 --until-failure --format json");
     let text = out(&expect_status(project, &line, status));
     let last: serde_json::Value = serde_json::from_str(text.lines().last().unwrap()).unwrap();
     let findings = last["summary"]["findings"].as_array().unwrap().iter();
@@ -43,8 +58,7 @@ fn statuses(project: &Path, seeds: &str, status: i32) -> String {
 #[needs(GUESTS)]
 fn finding_is_fixed_only_after_enough_passing_runs() {
     let project = project("findings-fixed");
-    let file = project.join("squall/findings").read_dir().unwrap().next().unwrap().unwrap();
-    let replay = format!("run squall/findings/{}", file.file_name().to_str().unwrap());
+    let replay = format!("run {}", FINDING.0);
     run(&project, &replay, 1);
     // The trials do not depend on the seeds of the sweep.
     assert_eq!(statuses(&project, "500..501", 1), "ongoing");
@@ -52,7 +66,7 @@ fn finding_is_fixed_only_after_enough_passing_runs() {
     write(&project, "t.sh", "true");
     assert_contains(&unwrapped(&run(&project, &replay, 0)), &["does not show a fix"]);
     assert_contains(&statuses(&project, "0..2", 0), &["unseen", "more are needed"]);
-    assert_eq!(statuses(&project, "0..30", 0), "fixed");
+    assert_eq!(statuses(&project, "0..30 --shard 0/30", 0), "fixed");
 }
 
 #[test]
@@ -115,8 +129,8 @@ fn emulated_project(name: &str) -> PathBuf {
     let scenario = "scenario: x
 system: {compose: compose.yaml}
 clients:
-  - {name: a, get: 'http://localhost:8080/a', rate: 5/s}
-  - {name: b, get: 'http://localhost:8080/b', rate: 5/s}
+  - {name: a, get: 'http://localhost:8080/a', rate: 2/s}
+  - {name: b, get: 'http://localhost:8080/b', rate: 2/s}
 phases: [{phase: all, for: 1s}]
 invariants: [every-request-answered]
 variants: {other: {system: {environment: {A: b}}}}

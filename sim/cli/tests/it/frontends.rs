@@ -22,14 +22,14 @@ const COMPOSE: &str = "services:
 /// the events of the baseline.
 const SCENARIO: &str = "scenario: x
 system: {compose: compose.yaml, images: [web.tar]}
-clients: [{name: load, get: 'http://localhost:8080/first', rate: 2/s, timeout: 1s}]
-commands: [{serial_driver: wait, service: web, command: sleep 1}]
+clients: [{name: load, get: 'http://localhost:8080/first', rate: 1/s, timeout: 1s}]
+commands: [{serial_driver: wait, service: web, command: sleep 0.5}]
 phases:
   - phase: failpoint
     for: 2s
     steps: [{when: {log: 'response:200', in: web}, kill: web, for: 1s}]
     expect: {success: 100%}
-  - {phase: generated, for: 6s, explore: {faults: [failpoint, pause], services: [web]}}
+  - {phase: generated, for: 2s, explore: {faults: [failpoint, pause], services: [web]}}
 ";
 
 #[test]

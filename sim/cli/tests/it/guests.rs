@@ -104,7 +104,11 @@ fn missing_program_error_has_install_hint() {
 system: {compose: docker-compose.yml, use: {cache: real, node: real}}
 phases: [{phase: it runs, for: 1s}]
 ";
-    let output = squall(&project("missing", compose, scenario), &["run", "scenario.yaml"]);
+    let output =
+        crate::common::command(&project("missing", compose, scenario), &["run", "scenario.yaml"])
+            .env("PATH", "/usr/bin:/bin")
+            .output()
+            .unwrap();
     let printed = err(&output);
     for (program, what) in [
         ("no-such-program", "install it, or specify its path"),
@@ -176,15 +180,14 @@ fn unmodified_prometheus_fires_and_resolves_an_alert_in_the_simulation() {
     assert_contains(&text, &parts);
 }
 
-const SCRIPT: &str = "
-from http.server import BaseHTTPRequestHandler, HTTPServer
-class Answer(BaseHTTPRequestHandler):
-    def do_GET(self):
-        self.send_response(200 if self.path == '/users' else 404)
-        self.end_headers()
-        self.wfile.write(b'{\"users\": 3}')
-HTTPServer(('', 8000), Answer).serve_forever()
-";
+const SCRIPT: &str = r#"
+import socket
+listener = socket.create_server(('', 8000))
+while True:
+    with listener.accept()[0] as peer:
+        status = 200 if peer.recv(4096).startswith(b'GET /users ') else 404
+        peer.sendall(b'HTTP/1.0 %d X\r\n\r\n{"users": 3}' % status)
+"#;
 
 #[test]
 #[needs(GUESTS, PYTHON)]

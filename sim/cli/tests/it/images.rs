@@ -59,7 +59,7 @@ const COMPOSE: &str = "services:
 
 const SCENARIO: &str = "scenario: shop
 system: {compose: docker-compose.yml, images: [web.tar]}
-clients: [{name: visitor, get: 'http://localhost:8080/note', think_time: 100ms}]
+clients: [{name: visitor, get: 'http://localhost:8080/note', think_time: 400ms}]
 phases:
   - {phase: all is well, for: 3s}
   - {phase: the service dies, for: 3s, steps: [kill: web]}
@@ -329,16 +329,20 @@ esac
     let compose = "services: {web: {image: 'acme/web:1', ports: ['80:8000'], volumes: ['./note:/srv/note', './note:/srv/index.html']}, api: {build: ., volumes: ['./note:/srv/note']}, mail: {image: 'acme/mail:3'}}";
     write(&directory, "compose.yml", compose);
     write(&directory, "Dockerfile", "FROM python\nCMD [\"serve\"]\n");
-    let (text, log) = run(&directory, docker, "run compose.yml");
+    let scenario = "scenario: x\nsystem: {compose: compose.yml}\nphases: [{phase: a, for: 1s}]";
+    write(&directory, "x.yaml", scenario);
+    let (text, log) = run(&directory, &docker, "run x.yaml");
     for output in [
         "web, api: unmodified image", // `api` is found under its docker-compose v1 name
         "mail: stub, replacing your service",
         "not available locally; run `docker pull acme/mail:3`",
-        "baseline",
     ] {
         assert!(text.contains(output), "no `{output}` in\n{text}");
     }
     assert!(log.contains("saving acme/web:1 (0 MB) from docker, first use only"), "{log}");
+    // Discovery finds a working request to the exported image.
+    let generated = squall(&directory, &docker, "init compose.yml --output -");
+    assert_contains(&out(&generated), &["phase: baseline"]);
 }
 
 #[test]

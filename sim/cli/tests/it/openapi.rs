@@ -1,11 +1,11 @@
-//! `squall run` without a scenario finds lost and duplicated writes in a real Flask application.
+//! `squall run` without a scenario finds lost and duplicated writes in a real Python application.
 
 use std::path::Path;
 
 use crate::common::{combined, out_json, squall_line};
 
 #[test]
-#[needs(GUESTS, FLASK, REDIS)]
+#[needs(GUESTS, PYTHON, REDIS)]
 fn duplicate_on_retry_and_acknowledgement_before_commit_are_found_without_a_scenario() {
     let project = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/openapi");
     let output = squall_line(&project, "run . --use api=real --use redis=real --format json");

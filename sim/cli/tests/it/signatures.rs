@@ -66,7 +66,7 @@ def test_refund():
     raise ValueError('order %s refunded twice' % id)
 def test_order():
     assert [id] == []\n";
-    let command = "/usr/bin/python3 -m pytest --junitxml=out/report.xml || true";
+    let command = "PYTEST_DISABLE_PLUGIN_AUTOLOAD=1 /usr/bin/python3 -m pytest --junitxml=out/report.xml || true";
     let signatures = sweep(&project("pytest", command, ("test_a.py", tests)), 2);
     let expected = [
         "test test_a::test_order: assert [id] == []",

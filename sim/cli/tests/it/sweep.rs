@@ -19,21 +19,24 @@ use crate::common::{
 fn directory(name: &str) -> PathBuf {
     let scenario = |name: &str, phase: &str| {
         format!(
-            "scenario: {name}\nsystem: {{compose: docker-compose.yml}}\nclients:\n  - {{name: load, get: 'http://localhost:8080/', rate: 10/s, timeout: 5s}}\nphases:\n  - {{phase: all, {phase}}}\n"
+            "scenario: {name}\nsystem: {{compose: docker-compose.yml}}\nclients:\n  - {{name: load, get: 'http://localhost:8080/', rate: 2/s, timeout: 5s}}\nphases:\n  - {{phase: all, {phase}}}\n"
         )
     };
     let fast = scenario("fast", "for: 2s, expect: {success: 100%}");
-    let loss = "steps: [{loss: {percent: 1%, target: web}}]";
+    let loss = "steps: [{loss: {percent: 5%, target: web}}]";
     let lossy = scenario("lossy", &format!("for: 2s, {loss}, expect: {{max_latency: < 150ms}}"));
     nginx_directory(&format!("sweep-{name}"), &[("fast.yaml", &fast), ("lossy.yaml", &lossy)])
 }
+
+/// A CPU time, in hundredths of a second, that is ten times that of a run of `fast`.
+const SLOW_TICKS: u64 = 15;
 
 /// Writes a scenario that runs long enough to be interrupted, even on a fast machine.
 fn write_slow(directory: &Path) {
     let text = read(directory, "fast.yaml");
     let text = text
         .replace("scenario: fast", "scenario: slow")
-        .replace("rate: 10/s", "rate: 1000/s")
+        .replace("rate: 2/s", "rate: 1000/s")
         .replace("for: 2s", "for: 3000s");
     write(directory, "slow.yaml", &text);
 }
@@ -317,7 +320,17 @@ fn sweep_reports_time_and_memory_limits() {
     let directory = directory("limits");
     write_slow(&directory);
     let line = "sweep slow.yaml fast.yaml --seeds 0..1 --run-timeout 10s --output o.jsonl";
-    let text = out(&expect_status(&directory, line, 255));
+    let mut sweep = spawn(&directory, line);
+    // Stop the slow run, so that it uses no CPU time until the timeout.
+    wait_for("the slow run or the end of the sweep", || {
+        let Some(pid) = children(&sweep).into_iter().find(|pid| is_slow(pid)) else {
+            return sweep.try_wait().unwrap().map(drop);
+        };
+        kill_process(Pid::from_raw(pid.parse().unwrap()).unwrap(), Signal::STOP).ok()
+    });
+    let output = sweep.wait_with_output().unwrap();
+    let text = out(&output);
+    assert_eq!(output.status.code(), Some(255), "{text}");
     assert!(text.contains("hung: slow seed 0: no result within 10s"), "{text}");
     let (runs, summary) = lines(&read(&directory, "o.jsonl"));
     let verdicts: Vec<&str> = runs.iter().map(|run| run["verdict"].as_str().unwrap()).collect();
@@ -335,7 +348,8 @@ fn sweep_reports_time_and_memory_limits() {
 #[test]
 fn sweep_stops_at_max_time_and_is_inconclusive_if_nothing_ran() {
     let directory = directory("time");
-    let line = "sweep fast.yaml --seeds 0..=18446744073709551615 --max-time 1s --format json";
+    let line =
+        "sweep fast.yaml --seeds 0..=18446744073709551615 --max-time 1s --jobs 1 --format json";
     let (runs, summary) = lines(&out(&expect_status(&directory, line, 0)));
     assert_eq!(
         (&summary["ended"], summary["runs"].as_u64()),
@@ -402,21 +416,29 @@ fn endless(directory: &Path) -> (Child, Vec<String>) {
     write_slow(directory);
     let line =
         "sweep fast.yaml slow.yaml --seeds 0..100 --jobs 3 --run-timeout 1h --output o.jsonl";
-    let args = Vec::from_iter(line.split(' '));
-    let child =
-        command(directory, &args).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
-    let pid = child.id();
-    let children = format!("/proc/{pid}/task/{pid}/children");
+    let sweep = spawn(directory, line);
     // Slow runs eventually occupy all jobs. The first slow run holds back later results, so only
     // the first result is written.
-    wait_for("three slow runs", || {
-        let found = fs::read_to_string(&children).unwrap();
-        let found: Vec<String> = found.split_whitespace().map(str::to_owned).collect();
-        let is_old = |pid: &String| cpu_ticks(pid).is_some_and(|ticks| ticks > 50);
-        (found.len() == 3 && found.iter().all(is_old)).then_some(found)
+    let runs = wait_for("three slow runs", || {
+        let found = children(&sweep);
+        (found.len() == 3 && found.iter().all(|pid| is_slow(pid))).then_some(found)
     });
-    let found = fs::read_to_string(&children).unwrap();
-    (child, found.split_whitespace().map(str::to_owned).collect())
+    (sweep, runs)
+}
+
+fn spawn(directory: &Path, line: &str) -> Child {
+    let args = Vec::from_iter(line.split(' '));
+    command(directory, &args).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap()
+}
+
+/// Returns the pids of a process's children.
+fn children(parent: &Child) -> Vec<String> {
+    let pids = fs::read_to_string(format!("/proc/{0}/task/{0}/children", parent.id())).unwrap();
+    pids.split_whitespace().map(str::to_owned).collect()
+}
+
+fn is_slow(pid: &str) -> bool {
+    cpu_ticks(pid).is_some_and(|ticks| ticks > SLOW_TICKS)
 }
 
 /// Returns a process's user CPU time, in hundredths of a second.

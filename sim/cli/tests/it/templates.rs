@@ -67,12 +67,13 @@ fn test_flag_overrides_a_service_command_and_appears_in_the_replay_command() {
         status == 1 && text.contains("no-unexpected-exit") && text.contains("--test"),
         "{text}"
     );
-    let test = "tests: sh -c 'sleep 4; http get web 1'";
+    let test = "tests: sh -c 'sleep 2; http get web 0.01'";
     let (status, text) = squall(&project, &["run", ".", "--test", test]);
     assert_eq!(status, 0, "{text}");
-    let args = ["sweep", ".", "--test", test, "--explore", "--until-failure", "--shrink"];
+    let args =
+        ["sweep", ".", "--test", test, "--explore", "--until-failure", "--shrink", "--jobs=1"];
     let (status, text) = squall(&project, &args);
-    let quoted = r"--test 'tests: sh -c '\''sleep 4; http get web 1'\''' --explore";
+    let quoted = r"--test 'tests: sh -c '\''sleep 2; http get web 0.01'\''' --explore";
     assert!(status == 1 && text.contains(quoted) && text.contains("runs: 1 step"), "{text}");
     assert!(text.contains("replayed to the same trace"), "{text}");
 }

@@ -158,9 +158,10 @@ fn every_verdict_names_the_substitutes_and_the_scope() {
 fn run_python(name: &str, script: &str, settings: &str, rest: &str) -> (i32, String) {
     let (io_setup, io_submit) = if cfg!(target_arch = "x86_64") { (206, 209) } else { (0, 2) };
     let script = format!(
-        "import ctypes, os, signal, socket, time
+        "import ctypes, os, time
 call, IO_SETUP, IO_SUBMIT, IO_URING_SETUP = ctypes.CDLL(None).syscall, {io_setup}, {io_submit}, 425
 def serve(status, first=()):
+    import socket
     first = list(first)
     listener = socket.create_server(('', 80))
     while True:
@@ -168,12 +169,13 @@ def serve(status, first=()):
             peer.recv(4096)
             peer.sendall(b'HTTP/1.1 %d X\\r\\nConnection: close\\r\\nContent-Length: 0\\r\\n\\r\\n' % (first.pop() if first else status))
 def on_hangup(handler):
+    import signal
     signal.signal(signal.SIGHUP, lambda *_: handler())
 {script}"
     );
     let project = directory(&format!("unsupported-syscall-{name}"));
     let service =
-        format!("image: example/app, ports: ['8080:80'], command: [python3, -c, {script:?}]");
+        format!("image: example/app, ports: ['8080:80'], command: [python3, -S, -c, {script:?}]");
     write(&project, "compose.yaml", &format!("services:\n  app: {{{service}{settings}}}"));
     let system = "{compose: compose.yaml, use: {app: real}, startup_timeout: 5s}";
     write(&project, "x.yaml", &format!("scenario: x\nsystem: {system}\n{rest}"));
@@ -190,9 +192,9 @@ phases:
   - {phase: steady, for: 2s}
   - {phase: reload, for: 2s, steps: [signal: {app: SIGHUP}], expect: {success: 100%}}";
     let writes_command = "open('/tmp/p.py', 'w').write(\
-        'import ctypes; exit(ctypes.CDLL(None).syscall(%d) < 0)' % IO_SETUP); time.sleep(999)";
+        'import ctypes, sys; sys.exit(ctypes.CDLL(None).syscall(%d) < 0)' % IO_SETUP); time.sleep(999)";
     let exec = "phases:
-  - {phase: run, for: 3s, steps: [{at: 1s, exec: {target: app, command: [python3, /tmp/p.py]}}]}";
+  - {phase: run, for: 3s, steps: [{at: 1s, exec: {target: app, command: [python3, -S, /tmp/p.py]}}]}";
     let finally = "phases: [{phase: run, for: 2s}]
 properties: [{finally: done, service: app, command: [test, -e, /tmp/done]}]";
     for (name, script, settings, rest, expected) in [
@@ -217,10 +219,10 @@ properties: [{finally: done, service: app, command: [test, -e, /tmp/done]}]";
 #[needs(GUESTS, PYTHON)]
 fn unsupported_syscall_is_attributed_to_each_command_that_fails_a_check() {
     let exec = |status: u8, keys: &str| {
-        format!("exec: {{target: app, command: [python3, /tmp/p.py, '{status}']{keys}}}")
+        format!("exec: {{target: app, command: [python3, -S, /tmp/p.py, '{status}']{keys}}}")
     };
     let script = "open('/tmp/p.py', 'w').write('import ctypes, sys; \
-        ctypes.CDLL(None).syscall(%d); exit(int(sys.argv[1]))' % IO_SETUP); on_hangup(int); serve(200)";
+        ctypes.CDLL(None).syscall(%d); sys.exit(int(sys.argv[1]))' % IO_SETUP); on_hangup(int); serve(200)";
     for (name, [first, middle, last], expected) in [
         ("second", [exec(0, ""), exec(0, ""), exec(1, "")], 2),
         ("second-after-fault", [exec(0, ""), "signal: {app: SIGHUP}".to_owned(), exec(1, "")], 2),
@@ -237,12 +239,14 @@ fn unsupported_syscall_is_attributed_to_each_command_that_fails_a_check() {
 #[needs(GUESTS, PYTHON)]
 fn syscall_of_a_command_explains_only_its_own_failed_check() {
     let exec = |script: &str, status: u8| {
-        let script = format!("import ctypes; call = ctypes.CDLL(None).syscall; {script}");
-        format!("exec: {{target: app, command: [python3, -c, {script:?}], status: {status}}}")
+        let script = format!(
+            "import ctypes; from sys import exit; call = ctypes.CDLL(None).syscall; {script}"
+        );
+        format!("exec: {{target: app, command: [python3, -S, -c, {script:?}], status: {status}}}")
     };
     let (unsupported, unrelated) = ("call(449); exit(1)", exec("exit(1)", 0));
-    let request = "call(425); import http.client; peer = http.client.HTTPConnection('peer'); \
-        peer.request('GET', '/'); peer.getresponse(); exit(1)";
+    let request = "call(425); import socket; peer = socket.create_connection((b'peer', 80)); \
+        peer.send(b'GET / HTTP/1.1\\r\\nHost: peer\\r\\n\\r\\n'); peer.recv(4096); exit(1)";
     let settings = ", privileged: true}\n  peer: {image: example/peer, expose: [80]";
     let crashes = "time.sleep(2); ctypes.string_at(0)";
     for (name, script, steps, expected) in [
@@ -325,7 +329,7 @@ spec:
   containers:
     - name: app
       image: example/app
-      command: [python3, -c, 'import ctypes; ctypes.CDLL(None).syscall(425); exit(1)']
+      command: [python3, -S, -c, 'import ctypes, sys; ctypes.CDLL(None).syscall(425); sys.exit(1)']
       readinessProbe: {{tcpSocket: {{port: 80}}}}
       securityContext: {{{container_context}}}"
         );
@@ -344,7 +348,7 @@ fn declared_computation_delays_a_real_program() {
     let script = "import os, time; t = time.time(); os.write(1, b\"job starts\\n\"); \
         print(\"took\", round(time.time() - t), int(time.process_time()), flush=True); time.sleep(999)";
     let service =
-        format!("  job: {{image: example/job, cpus: 0.5, command: [python3, -c, '{script}']}}");
+        format!("  job: {{image: example/job, cpus: 0.5, command: [python3, -S, -c, '{script}']}}");
     let system =
         "use: {web: emulator, job: real}, computation: {job: [{after: 'job*starts', takes: 1s}]}";
     let rest = "phases: [{phase: run, for: 3s}]";

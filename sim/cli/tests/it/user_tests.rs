@@ -88,7 +88,7 @@ properties: [{{finally: zero, service: tests, command: cat /tmp/n, stdout: '0'}}
         let project = project("shrink", IDLE, None);
         let head = "scenario: x\nsystem: {compose: compose.yaml, use: {tests: real}}\n";
         write(&project, "x.yaml", &format!("{head}{scenario}"));
-        check(&project, "shrink x.yaml --max-runs 8", 1, "fails in the same way");
+        check(&project, "shrink x.yaml --max-runs 8 --jobs 1", 1, "fails in the same way");
         let shrunk = read(&project, "x-shrunk.yaml");
         assert!(shrunk.contains("echo 1") && !shrunk.contains("0 requests"), "{shrunk}");
     }

@@ -11,7 +11,7 @@ const SCENARIO: &str = "scenario: web
 description: It answers. Always.
 system: {compose: docker-compose.yml}
 clients:
-  - {name: load, get: 'http://localhost:8080/', rate: 10/s, timeout: 5s}
+  - {name: load, get: 'http://localhost:8080/', rate: 1/s, timeout: 5s}
   - {name: transfers, get: 'http://localhost:8080/', rate: 2/s, timeout: 5s}
 phases:
   - {phase: all, for: 5s, expect: {success: 100%}}
@@ -113,7 +113,7 @@ fn sweep_shrink_and_init_commands_use_the_selected_variant() {
     let output = squall(&directory, &["sweep", ".", "--variant", "none", "--seeds", "1"]);
     assert_eq!(output.status.code(), Some(254), "no file has it");
 
-    expect_status(&directory, "shrink web.yaml --variant killed", 1);
+    expect_status(&directory, "shrink web.yaml --variant killed --max-runs 8", 1);
     let text = read(&directory, "web-killed-shrunk.yaml");
     assert!(text.contains("\nscenario: web-killed-shrunk\n"), "{text}");
     assert!(text.contains("failures: no-failed-request"), "{text}");
@@ -168,7 +168,7 @@ fn table_has_one_row_per_variant() {
         [
             "| scenario | variant | requests | ok | failed | indeterminate | verdict | fails | max latency |",
             "|---|---|---:|---:|---:|---:|---|---|---:|",
-            "| web | - | 50 | 50 | 0 | 0 | passed | - | 2 ms |",
+            "| web | - | 5 | 5 | 0 | 0 | passed | - | 2 ms |",
         ]
     );
     assert_eq!(lines.len(), 5, "{text}");
@@ -195,6 +195,13 @@ fn table_reports_unexpected_result() {
         err(&output),
         "unexpected result: web.yaml (killed): `expected.verdict` is passed, but the verdict is failed\n  replay: squall run web.yaml --variant killed --seed 1\n"
     );
+    let text = out(&output);
+    assert_contains(
+        &text,
+        &["It answers. Always.\n\nweb (broken), seed 1\n  FAIL   no-failed-request"],
+    );
+    let replays = Vec::from_iter(text.lines().filter(|line| line.contains("replay")));
+    assert_eq!(replays, ["  replay: squall run web.yaml --variant broken --seed 1"]);
     // If the file sets a seed, `expected` applies only to that seed.
     edit(&directory, "web.yaml", "description: ", "seed: 1\ndescription: ");
     let output = squall(&directory, &["sweep", "--table", "web.yaml", "--seeds", "2"]);

@@ -3,8 +3,8 @@
 use std::path::PathBuf;
 
 use crate::common::{
-    add_http_program, assert_contains, directory_with, err, expect_status, nginx_directory, out,
-    out_json, read, run_unwrapped, squall, squall_line, write,
+    add_http_program, assert_contains, directory_with, edit, err, expect_status, nginx_directory,
+    out, out_json, read, run_unwrapped, squall, squall_line, write,
 };
 
 const SCENARIO: &str = "
@@ -66,6 +66,9 @@ pub(crate) fn orders(test: &str, bug: &str, services: &[&str]) -> PathBuf {
 /// Runs `command` on a short scenario in which `step` interrupts a series of writes.
 fn interrupt_writes(bug: &str, services: &[&str], step: &str, command: &str) -> String {
     let project = orders("short", bug, services);
+    // These options reduce the syscalls at startup and while idle.
+    edit(&project, "compose.yaml", "python3 ", "python3 -S ");
+    edit(&project, "compose.yaml", "redis-server", "redis-server --hz 1");
     let scenario = format!(
         "scenario: x
 system: {{compose: compose.yaml}}
@@ -75,10 +78,10 @@ clients:
   - {{name: reader, get: 'http://localhost:8000/orders', rate: 1/s,
       operation: {{f: read, value: '$[*].name'}}}}
 phases:
-  - {{phase: start, for: 2s}}
+  - {{phase: start, for: 1s}}
   - phase: fault
-    for: 7s
-    steps: [{{at: 960ms, load: {{writer: 1ms}}}}, {{at: 1s, load: {{writer: on}}}}, {{at: 1s, for: 2s, {step}}}]
+    for: 5s
+    steps: [{{at: 980ms, load: {{writer: 1ms}}}}, {{at: 1s, load: {{writer: on}}}}, {{at: 1s, for: 2s, {step}}}]
 invariants: [set]"
     );
     write(&project, "x.yaml", &scenario);

@@ -203,7 +203,7 @@ op invoke read null; op ok read "$1"
 #[needs(GUESTS)]
 fn worker_that_exits_with_its_dependency_fails_the_run_unless_it_is_restarted() {
     let script = format!("sleep 1; while {GET}; do sleep 1; done; exit 1");
-    let scenario = "phases: [{phase: a, for: 20s, steps: [{at: 5s, kill: web, for: 3s}]}]
+    let scenario = "phases: [{phase: a, for: 10s, steps: [{at: 2s, kill: web, for: 2s}]}]
 properties: [{unreachable: a panic, log: panicked}]";
     for (restart, verdict) in [("no", "failed"), ("always", "passed")] {
         let worker = format!(

@@ -1,7 +1,7 @@
 scenario: excused-exits
 description: No targeted CronJob has an active pod when the faults begin.
 system: {kubernetes: [unobserved-faults.k8s.yaml, excused-exits.k8s.yaml], use: {"*": emulator}}
-clients: [{name: load, get: 'http://localhost:30080/', rate: 1/s}]
+clients: [{name: load, get: 'http://localhost:30080/', think_time: 4s}]
 allow_ineffective_faults: true
 phases: [{phase: all, for: 100s, expect: {success: 100%}}]
 variants:
@@ -17,7 +17,7 @@ variants:
   short-clock:
     phases: {all: {steps: [{clock: {offset: 1s, target: [web, broken]}, for: 5s}]}}
   early-reset:
-    clients: [{name: load, get: 'http://localhost:30080/', think_time: 700ms, keep_alive: true}]
+    clients: [{name: load, get: 'http://localhost:30080/', think_time: 1700ms, keep_alive: true}]
     phases: {all: {steps: [{at: 2s, reset: {target: [web, broken]}}]}}
   between-jobs:
     phases:
@@ -37,7 +37,7 @@ variants:
     phases: {all: {steps: [{at: 5s, kill: other}, {at: 30s, clock: {offset: 1s, target: broken}, for: 69s}]}}
   killed-server:
     system: {kubernetes: [unobserved-faults.k8s.yaml]}
-    clients: [{name: load, get: 'http://localhost:30081/', rate: 1/s}]
+    clients: [{name: load, get: 'http://localhost:30081/', think_time: 4s}]
     phases: {all: {steps: [{at: 40s, kill: web}, {at: 45s, kill: web}, {at: 58s, kill: web}]}}
   delayed-arp:
     system: {kubernetes: [unobserved-faults.k8s.yaml]}

@@ -1,7 +1,7 @@
 scenario: unobserved-faults
 description: The client depends on neither the CronJob nor the backend of `front`. The CronJob has no pod when its faults begin.
 system: {kubernetes: [unobserved-faults.k8s.yaml], use: {"*": emulator}}
-clients: [{name: load, get: 'http://localhost:30081/', rate: 1/s}]
+clients: [{name: load, get: 'http://localhost:30081/', think_time: 5s}]
 phases:
   - {phase: clock, for: 70s, steps: [{clock: {offset: 1s, target: poll}, for: 69s}], expect: {success: 100%}}
   - {phase: latency, for: 60s, steps: [{latency: {delay: 10ms, target: poll}, for: 59s}], expect: {success: 100%}}
@@ -19,4 +19,4 @@ phases:
     expect: {success: 100%}
 variants:
   observed:
-    clients: [{name: load, get: 'http://localhost:30080/', rate: 1/s}]
+    clients: [{name: load, get: 'http://localhost:30080/', think_time: 5s}]

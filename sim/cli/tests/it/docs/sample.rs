@@ -3,10 +3,12 @@
 //! In a sample, a line `...` omits any number of lines, and `...` within a line omits text of that
 //! line. Everything else must match, from the first line to the last. All lines end with a newline.
 
+use std::sync::LazyLock;
+
 use regex::Regex;
 
 /// Matches omitted lines or omitted text.
-const ELISION: &str = r"(?m)^\.\.\.\n|\.\.\.";
+static ELISION: LazyLock<Regex> = LazyLock::new(|| Regex::new(r"(?m)^\.\.\.\n|\.\.\.").unwrap());
 
 /// Matches a hash, or a number with an optional unit of time.
 const NUMBER: &str = r"(?-u:\b[0-9a-f]{7,}\b|[0-9]+(?:\.[0-9]+)?(?: m?s\b)?)";
@@ -31,11 +33,10 @@ pub(super) fn update<'a>(sample: &'a str, output: &str) -> Result<String, Option
 /// Replaces each text between the elisions of `sample` with the part of `output` that it matches.
 /// `pattern` converts such a text to a regular expression without capture groups.
 fn fill(sample: &str, output: &str, pattern: fn(&str) -> String) -> Option<String> {
-    let elision = Regex::new(ELISION).unwrap();
-    let elisions = elision.find_iter(sample).map(|found| found.as_str());
+    let elisions = ELISION.find_iter(sample).map(|found| found.as_str());
     let elisions: Vec<&str> = elisions.chain([""]).collect();
     let mut whole = String::from(r"\A");
-    for (text, elision) in elision.split(sample).zip(&elisions) {
+    for (text, elision) in ELISION.split(sample).zip(&elisions) {
         let omitted = match *elision {
             "...\n" => r"(?:.*\n)*?",
             "..." => ".*?",
@@ -50,9 +51,10 @@ fn fill(sample: &str, output: &str, pattern: fn(&str) -> String) -> Option<Strin
 
 /// Returns a pattern for `text` with any numbers and hashes, and so with any column widths.
 fn with_any_numbers(text: &str) -> String {
-    let (number, spaces) = (Regex::new(NUMBER).unwrap(), Regex::new(" +").unwrap());
-    let words = number.split(text).map(regex::escape);
-    let words = words.map(|words| spaces.replace_all(&words, " +").into_owned());
+    static NUMBERS: LazyLock<Regex> = LazyLock::new(|| Regex::new(NUMBER).unwrap());
+    static SPACES: LazyLock<Regex> = LazyLock::new(|| Regex::new(" +").unwrap());
+    let words = NUMBERS.split(text).map(regex::escape);
+    let words = words.map(|words| SPACES.replace_all(&words, " +").into_owned());
     words.collect::<Vec<_>>().join(NUMBER)
 }
 

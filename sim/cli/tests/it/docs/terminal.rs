@@ -2,15 +2,15 @@
 
 use squall_testing::assert_snapshot;
 
-use super::root;
-use crate::common::{command, out};
+use super::{TUTORIAL_OUTPUTS, root};
+use crate::common::out;
 
 const COLUMNS: usize = 120;
 const ROWS: usize = 38;
 const ROW_PX: usize = 18;
 
-/// The commands shown, in order.
-const COMMANDS: [&[&str]; 2] = [&["run", "."], &["why", ".", "--trace-request", "slowest"]];
+/// The commands of the tutorial that are shown, in order.
+const COMMANDS: [&str; 2] = ["squall run .", "squall why . --trace-request slowest"];
 
 /// Colours and fonts of the SVG. With reduced motion, only the final frame is shown.
 const STYLE: &str = "
@@ -76,12 +76,10 @@ fn style(rows: &[usize]) -> String {
 #[test]
 fn readme_terminal_svg_is_up_to_date() {
     let (mut text, mut rows) = (String::new(), Vec::new());
-    for args in COMMANDS {
-        text.push_str(&format!("$ squall {}\n", args.join(" ")));
+    for command in COMMANDS {
+        text.push_str(&format!("$ {command}\n"));
         rows.push(text.lines().count());
-        let mut squall = command(&root().join("examples/tutorial"), args);
-        let output = squall.env("CLICOLOR_FORCE", "1").output().unwrap();
-        text.push_str(&wrapped(&stable_lines(&out(&output))));
+        text.push_str(&wrapped(&stable_lines(&out(&TUTORIAL_OUTPUTS[command]))));
         text.push('\n');
         rows.push(text.lines().count());
     }
