@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs the README's commands for the pytest tutorial in a Debian container with only Python, and the wheel in target/dist
+# Runs the commands in the payments example's README in a Debian container with only Python, and the wheel in target/dist
 # (built by `cargo xtask release`). IMAGE selects another image, in which `python3 -m venv` must work.
 set -euo pipefail
 
@@ -9,7 +9,7 @@ trap 'rm -rf "$work"' EXIT
 mkdir -p "$work/examples/backend"
 cp -r examples/backend/payments "$work/examples/backend"
 cp target/dist/*.whl "$work"
-grep -A 1 '^    pip install' README.md >"$work/readme.sh"
+grep -A 1 '^    pip install' examples/backend/payments/README.md >"$work/readme.sh"
 # The container has no network.
 /usr/bin/python3 -m pip download --quiet --dest "$work/index" pytest
 image=${IMAGE:-$(docker build --quiet - <<'END'
