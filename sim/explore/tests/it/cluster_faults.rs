@@ -54,6 +54,11 @@ fn schedules(layout: &SystemLayout, budget: &str) -> Vec<Vec<ScenarioStep>> {
     schedules_of(layout, &scenario(budget))
 }
 
+/// Returns schedules with few faults, for tests of individual faults.
+fn short_schedules(layout: &SystemLayout, budget: &str) -> Vec<Vec<ScenarioStep>> {
+    schedules_of(layout, &with_phase(&format!("for: 4s, explore: {{{budget}}}")))
+}
+
 fn schedules_of(layout: &SystemLayout, scenario: &Scenario) -> Vec<Vec<ScenarioStep>> {
     (0..SEEDS).map(|seed| steps(scenario, layout, seed).remove(0)).collect()
 }
@@ -120,7 +125,7 @@ fn default_model_has_cluster_faults_but_no_disk_errors_or_corruption() {
 fn power_off_often_hits_all_replicas_unless_the_budget_forbids_it() {
     assert_share(&schedules(&cluster(3), "faults: power_off"), 50, all_lose_power);
     for limit in ["target_sets: [one, majority]", "min_healthy: {db*: 1}"] {
-        let all = schedules(&cluster(3), &format!("faults: power_off, {limit}"));
+        let all = short_schedules(&cluster(3), &format!("faults: power_off, {limit}"));
         assert_share(&all, 100, |steps| !steps.is_empty() && !all_lose_power(steps));
     }
 }
@@ -143,7 +148,7 @@ fn partition_has_every_shape_and_never_becomes_isolate() {
 #[test]
 fn each_replica_in_a_ring_reaches_a_majority_but_not_all() {
     for replicas in 4..=7 {
-        let all = schedules(&cluster(replicas), "faults: partition, target_sets: all");
+        let all = short_schedules(&cluster(replicas), "faults: partition, target_sets: all");
         let faults = all.iter().flat_map(|steps| steps.chunk_by(|a, b| a.at == b.at));
         let rings = Vec::from_iter(faults.filter(|steps| steps.len() > 1));
         assert!(!rings.is_empty());
@@ -232,7 +237,7 @@ fn failing_disk_is_followed_by_a_start() {
 #[test]
 fn user_defined_fault_is_one_step_with_its_undo_command() {
     let budget = "faults: {command: {name: remove, run: leave, undo: join, in: tests}}";
-    let all = schedules(&cluster(3), budget);
+    let all = short_schedules(&cluster(3), budget);
     assert_share(&all, 100, |steps| !steps.is_empty());
     for step in all.iter().flatten() {
         let StepAction::Exec(exec) = &step.action else { panic!("{step}") };
@@ -247,7 +252,7 @@ fn failpoints_use_the_events_of_the_run_without_faults() {
     let classes = vec![(sync, EventCount { startup: 2, steady: 500 })];
     let events = ServiceEvents { steady_time: Duration::from_secs(50), classes };
     let layout = SystemLayout { events: [("db2".to_owned(), events)].into(), ..cluster(3) };
-    assert_share(&schedules(&layout, "faults: failpoint"), 95, |steps| {
+    assert_share(&short_schedules(&layout, "faults: failpoint"), 95, |steps| {
         let mut failpoints = steps.iter().filter_map(|step| step.when.as_ref()).peekable();
         failpoints.peek().is_some() && failpoints.all(|when| when.target.value == "db2")
     });
@@ -292,7 +297,7 @@ fn failpoint_triggers_only_stalls_and_listed_faults() {
         ("partition", &["partition"]),
         ("kill, pause, power_off", &["killed", "paused", "power lost"]),
     ] {
-        let all = schedules(&layout, &format!("faults: [{kinds}, failpoint]"));
+        let all = short_schedules(&layout, &format!("faults: [{kinds}, failpoint]"));
         let faults = |is_triggered: bool| {
             let steps = all.iter().flatten().filter(|step| step.when.is_some() == is_triggered);
             BTreeSet::from_iter(steps.map(|step| step.action.fault().unwrap().to_string()))
@@ -393,6 +398,6 @@ fn failpoints_follow_restarts_and_respect_the_budget_in_a_short_phase() {
         assert!(duration(step).as_millis() <= 300, "{step}");
         assert_ne!(step.action.fault(), Some(&Fault::PowerOff));
     }
-    let all = schedules(&cluster_with_events(), "except: failpoint");
+    let all = short_schedules(&cluster_with_events(), "except: failpoint");
     assert!(all.iter().flatten().all(|step| step.when.is_none()));
 }

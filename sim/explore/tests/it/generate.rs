@@ -3,6 +3,7 @@
 
 use std::cmp::Ordering;
 use std::collections::BTreeSet;
+use std::sync::LazyLock;
 use std::time::Duration;
 
 use proptest::prelude::*;
@@ -42,7 +43,8 @@ phases:
 ";
 
 fn exploring(budget: ExploreBudget) -> Scenario {
-    let mut scenario = read(PHASES);
+    static SCENARIO: LazyLock<Scenario> = LazyLock::new(|| read(PHASES));
+    let mut scenario = SCENARIO.clone();
     scenario.phases[1].explore = Some(budget);
     scenario
 }
@@ -101,6 +103,7 @@ fn unhealthy_ends(links: &Links) -> Vec<&Located<String>> {
 
 /// Reconstructs the generated faults from the scenario's steps.
 fn faults(scenario: &Scenario) -> Vec<ObservedFault> {
+    let layout = layout();
     let steps = scenario.phases[1].steps.iter();
     let steps = steps.filter(|step| {
         step.action.is_fault() && !matches!(step.action.fault(), Some(Fault::Damage(_)))
@@ -112,7 +115,6 @@ fn faults(scenario: &Scenario) -> Vec<ObservedFault> {
                 StepAction::Fault(_, FaultTargets::Links(links)) => unhealthy_ends(links),
                 other => panic!("no fault: {other:?}"),
             };
-            let layout = layout();
             let containers = |name: &str| -> Vec<String> {
                 let service = layout.services.iter().find(|service| service.name == name);
                 service.map_or(vec![name.to_owned()], |service| service.pods.clone())
@@ -237,10 +239,11 @@ fn generated_faults_target_a_job_only_if_named_explicitly() {
 
 #[test]
 fn power_off_is_not_generated_for_shared_hosts() {
+    let scenario = read(PHASES);
     let has_no_power_loss = |shares_nodes| {
         let layout = SystemLayout { shares_nodes, ..layout() };
         (0..50).all(|seed| {
-            let generated = generate(&read(PHASES), &layout, seed);
+            let generated = generate(&scenario, &layout, seed);
             !generated.steps().any(|step| step.action.fault() == Some(&Fault::PowerOff))
         })
     };

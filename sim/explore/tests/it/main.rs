@@ -10,9 +10,10 @@ mod shrink;
 
 use squall_scenario::{OutlineUnit, Scenario};
 
-/// Parses a scenario that has a name, a Compose system and these further keys.
+/// Parses a scenario that has a name, a Compose system and these further keys. The file name has no
+/// extension, because plain words are much faster to serialize.
 fn read(keys: &str) -> Scenario {
-    let text = format!("scenario: x\nsystem: {{compose: c.yml}}\n{keys}");
+    let text = format!("scenario: x\nsystem: {{compose: compose}}\n{keys}");
     Scenario::read("x.yaml".into(), &text).unwrap()
 }
 

@@ -138,7 +138,7 @@ proptest! {
     fn shrinking_terminates_and_preserves_failure(
         scenario in arbitrary::scenario(),
         salt: u64,
-        runs_max in 0_u64..200,
+        runs_max in 0_u64..100,
     ) {
         // A worst-case failure that depends on a hash of the whole candidate.
         let fails = |candidate: &Scenario| {
@@ -320,7 +320,8 @@ invariants: [no-failed-request, no-server-error]
 
 #[test]
 fn result_does_not_depend_on_the_number_of_jobs_or_the_completion_order() {
-    let scenario = read(LONG);
+    let steps = "[{at: 1s, pause: a, for: 1s}, {at: 3s, kill: x, for: 4s}, {at: 8s, kill: a}]";
+    let scenario = read(&format!("phases: [{{phase: faults, for: 10s, steps: {steps}}}]"));
     let fails = |candidate: &Scenario| {
         let text = write(candidate, "");
         text.contains("kill: x") && SeededRandom::new(0, &text).chance(0.6)

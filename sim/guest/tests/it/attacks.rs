@@ -185,10 +185,10 @@ fn sandbox_escape_attempts_all_fail() {
 }
 
 /// Runs a script under tight resource limits and returns its log.
-fn run_with_tight_limits(script: &str) -> Vec<String> {
+fn run_with_tight_limits(script: &str, memory_mib: u64) -> Vec<String> {
     let home = Home::new();
     let limits = GuestLimits {
-        memory_bytes: 300 << 20,
+        memory_bytes: memory_mib << 20,
         disk_bytes: 20 << 20,
         processes: 50,
         cpu_millis: None,
@@ -233,14 +233,14 @@ except OSError as error: print(error)
 #[test]
 #[needs(GUESTS, PYTHON)]
 fn memory_and_process_limits_are_enforced() {
-    let lines = run_with_tight_limits(MEMORY);
+    let lines = run_with_tight_limits(MEMORY, 64);
     assert_logged(&lines, "squall: `python3` was killed, out of memory");
     assert_logged(&lines, "ended by 9");
     assert_logged(
-        &run_with_tight_limits(SHARED_MEMORY),
+        &run_with_tight_limits(SHARED_MEMORY, 64),
         "ended: `python3` was killed, out of memory",
     );
-    let lines = run_with_tight_limits(PROCESSES);
+    let lines = run_with_tight_limits(PROCESSES, 300);
     assert_logged(&lines, "made 49 [Errno 11] Resource temporarily unavailable");
     assert_logged(
         &lines,
@@ -251,7 +251,7 @@ fn memory_and_process_limits_are_enforced() {
 #[test]
 #[needs(GUESTS, PYTHON, ROOT)]
 fn disk_limit_is_enforced() {
-    let lines = run_with_tight_limits(DISK);
+    let lines = run_with_tight_limits(DISK, 300);
     assert_logged(&lines, "No space left on device");
     assert_logged(&lines, "squall: the disk of this container is full");
 }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::harness::{
-    GuestHost, RunOptions, assert_deterministic, assert_logged, is_logged, run_for, run_twice,
+    GuestHost, RunOptions, assert_deterministic, assert_logged, is_logged, run_for, run_twice_for,
 };
 
 const ETCD: [&str; 7] = [
@@ -19,6 +19,7 @@ const ETCD: [&str; 7] = [
 /// Puts and gets a key through etcd's JSON API, which encodes `key` and `value` in base64.
 const ETCD_CLIENT: &str = "
 ask() { curl -s -m 2 http://10.0.0.2:2379/v3/$1 -d \"$2\"; echo; }
+sleep 2
 until ask kv/put '{\"key\": \"a2V5\", \"value\": \"dmFsdWU=\"}' | grep revision; do sleep 0.5; done
 ask kv/range '{\"key\": \"a2V5\"}'";
 
@@ -26,7 +27,7 @@ ask kv/range '{\"key\": \"a2V5\"}'";
 #[needs(GUESTS, CURL, ETCD)]
 fn etcd_stores_and_returns_a_key() {
     let hosts = [GuestHost("store", &ETCD), GuestHost("client", &["sh", "-c", ETCD_CLIENT])];
-    assert_logged(&run_twice(&hosts), "dmFsdWU=");
+    assert_logged(&run_twice_for(4, &hosts), "dmFsdWU=");
 }
 
 /// Starts a Patroni member that uses the etcd at 10.0.0.4.

@@ -9,8 +9,11 @@
 
 static volatile unsigned long state = 1;
 
+// The loop uses only registers, so a round takes about four cycles on any CPU.
 __attribute__((noinline)) void hash(long rounds) {
-    while (rounds--) state = state * 6364136223846793005ul + 1;
+    unsigned long value = state;
+    while (rounds--) value = value * 6364136223846793005ul + 1;
+    state = value;
 }
 
 static void *beat(void *unused) {

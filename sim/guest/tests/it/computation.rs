@@ -1,12 +1,16 @@
 //! Tests of declared, undeclared and endless computations.
 
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, LazyLock, Mutex};
 use std::time::Duration;
 
 use squall_guest::{ComputationKind, ComputationOptions, LongComputation};
 
 use crate::harness::{GuestHost, RunOptions, TestRun, compile, is_logged, run_for};
+
+/// A run in which every computation is reported.
+static REPORTED: LazyLock<(TestRun, Option<LongComputation>)> =
+    LazyLock::new(|| run("syscalls", reporting_from(Duration::ZERO)));
 
 /// Runs `computation.c`, and returns the last computation that was reported.
 fn run(mode: &str, options: ComputationOptions) -> (TestRun, Option<LongComputation>) {
@@ -51,12 +55,12 @@ fn reporting_from(reported_min: Duration) -> ComputationOptions {
 #[test]
 #[needs(GUESTS)]
 fn undeclared_computation_is_reported_without_changing_the_run() {
-    let (reported, computation) = run("syscalls", reporting_from(Duration::ZERO));
-    let kind = computation.unwrap().kind;
+    let (reported, computation) = &*REPORTED;
+    let kind = computation.clone().unwrap().kind;
     assert!(matches!(&kind, ComputationKind::AfterLine { line, .. } if line == "job 7 starts"));
     let (unreported, computation) = run("syscalls", reporting_from(Duration::from_secs(3_600)));
     assert!(computation.is_none());
-    assert_eq!(reported, unreported);
+    assert_eq!(*reported, unreported);
 }
 
 #[test]
@@ -116,7 +120,7 @@ fn declared_computation_delays_a_command_unless_it_is_a_health_check() {
 #[test]
 #[needs(GUESTS)]
 fn each_poll_ends_a_computation() {
-    let whole = run("syscalls", reporting_from(Duration::ZERO)).1.unwrap().cpu_time;
+    let whole = REPORTED.1.as_ref().unwrap().cpu_time;
     for mode in ["poll", "epoll"] {
         let (_, computation) = run(mode, reporting_from(whole / 2));
         assert!(computation.is_none(), "{mode}: {computation:?}");

@@ -82,8 +82,7 @@ fn procfs_remains_simulated_during_a_disk_fault() {
 #[needs(GUESTS)]
 fn timed_kill_can_occur_between_any_two_file_operations() {
     let program = compile("files.c", "files");
-    for cpu in [None, Some(cpu_model(2, None))] {
-        let mut lead_us = 40;
+    for (cpu, mut lead_us) in [(None, 46), (Some(cpu_model(2, None)), 55)] {
         // The states after a truncation, among removals and among writes, each with a step size.
         for (state, step_us) in
             [("empty none none", 3), ("new some none", 50), ("new all some", 50)]

@@ -2,8 +2,10 @@
 
 use crate::harness::{GuestHost, assert_logged, run_twice};
 
-const CLIENT: &str = "until curl -s http://10.0.0.2:8000/hello/first; do sleep 0.5; done; echo
-for n in $(seq 10); do curl -s http://10.0.0.2:8000/hello/$n & done; wait; echo; curl -s http://10.0.0.2:8000/hello/last";
+const CLIENT: &str =
+    "sleep 2; until curl -s http://10.0.0.2:8000/hello/first; do sleep 0.5; done; echo
+curl --no-progress-meter --parallel --parallel-immediate 'http://10.0.0.2:8000/hello/[1-10]'; echo
+curl -s http://10.0.0.2:8000/hello/last";
 
 fn assert_serves(command: &[&str]) {
     let hosts = [GuestHost("web", command), GuestHost("client", &["sh", "-c", CLIENT])];

@@ -54,8 +54,13 @@ pub(crate) fn assert_deterministic(simulate: impl Fn() -> TestRun) -> TestRun {
 /// Runs the hosts twice, asserts that the runs are identical, and returns the last host's log
 /// lines.
 pub(crate) fn run_twice(hosts: &[GuestHost<'_>]) -> Vec<String> {
+    run_twice_for(28, hosts)
+}
+
+/// Like [`run_twice`], for two seconds plus `seconds`. This saves time if a server has periodic tasks.
+pub(crate) fn run_twice_for(seconds: u64, hosts: &[GuestHost<'_>]) -> Vec<String> {
     let last = hosts.last().map_or("", |host| host.0).to_owned();
-    let first = assert_deterministic(|| run_for(28, RunOptions::with_seed(7), hosts));
+    let first = assert_deterministic(|| run_for(seconds, RunOptions::with_seed(7), hosts));
     let lines = first.lines.iter().filter(|line| line.contains(&format!(" {last}: ")));
     let lines: Vec<String> = lines.cloned().collect();
     assert!(!lines.is_empty(), "{:#?}", first.lines);

@@ -14,9 +14,13 @@ static CONSUME: LazyLock<String> = LazyLock::new(|| compile("limits/consume.c", 
 /// Runs a command twice under tight limits, asserts that the runs are identical, and returns its
 /// last count and its other output.
 fn run_limited(command: &[&str]) -> (u64, String) {
+    run_with_memory(MEMORY_MIB, command)
+}
+
+fn run_with_memory(memory_mib: u64, command: &[&str]) -> (u64, String) {
     let simulate = || {
         let limits = GuestLimits {
-            memory_bytes: MEMORY_MIB << 20,
+            memory_bytes: memory_mib << 20,
             disk_bytes: 10 << 20,
             processes: 10,
             cpu_millis: None,
@@ -70,7 +74,9 @@ fn memory_limit_covers_heap_memfd_tmpfs_and_shared_memory() {
 fn memory_limit_holds_between_and_within_syscalls() {
     assert_oom_killed(&[&CONSUME, "no-syscalls"], 0);
     assert_oom_killed(&[&CONSUME, "fallocate"], 0);
-    assert_oom_killed(&["tail", "/dev/zero"], 0);
+    // `tail` makes a syscall for every 8 KiB, so it is slow to reach a higher limit.
+    let (mib, text) = run_with_memory(4, &["tail", "/dev/zero"]);
+    assert!(mib == 0 && text.contains("was killed, out of memory"), "{mib} {text}");
 }
 
 #[test]

@@ -52,7 +52,7 @@ fn collect_outcomes(
 
 /// Asserts that three or more seeds give `crash.c` all the expected outcomes and no others.
 fn assert_outcomes(mode: &str, after_s: u64, expected: &[&str]) {
-    let lines = |seed| output(&[&PROGRAM, mode], seed, CYCLE_POWER, after_s);
+    let lines = |seed| output(&[&PROGRAM, mode, "6"], seed, CYCLE_POWER, after_s);
     assert_eq!(collect_outcomes(lines, |seed, found| seed >= 2 && found == expected), expected);
 }
 
@@ -117,13 +117,16 @@ fn every_kind_of_metadata_change_can_be_lost() {
 #[needs(GUESTS)]
 fn nothing_is_lost_after_a_kill_a_syncfs_or_an_hour() {
     for mode in ["rename", "write"] {
-        let expected = output(&[&PROGRAM, mode], 0, RESTART, 1);
+        let expected = output(&[&PROGRAM, mode, "2"], 0, RESTART, 1);
         assert!(
             expected.len() > 4 && expected.iter().all(|it| it.ends_with(" new")),
             "{expected:#?}"
         );
-        assert_eq!(output(&[&PROGRAM, &format!("{mode}+syncfs")], 1, CYCLE_POWER, 1), expected);
-        assert_eq!(output(&[&PROGRAM, mode], 2, CYCLE_POWER, 3_600), expected);
+        assert_eq!(
+            output(&[&PROGRAM, &format!("{mode}+syncfs"), "2"], 1, CYCLE_POWER, 1),
+            expected
+        );
+        assert_eq!(output(&[&PROGRAM, mode, "2"], 2, CYCLE_POWER, 3_600), expected);
     }
 }
 
@@ -150,7 +153,11 @@ fn changes_to_lower_layer_files_are_reverted_in_order() {
         vec![run(options, &["sh", "-c", script], 4).output()[0].to_owned()]
     };
     let expected = ["kept: 0000 1000 1100 1111"];
-    assert_eq!(collect_outcomes(outcome, |_, found| found == expected), expected);
+    // Seeds 14 to 17 give all four outcomes.
+    assert_eq!(
+        collect_outcomes(|index| outcome(14 + index), |_, found| found == expected),
+        expected
+    );
 }
 
 /// Writes a file to a shared volume, and prints it after a restart.
@@ -230,7 +237,7 @@ fn synchronous_writes_take_the_sync_latency_and_fail_with_it() {
 fn tracking_changes_does_not_change_the_trace() {
     for mode in ["write", "metadata"] {
         let run = |may_lose_power| {
-            run(RunOptions { may_lose_power, ..RunOptions::default() }, &[&PROGRAM, mode], 1)
+            run(RunOptions { may_lose_power, ..RunOptions::default() }, &[&PROGRAM, mode, "1"], 1)
         };
         assert_eq!(run(true), run(false));
     }

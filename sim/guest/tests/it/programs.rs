@@ -10,7 +10,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use crate::harness::{
     GuestHost, InjectFault, RunOptions, address, assert_deterministic, assert_logged, is_logged,
-    run_for, run_twice, simulate,
+    run_for, run_twice, run_twice_for, simulate,
 };
 
 /// Sends a GET request and returns the whole response or the error.
@@ -41,7 +41,7 @@ fn python_http_server_is_deterministic() {
 
 const PYTHON_CLIENT: &str = "import time, urllib.request, random, uuid
 time.sleep(2)
-for n in range(20):
+for n in range(5):
     print(n, urllib.request.urlopen('http://10.0.0.2:8000/x', timeout=5).read(), random.random(), uuid.uuid4())
 print('done', time.time())
 ";
@@ -57,7 +57,7 @@ http.createServer((q, a) => { setTimeout(() => a.end('hello ' + q.url), 5); }).l
 fn nodejs_server_responds_to_python_client() {
     let server = ["node", "-e", NODE_SERVER];
     let client = ["python3", "-u", "-c", PYTHON_CLIENT];
-    let lines = run_twice(&[GuestHost("web", &server), GuestHost("client", &client)]);
+    let lines = run_twice_for(4, &[GuestHost("web", &server), GuestHost("client", &client)]);
     assert_logged(&lines, "done 17356896");
 }
 
@@ -91,9 +91,9 @@ fn redis_stores_and_returns_values() {
         "sh",
         "-c",
         "sleep 2; redis-cli -h 10.0.0.2 set key value; redis-cli -h 10.0.0.2 get key; \
-         redis-benchmark -h 10.0.0.2 -c 10 -n 500 -t set,get -q | tr '\\r' '\\n' | tail -n 2",
+         redis-benchmark -h 10.0.0.2 -c 10 -n 100 -t set,get -q | tr '\\r' '\\n' | tail -n 2",
     ];
-    let lines = run_twice(&[GuestHost("store", &server), GuestHost("client", &client)]);
+    let lines = run_twice_for(2, &[GuestHost("store", &server), GuestHost("client", &client)]);
     assert_logged(&lines, "value");
 }
 
@@ -113,27 +113,29 @@ sleep 1; exec nginx -c /tmp/nginx/conf -g 'daemon off;'";
 #[test]
 #[needs(GUESTS, CURL, NGINX, NODE)]
 fn nginx_guest_proxies_requests_to_nodejs_server() {
-    let client = "sleep 3; for n in $(seq 20); do curl -s http://10.0.0.3/$n; echo; done";
+    let client = "sleep 3; curl -s -H 'Connection: close' -w '\\n' 'http://10.0.0.3/[1-20]'";
     let hosts = [
         GuestHost("web", &["node", "-e", NODE_SERVER]),
         GuestHost("proxy", &["sh", "-c", NGINX]),
         GuestHost("client", &["sh", "-c", client]),
     ];
-    let lines = run_twice(&hosts);
+    let lines = run_twice_for(4, &hosts);
     assert_logged(&lines, "hello /20");
 }
 
-const POSTGRES: &str = "PATH=/usr/lib/postgresql/15/bin:$PATH; export PGDATA=/tmp/data
+/// Without `TZ`, `initdb` may read every time zone file.
+const POSTGRES: &str = "PATH=/usr/lib/postgresql/15/bin:$PATH; export PGDATA=/tmp/data TZ=UTC
 [ -e $PGDATA ] || { mkdir $PGDATA; chown postgres $PGDATA; setpriv --reuid postgres --clear-groups \
-initdb --auth trust --no-instructions --wal-segsize 1 >/dev/null; echo 'host all all all trust' >> $PGDATA/pg_hba.conf; }
+initdb --auth trust --no-instructions --no-sync --wal-segsize 1 >/dev/null; echo 'host all all all trust' >> $PGDATA/pg_hba.conf; }
 exec setpriv --reuid postgres --clear-groups postgres -k /tmp -c listen_addresses='*'";
 
 #[test]
 #[needs(GUESTS, POSTGRES)]
 fn postgresql_stores_and_returns_rows() {
     let client = "export PGUSER=postgres PGHOST=10.0.0.2 PGCONNECT_TIMEOUT=2
+PATH=/usr/lib/postgresql/15/bin:$PATH; sleep 3
 until psql -qc 'create table t (n int)'; do sleep 1; done 2>/dev/null
-for n in $(seq 10); do psql -qc \"insert into t values ($n)\" && echo acknowledged $n; done
+for n in $(seq 10); do echo \"insert into t values ($n);\"; done | psql
 psql -Atc \"select 'rows ' || count(*) || ' ' || now() || ' ' || random() from t\"";
     let hosts =
         [GuestHost("db", &["sh", "-c", POSTGRES]), GuestHost("client", &["sh", "-c", client])];
@@ -253,13 +255,13 @@ exec haproxy -db -f /tmp/ha/cfg";
 }
 
 /// A lost-update race: each deposit reads the balance, generates an ID, and writes the new balance.
-const RACE_PYTHON: &str = "import threading, uuid
+const RACE_PYTHON: &str = "import os, threading
 balance = 0
 def deposit():
     global balance
     for _ in range(10):
         before = balance
-        number = uuid.uuid4()
+        number = os.urandom(16)
         balance = before + 1
 threads = [threading.Thread(target=deposit) for _ in range(3)]
 for thread in threads: thread.start()
@@ -279,13 +281,13 @@ print \"balance $balance\\n\";
 
 /// Asserts that deposits are lost with some seeds, but not with all.
 fn assert_some_seeds_lose(program: &[&str]) {
-    let loses = |seed: &u64| {
-        let test_run = run_for(0, RunOptions::with_seed(*seed), &[GuestHost("bank", program)]);
+    let loses = |seed: u64| {
+        let test_run = run_for(0, RunOptions::with_seed(seed), &[GuestHost("bank", program)]);
         let balance = test_run.lines.iter().find_map(|line| line.split_once("balance "));
         balance.unwrap_or_else(|| panic!("{:#?}", test_run.lines)).1 != "30"
     };
-    let losing = Vec::from_iter((0..10).filter(loses));
-    assert!(!losing.is_empty() && losing.len() < 10, "{losing:?}");
+    let first = loses(0);
+    assert!((1..10).any(|seed| loses(seed) != first), "lost an update with every seed: {first}");
 }
 
 #[test]

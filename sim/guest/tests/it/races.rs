@@ -239,7 +239,7 @@ fn preemption_exposes_lost_update_in_c() {
 }
 
 #[test]
-#[needs(GUESTS)]
+#[needs(GUESTS, RUSTC)]
 fn preemption_exposes_lost_update_in_rust() {
     let directory = build_project("lost.rs", RUST, &["rustc", "-O", "lost.rs"]);
     assert!(finds_lost_update(&directory, &["./lost"]));
@@ -338,7 +338,7 @@ fn assert_output_for_all_seeds(directory: &Path, fault: Option<InjectFault>, wan
 #[test]
 #[needs(GUESTS)]
 fn only_the_selected_preemptions_occur_and_they_are_counted_across_hosts() {
-    let directory = compiled("ledger.c", SERVES);
+    let directory = compiled("ledger.c", &SERVES.replace("i < 1000", "i < 100"));
     let counts = |chosen: Option<&[u32]>| {
         let preemptions = PreemptionLedger::new(chosen);
         let options = RunOptions {

@@ -225,8 +225,8 @@ async fn open_loop_does_not_wait_for_responses() {
     assert!(requests.iter().all(|s| s.outcome == HttpResult::Failure(Failure::Timeout)));
 }
 
-/// Sends 200 requests to a server that echoes the path, headers and body, and returns them.
-async fn sent(fields: &str) -> Vec<RequestRecord> {
+/// Sends `count` requests to a server that echoes the path, headers and body, and returns them.
+async fn sent(count: u32, fields: &str) -> Vec<RequestRecord> {
     let app = Router::new().fallback(
         |request: axum::http::Uri, headers: HeaderMap, body: String| async move {
             let header = headers.get("idempotency-key");
@@ -237,7 +237,7 @@ async fn sent(fields: &str) -> Vec<RequestRecord> {
         },
     );
     let address = serve(app);
-    let schedule = |_| ClientSchedule::Requests { count: 200, pause: Duration::ZERO };
+    let schedule = |_| ClientSchedule::Requests { count, pause: Duration::ZERO };
     run_schedule(&fields.replace("ADDRESS", &address.to_string()), schedule).await
 }
 
@@ -247,7 +247,7 @@ fn text(name: &Option<squall_record::Name>) -> &str {
 
 #[tokio::test]
 async fn generated_values_are_sent_and_recorded() {
-    let requests = sent(
+    let requests = sent(200,
         "post: 'http://ADDRESS/x/${n}?k=${who}', headers: {content-type: application/json, \
          idempotency-key: 'key-${key}'}, body: '{\"n\":${n},\"dollar\":\"${dollar}{n}\"}', think_time: 1ms, \
          keep_body: true, generate: {n: 3..5, who: [alice, bob], key: -1..1, dollar: ['$']}",
@@ -281,7 +281,7 @@ async fn generated_values_are_sent_and_recorded() {
 
 #[tokio::test]
 async fn distinct_request_variables_get_different_values_in_all_combinations() {
-    let requests = sent(
+    let requests = sent(200,
         "get: 'http://ADDRESS/${a}/${b}/${c}', think_time: 1ms, generate: {a: 1..3, b: 1..2, c: 1..3}, distinct: [c, a]",
     )
     .await;
@@ -298,7 +298,7 @@ async fn distinct_request_variables_get_different_values_in_all_combinations() {
 #[tokio::test]
 async fn request_text_is_not_recorded_if_it_has_no_generated_values() {
     let requests =
-        sent("post: 'http://ADDRESS/x', body: a$b, think_time: 1s, keep_body: true").await;
+        sent(1, "post: 'http://ADDRESS/x', body: a$b, think_time: 1s, keep_body: true").await;
     assert_eq!(requests[0].request, None);
     assert_eq!(text(&requests[0].body), "/x   a$b");
 }
@@ -321,6 +321,7 @@ async fn response_body_is_stored_whole_or_not_at_all() {
 #[tokio::test]
 async fn value_is_extracted_from_a_prometheus_metric() {
     let requests = sent(
+        1,
         "post: 'http://ADDRESS/', think_time: 1s, value: {metric: calls_total}, \
          body: \"\\ncalls_total{to='a'} 40\\ncalls_total 2\\ncalls 7\\n\"",
     )
@@ -331,6 +332,7 @@ async fn value_is_extracted_from_a_prometheus_metric() {
 #[tokio::test]
 async fn value_is_extracted_with_a_regex() {
     let sent = sent(
+        1,
         "post: 'http://ADDRESS/', think_time: 1s, value: {matches: 'count value = ([0-9]+)'}, \
          generate: {n: 17..17}, body: '{\"content\":\"count value = ${n}\"}'",
     );

@@ -19,12 +19,22 @@ async fn run(
     defect: Option<Defect>,
     seed: u64,
 ) -> (RunRecord, Arc<Fake>) {
+    let phase = format!("for: 10s, steps: [{{at: 4s, kill: a, for: {downtime}}}]");
+    run_phase(keys, &phase, defect, seed).await
+}
+
+async fn run_phase(
+    keys: &str,
+    phase: &str,
+    defect: Option<Defect>,
+    seed: u64,
+) -> (RunRecord, Arc<Fake>) {
     let fake = Arc::new(Fake { seed, ..Fake::default() });
     fake.state.lock().unwrap().database.defect = defect;
     let text = format!(
         "scenario: x\nsystem: {{compose: c.yml}}
 workload: {{client: db, service: b, nodes: [a, b], generate: {keys}}}
-phases: [{{phase: all, for: 10s, steps: [{{at: 4s, kill: a, for: {downtime}}}]}}]"
+phases: [{{phase: all, {phase}}}]"
     );
     (run_scenario(&fake, &text).await, fake)
 }
@@ -36,14 +46,15 @@ fn result<'r>(record: &'r RunRecord, name: &str) -> &'r Invariant {
 
 #[tokio::test(start_paused = true)]
 async fn every_generator_passes_a_correct_database_and_fails_one_that_loses_its_data() {
+    let phase = "for: 5s, steps: [{at: 4s, kill: a, for: 100ms}]";
     for generate in GENERATORS {
         let mut failures = 0;
         let keys = format!("{generate}, concurrency: 6");
         for seed in 0..6 {
-            let (record, _) = run(&keys, "100ms", None, seed).await;
+            let (record, _) = run_phase(&keys, phase, None, seed).await;
             let summary = &record.summary;
             assert_eq!(summary.verdict, Verdict::Passed, "{generate}, seed {seed}: {summary:#?}");
-            let (record, _) = run(&keys, "100ms", Some(Defect::Volatile), seed).await;
+            let (record, _) = run_phase(&keys, phase, Some(Defect::Volatile), seed).await;
             failures += usize::from(result(&record, generate).passed == Some(false));
         }
         // A short hold of a lock is unlikely to span the restart.

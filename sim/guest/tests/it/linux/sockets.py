@@ -85,7 +85,7 @@ def pressure():
     got = 0
     while got < sent: got += len(other.recv(1 << 20))
     settle(); print('  relieved', got == sent, polled(one, select.POLLOUT))
-    one.setblocking(True); total = 30_000_000
+    one.setblocking(True); total = 12_000_000
     def slowly():
         got = 0
         while data := other.recv(100_000):
@@ -99,8 +99,8 @@ def timeouts():
     time_of = lambda option, sock: sock.setsockopt(socket.SOL_SOCKET, option, struct.pack('ll', 0, 200_000))
     def took(what, *args): since = time.monotonic(); result = tried(what, *args); return result, round(time.monotonic() - since, 1)
     for kind, (one, other) in [('tcp', pair()), ('unix', socket.socketpair())]:
-        time_of(socket.SO_SNDTIMEO, one); time_of(socket.SO_RCVTIMEO, one); total = 50_000_000
-        sent, after = took(one.send, b'x' * total); print('timeout', kind, 0 < sent < total, after, [took(one.send, b'x' * total) for _ in range(4)][-1], took(one.recv, 9))
+        time_of(socket.SO_SNDTIMEO, one); time_of(socket.SO_RCVTIMEO, one); total = 12_000_000; data = bytes(total)
+        sent, after = took(one.send, data); print('timeout', kind, 0 < sent < total, after, [took(one.send, data) for _ in range(4)][-1], took(one.recv, 9))
 
 def many():
     listener, address = server(1024)

@@ -1,5 +1,5 @@
 // Changes files and waits for a power loss. On its second start, prints "CASE OUTCOME" for each file.
-// The argument selects the changes. Each case has several copies, each in a directory of its own.
+// The arguments are the kind of changes and the number of copies of each case. Each copy has its own directory.
 #define _GNU_SOURCE
 #include <dirent.h>
 #include <fcntl.h>
@@ -13,13 +13,13 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define COPIES 6
 #define CHECK(call) ({ long result = (long)(call); if (result < 0) { perror(#call); exit(1); } result; })
 // Runs the statements for each copy of each case in the current mode.
-#define EACH(cases) for (int copy = 0; copy < COPIES; copy++) for (const char **it = cases; *it && enter(*it, copy); it++)
+#define EACH(cases) for (int copy = 0; copy < copies; copy++) for (const char **it = cases; *it && enter(*it, copy); it++)
 #define HAS(word) (strstr(*it, word) != NULL)
 #define IS(name) (strcmp(*it, name) == 0)
 
+static int copies;
 static const char *renames[] = {"replace", "replace+fsync", "create", "create+fsync", NULL};
 static const char *syncs[] = {"O_SYNC", "O_DSYNC", "O_DSYNC+fork", "O_DSYNC+sendfile", "RWF_DSYNC", "fdatasync", "mmap+msync", NULL};
 static const char *writes[] = {"write", "pwrite", "writev", "sendfile", "copy_file_range", "splice", "mmap", "stdout+fork",
@@ -104,6 +104,7 @@ static void report(const char **cases) {
 
 int main(int argc, char **argv) {
     const char *mode = argv[1];
+    copies = atoi(argv[2]);
     const char **cases = strstr(mode, "rename") ? renames : strstr(mode, "write") ? writes : journaled;
     if (mkdir("/tmp/data", 0755) < 0) {
         report(cases);

@@ -15,6 +15,8 @@ use crate::common::{load, open_plan, registry, simulate_with};
 const SCRIPT: &str = r#"cd /data
 for file in *; do [ -f $file ] && echo "found $file: $(< $file)"; done
 exec 3<>/dev/tcp/web/80
+# Waits without starting a process. The server sends nothing, because the request is incomplete.
+sleep() { read -t $1 -u 3; }
 (for i in 1 2 3 4; do sleep 0.7; echo tick; done) &
 for n in 1 2 3; do
   sleep 1

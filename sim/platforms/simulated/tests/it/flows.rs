@@ -236,7 +236,7 @@ fn request_outcome_depends_on_its_redirect_and_no_effect_settings() {
 const ORDERS: &str = r#"
 clients:
   - name: buyers
-    think_time: 100ms
+    think_time: 300ms
     retries: 2
     post: http://localhost:8080/orders
     body: '{"id":"${id}"}'

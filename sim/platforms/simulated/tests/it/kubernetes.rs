@@ -288,7 +288,7 @@ system:
   kubernetes: [web.yaml, other.yaml]
   use: {{test/web: web}}
   cluster: {{nodes: [used, spare]}}
-clients: [{{name: load, get: 'http://localhost:31080/', think_time: 100ms}}]
+clients: [{{name: load, get: 'http://localhost:31080/', think_time: 500ms}}]
 phases:
   - {{phase: prepare, for: 5s, steps: [scale: {{web: 0}}, drain: spare], load: off}}
   - {{phase: fault, for: 3s, steps: [{{{step}}}], load: on, expect: {{success: 100%}}}}

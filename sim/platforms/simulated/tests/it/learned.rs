@@ -97,8 +97,8 @@ system: {{compose: compose.yaml, use: {{test/app: app}}}}
 clients:
 {write_clients}
 phases:
-  - {{phase: before, for: 6s}}
-  - {{phase: crash, for: 8s, steps: [{{kill: app, for: 2s}}]}}
+  - {{phase: before, for: 3s}}
+  - {{phase: crash, for: 5s, steps: [{{kill: app, for: 1s}}]}}
 {final_phase}
 invariants:
 {invariants}"

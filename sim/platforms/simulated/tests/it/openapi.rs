@@ -50,7 +50,8 @@ fn run(mode: &str) -> (Verdict, String) {
     assert!(!real(false).contains("/signup'") && !real(false).contains("concurrent"));
     assert!(real(true).contains("api is not tested for a power loss"), "{}", real(true));
     assert!(!text.contains("power_off"), "the data is only in memory: {text}");
-    let record = simulate(&plan(&text), 1);
+    // The client of `GET /` does not contribute to `set`.
+    let record = simulate(&plan(&text.replace("rate: 3/s", "rate: 1/s")), 1);
     let summary = record.summary;
     let (set, others): (Vec<_>, Vec<_>) =
         summary.invariants.into_iter().partition(|one| one.name == "set");

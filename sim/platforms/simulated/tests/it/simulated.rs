@@ -53,7 +53,7 @@ clients:
     generate: {a: 1..1000, b: 1..1000, k: [x, y]}
     distinct: [a, b]
 phases:
-  - {phase: one, for: 1s}
+  - {phase: one, for: 250ms}
   - {phase: two, requests: 60}
 ";
 
@@ -81,8 +81,7 @@ fn generated_request_values_are_determined_by_the_seed() {
 
 const POWER_OFF: &str = "
 clients:
-  - {name: kept, get: 'http://localhost:8080/', think_time: 1s, timeout: 30m, keep_alive: true}
-  - {name: fresh, get: 'http://localhost:8080/', think_time: 1s, timeout: 5m}
+  - {name: load, get: 'http://localhost:8080/', think_time: 1s, KEYS}
 phases:
   - {phase: gone, for: 60s, steps: [{at: 5500ms, power_off: one}]}
 ";
@@ -92,18 +91,18 @@ phases:
 /// the server.
 #[test]
 fn transport_errors_are_definite_failures_only_for_unsent_requests() {
-    let outcomes = |seed, client: &str| -> Vec<(HttpResult, Outcome)> {
-        let record = run_scenario("gone", seed, POWER_OFF);
+    let outcomes = |seed, keys: &str| -> Vec<(HttpResult, Outcome)> {
+        let record = run_scenario("gone", seed, &POWER_OFF.replace("KEYS", keys));
         let sent = record.requests.iter();
-        let failed = sent.filter(|request| request.client.as_str() == client && !request.is_ok());
+        let failed = sent.filter(|request| !request.is_ok());
         failed.map(|request| (request.outcome, request.classify())).collect()
     };
     let unreachable = (HttpResult::Failure(Failure::Unreachable), Outcome::Failed);
     let gave_up = (HttpResult::Failure(Failure::GaveUp), Outcome::Indeterminate);
-    let fresh: Vec<_> = (1..7).map(|seed| outcomes(seed, "fresh")[0]).collect();
+    let fresh: Vec<_> = (1..7).map(|seed| outcomes(seed, "timeout: 5m")[0]).collect();
     assert!(fresh.contains(&unreachable), "{fresh:?}");
     assert!(fresh.iter().all(|one| [unreachable, gave_up].contains(one)), "{fresh:?}");
-    assert_eq!(outcomes(1, "kept"), [gave_up]);
+    assert_eq!(outcomes(1, "timeout: 30m, keep_alive: true"), [gave_up]);
 }
 
 const KILL: &str = "
@@ -216,7 +215,7 @@ fn fault_on_an_unused_container_is_inconclusive() {
             let step = step.replace("IT", name);
             let scenario = format!(
                 "
-clients: [{{name: load, get: 'http://localhost:8080/', think_time: 100ms, timeout: 1s}}]
+clients: [{{name: load, get: 'http://localhost:8080/', think_time: 400ms, timeout: 1s}}]
 phases:
   - {{phase: all, for: 4s, steps: [{step}], expect: {{requests: '> 0'}}}}
 invariants: [every-request-answered]
@@ -249,7 +248,7 @@ fn fault_after_the_last_expectation_needs_another_check() {
         ("invariants: [reaches: {all: [one]}]", Verdict::Inconclusive),
         ("invariants: [every-request-answered, reaches: {all: [one]}]", Verdict::Passed),
         ("invariants: [every-request-answered]", Verdict::Passed),
-        ("  - {phase: later, for: 1s, expect: {success: 100%}}", Verdict::Passed),
+        ("  - {phase: later, for: 10ms, expect: {success: 100%}}", Verdict::Passed),
     ] {
         for fault in ["pause: one", "latency: 10ms"] {
             // A request is in flight when the fault begins.
@@ -257,8 +256,8 @@ fn fault_after_the_last_expectation_needs_another_check() {
                 "
 clients: [{{name: load, get: 'http://localhost:8080/', think_time: 1ms, users: 3}}]
 phases:
-  - {{phase: steady, for: 100ms, expect: {{success: 100%}}}}
-  - {{phase: fault, for: 200ms, steps: [{{{fault}, for: 100ms}}]}}
+  - {{phase: steady, for: 10ms, expect: {{success: 100%}}}}
+  - {{phase: fault, for: 50ms, steps: [{{{fault}, for: 40ms}}]}}
 {rest}"
             );
             let summary = run_scenario("unchecked", 1, &scenario).summary;

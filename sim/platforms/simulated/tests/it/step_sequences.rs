@@ -125,7 +125,7 @@ fn run(orchestrator: &str, manifest: &str, steps: &[String], seed: u64) -> TestC
     let scenario = format!(
         "scenario: test
 system: {{{orchestrator}: [system.yaml], use: {{test/web: web, db: real}}}}
-phases: [{{phase: one, for: 7s, steps: [{}]}}]",
+phases: [{{phase: one, for: 5s, steps: [{}]}}]",
         steps.join(", ")
     );
     let directory = tempfile::tempdir()?;

@@ -32,7 +32,7 @@ fn correct_runs_do_not_fail_and_buggy_runs_do_not_pass() {
 #[test]
 #[ignore = "slow: simulates several thousand systems"]
 fn many_generated_systems_have_no_false_verdict() {
-    check_verdicts(200);
+    check_verdicts(200).print();
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -50,7 +50,7 @@ struct Results {
     errors: Vec<String>,
 }
 
-fn check_verdicts(seed_count: u64) {
+fn check_verdicts(seed_count: u64) -> Results {
     let mut results = Results::default();
     if let Ok(selected) = env::var(REPLAY) {
         let (name, seed) = selected.split_once(':').expect("the format is CHECK:SEED");
@@ -66,9 +66,9 @@ fn check_verdicts(seed_count: u64) {
             }
             results.require_pass_and_failure(check.name);
         }
-        results.print();
     }
     assert!(results.errors.is_empty(), "{}", results.errors.join("\n\n"));
+    results
 }
 
 impl Results {
