@@ -2,13 +2,14 @@
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::Duration;
 
 use squall_check::InvariantRegistry;
 use squall_host::Diagnostics;
 use squall_record::RunRecord;
 use squall_runner::{RunError, RunOptions};
 use squall_scenario::ScenarioPlan;
-use squall_scenario::file::Scenario;
+use squall_scenario::file::{RequestPace, Scenario};
 
 /// Returns the workspace root directory.
 pub fn root() -> PathBuf {
@@ -51,13 +52,23 @@ pub fn invariants() -> InvariantRegistry {
 
 /// Reads and plans a scenario with all built-in programs available.
 pub fn plan(path: &Path) -> Result<ScenarioPlan, Diagnostics> {
-    plan_variant(path, None)
+    plan_variant(path, None, 1)
 }
 
-/// Like [`plan`], but applies `variant` if one is given.
-pub fn plan_variant(path: &Path, variant: Option<&str>) -> Result<ScenarioPlan, Diagnostics> {
-    let directory = path.parent().unwrap_or(Path::new(""));
-    plan_scenario(Scenario::open_as(path, variant, &invariants())?, directory)
+/// Like [`plan`], but applies `variant` if one is given, and reduces the load: the request interval
+/// or think time of each client is multiplied by `load_divisor`, up to one second.
+pub fn plan_variant(
+    path: &Path,
+    variant: Option<&str>,
+    load_divisor: u32,
+) -> Result<ScenarioPlan, Diagnostics> {
+    let mut scenario = Scenario::open_as(path, variant, &invariants())?;
+    for client in &mut scenario.clients {
+        let (RequestPace::Open { period: interval } | RequestPace::Closed { pause: interval }) =
+            &mut client.pace;
+        *interval = Duration::from_secs(1).clamp(*interval, *interval * load_divisor);
+    }
+    plan_scenario(scenario, path.parent().unwrap_or(Path::new("")))
 }
 
 /// Plans a scenario whose relative paths resolve against `directory`.

@@ -5,6 +5,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use regex::Regex;
 use serde_json::Value;
 
 /// Runs a Cargo command in the workspace and returns its output.
@@ -475,10 +476,10 @@ fn unit_tests_are_enabled_exactly_for_crates_that_have_them() {
 /// which attributes such as that of tokio expand.
 #[test]
 fn targets_with_the_custom_harness_use_only_its_test_attribute() {
-    let other_attribute = regex::Regex::new(r"(?m)^ *#\[[a-z0-9_:]+::test[(\]]").unwrap();
+    let other_attribute = Regex::new(r"(?m)^ *#\[[a-z0-9_:]+::test[(\]]").unwrap();
     let mut roots = sources();
     roots.retain(|path| path.ends_with("main.rs") || path.ends_with("lib.rs"));
-    roots.retain(|path| words(std::slice::from_ref(path)).contains("squall_test_harness"));
+    roots.retain(|path| contains_word(path, "squall_test_harness"));
     assert!(roots.len() > 5, "{roots:?}");
     for root in roots {
         let mut files = Vec::new();
@@ -496,7 +497,9 @@ fn tests_reuse_the_dependencies_that_cargo_run_has_built() {
         let tree = cargo(&args);
         BTreeSet::from_iter(tree.lines().map(|line| line.trim_end_matches(" (*)").to_owned()))
     };
-    let (run, test) = (built(&["--edges=no-dev"]), built(&["--workspace"]));
+    // The second selection is that of `cargo squall`.
+    let run = &built(&["--edges=no-dev"]) | &built(&["--edges=no-dev", "--features=all"]);
+    let test = built(&["--workspace"]);
     // These have features that only tests enable, and few dependents.
     let rebuilt = ["squall-cli", "squall-explore", "squall-service"];
     let differ =
@@ -527,14 +530,14 @@ fn every_dependency_is_used() {
             directories.iter().any(|directory| path.starts_with(directory))
         };
         let (tests, shipped): (Vec<_>, Vec<_>) = files.into_iter().partition(is_test);
-        let (tests, shipped) = (words(&tests), words(&shipped));
+        let (tests, shipped) = (SourceCode::read(&tests), SourceCode::read(&shipped));
         let manifest = fs::read_to_string(manifest).unwrap();
         for dependency in package["dependencies"].as_array().unwrap() {
             let own = dependency["rename"].as_str();
             let name = own.unwrap_or(dependency["name"].as_str().unwrap());
             let word = name.replace('-', "_");
             let is_of_tests = dependency["kind"] == "dev";
-            let is_used = shipped.contains(&word) || is_of_tests && tests.contains(&word);
+            let is_used = is_of_tests && tests.has_word(&word) || shipped.has_word(&word);
             if !is_used && !is_exempt(&manifest, name) {
                 unused.push(format!("{}: {name}", package["name"]));
             }
@@ -547,30 +550,48 @@ fn every_dependency_is_used() {
     );
 }
 
-/// Returns all words outside comments in `files` and in the files that they include with `#[path]`.
-pub(crate) fn words(files: &[PathBuf]) -> BTreeSet<String> {
-    let mut files = files.to_vec();
-    let mut words = BTreeSet::new();
-    let mut next = 0;
-    while let Some(path) = files.get(next).cloned() {
-        next += 1;
-        for line in fs::read_to_string(&path).unwrap().lines() {
-            let code = line.split("//").next().unwrap();
-            let is_of_word = |c: char| c.is_alphanumeric() || c == '_';
-            let found = code.split(|c| !is_of_word(c)).filter(|word| !word.is_empty());
-            words.extend(found.map(str::to_owned));
-            if let Some(other) = code.trim().strip_prefix("#[path = \"..") {
-                let other = format!("..{}", other.trim_end_matches("\"]"));
-                let other = path.parent().unwrap().join(other);
+/// The concatenated text of source files.
+pub(crate) struct SourceCode(String);
+
+impl SourceCode {
+    /// Reads `files` and the files that they include with `#[path]`.
+    pub(crate) fn read(files: &[PathBuf]) -> Self {
+        let include = Regex::new(r#"(?m)#\[path = "(\.\.[^"]*)"\]$"#).unwrap();
+        let mut files = files.to_vec();
+        let mut code = String::new();
+        while let Some(path) = files.pop() {
+            let text = fs::read_to_string(&path).unwrap();
+            for other in include.captures_iter(&text) {
+                let other = path.parent().unwrap().join(&other[1]);
                 if other.ends_with("mod.rs") {
                     walk(other.parent().unwrap(), ".rs", &mut files)
                 } else {
                     files.push(other)
                 }
             }
+            code.extend([&text, "\n"]);
         }
+        Self(code)
     }
-    words
+
+    /// Returns true if `word` occurs as a whole word outside comments.
+    pub(crate) fn has_word(&self, word: &str) -> bool {
+        let is_of_word = |c: char| c.is_alphanumeric() || c == '_';
+        // In a debug build, this is much faster than `str::match_indices`.
+        Regex::new(&regex::escape(word)).unwrap().find_iter(&self.0).any(|found| {
+            let before = self.0[..found.start()].rsplit('\n').next().unwrap();
+            let after = &self.0[found.end()..];
+            !before.ends_with(is_of_word)
+                && !after.starts_with(is_of_word)
+                && !before.contains("//")
+        })
+    }
+}
+
+/// Returns true if `word` occurs outside comments in `file`.
+fn contains_word(file: &Path, word: &str) -> bool {
+    let text = fs::read_to_string(file).unwrap();
+    text.contains(word) && SourceCode(text).has_word(word)
 }
 
 /// Returns true if an `# Unused` comment precedes the dependency or its section header.
@@ -604,8 +625,7 @@ fn unsafe_code_is_allowed_only_in_one_sys_module_per_crate() {
     for (name, member) in members() {
         let mut files = Vec::new();
         walk(&root.join(&member.directory), ".rs", &mut files);
-        files.retain(|file| fs::read_to_string(file).unwrap().contains(lint));
-        files.retain(|file| words(std::slice::from_ref(file)).contains(lint));
+        files.retain(|file| contains_word(file, lint));
         assert!(
             files.len() <= 1 && files.iter().all(|file| file.ends_with("sys.rs")),
             "{name}: move unsafe code into one `sys` module: {files:?}"
@@ -625,15 +645,16 @@ fn no_module_has_mutable_globals() {
             continue;
         }
         for (index, line) in fs::read_to_string(&path).unwrap().lines().enumerate() {
-            let is_static =
-                line.trim_start().trim_start_matches("pub(crate) ").starts_with("static ");
+            if !line.trim_start().trim_start_matches("pub(crate) ").starts_with("static ") {
+                continue;
+            }
             let is_mutable =
                 ["Mutex", "RwLock", "Atomic", "OnceLock", "LazyLock", "OnceCell", "static mut"]
                     .iter()
                     .any(|kind| line.contains(kind));
             let is_exempt = line.contains("// process-wide:");
             assert!(
-                !(is_static && is_mutable) || is_exempt,
+                !is_mutable || is_exempt,
                 "{shown}:{}: a mutable global leaks state between runs; if no run can observe it, explain why \
                  with `// process-wide: …`",
                 index + 1

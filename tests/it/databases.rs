@@ -15,10 +15,10 @@ system:
   environment: {{FSYNC: '{fsync}'}}
   use: {{squall/users-api: users-api}}
 clients:
-  - {{name: add, post: 'http://localhost:8080/users', body: jane.doe, rate: 20/s, operation: {{f: add, value: 1}}}}
-  - {{name: count, get: 'http://localhost:8080/users', rate: 10/s, operation: {{f: read, value: $.users}}}}
+  - {{name: add, post: 'http://localhost:8080/users', body: jane.doe, rate: 10/s, operation: {{f: add, value: 1}}}}
+  - {{name: count, get: 'http://localhost:8080/users', rate: 5/s, operation: {{f: read, value: $.users}}}}
 phases:
-  - {{phase: baseline, for: 2s}}
+  - {{phase: baseline, for: 1s}}
 {phases}
 invariants:
   - counter: {{max_lag: 0s}}

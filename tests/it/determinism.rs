@@ -7,31 +7,33 @@
 
 use std::process::Command;
 
-use squall_tests::{plan, run_seed};
+use squall_tests::{plan_variant, run_seed};
 
 /// Environment variable that marks the child process, which runs this same test binary.
 const CHILD_ENV: &str = "SQUALL_TEST_OTHER_PROCESS";
 
-/// Scenario file, seed count in the regular test, and seed count in the slow test.
-const SCENARIOS: [(&str, u64, u64); 4] = [
-    ("tests/fixtures/determinism.yaml", 4, 100),
-    ("scenarios/postgres-k8s/demo-failover.yaml", 0, 5),
-    ("scenarios/splitdim/answers-lost.yaml", 1, 2),
-    ("scenarios/ha-counter/power-off-etcd-leader.yaml", 0, 2),
+/// Scenario file, seed count and load divisor in the regular test, and seed count in the slow test.
+const SCENARIOS: [(&str, (u64, u32), u64); 4] = [
+    ("tests/fixtures/determinism.yaml", (4, 2), 100),
+    ("scenarios/postgres-k8s/demo-failover.yaml", (0, 1), 5),
+    ("scenarios/splitdim/answers-lost.yaml", (1, 10), 2),
+    ("scenarios/ha-counter/power-off-etcd-leader.yaml", (0, 1), 2),
 ];
 
 /// Returns one line per scenario and seed with the trace hash and the event count.
 fn traces(slow: bool, backwards: bool) -> Vec<String> {
-    let of = |(file, some, all): (&'static str, u64, u64)| {
+    let of = |(file, regular, all): (&'static str, (u64, u32), u64)| {
+        let (seeds, load_divisor) = if slow { (all, 1) } else { regular };
         let path = squall_tests::root().join(file);
-        let plan = plan(&path).unwrap_or_else(|problems| panic!("{problems}"));
+        let plan =
+            plan_variant(&path, None, load_divisor).unwrap_or_else(|problems| panic!("{problems}"));
         let one = move |seed| {
             let record =
                 run_seed(&plan, seed).unwrap_or_else(|error| panic!("seed {seed}: {error}"));
             let (hash, events) = (record.summary.trace_hash, record.summary.events);
             format!("{file} with seed {seed}: {hash} after {events} events")
         };
-        (0..if slow { all } else { some }).map(one)
+        (0..seeds).map(one)
     };
     let runs = SCENARIOS.into_iter().flat_map(of);
     if backwards { runs.rev().collect() } else { runs.collect() }

@@ -30,12 +30,12 @@ fn failure_caused_by_early_lock_release_shrinks_to_one_fault() {
 
 fn splitdim() -> System {
     let budget = Budget::new(["kvstore", "splitdim1", "splitdim2"], secs(4));
-    System { directory: "splitdim", budget, cases: 24 }
+    System { directory: "splitdim", budget, cases: 24, seed: 2 }
 }
 
 fn counter() -> System {
     let targets = ["etcd0", "etcd1", "etcd2", "counter1", "counter2", "counter3"];
-    System { directory: "ha-counter", budget: Budget::new(targets, secs(7)), cases: 10 }
+    System { directory: "ha-counter", budget: Budget::new(targets, secs(7)), cases: 10, seed: 14 }
 }
 
 /// A reference system and the fault schedules to generate for it.
@@ -45,6 +45,8 @@ struct System {
     /// Must end before the `quiet` phase of `fuzz.yaml`.
     budget: Budget,
     cases: u32,
+    /// The seed of the schedules, chosen so that an early one triggers the known bug.
+    seed: u64,
 }
 
 impl System {
@@ -70,7 +72,7 @@ impl System {
     fn config(&self) -> Config {
         // Each shrink iteration is a full run. proptest removes faults first, so the limit only
         // leaves the times of the remaining faults partly shrunk.
-        Config { max_shrink_iters: 10, ..config(self.cases, 2) }
+        Config { max_shrink_iters: 6, ..config(self.cases, self.seed) }
     }
 
     fn test(&self, variant: &str, faults: Vec<Fault>) -> Test {

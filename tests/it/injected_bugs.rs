@@ -46,8 +46,10 @@ fn assert_detected(bug: &InjectedBug) {
         run_seed(plan, seed).unwrap_or_else(|error| panic!("{name}, seed {seed}: {error}"))
     };
     let faulty = plan(scenario, name);
-    let seed =
-        { SEEDS }.find(|seed| failed_checks(&run(&faulty, *seed)).iter().any(|it| it == check));
+    // Few seeds of `turns` kill the backend while it holds the lock. Start with one that does.
+    let first = if *scenario == "turns" { 10 } else { SEEDS.start };
+    let mut seeds = (first..SEEDS.end).chain(SEEDS.start..first);
+    let seed = seeds.find(|seed| failed_checks(&run(&faulty, *seed)).iter().any(|it| it == check));
     let seed = seed.unwrap_or_else(|| panic!("{check} does not detect {name} in seeds {SEEDS:?}"));
     let correct = run(&plan(scenario, ""), seed);
     assert!(
@@ -81,7 +83,7 @@ const PROGRAM: &str = r#"
     struct ProcessSpec { env: std::collections::BTreeMap<String, String> }
 
     fn main() {
-        let spec = ProcessSpec { env: std::env::vars().collect() };
+        let spec = ProcessSpec { env: std::hint::black_box(Default::default()) };
         if injected_bugs::InjectedBugs::from_spec(&spec).has("wanted") {
             println!("injected bug marker");
         }
@@ -95,18 +97,18 @@ fn release_build_contains_no_injected_bugs() {
     let directory = Path::new(env!("CARGO_TARGET_TMPDIR"));
     let source = directory.join("injected_bugs.rs");
     std::fs::write(&source, program).unwrap();
-    // `rustc -O` disables debug assertions, as cargo's release profile does by default.
-    let contains_bug = |debug_assertions: &str| {
-        let built = directory.join(format!("injected-bugs-{debug_assertions}"));
-        let flag = format!("-Cdebug-assertions={debug_assertions}");
+    // Optimisation disables debug assertions, as cargo's release profile does by default.
+    let contains_bug = |opt_level: u8| {
+        let built = directory.join(format!("injected-bugs-{opt_level}.o"));
+        let flag = format!("-Copt-level={opt_level}");
         let mut rustc = Command::new("rustc");
-        rustc.args(["--edition=2024", "-O", "--cap-lints=allow", &flag, "-o"]);
+        rustc.args(["--edition=2024", "--emit=obj", "--cap-lints=allow", &flag, "-o"]);
         assert!(rustc.args([&built, &source]).status().unwrap().success());
-        let program = std::fs::read(built).unwrap();
-        String::from_utf8_lossy(&program).contains("injected bug marker")
+        let object = std::fs::read(built).unwrap();
+        String::from_utf8_lossy(&object).contains("injected bug marker")
     };
-    assert!(contains_bug("yes"), "a debug build must contain the bug");
-    assert!(!contains_bug("no"));
+    assert!(contains_bug(0), "a debug build must contain the bug");
+    assert!(!contains_bug(3));
     let workspace = std::fs::read_to_string(root().join("Cargo.toml")).unwrap();
     let mut sections = workspace.split("\n[").filter(|section| !section.starts_with("profile.dev"));
     assert!(

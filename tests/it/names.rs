@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use regex::Regex;
 use squall_tests::{root, texts};
 
-use crate::architecture::words;
+use crate::architecture::SourceCode;
 
 /// Third-party identifiers, and paths in the reader's own project.
 const EXTERNAL: [&str; 10] = [
@@ -26,7 +26,7 @@ const EXTERNAL: [&str; 10] = [
 fn paths_and_identifiers_mentioned_in_the_docs_exist() {
     let code = texts(&["rs", "yaml", "toml", "sh", "py", "js", "conf", "json", "txt"]);
     let others = code.iter().filter(|path| !path.ends_with("names.rs"));
-    let words = words(&others.cloned().collect::<Vec<_>>());
+    let source = SourceCode::read(&others.cloned().collect::<Vec<_>>());
     let fence = Regex::new(r"(?ms)^ *```.*?^ *```").unwrap();
     let span = Regex::new("`([^`]+)`").unwrap();
     // Function arguments are ignored.
@@ -44,7 +44,7 @@ fn paths_and_identifiers_mentioned_in_the_docs_exist() {
                 (is_file(it, page.parent().unwrap(), &code), it)
             } else if let Some(name) = name.captures(it) {
                 let name = name.get(1).unwrap().as_str();
-                (name.split("::").all(|part| words.contains(part)), name)
+                (name.split("::").all(|part| source.has_word(part)), name)
             } else {
                 continue;
             };

@@ -29,9 +29,14 @@ pub(crate) fn shop(spec: &ProcessSpec) -> Result<Program, Diagnostics> {
 
 /// Returns a test with two replicas and one load client.
 pub(crate) fn hello() -> Test {
+    hello_with_rate(2)
+}
+
+/// Like [`hello`], with `rate` requests per second.
+fn hello_with_rate(rate: u32) -> Test {
     let mut test = Test::new("hello");
     test.service("api", |host, shutdown| web(host, shutdown, "hi".to_owned())).replicas(2);
-    test.client("load", "http://api/").rate(20).timeout(secs(1)).backend("$.by");
+    test.client("load", "http://api/").rate(rate).timeout(secs(1)).backend("$.by");
     test
 }
 
@@ -48,7 +53,7 @@ pub(crate) fn assert_contains(text: &str, wanted: &[&str]) {
 
 #[test]
 fn scenario_can_be_defined_entirely_in_rust() {
-    let mut test = hello();
+    let mut test = hello_with_rate(20);
     test.description("One of two is killed; then all are cut off.");
     test.phase("well", secs(5)).success("100%").backend("test-api-1", "> 0%").p99("< 50ms");
     test.phase("cut off", secs(5)).success("0%").failed(">= 90");
@@ -126,7 +131,7 @@ fn partition_blocks_connections_from_a_workload_until_it_heals() {
 
 #[test]
 fn failure_report_shows_the_check_seed_faults_and_replay_command() {
-    let mut test = hello();
+    let mut test = hello_with_rate(10);
     test.phase("main", secs(10)).success("100%");
     test.fault(pause("api-1").at(millis(2_500)).lasting(secs(3)));
     test.fault(loss(12.5, between("load", "api")).lasting(secs(1)));

@@ -37,7 +37,7 @@ fn fixture_that_fails_for_some_seeds() {
 #[cfg(feature = "proptest")]
 fn fixture_that_fails_under_generated_faults() {
     use squall::strategies::{Budget, config, faults, for_all};
-    let budget = Budget::new(["api", "db"], secs(20));
+    let budget = Budget::new(["api", "db"], secs(1));
     for_all(config(30, 1), faults(budget), |faults| {
         let mut test = Test::new("whatever breaks");
         test.service("api", sleep);

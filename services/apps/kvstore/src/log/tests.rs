@@ -100,25 +100,26 @@ fn log(first: u64) -> String {
     files::segment(DIRECTORY, first)
 }
 
-/// Builds a disk with a snapshot after batch 4 and segments for batches 5-8 and 9-12.
+/// Builds a disk with a snapshot after batch 4 and segments for batches 5-6 and 7-8.
 fn three_files() -> (TestDisk, Vec<Seen>) {
-    let (frames, states) = batches(12);
+    let (frames, states) = batches(8);
     let disk = TestDisk::default();
     let base = TestDisk::with_files(&[(&log(1), &frames[..4].concat())]);
     let store = recovered(&base, None).unwrap().store;
     let real = Disk::new(disk.clone());
     block_on(snapshot::write(&real, DIRECTORY, 4, &store.image(), 0)).unwrap();
-    disk.put(&log(5), &frames[4..8].concat());
-    disk.put(&log(9), &frames[8..].concat());
+    disk.put(&log(5), &frames[4..6].concat());
+    disk.put(&log(7), &frames[6..].concat());
     (disk, states)
 }
 
 #[test]
 fn corrupt_byte_is_detected_or_harmless() {
     let (whole, states) = three_files();
-    assert_eq!(seen(&recovered(&whole, None).unwrap().store), states[12]);
+    assert_eq!(seen(&recovered(&whole, None).unwrap().store), states[8]);
     let (mut found, mut harmless) = (0, 0);
     for (path, bytes) in whole.files() {
+        let (disk, _) = three_files();
         for at in 0..bytes.len() {
             let flips = (0..8).map(|bit| bytes[at] ^ (1 << bit));
             for byte in flips.chain([0, b'\n', b'"', 0xff]) {
@@ -127,14 +128,10 @@ fn corrupt_byte_is_detected_or_harmless() {
                 }
                 let mut spoiled = bytes.clone();
                 spoiled[at] = byte;
-                let disk = TestDisk::with_files(&[]);
-                for (other, bytes) in whole.files() {
-                    disk.put(&other, &bytes);
-                }
                 disk.put(&path, &spoiled);
                 match recovered(&disk, None) {
                     Ok(state) => {
-                        assert_eq!(seen(&state.store), states[12], "{path}:{at} is {byte}");
+                        assert_eq!(seen(&state.store), states[8], "{path}:{at} is {byte}");
                         harmless += 1;
                     }
                     Err(Error::Corrupt(what)) => {

@@ -137,6 +137,12 @@ fn decide(store: &VersionedStore, request: &Request) -> Result<StoreOperation, &
 }
 
 proptest! {
+    #![proptest_config(ProptestConfig {
+        // The default generator, ChaCha, is slow in a debug build.
+        rng_algorithm: prop::test_runner::RngAlgorithm::XorShift,
+        ..ProptestConfig::default()
+    })]
+
     #[test]
     fn store_matches_reference_model(requests in vec(request(), 0..60)) {
         let (mut model, mut store) = (Model::default(), VersionedStore::new(KEYS_MAX));

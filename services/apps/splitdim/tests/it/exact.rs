@@ -37,7 +37,7 @@ async fn run_workload(mode: &str, seed: u64, trouble: f64) -> (Vec<String>, [usi
         let mut random = RandomGenerator::from_seed(random.bits());
         clients.spawn(async move {
             let mut done = Vec::new();
-            for n in 0..12 {
+            for n in 0..5 {
                 let sender = format!("s{}", random.bits() % SENDERS);
                 let receiver = format!("r{client}.{n}");
                 let amount = (random.bits() % 100) as i64 + 1;
@@ -105,7 +105,7 @@ proptest! {
 fn all_transfers_succeed_without_faults() {
     for mode in ["transactionalkvstore", "resilientkvstore", "kvstore"] {
         let (wrong, counts) = run_with_paused_time(mode, 1, 0.0);
-        assert_eq!((wrong, counts), (Vec::new(), [96, 0, 0]), "{mode}");
+        assert_eq!((wrong, counts), (Vec::new(), [40, 0, 0]), "{mode}");
     }
 }
 

@@ -44,6 +44,12 @@ struct Known {
 }
 
 proptest! {
+    #![proptest_config(ProptestConfig {
+        // The default generator, ChaCha, is slow in a debug build.
+        rng_algorithm: prop::test_runner::RngAlgorithm::XorShift,
+        ..ProptestConfig::default()
+    })]
+
     #[test]
     fn random_lease_operations_give_the_same_expiry_times_as_a_reference_model(steps in proptest::collection::vec(step(), 1..80)) {
         let mut now = Instant::now();

@@ -4,11 +4,11 @@ use proptest::prelude::*;
 use squall_etcd::command::ReplicatedAction;
 use squall_etcd::store::{self, EtcdStore};
 
-use super::generate::{Step, actions, range, steps};
+use super::generate::{Step, actions, config, range, steps};
 use super::model::Model;
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(64))]
+    #![proptest_config(config())]
 
     #[test]
     fn store_responds_to_random_requests_like_a_reference_model(steps in steps(60)) {

@@ -7,7 +7,7 @@ use squall_etcd::command::ReplicatedAction;
 use squall_etcd::error::EtcdError;
 use squall_etcd::store::EtcdStore;
 
-use super::generate::{actions, span};
+use super::generate::{actions, config, span};
 use super::model::{Model, is_within};
 
 /// A watch's start revision: absolute, or relative to the compaction revision.
@@ -18,7 +18,7 @@ enum From {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(64))]
+    #![proptest_config(config())]
 
     /// The store's watch events match the model's for any start revision, key range and batch size.
     #[test]

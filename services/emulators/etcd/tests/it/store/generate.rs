@@ -6,6 +6,7 @@ use etcd_client::proto::{
 };
 use proptest::collection::vec;
 use proptest::prelude::*;
+use proptest::test_runner::RngAlgorithm;
 use squall_etcd::command::ReplicatedAction;
 
 /// One operation on a store: an action or a read.
@@ -30,6 +31,12 @@ pub(crate) fn step() -> impl Strategy<Value = Step> {
 
 pub(crate) fn actions(at_most: usize) -> impl Strategy<Value = Vec<ReplicatedAction>> {
     vec(action(), 1..at_most)
+}
+
+/// Returns the configuration of the store's property tests.
+pub(crate) fn config() -> ProptestConfig {
+    // The default generator, ChaCha, is slow in a debug build.
+    ProptestConfig { rng_algorithm: RngAlgorithm::XorShift, ..ProptestConfig::with_cases(64) }
 }
 
 fn action() -> impl Strategy<Value = ReplicatedAction> {

@@ -5,7 +5,7 @@ use proptest::prelude::*;
 use prost::Message;
 use squall_etcd::store::EtcdStore;
 
-use super::generate::{Step, actions, steps};
+use super::generate::{Step, actions, config, steps};
 
 /// A copy of the snapshot format's header message.
 #[derive(Clone, PartialEq, prost::Message)]
@@ -75,7 +75,7 @@ fn seal(snapshot: &mut [u8]) {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(64))]
+    #![proptest_config(config())]
 
     #[test]
     fn restored_store_equals_original(before in actions(60), after in steps(30)) {

@@ -566,7 +566,13 @@ fn tries_to_take_key(cluster: &ClusterSnapshot, local: &LocalMember, replies: &R
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 2_000, failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig {
+        cases: 2_000,
+        failure_persistence: None,
+        // The default generator, ChaCha, is slow in a debug build.
+        rng_algorithm: prop::test_runner::RngAlgorithm::XorShift,
+        ..ProptestConfig::default()
+    })]
 
     #[test]
     fn member_never_promotes_or_stays_leader_without_the_leader_key(
