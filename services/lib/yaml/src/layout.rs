@@ -220,12 +220,12 @@ fn round_trips_unquoted(text: &str, in_flow: bool) -> bool {
 fn is_plain_string(text: &str) -> bool {
     const OTHERS: [&str; 7] = ["null", "true", "false", "y", "n", "yes", "no"];
     const UNITS: [&str; 7] = ["ms", "us", "s", "m", "h", "%", "/s"];
-    let unit = text.trim_start_matches(|c: char| c.is_ascii_digit());
-    if unit.len() < text.len() && UNITS.contains(&unit) {
+    let unit = text.trim_start_matches(|c: char| c.is_ascii_digit() || c == '.');
+    if text.starts_with(|c: char| c.is_ascii_digit()) && UNITS.contains(&unit) {
         return true;
     }
     text.starts_with(|c: char| c.is_ascii_alphabetic())
-        && text.chars().all(|c| c.is_ascii_alphanumeric() || "_-/".contains(c))
+        && text.chars().all(|c| c.is_ascii_alphanumeric() || "_-/.".contains(c))
         && !OTHERS.iter().any(|other| other.eq_ignore_ascii_case(text))
 }
 

@@ -41,5 +41,5 @@ impl Urandom {
 
 /// Returns `PIPE_BUF` random bytes, the largest atomic pipe write.
 fn generate_random_bytes(random: &mut SeededRandom) -> Vec<u8> {
-    (0..512).flat_map(|_| random.next().to_le_bytes()).collect()
+    Vec::from_iter((0..512).map(|_| random.next().to_le_bytes())).into_flattened()
 }

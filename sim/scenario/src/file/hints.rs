@@ -5,6 +5,7 @@
 
 mod tables;
 
+use std::cell::LazyCell;
 use std::collections::BTreeMap;
 
 use serde_json::Value;
@@ -17,7 +18,7 @@ use tables::{EXAMPLES, SECTIONS, SYNONYMS};
 
 /// Improves the help of errors whose message has the form `PATH: PROBLEM`.
 pub(super) fn add(mut errors: Diagnostics) -> Diagnostics {
-    let keys = SchemaKeys::new();
+    let keys = LazyCell::new(SchemaKeys::new);
     for error in &mut errors.0 {
         let Some((indexed, problem)) = error.message.split_once(": ") else { continue };
         let path = without_indexes(indexed);
