@@ -89,7 +89,9 @@ impl<W: Write> TextReport<W> {
     pub fn checks(&mut self, summary: &Summary) -> io::Result<()> {
         let (table, omitted) = checks::table(summary, None, self.verbosity == Verbosity::Verbose);
         table.write(&mut self.out)?;
-        summary::write_omitted(&mut self.out, omitted)?;
+        if omitted > 0 {
+            self.dimmed_line(&format!("and {omitted} more"))?;
+        }
         self.out.flush()
     }
 

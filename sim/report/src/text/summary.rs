@@ -287,7 +287,7 @@ fn write_heading(out: &mut impl Write, heading: &str) -> io::Result<()> {
     writeln!(out, "\n{STRONG}{heading}{STRONG:#}")
 }
 
-pub(super) fn write_omitted(out: &mut impl Write, count: usize) -> io::Result<()> {
+fn write_omitted(out: &mut impl Write, count: usize) -> io::Result<()> {
     match count {
         0 => Ok(()),
         _ => writeln!(out, "  {QUIET}and {count} more; `--verbose` lists all{QUIET:#}"),
