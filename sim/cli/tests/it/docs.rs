@@ -6,16 +6,12 @@
 //! | `console` | runs the `console` blocks of all Markdown files, including the tutorials |
 //! | `diagram` | the diagram of `squall why` |
 //! | `sample` | matches and updates output that contains `...` |
-//! | `terminal` | the README's terminal animation |
 
 mod console;
 mod diagram;
 mod sample;
-mod terminal;
 
 use std::path::{Path, PathBuf};
-
-pub(crate) use console::{TUTORIAL_OUTPUTS, without_colours};
 
 /// Returns the root of the repository.
 fn root() -> PathBuf {

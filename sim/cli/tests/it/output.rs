@@ -10,7 +10,6 @@ use rustix::termios::{Winsize, tcsetwinsize};
 use crate::common::{
     assert_contains, combined, command, directory, err, out, read, squall, unwrapped,
 };
-use crate::docs::{TUTORIAL_OUTPUTS, without_colours};
 
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
 
@@ -23,7 +22,8 @@ fn max_width(text: &str) -> usize {
 
 #[test]
 fn output_of_the_tutorial_fits_in_40_lines_of_120_columns() {
-    let text = without_colours(&combined(&TUTORIAL_OUTPUTS["squall run ."]));
+    let output = squall(Path::new(ROOT), &["run", "examples/tutorial"]);
+    let text = combined(&output);
     // Lines of progress, such as `[10 s] phase 3 of 9`, depend on the speed of the machine.
     assert!(text.lines().filter(|line| !line.starts_with('[')).count() <= 40, "{text}");
     assert!(max_width(&text) <= 120, "{text}");

@@ -4,13 +4,11 @@
 //! A tutorial runs in an empty directory, and each of its other blocks is a file whose name is in a
 //! comment on the first line. The commands of all other pages run in the repository's root.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Output};
-use std::sync::LazyLock;
+use std::process::Command;
 
-use regex::Regex;
 use squall_testing::assert_snapshot;
 
 use super::{root, sample};
@@ -20,11 +18,6 @@ const TUTORIAL: &str = "docs/src/tutorial.md";
 const PYTEST_TUTORIAL: &str = "docs/src/tutorial-pytest.md";
 const FIX_GUIDE: &str = "docs/src/fix.md";
 
-/// The coloured output of each command of the tutorial. The first use executes and checks the page.
-pub(crate) static TUTORIAL_OUTPUTS: LazyLock<BTreeMap<String, Output>> = LazyLock::new(|| {
-    check_tutorial(TUTORIAL, "examples/tutorial", &["docker-compose.yml", "nginx.conf"])
-});
-
 #[test]
 fn console_blocks_show_the_output_of_their_commands() {
     let pages = markdown_files(&root());
@@ -32,7 +25,7 @@ fn console_blocks_show_the_output_of_their_commands() {
     let pages = pages.iter().map(|path| path.strip_prefix(root()).unwrap().to_str().unwrap());
     for page in pages.filter(|page| ![TUTORIAL, PYTEST_TUTORIAL, FIX_GUIDE].contains(page)) {
         check_page(page, |language, block| match language {
-            "console" => run_block(page, block, &mut shell(&root())).0,
+            "console" => run_block(page, block, &mut shell(&root())),
             _ => block.to_owned(),
         });
     }
@@ -40,7 +33,7 @@ fn console_blocks_show_the_output_of_their_commands() {
 
 #[test]
 fn tutorial_shows_the_output_of_its_commands() {
-    LazyLock::force(&TUTORIAL_OUTPUTS);
+    check_tutorial(TUTORIAL, "examples/tutorial", &["docker-compose.yml", "nginx.conf"]);
 }
 
 #[test]
@@ -79,20 +72,17 @@ fn markdown_files(directory: &Path) -> BTreeSet<PathBuf> {
 
 /// Executes a tutorial on a machine that has Docker but cannot reach a registry. The first version
 /// of each file must equal the file in `example`, and both must have the `required` files.
-/// Returns the coloured output of each command.
-fn check_tutorial(page: &str, example: &str, required: &[&str]) -> BTreeMap<String, Output> {
+fn check_tutorial(page: &str, example: &str, required: &[&str]) {
     let scratch = tempfile::tempdir().unwrap();
     let engine = offline_engine(scratch.path());
     let project = scratch.path().join(Path::new(page).file_stem().unwrap());
-    let (mut written, mut outputs) = (BTreeSet::new(), BTreeMap::new());
+    let mut written = BTreeSet::new();
     check_page(page, |language, block| {
         if language == "console" {
             let mut shell = shell(&project);
             shell.env_remove("SQUALL_PULL").env("SQUALL_ENGINES", &engine);
-            shell.env("SQUALL_IMAGES", scratch.path().join("images")).env("CLICOLOR_FORCE", "1");
-            let (updated, output) = run_block(page, block, &mut shell);
-            outputs.insert(split_first_line(page, block, "$ ").0.to_owned(), output);
-            return updated;
+            shell.env("SQUALL_IMAGES", scratch.path().join("images"));
+            return run_block(page, block, &mut shell);
         }
         let (name, text) = split_first_line(page, block, "# ");
         if written.insert(name.to_owned())
@@ -108,7 +98,6 @@ fn check_tutorial(page: &str, example: &str, required: &[&str]) -> BTreeMap<Stri
         assert!(written.contains(*name), "{page} does not show {name}");
         assert!(root().join(example).join(name).is_file(), "{example}/{name} does not exist");
     }
-    outputs
 }
 
 /// Asserts that a page is unchanged if each fenced block is replaced with the result of `generate`,
@@ -144,16 +133,16 @@ fn check_page(page: &str, mut generate: impl FnMut(&str, &str) -> String) {
     assert_snapshot(&path, &generated);
 }
 
-/// Runs the command of a `console` block. Returns the block with the current numbers and hashes,
-/// and the output. Panics if any other text differs from the output.
-fn run_block(page: &str, block: &str, shell: &mut Command) -> (String, Output) {
+/// Runs the command of a `console` block, and returns the block with the current numbers and hashes.
+/// Panics if any other text differs from the output.
+fn run_block(page: &str, block: &str, shell: &mut Command) -> String {
     let (command, shown) = split_first_line(page, block, "$ ");
     let output = shell.arg(command.replace("cargo run -- ", "squall ")).output().unwrap();
     // These statuses are the verdicts: passed, failed and inconclusive.
     let has_verdict = matches!(output.status.code(), Some(0..=2));
     assert!(has_verdict, "{page}: `{command}` failed ({}):\n{}", output.status, err(&output));
-    let printed = without_colours(&out(&output));
-    let printed: String = printed.lines().flat_map(|line| [line.trim_end(), "\n"]).collect();
+    assert!(page != "README.md" || output.status.success(), "`{command}`: {}", err(&output));
+    let printed: String = out(&output).lines().flat_map(|line| [line.trim_end(), "\n"]).collect();
     let updated = sample::update(shown, &printed).unwrap_or_else(|line| {
         let problem = line.map_or_else(
             || "prints more lines than the block shows".to_owned(),
@@ -161,12 +150,7 @@ fn run_block(page: &str, block: &str, shell: &mut Command) -> (String, Output) {
         );
         panic!("{page}: `{command}` {problem}; edit the block by hand:\n{printed}{}", err(&output))
     });
-    (format!("$ {command}\n{updated}"), output)
-}
-
-/// Removes the ANSI escape sequences that set colours.
-pub(crate) fn without_colours(text: &str) -> String {
-    Regex::new(r"\x1b\[[0-9;]*m").unwrap().replace_all(text, "").into_owned()
+    format!("$ {command}\n{updated}")
 }
 
 /// Returns a block's first line without `prefix`, and its other lines.
