@@ -47,8 +47,11 @@ screenshot() {
 book() {
     local directory name
     mdbook --version
-    work=$(mktemp -d)
-    trap 'rm -rf "$work"' EXIT
+    work=$(mktemp -d)/docs
+    trap 'rm -rf "${work%/docs}"' EXIT
+    mkdir "$work"
+    # Pages include files of the examples.
+    ln -s "$PWD/examples" "$work/.."
     cp -r docs/{book.toml,examples,src} "$work"
     mkdir "$work/src/outages"
     for directory in examples/outages/*/; do

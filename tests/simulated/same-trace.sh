@@ -2,7 +2,7 @@
 # Checks that scenarios have the same trace hash in debug and release builds, and pass `--check-determinism`.
 # Builds both profiles, so it needs a Rust toolchain. Runs one scenario per core.
 #
-#     tests/simulated/same-trace.sh [N]    checks every Nth scenario (default: 8)
+#     tests/simulated/same-trace.sh [N]    checks every Nth scenario (default: 8), from an offset that depends on the date
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
@@ -31,7 +31,9 @@ export -f compare
 # Build the debug binary together with the tests, whose artifacts CI already has.
 cargo test --locked --workspace --no-run
 cargo build --locked --release --features all
-results=$(grep -l '^scenario:' scenarios/*/*.yaml scenarios/tutorials/*/*.yaml | sed -n "1~${1:-8}p" |
+step=${1:-8}
+first=$(($(date +%-j) % step + 1))
+results=$(grep -l '^scenario:' scenarios/*/*.yaml scenarios/tutorials/*/*.yaml | sed -n "$first~${step}p" |
     xargs -P "$(nproc)" -I FILE bash -c 'compare FILE')
 compared=$(wc -l <<<"$results")
 failed=$(grep -cv '^same$' <<<"$results" || true)

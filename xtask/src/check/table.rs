@@ -60,6 +60,14 @@ pub(super) const CHECKS: &[Check] = &[
         command: "cargo fetch --locked; tools/test-concurrently",
     },
     Check {
+        name: "first-command",
+        summary: "The README's first command passes with the default features",
+        tier: Tier::Nightly,
+        needs: &[],
+        timeout: Duration::from_mins(20),
+        command: r"grep -m 1 '^\$ cargo run' README.md | cut -c 3- | bash",
+    },
+    Check {
         name: "lints",
         summary: "Clippy on all targets and on the default features, and links in rustdoc",
         tier: Tier::Nightly,
@@ -358,7 +366,7 @@ pub(super) const CHECKS: &[Check] = &[
         needs: &[&[SQUALL], PROMETHEUS, OUTAGE_PROGRAMS],
         timeout: Duration::from_hours(2),
         command: r#"
-            xtask/sweep.py --minutes 15 --first-seed 0
+            xtask/sweep.py --minutes 15 --first-seed "$(date +%s)"
             sim/guest/tests/seeds/twice.sh 50..200
             "$SQUALL" sweep --table tests/fixtures/injected-bugs --seeds 20..60 --columns requests
             "$SQUALL" sweep --table examples/outages --run-timeout 20m --base --seeds 3 --columns requests"#,
