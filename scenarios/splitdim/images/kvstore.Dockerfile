@@ -1,4 +1,4 @@
-# Build the binary first, in the repository root: cargo build --release --bin squall-service
+# Build the binary first, in the repository root: cargo build --release --bin squall-service --features all
 FROM debian:bookworm-slim
 
 COPY target/release/squall-service /usr/local/bin/squall-service

@@ -1,4 +1,4 @@
-# Build the binary first, in the repository root: cargo build --release --bin squall-service
+# Build the binary first, in the repository root: cargo build --release --bin squall-service --features all
 FROM debian:bookworm-slim
 
 # Scenarios use curl to control the `witness` service.

@@ -1,5 +1,5 @@
 # PostgreSQL 15 and the Patroni agent. Build the binary first, in the repository root:
-# cargo build --release --bin squall-service
+# cargo build --release --bin squall-service --features all
 FROM debian:bookworm-slim
 
 # The pods in k8s/postgres.yaml run as uid 999, and initdb needs a name for it.

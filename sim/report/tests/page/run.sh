@@ -4,7 +4,7 @@
 #     sim/report/tests/page/run.sh              takes a few seconds once squall is built
 #     sim/report/tests/page/run.sh --picture    also regenerates docs/src/report.png for the README
 #
-# Requires `cargo build --bin squall` (or SQUALL=FILE) and these Debian packages:
+# Requires `cargo build --bin squall --features all` (or SQUALL=FILE) and these Debian packages:
 #     apt-get install --no-install-recommends chromium nodejs npm
 # Installs playwright-core from npm into target/page. Pages and screenshots go to target/page/report.
 #
@@ -23,7 +23,7 @@ missing() {
     exit 2
 }
 
-[ -x "$squall" ] || missing "no $squall: cargo build --bin squall"
+[ -x "$squall" ] || missing "no $squall: cargo build --bin squall --features all"
 for program in node npm "${CHROMIUM:-/usr/bin/chromium}"; do
     command -v "$program" >/dev/null || missing "no $program"
 done
