@@ -72,7 +72,7 @@ impl System {
     fn config(&self) -> Config {
         // Each shrink iteration is a full run. proptest removes faults first, so the limit only
         // leaves the times of the remaining faults partly shrunk.
-        Config { max_shrink_iters: 6, ..config(self.cases, self.seed) }
+        Config { max_shrink_iters: 10, ..config(self.cases, self.seed) }
     }
 
     fn test(&self, variant: &str, faults: Vec<Fault>) -> Test {

@@ -29,7 +29,7 @@ clients:
 phases:
   - {phase: one, for: 2s, load: {b: off}, expect: {success: 100%}}
   - {phase: two, for: 2s, load: {a: off, b: on}, steps: [{kill: back}]}
-properties: [{unreachable: b fails, log: 'GET /b .* 502 ', service: front}]
+properties: [{unreachable: b fails, log: 'GET /b HTTP/1\\.1\" 502 ', service: front}]
 ";
 
 fn project(name: &str, scenario: &str) -> PathBuf {
@@ -72,7 +72,7 @@ fn kills_that_a_fault_model_forbids_are_omitted() {
 
 #[test]
 fn failure_at_a_call_is_saved_with_its_failpoint() {
-    let scenario = SCENARIO.replace("for: 2s", "for: 1s");
+    let scenario = SCENARIO.replace("for: 2s", "for: 1s").replace("1/s", "1/h");
     let project = project("each-call-shrink", &scenario);
     let line = "sweep x.yaml --each-call --until-failure --shrink --jobs 1 --format json";
     let text = out(&expect_status(&project, line, 1));

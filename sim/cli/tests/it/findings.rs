@@ -27,7 +27,8 @@ const FILES: [(&str, &str); 3] = [
 
 /// The path and the text of the finding that a sweep of [`FILES`] saves.
 static FINDING: LazyLock<(String, String)> = LazyLock::new(|| {
-    let project = directory_with("findings-saved", &FILES);
+    // nextest runs each test in its own process.
+    let project = directory_with(&format!("findings-saved-{}", std::process::id()), &FILES);
     let text = run_unwrapped(&project, "sweep x.yaml --until-failure --shrink --html s.html", 1);
     assert_contains(&text, &["NEW", "saved as squall/findings/"]);
     assert_contains(&read(&project, "s.html"), &["<h2>Findings</h2>", "order lost"]);

@@ -23,7 +23,7 @@ const COMPOSE: &str = "services:
 const SCENARIO: &str = "scenario: x
 system: {compose: compose.yaml, images: [web.tar]}
 clients: [{name: load, get: 'http://localhost:8080/first', rate: 1/s, timeout: 1s}]
-commands: [{serial_driver: wait, service: web, command: sleep 0.5}]
+commands: [{singleton_driver: wait, service: web, command: sleep 0.5}]
 phases:
   - phase: failpoint
     for: 2s

@@ -28,8 +28,8 @@ fn directory(name: &str) -> PathBuf {
     nginx_directory(&format!("sweep-{name}"), &[("fast.yaml", &fast), ("lossy.yaml", &lossy)])
 }
 
-/// A CPU time, in hundredths of a second, that is ten times that of a run of `fast`.
-const SLOW_TICKS: u64 = 15;
+/// A CPU time, in hundredths of a second, that is far above that of a run of `fast`.
+const SLOW_TICKS: u64 = 50;
 
 /// Writes a scenario that runs long enough to be interrupted, even on a fast machine.
 fn write_slow(directory: &Path) {

@@ -66,15 +66,16 @@ pub(crate) fn orders(test: &str, bug: &str, services: &[&str]) -> PathBuf {
 /// Runs `command` on a short scenario in which `step` interrupts a series of writes.
 fn interrupt_writes(bug: &str, services: &[&str], step: &str, command: &str) -> String {
     let project = orders("short", bug, services);
-    // These options reduce the syscalls at startup and while idle.
+    // These edits reduce the syscalls at startup and while idle.
     edit(&project, "compose.yaml", "python3 ", "python3 -S ");
     edit(&project, "compose.yaml", "redis-server", "redis-server --hz 1");
+    edit(&project, "app.py", r#""jobs", "2")"#, r#""jobs", "0", timeout=None)"#);
     let scenario = format!(
         "scenario: x
 system: {{compose: compose.yaml}}
 clients:
   - {{name: writer, post: 'http://localhost:8000/orders', json: {{name: 'order${{id}}'}},
-      think_time: 500ms, operation: {{f: add, value: 'order${{id}}'}}}}
+      think_time: 1s, operation: {{f: add, value: 'order${{id}}'}}}}
   - {{name: reader, get: 'http://localhost:8000/orders', rate: 1/s,
       operation: {{f: read, value: '$[*].name'}}}}
 phases:

@@ -9,7 +9,7 @@
 
 static volatile unsigned long state = 1;
 
-// The loop uses only registers, so a round takes about four cycles on any CPU.
+// The loop uses only registers, so its speed does not depend on store forwarding.
 __attribute__((noinline)) void hash(long rounds) {
     unsigned long value = state;
     while (rounds--) value = value * 6364136223846793005ul + 1;

@@ -32,7 +32,7 @@ fn script(name: &str) {
 /// Runs a C program that uses `check.h` natively and as a guest. It prints the checks that fail.
 fn check(name: &str) {
     let program = compile(&format!("linux/{name}.c"), name);
-    let native = Command::new(&program).output().unwrap();
+    let native = squall_testing::command(&program).output().unwrap();
     assert_eq!(String::from_utf8_lossy(&native.stdout), "done\n", "on Linux");
     let lines = run_twice(&[GuestHost("one", &[&program])]);
     assert_eq!(texts(&lines), ["done"]);
@@ -163,7 +163,7 @@ fn reads_without_a_ptrace_stop_match_linux() {
 #[needs(GUESTS)]
 fn syscalls_that_sleep_in_the_kernel_match_linux() {
     let program = compile("linux/sleeping.c", "sleeping");
-    let native = Command::new(&program).output().unwrap().stdout;
+    let native = squall_testing::command(&program).output().unwrap().stdout;
     let expected = std::fs::read_to_string(file("sleeping.txt")).unwrap();
     assert_eq!(String::from_utf8_lossy(&native), expected);
     assert_matches_linux(&[&program], "sleeping.txt");

@@ -153,11 +153,7 @@ fn changes_to_lower_layer_files_are_reverted_in_order() {
         vec![run(options, &["sh", "-c", script], 4).output()[0].to_owned()]
     };
     let expected = ["kept: 0000 1000 1100 1111"];
-    // Seeds 14 to 17 give all four outcomes.
-    assert_eq!(
-        collect_outcomes(|index| outcome(14 + index), |_, found| found == expected),
-        expected
-    );
+    assert_eq!(collect_outcomes(outcome, |_, found| found == expected), expected);
 }
 
 /// Writes a file to a shared volume, and prints it after a restart.

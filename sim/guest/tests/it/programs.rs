@@ -287,7 +287,10 @@ fn assert_some_seeds_lose(program: &[&str]) {
         balance.unwrap_or_else(|| panic!("{:#?}", test_run.lines)).1 != "30"
     };
     let first = loses(0);
-    assert!((1..10).any(|seed| loses(seed) != first), "lost an update with every seed: {first}");
+    assert!(
+        (1..10).any(|seed| loses(seed) != first),
+        "all seeds have the same result (lost: {first})"
+    );
 }
 
 #[test]
