@@ -35,6 +35,7 @@ static FINDING: LazyLock<(String, String)> = LazyLock::new(|| {
     let file = project.join("squall/findings").read_dir().unwrap().next().unwrap().unwrap();
     let path = format!("squall/findings/{}", file.file_name().to_str().unwrap());
     let text = read(&project, &path);
+    std::fs::remove_dir_all(&project).unwrap();
     (path, text)
 });
 

@@ -40,6 +40,12 @@ fn quiet_prints_only_the_verdict() {
 }
 
 #[test]
+fn failure_is_red_if_colour_is_enabled() {
+    let mut run = command(Path::new(ROOT), &["run", LOSES_MONEY]);
+    assert_contains(&out(&run.env("CLICOLOR_FORCE", "1").output().unwrap()), &["\u{1b}[31m"]);
+}
+
+#[test]
 fn verbose_adds_phases_and_setting_locations() {
     let normal = out(&squall(Path::new(ROOT), &["run", LOSES_MONEY]));
     let verbose = out(&squall(Path::new(ROOT), &["run", LOSES_MONEY, "--verbose"]));

@@ -10,8 +10,7 @@ mod shrink;
 
 use squall_scenario::{OutlineUnit, Scenario};
 
-/// Parses a scenario that has a name, a Compose system and these further keys. The file name has no
-/// extension, because plain scalars are much faster to serialize.
+/// Parses a scenario that has a name, a Compose system and these further keys.
 fn read(keys: &str) -> Scenario {
     let text = format!("scenario: x\nsystem: {{compose: compose}}\n{keys}");
     Scenario::read("x.yaml".into(), &text).unwrap()

@@ -134,7 +134,7 @@ fn check_page(page: &str, mut generate: impl FnMut(&str, &str) -> String) {
 }
 
 /// Runs the command of a `console` block, and returns the block with the current numbers and hashes.
-/// Panics if any other text differs from the output.
+/// Panics if any other text differs from the output, or if a command of the README fails.
 fn run_block(page: &str, block: &str, shell: &mut Command) -> String {
     let (command, shown) = split_first_line(page, block, "$ ");
     let output = shell.arg(command.replace("cargo run -- ", "squall ")).output().unwrap();
