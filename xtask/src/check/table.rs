@@ -100,11 +100,12 @@ pub(super) const CHECKS: &[Check] = &[
         tier: Tier::Nightly,
         needs: &[&[SQUALL], PROMETHEUS],
         timeout: Duration::from_mins(45),
-        // The README tables of the counter and SplitDim run every variant. Only the base
-        // scenario of `walkthrough` differs from all its variants.
+        // The first sweep omits the scenarios that README tables run, except `walkthrough`, whose
+        // base scenario differs from all its variants.
         command: r#"
-            "$SQUALL" sweep --table --run-timeout 20m --base --columns requests \
-                $(ls -d scenarios/*/ | grep -v -e ha-counter -e splitdim) scenarios/splitdim/walkthrough.yaml
+            in_tables=$(awk '/^<!-- table:/,/-->/' scenarios/*/README.md | grep -o 'scenarios/[^ ]*')
+            "$SQUALL" sweep --table --run-timeout 20m --base --columns requests scenarios/splitdim/walkthrough.yaml \
+                $(git grep -l '^scenario:' 'scenarios/*.yaml' | grep -vF "$in_tables")
             xtask/docs.sh --check"#,
     },
     Check {

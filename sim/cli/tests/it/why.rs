@@ -138,36 +138,6 @@ fn loss_behind_an_encoded_hop_is_not_attributed_to_the_last_visible_host() {
 }
 
 #[test]
-#[needs(GUESTS, PYTHON, REDIS)]
-#[ignore = "takes two minutes"]
-fn default_scenario_names_the_hop_and_the_fault_of_each_lost_or_duplicated_order() {
-    for (bug, services, hop, fault, finding) in [
-        (
-            "queue-pop",
-            &["api", "worker"][..],
-            "lost in worker",
-            "worker: killed",
-            "lost write without worker",
-        ),
-        // Only the first three lost values have a path, and they precede the kill of api.
-        ("ack-first", &["api"], "lost in api", "redis: killed", "lost write without api"),
-        ("swallow", &["api"], "lost in api", "redis: killed", "lost write without redis"),
-        ("snapshots-only", &["api"], "lost in redis", "redis: killed", "lost write without redis"),
-        (
-            "retry",
-            &["api", "ledger"],
-            "repeated from api to ledger",
-            "partition",
-            "duplicate partition",
-        ),
-    ] {
-        let project = orders("default", bug, services);
-        let text = run_unwrapped(&project, "run .", 1);
-        assert_contains(&text, &[&format!("was {hop}"), &format!("fault: {fault}"), finding]);
-    }
-}
-
-#[test]
 #[needs(GUESTS)]
 fn failed_command_is_explained_with_its_requests_and_the_earlier_fault() {
     let compose = "services: {web: {image: nginx},

@@ -1,11 +1,10 @@
 //! Tests the service against a real PostgreSQL 15.
 
 use std::net::SocketAddr;
-use std::time::Duration;
 
 use serde_json::json;
 
-use crate::support::{Service, connection_string};
+use crate::support::Service;
 
 /// Returns the address in `SQUALL_PG`. The server needs an empty database `postgres`, and a
 /// superuser `postgres` with trust authentication or the password `secret`.
@@ -58,24 +57,4 @@ async fn api_responses_on_real_postgres_match_emulated_postgres() {
     assert!(refused.body.contains("57014"), "{refused:?}");
     client.batch_execute("ROLLBACK").await.unwrap();
     assert_eq!(short.post("/Cities", "{}").await.status, 200);
-}
-
-/// Serves for a minute as a target for a load generator, and prints its address.
-///
-/// ```text
-/// SQUALL_PG=127.0.0.1:5432 cargo test -p squall-weather-api --test it real::service_runs -- --ignored --nocapture
-/// ```
-#[tokio::test]
-#[ignore = "needs a real PostgreSQL"]
-async fn service_runs_for_a_minute_on_real_postgres() {
-    let string = connection_string(database());
-    let limits = [
-        ("STATEMENT_TIMEOUT_MS", "1500"),
-        ("ConnectionStrings__PgReadConnection", string.as_str()),
-    ];
-    let service = Service::ready(database(), &limits).await;
-    println!("listens on {}", service.address);
-    tokio::time::sleep(Duration::from_secs(60)).await;
-    println!("{}", service.get("/metrics").await.body);
-    service.end().await;
 }
