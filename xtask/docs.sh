@@ -50,7 +50,7 @@ book() {
     work=$(mktemp -d)/docs
     trap 'rm -rf "${work%/docs}"' EXIT
     mkdir "$work"
-    # Pages include files of the examples.
+    # `{{#include}}` directives refer to ../../examples.
     ln -s "$PWD/examples" "$work/.."
     cp -r docs/{book.toml,examples,src} "$work"
     mkdir "$work/src/outages"
