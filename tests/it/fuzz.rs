@@ -35,7 +35,7 @@ fn splitdim() -> System {
 
 fn counter() -> System {
     let targets = ["etcd0", "etcd1", "etcd2", "counter1", "counter2", "counter3"];
-    System { directory: "ha-counter", budget: Budget::new(targets, secs(7)), cases: 10, seed: 14 }
+    System { directory: "ha-counter", budget: Budget::new(targets, secs(7)), cases: 10, seed: 2 }
 }
 
 /// A reference system and the fault schedules to generate for it.

@@ -14,6 +14,9 @@
 //! threads reach the real functions through `dlsym(RTLD_NEXT)`. Production binaries do not link
 //! this crate.
 //!
+//! On every thread, `pthread_atfork` ignores the fork counter of `rand` 0.8. That version reseeds all
+//! thread-local generators after any fork, so a run would depend on the rest of the process.
+//!
 //! Interposition cannot cover clocks read from the CPU (`rdtsc`) or blocking locks (the watchdog
 //! detects those).
 

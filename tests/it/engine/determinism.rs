@@ -139,3 +139,20 @@ fn wall_clock_starts_at_configured_epoch() {
         run(config, async |_| SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap());
     assert_eq!(outcome.unwrap().value, Duration::from_secs(1_000_000_000));
 }
+
+#[test]
+fn fork_does_not_reseed_the_thread_generator_of_rand_08() {
+    use rand08::{RngCore, SeedableRng};
+
+    // The first use registers the fork handlers, and a `Test` forks.
+    rand08::thread_rng().next_u64();
+    let mut test = squall::Test::new("fork");
+    test.service("idle", |_, _| std::future::pending::<std::io::Result<()>>());
+    test.workload("empty", async |_| ());
+    test.seeds(0).run();
+
+    // Both generators use the same algorithm, with the first 32 bytes of entropy as the seed.
+    let draw = |next: fn() -> u64| run(Config::default(), async move |_| next()).unwrap().value;
+    let seeded_once = draw(|| rand08::rngs::StdRng::from_entropy().next_u64());
+    assert_eq!(draw(|| rand08::thread_rng().next_u64()), seeded_once);
+}

@@ -199,6 +199,32 @@ interpose! {
     }
 }
 
+type ForkHandler = Option<unsafe extern "C" fn()>;
+
+/// Registers fork handlers, unless all three are the same function, as in `rand` 0.8.
+#[unsafe(no_mangle)]
+unsafe extern "C" fn pthread_atfork(
+    prepare: ForkHandler,
+    parent: ForkHandler,
+    child: ForkHandler,
+) -> c_int {
+    // glibc's own `pthread_atfork` is a statically linked wrapper of this function.
+    unsafe extern "C" {
+        fn __register_atfork(
+            prepare: ForkHandler,
+            parent: ForkHandler,
+            child: ForkHandler,
+            library: *mut c_void,
+        ) -> c_int;
+    }
+    let addresses = [prepare, parent, child].map(|handler| handler.map(|it| it as usize));
+    if addresses == [addresses[0]; 3] {
+        return 0;
+    }
+    // SAFETY: the handlers are forwarded unchanged. A null library is never unloaded.
+    unsafe { __register_atfork(prepare, parent, child, std::ptr::null_mut()) }
+}
+
 #[cfg(test)]
 mod tests {
     use std::ptr::null_mut;
