@@ -155,6 +155,10 @@
 //!   120 ms, during which it uses six pids. The delay counts towards its timeout. The command starts
 //!   even if fewer pids are free, whereas on Docker it fails.
 
+#[cfg(test)]
+#[macro_use]
+extern crate squall_test_harness;
+
 macro_rules! numbers {
     ($($name:ident)*) => { &[$($crate::sysno::$name),*] };
 }
@@ -280,3 +284,6 @@ fn program_from_config(config: Config) -> Program {
     let info = ProgramInfo { assumptions, ..ProgramInfo::default() };
     Program::new(info, move |host, shutdown| run(config.clone(), host, shutdown))
 }
+
+#[cfg(test)]
+test_main!();

@@ -281,7 +281,8 @@ mod tests {
 
     #[test]
     fn upper_layer_respects_symlinks_and_directory_modes_of_the_lower_layer() {
-        let all = tempfile::tempdir().unwrap();
+        // In a container, /tmp is on overlayfs, which rejects whiteouts.
+        let all = tempfile::tempdir_in("/dev/shm").unwrap();
         let (layer, below) = (all.path().join("layer"), all.path().join("below"));
         for directory in [&layer, &below.join("run"), &below.join("var/private")] {
             fs::create_dir_all(directory).unwrap();

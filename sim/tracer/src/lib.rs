@@ -13,6 +13,10 @@
 //! Out of scope: scheduling, virtual time and syscall emulation. This crate is an implementation
 //! detail of `squall-guest` and has no stable interface.
 
+#[cfg(test)]
+#[macro_use]
+extern crate squall_test_harness;
+
 pub mod affinity;
 pub mod dump;
 pub mod fork_lock;
@@ -20,3 +24,6 @@ pub mod proc;
 pub mod symbols;
 pub mod sys;
 pub mod tracee;
+
+#[cfg(test)]
+test_main!();

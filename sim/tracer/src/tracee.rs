@@ -389,6 +389,7 @@ mod tests {
     use crate::proc;
 
     #[test]
+    #[needs(GUESTS)]
     fn interrupt_at_a_syscall_entry_does_not_shorten_the_syscall() {
         const BLOCK_BYTES: i64 = 1 << 20;
         let mut command = Command::new("dd");

@@ -95,6 +95,7 @@ mod tests {
     }
 
     #[test]
+    #[needs(GUESTS)]
     fn buffers_are_decoded_for_every_read_and_write_variant() {
         let list = [0x1000_u64, 5, 0x2000, 7];
         let message = [0, 0, list.as_ptr() as u64, 2, 0, 0, 0_u64];
@@ -115,6 +116,7 @@ mod tests {
     }
 
     #[test]
+    #[needs(GUESTS)]
     fn read_of_an_oversized_buffer_is_bounded() {
         let memory = vec![0_u8; READ_MAX_BYTES + 1];
         let buffers = SyscallBuffers::single(memory.as_ptr() as u64, u64::MAX);

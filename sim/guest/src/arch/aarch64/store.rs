@@ -90,6 +90,7 @@ mod tests {
     use crate::proc;
 
     #[test]
+    #[needs(GUESTS)]
     fn emulated_store_instructions_have_the_same_effect_as_on_the_real_cpu() {
         let mut child = Command::new("sleep").arg("600").spawn().unwrap();
         let tid = child.id() as i32;

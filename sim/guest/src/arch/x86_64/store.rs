@@ -256,6 +256,7 @@ mod tests {
     }
 
     #[test]
+    #[needs(GUESTS)]
     fn emulated_store_instructions_have_the_same_effect_as_on_the_real_cpu() {
         let (process, mut random) = (TestProcess::new(), SeededRandom::new(1, "test"));
         let mut left = 3_000;
@@ -281,6 +282,7 @@ mod tests {
     }
 
     #[test]
+    #[needs(GUESTS)]
     fn page_crossing_stores_and_fetch_faults_are_not_emulated() {
         let process = TestProcess::new();
         process.load(&[0x48, 0x89, 0x07]); // mov [rdi], rax
