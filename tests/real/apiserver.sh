@@ -41,4 +41,4 @@ done
 kubectl create serviceaccount default >/dev/null || { tail -5 "$state"/*.log >&2; exit 1; }
 tests/real/apiserver.py
 tests/real/api_requests.py
-cargo test --locked -p squall-kubernetes --test it -- apiserver api_requests
+cargo test --locked --workspace --test it -- apiserver api_requests
