@@ -16,7 +16,7 @@ trap 'userdel "$user"; rm -r "$home"' EXIT
 useradd --home-dir "$home" "$user"
 
 copy=$home/further/down
-mkdir -p "$copy/.git"
+mkdir -p "$copy"
 git ls-files -z | tar -c --null --files-from - | tar -x -C "$copy"
 cp "$command" "$home/squall"
 chown -R "$user" "$home"

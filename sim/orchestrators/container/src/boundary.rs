@@ -8,6 +8,9 @@ use squall_view::output::findings_owner;
 
 use crate::scripts::quoted;
 
+/// The directory entries that identify the root of a project.
+pub const ROOT_MARKERS: [&str; 2] = [".git", ".squall-root"];
+
 /// Maximum number of symlinks in a path, as in path_resolution(7).
 const SYMLINKS_MAX: u32 = 40;
 
@@ -112,7 +115,7 @@ impl ProjectBoundary {
             let is_project = !boundary.is_shared
                 && !root.starts_with("/dev")
                 && !root.starts_with("/proc")
-                && (link == path || root.join(".git").exists() || !homes.is_collection(root));
+                && (link == path || has_root_marker(root) || !homes.is_collection(root));
             if is_project && boundary.check(link).is_err() {
                 return Err(format!(
                     "{} is a symlink that leaves its project; to write there, name {}",
@@ -137,6 +140,10 @@ pub fn expand_home(path: &str) -> Option<PathBuf> {
     Some(home.join(rest.trim_start_matches('/')))
 }
 
+fn has_root_marker(directory: &Path) -> bool {
+    ROOT_MARKERS.iter().any(|name| directory.join(name).exists())
+}
+
 /// Recognizes home directories and other directories that hold unrelated files.
 struct Homes {
     user_home: PathBuf,
@@ -150,7 +157,7 @@ impl Homes {
     fn boundary(&self, directory: &Path) -> ProjectBoundary {
         let directory = real_path(directory);
         let mut ancestors = directory.ancestors().take_while(|path| !self.is_shared(path));
-        let repository = ancestors.find(|path| path.join(".git").exists());
+        let repository = ancestors.find(|path| has_root_marker(path));
         // A saved finding belongs to the project of its scenario.
         if let Some(owner) = findings_owner(&directory).filter(|_| repository.is_none()) {
             return self.boundary(owner);
@@ -243,9 +250,11 @@ mod tests {
 
     #[test]
     fn project_root_is_never_a_directory_of_unrelated_files() {
-        let (_home, homes) = home(&[".git", "shop/.git", "Downloads/.git", "mnt/me/.ssh"]);
+        let (_home, homes) =
+            home(&[".git", "shop/.git", "Downloads/.git", "zip/.squall-root", "mnt/me/.ssh"]);
         for (directory, root) in [
             ("shop/tests/deep", "shop"),
+            ("zip/tests/deep", "zip"),
             ("src/archive/tests", "src/archive"),
             ("src/archive", "src/archive"),
             ("archive", "archive"),

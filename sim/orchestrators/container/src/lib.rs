@@ -42,7 +42,7 @@ pub mod resolve;
 pub mod scripts;
 pub mod values;
 
-pub use boundary::{ProjectBoundary, expand_home};
+pub use boundary::{ProjectBoundary, ROOT_MARKERS, expand_home};
 pub use context::{ChosenProgram, PlanningContext, StubPolicy};
 pub use files::{BaseDirectory, FileSource};
 pub use hosts::HostManager;

@@ -6,6 +6,7 @@ use std::path::{Component, Path, PathBuf};
 use std::{fs, io};
 
 use rustix::fs::{Access, access};
+use squall_container::ROOT_MARKERS;
 use squall_platform_simulated::{GuestInputs, MountCache};
 use squall_scenario::ScenarioPlan;
 use squall_view::{ProjectView, has_dependencies};
@@ -86,9 +87,10 @@ impl FileList {
                     if let Ok(target) = fs::read_link(&real) {
                         real.pop();
                         (next, symlinks) = (target.join(next), symlinks + 1);
-                    } else if real.join(".git").exists() {
-                        // The entry, without its contents, marks the root of the project.
-                        self.0.insert(real.join(".git"));
+                    } else {
+                        // This adds the directory `.git` without its contents.
+                        let markers = ROOT_MARKERS.iter().map(|name| real.join(name));
+                        self.0.extend(markers.filter(|marker| marker.exists()));
                     }
                 }
             }
