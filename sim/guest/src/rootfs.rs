@@ -95,6 +95,7 @@ impl SandboxDirectory<'_> {
         for directory in ["below", "dev", "root", "sys", "work"] {
             remove_all(&self.directory.join(directory))?;
             fs::create_dir(self.directory.join(directory))?;
+            set_mode(&self.directory.join(directory), 0o755)?;
         }
         fs::create_dir_all(self.directory.join("files"))?;
         set_mode(&self.directory.join("files"), 0o755)?;

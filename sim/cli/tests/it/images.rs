@@ -10,7 +10,8 @@ use sha2::{Digest, Sha256};
 use tar::{Builder, EntryType, Header};
 
 use crate::common::{
-    NGINX, assert_contains, command, directory_with, err, out, unwrapped, write, write_executable,
+    NGINX, assert_contains, command, directory_with, err, isolated, out, unwrapped, write,
+    write_executable,
 };
 
 pub(crate) const BUSYBOX: &str = "/bin/busybox";
@@ -181,6 +182,11 @@ fn compose_container_gets_user_workdir_and_environment_as_under_docker() {
     let elsewhere = project("elsewhere/with-another-name");
     let (other, log) = run(&elsewhere, "", "run scenario.yaml --check-determinism");
     assert_eq!(log.matches("unpacking").count(), 1, "{log}");
+    assert_eq!(trace(&text), trace(&other), "{text}{other}");
+    // Neither does the umask.
+    let mut shell = isolated("sh", &directory);
+    shell.args(["-c", r#"umask 027; "$0" run scenario.yaml"#, env!("CARGO_BIN_EXE_squall")]);
+    let other = out(&shell.env("SQUALL_IMAGES", directory.join("store")).output().unwrap());
     assert_eq!(trace(&text), trace(&other), "{text}{other}");
 }
 
