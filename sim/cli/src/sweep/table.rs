@@ -80,6 +80,11 @@ fn build(args: &SweepArgs, context: &Context) -> Result<(Vec<TableRow>, ResultTa
     args.seeds.map(options::bounded_seeds).transpose().map_err(bad_input)?;
     let scenarios = super::open(args, context)?;
     let rows = runs::run_all(args, &scenarios)?;
+    // Without a completed run, every client and column would be reported as unknown.
+    let has_names = args.client.is_some() || !args.columns.is_empty();
+    if has_names && rows.iter().flat_map(|row| &row.runs).all(|run| run.summary.is_none()) {
+        return Err(check_expected(&rows, context));
+    }
     // The names of pods that report operations are known only after a run.
     let is_known = |name: &str| {
         let mut runs = rows.iter().flat_map(|row| &row.runs);
