@@ -51,7 +51,9 @@ fn failure_timeout_and_skip_fail_the_run_and_later_checks_still_run() {
     let results = scratch.run(&checks, "a");
     let expected = [Outcome::Failed, Outcome::TimedOut, Outcome::Skipped, Outcome::Passed];
     assert_eq!(outcomes(&results), expected);
-    assert_eq!(fs::read_to_string(scratch.0.target.join("checks/fails.log")).unwrap(), "reason\n");
+    // Bash first prints a warning if the locale is not installed.
+    let log = fs::read_to_string(scratch.0.target.join("checks/fails.log")).unwrap();
+    assert!(log.ends_with("reason\n"), "{log}");
     let succeeds = |argument: &str| {
         let options = Options::parse(&[argument.to_owned()]).unwrap();
         let skippable = select(&checks, &options.skippable).unwrap();

@@ -450,8 +450,9 @@ int main(void) {
 #[test]
 #[needs(GUESTS)]
 fn shebang_interpreter_is_mounted_and_posix_timers_fire() {
-    // Put the interpreter in a directory that is not mounted by default.
-    let home = tempfile::tempdir().unwrap();
+    // Put the interpreter in a directory that is not mounted by default. `TMPDIR` may contain
+    // a space, which would end the path.
+    let home = tempfile::tempdir_in("/tmp").unwrap();
     let [source, ring] = ["ring.c", "ring"].map(|name| home.path().join(name));
     std::fs::write(&source, POSIX_TIMER).unwrap();
     let mut compiler = std::process::Command::new("cc");

@@ -132,7 +132,7 @@ fn image_for_other_architecture_is_rejected() {
 fn fake_docker(directory: &TestDir, script: &str) -> PathBuf {
     let cwd = directory.path().display();
     let path =
-        directory.write("docker", format!("#!/bin/sh\ncd {cwd}\necho $* >> calls\n{script}"));
+        directory.write("docker", format!("#!/bin/sh\ncd '{cwd}'\necho $* >> calls\n{script}"));
     fs::set_permissions(&path, Permissions::from_mode(0o755)).unwrap();
     path
 }
