@@ -59,7 +59,7 @@ PROJECTS = {
     "reset-retry": Project("reset-retry", ("duplicated", "the system repeated the write"), seeds=(1, 2, 3)),
     "proxy-retry": Project(report=("duplicated", "the system repeated the write"), proxy="error timeout non_idempotent"),
     "dual-write": Project("dual-write", (" lost: ",), seeds=(1, 2, 3)),
-    "snapshots-only": Project(report=("was lost in redis", "fault: redis: killed", "`appendonly yes`"), redis=""),
+    "snapshots-only": Project(report=("was lost in redis", "lost write without redis", "fault: redis: killed", "`appendonly yes`"), redis=""),
     "everysec": Project(
         report=("fault: redis: power lost", "`appendfsync always`"), redis="--appendonly yes", seeds=(1, 2, 3), is_random=True
     ),
