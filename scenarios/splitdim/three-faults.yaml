@@ -9,8 +9,6 @@ system:
 # Cross-zone latency, so that some packets are always in flight.
 network: {latency: 2ms, jitter: 500us}
 
-seed: 1
-
 clients:
   - name: transfers
     post: http://localhost:8080/api/transfer
@@ -57,6 +55,7 @@ variants:
   buggy:
     description: A transfer is two writes, each retried after an error.
     system: {environment: {KVSTORE_MODE: resilientkvstore}}
+    seed: 1
     expected: {failures: [bank/balances-sum-to-zero]}
   fixed:
     description: A transfer is one transaction with an idempotency key.
