@@ -47,8 +47,6 @@ struct RawTerminal {
 /// A command to run in a guest's sandbox, with its console.
 pub(crate) struct ExecSession {
     pub(crate) config: crate::Config,
-    /// Extra files to write into the sandbox before the command starts.
-    pub(crate) files: Vec<(String, bytes::Bytes)>,
     pub(crate) console: Console,
     /// Receives the command's exit status or spawn error. Dropping the receiver kills the command.
     pub(crate) exit_sender: tokio::sync::oneshot::Sender<Result<i32, crate::Error>>,

@@ -4,7 +4,7 @@
 //! Otherwise the shell runs in a new sandbox with an idle init process and a copy of the files on
 //! the host's disk.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
 use squall_host::{Diagnostics, Host, ProcessSpec, Shutdown};
@@ -48,11 +48,7 @@ pub async fn shell(host: Host, spec: ProcessSpec, mut console: Console) -> Resul
     let (exit_sender, exit_receiver) = oneshot::channel();
     let session_sender = store.exec_sender.lock().clone();
     let session_sender = session_sender.filter(|session_sender| !session_sender.is_closed());
-    let files = match session_sender {
-        Some(_) => Vec::new(),
-        None => read_disk_files(&host).await,
-    };
-    let session = ExecSession { config, files, console, exit_sender };
+    let session = ExecSession { config, console, exit_sender };
     if let Some(session_sender) = session_sender {
         let _ = session_sender.try_send(session); // a failed send is reported below
         exit_receiver.await.map_err(|_| ShellError::HostExited)??;
@@ -60,7 +56,8 @@ pub async fn shell(host: Host, spec: ProcessSpec, mut console: Console) -> Resul
     }
     // An idle init process for the sandbox.
     let idle = ["sleep", "infinity"].map(str::to_owned);
-    let idle = Config::from_command(&idle, Path::new("/"), &ProcessSpec::default())?;
+    let mut idle = Config::from_command(&idle, Path::new("/"), &ProcessSpec::default())?;
+    idle.files = read_disk_files(&host).await.into();
     tokio::select! {
         biased;
         result = exit_receiver => Ok(result.map_err(|_| ShellError::HostExited)?.map(drop)?),
@@ -94,14 +91,14 @@ fn shell_config(mut spec: ProcessSpec, is_terminal: bool) -> Result<Config, Diag
 }
 
 /// Returns the current files on the simulated disk of a service or emulator.
-async fn read_disk_files(host: &Host) -> Vec<(String, Bytes)> {
+async fn read_disk_files(host: &Host) -> Vec<(PathBuf, Bytes)> {
     let (mut files, mut directories) = (Vec::new(), vec![String::new()]);
     while let Some(directory) = directories.pop() {
         let listed = host.disk.list(&format!("{directory}/")).await;
         for name in listed.unwrap_or_default() {
             let path = format!("{directory}/{name}");
             match host.disk.read(&path).await {
-                Ok(content) => files.push((path, content)),
+                Ok(content) => files.push((path.into(), content)),
                 Err(_) => directories.push(path),
             }
         }

@@ -4,7 +4,6 @@
 //! virtual time is frozen. While it also waits for something else, as `nc` does, virtual time
 //! advances at wall-clock speed.
 
-use std::path::Path;
 use std::task::Context;
 use std::time::Duration;
 
@@ -16,7 +15,6 @@ use crate::error::Error;
 use crate::handle::GuestHandle;
 use crate::processes::ProcessId;
 use crate::rootfs;
-use crate::safe_open::GuestRoot;
 use crate::sandbox::Sandbox;
 use crate::scheduler::thread::ThreadStatus;
 use crate::settings::GuestUser;
@@ -41,12 +39,6 @@ enum TerminalWait {
 
 /// Spawns an exec session's command in this sandbox.
 pub(crate) fn start_exec_session(sandbox: &mut Sandbox, session: ExecSession) {
-    if let Ok(root) = GuestRoot::for_process(sandbox.processes[0].pid) {
-        for (path, content) in &session.files {
-            // Skip files that cannot be written.
-            let _ = root.write(Path::new(path), content, 0o644);
-        }
-    }
     let ends = session.console.shell_fds().map_err(SpawnError::Process);
     let plan = ends.map(|ends| rootfs::exec_plan(&session.config, ends, seccomp_filter()));
     match plan.and_then(|plan| spawn_process(sandbox, plan, session.config.user, 0)) {
