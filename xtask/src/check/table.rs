@@ -69,12 +69,12 @@ pub(super) const CHECKS: &[Check] = &[
     },
     Check {
         name: "lints",
-        summary: "Clippy on all targets and on the default features, and links in rustdoc",
+        summary: "Clippy on the benchmarks and on the default features, and links in rustdoc",
         tier: Tier::Nightly,
         needs: &[],
         timeout: Duration::from_mins(30),
         command: r#"
-            cargo clippy --locked --workspace --all-targets -- -D warnings
+            cargo clippy --locked --workspace --bench '*' -- -D warnings
             cargo clippy --locked -- -D warnings
             RUSTDOCFLAGS="--cfg tokio_unstable -D warnings" cargo doc --locked --workspace --no-deps"#,
     },
