@@ -27,7 +27,9 @@ fn output(options: RunOptions, fault: InjectFault, hosts: &[GuestHost<'_>]) -> V
 fn timestamps_survive_a_restart_and_a_power_loss() {
     const SCRIPT: &str = "
         if [ ! -e /tmp/file ]; then
-            mkdir /etc/new; echo | tee /tmp/file /etc/new/file >> /etc/passwd; sync
+            mkdir /etc/new; echo | tee /tmp/file > /etc/new/file
+            echo 2> /dev/null >> /etc/passwd # copy-up of a system file needs root
+            sync
         fi
         stat -c '%y %z %w' /tmp/file /etc/new /etc/new/file /etc/passwd /etc | md5sum; sleep 9";
     for fault in [RESTART, CYCLE_POWER] {

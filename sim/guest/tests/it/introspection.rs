@@ -81,7 +81,7 @@ fn ss_fuser_and_ip_see_emulated_sockets_and_interfaces() {
 }
 
 #[test]
-#[needs(GUESTS)]
+#[needs(GUESTS, ROOT)]
 fn guest_runs_as_configured_user() {
     let options =
         RunOptions { user: Some(GuestUser { uid: 65_534, gid: 65_534 }), ..RunOptions::default() };
