@@ -192,7 +192,9 @@ impl GuestRoot {
         if is_removed {
             rustix::fs::unlinkat(&directory, name, AtFlags::empty())?;
         }
-        rustix::fs::mkdirat(&directory, name, Mode::from_raw_mode(0o755))?;
+        let mode = Mode::from_raw_mode(0o755);
+        rustix::fs::mkdirat(&directory, name, mode)?;
+        rustix::fs::chmodat(&directory, name, mode, AtFlags::empty())?; // override our umask
         let created = rustix::fs::openat(&directory, name, entry_flags, Mode::empty())?;
         if let Some(below) = below {
             copy_dir_ownership(&directory, name, &below)?;

@@ -20,6 +20,7 @@ pub(crate) const BUSYBOX: &str = "/bin/busybox";
 const ENTRY: &str = r#"#!/bin/sh
 echo "$(id -un) in $(pwd), groups $(id -G), GREETING=$GREETING"
 echo "kept: $(cat /data/first), mounted: $(cat /srv/note)"
+cat /new/note >/dev/null 2>&1 && echo "/new can be read"
 for place in /etc /srv /tmp /data; do
     touch $place/new 2>/dev/null && echo "$place can be written" || echo "$place cannot be written"
 done
@@ -47,7 +48,7 @@ const COMPOSE: &str = "services:
     ports: ['8080:8000']
     read_only: true
     tmpfs: ['/tmp:mode=1777']
-    volumes: ['./note:/srv/note:ro']
+    volumes: ['./note:/srv/note:ro', './note:/new/note:ro']
   client:
     image: acme/web:1
     user: root
@@ -166,6 +167,7 @@ fn compose_container_gets_user_workdir_and_environment_as_under_docker() {
     for output in [
         "app in /srv, groups 1000 7, GREETING=file",
         "kept: content, mounted: of the project",
+        "/new can be read",
         "/etc cannot be written",
         "/srv cannot be written",
         "/tmp can be written",
@@ -183,7 +185,7 @@ fn compose_container_gets_user_workdir_and_environment_as_under_docker() {
     let (other, log) = run(&elsewhere, "", "run scenario.yaml --check-determinism");
     assert_eq!(log.matches("unpacking").count(), 1, "{log}");
     assert_eq!(trace(&text), trace(&other), "{text}{other}");
-    // Neither does the umask.
+    // The umask does not affect the trace.
     let mut shell = isolated("sh", &directory);
     shell.args(["-c", r#"umask 027; "$0" run scenario.yaml"#, env!("CARGO_BIN_EXE_squall")]);
     let other = out(&shell.env("SQUALL_IMAGES", directory.join("store")).output().unwrap());
