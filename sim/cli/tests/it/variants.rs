@@ -181,7 +181,7 @@ fn table_has_one_row_per_variant() {
     let parts = ["no run has a metric `sums`"];
     expect_error(&directory, "sweep --table web.yaml --columns sums", &parts);
     let line = "sweep --table web.yaml --columns ok --run-timeout 1ms";
-    assert!(err(&expect_status(&directory, line, 1)).contains("unexpected result: web.yaml"));
+    assert!(err(&expect_status(&directory, line, 1)).contains("no result within 1ms"));
     let parts = ["no scenario has a client or service `lode`"];
     expect_error(&directory, "sweep --table web.yaml --client lode", &parts);
     let output = expect_status(&directory, "sweep --table web.yaml --use web", 254);

@@ -133,11 +133,13 @@ mod tests {
             fs::write(root.join(file), "").unwrap();
         }
         std::os::unix::fs::symlink("../b", root.join("a/link")).unwrap();
+        fs::write(root.join(".squall-root"), "").unwrap();
         let mut list = FileList::default();
         list.add_tree(&root.join("a"), &is_source).unwrap();
         assert_eq!(list.add_path(&root.join("a/link/x")).unwrap(), Some(root.join("b/x")));
         assert_eq!(list.add_path(&root.join("a/missing")).unwrap(), None);
         let inside = list.0.iter().filter_map(|path| path.strip_prefix(&root).ok()?.to_str());
-        assert_eq!(Vec::from_iter(inside), ["", ".git", "a", "a/link", "a/s.yaml", "b", "b/x"]);
+        let expected = ["", ".git", ".squall-root", "a", "a/link", "a/s.yaml", "b", "b/x"];
+        assert_eq!(Vec::from_iter(inside), expected);
     }
 }
