@@ -31,8 +31,8 @@ pub struct ProjectBoundary {
 }
 
 impl ProjectBoundary {
-    /// Returns the boundary of the project in `directory`. Its root is the enclosing Git
-    /// repository. Without one, it is the parent directory, unless that may hold private files.
+    /// Returns the boundary of the project in `directory`. Its root is the nearest ancestor that has
+    /// one of [`ROOT_MARKERS`]. Without one, it is the parent, unless that may hold private files.
     pub fn new(directory: &Path, allowed: &[PathBuf]) -> Self {
         let homes = Homes::from_environment();
         Self {
@@ -157,14 +157,14 @@ impl Homes {
     fn boundary(&self, directory: &Path) -> ProjectBoundary {
         let directory = real_path(directory);
         let mut ancestors = directory.ancestors().take_while(|path| !self.is_shared(path));
-        let repository = ancestors.find(|path| has_root_marker(path));
+        let marked_root = ancestors.find(|path| has_root_marker(path));
         // A saved finding belongs to the project of its scenario.
-        if let Some(owner) = findings_owner(&directory).filter(|_| repository.is_none()) {
+        if let Some(owner) = findings_owner(&directory).filter(|_| marked_root.is_none()) {
             return self.boundary(owner);
         }
         let is_shared = self.is_shared(&directory);
         let parent = directory.parent().filter(|parent| !is_shared && !self.is_collection(parent));
-        let root = repository.or(parent).unwrap_or(&directory).to_owned();
+        let root = marked_root.or(parent).unwrap_or(&directory).to_owned();
         ProjectBoundary { root, is_shared, allowed: Vec::new() }
     }
 
