@@ -110,11 +110,14 @@ pub(super) const CHECKS: &[Check] = &[
     },
     Check {
         name: "outages",
-        summary: "Every outage fails as declared, and passes with its fix",
+        summary: "The outages fail as declared, and pass with their fixes",
         tier: Tier::Nightly,
         needs: &[&[SQUALL], OUTAGE_PROGRAMS],
         timeout: Duration::from_mins(45),
-        command: r#""$SQUALL" sweep --table examples/outages --run-timeout 20m --base --columns requests"#,
+        // `long-sweeps` runs `pika-heartbeat`, whose health check starts a hundred Erlang VMs per run.
+        command: r#"
+            "$SQUALL" sweep --table --run-timeout 20m --base --columns requests \
+                $(ls -d examples/outages/*/ | grep -v pika-heartbeat)"#,
     },
     Check {
         name: "sweeps",
