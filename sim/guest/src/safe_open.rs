@@ -282,6 +282,7 @@ mod tests {
     }
 
     #[test]
+    #[needs(GUESTS, ROOT)]
     fn upper_layer_respects_symlinks_and_directory_modes_of_the_lower_layer() {
         // In a container, /tmp is on overlayfs, which rejects whiteouts.
         let all = tempfile::tempdir_in("/dev/shm").unwrap();
