@@ -27,14 +27,15 @@ fn output(options: RunOptions, fault: InjectFault, hosts: &[GuestHost<'_>]) -> V
 fn timestamps_survive_a_restart_and_a_power_loss() {
     const SCRIPT: &str = "
         if [ ! -e /tmp/file ]; then
-            mkdir /etc/new; echo | tee /tmp/file > /etc/new/file
-            echo 2> /dev/null >> /etc/passwd # copy-up of a system file needs root
-            sync
+            mkdir /etc/new; echo | tee /tmp/file /etc/new/file >> FILE; sync
         fi
         stat -c '%y %z %w' /tmp/file /etc/new /etc/new/file /etc/passwd /etc | md5sum; sleep 9";
+    // Copy-up of a system file needs root.
+    let file = if rustix::process::geteuid().is_root() { "/etc/passwd" } else { "/dev/null" };
+    let script = SCRIPT.replace("FILE", file);
     for fault in [RESTART, CYCLE_POWER] {
         let lines =
-            output(RunOptions::default(), fault, &[GuestHost("one", &["sh", "-c", SCRIPT])]);
+            output(RunOptions::default(), fault, &[GuestHost("one", &["sh", "-c", &script])]);
         assert!(lines.len() == 2 && lines[0] == lines[1], "{lines:#?}");
     }
 }
