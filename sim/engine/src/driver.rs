@@ -9,8 +9,8 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 use squall_host::net::{
-    DriverListener, DriverStream, DriverUdp, KeepaliveSettings, ListedSocket, Net, NetDriver,
-    PendingConnection, TcpListener, TcpStream, UdpOptions, UdpSocket,
+    BindOptions, DriverListener, DriverStream, DriverUdp, KeepaliveSettings, ListedSocket, Net,
+    NetDriver, PendingConnection, TcpListener, TcpStream, UdpSocket,
 };
 use squall_host::{Mutex, dns};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
@@ -38,11 +38,18 @@ pub(crate) struct SimulatedNet {
 
 impl NetDriver for SimulatedNet {
     fn listen(&self, address: SocketAddr, backlog: u32) -> io::Result<TcpListener> {
-        self.bind_listener(address, backlog.max(1))
+        self.bind(address, BindOptions::default(), backlog.max(1))
     }
 
-    fn bind(&self, address: SocketAddr) -> io::Result<TcpListener> {
-        self.bind_listener(address, 0)
+    fn bind(
+        &self,
+        address: SocketAddr,
+        options: BindOptions,
+        backlog: u32,
+    ) -> io::Result<TcpListener> {
+        let (id, local) = self.lock_kernel().listen(address, options, backlog)?;
+        let socket = self.open(id);
+        Ok(TcpListener::from_driver(Bound { socket, local }))
     }
 
     fn connect(&self, address: SocketAddr) -> BoxFuture<'static, io::Result<TcpStream>> {
@@ -65,10 +72,10 @@ impl NetDriver for SimulatedNet {
     }
 
     fn udp(&self, address: SocketAddr) -> io::Result<UdpSocket> {
-        self.udp_with_options(address, UdpOptions::default())
+        self.udp_with_options(address, BindOptions::default())
     }
 
-    fn udp_with_options(&self, address: SocketAddr, options: UdpOptions) -> io::Result<UdpSocket> {
+    fn udp_with_options(&self, address: SocketAddr, options: BindOptions) -> io::Result<UdpSocket> {
         let (id, local) = self.lock_kernel().udp(address, options)?;
         let socket = self.open(id);
         Ok(UdpSocket::from_driver(Bound { socket, local }))
@@ -97,12 +104,6 @@ impl SimulatedNet {
         let mut kernel = self.kernel.lock();
         kernel.caller = self.owner;
         kernel
-    }
-
-    fn bind_listener(&self, address: SocketAddr, backlog: u32) -> io::Result<TcpListener> {
-        let (id, local) = self.lock_kernel().listen(address, backlog)?;
-        let socket = self.open(id);
-        Ok(TcpListener::from_driver(Bound { socket, local }))
     }
 
     fn open(&self, id: SocketId) -> Socket {

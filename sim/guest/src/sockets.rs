@@ -107,9 +107,7 @@ pub(crate) enum SocketState {
     /// A TCP socket that is fresh or only bound.
     New(Option<TcpListener>),
     Listening {
-        /// The simulated host's listener, or `None` if it is owned by another socket that shares
-        /// this address.
-        listener: Option<TcpListener>,
+        listener: TcpListener,
         /// Connections that the guest has not accepted yet.
         backlog: VecDeque<TcpStream>,
     },
@@ -404,9 +402,9 @@ impl GuestSockets {
             if let SocketState::Open(relay) = &mut socket.state {
                 relay.record_events(events);
             }
-            if matches!(socket.state, SocketState::Listening { .. }) {
+            if let SocketState::Listening { backlog, .. } = &mut socket.state {
                 if socket.is_closed_by_guest {
-                    self.close_listener(id)
+                    backlog.drain(..).for_each(TcpStream::reset)
                 } else {
                     self.queue_connections(id)
                 }

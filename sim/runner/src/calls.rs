@@ -14,8 +14,8 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 use squall_host::net::{
-    DriverStream, KeepaliveSettings, ListedSocket, Net, NetDriver, PendingConnection, TcpListener,
-    TcpStream, UdpOptions, UdpSocket,
+    BindOptions, DriverStream, KeepaliveSettings, ListedSocket, Net, NetDriver, PendingConnection,
+    TcpListener, TcpStream, UdpSocket,
 };
 use squall_host::{Mutex, Program};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
@@ -86,8 +86,13 @@ impl NetDriver for CountingNet {
         listener.map_err(|error| error.source)
     }
 
-    fn bind(&self, address: SocketAddr) -> io::Result<TcpListener> {
-        self.net.bind(address).map_err(|error| error.source)
+    fn bind(
+        &self,
+        address: SocketAddr,
+        options: BindOptions,
+        backlog: u32,
+    ) -> io::Result<TcpListener> {
+        self.net.bind(address, options, backlog)
     }
 
     fn connect(&self, address: SocketAddr) -> BoxFuture<'static, io::Result<TcpStream>> {
@@ -105,7 +110,7 @@ impl NetDriver for CountingNet {
         self.net.udp(address)
     }
 
-    fn udp_with_options(&self, address: SocketAddr, options: UdpOptions) -> io::Result<UdpSocket> {
+    fn udp_with_options(&self, address: SocketAddr, options: BindOptions) -> io::Result<UdpSocket> {
         self.net.udp_with_options(address, options)
     }
 

@@ -32,14 +32,18 @@ pub trait NetDriver: Send + Sync + 'static {
     ///
     /// See [`Net::listen`].
     fn listen(&self, address: SocketAddr, backlog: u32) -> io::Result<TcpListener>;
-    /// Binds a TCP address without listening. The simulator refuses connections to it; the default
-    /// implementation already listens.
+    /// See [`Net::bind`]. The default implementation ignores the options, and always listens.
     ///
     /// # Errors
     ///
     /// See [`Net::listen`].
-    fn bind(&self, address: SocketAddr) -> io::Result<TcpListener> {
-        self.listen(address, 1)
+    fn bind(
+        &self,
+        address: SocketAddr,
+        _options: BindOptions,
+        backlog: u32,
+    ) -> io::Result<TcpListener> {
+        self.listen(address, backlog.max(1))
     }
     /// Opens a TCP connection.
     ///
@@ -62,7 +66,11 @@ pub trait NetDriver: Send + Sync + 'static {
     /// # Errors
     ///
     /// See [`Net::udp`].
-    fn udp_with_options(&self, address: SocketAddr, _options: UdpOptions) -> io::Result<UdpSocket> {
+    fn udp_with_options(
+        &self,
+        address: SocketAddr,
+        _options: BindOptions,
+    ) -> io::Result<UdpSocket> {
         self.udp(address)
     }
     /// Resolves a name like `getaddrinfo`. Returns addresses in the order in which to try them.
@@ -91,24 +99,16 @@ pub struct PendingConnection {
     pub stream: BoxFuture<'static, io::Result<TcpStream>>,
 }
 
-/// The properties of a UDP socket that determine whether others can bind its port.
+/// The properties of a socket that determine whether others can bind its port.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct UdpOptions {
-    /// `SO_REUSEADDR`: the newest socket receives the datagrams.
+pub struct BindOptions {
+    /// `SO_REUSEADDR`: only one TCP socket can listen, and the newest UDP socket receives.
     pub reuses_address: bool,
-    /// `SO_REUSEPORT`: datagrams are distributed by their source.
+    /// `SO_REUSEPORT`: connections and datagrams are distributed by their source.
     pub reuses_port: bool,
-    /// Whether the address represents an IPv6 address, which does not conflict with IPv4 ones.
-    pub is_ipv6_only: bool,
-}
-
-impl UdpOptions {
-    /// Returns true if two sockets may bind the same port.
-    pub fn may_share_port(self, other: Self) -> bool {
-        (self.reuses_address && other.reuses_address)
-            || (self.reuses_port && other.reuses_port)
-            || self.is_ipv6_only != other.is_ipv6_only
-    }
+    /// Whether the socket receives IPv6 traffic: only that on [`LOCALHOST_V6`], and also IPv4
+    /// traffic on the wildcard address.
+    pub is_ipv6: bool,
 }
 
 /// A TCP socket as listed by tools such as `ss`.
@@ -171,14 +171,18 @@ impl Net {
         self.listen_with_backlog(address, BACKLOG)
     }
 
-    /// Binds an address without listening on it yet.
+    /// Binds a TCP socket that may share its port. It listens unless `backlog` is 0.
     ///
     /// # Errors
     ///
     /// Fails like [`Net::listen`].
-    pub fn bind(&self, address: SocketAddr) -> Result<TcpListener, ListenError> {
-        let bound = self.0.bind(address);
-        bound.map_err(|source| ListenError { address, source })
+    pub fn bind(
+        &self,
+        address: SocketAddr,
+        options: BindOptions,
+        backlog: u32,
+    ) -> io::Result<TcpListener> {
+        self.0.bind(address, options, backlog)
     }
 
     /// Like [`Net::listen`], with an explicit backlog.
@@ -253,7 +257,7 @@ impl Net {
     pub fn udp_with_options(
         &self,
         address: SocketAddr,
-        options: UdpOptions,
+        options: BindOptions,
     ) -> io::Result<UdpSocket> {
         self.0.udp_with_options(address, options)
     }

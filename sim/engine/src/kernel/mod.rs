@@ -23,6 +23,7 @@ use bytes::Bytes;
 use rustc_hash::FxHashMap;
 use slab::Slab;
 use squall_fault::SeededRandom;
+use squall_host::net::BindOptions;
 
 use crate::event_queue::EventQueue;
 use crate::observe::{SocketCall, SocketOperation};
@@ -112,16 +113,6 @@ impl Default for SocketPair {
 /// Socket slots by address pair. Nothing depends on its order.
 type ConnectionTable = FxHashMap<SocketPair, usize>;
 
-/// Listeners by their addresses.
-type BoundSockets = BTreeMap<(u16, IpAddr), SocketId>;
-
-/// Returns the socket bound to `at`, or else to the wildcard address with the same port.
-fn find_bound(sockets: &BoundSockets, at: SocketAddr) -> Option<SocketId> {
-    let exact = sockets.get(&(at.port(), at.ip()));
-    let any = || sockets.get(&(at.port(), Ipv4Addr::UNSPECIFIED.into()));
-    exact.or_else(any).copied()
-}
-
 #[derive(Debug)]
 enum KernelSocket {
     Connection(Box<TcpConnection>),
@@ -133,6 +124,7 @@ enum KernelSocket {
 struct ListeningSocket {
     id: SocketId,
     local: SocketAddr,
+    options: BindOptions,
     /// The listen backlog, or 0 if the socket is bound but not listening.
     backlog: usize,
     pending: usize,
@@ -145,7 +137,8 @@ pub(crate) struct Kernel {
     pub(crate) addresses: Vec<IpAddr>,
     sockets: Slab<KernelSocket>,
     connections: ConnectionTable,
-    listeners: BoundSockets,
+    /// The TCP sockets that are bound or listening, by port and serial number.
+    listeners: BTreeMap<(u16, u64), SocketId>,
     udp: UdpTable,
     neighbours: BTreeMap<IpAddr, NeighbourEntry>,
     /// Published ports and virtual addresses, each with its real destinations.

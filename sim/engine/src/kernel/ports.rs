@@ -3,7 +3,9 @@
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
-use super::{Kernel, SocketPair, find_bound};
+use squall_host::net::{BindOptions, LOCALHOST_V6};
+
+use super::{Kernel, KernelSocket, ListeningSocket, SocketId, SocketPair};
 use crate::errno;
 
 /// The default `ip_local_port_range`.
@@ -42,12 +44,42 @@ impl Kernel {
         source.copied().ok_or_else(|| errno(libc::ENETUNREACH))
     }
 
-    /// Returns true if binding the address `new` conflicts with a socket on `bound` and the same
-    /// port.
-    pub(super) fn overlaps(&self, new: IpAddr, bound: IpAddr) -> bool {
+    /// Returns true if a new socket would receive the traffic of a bound socket with the same port.
+    pub(super) fn overlaps(
+        &self,
+        (new, new_options): (IpAddr, BindOptions),
+        (bound, bound_options): (IpAddr, BindOptions),
+    ) -> bool {
         let any = IpAddr::from(Ipv4Addr::UNSPECIFIED);
         let is_host_address = bound == Ipv4Addr::LOCALHOST || self.addresses.contains(&bound);
-        bound == new || bound == any || (new == any && is_host_address)
+        let is_ipv6_only = new_options.is_ipv6 && new != any;
+        bound == new
+            || (new_options.is_ipv6 && bound_options.is_ipv6)
+            || (bound == any && !is_ipv6_only)
+            || (new == any && is_host_address)
+    }
+
+    /// Returns the TCP sockets that are bound to a port, oldest first.
+    pub(super) fn bound_sockets(&self, port: u16) -> impl Iterator<Item = &ListeningSocket> {
+        let ids = self.listeners.range((port, 0)..=(port, u64::MAX));
+        ids.filter_map(|(_, id)| match self.sockets.get(id.slot) {
+            Some(KernelSocket::Listener(socket)) => Some(socket),
+            _ => None,
+        })
+    }
+
+    /// Returns the listener for a connection. As in `inet_lookup_listener`, a specific address takes
+    /// precedence, then the connection's family. The source selects among an `SO_REUSEPORT` group.
+    pub(super) fn find_listener(&self, source_port: u16, target: SocketAddr) -> Option<SocketId> {
+        let ip = target.ip();
+        let matching =
+            || self.bound_sockets(target.port()).filter(|it| it.backlog > 0 && it.matches(ip));
+        let rank = |it: &ListeningSocket| {
+            (it.local.ip() == ip, it.options.is_ipv6 == (ip == LOCALHOST_V6))
+        };
+        let best = matching().map(rank).max()?;
+        let group = || matching().filter(|socket| rank(socket) == best);
+        Some(group().nth(usize::from(source_port) % group().count())?.id)
     }
 
     /// Returns the address to bind for `local`. Port 0 selects a port that is not taken.
@@ -78,13 +110,19 @@ impl Kernel {
         let is_free = |port: &u16| {
             let local = SocketAddr::new(source, *port);
             let is_reserved =
-                find_bound(&self.listeners, local).is_some_and(|id| !self.is_listening(id));
+                self.bound_sockets(*port).any(|it| it.backlog == 0 && it.matches(source));
             !is_reserved && !self.connections.contains_key(&SocketPair(local, remote))
         };
         let port = ports_from(self.next_port).find(is_free);
         let port = port.ok_or_else(|| errno(libc::EADDRNOTAVAIL))?;
         self.next_port = if port == *EPHEMERAL.end() { *EPHEMERAL.start() } else { port + 1 };
         Ok(SocketAddr::new(source, port))
+    }
+}
+
+impl ListeningSocket {
+    fn matches(&self, ip: IpAddr) -> bool {
+        self.local.ip() == ip || self.local.ip() == Ipv4Addr::UNSPECIFIED
     }
 }
 

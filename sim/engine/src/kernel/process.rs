@@ -2,44 +2,57 @@
 
 use std::collections::VecDeque;
 use std::io;
-use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::net::{Ipv4Addr, SocketAddr};
 use std::task::{Context, Poll};
 
-use squall_host::net::{LOCALHOST_V6, ListedSocket};
+use squall_host::net::{BindOptions, LOCALHOST_V6, ListedSocket};
 
 use super::{
     Kernel, KernelSocket, ListeningSocket, SocketId, SocketPair, StackOutput, TcpConnection,
-    TcpState, find_bound,
+    TcpState,
 };
 use crate::errno;
 use crate::observe::SocketOperation;
 
 impl Kernel {
+    /// Binds a TCP socket, by the rules of `inet_bind_conflict`. It listens unless `backlog` is 0.
     pub(crate) fn listen(
         &mut self,
         local: SocketAddr,
+        options: BindOptions,
         backlog: u32,
     ) -> io::Result<(SocketId, SocketAddr)> {
-        // A socket that is only bound may connect later, so it avoids the ports of connections.
-        let avoids_connections = backlog == 0 && local.port() == 0;
+        let is_ephemeral = local.port() == 0;
+        let conflicts = |other: &ListeningSocket| {
+            let may_share = (options.reuses_port && other.options.reuses_port)
+                || (options.reuses_address && other.options.reuses_address && other.backlog == 0);
+            (is_ephemeral || !may_share)
+                && self.overlaps((local.ip(), options), (other.local.ip(), other.options))
+        };
+        // Without either option, a connection occupies its port until TIME_WAIT ends.
+        let avoids_connections =
+            backlog == 0 && (is_ephemeral || !(options.reuses_address || options.reuses_port));
         let is_taken = |port| {
-            let bound = self.listeners.range((port, IpAddr::from(Ipv4Addr::UNSPECIFIED))..);
-            let mut bound = bound.take_while(|((other, _), _)| *other == port);
-            bound.any(|((_, ip), _)| self.overlaps(local.ip(), *ip))
-                || avoids_connections && self.connections.keys().any(|ends| ends.0.port() == port)
+            let occupies = |SocketPair(at, _): &SocketPair| {
+                at.port() == port
+                    && (is_ephemeral || local.ip().is_unspecified() || at.ip() == local.ip())
+            };
+            self.bound_sockets(port).any(conflicts)
+                || avoids_connections && self.connections.keys().any(occupies)
         };
         let local = self.bind(local, is_taken)?;
         let id = self.next_id()?;
         let listener = ListeningSocket {
             id,
             local,
+            options,
             backlog: backlog as usize,
             pending: 0,
             ready: VecDeque::new(),
             waker: None,
         };
         self.sockets.insert(KernelSocket::Listener(listener));
-        self.listeners.insert((local.port(), local.ip()), id);
+        self.listeners.insert((local.port(), id.serial), id);
         if backlog > 0 && !super::ports::EPHEMERAL.contains(&local.port()) {
             self.port_history.record_listener(local);
             self.io.listeners.push(self.caller);
@@ -48,7 +61,7 @@ impl Kernel {
     }
 
     /// Returns true if the socket is listening, not merely bound.
-    pub(super) fn is_listening(&self, id: SocketId) -> bool {
+    fn is_listening(&self, id: SocketId) -> bool {
         let socket = self.sockets.get(id.slot);
         matches!(socket, Some(KernelSocket::Listener(listener)) if listener.backlog > 0)
     }
@@ -57,7 +70,7 @@ impl Kernel {
     /// connections on its port.
     pub(crate) fn ipv6_fallback(&self, target: SocketAddr) -> Option<SocketAddr> {
         let ipv6 = SocketAddr::new(LOCALHOST_V6.into(), target.port());
-        let listens = |at| find_bound(&self.listeners, at).is_some_and(|id| self.is_listening(id));
+        let listens = |at| self.find_listener(0, at).is_some();
         let is_ipv6_only = target.ip() == Ipv4Addr::LOCALHOST
             && listens(ipv6)
             && !listens(target)
@@ -144,7 +157,7 @@ impl Kernel {
             }
             Some(KernelSocket::Udp(socket)) if socket.id == id => self.close_udp(id),
             Some(KernelSocket::Listener(listener)) if listener.id == id => {
-                self.listeners.remove(&(listener.local.port(), listener.local.ip()));
+                self.listeners.remove(&(listener.local.port(), id.serial));
                 let was_listening = self.is_listening(id);
                 self.sockets.remove(id.slot);
                 self.io.has_unlistened |=

@@ -6,7 +6,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::task::{Context, Poll, Waker};
 
 use bytes::Bytes;
-use squall_host::net::UdpOptions;
+use squall_host::net::BindOptions;
 use tokio::io::ReadBuf;
 
 use super::packet::{Packet, PacketBody};
@@ -36,7 +36,7 @@ pub(super) struct DatagramSocket {
     local: SocketAddr,
     /// The address that the socket is connected to, before route translation.
     peer: Option<SocketAddr>,
-    options: UdpOptions,
+    options: BindOptions,
     queue: VecDeque<(SocketAddr, Bytes)>,
     queued: usize,
     /// Whether the next receive fails with `ECONNREFUSED`.
@@ -48,11 +48,13 @@ impl Kernel {
     pub(crate) fn udp(
         &mut self,
         local: SocketAddr,
-        options: UdpOptions,
+        options: BindOptions,
     ) -> io::Result<(SocketId, SocketAddr)> {
         let conflicts = |other: &DatagramSocket| {
-            let may_share = local.port() != 0 && options.may_share_port(other.options);
-            !may_share && self.overlaps(local.ip(), other.local.ip())
+            let may_share = (options.reuses_address && other.options.reuses_address)
+                || (options.reuses_port && other.options.reuses_port);
+            (local.port() == 0 || !may_share)
+                && self.overlaps((local.ip(), options), (other.local.ip(), other.options))
         };
         let local = self.bind(local, |port| self.udp_sockets(port).any(conflicts))?;
         let id = self.next_id()?;

@@ -9,7 +9,7 @@ use super::neighbour::{self, NeighbourActions};
 use super::packet::{ArpOperation, Packet, PacketBody, SEGMENT_HEADERS, TcpFlags, TcpSegment};
 use super::{
     ConnectionEvent, Kernel, KernelSocket, KernelTimer, SOCKETS_MAX, SocketId, SocketPair,
-    StackOutput, TcpConnection, TcpState, find_bound,
+    StackOutput, TcpConnection, TcpState,
 };
 use crate::tap::HoldEnd;
 
@@ -70,8 +70,7 @@ impl Kernel {
     }
 
     fn deliver_syn(&mut self, source: SocketAddr, target: SocketAddr, segment: &TcpSegment) {
-        let listener_id = find_bound(&self.listeners, target).filter(|id| self.is_listening(*id));
-        let Some(listener_id) = listener_id else {
+        let Some(listener_id) = self.find_listener(source.port(), target) else {
             let is_wrong_family = self.ipv6_fallback(target).is_some();
             self.port_history.record_refusal(target, is_wrong_family);
             return self.send_reset(source, target, segment);

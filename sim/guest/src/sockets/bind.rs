@@ -1,11 +1,10 @@
 //! Local and remote addresses of sockets.
 
-use std::net::{IpAddr, Ipv4Addr, SocketAddrV4};
+use std::net::{Ipv4Addr, SocketAddrV4};
 use std::os::fd::OwnedFd;
 
-use squall_host::net::{ListedSocket, UdpOptions};
+use squall_host::net::BindOptions;
 
-use super::listen::bind_listener;
 use super::{GuestSocket, GuestSockets, LOCALHOST_V6, SocketId, SocketState, errno, v4};
 
 impl GuestSocket {
@@ -25,11 +24,11 @@ impl GuestSocket {
         self.options.is_ipv6_only() && !is_ipv6(ip)
     }
 
-    fn udp_options(&self, ip: Ipv4Addr) -> UdpOptions {
-        UdpOptions {
+    pub(super) fn bind_options(&self, ip: Ipv4Addr) -> BindOptions {
+        BindOptions {
             reuses_address: self.options.reuses_address(),
             reuses_port: self.options.shares_port(),
-            is_ipv6_only: ip == LOCALHOST_V6,
+            is_ipv6: self.is_ipv6 && is_ipv6(ip),
         }
     }
 }
@@ -63,14 +62,20 @@ impl GuestSockets {
         }
         // Pair it now, so that we notice when it is closed.
         self.pair(id, theirs).map_err(|error| errno(&error))?;
-        match self.retry_if_addr_in_use(|sockets| sockets.take_address(id, address)) {
-            Err(libc::EADDRINUSE) if self.may_share(id, address) => {
-                self.get_or_ebadf(id)?.local = address;
-            }
-            taken => taken?,
-        }
+        self.retry_if_addr_in_use(|sockets| sockets.take_address(id, address))?;
         self.get_or_ebadf(id)?.bound_ip = *requested.ip();
         Ok(())
+    }
+
+    /// Applies new options to a TCP socket that is bound but not yet listening.
+    pub(crate) fn update_binding(&mut self, id: SocketId) {
+        if let Some(socket) = self.all.get_mut(&id)
+            && let SocketState::New(bound) = &mut socket.state
+            && bound.take().is_some()
+        {
+            let address = socket.local;
+            let _ = self.take_address(id, address); // `listen` reports a conflict
+        }
     }
 
     /// Checks that a socket may send to `to`.
@@ -102,32 +107,16 @@ impl GuestSockets {
     }
 
     pub(super) fn take_address(&mut self, id: SocketId, address: SocketAddrV4) -> Result<(), i32> {
-        if self.has_ipv6_conflict(id, address) {
-            return Err(libc::EADDRINUSE);
-        }
         let net = self.net.clone();
         let socket = self.get_or_ebadf(id)?;
-        let udp_options = socket.udp_options(*address.ip());
+        let options = socket.bind_options(*address.ip());
         socket.local = match &mut socket.state {
             SocketState::New(bound) => {
-                // Without SO_REUSEADDR or SO_REUSEPORT, a connection occupies its port until
-                // TIME_WAIT ends.
-                let is_exclusive =
-                    !socket.options.reuses_address() && !socket.options.shares_port();
-                let (ip, port) = (IpAddr::from(*address.ip()), address.port());
-                let uses_port = |other: &ListedSocket| {
-                    let is_here = ip.is_unspecified() || other.local.ip() == ip;
-                    other.remote.is_some() && other.local.port() == port && is_here
-                };
-                if is_exclusive && port != 0 && net.tcp_sockets().iter().any(uses_port) {
-                    return Err(libc::EADDRINUSE);
-                }
-                let (listener, local) = bind_listener(address, |address| net.bind(address))?;
-                *bound = Some(listener);
-                local
+                let socket = net.bind(address.into(), options, 0).map_err(|error| errno(&error))?;
+                bound.insert(socket).local_addr().map_or(address, v4)
             }
             SocketState::Udp(udp) => {
-                let bound = net.udp_with_options(address.into(), udp_options);
+                let bound = net.udp_with_options(address.into(), options);
                 let bound = udp.socket.insert(bound.map_err(|error| errno(&error))?);
                 bound.local_addr().map_or(address, v4)
             }
@@ -135,25 +124,5 @@ impl GuestSockets {
         };
         self.ready.mark_ready(id); // schedule a poll
         Ok(())
-    }
-
-    /// Returns true if this socket and another would both receive IPv6 traffic on one port. The
-    /// simulated host cannot detect this, because it represents a dual-stack socket as an IPv4 one.
-    fn has_ipv6_conflict(&self, id: SocketId, address: SocketAddrV4) -> bool {
-        let Some(socket) = self.all.get(&id).filter(|socket| socket.is_ipv6) else { return false };
-        let ip = *address.ip();
-        let conflicts = |other: &GuestSocket| match other.state {
-            SocketState::New(_) | SocketState::Listening { .. } => {
-                !socket.is_udp() && !socket.may_share_with(other)
-            }
-            SocketState::Udp(_) => {
-                socket.is_udp() && !socket.udp_options(ip).may_share_port(other.udp_options(ip))
-            }
-            _ => false,
-        };
-        let mut same_port = self.all.values().filter(|other| other.local.port() == address.port());
-        is_ipv6(ip)
-            && address.port() != 0
-            && same_port.any(|other| other.is_ipv6 && is_ipv6(other.bound_ip) && conflicts(other))
     }
 }

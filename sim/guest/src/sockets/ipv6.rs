@@ -1,7 +1,7 @@
 //! Delivers traffic to `::1`, the only IPv6 address of a guest.
 //!
-//! The simulated host cannot distinguish a socket on `0.0.0.0` from one on `::`, so the address
-//! family is known only for the sockets of this guest.
+//! The simulated host delivers it to any socket on the wildcard address, because emulators have no
+//! address family. The sender therefore excludes the IPv4 sockets of its own guest.
 
 use std::net::{Ipv4Addr, SocketAddrV4};
 

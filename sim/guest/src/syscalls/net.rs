@@ -513,6 +513,9 @@ pub(super) fn setsockopt(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall
     if let SocketState::Open(relay) = &mut socket.state {
         relay.apply_options(&socket.options, &file);
     }
+    if matches!(name, (libc::SOL_SOCKET, libc::SO_REUSEADDR | libc::SO_REUSEPORT)) {
+        sandbox.sockets.update_binding(id);
+    }
     Ok(SyscallResult::Return(0))
 }
 

@@ -51,6 +51,12 @@ fn socket_addresses_and_errors_match_linux() {
 }
 
 #[test]
+#[needs(GUESTS)]
+fn sockets_share_a_port_as_on_linux() {
+    assert_matches_linux(&[&compile("linux/ports.c", "ports")], "ports.txt");
+}
+
+#[test]
 #[needs(GUESTS, PYTHON)]
 fn ipv6_loopback_matches_docker() {
     script("ipv6.py");

@@ -16,8 +16,8 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use squall_engine::SeededRandom;
 use squall_host::net::{
-    DriverUdp, ListedSocket, Net, NetDriver, PendingConnection, TcpListener, TcpStream, UdpOptions,
-    UdpSocket,
+    BindOptions, DriverUdp, ListedSocket, Net, NetDriver, PendingConnection, TcpListener,
+    TcpStream, UdpSocket,
 };
 use squall_host::output::StandardOutput;
 use squall_host::{Host, Mutex};
@@ -94,8 +94,13 @@ impl NetDriver for PolicyNet {
         self.net.listen_with_backlog(address, backlog).map_err(|error| error.source)
     }
 
-    fn bind(&self, address: SocketAddr) -> io::Result<TcpListener> {
-        self.net.bind(address).map_err(|error| error.source)
+    fn bind(
+        &self,
+        address: SocketAddr,
+        options: BindOptions,
+        backlog: u32,
+    ) -> io::Result<TcpListener> {
+        self.net.bind(address, options, backlog)
     }
 
     fn connect(&self, address: SocketAddr) -> BoxFuture<'static, io::Result<TcpStream>> {
@@ -116,10 +121,10 @@ impl NetDriver for PolicyNet {
     }
 
     fn udp(&self, address: SocketAddr) -> io::Result<UdpSocket> {
-        self.udp_with_options(address, UdpOptions::default())
+        self.udp_with_options(address, BindOptions::default())
     }
 
-    fn udp_with_options(&self, address: SocketAddr, options: UdpOptions) -> io::Result<UdpSocket> {
+    fn udp_with_options(&self, address: SocketAddr, options: BindOptions) -> io::Result<UdpSocket> {
         let (socket, sender) = (self.net.udp_with_options(address, options)?, self.sender.clone());
         Ok(UdpSocket::from_driver(PolicyUdp { socket, sender, peers: Mutex::default() }))
     }
