@@ -6,6 +6,7 @@
 //! | `mod` | constants of the syscall ABI, and requirements on the local machine |
 //! | `cpu` | trapping and emulating the instructions that would expose the real CPU |
 //! | `store` | emulating stores to write-protected memory, for preemption |
+//! | `access` | the memory that an instruction may write |
 //! | `branch` | what the control flow of a spin loop depends on |
 //! | `fast_path` | patching syscall wrappers, on x86-64 only |
 
@@ -13,6 +14,7 @@
 #[cfg_attr(target_arch = "x86_64", path = "arch/x86_64/mod.rs")]
 mod native;
 
+pub(crate) use native::access::written_ranges;
 pub(crate) use native::branch::{SETTLING_STEPS, branch_inputs, can_single_step};
 pub(crate) use native::cpu::{emulate_instruction, patch_code, patches_code, set_up_cpu};
 pub(crate) use native::fast_path::{HAS_FAST_PATH, patch_syscall_site};

@@ -25,8 +25,8 @@ pub(crate) fn step(sandbox: &mut Sandbox, thread: ThreadId) {
         return sandbox.block(thread, wait);
     }
     if sandbox.scheduler[thread].take_is_in_loop() {
-        let Sandbox { scheduler, processes, clock, random, .. } = sandbox;
-        match scheduler.still_spins(processes, clock, random, thread) {
+        let Sandbox { scheduler, clock, random, .. } = sandbox;
+        match scheduler.still_spins(clock, random, thread) {
             Ok(true) => return,
             Ok(false) => {}
             Err(stop) => {

@@ -5,15 +5,13 @@
 //! point of the loop: the one with the lowest register values. It stays parked until other threads
 //! have run or a signal arrives.
 //!
-//! `counting` handles loops such as `while (!flag) n++;`. A loop that changes state in another way
-//! is not detected and makes the run inconclusive. See `watchdog`.
+//! `counting` handles loops such as `while (!flag) n++;`. A loop that changes state in another way,
+//! or with a store that `arch::written_ranges` cannot decode, is not detected and makes
+//! the run inconclusive. See `watchdog`.
 
 pub(crate) mod counting;
+mod snapshot;
 
-use std::fs::File;
-use std::hash::{DefaultHasher, Hash, Hasher};
-use std::ops::Range;
-use std::os::unix::fs::FileExt;
 use std::time::Duration;
 
 use squall_fault::SeededRandom;
@@ -23,8 +21,9 @@ use super::thread::ThreadStatus;
 use crate::clock::GuestClock;
 use crate::processes::{Processes, ThreadId};
 use crate::tracee::{self, Registers, ThreadStop};
-use crate::{arch, proc, sys};
+use crate::{arch, sys};
 use counting::LoopTrace;
+use snapshot::Snapshot;
 
 /// How many times other runnable threads are scheduled before a spinning thread is checked again.
 const RECHECK_AFTER_RUNS: u64 = 1_000;
@@ -49,12 +48,16 @@ fn registers(tid: i32) -> Result<Registers, StepAbort> {
 fn step_until(
     tid: i32,
     longest: usize,
+    mut snapshot: Option<&mut Snapshot>,
     mut is_end: impl FnMut(&Registers) -> bool,
 ) -> Result<usize, StepAbort> {
     let mut regs = registers(tid)?;
     for count in 1..=longest {
         if !arch::can_single_step(tid, &regs) {
             return Err(StepAbort::NoLoop);
+        }
+        if let Some(snapshot) = &mut snapshot {
+            snapshot.prepare_step(tid, &regs)?;
         }
         if let Some(stop) = tracee::single_step(tid) {
             return Err(StepAbort::Stopped(stop));
@@ -68,7 +71,7 @@ fn step_until(
 }
 
 fn step_times(tid: i32, count: usize) -> Result<(), StepAbort> {
-    (0..count).try_for_each(|_| step_until(tid, 1, |_| true).map(drop))
+    (0..count).try_for_each(|_| step_until(tid, 1, None, |_| true).map(drop))
 }
 
 /// Single-steps a spinning thread to a reproducible point in its loop: the one with the smallest
@@ -82,65 +85,23 @@ fn step_to_loop_anchor(
     step_times(tid, arch::SETTLING_STEPS)?;
     let first = registers(tid)?.words();
     let mut least = first;
-    let length = step_until(tid, longest, |regs| {
+    let length = step_until(tid, longest, None, |regs| {
         trace.record(tid, regs);
         least = least.min(regs.words());
         regs.words() == first
     })?;
     if least != first {
-        step_until(tid, length, |regs| regs.words() == least)?;
+        step_until(tid, length, None, |regs| regs.words() == least)?;
     }
     Ok(length)
 }
 
 /// Runs one loop iteration and returns true if registers and memory are unchanged.
-fn is_iteration_idempotent(pid: i32, tid: i32, length: usize) -> Result<bool, StepAbort> {
-    let initial = registers(tid)?.words();
-    let before = hash_state(pid, tid);
-    step_until(tid, length, |regs| regs.words() == initial)?;
-    Ok(before.is_some() && before == hash_state(pid, tid))
-}
-
-/// Hashes the thread's floating-point registers and all writable memory of its process. Returns
-/// `None` if there is too much memory.
-fn hash_state(pid: i32, tid: i32) -> Option<u64> {
-    let mut hasher = DefaultHasher::new();
-    tracee::fp_registers(tid).hash(&mut hasher);
-    for range in resident_writable_ranges(pid)? {
-        (range.start, tracee::read(pid, range.start, range.count())).hash(&mut hasher);
-    }
-    Some(hasher.finish())
-}
-
-/// Returns the writable memory of a process that is present or swapped, in ranges of at most 1 MiB.
-/// Returns `None` if a mapping is too large.
-fn resident_writable_ranges(pid: i32) -> Option<Vec<Range<u64>>> {
-    const PAGES_MAX: u64 = 1 << 24;
-    let page_bytes = sys::page_bytes();
-    let pagemap = File::open(format!("/proc/{pid}/pagemap")).ok()?;
-    let mut ranges = Vec::new();
-    let mappings = proc::mappings(pid).into_iter();
-    for mapping in mappings.filter(|mapping| mapping.permissions.starts_with("rw")) {
-        let mut start = mapping.start;
-        let count = (mapping.end - start) / page_bytes;
-        if count > PAGES_MAX {
-            return None;
-        }
-        let mut entries = vec![0; count as usize * 8];
-        pagemap.read_exact_at(&mut entries, start / page_bytes * 8).ok()?;
-        // The top two bits mark a page as present or swapped (proc_pid_pagemap(5)).
-        let is_resident = |entry: &[u8; 8]| entry[7] >> 6 != 0;
-        let runs =
-            entries.as_chunks().0.chunk_by(|one, next| is_resident(one) == is_resident(next));
-        for pages in runs.flat_map(|run| run.chunks((1 << 20) / page_bytes as usize)) {
-            let end = start + pages.len() as u64 * page_bytes;
-            if is_resident(&pages[0]) {
-                ranges.push(start..end);
-            }
-            start = end;
-        }
-    }
-    Some(ranges)
+fn is_iteration_idempotent(tid: i32, length: usize) -> Result<bool, StepAbort> {
+    let (mut snapshot, fp_registers) = (Snapshot::new(tid)?, tracee::fp_registers(tid));
+    let initial = snapshot.registers.words();
+    step_until(tid, length, Some(&mut snapshot), |regs| regs.words() == initial)?;
+    Ok(tracee::fp_registers(tid) == fp_registers && snapshot.changed_words(tid).next().is_none())
 }
 
 /// Moves an interrupted thread to a reproducible state, if it is in a spin loop. Returns the loop's
@@ -158,12 +119,12 @@ fn find_loop(
         *step_time = sys::process_cpu_time(pid).saturating_sub(start) / steps;
     }
     match length {
-        Ok(length) if is_iteration_idempotent(pid, tid, length)? => return Ok((length, None)),
+        Ok(length) if is_iteration_idempotent(tid, length)? => return Ok((length, None)),
         Ok(_) => {}
         Err(StepAbort::NoLoop) => trace.truncate_to_period()?,
         Err(stopped) => return Err(stopped),
     }
-    let trace = counting::fast_forward(pid, tid, &trace)?;
+    let trace = counting::fast_forward(tid, &trace)?;
     Ok((trace.len(), Some(trace)))
 }
 
@@ -192,17 +153,15 @@ impl<C> Scheduler<C> {
     /// Returns true if a parked thread is still spinning, or `Err` with an unrelated ptrace stop.
     pub(crate) fn still_spins(
         &mut self,
-        processes: &Processes,
         clock: &mut GuestClock,
         random: &mut SeededRandom,
         thread: ThreadId,
     ) -> Result<bool, ThreadStop> {
-        let (tid, pid) = (self.threads[thread].tid, processes[self.threads[thread].process].pid);
-        let length = self.threads[thread].loop_length;
+        let (tid, length) = (self.threads[thread].tid, self.threads[thread].loop_length);
         clock.publish();
         let repeats = match &self.threads[thread].counting_loop {
             Some(trace) => trace.run_iterations(tid),
-            None => is_iteration_idempotent(pid, tid, length)
+            None => is_iteration_idempotent(tid, length)
                 .and_then(|is_same| is_same.then_some(()).ok_or(StepAbort::NoLoop)),
         };
         match repeats.and_then(|()| self.park_spinning(clock, random, thread, length)) {

@@ -1,5 +1,6 @@
 //! The x86-64 implementation.
 
+pub(super) mod access;
 pub(super) mod branch;
 pub(super) mod cpu;
 pub(super) mod fast_path;

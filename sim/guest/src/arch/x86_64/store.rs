@@ -9,7 +9,7 @@ use crate::tracee::{self, Registers};
 
 const PAGE: u64 = 4096;
 /// Maximum length of an x86 instruction, in bytes.
-const LENGTH_MAX: usize = 15;
+pub(super) const LENGTH_MAX: usize = 15;
 
 /// Emulates the instruction that faulted while writing to `address`. Returns `None` if the thread
 /// must execute it itself.
@@ -141,7 +141,7 @@ fn skip_memory_operand(mod_rm: u8, rest: &[u8]) -> Option<&[u8]> {
     }
 }
 
-fn register(regs: &Registers, number: u8) -> u64 {
+pub(super) fn register(regs: &Registers, number: u8) -> u64 {
     let low = [regs.rax, regs.rcx, regs.rdx, regs.rbx, regs.rsp, regs.rbp, regs.rsi, regs.rdi];
     let high = [regs.r8, regs.r9, regs.r10, regs.r11, regs.r12, regs.r13, regs.r14, regs.r15];
     [low, high].as_flattened()[usize::from(number)]

@@ -10,11 +10,7 @@
 //! in every observed iteration. They change if a counter is compared with a bound, so a finite loop
 //! is never skipped.
 
-use std::collections::BTreeMap;
-
-use rustix::process::{Resource, getrlimit};
-
-use super::{StepAbort, registers, resident_writable_ranges, step_until};
+use super::{Snapshot, StepAbort, registers, step_until};
 use crate::arch;
 use crate::tracee::{self, Registers};
 
@@ -25,8 +21,6 @@ const COUNTERS_MAX: usize = 32;
 const STEP_MAX: u32 = 16;
 /// Number of identical iterations that must be observed before fast-forwarding.
 const OBSERVED_ITERATIONS: u32 = 17;
-/// Maximum size of the memory that is copied to find the counters.
-const SNAPSHOT_MAX_BYTES: u64 = 1 << 30;
 
 /// The control flow of a thread, with one entry per instruction.
 #[derive(Default, PartialEq)]
@@ -48,30 +42,24 @@ struct Counter {
     step: i32,
 }
 
-/// The registers and writable memory of a thread's process.
-struct Snapshot {
-    registers: Registers,
-    memory: BTreeMap<u64, Vec<u8>>,
-}
-
 /// Fast-forwards a thread that repeats the instructions in `period`, and returns the trace of one
 /// iteration from where it has stopped. If this fails, the thread is in a state that it has really
 /// reached.
-pub(super) fn fast_forward(pid: i32, tid: i32, period: &LoopTrace) -> Result<LoopTrace, StepAbort> {
+pub(super) fn fast_forward(tid: i32, period: &LoopTrace) -> Result<LoopTrace, StepAbort> {
     let mut sorted = period.0.clone();
     sorted.sort_unstable();
     let unique = sorted.chunk_by(|one, next| one == next).find(|entries| entries.len() == 1);
     let anchor = unique.ok_or(StepAbort::NoLoop)?[0];
-    step_until(tid, period.len(), |regs| trace_entry(tid, regs) == anchor)?;
+    step_until(tid, period.len(), None, |regs| trace_entry(tid, regs) == anchor)?;
     let mut trace = LoopTrace(period.0.clone());
     trace.rotate(period.0.iter().take_while(|entry| **entry != anchor).count() + 1);
-    trace.run_iteration(tid)?;
-    let snapshot = Snapshot::take(pid, tid).ok_or(StepAbort::NoLoop)?;
+    trace.run_iteration(tid, None)?;
+    let mut snapshot = Snapshot::new(tid)?;
     let fp_registers = tracee::fp_registers(tid);
-    trace.run_iteration(tid)?;
+    trace.run_iteration(tid, Some(&mut snapshot))?;
     let mut counters = snapshot.counters(tid).ok_or(StepAbort::NoLoop)?;
     for _ in 0..OBSERVED_ITERATIONS {
-        run_and_verify(tid, &trace, &mut counters)?;
+        run_and_verify(tid, &trace, &mut counters, &mut snapshot)?;
     }
     let is_counter = |address: u64| {
         let is_at = |address| counters.iter().any(|it| it.location == Location::Memory(address));
@@ -82,7 +70,7 @@ pub(super) fn fast_forward(pid: i32, tid: i32, period: &LoopTrace) -> Result<Loo
     {
         return Err(StepAbort::NoLoop);
     }
-    if skip_to_wrap(tid, &trace, &mut counters).is_err() {
+    if skip_to_wrap(tid, &trace, &mut counters, &mut snapshot).is_err() {
         // The loop depends on the counters after all. Any signal was caused by their new values.
         snapshot.restore(tid);
         return Err(StepAbort::NoLoop);
@@ -92,7 +80,12 @@ pub(super) fn fast_forward(pid: i32, tid: i32, period: &LoopTrace) -> Result<Loo
 
 /// Skips iterations until the first counter has wrapped. The thread executes each iteration in
 /// which a counter wraps, because only its code determines whether the carry is kept.
-fn skip_to_wrap(tid: i32, trace: &LoopTrace, counters: &mut [Counter]) -> Result<(), StepAbort> {
+fn skip_to_wrap(
+    tid: i32,
+    trace: &LoopTrace,
+    counters: &mut [Counter],
+    snapshot: &mut Snapshot,
+) -> Result<(), StepAbort> {
     loop {
         let skipped = counters.iter().map(Counter::iterations_before_wrap).min().unwrap_or(0);
         let is_last = counters[0].iterations_before_wrap() == skipped;
@@ -100,17 +93,22 @@ fn skip_to_wrap(tid: i32, trace: &LoopTrace, counters: &mut [Counter]) -> Result
             counter.advance(skipped);
             counter.location.write(tid, counter.value)?;
         }
-        run_and_verify(tid, trace, counters)?;
+        run_and_verify(tid, trace, counters, snapshot)?;
         if is_last {
             // Two more iterations replace stale copies of the counters, and test the new values.
-            return (0..2).try_for_each(|_| run_and_verify(tid, trace, counters));
+            return (0..2).try_for_each(|_| run_and_verify(tid, trace, counters, snapshot));
         }
     }
 }
 
 /// Runs one iteration, and fails unless each counter has advanced by its step.
-fn run_and_verify(tid: i32, trace: &LoopTrace, counters: &mut [Counter]) -> Result<(), StepAbort> {
-    trace.run_iteration(tid)?;
+fn run_and_verify(
+    tid: i32,
+    trace: &LoopTrace,
+    counters: &mut [Counter],
+    snapshot: &mut Snapshot,
+) -> Result<(), StepAbort> {
+    trace.run_iteration(tid, Some(snapshot))?;
     counters.iter_mut().for_each(|counter| counter.advance(1));
     let is_expected = |counter: &Counter| counter.location.read(tid) == Some(counter.value);
     counters.iter().all(is_expected).then_some(()).ok_or(StepAbort::NoLoop)
@@ -142,13 +140,13 @@ impl LoopTrace {
     /// Fails unless a parked thread still follows this trace. A value that it loads may take several
     /// iterations to reach a branch.
     pub(super) fn run_iterations(&self, tid: i32) -> Result<(), StepAbort> {
-        (0..2 + 64 / self.len()).try_for_each(|_| self.run_iteration(tid))
+        (0..2 + 64 / self.len()).try_for_each(|_| self.run_iteration(tid, None))
     }
 
     /// Single-steps one iteration. Fails before the first instruction that deviates from the trace.
-    fn run_iteration(&self, tid: i32) -> Result<(), StepAbort> {
+    fn run_iteration(&self, tid: i32, snapshot: Option<&mut Snapshot>) -> Result<(), StepAbort> {
         let (mut expected, mut is_same) = (self.0.iter(), true);
-        step_until(tid, self.len(), |regs| {
+        step_until(tid, self.len(), snapshot, |regs| {
             is_same = expected.next() == Some(&trace_entry(tid, regs));
             !is_same || expected.len() == 0
         })?;
@@ -193,33 +191,6 @@ impl Location {
 }
 
 impl Snapshot {
-    fn take(pid: i32, tid: i32) -> Option<Self> {
-        let ranges = resident_writable_ranges(pid)?;
-        // The copy must not exhaust our own `--memory-limit`.
-        let own_limit = getrlimit(Resource::Data).current.unwrap_or(u64::MAX);
-        let bytes: u64 = ranges.iter().map(|range| range.end - range.start).sum();
-        if bytes > SNAPSHOT_MAX_BYTES.min(own_limit / 2) {
-            return None;
-        }
-        let memory =
-            ranges.into_iter().map(|it| (it.start, tracee::read(tid, it.start, it.count())));
-        Some(Self { registers: registers(tid).ok()?, memory: memory.collect() })
-    }
-
-    /// Returns the address and the old value of each memory word that has changed.
-    fn changed_words(&self, tid: i32) -> impl Iterator<Item = (u64, u32)> {
-        self.memory.iter().flat_map(move |(start, old)| {
-            let new = tracee::read(tid, *start, old.len());
-            if new == *old {
-                return Vec::new();
-            }
-            let words =
-                old.as_chunks().0.iter().zip(new.as_chunks::<4>().0).zip((*start..).step_by(4));
-            let changed = words.filter(|((old, new), _)| old != new);
-            changed.map(|((old, _), address)| (address, u32::from_le_bytes(*old))).collect()
-        })
-    }
-
     /// Returns the values that one iteration has changed, the slowest first. Returns `None` unless
     /// there are some and all of them look like counters.
     fn counters(&self, tid: i32) -> Option<Vec<Counter>> {
@@ -241,12 +212,5 @@ impl Snapshot {
             registers.chain(words).take(COUNTERS_MAX + 1).map(counter).collect::<Option<_>>()?;
         counters.sort_by_key(|counter| counter.step.unsigned_abs());
         (1..=COUNTERS_MAX).contains(&counters.len()).then_some(counters)
-    }
-
-    fn restore(&self, tid: i32) {
-        for (address, old) in self.changed_words(tid) {
-            tracee::write(tid, address, &old.to_le_bytes());
-        }
-        tracee::set_registers(tid, &self.registers);
     }
 }

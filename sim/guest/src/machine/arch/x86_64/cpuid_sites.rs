@@ -5,7 +5,7 @@
 //! and an instruction starts at the match. Go has no unwind tables, so its `cpuid` function is
 //! recognized by its code. All other matches are ignored.
 
-mod decode;
+pub(crate) mod decode;
 mod unwind;
 
 use std::fs::File;

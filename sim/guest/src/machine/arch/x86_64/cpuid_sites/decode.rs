@@ -1,4 +1,4 @@
-//! An x86-64 instruction length decoder. See the Intel SDM, volume 2, appendix A, "Opcode Map".
+//! An x86-64 decoder of instruction formats. See the Intel SDM, volume 2, appendix A, "Opcode Map".
 
 /// The operands of each one-byte opcode:
 ///
@@ -20,21 +20,32 @@ const TWO_BYTE: &[u8; 256] = b"\
     ddddddddddddddddmmmmmmmmmmmmmmmm...mBmmm...mBmmmmmmmmmmmmmBmmmmm\
     mmBmBBBm........mmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmm";
 
+/// The parts of an instruction.
+pub(crate) struct Instruction<'a> {
+    /// The legacy and REX prefixes.
+    pub(crate) prefixes: &'a [u8],
+    /// The opcode, with its escape bytes or its VEX or EVEX prefix.
+    pub(crate) opcode: &'a [u8],
+    /// The ModRM byte with its SIB byte and displacement, or nothing.
+    pub(crate) mod_rm: &'a [u8],
+    pub(crate) length: usize,
+}
+
 /// Returns true if `function` consists of whole instructions, one of which starts at `offset`.
 pub(super) fn is_boundary(function: &[u8], offset: usize) -> bool {
     let (mut position, mut is_found) = (0, false);
     while position < function.len() {
         is_found |= position == offset;
-        match length(&function[position..]) {
-            Some(length) => position += length,
+        match decode(&function[position..]) {
+            Some(instruction) => position += instruction.length,
             None => return false,
         }
     }
     is_found && position == function.len()
 }
 
-/// Returns the length of the first instruction, or `None` if it is invalid or unknown.
-fn length(code: &[u8]) -> Option<usize> {
+/// Returns the first instruction, or `None` if it is invalid or unknown.
+pub(crate) fn decode(code: &[u8]) -> Option<Instruction<'_>> {
     let prefix_count = code.iter().take_while(|byte| ONE_BYTE[usize::from(**byte)] == b'p').count();
     let (prefixes, rest) = code.split_at(prefix_count);
     let (operands, rest) = match rest {
@@ -50,8 +61,9 @@ fn length(code: &[u8]) -> Option<usize> {
     };
     let is_64_bit = matches!(prefixes.last(), Some(0x48..=0x4f));
     let word = if prefixes.contains(&0x66) && !is_64_bit { 2 } else { 4 };
-    let operand_bytes = match operands {
-        b'.' => 0,
+    let mod_rm = if b"mBZgG".contains(&operands) { rest.get(..mod_rm_length(rest)?)? } else { &[] };
+    let immediate_bytes = match operands {
+        b'.' | b'm' => 0,
         b'b' => 1,
         b'w' => 2,
         b'e' => 3,
@@ -60,13 +72,14 @@ fn length(code: &[u8]) -> Option<usize> {
         b'z' | b'v' => word,
         b'o' if prefixes.contains(&0x67) => 4,
         b'o' => 8,
-        b'g' | b'G' if rest.first()? >> 3 & 7 >= 2 => mod_rm_length(rest)?,
-        b'm' => mod_rm_length(rest)?,
-        b'B' | b'g' => mod_rm_length(rest)? + 1,
-        b'Z' | b'G' => mod_rm_length(rest)? + word,
+        b'g' | b'G' if rest.first()? >> 3 & 7 >= 2 => 0,
+        b'B' | b'g' => 1,
+        b'Z' | b'G' => word,
         _ => return None,
     };
-    Some(code.len() - rest.len() + operand_bytes)
+    let opcode = &code[prefix_count..code.len() - rest.len()];
+    let length = prefix_count + opcode.len() + mod_rm.len() + immediate_bytes;
+    Some(Instruction { prefixes, opcode, mod_rm, length })
 }
 
 /// Returns the operands of a VEX or EVEX instruction.
