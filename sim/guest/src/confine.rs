@@ -25,7 +25,9 @@ impl Config {
         view: &ProjectView,
     ) -> Result<Self, Diagnostics> {
         let paths = self.mounts.directories.iter().chain(&self.mounts.files);
-        let paths = Vec::from_iter(paths.filter(|(_, path)| !self.mounts.is_public(path)));
+        let paths = Vec::from_iter(paths.filter(|(target, path)| {
+            !self.mounts.nested_volumes.contains(*target) && !self.mounts.is_public(path)
+        }));
         let errors = paths.iter().filter_map(|(_, path)| {
             let error = check(path).err()?;
             Some(Diagnostic::new(format!("cannot mount {}: {error}", path.display())))

@@ -37,6 +37,12 @@ impl Config {
         };
         let mounts = VisibleFiles::from_image(&image.root);
         let mut config = Self::for_container(spec, mounts, &accounts, user, view);
+        // A tmpfs and a bind mount without a source are empty.
+        for path in
+            config.volumes.iter().map(PathBuf::from).filter(|it| !config.covered.contains(it))
+        {
+            config.mounts.add_volume(&path, &root);
+        }
         config.stop_signal.get_or_insert(libc::SIGTERM);
         let search = config.env.entry("PATH".to_owned()).or_insert_with(|| PATH.to_owned());
         let Some(name) = spec.args.first() else {
@@ -44,16 +50,20 @@ impl Config {
             return Err(Diagnostic::new("the image specifies no command").help(help).into());
         };
         let is_program = |path: &PathBuf| {
-            is_mounted_program(spec, path)
-                || bind_source(spec, path).is_none()
-                    && root.metadata(path).is_ok_and(|metadata| is_executable(&metadata))
+            let is_in_image = || root.metadata(path).is_ok_and(|metadata| is_executable(&metadata));
+            if config.mounts.is_in_nested_volume(path) {
+                return is_in_image();
+            }
+            is_mounted_program(spec, path) || bind_source(spec, path).is_none() && is_in_image()
         };
         let mut paths = search_paths(name, &config.directory, search).into_iter();
         let Some(program) = paths.find(is_program) else {
             let message = format!("program `{name}` not found in the image");
             return Err(Diagnostic::new(message).help("correct the command").into());
         };
-        let file = bind_source(spec, &program).map_or_else(|| root.open(&program), File::open);
+        let source =
+            bind_source(spec, &program).filter(|_| !config.mounts.is_in_nested_volume(&program));
+        let file = source.map_or_else(|| root.open(&program), File::open);
         elf::check_architecture(name, file)
             .map_err(|message| Diagnostic::new(message).help(elf::HELP))?;
         config.program = program.to_string_lossy().into_owned();

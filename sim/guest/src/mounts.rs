@@ -15,6 +15,7 @@ use squall_subprocess::installation::{
     LINKS_MAX, PRIVATE_DIRS, SKELETON_DIRS, SYSTEM_DIRS, is_shared,
 };
 
+use crate::safe_open::GuestRoot;
 use crate::userns;
 
 const ETC: &str = "/etc";
@@ -40,6 +41,8 @@ pub(crate) struct VisibleFiles {
     pub(crate) installed: Vec<PathBuf>,
     /// The entries of `directories` and `files` that are the container's bind mounts.
     pub(crate) binds: BTreeSet<PathBuf>,
+    /// The volumes inside bind mounts. Those that the image has files for are also in `directories`.
+    pub(crate) nested_volumes: BTreeSet<PathBuf>,
     /// Local paths of the project's mounted directories and of the scenario's `mounts`.
     requested: Vec<PathBuf>,
     /// The local directory that corresponds to `/project`.
@@ -118,6 +121,21 @@ impl VisibleFiles {
             entries.insert(target.into(), source.clone());
             self.binds.insert(target.into());
         }
+    }
+
+    /// Mounts a volume that is inside a bind mount. As on Docker, it starts with the image's files.
+    pub(crate) fn add_volume(&mut self, target: &Path, image: &GuestRoot) {
+        if !self.binds.contains(target) && self.binds.iter().any(|bind| target.starts_with(bind)) {
+            let source = image.real_path(target).ok().filter(|source| source.is_dir());
+            self.directories.extend(source.map(|source| (target.to_owned(), source)));
+            self.nested_volumes.insert(target.to_owned());
+        }
+    }
+
+    /// Returns true if the innermost mount that contains a sandbox path is a nested volume.
+    pub(crate) fn is_in_nested_volume(&self, path: &Path) -> bool {
+        let mut ancestors = path.ancestors().take_while(|it| !self.binds.contains(*it));
+        ancestors.any(|it| self.nested_volumes.contains(it))
     }
 
     /// Returns the bind-mounted directories.

@@ -263,7 +263,12 @@ impl SandboxDirectory<'_> {
             external.insert(target.as_path(), source.clone());
         }
         let tmpfs: Vec<&Path> = setup.config.tmpfs_paths().map(Path::new).collect();
-        let targets = self.mounts.directories.keys().chain(&self.mounts.binds);
+        let targets = self
+            .mounts
+            .directories
+            .keys()
+            .chain(&self.mounts.binds)
+            .chain(&self.mounts.nested_volumes);
         let mut targets: Vec<&Path> =
             targets.map(PathBuf::as_path).chain(external.keys().chain(&tmpfs).copied()).collect();
         targets.sort_unstable();
@@ -301,7 +306,7 @@ impl SandboxDirectory<'_> {
                     }
                     self.mount_overlay(plan, index, &lower, &path)?;
                 }
-                // As on Docker, the file can be modified, but not removed or replaced.
+                // An empty volume, or a file. As on Docker, it cannot be removed or replaced.
                 (None, None) => bind(plan, what, &format!("files{path}"), &mount_point),
             }
         }
@@ -368,6 +373,7 @@ impl SandboxDirectory<'_> {
         if config.is_read_only {
             read_only.push("root".to_owned());
             let lower = self.mounts.directories.keys().filter(|path| path.parent().is_some());
+            let lower = lower.filter(|path| !self.mounts.nested_volumes.contains(*path));
             for directory in lower.filter(|path| !self.mounts.binds.contains(*path)) {
                 read_only.push(format!("root{}", self.ensure_dir(directory)?));
             }

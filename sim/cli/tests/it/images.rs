@@ -86,6 +86,7 @@ pub(crate) fn save_with_data(archive: &Path, data: &str) {
     let busybox = fs::read(BUSYBOX).unwrap();
     for (name, content) in [
         ("bin/busybox", &*busybox),
+        ("app/modules/start", b"#!/bin/sh\ncd /app; echo ma* cache/* modules/*; touch cache/new modules/new; sleep 99"),
         ("data/first", data.as_bytes()),
         ("entry.sh", ENTRY.as_bytes()),
         ("etc/passwd", b"root:x:0:0::/:/bin/sh\napp:x:1000:1000::/srv:/bin/sh\n"),
@@ -281,6 +282,27 @@ const SHARED: &str = "services:
     healthcheck: {disable: true}
 volumes: {state: {}}
 ";
+
+#[test]
+#[needs(GUESTS, BUSYBOX)]
+fn volume_inside_a_bind_mount_starts_with_the_files_of_the_image() {
+    let directory = project("nested-volume");
+    for file in ["code/main", "code/modules/local", "code/cache/local"] {
+        write(&directory, file, "");
+    }
+    let service = "{image: 'acme/web:1', user: root, read_only: true, healthcheck: {disable: true}, \
+        entrypoint: [/app/modules/start], volumes: ['./code:/app', /app/modules, /app/cache]}";
+    let scenario = "scenario: nested\nsystem: {compose: docker-compose.yml, images: [web.tar]}\n\
+        phases: [{phase: first, for: 2s}, {phase: second, for: 3s, steps: [{kill: a, for: 1s}]}]";
+    write(&directory, "scenario.yaml", scenario);
+    // A directory that two services mount is a shared volume.
+    for services in [format!("a: {service}"), format!("a: {service}, b: {service}")] {
+        write(&directory, "docker-compose.yml", &format!("services: {{{services}}}"));
+        let (text, log) = run(&directory, "", "run scenario.yaml --logs");
+        let listings = ["main cache/* modules/start", "main cache/new modules/new modules/start"];
+        assert_contains(&(log + &text), &listings);
+    }
+}
 
 #[test]
 #[needs(GUESTS, BUSYBOX)]

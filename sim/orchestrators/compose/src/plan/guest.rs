@@ -52,6 +52,7 @@ impl ServicePlanner<'_> {
             let is_parent = |path: &String| Path::new(&target).starts_with(path);
             if matches!(source, MountSource::Volume(_))
                 && plan.implementation.is_real()
+                && plan.implementation.local_image().is_none()
                 && plan.volumes.iter().all(|(shared, _)| *shared != mount.value.target)
                 && bind_targets.iter().any(is_parent)
             {
