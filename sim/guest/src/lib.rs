@@ -142,9 +142,8 @@
 //!   systems, so renaming a file between them fails with EXDEV.
 //! - For a guest without an image, a non-root user owns its volumes, its working directory, and the
 //!   directories in `/run` and `/var`, because the image's owners are unknown.
-//! - A container's stdout and stderr share one pipe. Interleaved partial lines can change the verdict
-//!   of a log property or history checker. Lines over 16 KiB may be split. An unterminated line is
-//!   logged only on exit.
+//! - Of the lines that a guest writes before it waits, those of stdout precede those of stderr. Lines over 16 KiB
+//!   may be split. An unterminated line is logged only on exit.
 //! - Each container has its own copy of a bind-mounted file. Only directories are shared.
 //! - Each container of a pod has its own `/dev/shm`.
 //! - Without root or `newuidmap`, the `uid` and `gid` options of a tmpfs have no effect.

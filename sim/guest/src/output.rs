@@ -4,6 +4,7 @@
 
 mod command;
 pub(crate) mod input;
+mod log;
 mod messages;
 pub(crate) mod pipe;
 
@@ -15,11 +16,12 @@ use squall_host::output::{ProcessEvent, StandardOutput};
 
 use crate::processes::{ProcessId, Processes};
 use command::RunningCommand;
+use log::ContainerLog;
 use pipe::GuestOutput;
 
 pub(crate) struct Outputs {
     out: StandardOutput,
-    log: GuestOutput,
+    log: ContainerLog,
     commands: Vec<RunningCommand>,
     messages: Option<MessageWatcher>,
     /// The process that is running, or that ran last.
@@ -29,9 +31,13 @@ pub(crate) struct Outputs {
 }
 
 impl Outputs {
-    pub(crate) fn new(pipe: File, out: StandardOutput, messages: Option<MessageWatcher>) -> Self {
+    pub(crate) fn new(
+        pipes: [File; 2],
+        out: StandardOutput,
+        messages: Option<MessageWatcher>,
+    ) -> Self {
         Self {
-            log: GuestOutput::new(pipe, out.clone()),
+            log: ContainerLog::new(pipes, &out),
             out,
             commands: Vec::new(),
             messages,
@@ -41,7 +47,7 @@ impl Outputs {
     }
 
     /// Returns the stdout and stderr of the container.
-    pub(crate) fn log(&mut self) -> &mut GuestOutput {
+    pub(crate) fn log(&mut self) -> &mut ContainerLog {
         &mut self.log
     }
 
@@ -53,8 +59,7 @@ impl Outputs {
     ) -> impl Iterator<Item = &mut GuestOutput> {
         let commands = self.commands.iter_mut();
         let matching = commands.filter(move |command| command_id != 0 && command.id == command_id);
-        std::iter::once(&mut self.log)
-            .chain(matching.flat_map(|command| &mut command.outputs).take(2))
+        self.log.pipes.iter_mut().chain(matching.flat_map(|command| &mut command.outputs).take(2))
     }
 
     /// Sets whether the lines of commands are retained for [`Self::take_captured`].
@@ -84,7 +89,7 @@ impl Outputs {
             let parent = processes[process].parent.map(|parent| parent as u32);
             self.out.report_process(ProcessEvent::Started { id: process as u32, parent });
         }
-        self.log.set_writer(process);
+        self.log.pipes.iter_mut().for_each(|pipe| pipe.set_writer(process));
         self.set_command_writer(processes, process);
     }
 }

@@ -81,7 +81,7 @@ pub(crate) async fn run_with(
         match result {
             BatchResult::Exited(0) => return Ok(()),
             BatchResult::Exited(status) => {
-                let output = sandbox.lock().output.log().exit_message.clone();
+                let output = sandbox.lock().output.log().exit_message().to_owned();
                 return Err(ExitError { status, message: output }.into());
             }
             BatchResult::Idle(time) if debt < TICK => tokio::select! {

@@ -21,7 +21,7 @@ pub(crate) struct CpuSample {
     /// The guest's monotonic time.
     pub(crate) now_ns: u64,
     /// The number of bytes written to each of the process's logged pipes.
-    pub(crate) log_bytes: [u64; 3],
+    pub(crate) log_bytes: [u64; 4],
     pub(crate) fast_polls_left: u64,
 }
 
@@ -42,7 +42,7 @@ pub(crate) struct CpuBurst {
 #[derive(Clone, Copy)]
 pub(crate) struct BurstSegment {
     pub(crate) began_ns: u64,
-    pub(crate) log_bytes: [u64; 3],
+    pub(crate) log_bytes: [u64; 4],
     pub(crate) cpu_time: Duration,
 }
 

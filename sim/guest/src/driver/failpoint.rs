@@ -22,10 +22,10 @@ pub(super) fn update_observation(sandbox: &mut Sandbox) {
     let state = &mut sandbox.failpoints;
     let is_active = state.observer.as_ref().is_some_and(|observer| observer.is_active());
     state.is_observing = is_active || state.observer.as_ref().is_some_and(|it| it.needs_writes());
-    let captured = &mut sandbox.output.log().captured;
-    if is_active != captured.is_some() {
+    let log = sandbox.output.log();
+    if is_active != log.is_capturing() {
         state.entered.clear();
-        *captured = is_active.then(Vec::new);
+        log.pipes.iter_mut().for_each(|pipe| pipe.captured = is_active.then(Vec::new));
     }
     let needs_lines = is_active && state.observer.as_ref().is_some_and(|it| it.has_log_failpoint());
     sandbox.output.capture_commands(needs_lines);
@@ -109,7 +109,7 @@ fn observe_result(sandbox: &mut Sandbox, thread: ThreadId, result: i64) -> Optio
         Some(_) if result < 0 => return None,
         Some(event) => sandbox.failpoints.observe(GuestEvent::Syscall(SyscallEdge::After, &event)),
         // Forwarding the log here moves its lines within the trace, which changes the trace hash.
-        None if sandbox.output.log().captured.is_none() => return None,
+        None if !sandbox.output.log().is_capturing() => return None,
         None => {
             let command_id = sandbox.process(thread).command_id;
             let lines = sandbox.output.take_captured(command_id);

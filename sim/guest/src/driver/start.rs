@@ -36,8 +36,8 @@ use crate::volume::VolumeMount;
 use crate::watchdog::Watchdog;
 use crate::{fd, sys, syscalls};
 
-/// Capacity of the guest's stdout and stderr pipe, in bytes.
-const OUTPUT_CAPACITY: usize = 1 << 20;
+/// Capacity of each of the guest's two output pipes, in bytes.
+const OUTPUT_CAPACITY: usize = 512 << 10;
 
 pub(crate) fn start(
     config: &Config,
@@ -60,10 +60,12 @@ pub(crate) fn start(
     let clock = GuestClock::new(&open(directory.clock_path())?, uptime_ns)?;
     let urandom = open(directory.urandom_path())?;
     rustix::io::ioctl_fionbio(&urandom, true).map_err(io::Error::from)?;
-    let (output, writer) = fd::output_pipe(OUTPUT_CAPACITY)?;
+    let (stdout, stdout_writer) = fd::output_pipe(OUTPUT_CAPACITY)?;
+    let (stderr, stderr_writer) = fd::output_pipe(OUTPUT_CAPACITY)?;
     let setup = SandboxSetup { config, host, address, files: &store };
-    // Our copy of the pipe's write end is closed when the plan is dropped.
-    let mut plan = directory.build_rootfs(&setup, seccomp_filter())?.redirect(writer, &[1, 2]);
+    // Our copies of the write ends are closed when the plan is dropped.
+    let plan = directory.build_rootfs(&setup, seccomp_filter())?;
+    let mut plan = plan.redirect(stdout_writer, &[1]).redirect(stderr_writer, &[2]);
     let (tracks_changes, discard) = (host.disk.may_lose_power(), handle.discard);
     let mut tracking_random = random.clone(); // tracking must not advance `random`
     if tracks_changes {
@@ -76,7 +78,8 @@ pub(crate) fn start(
     let pid = handle.cache.spawn(&plan, ProcessNamespaces::New).map_err(Error::Start)?;
 
     let poller = Arc::new(Poller::new()?);
-    poller.watch(&output, EventSource::Output, EventFlags::IN)?;
+    poller.watch(&stdout, EventSource::Output, EventFlags::IN)?;
+    poller.watch(&stderr, EventSource::Output, EventFlags::IN)?;
     poller.watch(&urandom, EventSource::Urandom, EventFlags::OUT)?;
     let message_directory = format!("/proc/{pid}/root{MESSAGE_DIRECTORY}");
     let messages =
@@ -108,7 +111,7 @@ pub(crate) fn start(
         exit: None,
         ptys: None,
         urandom: Urandom::new(urandom, &mut random),
-        output: Outputs::new(output, host.out.clone(), messages.transpose()?),
+        output: Outputs::new([stdout, stderr], host.out.clone(), messages.transpose()?),
         exec_sessions: Vec::new(),
         limits: Limits::new(config, pid),
         failpoints: FailpointState::new(handle.observer),

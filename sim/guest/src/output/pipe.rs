@@ -1,6 +1,6 @@
-//! Forwards a guest's stdout and stderr to the host's log.
+//! Forwards a guest's stdout or stderr to the host's log.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::VecDeque;
 use std::fs::File;
 use std::io::{self, Read};
 use std::os::fd::OwnedFd;
@@ -30,12 +30,16 @@ pub(crate) struct GuestOutput {
     earlier_writers: VecDeque<(ProcessId, u64)>,
     read_bytes: u64,
     /// The last output line that looks like an error, or else the last line. Used in exit errors.
-    pub(crate) exit_message: String,
-    /// Warnings already logged, so that each is logged only once.
-    warnings: BTreeSet<String>,
+    pub(super) exit_line: Option<ExitLine>,
     /// The lines that have not been checked against failpoints yet, while events are observed.
     pub(crate) captured: Option<Vec<String>>,
     recent_lines: VecDeque<RecentLine>,
+}
+
+pub(super) struct ExitLine {
+    pub(super) text: String,
+    pub(super) is_error: bool,
+    pub(super) read_ns: u64,
 }
 
 struct RecentLine {
@@ -49,7 +53,6 @@ struct RecentLine {
 
 impl GuestOutput {
     pub(super) fn new(pipe: File, log: StandardOutput) -> Self {
-        let exit_message = "no output".to_owned();
         Self {
             pipe,
             log,
@@ -58,8 +61,7 @@ impl GuestOutput {
             writer: 0,
             earlier_writers: VecDeque::new(),
             read_bytes: 0,
-            exit_message,
-            warnings: BTreeSet::new(),
+            exit_line: None,
             captured: None,
             recent_lines: VecDeque::new(),
         }
@@ -71,13 +73,9 @@ impl GuestOutput {
         Ok((Self::new(reader, log), writer))
     }
 
-    /// Logs a denied operation or exceeded limit once, and records it as the likely cause if the
-    /// guest exits.
-    pub(crate) fn warn_denied(&mut self, diagnostic: String) {
-        if self.warnings.insert(diagnostic.clone()) {
-            self.log.line(&format!("squall: {diagnostic}"));
-            self.exit_message = diagnostic;
-        }
+    pub(super) fn warn(&mut self, diagnostic: String) {
+        self.log.line(&format!("squall: {diagnostic}"));
+        self.exit_line = Some(ExitLine::new(diagnostic));
     }
 
     /// Attributes the data that is written from now on to `process`. The pipe is not read, because
@@ -134,13 +132,11 @@ impl GuestOutput {
                 self.remember_line(text);
             }
             let text = &text[..text.floor_char_boundary(TEXT_LINE_MAX_BYTES)];
-            let is_error = |text: &str| {
-                let text = text.to_lowercase();
-                ["error", "exception", "fatal", "panic"].iter().any(|word| text.contains(word))
-            };
+            let line = ExitLine::new(text.trim().to_owned());
             // Many programs log the cause of their exit and then further lines.
-            if !text.trim().is_empty() && (is_error(text) || !is_error(&self.exit_message)) {
-                self.exit_message = text.trim().to_owned();
+            let has_error = self.exit_line.as_ref().is_some_and(|it| it.is_error);
+            if !line.text.is_empty() && (line.is_error || !has_error) {
+                self.exit_line = Some(line);
             }
         }
     }
@@ -185,5 +181,13 @@ impl GuestOutput {
     /// Returns the device number of the kernel's pipefs.
     pub(crate) fn pipefs_device(&self) -> u64 {
         rustix::fs::fstat(&self.pipe).map_or(0, |stat| stat.st_dev)
+    }
+}
+
+impl ExitLine {
+    fn new(text: String) -> Self {
+        let lower = text.to_lowercase();
+        let is_error = ["error", "exception", "fatal", "panic"].iter().any(|it| lower.contains(it));
+        Self { text, is_error, read_ns: host_ns(libc::CLOCK_MONOTONIC) }
     }
 }

@@ -84,7 +84,7 @@ impl Sandbox {
         if !is_main && command_id == 0 {
             return; // a health check, probe, hook or shell
         }
-        let mut log_bytes = [0; 3];
+        let mut log_bytes = [0; 4];
         for (bytes, pipe) in log_bytes.iter_mut().zip(self.output.logged_pipes(command_id)) {
             *bytes = pipe.written_bytes();
         }

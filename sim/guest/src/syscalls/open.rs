@@ -45,7 +45,7 @@ pub(super) fn readlink(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) 
         let number = number.strip_suffix(']')?.parse().ok()?;
         let device = match kind {
             "socket" => sandbox.sockets.sockfs_device,
-            "pipe" => sandbox.output.log().pipefs_device(),
+            "pipe" => sandbox.output.log().pipes[0].pipefs_device(),
             _ => 0,
         };
         let shown = sandbox.files.ids().inode(device, number);

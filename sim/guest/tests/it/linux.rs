@@ -52,6 +52,15 @@ fn socket_addresses_and_errors_match_linux() {
 
 #[test]
 #[needs(GUESTS)]
+fn partial_lines_of_stdout_and_stderr_do_not_mix() {
+    let script =
+        "printf o; printf e >&2; sleep 1; echo ut; echo rr >&2; exec >&-; sleep 1; printf end >&2";
+    let lines = run_twice(&[GuestHost("one", &["sh", "-c", script])]);
+    assert_eq!(texts(&lines), ["out", "err", "end"]);
+}
+
+#[test]
+#[needs(GUESTS)]
 fn sockets_share_a_port_as_on_linux() {
     assert_matches_linux(&[&compile("linux/ports.c", "ports")], "ports.txt");
 }
