@@ -165,7 +165,7 @@ impl Files {
     pub(crate) fn report_unapplied_power_losses(&self, host: &Host) {
         for mount in self.store.volume_mounts.lock().iter() {
             if let Some(text) = mount.take_unapplied_power_loss() {
-                host.out.report_unsupported(&text);
+                host.out.report_note(&text);
             }
         }
     }

@@ -80,7 +80,7 @@
 //!   first MiB of a memory mapping. Every sync commits all directory operations, and a failed sync
 //!   loses only appended data.
 //! - A power loss reverts changes to a shared Compose volume only if no other guest that mounts it
-//!   is running. Otherwise, and in Kubernetes, unsynced changes make the run inconclusive.
+//!   is running. Otherwise, and in Kubernetes, unsynced changes are kept, and the report has a note.
 //! - After a connection reset, a guest's `send` with `MSG_NOSIGNAL` fails with EPIPE instead of
 //!   ECONNRESET, and polling does not report POLLERR.
 //! - A guest acquires a file lock up to a millisecond late if the file is on a shared volume.

@@ -2,7 +2,7 @@
 //!
 //! Containers on one machine share the page cache of a local volume, so its unsynced changes are
 //! reverted when the last running guest that mounts it loses power. In every other case they
-//! survive, and the next guest that could read them reports the power loss as unsupported.
+//! survive, and the next guest that could read them reports this in a note.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -105,14 +105,12 @@ impl VolumeMount {
         if changed_at_ns.is_some_and(|at_ns| now_ns.saturating_sub(at_ns) < WRITEBACK_NS)
             && self.files.has_unsynced_changes(now_ns)
         {
-            let reason = if is_local {
-                "while another container that mounts it was running; power off all containers \
-                 that mount it in one step, or use `kill`"
-            } else {
-                "which is on a file server; use a volume that is not shared, or use `kill`"
-            };
+            let reason =
+                if is_local { "another container was using" } else { "is on a file server" };
             let path = self.mount_point.display();
-            let text = format!("a power loss with unsynced changes in the volume {path}, {reason}");
+            let text = format!(
+                "a power loss kept the unsynced changes in the volume {path}, which {reason}"
+            );
             users.unapplied.get_or_insert((now_ns, text));
         }
         Vec::new()

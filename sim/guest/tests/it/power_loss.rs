@@ -187,7 +187,10 @@ fn power_loss_that_cannot_affect_a_shared_volume_is_reported() {
         let options = RunOptions { fault, shared, is_shared_remotely, ..RunOptions::default() };
         let (first, second) = (["sh", "-c", first], ["sh", "-c", second]);
         let hosts = [GuestHost("one", &first), GuestHost("two", &second)];
-        is_logged(&run_for(4, options, &hosts).lines, "unsynced changes in the volume /var/shared")
+        let note = "a power loss kept the unsynced changes in the volume /var/shared";
+        let lines = run_for(4, options, &hosts).lines;
+        assert!(!is_logged(&lines, "squall_unsupported"));
+        is_logged(&lines, note)
     };
     assert!(is_reported(&write_to_volume(""), "sleep 100", false));
     assert!(is_reported(&write_to_volume(""), "true", true));
