@@ -57,6 +57,7 @@ mod filter;
 mod ipc;
 mod memory;
 mod net;
+mod numa;
 mod open;
 mod paths;
 mod pi_futex;

@@ -239,6 +239,25 @@ fn official_python_client_elects_a_leader() {
 }
 
 /// Runs a scenario.
+#[test]
+#[needs(GUESTS)]
+fn numa_policies_are_denied_only_by_the_default_seccomp_profile() {
+    let number = if cfg!(target_arch = "x86_64") { 238 } else { 237 }; // `set_mempolicy`
+    let scenario = format!(
+        "scenario: x\nsystem: {{kubernetes: pod.yaml, use: {{a: real}}}}
+workload: {{service: a, command: [perl, -e, 'exit -syscall({number}, 0, 0, 0)']}}"
+    );
+    for (context, status) in [("{}", 0), ("{seccompProfile: {type: RuntimeDefault}}", 1)] {
+        let pod = format!(
+            "apiVersion: v1\nkind: Pod\nmetadata: {{name: a}}
+spec: {{securityContext: {context}, containers: [{{name: a, image: a, command: [sleep, '99']}}]}}"
+        );
+        let project =
+            crate::common::directory_with("numa", &[("pod.yaml", &pod), ("x.yaml", &scenario)]);
+        crate::common::run(&project, "run x.yaml", status);
+    }
+}
+
 fn run(scenario: &str, variant: Option<&str>) -> RunRecord {
     let project = directory(&format!("kubernetes-{scenario}-{}", variant.unwrap_or("default")));
     let sources = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/kubernetes");

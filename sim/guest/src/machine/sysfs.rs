@@ -10,7 +10,7 @@ pub(crate) const CGROUP_DIRECTORY: &str = "/sys/fs/cgroup";
 
 const CPU_PERIOD_US: u64 = 100_000;
 
-const CONSTANT_FILES: [(&str, &str); 22] = [
+const CONSTANT_FILES: [(&str, &str); 26] = [
     ("devices/system/cpu/cpu0/topology/core_id", "0"),
     ("devices/system/cpu/cpu0/topology/core_siblings", "1"),
     ("devices/system/cpu/cpu0/topology/physical_package_id", "0"),
@@ -18,6 +18,10 @@ const CONSTANT_FILES: [(&str, &str); 22] = [
     ("devices/system/cpu/online", "0"),
     ("devices/system/cpu/possible", "0"),
     ("devices/system/cpu/present", "0"),
+    ("devices/system/node/node0/cpulist", "0"),
+    ("devices/system/node/node0/cpumap", "1"),
+    ("devices/system/node/node0/distance", "10"),
+    ("devices/system/node/online", "0"),
     ("kernel/mm/transparent_hugepage/enabled", "always [madvise] never"),
     ("kernel/mm/transparent_hugepage/hpage_pmd_size", "2097152"),
     ("fs/cgroup/cgroup.controllers", "cpuset cpu memory pids"),
@@ -56,7 +60,13 @@ pub(crate) fn files(limits: &GuestLimits) -> Vec<(&'static str, String)> {
     let used = limits.used_bytes();
     let quota_us = limits.cpu_millis.map(|millis| millis.saturating_mul(CPU_PERIOD_US / 1_000));
     let quota_us = quota_us.map_or("max".to_owned(), |quota_us| quota_us.to_string());
+    let [total_kib, free_kib] =
+        [limits.memory_bytes, limits.memory_bytes.saturating_sub(used)].map(|it| it >> 10);
     let configured = [
+        (
+            "devices/system/node/node0/meminfo",
+            format!("Node 0 MemTotal: {total_kib} kB\nNode 0 MemFree: {free_kib} kB"),
+        ),
         ("fs/cgroup/cpu.max", format!("{quota_us} {CPU_PERIOD_US}")),
         ("fs/cgroup/cpu.stat", cpu_stat(CpuTime::default())),
         ("fs/cgroup/memory.current", used.to_string()),

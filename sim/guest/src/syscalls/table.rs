@@ -16,7 +16,7 @@ use super::rule::Action::{Allow, Fail, Intercept, Observe};
 use super::rule::Mode::{CodePatching, DiskFault, FileWrites, ProcessLimit, SyncFd, UdpError};
 use super::rule::{ALWAYS, Condition, Rule, Test, has, is};
 use super::{
-    cpu_time, files, ipc, net, open, pass_through, process, stat, sync, system, thread, time,
+    cpu_time, files, ipc, net, numa, open, pass_through, process, stat, sync, system, thread, time,
     timer, user, wait,
 };
 use crate::arch;
@@ -288,9 +288,9 @@ table! {
     234 131 tgkill:                  INTERCEPTED => process::kill[0 1 2];
     235   _ utimes:                  SET_TIMES.on(&[Path(0)]) => pass_through[];
     236   _ vserver:                 DENIED;
-    237 235 mbind:                   DENIED;
-    238 237 set_mempolicy:           DENIED;
-    239 236 get_mempolicy:           DENIED;
+    237 235 mbind:                   NUMA => numa::set_policy[2];
+    238 237 set_mempolicy:           NUMA => numa::set_policy[0];
+    239 236 get_mempolicy:           NUMA => numa::get_policy[4];
     240 180 mq_open:                 KERNEL;
     241 181 mq_unlink:               KERNEL;
     242 182 mq_timedsend:            INTERCEPTED.with(&[Restarts]) => ipc::operate[0 2 3];
@@ -443,6 +443,8 @@ const INTERCEPTED: SyscallRow = stops(&[Intercept.always()]);
 const OBSERVED: SyscallRow = stops(&[Observe.always()]);
 const SET_ATTRIBUTES: SyscallRow = INTERCEPTED.does(SetAttributes).costs(3_000);
 const SET_TIMES: SyscallRow = INTERCEPTED.does(SetTimes).costs(3_000);
+const NUMA: SyscallRow = INTERCEPTED
+    .partial("Policies are ignored. Fails with `EPERM` under the default seccomp profile.");
 const ABSENT: SyscallRow = SyscallRow::new(Support::Absent, &[Fail(libc::ENOSYS).always()]);
 const DENIED: SyscallRow = SyscallRow::new(Support::Denied, &[Fail(libc::EPERM).always()]);
 
