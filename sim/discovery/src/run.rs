@@ -14,6 +14,7 @@ use squall_platform_simulated::{ContainerExec, TrafficLog, record_http};
 use squall_record::{HttpResult, Name, RunRecord, THE_SYSTEM_STARTS, Verdict};
 use squall_runner::call_inventory::CallSink;
 use squall_runner::journal::Journal;
+use squall_runner::runner::SETUP_COMPLETES;
 use squall_runner::{ProgressListener, RunError, RunOptions, diagnosis};
 use squall_scenario::file::{DEFAULT_STARTUP_TIMEOUT, PhaseLength, ScenarioPhase};
 use squall_scenario::timeline::Timeline;
@@ -73,6 +74,9 @@ pub fn discover(
     for test in &examples.tests {
         report(0, "recording the requests of the tests");
         let (requests, record) = record_test(test, exec)?;
+        if let Some(cause) = setup_error(&record) {
+            return Ok(inconclusive(test, record, cause));
+        }
         if requests.is_empty() {
             let failed = record.summary.invariants.iter().find(|one| one.passed == Some(false));
             let cause = match failed {
@@ -109,6 +113,9 @@ pub fn discover(
         };
         report(percent, &format!("{activity}, {now_s} s of virtual time"));
     })?;
+    if let Some(cause) = setup_error(&record) {
+        return Ok(inconclusive(plan, record, cause));
+    }
     let results = std::mem::take(&mut *state.results.lock());
     let (hidden, anomalies) = (results.hidden_failures(&entries), &results.workload.anomalies);
     let has_response = results.paths.iter().any(ProbedPath::has_response);
@@ -171,6 +178,11 @@ fn with_scenario(plan: &ScenarioPlan, mut scenario: Scenario) -> ScenarioPlan {
         entry::declared_startup(plan).clamp(DEFAULT_STARTUP_TIMEOUT, STARTUP_TIMEOUT_MAX);
     let timeline = Arc::new(Timeline::new(&scenario));
     ScenarioPlan { timeline, scenario: Arc::new(scenario), ..plan.clone() }
+}
+
+fn setup_error(record: &RunRecord) -> Option<String> {
+    let check = record.summary.invariants.iter().find(|one| one.name == SETUP_COMPLETES)?;
+    Some(format!("the setup failed: {}", check.detail))
 }
 
 fn inconclusive(plan: &ScenarioPlan, mut record: RunRecord, cause: String) -> DiscoveryOutcome {

@@ -28,6 +28,11 @@ pub struct Selection {
     #[cfg_attr(feature = "clap", arg(long))]
     #[serde(rename = "explored", skip_serializing_if = "std::ops::Not::not")]
     pub explore: bool,
+    /// Run a command in a service before the workload, such as 'api: ./manage.py migrate'
+    /// (repeatable); replaces the scenario's `setup`
+    #[cfg_attr(feature = "clap", arg(long, value_name = "SERVICE: COMMAND"))]
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub setup: Vec<String>,
     /// Run a command in a service as the workload, such as 'tests: pytest -x'
     #[cfg_attr(feature = "clap", arg(long, value_name = "SERVICE: COMMAND"))]
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -89,6 +94,7 @@ impl Selection {
             variant,
             implementations,
             explore,
+            setup,
             test,
             requests,
             files,
@@ -105,6 +111,7 @@ impl Selection {
             ("--profile", profiles.as_slice()),
             ("--use", implementations.as_slice()),
             ("--variant", variant.as_slice()),
+            ("--setup", setup.as_slice()),
             ("--test", test.as_slice()),
             ("--request", requests.as_slice()),
             ("--branch", branch.as_slice()),

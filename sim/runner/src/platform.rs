@@ -201,8 +201,8 @@ pub struct ContainerCommand {
     pub id: u32,
     /// The program and its arguments.
     pub args: Vec<String>,
-    /// Whether the command injects or undoes a fault, and so is not part of the workload.
-    pub is_fault: bool,
+    /// Whether the command belongs to the setup or to a fault, and so is not part of the workload.
+    pub is_auxiliary: bool,
     /// The lines of stdin, without newlines. Default: `/dev/null`.
     pub input: Option<mpsc::Receiver<String>>,
     /// Receives each line of stdout first. Default: all lines are recorded.

@@ -102,7 +102,7 @@ impl ProgressListener for () {}
 const WORKLOAD_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// Name of the check that is inconclusive if the setup does not complete.
-const SETUP_COMPLETES: &str = "setup-completes";
+pub const SETUP_COMPLETES: &str = "setup-completes";
 
 const SETUP_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
@@ -215,6 +215,7 @@ impl Runner {
                 return outcome;
             }
         };
+        let setup_commands = self.journal.reports().command_count();
         let start = self.platform.now();
         self.progress.system_is_up(start);
         self.progress.pods_scheduled(&self.journal.nodes());
@@ -255,7 +256,9 @@ impl Runner {
         outcome.recurring = recurring.map(Name::from).collect();
         outcome.coverage = std::mem::take(&mut *coverage.lock()).finish(&*self.platform);
         outcome.end = Some(self.platform.now());
-        let has_programs = !self.workloads.is_empty() || self.journal.reports().has_commands();
+        let has_programs = !self.workloads.is_empty()
+            || generated.is_some()
+            || self.journal.reports().command_count() > setup_commands;
         outcome.access = recorder.access().max(has_programs.then_some(Access::Unknown));
         outcome.requests = recorder.take();
         outcome.exchanges = recorder.take_exchanges();
@@ -303,9 +306,12 @@ impl Runner {
         text
     }
 
-    /// Waits for the SDK's `setup_complete` message, if the scenario requires it. Then sets up the
-    /// generated workload, if there is one.
+    /// Runs the setup commands, and waits for the SDK's `setup_complete` message if the scenario
+    /// requires it. Then sets up the generated workload, if there is one.
     async fn set_up(&self) -> Result<Option<Workload<'_>>, String> {
+        for setup in &self.scenario.system.setup {
+            CommandRunner::new(self).run_setup(setup).await?;
+        }
         let (start, limit) = (Instant::now(), self.scenario.system.startup_timeout);
         let must_wait = self.scenario.antithesis.wait_for_setup == Some(true)
             && self.platform.collects_all_messages();
@@ -419,7 +425,8 @@ impl RunnerOutcome {
         let allows_ineffective = self.scenario.allow_ineffective_faults;
         let untested_fault = self.coverage.apply(&observed_us, allows_ineffective, &mut record);
         // After an incomplete setup, each checker would only report that it has no operations.
-        let is_set_up = self.scenario.generated_workload.is_none()
+        let is_set_up = (self.scenario.generated_workload.is_none()
+            && self.scenario.system.setup.is_empty())
             || record.summary.invariants.iter().all(|it| it.name != SETUP_COMPLETES);
         let mut results =
             if is_set_up { invariants::check(&self.scenario, &mut record) } else { Vec::new() };

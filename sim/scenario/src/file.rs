@@ -103,7 +103,9 @@ pub use step::{
     EVENT_CONTAINER, EVENT_PEER, ExecStep, Failpoint, FailpointEvent, FaultTargets, HealScope,
     KubectlCommand, LinkEnd, Links, ScenarioStep, StepAction, SyscallPattern, WORKLOAD_TIMEOUT,
 };
-pub use system::{DEFAULT_STARTUP_TIMEOUT, DeclaredComputation, StartMode, SystemSpec};
+pub use system::{
+    DEFAULT_STARTUP_TIMEOUT, DeclaredComputation, SetupCommand, StartMode, SystemSpec,
+};
 pub use test_template::{AntithesisSettings, TestCommand, TestCommandKind};
 pub use values::{parse_command, texts};
 pub use workload::GeneratedWorkload;

@@ -183,7 +183,8 @@ fn overtime(scenario: &Scenario) -> Duration {
         Some(PropertySchedule::Once) => PROPERTY_TIMEOUT,
         Some(PropertySchedule::Every(_)) | None => Duration::ZERO,
     });
-    properties.chain(commands.max()).fold(Duration::ZERO, Duration::saturating_add)
+    let setup = scenario.system.setup.iter().map(|_| scenario.system.startup_timeout);
+    properties.chain(commands.max()).chain(setup).fold(Duration::ZERO, Duration::saturating_add)
 }
 
 /// Splits the phases into timeline segments. Consecutive fixed-duration phases share a segment;

@@ -13,7 +13,7 @@ use squall_record::{RequestOption, Selection};
 use squall_scenario::file::Located;
 use squall_scenario::{ProgramRegistry, Scenario, ScenarioPlan, Secrets};
 
-use crate::project::{directory, plan, test_workload};
+use crate::project::{directory, plan, service_command};
 
 /// The start of a masked value.
 const MASKED: &str = "***";
@@ -74,7 +74,7 @@ impl ProjectExamples {
             }
             let expected = "expected a curl command, an existing file, a URL or 'SERVICE: COMMAND'";
             let workload =
-                test_workload(value).map_err(|_| invalid(expected.to_owned()).help(USAGE))?;
+                service_command(value).map_err(|_| invalid(expected.to_owned()).help(USAGE))?;
             let suites = scenario.test_services(&workload.command, directory, source).into_iter();
             let active = suites.filter(|(_, is_active)| *is_active);
             scenario.system.exclude.extend(active.map(|(name, _)| Located::<String>::from(name)));

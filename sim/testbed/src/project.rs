@@ -6,7 +6,9 @@ use std::sync::Arc;
 use squall_explore::RunGenerator;
 use squall_host::{Diagnostic, Diagnostics};
 use squall_record::Selection;
-use squall_scenario::file::{ComposeSelection, ExecStep, ScenarioProgram, parse_command};
+use squall_scenario::file::{
+    ComposeSelection, ExecStep, ScenarioProgram, SetupCommand, parse_command,
+};
 use squall_scenario::{ProgramRegistry, Scenario, ScenarioPlan, TestHarness};
 
 use crate::Frontend;
@@ -147,6 +149,7 @@ pub(crate) fn read_scenario(
     let Selection {
         variant,
         implementations,
+        setup,
         test,
         files,
         profiles,
@@ -162,9 +165,16 @@ pub(crate) fn read_scenario(
         let (name, program) = use_entry(entry).map_err(|error| invalid("--use", entry, error))?;
         scenario.system.implementations.insert(name.to_owned(), ScenarioProgram::named(0, program));
     }
+    if !setup.is_empty() {
+        let commands = setup.iter().map(|text| match service_command(text) {
+            Ok(ExecStep { target, command, .. }) => Ok(SetupCommand { service: target, command }),
+            Err(error) => Err(invalid("--setup", text, &error)),
+        });
+        scenario.system.setup = commands.collect::<Result<_, _>>()?;
+    }
     let examples = ProjectExamples::read(&mut scenario, selection, programs)?;
     if let Some(test) = test {
-        let workload = test_workload(test).map_err(|error| invalid("--test", test, &error))?;
+        let workload = service_command(test).map_err(|error| invalid("--test", test, &error))?;
         let (service, directory) = (workload.target.value.clone(), directory(file));
         if scenario.use_test(workload, directory, &programs.source(directory))? {
             frontend.print(&format!(
@@ -199,7 +209,7 @@ fn use_entry(text: &str) -> Result<(&str, &str), &'static str> {
 }
 
 /// Parses `SERVICE: COMMAND`. The command is split as in Compose.
-pub(crate) fn test_workload(text: &str) -> Result<ExecStep, String> {
+pub(crate) fn service_command(text: &str) -> Result<ExecStep, String> {
     let (service, command) = text.split_once(':').unwrap_or_default();
     let (service, command) = (service.trim(), parse_command(command)?);
     if service.is_empty() || service.contains(char::is_whitespace) || command.is_empty() {

@@ -41,6 +41,7 @@ mod report;
 mod requested_steps;
 mod requests;
 mod secrets;
+mod setup;
 mod shell;
 mod shrink;
 mod signatures;

@@ -167,7 +167,8 @@ fn clients(search: &mut ShrinkSearch<'_>) {
 /// could cause the same check to fail for a different reason. Commands may use any service.
 fn services(search: &mut ShrinkSearch<'_>) {
     let commands = search.best.exec_commands().chain(search.best.property_commands());
-    let hosts: Vec<String> = commands.map(|exec| exec.target.value.clone()).collect();
+    let mut hosts: Vec<String> = commands.map(|exec| exec.target.value.clone()).collect();
+    hosts.extend(search.best.system.setup.iter().map(|setup| setup.service.value.clone()));
     // Assertions come from workloads in any container.
     let has_commands = !hosts.is_empty() || search.best.provides_sdk();
     for service in &search.goal.layout.services {

@@ -16,6 +16,7 @@ pub(super) fn from_scenario(scenario: &Scenario, system: &PlannedSystem) -> Arc<
         .exec_commands()
         .chain(scenario.property_commands())
         .flat_map(|exec| [&exec.command, &exec.undo])
+        .chain(scenario.system.setup.iter().map(|setup| &setup.command))
         .chain(scenario.generated_workload.iter().map(|workload| &workload.client))
         .collect();
     match system {

@@ -73,8 +73,8 @@ impl Reports {
         self.command_labels.len() as u32
     }
 
-    pub(crate) fn has_commands(&self) -> bool {
-        !self.command_labels.is_empty()
+    pub(crate) fn command_count(&self) -> usize {
+        self.command_labels.len()
     }
 
     /// Searches all later log lines for a pattern, including lines that the log drops.

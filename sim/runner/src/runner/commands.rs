@@ -2,6 +2,7 @@
 //! commands of properties.
 
 mod fault;
+mod setup;
 
 use std::future::Future;
 use std::time::Duration;
@@ -37,6 +38,7 @@ const LAST_LINES: usize = 30;
 /// The progress of a run, which determines the commands that may still run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum RunStage {
+    Setup,
     Phases,
     /// No more drivers or periodic properties start.
     Draining,
@@ -299,14 +301,15 @@ impl<'a> CommandRunner<'a> {
             for (container, host) in containers(self.runner, &exec.target)? {
                 let id = journal.reports().add_command(exec.label());
                 *running.lock() = Some((container.clone(), host, id));
-                let is_fault = exec.affects.is_some();
+                let is_auxiliary =
+                    exec.affects.is_some() || *self.stage.borrow() == RunStage::Setup;
                 let args = exec.command.clone();
-                let command = ContainerCommand { id, args, is_fault, ..Default::default() };
+                let command = ContainerCommand { id, args, is_auxiliary, ..Default::default() };
                 let started_us = micros(platform.now());
                 match platform.run_command(host, command).await {
                     Err(CommandError::NotRunning) => {}
                     result => {
-                        if !is_fault {
+                        if !is_auxiliary {
                             let observed_us = &mut journal.reports().observed_us;
                             observed_us.insert(container.clone(), micros(platform.now()));
                         }

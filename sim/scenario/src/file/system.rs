@@ -13,7 +13,7 @@ use super::Located;
 use super::manifests::{self, SystemManifests};
 use super::program::ScenarioProgram;
 use super::values::{
-    BoundedInteger, NonEmptyList, RawNames, all, is_default, located, non_default,
+    As, BoundedInteger, CommandLine, NonEmptyList, RawNames, all, is_default, located, non_default,
 };
 use crate::units::Time;
 
@@ -36,6 +36,8 @@ pub struct SystemSpec {
     pub start: StartMode,
     /// Maximum time for the whole system to start.
     pub startup_timeout: Duration,
+    /// The commands that prepare the system after it has started.
+    pub setup: Vec<SetupCommand>,
     /// Startup times per service or workload. They replace the estimates.
     pub startup: BTreeMap<String, Located<Duration>>,
     /// The long computations of each service or workload.
@@ -50,6 +52,16 @@ pub struct SystemSpec {
     /// Whether unsynced writes are tracked even if no step has a power loss.
     pub tracks_writes: bool,
     pub discard_unsynced: UnsyncedDiscard,
+}
+
+/// A command that prepares the system, such as a database migration.
+#[derive(Clone, Debug, PartialEq, Deserialize, Serialize, JsonSchema)]
+pub struct SetupCommand {
+    /// The service or container in which to run the command.
+    pub service: Located<String>,
+    /// The program and its arguments: a list, or a string that may use shell syntax.
+    #[serde(with = "As::<CommandLine>")]
+    pub command: Vec<String>,
 }
 
 /// A computation that follows a log line.
@@ -133,6 +145,10 @@ pub(super) struct SystemOptions {
     /// `data`, or a `random` subset. Simulation only. Default: `random`.
     #[serde(skip_serializing_if = "is_default")]
     discard_unsynced: UnsyncedDiscard,
+    /// Commands to run in order after the system has started and before the first phase, such as
+    /// migrations. One that fails is retried for up to `startup_timeout`. Default: none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    setup: Vec<SetupCommand>,
     /// Maximum time for the whole system to start. Default: 120s.
     startup_timeout: Option<Time>,
 }
@@ -167,6 +183,7 @@ pub(super) fn read(
         implementations: options.implementations,
         images: all(options.images),
         start: options.start,
+        setup: options.setup,
         startup_timeout: options.startup_timeout.map_or(DEFAULT_STARTUP_TIMEOUT, |time| time.0),
         startup: startup.collect(),
         computation: options.computation,
@@ -191,6 +208,7 @@ pub(super) fn to_raw(system: &SystemSpec) -> RawSystem {
             implementations: system.implementations.clone(),
             images: NonEmptyList::new(system.images.clone()),
             start: system.start,
+            setup: system.setup.clone(),
             startup: startup.collect(),
             computation: system.computation.clone(),
             scale: scale.collect(),

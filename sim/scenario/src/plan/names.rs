@@ -76,6 +76,9 @@ pub(super) fn check(
     if let Some(workload) = &scenario.generated_workload {
         lookup.workload(workload);
     }
+    for setup in &scenario.system.setup {
+        lookup.command(&setup.service, &setup.command);
+    }
     for command in &scenario.commands {
         lookup.command(&command.service, &command.command);
     }

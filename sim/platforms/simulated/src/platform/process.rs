@@ -182,7 +182,7 @@ impl SimulatedPlatform {
         let (guest, journal, id) = (self.guest(host), self.journal.clone(), command.id);
         let has_started = Arc::new(AtomicBool::new(false));
         let (started, policies) = (has_started.clone(), self.policies_of(host));
-        let reach = (!command.is_fault).then(|| self.options.reach.clone());
+        let reach = (!command.is_auxiliary).then(|| self.options.reach.clone());
         if command.input.is_some() {
             self.options.reach.add_workload(host); // like a container that reports its own operations
         }

@@ -73,7 +73,7 @@ impl ClientProcess {
         let command = ContainerCommand {
             id: command_id,
             args: workload.client.clone(),
-            is_fault: false,
+            is_auxiliary: false,
             input: Some(input),
             stdout_filter: Some(Arc::new(take_response)),
         };

@@ -193,6 +193,13 @@ fn system() -> impl Strategy<Value = SystemSpec> {
                         .keys()
                         .map(|name| (name.clone(), vec![computation.clone()].into()))
                         .collect(),
+                    setup: scale
+                        .keys()
+                        .map(|name| squall_scenario::file::SetupCommand {
+                            service: name.clone().into(),
+                            command: vec!["migrate".to_owned()],
+                        })
+                        .collect(),
                     exclude,
                     scale,
                     preemptions: is_warm.then(|| vec![12, 40]),
