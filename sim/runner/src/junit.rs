@@ -1,11 +1,9 @@
 //! Reads the results of tests from the JUnit XML that a command wrote to files or to its standard
 //! output.
 //!
-//! Any such document may be a fixture or the copy of an old report. Unless its timestamp decides that,
-//! a failed test that contradicts the exit status makes the result inconclusive.
+//! A document is current because the command wrote it. Its timestamps are ignored.
 
 mod case;
-mod origin;
 
 use std::ops::Range;
 
@@ -15,9 +13,7 @@ use squall_record::TestTimes;
 use squall_record::untrusted::plain_text;
 
 use crate::journal::micros;
-use crate::platform::SimulatedClock;
 pub(crate) use case::{TestFailure, TestOutcome};
-use origin::Origin;
 
 /// The start of both root elements, `testsuite` and `testsuites`.
 const START_TAG: &str = "<testsuite";
@@ -48,18 +44,16 @@ impl TestReport {
         files: &[WrittenFile],
         output: &CommandOutput,
         period_us: Range<u64>,
-        clock: Option<SimulatedClock>,
     ) -> Self {
         let (mut report, Range { start, end }) = (Self::default(), period_us);
-        let origin = |test: Node<'_, '_>| Origin::new(test, clock, end - start);
         for WrittenFile { path, text, age } in files {
             let written_us = end.saturating_sub(micros(*age)).max(start);
-            report.add(path, text, start..written_us, output.status, origin);
+            report.add(path, text, start..written_us, output.status);
         }
         if report.tests.is_empty()
             && let Some(text) = embedded_xml(&output.stdout)
         {
-            report.add("its standard output", &text, start..end, output.status, origin);
+            report.add("its standard output", &text, start..end, output.status);
         }
         let is_skipped = |test: &TestResult| matches!(test.outcome, TestOutcome::Skipped);
         if output.status == 0 && !report.tests.is_empty() && report.tests.iter().all(is_skipped) {
@@ -73,14 +67,7 @@ impl TestReport {
     }
 
     /// Adds the tests of a document that was complete at the end of `period_us`, if it is JUnit XML.
-    fn add(
-        &mut self,
-        source: &str,
-        text: &str,
-        period_us: Range<u64>,
-        status: i32,
-        origin: impl Fn(Node<'_, '_>) -> Origin,
-    ) {
+    fn add(&mut self, source: &str, text: &str, period_us: Range<u64>, status: i32) {
         if !text.contains(START_TAG) {
             return;
         }
@@ -89,27 +76,15 @@ impl TestReport {
         let text = lines.join("\n").replace(|it: char| it < ' ' && !"\n\t".contains(it), "");
         let is_inconclusive = match Document::parse(&text) {
             Ok(document) if case::is_suite(document.root_element()) => {
-                let mut cases = case::all(&document);
-                let is_inconclusive = status == 0
-                    && cases.iter().any(|test| {
-                        origin(*test) == Origin::Unknown
-                            && matches!(case::outcome(*test), TestOutcome::Failed(_))
-                    });
-                cases.retain(|test| match origin(*test) {
-                    Origin::Current => true,
-                    Origin::Stale => false,
-                    Origin::Unknown => !is_inconclusive,
-                });
-                self.add_cases(&cases, period_us);
-                is_inconclusive
+                self.add_cases(&case::all(&document), period_us);
+                false
             }
             Ok(_) => false,
             Err(_) => status == 0 && (text.contains("<failure") || text.contains("<error")),
         };
         if is_inconclusive && self.problem.is_none() {
             self.problem = Some(format!(
-                "it exited with 0, but {source} lists a failed test that may be from another run; \
-                 exit with the status of the tests, or delete XML that is not their report"
+                "it exited with 0, but {source} is malformed XML that lists a failed test"
             ));
         }
     }
@@ -150,7 +125,7 @@ fn embedded_xml(stdout: &str) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    use std::time::{Duration, SystemTime};
+    use std::time::Duration;
 
     use super::*;
 
@@ -160,7 +135,7 @@ mod tests {
         let age = Duration::from_secs(1);
         let file = |text: &&str| WrittenFile { path: "r.xml".into(), text: (*text).into(), age };
         let output = CommandOutput { stdout: stdout.to_owned(), ..CommandOutput::status(status) };
-        TestReport::read(&Vec::from_iter(files.iter().map(file)), &output, 0..10_000_000, None)
+        TestReport::read(&Vec::from_iter(files.iter().map(file)), &output, 0..10_000_000)
     }
 
     #[test]
@@ -209,15 +184,13 @@ E       assert 500 == 201</failure></testcase>
     }
 
     #[test]
-    fn successful_command_is_inconclusive_only_if_tests_failed_or_all_were_skipped() {
+    fn successful_command_is_inconclusive_only_if_its_report_is_malformed_or_all_skipped() {
         let with = |child: &str| PASSED.replace("/>", &format!("><{child}/></testcase>"));
         let (failed, skipped) = (with("failure"), with("skipped"));
         let (head, tail) = (&failed[..failed.len() - 5], &failed[40..]);
         for (files, stdout, is_inconclusive) in [
-            (vec![PASSED, failed.as_str()], "", true),
             (vec![PASSED, head], "", true),
             (vec![skipped.as_str()], "", true),
-            (vec![], failed.as_str(), true),
             (vec![], tail, true),
             (vec!["", "<project/>", "<testsuites/>", "<testsuite"], "", false),
             (vec![], "test_parse[<testsuite></testsuite>] PASSED", false),
@@ -226,37 +199,12 @@ E       assert 500 == 201</failure></testcase>
             assert_eq!(report.problem.is_some(), is_inconclusive, "{files:?} {stdout}");
             assert_eq!(report.failed().count(), 0);
         }
+        assert_eq!(
+            [read(0, &[&failed], ""), read(0, &[], &failed)].map(|it| it.failed().count()),
+            [1, 1]
+        );
         let printed = read(0, &[], &format!("1 < 2\n{PASSED}\n{PASSED}\ndone"));
         assert_eq!((printed.tests.len(), printed.problem), (2, None));
-    }
-
-    #[test]
-    fn timestamp_decides_whether_a_failed_test_counts() {
-        // 2025-01-01 00:00:10 UTC
-        let now = SystemTime::UNIX_EPOCH + Duration::from_secs(1_735_689_610);
-        let [exact, skewed] =
-            [false, true].map(|was_skewed| Some(SimulatedClock { now, was_skewed }));
-        let (counted, ignored, inconclusive) = ((1, false), (0, false), (0, true));
-        for (timestamp, clock, status, expected) in [
-            ("2025-01-01T00:00:01.250000", exact, 0, counted),
-            ("2024-12-31T16:00:01", exact, 0, counted),
-            ("2025-01-01T14:00:01+14:00", exact, 0, counted),
-            ("2025-01-01T01:00:01Z", skewed, 0, counted),
-            ("2025-03-01T00:00:01", exact, 0, ignored),
-            ("2024-12-30T00:00:01", exact, 1, ignored),
-            ("2025-03-01T00:00:01", skewed, 0, inconclusive),
-            ("2025-03-01T00:00:01", skewed, 1, counted),
-            ("2025-01-01T00:00:01", None, 0, inconclusive),
-            ("1970-01-01T00:00:00", exact, 0, inconclusive),
-            ("", exact, 0, inconclusive),
-        ] {
-            let test = "<testcase name='a'><failure/></testcase>";
-            let xml = format!("<testsuite timestamp='{timestamp}'>{test}</testsuite>");
-            let output = CommandOutput::with_stdout(status, xml);
-            let report = TestReport::read(&[], &output, 0..10_000_000, clock);
-            let actual = (report.failed().count(), report.problem.is_some());
-            assert_eq!(actual, expected, "{timestamp} {clock:?} {status}");
-        }
     }
 
     #[test]

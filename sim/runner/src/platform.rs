@@ -8,7 +8,7 @@
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::sync::Arc;
-use std::time::{Duration, SystemTime};
+use std::time::Duration;
 
 use futures::future::BoxFuture;
 use squall_chaos::{SelectablePod, ServiceRef};
@@ -31,9 +31,9 @@ pub trait Platform: Send + Sync + 'static {
     /// Returns the time since the start of the run, on the platform's clock.
     fn now(&self) -> Duration;
 
-    /// Returns the wall clock of a simulation, or `None` on a real platform.
-    fn simulated_clock(&self) -> Option<SimulatedClock> {
-        None
+    /// Returns true if time is virtual.
+    fn is_simulated(&self) -> bool {
+        false
     }
 
     /// Sleeps with the finest resolution that the platform has.
@@ -142,15 +142,6 @@ pub trait Platform: Send + Sync + 'static {
     ) -> SystemFuture<Vec<String>> {
         Box::pin(async { Err("this platform cannot change a container's files".to_owned()) })
     }
-}
-
-/// The wall clock of a simulation.
-#[derive(Clone, Copy, Debug)]
-pub struct SimulatedClock {
-    /// The current time, without clock faults.
-    pub now: SystemTime,
-    /// Whether any host has had a clock fault.
-    pub was_skewed: bool,
 }
 
 /// A failpoint whose names have been resolved to hosts.

@@ -172,7 +172,7 @@ fn commands_agree_on_the_default_failure_and_can_select_another() {
 
 #[test]
 #[needs(GUESTS)]
-fn failed_test_overrides_the_exit_status_only_if_its_suite_has_the_simulated_date() {
+fn failed_test_overrides_the_exit_status_regardless_of_its_date() {
     let passed = "<testsuite><testcase name='a'/></testsuite>";
     let fail = "sed 's,/>,><error/></testcase>,' junit.xml > t; mv t new.xml";
     let dated =
@@ -180,10 +180,10 @@ fn failed_test_overrides_the_exit_status_only_if_its_suite_has_the_simulated_dat
     for (command, status, part) in [
         ("cp junit.xml new.xml", 0, "test a"),
         ("touch junit.xml empty.xml", 0, "passed"),
-        (fail, 2, "new.xml lists a failed test"),
+        (fail, 1, "FAIL test a"),
         (format!("{fail}; exit 1").as_str(), 1, "FAIL test a"),
-        (dated("$(date +%FT%T)").as_str(), 1, "FAIL test a"),
-        (dated("2023-05-06T07:08:09").as_str(), 0, "passed"),
+        (format!("{fail}; rm new.xml").as_str(), 0, "passed"),
+        (dated("2023-05-06T07:08:09").as_str(), 1, "FAIL test a"),
     ] {
         let project = project("report", command, ("junit.xml", passed));
         let text = run_unwrapped(&project, "run x.yaml", status);

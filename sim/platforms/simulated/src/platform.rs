@@ -15,7 +15,7 @@ mod process;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::{Arc, MutexGuard, OnceLock};
-use std::time::{Duration, SystemTime};
+use std::time::Duration;
 
 use futures::future::{BoxFuture, FutureExt};
 use squall_container::HostManager;
@@ -32,8 +32,7 @@ use squall_record::dump::ProcessStacks;
 use squall_record::{ActivityTrigger, Contact, Event};
 use squall_runner::journal::Journal;
 use squall_runner::platform::{
-    ArmedFailpoint, CommandFuture, ContainerCommand, FailpointRequest, Platform, SimulatedClock,
-    SystemFuture,
+    ArmedFailpoint, CommandFuture, ContainerCommand, FailpointRequest, Platform, SystemFuture,
 };
 use squall_scenario::file::{self, Scenario, ScenarioStep};
 use tokio::sync::{Notify, oneshot};
@@ -98,8 +97,6 @@ struct State {
     /// return.
     powered_off: BTreeSet<HostId>,
     waiting: Vec<(HostId, oneshot::Sender<()>)>,
-    /// Whether any host has had a clock fault.
-    was_skewed: bool,
 }
 
 struct HostState {
@@ -291,8 +288,8 @@ impl Platform for SimulatedPlatform {
         self.control.now()
     }
 
-    fn simulated_clock(&self) -> Option<SimulatedClock> {
-        Some(SimulatedClock { now: SystemTime::now(), was_skewed: self.lock().was_skewed })
+    fn is_simulated(&self) -> bool {
+        true
     }
 
     fn sleep_precisely(&self, duration: Duration) -> BoxFuture<'static, ()> {
@@ -428,10 +425,7 @@ impl Platform for SimulatedPlatform {
         match fault {
             HostFault::Stress(stressors) => self.control.set_stress(host, stressors),
             HostFault::Disk(rules) => self.control.set_disk(host, rules),
-            HostFault::Clock(skew) => {
-                self.lock().was_skewed = true;
-                self.control.set_clock(host, skew);
-            }
+            HostFault::Clock(skew) => self.control.set_clock(host, skew),
             HostFault::Http(rules) => {
                 self.change(host, |host| host.http = rules);
                 self.apply_http_rules(host);

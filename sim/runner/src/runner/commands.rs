@@ -316,8 +316,7 @@ impl<'a> CommandRunner<'a> {
                         let files = journal.reports().xml_files.remove(&id).unwrap_or_default();
                         let period_us = started_us..micros(platform.now());
                         return result.map(|output| {
-                            let clock = platform.simulated_clock();
-                            let report = TestReport::read(&files, &output, period_us, clock);
+                            let report = TestReport::read(&files, &output, period_us);
                             Completed { id, container, output, report }
                         });
                     }

@@ -134,7 +134,7 @@ impl ScenarioRun<'_> {
     }
 
     fn lag_max(&self) -> Duration {
-        if self.runner.platform.simulated_clock().is_some() { SIMULATED_LAG_MAX } else { LAG_MAX }
+        if self.runner.platform.is_simulated() { SIMULATED_LAG_MAX } else { LAG_MAX }
     }
 
     /// Runs one iteration of each user of `clients`. Returns false if one does not exit.
