@@ -97,7 +97,7 @@ impl Expander<'_> {
     fn schedule(&mut self, schedule: &ChaosSchedule, name: &str, when: Lifetime) -> EndTime {
         let Lifetime { from, deleted } = when;
         let stop = deleted.map_or(self.end, |deleted| deleted.min(self.end));
-        let mut next = schedule.when.next(from);
+        let mut next = schedule.when.next(squall_kubernetes::DEFAULT_START_S, from);
         let mut last_end = Some(from);
         let mut fired: Vec<Duration> = Vec::new();
         let first = self.injections.len();
@@ -109,7 +109,7 @@ impl Expander<'_> {
             } else {
                 self.step()?;
             }
-            next = schedule.when.next(at);
+            next = schedule.when.next(squall_kubernetes::DEFAULT_START_S, at);
         }
         // The controller deletes experiments beyond `historyLimit`. Those with a duration run to
         // their end; those without one end immediately.

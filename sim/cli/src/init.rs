@@ -123,7 +123,8 @@ fn default_scenario(
         Err(error) => return Err(context.reject(file)(error)),
     };
     let rebase = |system: &SystemSpec| {
-        let mut system = system.clone();
+        // A fixed start time would be wrong after a certificate is renewed.
+        let mut system = SystemSpec { start_time: None, ..system.clone() };
         for path in system.manifests.paths_mut() {
             path.value = relocate::rebase_path(&path.value, file, target);
         }

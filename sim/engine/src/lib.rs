@@ -31,7 +31,7 @@
 //! - Emulators and Rust services have no memory limit. Only guests are OOM-killed.
 //! - CPU time is the configured cost per poll, not the time that your code really takes.
 //! - Disks have no volatile write cache, and the page cache never evicts pages.
-//! - The wall clock starts in the first second of 2025 for every seed, so a job that runs once a
+//! - The wall clock starts in the same second for every seed, so a job that runs once a
 //!   minute always runs at the same point in a scenario. Change the start time of a fault to make
 //!   them overlap.
 

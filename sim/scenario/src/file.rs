@@ -58,6 +58,7 @@ pub(crate) mod requested_step;
 pub mod role;
 mod selection;
 mod settings;
+mod start_time;
 mod starter;
 pub mod step;
 pub mod system;
@@ -98,6 +99,7 @@ pub use selection::ComposeSelection;
 pub use settings::{CpuSettings, ToleranceSettings};
 pub use squall_fault::{Fault, KubectlVerb, ProcessAction};
 pub use squall_yaml::Located;
+pub use start_time::StartTime;
 pub use step::{
     AppliedDocuments, CallMessage, CallPattern, DocumentSource, DriverMode, EVENT_CALL,
     EVENT_CONTAINER, EVENT_PEER, ExecStep, Failpoint, FailpointEvent, FaultTargets, HealScope,

@@ -5,6 +5,7 @@
 //! contains everything that a run needs.
 
 mod branch;
+mod certificates;
 mod cluster;
 mod environment;
 mod harness;
@@ -31,6 +32,7 @@ use squall_container::{
 };
 use squall_host::launch::ProgramLoader;
 use squall_host::{Diagnostic, Diagnostics, Origin, ProcessSpec, Program, ProgramInfo};
+use squall_kubernetes::plan::WorkloadKind;
 use squall_record::{Invariant, PropertyKind, Summary, UnmetProperty};
 
 use crate::file::{Located, Scenario, StepAction};
@@ -330,14 +332,27 @@ impl ScenarioPlan {
         warnings.extend(lints::expectations(&scenario, &mut problems));
         warnings.extend(lints::missing_clients(&scenario));
         warnings.extend(lints::profiles(&scenario, source));
-        let cluster = problems.finish(cluster).map_err(|errors| secrets.masked_errors(errors))?;
+        let mut cluster =
+            problems.finish(cluster).map_err(|errors| secrets.masked_errors(errors))?;
         secrets.mask_diagnostics(&mut warnings);
         secrets.mask_diagnostics(&mut outline.warnings);
         secrets.mask(&mut outline.containers);
         outline.without_effect.iter_mut().for_each(|(setting, _)| secrets.mask(setting));
+        let (inputs, system) = (recorder.finish(&scenario, manifest), &mut scenario.system);
+        if system.start_time.is_none() && !programs.is_for_real_platform() {
+            system.start_time = certificates::start_time(&inputs, source, system.start);
+        }
+        if let (PlannedSystem::Kubernetes(plan, _), Some(time)) = (&mut cluster, system.start_time)
+        {
+            for workload in &mut plan.workloads {
+                if let WorkloadKind::CronJob(policy) = &mut Arc::make_mut(workload).kind {
+                    policy.start_s = time.since_epoch().as_secs();
+                }
+            }
+        }
         Ok(Self {
             timeline: Arc::new(timeline),
-            inputs: Arc::new(recorder.finish(&scenario, manifest)),
+            inputs: Arc::new(inputs),
             scenario: Arc::new(scenario),
             cluster,
             outline: Arc::new(outline),

@@ -73,6 +73,7 @@ impl Test {
                 implementations: BTreeMap::new(),
                 images: Vec::new(),
                 start: StartMode::Cold,
+                start_time: None,
                 setup: Vec::new(),
                 startup_timeout: DEFAULT_STARTUP_TIMEOUT,
                 startup: BTreeMap::new(),

@@ -47,6 +47,7 @@ pub fn open_versions(
         let project = Project::from_plan(plan, selection, programs, frontend.clone())?;
         if let Some(default) = DefaultScenario::discover(&Project { examples, ..project })? {
             scenario = default.scenario(programs, true)?;
+            scenario.system.start_time = None; // each version has its own certificates
         }
     }
     let directory = project::directory(file);

@@ -45,6 +45,7 @@ mod setup;
 mod shell;
 mod shrink;
 mod signatures;
+mod start_time;
 mod stats;
 mod sweep;
 mod sweep_properties;

@@ -239,7 +239,7 @@ kinds! {
         spec: HorizontalPodAutoscalerSpec,
         status = STATUS,
     }
-    CronJob("batch/v1", "Starts Jobs on the simulated clock, which begins on 2025-01-01 at 00:00 UTC.") {
+    CronJob("batch/v1", "Starts Jobs on the simulated clock, which begins at `start_time`.") {
         spec: Option<CronJobSpec>,
         status = STATUS,
     }

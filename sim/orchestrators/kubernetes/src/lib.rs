@@ -67,7 +67,7 @@ pub use helm::ChartOptions;
 pub use input::{ManifestOptions, find_systems, represents_directory};
 pub use parameters::ClusterParameters;
 pub use plan::KubePlan;
-pub use schedule::CronSchedule;
+pub use schedule::{CronSchedule, DEFAULT_START_S};
 pub use source::SourceObject;
 pub use supported::supported;
 pub use unmodeled::matches_object;

@@ -183,6 +183,8 @@ pub struct DaemonPolicy {
 #[derive(Clone, Debug)]
 pub struct CronPolicy {
     pub(crate) schedule: CronSchedule,
+    /// The Unix time at which the run starts.
+    pub start_s: u64,
     pub(crate) concurrency: CronConcurrency,
     pub(crate) is_suspended: bool,
     pub(crate) starting_deadline: Option<Duration>,

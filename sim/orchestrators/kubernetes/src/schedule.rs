@@ -1,5 +1,4 @@
-//! The schedule of a CronJob or a Chaos Mesh Schedule, on the simulated calendar: a run starts on
-//! 2025-01-01 at 00:00 UTC.
+//! The schedule of a CronJob or a Chaos Mesh Schedule, on the simulated calendar.
 
 use std::str::FromStr;
 use std::sync::Arc;
@@ -10,8 +9,8 @@ use croner::Cron;
 use croner::parser::{CronParser, Seconds, Year};
 use squall_host::duration;
 
-/// Unix time at which the simulation starts (`squall_engine::Config::epoch`).
-pub(crate) const EPOCH_S: u64 = 1_735_689_600;
+/// Unix time at which a simulation starts by default: 2025-01-01 at 00:00 UTC.
+pub const DEFAULT_START_S: u64 = 1_735_689_600;
 
 /// A schedule in the syntax of robfig/cron's `ParseStandard`.
 #[derive(Clone, Debug, PartialEq)]
@@ -55,15 +54,15 @@ impl FromStr for CronSchedule {
 }
 
 impl CronSchedule {
-    /// Returns the first scheduled time after `after`. Both are relative to the start of the run.
-    pub fn next(&self, after: Duration) -> Option<Duration> {
+    /// Returns the first scheduled time after `after`. Both are relative to the Unix time `start_s`.
+    pub fn next(&self, start_s: u64, after: Duration) -> Option<Duration> {
         match self {
             Self::Every(interval) => after.checked_add(*interval),
             Self::Cron(cron) => {
-                let seconds = i64::try_from(EPOCH_S.checked_add(after.as_secs())?).ok()?;
+                let seconds = i64::try_from(start_s.checked_add(after.as_secs())?).ok()?;
                 let after = DateTime::<Utc>::from_timestamp(seconds, 0)?;
                 let next = cron.find_next_occurrence(&after, false).ok()?.timestamp();
-                Some(Duration::from_secs(u64::try_from(next).ok()?.checked_sub(EPOCH_S)?))
+                Some(Duration::from_secs(u64::try_from(next).ok()?.checked_sub(start_s)?))
             }
         }
     }
@@ -86,7 +85,7 @@ mod tests {
             ("@every 1m30s", Some(90)),
             ("0 0 30 2 *", None),
         ] {
-            let first = text.parse::<CronSchedule>().unwrap().next(Duration::ZERO);
+            let first = text.parse::<CronSchedule>().unwrap().next(DEFAULT_START_S, Duration::ZERO);
             assert_eq!(first.map(|time| time.as_secs()), first_s, "{text}");
         }
     }

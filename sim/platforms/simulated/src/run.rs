@@ -230,7 +230,8 @@ impl RunObservers {
                 PlannedSystem::Compose(system) => system.prefix(),
                 PlannedSystem::Kubernetes(..) => String::new(),
             },
-            epoch: default.epoch + Duration::from_nanos(fraction),
+            epoch: plan.scenario.system.start_time.unwrap_or_default().since_epoch()
+                + Duration::from_nanos(fraction),
             link: plan.scenario.network,
             virtual_limit: plan.timeline.end + plan.timeline.overtime + slack,
             stall_limit,

@@ -50,6 +50,7 @@ struct BootInputs {
     plan: ComposePlan,
     link: Link,
     cpu: CpuSettings,
+    epoch: Duration,
     startup_timeout: Duration,
     has_sdk: bool,
 }
@@ -58,7 +59,8 @@ impl BootInputs {
     fn new(scenario: &Scenario, plan: &ComposePlan, has_sdk: bool) -> Self {
         let (link, cpu) = (scenario.network, scenario.cpu);
         let startup_timeout = scenario.system.startup_timeout;
-        Self { plan: plan.clone(), link, cpu, startup_timeout, has_sdk }
+        let epoch = scenario.system.start_time.unwrap_or_default().since_epoch() - DAY;
+        Self { plan: plan.clone(), link, cpu, epoch, startup_timeout, has_sdk }
     }
 
     /// Returns the cache key: a hash of the inputs and of the versions of the local files that they use.
@@ -84,9 +86,7 @@ fn cached_files(inputs: &BootInputs, exec: ContainerExec) -> Result<UnpackedImag
 /// Simulates a system's first startup, one day before the run, and saves its files. Returns their
 /// size in bytes.
 fn boot(inputs: BootInputs, exec: ContainerExec, root: &Path) -> Result<u64, Box<dyn Error>> {
-    let BootInputs { plan, link, cpu, startup_timeout, has_sdk } = inputs;
-    let default = Config::default();
-    let epoch = default.epoch - DAY;
+    let BootInputs { plan, link, cpu, epoch, startup_timeout, has_sdk } = inputs;
     let prefix = plan.prefix();
     let journal = Arc::new(Journal::new());
     let messages = journal.clone();
@@ -101,7 +101,7 @@ fn boot(inputs: BootInputs, exec: ContainerExec, root: &Path) -> Result<u64, Box
                 messages.record_message(at, host, id, &line.text, None);
             }
         }),
-        ..default
+        ..Config::default()
     };
     let options = PlatformOptions {
         seed: SEED,

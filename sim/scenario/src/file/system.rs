@@ -9,12 +9,12 @@ use squall_container::limits::REPLICAS_MAX;
 use squall_fault::disk::UnsyncedDiscard;
 use squall_yaml::{FileProblems, MergedFields, YamlNode};
 
-use super::Located;
 use super::manifests::{self, SystemManifests};
 use super::program::ScenarioProgram;
 use super::values::{
     As, BoundedInteger, CommandLine, NonEmptyList, RawNames, all, is_default, located, non_default,
 };
+use super::{Located, StartTime};
 use crate::units::Time;
 
 #[derive(Clone, Debug, PartialEq)]
@@ -34,6 +34,8 @@ pub struct SystemSpec {
     pub images: Vec<Located<String>>,
     /// Whether the system starts with data from an earlier run.
     pub start: StartMode,
+    /// Planning sets it if a certificate is newer than the default, so that saved runs keep it.
+    pub start_time: Option<StartTime>,
     /// Maximum time for the whole system to start.
     pub startup_timeout: Duration,
     /// The commands that prepare the system after it has started.
@@ -128,6 +130,9 @@ pub(super) struct SystemOptions {
     /// that databases are initialized and runs start faster. Compose only. Default: `cold`.
     #[serde(skip_serializing_if = "is_default")]
     start: StartMode,
+    /// The wall-clock time at which a run starts: `2027-03-01` or `2027-03-01T09:30:00Z`.
+    /// Simulation only. Default: 2025-01-01, or the day after the newest certificate was issued.
+    start_time: Option<StartTime>,
     /// Time that a service or workload needs to load its program at each start: `{SERVICE: 3s}`. In
     /// a pod, it applies to the first main container. Simulation only. Default: estimated for an
     /// unmodified program, and 0s for any other.
@@ -183,6 +188,7 @@ pub(super) fn read(
         implementations: options.implementations,
         images: all(options.images),
         start: options.start,
+        start_time: options.start_time,
         setup: options.setup,
         startup_timeout: options.startup_timeout.map_or(DEFAULT_STARTUP_TIMEOUT, |time| time.0),
         startup: startup.collect(),
@@ -208,6 +214,7 @@ pub(super) fn to_raw(system: &SystemSpec) -> RawSystem {
             implementations: system.implementations.clone(),
             images: NonEmptyList::new(system.images.clone()),
             start: system.start,
+            start_time: system.start_time,
             setup: system.setup.clone(),
             startup: startup.collect(),
             computation: system.computation.clone(),

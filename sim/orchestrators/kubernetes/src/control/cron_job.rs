@@ -10,7 +10,6 @@ use super::job::JobState;
 use super::owners::ReconcileActions;
 use super::state::KubeState;
 use crate::plan::{CronConcurrency, CronPolicy};
-use crate::schedule::EPOCH_S;
 
 /// Limit on the Jobs of one CronJob that run at the same time. Later ones wait as with `Forbid`.
 const ACTIVE_MAX: usize = 100;
@@ -38,10 +37,10 @@ impl KubeState {
         }
         let mut cron = std::mem::take(&mut self.owners[owner].cron);
         let elapsed = now - self.started;
-        let mut next = policy.schedule.next(cron.last_scheduled);
+        let mut next = policy.schedule.next(policy.start_s, cron.last_scheduled);
         while let Some(time) = next.filter(|time| *time <= elapsed) {
             (cron.last_scheduled, cron.is_due) = (time, true);
-            next = policy.schedule.next(time);
+            next = policy.schedule.next(policy.start_s, time);
         }
         actions.requeue_at = next.and_then(|time| self.started.checked_add(time));
         let delay = elapsed - cron.last_scheduled;
@@ -58,7 +57,7 @@ impl KubeState {
         let limit = if policy.concurrency == CronConcurrency::Forbid { 1 } else { ACTIVE_MAX };
         if cron.is_due && active < limit {
             cron.is_due = false;
-            let minute = (EPOCH_S + cron.last_scheduled.as_secs()) / 60;
+            let minute = (policy.start_s + cron.last_scheduled.as_secs()) / 60;
             let workload = &self.owners[owner];
             let name = format!("{}-{minute}", workload.workload.name);
             // The name is unique per minute, which limits `@every` to one Job per minute.

@@ -6,7 +6,7 @@ use super::values;
 use crate::api::CronJobSpec;
 use crate::field_path::FieldPath;
 use crate::plan::{CronConcurrency, CronPolicy, JobCompletion};
-use crate::schedule::CronSchedule;
+use crate::schedule::{CronSchedule, DEFAULT_START_S};
 
 const UTC: [&str; 4] = ["UTC", "Etc/UTC", "GMT", "Etc/GMT"];
 
@@ -33,10 +33,10 @@ pub(super) fn policy(
             .key("timeZone")
             .note_ignored(&format!("the schedule is evaluated in UTC, not {zone}"));
     }
-    match schedule.next(Duration::ZERO).map(|first| first.as_secs()) {
+    match schedule.next(DEFAULT_START_S, Duration::ZERO).map(|first| first.as_secs()) {
         _ if spec.suspend => {}
         Some(first_s) => schedule_field.note_ignored(&format!(
-            "the simulated clock starts on 2025-01-01 at 00:00 UTC, so the first Job starts after {} min {} s",
+            "if `start_time` is 2025-01-01, the first Job starts after {} min {} s",
             first_s / 60,
             first_s % 60
         )),
@@ -49,6 +49,7 @@ pub(super) fn policy(
     });
     Some(CronPolicy {
         schedule,
+        start_s: DEFAULT_START_S,
         concurrency: match spec.concurrencyPolicy.as_str() {
             "Forbid" => CronConcurrency::Forbid,
             "Replace" => CronConcurrency::Replace,

@@ -630,7 +630,7 @@ fn selector_without_matches_is_an_input_error() {
 fn cron_schedules_count_from_the_date_on_which_the_simulation_starts() {
     let when: squall_kubernetes::CronSchedule = "0 0 2 1 *".parse().unwrap();
     let day = Duration::from_secs(24 * 3600);
-    assert_eq!(when.next(Duration::ZERO), Some(day));
+    assert_eq!(when.next(squall_kubernetes::DEFAULT_START_S, Duration::ZERO), Some(day));
     assert_eq!(squall_engine::Config::default().epoch, Duration::from_secs(1_735_689_600));
 }
 

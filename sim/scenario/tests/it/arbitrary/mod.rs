@@ -204,6 +204,7 @@ fn system() -> impl Strategy<Value = SystemSpec> {
                     scale,
                     preemptions: is_warm.then(|| vec![12, 40]),
                     tracks_writes: is_warm,
+                    start_time: is_warm.then(Default::default),
                     discard_unsynced: Default::default(),
                 }
             },
