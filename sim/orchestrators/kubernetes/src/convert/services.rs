@@ -145,7 +145,7 @@ fn service(
             field.key("port").report_error(message);
         }
         let target = match &port.targetPort {
-            None => Some(TargetPort::Number(number)),
+            None | Some(crate::api::IntOrString::Whole(0)) => Some(TargetPort::Number(number)),
             Some(target) => values::target(target, &field.key("targetPort")),
         };
         let node_port = match chosen.node_ports.get(&index) {

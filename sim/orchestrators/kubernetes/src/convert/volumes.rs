@@ -71,7 +71,11 @@ impl<'a> PodVolumes<'a> {
             {
                 memory_sizes_bytes.insert(volume.name.as_str(), size.whole());
             }
-            let reader = Reader { files: VolumeFiles::new(), volume: &volume.name, pod };
+            let containers = pod.spec.initContainers.iter().chain(&pod.spec.containers);
+            let is_mounted =
+                containers.flat_map(|it| &it.volumeMounts).any(|it| it.name == volume.name);
+            let reader =
+                Reader { files: VolumeFiles::new(), volume: &volume.name, is_mounted, pod };
             let read = reader.read(volume, &field);
             if let (Volume::Disk, Some(claim)) = (&read, &volume.persistentVolumeClaim) {
                 claims.insert(volume.name.clone(), claim.claimName.clone());
@@ -188,6 +192,8 @@ fn under(all: &VolumeFiles, sub: &str, target: &str) -> VolumeFiles {
 struct Reader<'a> {
     files: VolumeFiles,
     volume: &'a str,
+    /// The kubelet reads the source of a volume only if a container mounts it.
+    is_mounted: bool,
     pod: &'a PodContext<'a>,
 }
 
@@ -268,6 +274,7 @@ impl Reader<'_> {
             let path = items.first().map_or("ca.crt", |item| &item.path);
             return self.add_text(path, credentials::CA_CERTIFICATE_PEM);
         }
+        let optional = optional || !self.is_mounted;
         let Some(source) = self.pod.source(kind, name, optional, field) else {
             return;
         };
