@@ -135,6 +135,7 @@ fn simulator_crates_import_only_their_allowed_dependencies() {
                 "squall-host",
                 "squall-record",
                 "squall-subprocess",
+                "squall-view",
                 "squall-yaml",
             ],
         ),

@@ -238,7 +238,6 @@ fn official_python_client_elects_a_leader() {
     assert_eq!(leaders(&record)[..2], ["app-0", "app-1"]);
 }
 
-/// Runs a scenario.
 #[test]
 #[needs(GUESTS)]
 fn numa_policies_are_denied_only_by_the_default_seccomp_profile() {
@@ -258,6 +257,39 @@ spec: {{securityContext: {context}, containers: [{{name: a, image: a, command: [
     }
 }
 
+#[test]
+fn manifests_in_subdirectories_form_one_system() {
+    let object = |kind, spec| {
+        format!(
+            "{{apiVersion: v1, kind: {kind}, metadata: {{name: api, labels: {{a: b}}}}, spec: {spec}}}"
+        )
+    };
+    let service = object("Service", "{selector: {a: b}, ports: [{port: 80, targetPort: 0}]}");
+    let pod = object(
+        "Pod",
+        "{containers: [{name: a, image: nginx}], volumes: [{name: unused, secret: {secretName: missing}}]}",
+    );
+    for (root, argument, pod_file) in [
+        ("k8s", ".", "apps/api/a.yaml"),
+        (".", ".", "apps/api/a.yaml"),
+        ("k8s", "k8s", "deploy/a.yaml"),
+    ] {
+        let project = crate::common::directory("subdirectories");
+        for (file, text) in [
+            ("net/a.yaml", &*service),
+            (pod_file, &pod),
+            (".old/a.yaml", &pod),
+            ("apps/grafana.yaml", "apiVersion: 1"),
+        ] {
+            crate::common::write(&project.join(root), file, text);
+        }
+        let scenario =
+            crate::common::run(&project, &format!("init {argument} --use nginx=emulator -o -"), 0);
+        assert!(scenario.contains("http://api"), "{scenario}");
+    }
+}
+
+/// Runs a scenario.
 fn run(scenario: &str, variant: Option<&str>) -> RunRecord {
     let project = directory(&format!("kubernetes-{scenario}-{}", variant.unwrap_or("default")));
     let sources = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/kubernetes");

@@ -184,7 +184,8 @@ impl ManifestReader {
         }
     }
 
-    /// Reads the manifests in a directory. Other YAML files, such as scenarios, are skipped.
+    /// Reads the manifests in a directory and its subdirectories. Other YAML files, such as
+    /// scenarios, are skipped.
     fn directory(&mut self, directory: &str) {
         let origin = Origin::new(directory, 0);
         if let Err(message) = self.source.check(&self.source.find(directory)) {
@@ -199,10 +200,41 @@ impl ManifestReader {
                 text.inspect(|text| self.text(&file, text));
             }
         }
+        has_manifests |= self.subdirectories(directory);
         if !has_manifests {
             let message = "no manifests found: no .yaml or .yml file has a Kubernetes object";
             self.notes.report_error(&origin, message, "");
         }
+    }
+
+    /// Returns true if there were manifests. A kustomization or a chart is a separate system.
+    fn subdirectories(&mut self, parent: &str) -> bool {
+        let mut has_manifests = false;
+        for name in self.source.list(parent) {
+            let directory = format!("{parent}/{name}");
+            if !input::is_searched(&self.source.find(&directory)) {
+                continue;
+            }
+            if let Some(file) =
+                kustomize::find_file(&directory).or_else(|| helm::find_file(&directory))
+            {
+                let message = "a kustomization or chart in a subdirectory is not read";
+                let help = format!("to run it, name {directory} itself");
+                self.notes.warn(&Origin::new(file, 0), message, help);
+                continue;
+            }
+            for name in self.source.list(&directory).iter().filter(|name| input::is_yaml(name)) {
+                let file = format!("{directory}/{name}");
+                // Other files are not inputs of the plan. An unreadable one is an error.
+                let bytes = self.source.read_bytes(&file).ok();
+                if bytes.is_none_or(|it| input::is_manifest(&String::from_utf8_lossy(&it))) {
+                    has_manifests = true;
+                    self.file(&file);
+                }
+            }
+            has_manifests |= self.subdirectories(&directory);
+        }
+        has_manifests
     }
 
     /// Returns a reader for the same files without any objects, for a trial read.

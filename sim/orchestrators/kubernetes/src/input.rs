@@ -15,6 +15,9 @@ pub(super) const ALL_FILES: &str = "*.yaml";
 const SUBDIRECTORIES: [&str; 8] =
     ["chart", "charts", "deploy", "helm", "k8s", "kubernetes", "kubernetes-manifests", "manifests"];
 
+/// The levels of subdirectories in which a workload makes a directory a system.
+const DEPTH_MAX: u8 = 3;
+
 /// Options for [`read_with`](super::read_with).
 #[derive(Clone, Debug, Default)]
 pub struct ManifestOptions {
@@ -33,24 +36,34 @@ pub fn represents_directory(path: &Path) -> bool {
 }
 
 /// Returns the paths that represent the systems in a project: the one in `directory`, or else those
-/// in its conventional subdirectories.
+/// in its conventional subdirectories, or else the manifests in all its subdirectories.
 pub fn find_systems(directory: &Path) -> Vec<PathBuf> {
     if let Some(system) = find_system(directory) {
         return vec![system];
     }
-    // A symlink could lead to another project.
-    let is_directory = |path: &PathBuf| path.is_dir() && !path.is_symlink();
     let mut systems = Vec::new();
-    for parent in SUBDIRECTORIES.iter().map(|name| directory.join(name)).filter(is_directory) {
-        match find_system(&parent) {
-            Some(system) => systems.push(system),
-            None => {
-                let children = entries(&parent).into_iter().filter(is_directory);
-                systems.extend(children.filter_map(|child| find_system(&child)));
-            }
+    // `k8s/deploy` is only a part of `k8s`.
+    let parents = if SUBDIRECTORIES.iter().any(|name| directory.ends_with(name))
+        && has_nested_workload(directory, DEPTH_MAX)
+    {
+        &[][..]
+    } else {
+        &SUBDIRECTORIES
+    };
+    for parent in parents.iter().map(|name| directory.join(name)).filter(|it| is_searched(it)) {
+        if let Some(system) = find_system(&parent) {
+            systems.push(system);
+            continue;
         }
+        systems.extend(has_nested_workload(&parent, DEPTH_MAX).then(|| parent.join(ALL_FILES)));
+        let children = entries(&parent).into_iter().filter(|it| is_searched(it));
+        systems.extend(
+            children.filter_map(|it| find_system(&it)).filter(|it| !it.ends_with(ALL_FILES)),
+        );
     }
-    if systems.is_empty() && has_manifest(directory, "") {
+    if systems.is_empty()
+        && (has_manifest(directory, "") || has_nested_workload(directory, DEPTH_MAX))
+    {
         systems.push(directory.join(ALL_FILES));
     }
     systems
@@ -59,6 +72,31 @@ pub fn find_systems(directory: &Path) -> Vec<PathBuf> {
 /// Returns true if a file in a manifest directory should be read.
 pub(super) fn is_yaml(name: &str) -> bool {
     name.ends_with(".yaml") || name.ends_with(".yml")
+}
+
+/// Returns true if a path is a subdirectory that may have manifests. A symlink could lead to another
+/// project.
+pub(super) fn is_searched(path: &Path) -> bool {
+    let is_hidden = path.file_name().is_some_and(|name| name.as_encoded_bytes().starts_with(b"."));
+    path.is_dir() && !path.is_symlink() && !is_hidden && !squall_view::has_dependencies(path)
+}
+
+/// Returns true if a YAML file has the two top-level keys of every Kubernetes object.
+pub(super) fn is_manifest(text: &str) -> bool {
+    const KEYS: [&str; 2] = ["apiVersion", "kind"];
+    match squall_yaml::parse_all("", text) {
+        Ok(roots) => roots.iter().any(|root| KEYS.iter().all(|key| root.get(key).is_some())),
+        Err(_) => KEYS.iter().all(|key| text.lines().any(|line| line.starts_with(key))),
+    }
+}
+
+/// Returns true if a plain manifest within `depth` levels of subdirectories has containers.
+fn has_nested_workload(directory: &Path, depth: u8) -> bool {
+    let mut children = entries(directory).into_iter().filter(|it| is_searched(it));
+    children.any(|child| match find_system(&child) {
+        Some(system) => system.ends_with(ALL_FILES),
+        None => depth > 1 && has_nested_workload(&child, depth - 1),
+    })
 }
 
 fn find_system(directory: &Path) -> Option<PathBuf> {
@@ -71,7 +109,7 @@ fn find_system(directory: &Path) -> Option<PathBuf> {
 fn has_manifest(directory: &Path, part: &str) -> bool {
     let files = entries(directory).into_iter().filter(|path| is_yaml(&path.to_string_lossy()));
     let mut texts = files.filter_map(|path| read_named_file(&path).ok());
-    texts.any(|text| text.contains(part) && text.lines().any(|it| it.starts_with("apiVersion:")))
+    texts.any(|text| text.contains(part) && is_manifest(&text))
 }
 
 fn entries(directory: &Path) -> Vec<PathBuf> {

@@ -114,7 +114,7 @@ fn directory_is_read_in_file_name_order() {
     let diagnostics = directory.errors("");
     let files: Vec<&str> =
         diagnostics.lines().map(|line| line.split(':').next().unwrap()).collect();
-    assert_eq!(files, ["a.yaml", "b.yml"]);
+    assert_eq!(files, ["a.yaml", "b.yml", "inner/c.yaml"]);
     let directory = Directory::new(&[("README.md", "text")]);
     assert!(directory.errors("").contains("no manifests found"));
     assert!(directory.errors("none.yaml").starts_with("none.yaml: no such file"));
