@@ -170,7 +170,7 @@ fn open(args: &SweepArgs, context: &Context) -> Result<Vec<SweepScenario>, Comma
         files.extend(found.map(|(path, _)| (path, false)));
     }
     let (mut scenarios, mut is_valid): (Vec<SweepScenario>, _) = (Vec::new(), true);
-    let mut warned = Vec::new();
+    let (mut warned, mut rejected) = (Vec::new(), Vec::new());
     let selected = files.into_iter().flat_map(|(path, is_named)| {
         let all =
             if is_table { table::selections(args, &path) } else { vec![args.selection.clone()] };
@@ -187,7 +187,11 @@ fn open(args: &SweepArgs, context: &Context) -> Result<Vec<SweepScenario>, Comma
             Err(OpenError::Invalid(problems))
                 if problems.0.iter().any(|it| it.origin.is_some()) =>
             {
-                reject_project(&path, &context.programs)(problems);
+                // The variants of a file usually have the same errors.
+                if !rejected.contains(&problems) {
+                    reject_project(&path, &context.programs)(problems.clone());
+                    rejected.push(problems);
+                }
                 is_valid = false;
                 continue;
             }

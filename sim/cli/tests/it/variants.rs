@@ -150,6 +150,13 @@ fn file_with_a_leading_hyphen_is_not_printed_as_an_option() {
 }
 
 #[test]
+fn table_prints_an_error_that_all_variants_share_once() {
+    let directory = web("variants-shared-error");
+    let text = expect_error(&directory, "sweep web.yaml --table --use web=unknown", &[]);
+    assert_eq!(text.matches("error:").count(), 1, "{text}");
+}
+
+#[test]
 fn table_has_one_row_per_variant() {
     let directory = web("table");
     let output = expect_status(&directory, "sweep web.yaml --table=csv --columns requests", 0);
