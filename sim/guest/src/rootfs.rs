@@ -273,9 +273,12 @@ impl SandboxDirectory<'_> {
             targets.map(PathBuf::as_path).chain(external.keys().chain(&tmpfs).copied()).collect();
         targets.sort_unstable();
         targets.dedup();
+        let mut mounted_volumes = Vec::new();
         for (index, target) in targets.into_iter().enumerate() {
             let is_file = self.mounts.is_bound_file(target);
             let path = if is_file { self.file_path(target)? } else { self.ensure_dir(target)? };
+            check_mount_point(&path, &mounted_volumes)?;
+            mounted_volumes.extend(external.get(target).map(|source| (path.clone(), source)));
             let mut parents = target.ancestors().skip(1);
             let parent = parents.find(|path| external.contains_key(path) || tmpfs.contains(path));
             if parent.is_some_and(|parent| tmpfs.contains(&parent)) {
@@ -391,6 +394,21 @@ impl SandboxDirectory<'_> {
         }
         Ok(())
     }
+}
+
+/// Fails if a path includes a symlink in one of the shared volumes, which are given by mount point.
+/// `mount` would follow it before the root is changed, and so leave the sandbox.
+fn check_mount_point(path: &str, volumes: &[(String, &PathBuf)]) -> io::Result<()> {
+    for (mount_point, source) in volumes {
+        let Ok(rest) = Path::new(path).strip_prefix(mount_point) else { continue };
+        if rest.ancestors().any(|it| source.join(it).is_symlink()) {
+            let message = format!(
+                "cannot mount `{path}`, which includes a symlink in the shared volume {mount_point}"
+            );
+            return Err(io::Error::other(message));
+        }
+    }
+    Ok(())
 }
 
 /// Creates a directory in the layer with the owner and mode of the local one, unless it exists.

@@ -302,6 +302,10 @@ fn volume_inside_a_bind_mount_starts_with_the_files_of_the_image() {
         let listings = ["main cache/* modules/start", "main cache/new modules/new modules/start"];
         assert_contains(&(log + &text), &listings);
     }
+    fs::remove_dir_all(directory.join("code/modules")).unwrap();
+    std::os::unix::fs::symlink("../../files", directory.join("code/modules")).unwrap();
+    let (text, log) = run(&directory, "", "run scenario.yaml --logs");
+    assert_contains(&(log + &text), &["includes a symlink in the shared volume /app"]);
 }
 
 #[test]
