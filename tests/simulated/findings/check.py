@@ -15,7 +15,7 @@ from pathlib import Path
 SQUALL = os.path.abspath(os.environ["SQUALL"])
 ROOT = Path(__file__).resolve().parents[3]
 
-# Each edit is inserted at the start of the buggy program. A case gets every second edit.
+# Each edit is inserted at the start of the buggy program.
 HARMLESS = [
     "import logging",
     "import decimal, fractions",
@@ -71,8 +71,7 @@ def check(directory, name):
         # This shard has one seed, so that the trials decide the status.
         return set(sweep(directory, scenario, "--shard", "0/2000"))
 
-    edits = HARMLESS[list(CASES).index(name) % 2 :: 2]
-    wrong = [f"{name}: {edit}" for edit in edits if "fixed" in statuses(edit, f"{edit}\n{original}")]
+    wrong = [f"{name}: {edit}" for edit in HARMLESS if "fixed" in statuses(edit, f"{edit}\n{original}")]
     fixed = original
     for old, new in fix.items():
         assert old in fixed, old

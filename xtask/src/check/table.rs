@@ -176,11 +176,11 @@ pub(super) const CHECKS: &[Check] = &[
     },
     Check {
         name: "findings",
-        summary: "No harmless edit to four buggy services gives FIXED, and each real fix does",
+        summary: "No harmless edit to a buggy service gives FIXED, and the real fix does",
         tier: Tier::Nightly,
         needs: &[&[SQUALL, PYTHON, Python("pytest", "python3-pytest")]],
         timeout: Duration::from_mins(60),
-        command: "tests/simulated/findings/check.py",
+        command: "tests/simulated/findings/check.py $(tools/pick-daily race retry unsynced torn)",
     },
     Check {
         name: "default-scenario",
@@ -192,19 +192,20 @@ pub(super) const CHECKS: &[Check] = &[
     },
     Check {
         name: "each-call",
-        summary: "`--each-call` finds a retry bug in one of ten calls, over HTTP and PostgreSQL",
+        summary: "`--each-call` finds a retry bug in one of ten calls, over HTTP or PostgreSQL",
         tier: Tier::Nightly,
         needs: &[&[SQUALL, PYTHON, POSTGRES, PSYCOPG]],
         timeout: Duration::from_mins(45),
-        command: "tests/simulated/calls/check.py",
+        // The slow case, `postgres`, is not on the same day as `race` in `findings`.
+        command: "tests/simulated/calls/check.py $(tools/pick-daily http postgres)",
     },
     Check {
         name: "lost-writes",
-        summary: "Sweeps find lost writes in Redis, RabbitMQ and PostgreSQL",
+        summary: "A sweep finds a lost write in Redis, RabbitMQ or PostgreSQL",
         tier: Tier::Nightly,
         needs: &[&[SQUALL, REDIS, SENTINEL, RABBITMQ, PIKA, POSTGRES, PSYCOPG]],
         timeout: Duration::from_mins(45),
-        command: "tests/simulated/losses.py",
+        command: "tests/simulated/losses.py $(tools/pick-daily sentinel redis-cluster broker postgres-pair)",
     },
     Check {
         name: "power-loss",
