@@ -14,7 +14,7 @@ use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 use futures::future::join_all;
-use harness::{GuestHost, RunOptions, address, has, simulate};
+use harness::{GuestHost, RunOptions, address, simulate};
 use squall_host::Host;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
@@ -43,7 +43,8 @@ fn main() {
     println!("program  requests/s  µs/request    ms per idle hour");
     let programs = [("nginx", ["sh", "-c", NGINX].as_slice()), ("node", &["node", "-e", NODE])];
     for (name, command) in programs {
-        if !has(name) {
+        if std::process::Command::new(name).arg("-v").output().is_err() {
+            println!("{name} is not in PATH");
             continue;
         }
         let first = measure_wall_time(command, CONNECTIONS, 0);
