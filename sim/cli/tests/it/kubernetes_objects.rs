@@ -269,7 +269,7 @@ fn manifests_in_subdirectories_form_one_system() {
         "Pod",
         "{containers: [{name: a, image: nginx}], volumes: [{name: unused, secret: {secretName: missing}}]}",
     );
-    for (root, argument, pod_file) in [
+    for (root, start, pod_file) in [
         ("k8s", ".", "apps/api/a.yaml"),
         (".", ".", "apps/api/a.yaml"),
         ("k8s", "k8s", "deploy/a.yaml"),
@@ -284,7 +284,7 @@ fn manifests_in_subdirectories_form_one_system() {
             crate::common::write(&project.join(root), file, text);
         }
         let scenario =
-            crate::common::run(&project, &format!("init {argument} --use nginx=emulator -o -"), 0);
+            crate::common::run(&project.join(start), "init . --use nginx=emulator -o -", 0);
         assert!(scenario.contains("http://api"), "{scenario}");
     }
 }

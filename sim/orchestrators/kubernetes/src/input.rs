@@ -43,7 +43,8 @@ pub fn find_systems(directory: &Path) -> Vec<PathBuf> {
     }
     let mut systems = Vec::new();
     // `k8s/deploy` is only a part of `k8s`.
-    let parents = if SUBDIRECTORIES.iter().any(|name| directory.ends_with(name))
+    let absolute = std::path::absolute(directory).unwrap_or_default();
+    let parents = if SUBDIRECTORIES.iter().any(|name| absolute.ends_with(name))
         && has_nested_workload(directory, DEPTH_MAX)
     {
         &[][..]
