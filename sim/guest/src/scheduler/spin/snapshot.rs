@@ -78,13 +78,16 @@ mod tests {
         mappings.retain(|mapping| mapping.permissions.starts_with("rw"));
         let read = |it: &proc::Mapping| tracee::read(tid, it.start, (it.end - it.start) as usize);
         let mut memory = Vec::from_iter(mappings.iter().map(read));
+        let mut checked_writes = 0;
         let miss = (0..3_000).find_map(|_| {
             let regs = tracee::registers(tid).unwrap();
             let ranges =
                 arch::written_ranges(tid, &regs).filter(|_| arch::can_single_step(tid, &regs));
             tracee::single_step(tid);
             let mut old = std::mem::replace(&mut memory, mappings.iter().map(read).collect());
-            for range in ranges? {
+            let ranges = ranges?;
+            checked_writes += u32::from(old != memory);
+            for range in ranges {
                 for ((it, old), new) in mappings.iter().zip(&mut old).zip(&memory) {
                     let [start, end] = [range.start, range.end]
                         .map(|address| (address.clamp(it.start, it.end) - it.start) as usize);
@@ -95,5 +98,6 @@ mod tests {
         });
         let _ = (child.kill(), child.wait());
         assert_eq!(miss, None, "{miss:02x?}");
+        assert!(checked_writes > 0);
     }
 }
