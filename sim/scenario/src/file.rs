@@ -106,7 +106,7 @@ pub use step::{
     KubectlCommand, LinkEnd, Links, ScenarioStep, StepAction, SyscallPattern, WORKLOAD_TIMEOUT,
 };
 pub use system::{
-    DEFAULT_STARTUP_TIMEOUT, DeclaredComputation, SetupCommand, StartMode, SystemSpec,
+    DEFAULT_STARTUP_TIMEOUT, DeclaredComputation, ServiceCommand, StartMode, SystemSpec,
 };
 pub use test_template::{AntithesisSettings, TestCommand, TestCommandKind};
 pub use values::{parse_command, texts};

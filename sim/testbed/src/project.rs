@@ -7,7 +7,7 @@ use squall_explore::RunGenerator;
 use squall_host::{Diagnostic, Diagnostics};
 use squall_record::Selection;
 use squall_scenario::file::{
-    ComposeSelection, ExecStep, ScenarioProgram, SetupCommand, parse_command,
+    ComposeSelection, ExecStep, ScenarioProgram, ServiceCommand, parse_command,
 };
 use squall_scenario::{ProgramRegistry, Scenario, ScenarioPlan, TestHarness};
 
@@ -167,7 +167,7 @@ pub(crate) fn read_scenario(
     }
     if !setup.is_empty() {
         let commands = setup.iter().map(|text| match service_command(text) {
-            Ok(ExecStep { target, command, .. }) => Ok(SetupCommand { service: target, command }),
+            Ok(ExecStep { target, command, .. }) => Ok(ServiceCommand { service: target, command }),
             Err(error) => Err(invalid("--setup", text, &error)),
         });
         scenario.system.setup = commands.collect::<Result<_, _>>()?;

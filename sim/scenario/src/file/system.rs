@@ -39,7 +39,7 @@ pub struct SystemSpec {
     /// Maximum time for the whole system to start.
     pub startup_timeout: Duration,
     /// The commands that prepare the system after it has started.
-    pub setup: Vec<SetupCommand>,
+    pub setup: Vec<ServiceCommand>,
     /// Startup times per service or workload. They replace the estimates.
     pub startup: BTreeMap<String, Located<Duration>>,
     /// The long computations of each service or workload.
@@ -56,9 +56,9 @@ pub struct SystemSpec {
     pub discard_unsynced: UnsyncedDiscard,
 }
 
-/// A command that prepares the system, such as a database migration.
+/// A command, and the service in which it runs.
 #[derive(Clone, Debug, PartialEq, Deserialize, Serialize, JsonSchema)]
-pub struct SetupCommand {
+pub struct ServiceCommand {
     /// The service or container in which to run the command.
     pub service: Located<String>,
     /// The program and its arguments: a list, or a string that may use shell syntax.
@@ -153,7 +153,7 @@ pub(super) struct SystemOptions {
     /// Commands to run in order after the system has started and before the first phase, such as
     /// migrations. One that fails is retried for up to `startup_timeout`. Default: none.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    setup: Vec<SetupCommand>,
+    setup: Vec<ServiceCommand>,
     /// Maximum time for the whole system to start. Default: 120s.
     startup_timeout: Option<Time>,
 }

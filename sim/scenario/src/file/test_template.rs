@@ -7,8 +7,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use squall_yaml::MergedFields;
 
-use super::Located;
-use super::values::{As, CommandLine};
+use super::{Located, ServiceCommand};
 
 /// The start of the name of the generated phase in which a `first` command runs.
 pub const SETUP_PHASE_PREFIX: &str = "setup: ";
@@ -52,7 +51,7 @@ pub enum TestCommandKind {
     Finally,
 }
 
-pub(super) type RawTestCommand = MergedFields<RawTestCommandLine, RawTestCommandName>;
+pub(super) type RawTestCommand = MergedFields<ServiceCommand, RawTestCommandName>;
 
 /// The type and name of a test command.
 #[derive(Deserialize, Serialize, JsonSchema)]
@@ -72,16 +71,6 @@ pub(super) enum RawTestCommandName {
     Eventually(Located<String>),
     /// May end a run, after all commands have exited and all faults are healed.
     Finally(Located<String>),
-}
-
-/// What a test command runs, and where.
-#[derive(Deserialize, Serialize, JsonSchema)]
-pub(super) struct RawTestCommandLine {
-    /// The service or container in which to run the command.
-    service: Located<String>,
-    /// The program and its arguments: a list, or a string that may use shell syntax.
-    #[serde(with = "As::<CommandLine>")]
-    command: Vec<String>,
 }
 
 impl From<RawTestCommand> for TestCommand {
@@ -110,6 +99,6 @@ impl From<TestCommand> for RawTestCommand {
             TestCommandKind::Eventually => RawTestCommandName::Eventually,
             TestCommandKind::Finally => RawTestCommandName::Finally,
         };
-        MergedFields { common: RawTestCommandLine { service, command }, own: key(name) }
+        MergedFields { common: ServiceCommand { service, command }, own: key(name) }
     }
 }

@@ -1,6 +1,6 @@
 //! The commands of `system.setup`.
 
-use squall_scenario::file::{ExecStep, SetupCommand};
+use squall_scenario::file::{ExecStep, ServiceCommand};
 use squall_scenario::units::text::duration;
 use tokio::time::{Instant, sleep, sleep_until};
 
@@ -13,7 +13,7 @@ const SHOWN_LINES: usize = 3;
 impl CommandRunner<'_> {
     /// Runs a command until it succeeds, because a server without a health check may not be ready
     /// yet. The error describes the last attempt.
-    pub(in crate::runner) async fn run_setup(&self, setup: &SetupCommand) -> Result<(), String> {
+    pub(in crate::runner) async fn run_setup(&self, setup: &ServiceCommand) -> Result<(), String> {
         let exec = ExecStep::new(setup.service.clone(), setup.command.clone());
         let what = format!("`{}` in {}", exec.label(), exec.target.value);
         let limit = self.runner.scenario.system.startup_timeout;

@@ -195,7 +195,7 @@ fn system() -> impl Strategy<Value = SystemSpec> {
                         .collect(),
                     setup: scale
                         .keys()
-                        .map(|name| squall_scenario::file::SetupCommand {
+                        .map(|name| squall_scenario::file::ServiceCommand {
                             service: name.clone().into(),
                             command: vec!["migrate".to_owned()],
                         })
