@@ -73,11 +73,10 @@ pub fn plan_variant(
 
 /// Plans a scenario whose relative paths resolve against `directory`.
 pub fn plan_scenario(scenario: Scenario, directory: &Path) -> Result<ScenarioPlan, Diagnostics> {
-    let mut programs = squall_platform_simulated::programs(
+    let programs = squall_platform_simulated::programs(
         squall_service::programs(),
         squall_service::validate_command,
     );
-    programs.default_program = Some("stub");
     ScenarioPlan::new(scenario, directory, &programs)
 }
 

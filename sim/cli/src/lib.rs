@@ -110,7 +110,6 @@ pub fn cli() -> Cli {
         squall_service::programs(),
         squall_service::validate_command,
     );
-    programs.default_program = Some("stub");
     squall_splitdim_invariants::register(&mut programs.invariants);
     squall_ha_counter_invariants::register(&mut programs.invariants);
     squall_weather_patroni_invariants::register(&mut programs.invariants);

@@ -10,7 +10,6 @@ use squall_host::Diagnostic;
 use squall_image::ImageStore;
 use squall_report::text::TextTable;
 use squall_scenario::file;
-use squall_testbed::images::NO_PULL_FILE;
 use squall_yaml::suggestion;
 
 use crate::exit::{CommandExit, CommandResult, bad_input, check_stdout, reject_input};
@@ -52,7 +51,6 @@ pub(crate) fn file(name: &str) -> Result<PathBuf, CommandExit> {
     }
     let directory = ImageStore::default_directory().with_file_name("outages");
     let written = std::fs::create_dir_all(&directory).and_then(|()| OUTAGES.extract(&directory));
-    let written = written.and_then(|()| std::fs::write(directory.join(NO_PULL_FILE), ""));
     written.map_err(|error| bad_input(format_args!("{}: {error}", directory.display())))?;
     Ok(directory.join(name).join(SCENARIO))
 }

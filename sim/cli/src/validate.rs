@@ -2,16 +2,18 @@
 
 mod input_kind;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use squall_compose::{self as compose, plan};
+use squall_container::{ImageUnavailable, LocalImage};
 use squall_host::launch::MountedFile;
-use squall_host::{Diagnostic, Diagnostics, Files, Origin, ProcessSpec};
+use squall_host::{Diagnostic, Diagnostics, Files, Mutex, Origin, ProcessSpec};
 use squall_kubernetes as kubernetes;
 use squall_record::Selection;
-use squall_record::untrusted::one_line;
+use squall_record::untrusted::{list_names, one_line};
 use squall_scenario::{ImageLookup, ProgramRegistry, ScenarioPlan, Secrets, file};
 use squall_testbed::Project;
 
@@ -20,6 +22,9 @@ use crate::context::Context;
 use crate::excerpt::reject_project;
 use crate::exit::{CommandExit, CommandResult, bad_input, check_stdout, print_stderr};
 use crate::scenarios;
+
+/// Maximum number of absent images that are named.
+const ABSENT_IMAGES_MAX: usize = 5;
 
 struct FileReport {
     what: String,
@@ -40,7 +45,8 @@ pub(crate) fn validate(
         ));
     }
     let mut programs = context.programs.clone();
-    programs.images = programs.images.map(ImageLookup::deferring_pulls);
+    let absent = Arc::default();
+    programs.images = programs.images.map(|lookup| with_placeholders(lookup, Arc::clone(&absent)));
     let (context, mut exit) = (&context.with_programs(programs), CommandExit::Passed);
     // Scenarios often share a Compose file, so report each diagnostic only once.
     let (mut reported, mut reported_effects) = (Vec::new(), Vec::new());
@@ -60,6 +66,10 @@ pub(crate) fn validate(
             }
         }
     }
+    let absent = list_names(absent.lock().iter().map(String::as_str), ABSENT_IMAGES_MAX);
+    if !absent.is_empty() && exit == CommandExit::Passed {
+        print_stderr(format_args!("note: absent images were not inspected: {absent}"));
+    }
     Ok(exit)
 }
 
@@ -76,6 +86,17 @@ pub(crate) fn supported(program: &str) -> CommandResult {
         words.iter().try_for_each(|(word, support)| writeln!(out, "{word:<36} {support}")),
     )?;
     Ok(CommandExit::Passed)
+}
+
+/// Returns a lookup that yields a placeholder for an absent image, and adds its name to `absent`.
+fn with_placeholders(lookup: ImageLookup, absent: Arc<Mutex<BTreeSet<String>>>) -> ImageLookup {
+    ImageLookup::new(move |archives, image| match lookup.find(archives, image) {
+        Err(ImageUnavailable::Absent(_)) => {
+            absent.lock().insert(one_line(&image.reference, usize::MAX));
+            Ok(LocalImage::placeholder())
+        }
+        result => result,
+    })
 }
 
 /// Returns the items that have not been reported yet, and marks them as reported.

@@ -23,7 +23,7 @@ use crate::settings::{Guest, GuestLimits, GuestSettings, GuestUser, UserAccounts
 /// Default `PATH`, as in Debian containers.
 pub(crate) const PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 
-/// Replaces a user that exists only in the missing image.
+/// Replaces a user that exists only in the replaced image.
 const UNKNOWN_USER: GuestUser = GuestUser { uid: 1000, gid: 1000 };
 
 #[derive(Clone, Debug)]

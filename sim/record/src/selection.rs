@@ -19,8 +19,8 @@ pub struct Selection {
     #[cfg_attr(feature = "clap", arg(long, value_name = "NAME"))]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub variant: Option<String>,
-    /// Select the implementation of a service or image, like `use` in a scenario: real, emulator,
-    /// stub, skipped or a program (repeatable)
+    /// Select the implementation of a service or image, like `use` in a scenario: image, installed,
+    /// emulator, stub, skipped or a program (repeatable)
     #[cfg_attr(feature = "clap", arg(long = "use", value_name = "NAME=IMPLEMENTATION"))]
     #[serde(rename = "use", skip_serializing_if = "Vec::is_empty")]
     pub implementations: Vec<String>,

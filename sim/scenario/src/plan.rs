@@ -14,7 +14,6 @@ mod lints;
 mod names;
 mod outline;
 mod permissions;
-mod stubs;
 mod test_workload;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -27,13 +26,12 @@ use std::time::Duration;
 use squall_check::InvariantRegistry;
 use squall_compose::ComposeProject;
 use squall_container::{
-    ChosenProgram, FileSource, ImageSource, ImageUnavailable, LocalImage, PlanningContext,
-    StubPolicy, WantedImage,
+    ChosenProgram, FileSource, ImageUnavailable, LocalImage, PlanningContext, WantedImage,
 };
 use squall_host::launch::ProgramLoader;
 use squall_host::{Diagnostic, Diagnostics, Origin, ProcessSpec, Program, ProgramInfo};
 use squall_kubernetes::plan::WorkloadKind;
-use squall_record::{Invariant, PropertyKind, Summary, UnmetProperty};
+use squall_record::{PropertyKind, Summary, UnmetProperty};
 
 use crate::file::{Located, Scenario, StepAction};
 use crate::secrets::Secrets;
@@ -55,9 +53,6 @@ pub struct ProgramRegistry {
     /// Loader for programs that are not in `loaders`.
     others: Option<ProgramLoader>,
     user_defined: BTreeMap<String, ChosenProgram>,
-    /// The program for images that have no other implementation. If `None`, such images are an
-    /// error.
-    pub default_program: Option<&'static str>,
     /// Checks that a command, such as a healthcheck, can be executed in a container. The error
     /// gives the reason.
     pub check_command: fn(&[String]) -> Result<(), String>,
@@ -98,18 +93,6 @@ impl ImageLookup {
     ) -> Result<LocalImage, ImageUnavailable> {
         (self.0)(archives, image)
     }
-
-    /// Returns a lookup for validation, in which a missing image that a run would pull is not an
-    /// error. Plans that use it must not be run.
-    #[must_use]
-    pub fn deferring_pulls(self) -> Self {
-        Self::new(move |archives, image| match (self.0)(archives, image) {
-            Err(ImageUnavailable::Absent(hint)) if image.build.is_none() => {
-                Err(ImageUnavailable::NotPulled(hint))
-            }
-            result => result,
-        })
-    }
 }
 
 impl fmt::Debug for ImageLookup {
@@ -132,7 +115,6 @@ impl ProgramRegistry {
             loaders: programs.chain([skipped]).collect(),
             others: None,
             user_defined: BTreeMap::new(),
-            default_program: None,
             check_command,
             permissions: ProjectPermissions::default(),
             view: None,
@@ -152,7 +134,6 @@ impl ProgramRegistry {
         Self {
             loaders: BTreeMap::new(),
             others: Some(load.into()),
-            default_program: Some("stub"),
             ..Self::new::<String, ProgramLoader>([], |_| Ok(()))
         }
     }
@@ -186,17 +167,15 @@ impl ProgramRegistry {
         archives: &[PathBuf],
         plan: impl FnOnce(&PlanningContext<'_>) -> T,
     ) -> T {
-        let find = self
-            .images
-            .as_ref()
-            .map(|ImageLookup(find)| move |image: &WantedImage| find(archives, image));
+        let find = |image: &WantedImage| match &self.images {
+            Some(lookup) => lookup.find(archives, image),
+            None => Err(ImageUnavailable::not_found(image)),
+        };
         plan(&PlanningContext {
             programs,
-            default_program: self.default_program,
             load: &|name| self.load(name),
             check_command: &self.check_command,
-            images: find.as_ref().map(|find| find as &ImageSource<'_>),
-            stubs: StubPolicy::default(),
+            images: &find,
             is_real_platform: self.is_for_real_platform(),
         })
     }
@@ -206,7 +185,7 @@ impl ProgramRegistry {
     }
 }
 
-/// Loads the no-op program that replaces a skipped container, such as an auxiliary tool.
+/// Loads the no-op program that replaces a skipped container.
 fn load_skipped(_: &ProcessSpec) -> Result<Program, Diagnostics> {
     let assumption = "it handles no requests; its ports refuse connections";
     let info = ProgramInfo { assumptions: vec![assumption.to_owned()], ..ProgramInfo::default() };
@@ -230,8 +209,6 @@ pub struct ScenarioPlan {
     pub warnings: Vec<Diagnostic>,
     /// The property names of all test commands, including those that this run does not start.
     pub expected_commands: BTreeSet<String>,
-    /// Services that may be tests, but that the stub replaces by default.
-    pub stubbed_tests: Vec<String>,
     pub permissions: ProjectPermissions,
     /// See [`ProgramRegistry::check_command`].
     pub check_command: fn(&[String]) -> Result<(), String>,
@@ -321,8 +298,6 @@ impl ScenarioPlan {
         let allowed = &programs.permissions.variables;
         let containers = cluster.as_ref().map(PlannedSystem::variables).unwrap_or_default();
         environment::resolve(&mut scenario, directory, source, allowed, &containers, &mut problems);
-        let simulated = cluster.as_ref().filter(|_| !programs.is_for_real_platform());
-        let stubbed_tests = simulated.map(stubs::stubbed_tests);
         let mut outline = cluster.as_ref().map(PlannedSystem::outline).unwrap_or_default();
         let secrets = Secrets::collect(&scenario, manifest, cluster.as_ref());
         if cluster.is_some() {
@@ -360,7 +335,6 @@ impl ScenarioPlan {
             warnings,
             permissions: programs.permissions.clone(),
             expected_commands: BTreeSet::new(),
-            stubbed_tests: stubbed_tests.unwrap_or_default(),
             check_command: programs.check_command,
             secrets: Arc::new(secrets),
             branch: None,
@@ -396,20 +370,6 @@ impl ScenarioPlan {
                 });
             }
         }
-    }
-
-    /// Returns an inconclusive check if the default stub replaces a service that may be a test.
-    pub fn stubbed_tests_check(&self) -> Option<Invariant> {
-        let names = self.stubbed_tests.join(", ");
-        (!names.is_empty()).then(|| Invariant {
-            name: "test-services-run".to_owned(),
-            passed: None,
-            detail: format!(
-                "the stub replaced {names}, which may be a test; provide the image, or set \
-                 `use: {{SERVICE: real}}` or `use: {{SERVICE: stub}}` under `system`"
-            ),
-            ..Invariant::default()
-        })
     }
 
     /// Returns true if containers get the library, files and variables of the Antithesis SDKs.

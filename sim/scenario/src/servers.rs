@@ -1,8 +1,7 @@
 //! Distinguishes servers from services that only run tests or other commands.
 //!
 //! Manifests do not declare this, so the result is a heuristic. It selects only defaults: the
-//! targets of generated faults, whether a workload replaces a service's command, and whether
-//! the stub may replace a service.
+//! targets of generated faults, and whether a workload replaces a service's command.
 
 use squall_compose::{ComposeRestartPolicy, ComposeService, HealthcheckSetting};
 use squall_container::images::{self, ImageKind};
@@ -113,20 +112,6 @@ pub(crate) fn may_be_one_shot<'a>(
     all: impl Iterator<Item = &'a ComposeService>,
 ) -> bool {
     service.restart == ComposeRestartPolicy::No && !is_server(service, all)
-}
-
-/// Returns true if the service may run tests: it is named like a test suite, or it is a shell
-/// script that is not a server.
-pub(crate) fn may_be_test<'a>(
-    service: &ComposeService,
-    all: impl Iterator<Item = &'a ComposeService>,
-) -> bool {
-    let line = command_line(service);
-    let program = line.first().and_then(|path| path.rsplit('/').next()).unwrap_or_default();
-    let is_script = ["sh", "bash", "ash", "dash"].contains(&program) || program.ends_with(".sh");
-    !is_idle(&line)
-        && (TEST_WORDS.contains(&service.name.as_str())
-            || ((is_script || has_test_name(service)) && may_be_one_shot(service, all)))
 }
 
 /// Returns true if a word in the service's name suggests a test suite.

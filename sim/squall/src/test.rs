@@ -211,8 +211,8 @@ impl Test {
         self
     }
 
-    /// Selects the implementation of a service or image, like `use` in a scenario: `real`,
-    /// `emulator`, `stub`, `skipped` or a program.
+    /// Selects the implementation of a service or image, like `use` in a scenario: `image`,
+    /// `installed`, `emulator`, `stub`, `skipped` or a program.
     #[track_caller]
     pub fn use_implementation(&mut self, name: &str, implementation: &str) -> &mut Self {
         let program = file::ScenarioProgram::named(here().line, implementation);

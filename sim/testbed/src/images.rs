@@ -8,11 +8,11 @@ use std::sync::Arc;
 
 use squall_container::{ComposeBuild, ImageUnavailable, LocalImage, PullPolicy, WantedImage};
 use squall_host::{Diagnostic, Mutex};
-use squall_image::{ImageError, ImageFinder, ImageStore};
+use squall_image::{ImageError, ImageFinder, ImageStore, is_pullable};
 use squall_scenario::ProjectPermissions;
 
 use crate::Frontend;
-pub use pull::{NO_PULL_FILE, PullMode};
+pub use pull::PullMode;
 
 /// Environment variable with the comma-separated container engines to query for images. Default:
 /// `docker,podman`. Empty disables them.
@@ -39,11 +39,8 @@ pub fn lookup(
             }
         };
         drop(finders);
-        // A run can continue without the image, so a failed pull may not become an error.
         let warn = |error: &ImageError| {
-            if matches!(error, ImageError::Pull { .. })
-                && failed_pulls.lock().insert(error.to_string())
-            {
+            if failed_pulls.lock().insert(error.to_string()) {
                 frontend.print(&format!("warning: {error}"));
             }
         };
@@ -73,7 +70,6 @@ fn unavailable(error: ImageError) -> ImageUnavailable {
     match error {
         // Manifests often contain a placeholder that a deployment script replaces.
         ImageError::Name(_) => ImageUnavailable::Absent(error.to_string()),
-        ImageError::Pull { .. } => ImageUnavailable::PullFailed(error.to_string()),
         ImageError::EngineUnknown(_) => ImageUnavailable::Broken(format!(
             "{error}; try again, or set `{ENGINES}=` to run without an engine"
         )),
@@ -117,13 +113,13 @@ fn check_build_paths(
         .map_err(|errors| failed(errors.to_string()))
 }
 
-/// Returns the image, or a message that explains how to obtain it.
+/// Returns the image, or the reason why it is absent.
 fn find(
     finder: &ImageFinder,
     image: &WantedImage,
     permissions: &ProjectPermissions,
     mode: PullMode,
-    on_pull_error: impl FnOnce(&ImageError),
+    on_failed_refresh: impl FnOnce(&ImageError),
 ) -> Result<Result<LocalImage, String>, ImageError> {
     let look = || match (finder.find(&image.reference)?, image.older_reference()) {
         (None, Some(older)) => finder.find(&older),
@@ -139,22 +135,18 @@ fn find(
     };
     let policy = if build.is_some() { PullPolicy::Never } else { policy };
     if policy == PullPolicy::Always || (policy == PullPolicy::Missing && found.is_none()) {
-        let pulled = finder.pull(&image.reference, policy == PullPolicy::Always);
-        match pulled.inspect_err(on_pull_error) {
+        match finder.pull(&image.reference, policy == PullPolicy::Always) {
             Ok(pulled) => found = Some(pulled),
             // A manifest's `always` must not prevent offline use.
-            Err(ImageError::Pull { .. } | ImageError::EngineUnknown(_))
-                if found.is_some() && permissions.pull.is_none() => {}
+            Err(error @ (ImageError::Pull { .. } | ImageError::EngineUnknown(_)))
+                if found.is_some() && permissions.pull.is_none() =>
+            {
+                on_failed_refresh(&error)
+            }
             Err(error) => return Err(error),
         }
     }
-    if let Some(build) = build.filter(|_| found.is_none()) {
-        if permissions.forbids_builds {
-            return Ok(Err(format!(
-                "the image is not built; run `docker compose build {}`",
-                build.service
-            )));
-        }
+    if let Some(build) = build.filter(|_| found.is_none() && !permissions.forbids_builds) {
         check_build_paths(finder, build, permissions)?;
         finder.build(std::slice::from_ref(&build.file), &build.project, &build.service)?;
         found = look()?;
@@ -162,19 +154,15 @@ fn find(
     if let Some(found) = found {
         return Ok(Ok(LocalImage { root: found.root, config: found.config }));
     }
-    let reference = &image.reference;
-    let is_pull_implicitly_off = permissions.forbids_builds
-        && permissions.pull.is_none()
-        && mode.policy(image, &ProjectPermissions::default()) != PullPolicy::Never;
-    Ok(Err(match finder.engine()? {
-        _ if is_pull_implicitly_off => format!(
-            "the image {reference} is not available locally; with `--no-build`, pass `--pull missing` to pull it"
-        ),
-        Some(engine) => {
-            format!("the image is not available locally; run `{engine} pull {reference}`")
+    let reason = match &image.build {
+        Some(_) if permissions.forbids_builds => "`--no-build` forbids building it",
+        Some(_) if build.is_none() => "building it requires Docker or Podman",
+        Some(_) => "the build did not produce it",
+        None if !is_pullable(&image.reference) => "its name has no registry to pull it from",
+        None if permissions.forbids_builds && permissions.pull.is_none() => {
+            "`--no-build` forbids pulling it without `--pull missing`"
         }
-        None => format!(
-            "the image {reference} was not found locally, and neither Docker nor Podman is available"
-        ),
-    }))
+        None => "the pull policy is `never`",
+    };
+    Ok(Err(format!("{} is not on this machine, and {reason}", image.reference)))
 }

@@ -120,7 +120,10 @@ impl Testbed {
                 Ok(simulated) => DefaultScenario::discover(&simulated)?,
                 Err(errors) if !selection.requests.is_empty() => return Err(errors.into()),
                 // The real platform may accept what the simulation rejects.
-                Err(_) => None,
+                Err(errors) => {
+                    frontend.print(&format!("note: no requests are discovered, because the system cannot be simulated: {errors}"));
+                    None
+                }
             };
             let default = default.unwrap_or_else(|| DefaultScenario::unverified(project.base()));
             scenario = default.scenario(programs, false)?;

@@ -45,7 +45,7 @@ pub(crate) async fn report_unsupported(
         || ["/livez", "/readyz", "/debug/vars"].iter().any(|it| path.starts_with(it))
     {
         out.report_unsupported(&format!(
-            "the etcd emulator does not support {path}; set `use: {{etcd: real}}` under `system`"
+            "the etcd emulator does not support {path}; set `use: {{SERVICE: image}}` under `system`"
         ));
     }
     response

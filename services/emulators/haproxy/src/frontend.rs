@@ -43,7 +43,7 @@ impl HaproxyProcess {
     /// Makes the run inconclusive, because HAProxy would have handled `what` differently.
     pub(crate) fn report_unsupported(&self, what: &str) {
         self.out.report_unsupported(&format!(
-            "the HAProxy emulator does not support {what}; set `use: {{haproxy: real}}` under `system`"
+            "the HAProxy emulator does not support {what}; set `use: {{SERVICE: image}}` under `system`"
         ));
     }
 

@@ -46,7 +46,7 @@ impl NginxInstance {
     /// Makes the run inconclusive, because nginx would have handled `what` differently.
     pub(crate) fn report_unsupported(&self, what: &str) {
         self.host.out.report_unsupported(&format!(
-            "the nginx emulator does not support {what}; set `use: {{nginx: real}}` under `system`"
+            "the nginx emulator does not support {what}; set `use: {{SERVICE: image}}` under `system`"
         ));
     }
 

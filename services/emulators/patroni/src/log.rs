@@ -33,8 +33,9 @@ impl PatroniLog {
 
     /// Makes the run inconclusive, because Patroni would have behaved differently.
     pub fn report_unsupported(&self, message: &str) {
-        self.0
-            .report_unsupported(&format!("{message}; set `use: {{patroni: real}}` under `system`"));
+        self.0.report_unsupported(&format!(
+            "{message}; set `use: {{SERVICE: image}}` under `system`"
+        ));
     }
 
     /// Converts a result to an `Option`, logging any error.

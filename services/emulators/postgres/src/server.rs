@@ -454,7 +454,7 @@ impl PostgresServer {
     pub fn report_unsupported(&self, what: &str, error: &PgError) {
         let reason = error.report_message();
         self.host.out.report_unsupported(&format!(
-            "{what}: {reason}; set `use: {{postgres: real}}` under `system`"
+            "{what}: {reason}; set `use: {{SERVICE: image}}` under `system`"
         ));
     }
 

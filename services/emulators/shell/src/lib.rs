@@ -140,7 +140,7 @@ fn report_unsupported(host: &Host, reason: &str) -> CommandOutput {
     // Omit the list of supported commands.
     let reason = reason.split("; supported:").next().unwrap_or(reason);
     host.out.report_unsupported(&format!(
-        "shell emulator: {reason}; set `use: {{SERVICE: real}}` under `system`"
+        "shell emulator: {reason}; set `use: {{SERVICE: image}}` under `system`"
     ));
     CommandOutput::status(STATUS_NOT_FOUND)
 }

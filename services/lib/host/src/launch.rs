@@ -444,17 +444,6 @@ pub struct ProgramLoader(Arc<DynLoadFn>);
 type DynLoadFn = dyn Fn(&ProcessSpec) -> Result<Program, Diagnostics> + Send + Sync;
 
 impl ProgramLoader {
-    /// Adds an entry to the loaded program's [`ProgramInfo::assumptions`].
-    #[must_use]
-    pub fn assuming(self, what: &str) -> Self {
-        let what = what.to_owned();
-        Self::from(move |launch: &ProcessSpec| {
-            let mut loaded = self.load(launch)?;
-            loaded.info.assumptions.push(what.clone());
-            Ok(loaded)
-        })
-    }
-
     /// Loads the program.
     ///
     /// # Errors

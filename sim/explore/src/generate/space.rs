@@ -122,7 +122,7 @@ impl<'a> FaultSpace<'a> {
                 "it cannot target a role; list services in `services`"
             }
             _ if kind.damages_files() && is_emulated => {
-                "the targets are emulated; set them to `real` in `system.use`"
+                "the targets are emulated; set them to `image` in `system.use`"
             }
             _ if kind.damages_files() && all(|it| it.damageable.is_empty()) => {
                 "it damages only a minority, which needs three replicas; set `target_sets: one` to allow it"

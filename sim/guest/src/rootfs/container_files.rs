@@ -157,7 +157,7 @@ fn grant_write_access(layer: &GuestRoot, config: &Config) -> io::Result<()> {
     }
     let mounts = &config.mounts;
     let mut paths: Vec<PathBuf> = Vec::new();
-    // The missing image would have prepared these directories for its user.
+    // The replaced image would have prepared these directories for its user.
     if mounts.image.is_none() {
         let is_state = |path: &&PathBuf| path.starts_with("/run") || path.starts_with("/var");
         paths.extend(mounts.empty.iter().filter(is_state).cloned());

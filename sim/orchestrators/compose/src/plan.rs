@@ -73,8 +73,6 @@ pub struct ServicePlan {
     pub names: Vec<String>,
     address: Option<WithOrigin<Ipv4Addr>>,
     pub implementation: ContainerImplementation,
-    /// Whether the scenario selects the implementation.
-    pub is_selected: bool,
     /// Whether the service is a job whose command is skipped.
     is_skipped_job: bool,
     /// The emulator of the service's program, whether or not it is used.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::io;
-use std::os::unix::fs::{MetadataExt, PermissionsExt};
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -157,12 +157,6 @@ impl FileSource {
             _ => format!("cannot read: {error}"),
         })?;
         Ok(bytes.to_vec())
-    }
-
-    /// Returns true if the file has an execute bit set.
-    pub fn is_executable(&self, path: &str) -> bool {
-        let metadata = std::fs::metadata(self.find(path));
-        metadata.is_ok_and(|metadata| metadata.permissions().mode() & 0o111 != 0)
     }
 
     /// Returns true if only the file's owner can read it, and the owner is root or a regular user.

@@ -5,7 +5,6 @@
 pub mod bitnami;
 pub(crate) mod entry;
 pub mod haproxy;
-mod interpreters;
 mod known;
 mod local;
 pub(crate) mod shell;
@@ -18,9 +17,8 @@ use squall_host::{Files, Origin, ProgramInfo};
 
 use crate::values::split_plain_args;
 use crate::{ChosenProgram, ContainerImplementation, scripts};
-pub(crate) use interpreters::{interpreter_names, is_interactive_image, runs_interpreter};
 pub use known::{ImageKind, KnownImage, known};
-pub(crate) use known::{known_executable, known_program, match_mirror, suggest_name};
+pub(crate) use known::{known_executable, known_program, match_mirror};
 pub use local::{ComposeBuild, ImageSource, ImageUnavailable, LocalImage, PullPolicy, WantedImage};
 pub use squall_host::launch::plain_image as plain;
 
@@ -39,7 +37,13 @@ pub(crate) const STUB: &str = "stub";
 /// The program that runs a guest. As a value in `use`, it selects an installed program.
 pub const RUN: &str = "run";
 
-/// The value in `use` that selects the image, or else the installed program.
+/// The value in `use` that selects the container's image, which is the default.
+pub const IMAGE: &str = "image";
+
+/// The value in `use` that selects a program of the local machine.
+pub const INSTALLED: &str = "installed";
+
+/// The former name of [`INSTALLED`], which is still accepted.
 pub const REAL: &str = "real";
 
 /// The value in `use` that selects the image's emulator.
@@ -60,7 +64,7 @@ const WRAPPERS: &[&str] = &[
 
 /// The help line for an unknown program name.
 pub(crate) const NO_PROGRAM: &str =
-    "set `use` to `real`, `emulator`, or a program from `squall-service list`";
+    "set `use` to `image`, `installed`, `emulator`, or a program from `squall-service list`";
 
 /// The binary that contains all built-in programs. Its first argument selects one.
 const SERVICE_BINARY: &str = "squall-service";
@@ -104,6 +108,12 @@ pub(crate) fn real_command(
         }
     }
     Some(command)
+}
+
+/// Returns all executable names of the interpreter `program`. Debian may provide only one of them.
+pub(crate) fn interpreter_names(program: &str) -> &'static [&'static str] {
+    const ALL: [&[&str]; 4] = [&["node", "nodejs"], &["perl"], &["python3", "python"], &["ruby"]];
+    ALL.into_iter().find(|names| names.contains(&file_name(program))).unwrap_or_default()
 }
 
 /// Returns the default command of a well-known image.

@@ -43,12 +43,12 @@ pub mod scripts;
 pub mod values;
 
 pub use boundary::{ProjectBoundary, ROOT_MARKERS, expand_home};
-pub use context::{ChosenProgram, PlanningContext, StubPolicy};
+pub use context::{ChosenProgram, PlanningContext};
 pub use files::{BaseDirectory, FileSource};
 pub use hosts::HostManager;
 pub use images::{
-    ComposeBuild, EMULATOR, ImageSource, ImageUnavailable, LocalImage, PullPolicy, REAL, RUN,
-    SKIPPED, WantedImage,
+    ComposeBuild, EMULATOR, IMAGE, INSTALLED, ImageSource, ImageUnavailable, LocalImage,
+    PullPolicy, REAL, RUN, SKIPPED, WantedImage,
 };
 pub use interpolate::{InterpolationError, Replaced, interpolate};
 pub use model::{HEALTHCHECK_DEFAULT, Healthcheck, ImageBuild, WithOrigin};

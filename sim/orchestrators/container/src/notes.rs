@@ -4,10 +4,14 @@ use std::cell::RefCell;
 
 use squall_host::{Diagnostic, Diagnostics, Origin};
 
+use crate::resolve::UnavailableImage;
+
 /// Errors, warnings and ignored settings, in the order in which they were found.
 #[derive(Debug, Default)]
 pub struct PlanningNotes {
     pub problems: RefCell<Vec<Diagnostic>>,
+    /// The containers without an image, which share one error.
+    pub unavailable: RefCell<Vec<UnavailableImage>>,
     pub warnings: RefCell<Vec<Diagnostic>>,
     /// Settings that are accepted but ignored in simulation.
     pub ignored: RefCell<Vec<(String, Origin)>>,
@@ -45,7 +49,9 @@ impl PlanningNotes {
 
     /// Fails with all recorded errors, if there are any.
     pub fn check(&self) -> Result<(), Diagnostics> {
-        Diagnostics::check(distinct(self.problems.take()))
+        let mut problems = distinct(self.problems.take());
+        problems.extend(UnavailableImage::error(&distinct(self.unavailable.take())));
+        Diagnostics::check(problems)
     }
 }
 

@@ -1,14 +1,11 @@
 //! Inlines a container's script files so that the built-in shell can run them: `/check.sh db`
-//! becomes `sh -c TEXT /check.sh db`. Nested calls are inlined too. If a script has unsupported
-//! commands, only the supported ones run.
+//! becomes `sh -c TEXT /check.sh db`. Nested calls are inlined too.
 //!
 //! Out of scope: non-shell scripts.
 
-mod partly;
 mod pieces;
 
 use crate::values::split_plain_args;
-pub use partly::partly;
 use pieces::{Piece, pieces};
 
 /// Maximum nesting depth of script calls.
@@ -80,7 +77,7 @@ fn inline_calls(line: &str, text: &dyn Fn(&str) -> Option<String>, depth: usize)
     let depth = depth.checked_sub(1)?;
     let mut calls = false;
     let parts = pieces(line).map(|piece| match piece {
-        Piece::Command { text: command, .. } => {
+        Piece::Command(command) => {
             let script =
                 split_plain_args(command).and_then(|words| inline_command(&words, text, depth));
             calls |= script.is_some();

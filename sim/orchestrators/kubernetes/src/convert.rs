@@ -47,6 +47,8 @@ pub(super) struct ConversionContext<'a> {
     /// The scenario's `kubectl set image` steps, as (workload, image).
     images: &'a [(String, String)],
     objects: &'a [ManifestObject],
+    /// The names of the workloads that never start.
+    excluded: &'a [String],
     /// The implementation of each container.
     resolutions: resolution::Resolutions,
 }
@@ -71,6 +73,7 @@ pub fn plan(
         services: &services,
         images,
         objects,
+        excluded: &manifests.exclude,
         resolutions: BTreeMap::new(),
     };
     context.resolutions = resolution::resolve_containers(&context);
@@ -97,12 +100,9 @@ pub fn plan(
     workloads::distinct_names(&plan, &notes);
     selection::check(&plan, objects, &notes);
     skipped::report(manifests, &plan, planning.is_real_platform, &notes);
-    if notes.problems.borrow().is_empty() {
-        let unknown = unknown_programs(&plan, planning);
-        notes.problems.replace(unknown);
-    }
     // Loading programs is pointless while their input is invalid.
     notes.check()?;
+    Diagnostics::check(unknown_programs(&plan, planning))?;
     plan.container_info = loading::check(&plan, planning, &manifests.exclude, &notes);
     notes.check()?;
     notes.warnings.borrow_mut().extend(notes.unsupported.borrow().iter().cloned());
@@ -123,7 +123,7 @@ fn unknown_programs(plan: &KubePlan, planning: &PlanningContext<'_>) -> Vec<Diag
     let containers = Vec::from_iter(containers(plan));
     let names = plan.workloads.iter().map(|it| it.name.as_str());
     let names: Vec<&str> = names.chain(containers.iter().map(|it| it.name.as_str())).collect();
-    // `patroni: real` refers to containers by the name of their emulator.
+    // `patroni: installed` refers to containers by the name of their emulator.
     let emulators = containers.iter().filter(|it| it.implementation.is_real());
     let emulators = emulators.filter_map(|it| it.emulator);
     let images = containers.iter().map(|it| it.image.as_str());

@@ -382,7 +382,6 @@ fn create_system(
 
 /// Adds the containers and the unsupported and ignored settings of a plan, and updates the verdict.
 fn add_plan_facts(record: &mut RunRecord, plan: &ScenarioPlan) {
-    record.summary.invariants.extend(plan.stubbed_tests_check());
     for difference in &plan.outline.unsupported {
         let origin = difference.origin.as_ref().map(|origin| format!("{origin}: "));
         record.summary.unsupported.push(origin.unwrap_or_default() + &difference.message);

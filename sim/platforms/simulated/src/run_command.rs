@@ -60,8 +60,7 @@ pub(super) async fn in_emulated_shell(
     let program = command.args.first().map_or("", String::as_str);
     Err(CommandError::CannotStart(format!(
         "cannot run `{program}`: the container is emulated, and the emulated shell does not support \
-         this command; build or pull the container's image, or run locally installed programs with \
-         `use: {{{}: {{run: [sleep, infinity]}}}}` under `system`",
+         this command; set `use: {{{}: image}}` under `system`",
         spec.topology.name
     )))
 }
@@ -85,7 +84,7 @@ pub(super) async fn check(
         let output = emulate(host, exec, spec, &args).await;
         if output.status == STATUS_NOT_FOUND {
             host.out.report_unsupported(&format!(
-                "a health check, probe or hook needs `{}`: install the missing program, or provide \
+                "a health check, probe or hook needs `{}`: install the missing program, or select \
                  the image",
                 programs.join("`, `")
             ));
@@ -105,8 +104,7 @@ pub(super) async fn check(
 /// Reports that `what` has no effect on an emulated container, which makes the run inconclusive.
 pub(super) fn report_unobserved(host: &Host, spec: &ProcessSpec, what: &str) {
     host.out.report_unsupported(&format!(
-        "{what} has no effect in an emulated container: install its program or provide its image, \
-         and set `use: {{{}: real}}` under `system`",
+        "{what} has no effect in an emulated container: set `use: {{{}: image}}` under `system`",
         spec.topology.name
     ));
 }
@@ -127,7 +125,7 @@ async fn emulate(
 fn cannot_spawn(error: &SpawnError, has_image: bool) -> CommandError {
     let hint = if !has_image && error.io_error().kind() == io::ErrorKind::NotFound {
         "; a container without an image has only the programs in the local `PATH`, its project and its \
-         `mounts`: install the program, or build the image"
+         `mounts`: install the program, or select the image"
     } else {
         ""
     };

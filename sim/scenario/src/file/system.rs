@@ -106,10 +106,9 @@ pub(super) struct SystemOptions {
     environment: BTreeMap<String, String>,
     /// Compose profiles to enable. Compose only. Default: none.
     profiles: Option<RawNames>,
-    /// The implementation of a service or image: `{NAME: IMPLEMENTATION}`, which is `real`,
-    /// `emulator`, `stub`, `skipped` or a program, or with settings `{NAME: {PROGRAM: {KEY:
-    /// VALUE}}}`. The key `*` matches the other containers. Default: the image if it is available,
-    /// and otherwise a substitute.
+    /// The implementation of a service or image: `{NAME: IMPLEMENTATION}`, which is `image`,
+    /// `installed`, `emulator`, `stub`, `skipped` or a program, or with settings `{NAME: {PROGRAM:
+    /// {KEY: VALUE}}}`. The key `*` matches the other containers. Default: `image`.
     #[serde(rename = "use", skip_serializing_if = "BTreeMap::is_empty")]
     implementations: BTreeMap<String, ScenarioProgram>,
     /// `docker save` archives or OCI image layouts to search before the local container engine.

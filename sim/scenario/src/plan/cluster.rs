@@ -5,14 +5,16 @@ use std::sync::Arc;
 
 use squall_compose::{self as compose, ComposeProject, plan};
 use squall_container::limits::CONTAINERS_MAX;
-use squall_container::{ChosenProgram, EMULATOR, FileSource, PlanningContext, REAL, StubPolicy};
+use squall_container::{
+    ChosenProgram, EMULATOR, FileSource, IMAGE, INSTALLED, PlanningContext, REAL,
+};
 use squall_host::launch::SourceFile;
 use squall_host::{Diagnostic, Diagnostics, Origin};
 use squall_kubernetes as kubernetes;
 use squall_kubernetes::plan::WorkloadKind;
 
 use super::outline::{COMPOSE, KUBERNETES, ManifestTerms};
-use super::{ManifestSource, ProgramRegistry, SystemOutline, stubs};
+use super::{ManifestSource, ProgramRegistry, SystemOutline};
 use crate::file::{Fault, KubectlVerb};
 use crate::file::{KubernetesManifests, Located, Scenario, StepAction, SystemManifests};
 use squall_yaml::FileProblems;
@@ -52,8 +54,8 @@ pub(super) fn plan(
         scenario.system.implementations.iter().filter(|_| !programs.is_for_real_platform())
     {
         let name = &program.name;
-        let known = [&[REAL, EMULATOR], &programs.names()[..]].concat();
-        if !known.contains(&name.as_str()) {
+        let known = [&[IMAGE, INSTALLED, EMULATOR], &programs.names()[..]].concat();
+        if !known.contains(&name.as_str()) && name.value != REAL {
             all_known = false;
             problems.add_with_help(
                 name.line,
@@ -83,9 +85,7 @@ pub(super) fn plan(
     let archives: Vec<PathBuf> = archives.collect();
     let cluster = programs.with_context(&assigned, &archives, |context| {
         // Skip planning if a program is unknown, because it would repeat that error.
-        let stubs = if context.is_real_platform { context.stubs } else { stubs::policy(scenario) };
-        let context = PlanningContext { stubs, ..*context };
-        let context = all_known.then_some(&context);
+        let context = all_known.then_some(context);
         match (manifest, &scenario.system.manifests) {
             (ManifestSource::Read(project), _) => plan_compose(project.clone(), scenario, context),
             (ManifestSource::In(directory, source), SystemManifests::Compose(files)) => {
@@ -123,11 +123,7 @@ fn plan_compose(
         }
     }
     project.check_size()?;
-    let possible_tests = &stubs::possible_tests(&project);
-    let plan = context.map(|context| {
-        let stubs = StubPolicy { possible_tests, ..context.stubs };
-        plan::plan(&project, &PlanningContext { stubs, ..*context })
-    });
+    let plan = context.map(|context| plan::plan(&project, context));
     Ok(plan.transpose()?.map(PlannedSystem::Compose))
 }
 

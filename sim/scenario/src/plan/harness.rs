@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 
 use squall_compose::MountSource;
 use squall_compose::plan::ServicePlan;
+use squall_container::LocalImage;
 use squall_host::{Diagnostic, Diagnostics, Origin};
 use squall_kubernetes::plan::PodContainer;
 use squall_yaml::suggestion;
@@ -20,7 +21,7 @@ use crate::file::{ExecStep, Located, Scenario, TestCommand, TestCommandKind};
 use container_files::{ContainerFiles, FileKind};
 
 /// The directory that contains the test templates.
-pub(super) const TEMPLATES: &str = "/opt/antithesis/test/v1";
+const TEMPLATES: &str = "/opt/antithesis/test/v1";
 
 /// Files with this prefix are not commands.
 const HELPER: &str = "helper_";
@@ -264,13 +265,16 @@ fn templates(
         }
     }
     let known = Vec::from_iter(known);
+    // A placeholder image has no templates.
+    let placeholder = Some(LocalImage::placeholder().root);
+    let selected = selected.filter(|_| containers.iter().all(|it| it.files.root != placeholder));
     for name in selected.into_iter().flatten().filter(|name| !known.contains(name)) {
         let message = format!(
             "no container has the test template {TEMPLATES}/{template}",
             template = name.value
         );
         let help = match known.as_slice() {
-            [] => "check that its image is available on this machine".to_owned(),
+            [] => "check that `use` does not replace its image".to_owned(),
             known => suggestion(name, known),
         };
         problems.push(scenario.diagnostic(name.line, message).help(help));

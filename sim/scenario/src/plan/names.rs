@@ -363,7 +363,7 @@ impl TargetLookup<'_> {
 
 fn use_real_help(name: &str) -> String {
     format!(
-        "`{name}` is not a real container in this run: set `use: {{{name}: real}}` under `system`"
+        "`{name}` is not a real container in this run: set `use: {{{name}: image}}` under `system`"
     )
 }
 

@@ -3,13 +3,13 @@
 use std::path::Path;
 
 use squall_compose::{ComposeProject, ComposeService};
-use squall_container::{ContainerImplementation, FileSource, REAL};
+use squall_container::{ChosenProgram, FileSource};
 use squall_host::{Diagnostic, Diagnostics};
 use squall_yaml::{YamlKey, YamlNode, YamlValue};
 
 use super::cluster;
 use crate::file::test_template::SETUP_PHASE_PREFIX;
-use crate::file::{ExecStep, Scenario, ScenarioProgram, SystemManifests};
+use crate::file::{ExecStep, Scenario, SystemManifests};
 use crate::servers::{command_line, has_test_name, is_idle, may_be_one_shot};
 
 /// The profile that is added to the inactive services that the workload needs.
@@ -106,8 +106,7 @@ impl Scenario {
             let is_needed = first.any(|exec| exec.command == command)
                 || self.antithesis.wait_for_setup == Some(true)
                 || program.is_some_and(|one| {
-                    one.settings.is_some()
-                        || !ContainerImplementation::from_name(&one.name).is_real()
+                    one.settings.is_some() || !ChosenProgram::from(one.name.as_str()).is_real()
                 });
             let is_test = |service: &ComposeService, is_inactive: bool| {
                 let line = command_line(service);
@@ -167,10 +166,6 @@ impl Scenario {
         self.override_service(&name, "command", list("infinity"));
         let disabled = vec![(key("disable"), node(YamlValue::Bool(true)))];
         self.override_service(&name, "healthcheck", YamlValue::Map(disabled));
-        // Without the image, the command is an installed program.
-        if service.implementation_name.is_none() {
-            self.system.implementations.entry(name).or_insert(ScenarioProgram::named(0, REAL));
-        }
         Ok(true)
     }
 

@@ -1,13 +1,8 @@
 //! Decides whether an image is pulled.
 
-use std::path::Path;
-
 use squall_container::{PullPolicy, WantedImage};
 use squall_image::is_pullable;
 use squall_scenario::ProjectPermissions;
-
-/// A file that makes `never` the pull policy of the manifests in and below its directory.
-pub const NO_PULL_FILE: &str = ".squall-no-pull";
 
 /// The pulls that a command may cause.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -32,20 +27,10 @@ impl PullMode {
             return PullPolicy::Never;
         }
         // `--no-build` is for untrusted projects, which must not use the network or credentials.
-        let is_off = || permissions.forbids_builds || has_no_pull_file(&image.manifest);
-        let default = || if is_off() { PullPolicy::Never } else { image.pull };
-        match permissions.pull.unwrap_or_else(default) {
+        let default = if permissions.forbids_builds { PullPolicy::Never } else { image.pull };
+        match permissions.pull.unwrap_or(default) {
             PullPolicy::Always if self == Self::MissingOnly => PullPolicy::Missing,
             policy => policy,
         }
     }
-}
-
-/// Looks for [`NO_PULL_FILE`] from a manifest's directory up to the root of its Git repository.
-fn has_no_pull_file(manifest: &Path) -> bool {
-    // A manifest that a program generated has a name, but no file.
-    let path = Path::new(".").join(manifest);
-    let path = path.ancestors().find_map(|path| path.canonicalize().ok()).unwrap_or_default();
-    let is_last = |path: &&Path| [NO_PULL_FILE, ".git"].iter().any(|it| path.join(it).exists());
-    path.ancestors().find(is_last).is_some_and(|path| path.join(NO_PULL_FILE).exists())
 }

@@ -207,7 +207,9 @@ pub(super) fn healthchecks(
             let wanted = &dependency.value.service;
             let found = plan.services.iter().find(|s| s.name == *wanted);
             if dependency.value.condition == DependencyCondition::Healthy
-                // An unknown image may define its own healthcheck.
+                && found.is_some_and(|s| !s.implementation.is_skipped())
+                // An absent or unknown image may define its own healthcheck.
+                && found.is_some_and(|s| !s.implementation.has_placeholder_image())
                 && found.is_some_and(|s| s.healthcheck.is_none() && (!s.lacks_image_commands || s.known_image.is_some()))
             {
                 let message =
@@ -231,7 +233,7 @@ pub(super) fn programs(
     let services = || project.services.iter().chain(&project.inactive);
     let names: Vec<&str> = services().map(|service| service.name.as_str()).collect();
     let images = services().filter_map(|service| Some(service.image.as_ref()?.value.as_str()));
-    // `patroni: real` refers to a service by the name of its emulator.
+    // `patroni: installed` refers to a service by the name of its emulator.
     let emulators = planned.iter().filter(|service| service.implementation.is_real());
     let emulators = emulators.filter_map(|service| service.emulator);
     let images = images.chain(bases.iter().map(String::as_str));

@@ -114,7 +114,7 @@ impl ServicePlanner<'_> {
     }
 }
 
-/// Starts a guest whose image is not built in the container's working directory, if that is a
+/// Starts an installed program in the container's working directory, if that is a
 /// subdirectory of `WORKDIR` or if `WORKDIR` has mounts. The build context then substitutes for the
 /// image's files in `WORKDIR`. Any other such guest starts in the build context itself.
 pub(super) fn mount_build_context(image: &DockerfileImage, plan: &mut ServicePlan) {

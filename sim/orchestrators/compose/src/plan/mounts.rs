@@ -122,12 +122,10 @@ impl<'a> ContainerMounts<'a> {
         // Docker creates a directory for a missing source, even if it looks like a file name.
         // Programs fail if they find a directory in place of a configuration file.
         let exists = self.project.source.exists(&path);
-        let is_configuration = || {
-            (self.configured.iter())
-                .any(|directory| target.rsplit_once('/').is_some_and(|it| it.0 == directory))
-        };
+        let is_configuration = (self.configured.iter())
+            .any(|directory| target.rsplit_once('/').is_some_and(|it| it.0 == directory));
         let is_created =
-            !exists && value.create && (is_directory_name(target) || !is_configuration());
+            !exists && value.create && (is_directory_name(target) || !is_configuration);
         if is_directory || is_created {
             self.cover(target, origin);
         }
@@ -145,6 +143,7 @@ impl<'a> ContainerMounts<'a> {
             self.notes.note_ignored(origin, what);
         } else {
             let below = format!("{target}/");
+            let is_file = self.project.source.find(&path).is_file();
             match self.project.source.read_text(&path) {
                 Ok(_) if self.files.keys().any(|file| file.starts_with(&below)) => {
                     let message = format!(
@@ -154,11 +153,10 @@ impl<'a> ContainerMounts<'a> {
                     self.notes.report_error(origin, message, format!("mount it at {below}{name}"));
                 }
                 Ok(text) => self.add_file(target, &path, &text),
-                Err(_) if self.has_binds && self.project.source.find(&path).is_file() => {
-                    self.files.remove(target);
-                }
-                Err(_) if self.project.source.is_executable(&path) => {
-                    let what = format!("volumes: the executable {path} requires the image");
+                Err(_) if is_file && self.has_binds => drop(self.files.remove(target)),
+                Err(_) if is_file && !is_configuration => {
+                    let what =
+                        format!("volumes: {path} is not a text file, and requires the image");
                     self.notes.note_ignored(origin, what);
                 }
                 Err(message) => {

@@ -1,7 +1,6 @@
 //! Describes a service for [`squall_container::resolve`], and reports the result.
 
 use squall_container::dockerfile::DockerfileImage;
-use squall_container::images::ImageKind;
 use squall_container::notes::PlanningNotes;
 use squall_container::resolve::{ContainerSpec, Resolution, ResolveError, ResolvedContainer};
 use squall_host::Origin;
@@ -52,8 +51,6 @@ impl<'a> ServicePlanner<'a> {
         let aliases = service.networks.iter().flat_map(|network| &network.value.aliases);
         let container_name = service.container_name.as_ref().map(|name| &name.value);
         let host_names = [&service.name].into_iter().chain(aliases).chain(container_name);
-        let others = project.services.iter().filter(|it| it.image_kind() != Some(ImageKind::Tool));
-        let mut dependencies = others.flat_map(|other| &other.depends_on).map(|it| &it.value);
         let declared = service.implementation_name.as_deref();
         let files = move || {
             // Errors are reported when the service is planned.
@@ -79,12 +76,10 @@ impl<'a> ServicePlanner<'a> {
             env: service.environment_with(image),
             has_read_only_root: service.read_only.is_some(),
             mount_points: service.mounts.iter().map(|mount| mount.value.target.clone()).collect(),
-            copy_targets: image.copies.iter().map(|copy| copy.target_of(&copy.source)).collect(),
             file: Box::new(move |path| mounts::file(project, service, image, path)),
             files: Box::new(files),
             hooks: hooks.map(|it| it.with(it.value.command.clone())).collect(),
             is_job: service.is_job_among(&project.services),
-            is_dependency: dependencies.any(|it| it.required && it.service == service.name),
             is_interactive: service.runtime.container.has_open_stdin,
         }
     }
@@ -103,6 +98,10 @@ impl<'a> ServicePlanner<'a> {
                     self.notes.note_ignored(&spec.command_origin, format!("command: {note}"));
                 }
                 return Some(resolved);
+            }
+            Err(ResolveError::Unavailable(image)) => {
+                self.notes.unavailable.borrow_mut().push(image.clone());
+                return None;
             }
             Err(ResolveError::Container(message, help)) => (&service.origin, message, help),
             Err(ResolveError::Command(message, help)) => (&spec.command_origin, message, help),

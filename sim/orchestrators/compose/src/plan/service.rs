@@ -217,7 +217,6 @@ impl ServicePlanner<'_> {
                 ..ProcessSpec::default()
             },
             implementation: resolved.implementation.clone(),
-            is_selected: resolved.is_selected,
             is_skipped_job: resolved.is_skipped_job,
             emulator: resolved.emulator,
             endpoints: ProgramInfo::default(),
@@ -322,17 +321,6 @@ impl ServicePlanner<'_> {
             self.notes.note_ignored(&origin, what);
             value.test = vec!["pg_isready".to_owned()];
         }
-        if (self.context.check_command)(&value.test).is_err()
-            && let Some((test, unsupported)) =
-                scripts::partly(&value.test, self.context.check_command)
-        {
-            let skipped = unsupported.join("`, `");
-            let what = format!(
-                "healthcheck: the unsupported command `{skipped}` is skipped and treated as successful"
-            );
-            self.notes.note_ignored(&origin, what);
-            value.test = test;
-        }
         if resolved.lacks_image_commands && (self.context.check_command)(&value.test).is_err() {
             // The image's healthcheck tool is not available.
             let (test, output) =
@@ -352,7 +340,7 @@ pub(super) fn wanted_image(project: &ComposeProject, service: &ComposeService) -
         service: service.name.clone(),
     });
     let reference = service.image_reference(&project.name);
-    WantedImage { reference, build, pull: service.pull_policy, manifest: (*project.file).into() }
+    WantedImage { reference, build, pull: service.pull_policy }
 }
 
 /// Returns the working directory of a real program as (local path in the build context, path in the

@@ -102,15 +102,13 @@ impl ServicePlanner<'_> {
         let services =
             izip!(sources, specs, resolutions).filter_map(|(source, spec, resolution)| {
                 let ServiceSource { service, image, dockerfile_error } = source;
+                let resolved = self.report(service, spec, resolution)?;
                 let runs_image = self.context.is_real_platform
-                    || resolution
-                        .as_ref()
-                        .is_ok_and(|it| it.implementation.local_image().is_some());
+                    || resolved.implementation.local_image().is_some();
                 if let Some(error) = dockerfile_error.as_ref().filter(|_| !runs_image) {
                     self.notes.problems.borrow_mut().push(error.clone());
                     return None;
                 }
-                let resolved = self.report(service, spec, resolution)?;
                 let mut plan = self.plan(service, image, resolved)?;
                 if resolved.implementation.is_real() && (has_stub || service.host_network) {
                     plan.endpoints = self.endpoints(&plan, spec, resolved);

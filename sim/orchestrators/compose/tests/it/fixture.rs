@@ -160,15 +160,13 @@ fn postgres_compose_example_project_loads_without_errors() {
     let file = "../../../scenarios/postgres-compose/docker-compose.yml";
     let project = compose::read(file, &ComposeOptions::default()).unwrap_or_else(|d| panic!("{d}"));
     let context = squall_container::PlanningContext {
-        default_program: None,
-        programs: &Default::default(),
+        programs: &[("*".to_owned(), "emulator".into())].into(),
         load: &|name| {
             let known = ["nginx", "haproxy", "postgres", "users-api"].contains(&name);
             known.then(|| (|_: &_| Ok(noop_program())).into())
         },
         check_command: &common::check_command,
-        images: None,
-        stubs: Default::default(),
+        images: &|image| Err(squall_container::ImageUnavailable::not_found(image)),
         is_real_platform: false,
     };
     let plan = squall_compose::plan::plan(&project, &context).unwrap_or_else(|d| panic!("{d}"));

@@ -3,8 +3,6 @@
 //! Derived images share the entry of their base: PostGIS is listed as PostgreSQL. Supporting
 //! another image only takes a new row.
 
-use squall_host::diagnostic::is_typo;
-
 use super::{NGINX, SHELL_PROGRAM, file_name, plain};
 use crate::ContainerImplementation;
 
@@ -55,7 +53,7 @@ pub enum ImageKind {
     Server,
     /// Only a shell and basic commands.
     Base,
-    /// An auxiliary tool. It is skipped if its image is absent and no service depends on it.
+    /// An auxiliary tool, which is not on the request path.
     Tool,
 }
 
@@ -84,17 +82,6 @@ pub fn known(image: &str) -> Option<&'static KnownImage> {
         PUBLISHERS.contains(&publisher).then(|| named(name))?
     };
     named(name).or_else(inner)
-}
-
-/// Returns the official image of which `image` is probably a misspelling. Names that end in a
-/// digit, such as `redis2`, are assumed to be intended.
-pub(crate) fn suggest_name(image: &str) -> Option<&'static str> {
-    let written = plain(image);
-    let names = KNOWN.iter().flat_map(|known| known.names.iter().copied());
-    let mut names = names.filter(|name| name.len() >= 5 && !name.contains('/'));
-    names.find(|name| {
-        is_typo(written, name) && !written.ends_with(|last: char| last.is_ascii_digit())
-    })
 }
 
 /// Matches an image in a private registry to a well-known image by its last path segment, as in
@@ -142,7 +129,7 @@ impl KnownImage {
         }
     }
 
-    /// Returns the default implementation if the image is absent.
+    /// Returns the substitute that can replace the image.
     pub fn implementation(&self) -> ContainerImplementation {
         match self.kind {
             ImageKind::Emulated(name) => ContainerImplementation::Emulator(name),
@@ -472,20 +459,6 @@ mod tests {
         }
         for image in ["my-nginx", "mine/nginx", "python:3.12", "node", "golang", "shop/api"] {
             assert!(known(image).is_none(), "{image}");
-        }
-    }
-
-    #[test]
-    fn correction_is_suggested_for_a_misspelled_image_but_not_for_a_custom_one() {
-        for (image, name) in [
-            ("ngnix:1.27", Some("nginx")),
-            ("postgress", Some("postgres")),
-            ("rediss:7", Some("redis")),
-            ("nginx2", None),
-            ("mine/ngnix", None),
-            ("reads", None),
-        ] {
-            assert_eq!(suggest_name(image), name, "{image}");
         }
     }
 

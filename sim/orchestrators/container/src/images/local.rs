@@ -21,8 +21,6 @@ pub struct WantedImage {
     pub build: Option<ComposeBuild>,
     /// The manifest's `pull_policy` or `imagePullPolicy`.
     pub pull: PullPolicy,
-    /// The manifest that references the image.
-    pub manifest: PathBuf,
 }
 
 /// When an image is pulled from its registry.
@@ -76,14 +74,17 @@ pub struct LocalImage {
 /// Why an image lookup returned no image.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ImageUnavailable {
-    /// The image is not on the local machine. Contains a hint on how to obtain it.
+    /// The image is not on the local machine, and was neither built nor pulled. Contains the reason.
     Absent(String),
-    /// The image is not on the local machine, and pulling it failed. Contains the error message.
-    PullFailed(String),
-    /// The image is not on the local machine, and only a command that runs the system pulls it.
-    NotPulled(String),
-    /// Building, reading or unpacking the image failed. Contains the error message.
+    /// Building, pulling, reading or unpacking the image failed. Contains the error message.
     Broken(String),
+}
+
+impl ImageUnavailable {
+    /// Returns the error for an image that was only searched for.
+    pub fn not_found(image: &WantedImage) -> Self {
+        Self::Absent(format!("{} is not on this machine", image.reference))
+    }
 }
 
 /// Looks up an image on the local machine.
@@ -117,6 +118,11 @@ struct ImageHealthcheck {
 }
 
 impl LocalImage {
+    /// Returns an image without files, with which a system can be validated but not run.
+    pub fn placeholder() -> Self {
+        Self { root: "/nonexistent/squall".into(), config: "{}".to_owned() }
+    }
+
     /// Converts the image's configuration to the equivalent Dockerfile settings. `origin` is where
     /// the manifest references the image.
     pub fn read(&self, origin: &Origin) -> Result<DockerfileImage, String> {

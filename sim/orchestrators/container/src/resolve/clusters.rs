@@ -21,7 +21,7 @@ pub(super) fn report_mixed(specs: &[ContainerSpec<'_>], resolutions: &mut [Resol
             name = spec.name,
             member = specs[real_member].name
         );
-        let help = "set `use` to `real` for all members, or to `emulator` for all";
+        let help = "set `use` to `image` for all members, or to `emulator` for all";
         emulated.unsupported.push(Diagnostic::at(spec.origin.clone(), message).help(help));
     }
 }

@@ -1,10 +1,10 @@
 //! Translates a container's command line into the arguments of its implementation.
 
-use squall_host::{Diagnostic, Diagnostics, Files, ProcessSpec};
+use squall_host::{Files, ProcessSpec};
 
 use super::ContainerImplementation::{self, Emulator, Image, Installed, Shell, Skipped, Stub};
+use super::ResolveError;
 use super::choose::Selection;
-use super::{ContainerSpec, ResolveError};
 use crate::{PlanningContext, images, scripts};
 
 /// Installed programs whose root file system stays writable, because `squall-guest` runs them under
@@ -28,11 +28,6 @@ impl Invocation {
     fn new(implementation: ContainerImplementation, args: Vec<String>) -> Self {
         Self { implementation, args, notes: Vec::new(), ignored: Vec::new(), is_skipped_job: false }
     }
-
-    fn with_note(mut self, note: String) -> Self {
-        self.notes.push(note);
-        self
-    }
 }
 
 /// Returns how `implementation` runs the container's command.
@@ -42,21 +37,16 @@ pub(super) fn invocation(
     context: &PlanningContext<'_>,
 ) -> Result<Invocation, ResolveError> {
     let spec = selection.spec;
-    let starts_prompt = spec.command.is_empty()
-        && matches!(selection.selected, None | Some(Shell))
-        && !spec.is_job
-        && images::is_interactive_image(&spec.base);
     let mut invocation = match implementation {
         Image(_) => Invocation::new(implementation, Vec::new()),
-        _ if starts_prompt && spec.is_interactive => {
+        Shell if spec.command.is_empty() && spec.is_interactive => {
             Invocation::new(Shell, vec!["sleep".to_owned(), "infinity".to_owned()])
         }
-        // This can be intended: a container that only holds a volume, or a tool for `docker compose
-        // run`.
-        _ if starts_prompt => Invocation::new(Shell, vec!["true".to_owned()])
-            .with_note(format!("{} has no default service, so it exits immediately", spec.base)),
+        Shell if spec.command.is_empty() => Invocation::new(Shell, vec!["true".to_owned()]),
         // These never exit, so they cannot replace a job.
-        Stub | Skipped if spec.is_job => job(spec, context),
+        Stub | Skipped if spec.is_job && !context.is_real_platform => {
+            Invocation { is_skipped_job: true, ..Invocation::new(Shell, vec!["true".to_owned()]) }
+        }
         Installed if selection.settings.is_none() => installed(selection, context)?,
         Installed | Skipped => Invocation::new(implementation, Vec::new()),
         _ => builtin(selection, implementation, context)?,
@@ -67,84 +57,36 @@ pub(super) fn invocation(
     Ok(invocation)
 }
 
-/// Maps a command to a locally installed executable. For example, `mariadbd` can replace `mysqld`.
-pub(super) fn find_installed(
-    command: &[String],
-    context: &PlanningContext<'_>,
-) -> Result<Vec<String>, Diagnostic> {
-    let Some(loader) = (context.load)(Installed.program()) else {
-        return Err(Diagnostic::new(
-            "this environment can run only emulators, not unmodified programs",
-        ));
-    };
-    let first = command.first().map_or("", |first| first);
+/// Returns the command with an executable that is installed: `mariadbd` can replace `mysqld`.
+fn find_installed(command: &[String], context: &PlanningContext<'_>) -> Option<Vec<String>> {
+    let (loader, (first, rest)) = ((context.load)(Installed.program())?, command.split_first()?);
     let known = images::known_executable(command);
     let names = known.map_or_else(|| images::interpreter_names(first), |known| known.executables);
-    let alternatives = names.iter().map(|name| [&[(*name).to_owned()], &command[1..]].concat());
-    let mut first_error = None;
-    for args in std::iter::once(command.to_vec()).chain(alternatives) {
-        let process = ProcessSpec { args, files: Files::none(), ..ProcessSpec::default() };
-        match loader.load(&process) {
-            Ok(_) => return Ok(process.args),
-            Err(Diagnostics(errors)) => first_error = first_error.or(errors.into_iter().next()),
-        }
-    }
-    Err(first_error.unwrap_or_else(|| {
-        Diagnostic::new("the container's program is not installed on the local machine")
-    }))
+    let alternatives = names.iter().map(|name| [&[(*name).to_owned()], rest].concat());
+    std::iter::once(command.to_vec()).chain(alternatives).find(|args| {
+        let (args, files) = (args.clone(), Files::none());
+        loader.load(&ProcessSpec { args, files, ..ProcessSpec::default() }).is_ok()
+    })
 }
 
-/// Runs the part of a job's command that the shell emulator supports.
-fn job(spec: &ContainerSpec<'_>, context: &PlanningContext<'_>) -> Invocation {
-    let line = spec.line();
-    if !line.is_empty() && (context.check_command)(&line).is_ok() {
-        return Invocation::new(Shell, line);
-    }
-    match scripts::partly(&line, context.check_command) {
-        Some((line, skipped)) => Invocation::new(Shell, line).with_note(format!(
-            "in this job, `{}` is skipped and treated as successful",
-            skipped.join("`, `")
-        )),
-        None => {
-            Invocation { is_skipped_job: true, ..Invocation::new(Shell, vec!["true".to_owned()]) }
-                .with_note("this job is skipped and treated as successful".to_owned())
-        }
-    }
-}
-
-/// Runs the command with a program of the local machine. The executable must be installed unless
-/// the scenario selects the real program.
+/// Runs the command with a program of the local machine.
 fn installed(
     selection: &Selection<'_>,
     context: &PlanningContext<'_>,
 ) -> Result<Invocation, ResolveError> {
     let spec = selection.spec;
     let (image, name) = (spec.image_name(), &spec.name);
-    let pull = selection.missing_image_hint();
     let argv = spec.script().unwrap_or_else(|| spec.argv());
     let known = spec.known_image().or_else(|| images::known_program(selection.emulator?));
     let Some(command) = images::real_command(known, &argv, &|path| spec.text(path)) else {
         let message = format!("cannot determine the command of image {image}");
-        let pull = pull.map(|hint| format!("{hint}; or ")).unwrap_or_default();
         let help = format!(
-            "{pull}set the command in the scenario file: `use: {{{name}: {{run: [PROGRAM, ARGUMENT]}}}}`"
+            "set the command in the scenario file: `use: {{{name}: {{run: [PROGRAM, ARGUMENT]}}}}`"
         );
         return Err(ResolveError::Image(message, help));
     };
-    let args = match find_installed(&command, context) {
-        Ok(args) => args,
-        // Load errors are reported later, together with the container's other diagnostics.
-        Err(_) if selection.selected.is_some() => command,
-        Err(error) => {
-            let message = format!("Squall has no emulator for {image}, and {}", error.message);
-            let pull = pull.map(|hint| format!("{hint}; ")).unwrap_or_default();
-            let install = error.help.as_deref().unwrap_or("install it");
-            let help = format!(
-                "{pull}{install}; or select its implementation in a scenario file, `use: {{{name}: {{run: [PROGRAM, ARGUMENT]}}}}`, or exclude it, `exclude: [{name}]`"
-            );
-            return Err(ResolveError::Image(message, help));
-        }
-    };
+    // Load errors are reported later, together with the container's other diagnostics.
+    let args = find_installed(&command, context).unwrap_or(command);
     let interpreter = args.first().filter(|first| !images::interpreter_names(first).is_empty());
     let mut ignored = Vec::from_iter(interpreter.map(|program| {
         let instead = spec.image.as_ref().map(|image| format!(", not from {image}"));

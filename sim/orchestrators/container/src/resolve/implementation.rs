@@ -4,7 +4,9 @@ use squall_host::launch::{ProgramLoader, SourceFile};
 use squall_host::{Diagnostic, Origin, ProcessSpec, ProgramInfo};
 use squall_record::{ContainerInfo, Implementation};
 
-use crate::images::{self, KnownImage, LocalImage, REAL, RUN, SHELL_PROGRAM, SKIPPED, STUB};
+use crate::images::{
+    self, INSTALLED, KnownImage, LocalImage, REAL, RUN, SHELL_PROGRAM, SKIPPED, STUB,
+};
 use crate::notes::PlanningNotes;
 
 /// What runs in a container.
@@ -26,10 +28,10 @@ pub enum ContainerImplementation {
 }
 
 impl ContainerImplementation {
-    /// Parses a value of `use` other than `emulator`.
+    /// Parses a value of `use` other than `image` and `emulator`.
     pub fn from_name(name: &str) -> Self {
         match name {
-            REAL | RUN => Self::Installed,
+            INSTALLED | REAL | RUN => Self::Installed,
             STUB => Self::Stub,
             SKIPPED => Self::Skipped,
             SHELL_PROGRAM => Self::Shell,
@@ -76,6 +78,11 @@ impl ContainerImplementation {
             Self::Image(image) => Some(image),
             _ => None,
         }
+    }
+
+    /// Returns true if the image is [`LocalImage::placeholder`].
+    pub fn has_placeholder_image(&self) -> bool {
+        self.local_image() == Some(&LocalImage::placeholder())
     }
 
     /// Builds the run record entry for a container with this implementation.
@@ -131,8 +138,6 @@ pub struct ResolvedContainer {
     /// Whether the container is a job whose whole command is replaced by `true` in the shell
     /// emulator.
     pub is_skipped_job: bool,
-    /// Whether `use` selects the implementation.
-    pub is_selected: bool,
     /// Notes on the parts of the command that are ignored.
     pub notes: Vec<String>,
     /// Other settings that the implementation ignores.

@@ -34,8 +34,6 @@ pub struct ContainerSpec<'a> {
     pub has_read_only_root: bool,
     /// The mount points of files and volumes.
     pub mount_points: Vec<String>,
-    /// The targets of the Dockerfile's `COPY` and `ADD` instructions.
-    pub copy_targets: Vec<String>,
     /// Reads a mounted or copied file by path.
     pub file: Box<ReadFile<'a>>,
     /// Reads all mounted and copied text files, keyed by path.
@@ -44,8 +42,6 @@ pub struct ContainerSpec<'a> {
     pub hooks: Vec<WithOrigin<Vec<String>>>,
     /// Whether other containers wait for this one to exit.
     pub is_job: bool,
-    /// Whether a service requires this one, and is not itself an auxiliary tool.
-    pub is_dependency: bool,
     /// Whether the container has a TTY or an open stdin.
     pub is_interactive: bool,
 }
@@ -89,10 +85,5 @@ impl ContainerSpec<'_> {
     /// Returns the container's command line in the form that the shell emulator runs.
     pub(crate) fn line(&self) -> Vec<String> {
         self.expand(&self.command)
-    }
-
-    /// Returns the mount points and the targets of `COPY` instructions.
-    pub(crate) fn provided_paths(&self) -> impl Iterator<Item = &str> {
-        self.mount_points.iter().chain(&self.copy_targets).map(|path| path.trim_end_matches('/'))
     }
 }

@@ -1,17 +1,12 @@
 //! Splits a shell script into commands and separators.
 
 /// Shell keywords that precede a command or close a compound command.
-pub(super) const KEYWORDS: [&str; 9] =
-    ["if", "then", "elif", "else", "fi", "while", "until", "do", "done"];
+const KEYWORDS: [&str; 9] = ["if", "then", "elif", "else", "fi", "while", "until", "do", "done"];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Piece<'a> {
     /// A pipeline, or a complete `for` or `case` statement.
-    Command {
-        text: &'a str,
-        /// Whether the command runs in the background (`&`).
-        is_background: bool,
-    },
+    Command(&'a str),
     /// Whitespace, a separator or a keyword.
     Other(&'a str),
 }
@@ -36,15 +31,14 @@ pub(super) fn pieces(mut rest: &str) -> impl Iterator<Item = Piece<'_>> {
             rest = after;
             return Some(Piece::Other(text));
         }
-        let (command, after) = rest.split_at(match word {
+        let (command, _) = rest.split_at(match word {
             "for" | "select" => compound_end(rest, "done"),
             "case" => compound_end(rest, "esac"),
             _ => command_end(rest),
         });
         let text = command.trim_end();
         rest = &rest[text.len()..];
-        let is_background = after.starts_with('&') && !after.starts_with("&&");
-        Some(Piece::Command { text, is_background })
+        Some(Piece::Command(text))
     })
 }
 

@@ -7,7 +7,7 @@ use squall_compose::plan::ComposePlan;
 use squall_compose::{self as compose, ComposeOptions};
 use squall_container::values::normalize_shell;
 use squall_container::{
-    ContainerImplementation, ImageUnavailable, LocalImage, PlanningContext, StubPolicy, WantedImage,
+    ContainerImplementation, ImageUnavailable, LocalImage, PlanningContext, WantedImage,
 };
 use squall_host::launch::ProgramLoader;
 use squall_host::{Diagnostic, Diagnostics, Files, ProcessSpec, Program, ProgramInfo};
@@ -79,14 +79,12 @@ impl Setup {
         let programs = self.programs.iter().map(|(key, name)| ((*key).to_owned(), (*name).into()));
         plan(&PlanningContext {
             programs: &programs.collect(),
-            default_program: Some("stub"),
             load: &load,
             check_command: &|command| {
                 let is_supported = !command.join(" ").contains("unsupported");
                 is_supported.then_some(()).ok_or_else(String::new)
             },
-            images: Some(&find),
-            stubs: StubPolicy::default(),
+            images: &find,
             is_real_platform: false,
         })
     }

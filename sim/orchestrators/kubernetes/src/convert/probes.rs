@@ -129,8 +129,7 @@ fn is_https(scheme: &str, field: &FieldPath<'_>, container: &ProbeContext<'_>) -
     !is_substitute
 }
 
-/// Converts the command of an exec probe or hook. Unsupported parts of a script are skipped. If no
-/// part is supported, `substitute` provides a substitute command.
+/// Converts the command of an exec probe or hook. `substitute` may replace an unsupported one.
 fn command(
     exec: &api::ExecAction,
     field: &FieldPath<'_>,
@@ -145,7 +144,7 @@ fn command(
         field.report_error("a command is required");
         return None;
     }
-    if container.resolved.is_some_and(|resolved| resolved.implementation.local_image().is_some()) {
+    if container.resolved.is_none_or(|resolved| resolved.implementation.local_image().is_some()) {
         return Some(exec.command.clone()); // the image provides the command
     }
     let is_mounted = |path: &str| (container.file)(path).is_some();
@@ -154,11 +153,6 @@ fn command(
         .is_some_and(|resolved| resolved.implementation.is_real())
         && commands::are_programs_available(&command, is_mounted, container.pod.context.planning);
     if !runs_in_guest && let Err(reason) = check_command(&command) {
-        if let Some((command, skipped)) = scripts::partly(&command, check_command) {
-            let skipped = skipped.join("`, `");
-            field.note_ignored(&format!("`{skipped}` is skipped and treated as successful"));
-            return Some(command);
-        }
         if let Some((command, note)) = substitute(&exec.command.join(" ")) {
             field.note_ignored(&note);
             return Some(command);

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use itertools::Itertools;
 use squall_container::WithOrigin;
-use squall_container::images::{LocalImage, PullPolicy, WantedImage};
+use squall_container::images::{EMULATOR, LocalImage, PullPolicy, SKIPPED, WantedImage};
 use squall_container::notes::PlanningNotes;
 use squall_container::resolve::{self, ContainerSpec, Resolution, ResolveError, ResolvedContainer};
 
@@ -52,8 +52,13 @@ pub(super) fn report<'r>(
         Ok(resolved) => {
             resolved.report(field.notes());
             resolved.notes.iter().for_each(|note| command.note_ignored(note));
-            check_non_root(resolved.implementation.local_image(), field, pod);
+            let implementation = &resolved.implementation;
+            let image = implementation.local_image();
+            check_non_root(image.filter(|_| !implementation.has_placeholder_image()), field, pod);
             return Some(resolved);
+        }
+        Err(ResolveError::Unavailable(image)) => {
+            field.notes().unavailable.borrow_mut().push(image.clone())
         }
         Err(ResolveError::Container(message, help)) => field.report_error_with(message, help),
         Err(ResolveError::Image(message, help)) => {
@@ -114,6 +119,13 @@ fn spec(source: &ContainerSource<'_>) -> ContainerSpec<'static> {
     let programs = pod.context.planning.programs;
     let is_first = pod.spec.containers.first().is_some_and(|first| first.name == container.name);
     let chosen = programs.get(&container.name).or(programs.get(pod.workload).filter(|_| is_first));
+    let chosen = if pod.context.excluded.iter().any(|name| name == pod.workload) {
+        Some(SKIPPED.into())
+    } else {
+        // The generated ingress controller is a part of the simulated cluster.
+        let is_generated = &*field.origin().file == crate::ingress::FILE;
+        chosen.cloned().or_else(|| is_generated.then(|| EMULATOR.into()))
+    };
     let services = pod.context.services.iter();
     let services = services.filter(|service| service.selects_pod(pod.namespace, &identity.labels));
     let host_names = [pod.workload, &identity.hostname].map(str::to_owned).into_iter();
@@ -139,15 +151,14 @@ fn spec(source: &ContainerSource<'_>) -> ContainerSpec<'static> {
         Some("Never") => PullPolicy::Never,
         _ => PullPolicy::Missing,
     };
-    let manifest = (*field.origin().file).into();
     ContainerSpec {
         name: if is_first { pod.workload.to_owned() } else { container.name.clone() },
         host_names: host_names.chain(services.map(|service| service.name.clone())).collect(),
         origin: field.origin(),
-        chosen: chosen.cloned(),
+        chosen,
         declared: None,
         image: Some(image.to_owned()),
-        wanted: WantedImage { reference: image.to_owned(), build: None, pull, manifest },
+        wanted: WantedImage { reference: image.to_owned(), build: None, pull },
         base: image.to_owned(),
         command: command.map(|word| word.replace(NAMESPACE_EXPRESSION, pod.namespace)).collect(),
         command_origin: command_field(container, field).origin(),
@@ -155,12 +166,10 @@ fn spec(source: &ContainerSource<'_>) -> ContainerSpec<'static> {
         env: env.collect(),
         has_read_only_root: pod.security(field, "readOnlyRootFilesystem").is_true(),
         mount_points: container.volumeMounts.iter().map(|mount| mount.mountPath.clone()).collect(),
-        copy_targets: Vec::new(),
         file: Box::new(move |path| Some(scripts.get(path)?.content.to_string())),
         files: Box::new(move || files.clone()),
         hooks: hooks.collect(),
         is_job: runs_to_completion(container, pod),
-        is_dependency: false,
         is_interactive: field.key("stdin").is_true() || field.key("tty").is_true(),
     }
 }

@@ -33,12 +33,10 @@ fn plan_with_noop_programs(text: &str) -> KubePlan {
         Ok(Program::new(ProgramInfo::default(), run))
     };
     let context = PlanningContext {
-        default_program: None,
-        programs: &BTreeMap::new(),
+        programs: &BTreeMap::from([("*".to_owned(), "emulator".into())]),
         load: &|_| Some(load.into()),
         check_command: &|_| Ok(()),
-        images: None,
-        stubs: Default::default(),
+        images: &|image| Err(squall_container::ImageUnavailable::not_found(image)),
         is_real_platform: false,
     };
     let manifests = read_text("demo/all.yaml", text).unwrap();

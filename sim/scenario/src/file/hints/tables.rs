@@ -64,7 +64,7 @@ pub(super) const SYNONYMS: &[(&str, &str, &str)] = &[
     (
         "system",
         "real stub",
-        "write `use: {SERVICE: VALUE}`, where the value is `real`, `emulator`, `stub`, `skipped` or a program",
+        "write `use: {SERVICE: VALUE}`, where the value is `image`, `installed`, `emulator`, `stub`, `skipped` or a program",
     ),
     ("system", "replicas", "write `scale: {SERVICE: 3}`"),
     (

@@ -15,7 +15,8 @@ use squall_host::Diagnostics;
 pub(crate) use programs::check_command;
 use programs::find;
 
-/// Plans the Compose file in `text`. `programs` corresponds to the scenario key `use`.
+/// Plans the Compose file in `text`. `programs` corresponds to the scenario key `use`, with the
+/// default `*: emulator`.
 pub(crate) fn plan_text(text: &str, programs: &[(&str, &str)]) -> Result<ComposePlan, Diagnostics> {
     let project = compose::read_text(
         "demo/docker-compose.yml",
@@ -30,14 +31,13 @@ pub(crate) fn plan_project(
     project: &compose::ComposeProject,
     programs: &[(&str, &str)],
 ) -> Result<ComposePlan, Diagnostics> {
-    let programs = programs.iter().map(|(k, v)| ((*k).to_owned(), (*v).into())).collect();
+    let programs = [("*", "emulator")].iter().chain(programs);
+    let programs = programs.map(|(k, v)| ((*k).to_owned(), (*v).into())).collect();
     let context = PlanningContext {
-        default_program: None,
         programs: &programs,
         load: &find,
         check_command: &check_command,
-        images: None,
-        stubs: Default::default(),
+        images: &|image| Err(squall_container::ImageUnavailable::not_found(image)),
         is_real_platform: false,
     };
     plan::plan(project, &context)

@@ -8,7 +8,8 @@ use squall_host::Diagnostics;
 use squall_kubernetes::plan::{self, KubePlan, PodIdentity};
 use squall_kubernetes::{ParsedManifests, read_text};
 
-/// Plans the manifests in `text`. `programs` corresponds to the scenario key `use`.
+/// Plans the manifests in `text`. `programs` corresponds to the scenario key `use`, with the
+/// default `*: emulator`.
 pub(crate) fn plan_text(text: &str, programs: &[(&str, &str)]) -> Result<KubePlan, Diagnostics> {
     plan_manifests(&read_text("demo/all.yaml", text)?, programs, &[])
 }
@@ -22,16 +23,14 @@ pub(crate) fn plan_manifests(
         let pairs = pairs.iter();
         pairs.map(|(a, b)| ((*a).to_owned(), (*b).to_owned())).collect()
     };
-    let programs = programs.iter();
+    let programs = [("*", "emulator")].iter().chain(programs);
     let programs = programs.map(|(what, program)| ((*what).to_owned(), (*program).into()));
     let programs: BTreeMap<String, ChosenProgram> = programs.collect();
     let context = PlanningContext {
-        default_program: None,
         programs: &programs,
         load: &super::find,
         check_command: &super::check_command,
-        images: None,
-        stubs: Default::default(),
+        images: &|image| Err(squall_container::ImageUnavailable::not_found(image)),
         is_real_platform: false,
     };
     plan::plan(manifests, &context, &owned(images))
