@@ -24,7 +24,7 @@ in_container() {
         bash -euxc "cp -r /input /work; cd /work; $(cat)"
 }
 
-in_container --cap-add SYS_ADMIN --security-opt seccomp=unconfined --security-opt apparmor=unconfined <<'END'
+in_container --cap-add SYS_ADMIN --cap-add SYS_PTRACE --security-opt seccomp=unconfined --security-opt apparmor=unconfined <<'END'
 if command -v cargo rustc cc docker; then exit 1; fi
 python3 -m venv /venv
 source /venv/bin/activate
@@ -34,12 +34,12 @@ sed -i 's/order_id TEXT/order_id TEXT PRIMARY KEY/' examples/backend/payments/pa
 squall run examples/backend/payments/squall/findings/*.yaml --quiet | grep '^passed'
 END
 
-# With Docker's default permissions, the run is inconclusive and names the option.
+# With Docker's default permissions, nothing starts, and the error names the options.
 in_container <<'END'
 python3 -m zipfile -e squall_sim-*_"$(uname -m)".whl .
 install squall_sim-*.data/scripts/squall /usr/local/bin
 status=0
-squall run examples/backend/payments/scenario.yaml >report || status=$?
-grep -e --privileged report
-[ $status = 2 ]
+squall run examples/backend/payments/scenario.yaml 2>report || status=$?
+grep -e '--cap-add SYS_ADMIN --cap-add SYS_PTRACE' report
+[ $status = 255 ]
 END

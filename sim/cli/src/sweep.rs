@@ -181,7 +181,9 @@ fn open(args: &SweepArgs, context: &Context) -> Result<Vec<SweepScenario>, Comma
         if scenarios.iter().any(|other| other.file == file && other.selection == selection) {
             continue;
         }
-        let testbed = match context.simulated(&path, &selection) {
+        let open =
+            if args.cluster.context.is_some() { Testbed::open_unchecked } else { Testbed::open };
+        let testbed = match context.project(&path, &selection).map_err(Into::into).and_then(open) {
             Ok(testbed) => testbed,
             // An error without a file is in the options, and would recur for every scenario.
             Err(OpenError::Invalid(problems))

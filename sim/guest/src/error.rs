@@ -4,8 +4,8 @@ use std::io;
 
 use squall_host::launch::ExitError;
 
+use crate::sandbox_check::permission_help;
 use crate::spawn::SpawnError;
-use crate::userns::is_real_root;
 
 /// An error that prevented a guest from starting, or its non-zero exit.
 #[derive(Debug, thiserror::Error)]
@@ -14,7 +14,7 @@ pub enum Error {
     Ended(#[from] ExitError),
     #[error("cannot create the guest's file system")]
     Files(#[from] io::Error),
-    #[error("{0}{hint}", hint = hint(.0))]
+    #[error("{0}")]
     Start(#[source] SpawnError),
 }
 
@@ -22,14 +22,21 @@ impl Error {
     /// Describes the error if the local machine, not the container, lacked a resource or a
     /// permission. Such an error is not a failure of the system under test.
     pub(crate) fn describe_local_cause(&self) -> Option<String> {
-        let (cause, is_denied) = match self {
+        let cause = match self {
             Self::Ended(_) => return None,
-            Self::Files(cause) => (cause, false),
-            Self::Start(error) => (error.io_error(), is_forbidden(error)),
+            Self::Files(cause) => cause,
+            Self::Start(error) => error.io_error(),
         };
-        match exhaustion_help(cause) {
-            Some(help) => Some(format!("{self}: {cause}; {help}")),
-            None => is_denied.then(|| format!("{self}: {cause}")),
+        Some(format!("{self}: {cause}; {}", self.local_help()?))
+    }
+
+    /// Returns advice if the local machine lacked a resource or a permission.
+    pub(crate) fn local_help(&self) -> Option<String> {
+        match self {
+            Self::Ended(_) => None,
+            Self::Files(cause) => exhaustion_help(cause).map(str::to_owned),
+            Self::Start(error) if is_forbidden(error) => Some(permission_help()),
+            Self::Start(error) => exhaustion_help(error.io_error()).map(str::to_owned),
         }
     }
 }
@@ -42,19 +49,6 @@ pub(crate) fn exhaustion_help(error: &io::Error) -> Option<&'static str> {
         libc::EAGAIN => Some("raise the local limit on processes (`ulimit -u` or `pids.max`)"),
         libc::ENOMEM => Some("free memory on the local machine"),
         _ => None,
-    }
-}
-
-/// Returns advice on enabling namespaces, if the spawn failed for lack of permission.
-fn hint(error: &SpawnError) -> &'static str {
-    if !is_forbidden(error) {
-        ""
-    } else if is_real_root() {
-        " (guests need namespaces: in a container, start it with `--privileged`)"
-    } else {
-        " (guests need user namespaces: `sysctl kernel.unprivileged_userns_clone=1`, \
-             `sysctl kernel.apparmor_restrict_unprivileged_userns=0` or `sysctl user.max_user_namespaces=10000`; \
-             or run as root; in a container, also start it with `--privileged`)"
     }
 }
 
@@ -80,7 +74,7 @@ mod tests {
         // Seccomp profiles return EPERM, and AppArmor returns EACCES.
         for errno in [libc::EPERM, libc::EACCES] {
             let cause = failed_step(libc::SYS_mount, errno).describe_local_cause();
-            assert!(cause.is_some_and(|cause| cause.contains("(guests need")));
+            assert!(cause.is_some_and(|cause| cause.ends_with(&permission_help())));
             for number in [libc::SYS_chdir, libc::SYS_execve] {
                 let error = failed_step(number, errno);
                 assert_eq!(error.describe_local_cause(), None);

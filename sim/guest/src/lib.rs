@@ -40,6 +40,7 @@
 //! | `cache` | setup work that the sandboxes of a run share |
 //! | `fingerprint` | what guests can observe of the local machine |
 //! | `userns` | subordinate uids for rootless operation |
+//! | `sandbox_check` | whether the local machine permits the sandbox |
 //! | `filesystem` | the writable layer, and its behaviour under disk faults and power loss |
 //! | `timestamps` | the virtual timestamps of files |
 //! | `volume` | power loss on shared volumes |
@@ -195,6 +196,7 @@ mod rootfs;
 mod run;
 mod safe_open;
 mod sandbox;
+mod sandbox_check;
 mod scheduler;
 pub mod settings;
 mod shell;
@@ -229,6 +231,7 @@ pub use inspect::{CrashCallback, GuestInspector, ProcessReader};
 pub use mounts::cache::MountCache;
 pub use mounts::inputs::GuestInputs;
 pub use run::run;
+pub use sandbox_check::check_sandbox;
 pub use scheduler::preempt::SearchEffort;
 pub use settings::Guest;
 pub use shell::{ShellError, shell};

@@ -434,7 +434,7 @@ fn shadow() -> String {
     names.map(|name| format!("{name}:*:19000:0:99999:7:::\n")).collect()
 }
 
-fn mount(
+pub(crate) fn mount(
     plan: &mut SpawnPlan,
     what: impl Into<String>,
     from: &str,

@@ -20,6 +20,7 @@ impl DefaultScenario {
         if !project.needs_discovery() {
             return Ok(None);
         }
+        project.check_sandbox()?;
         let (plan, programs) = (project.base().clone(), &project.programs);
         let outcome = run(&plan, project)?;
         if let DiscoveryOutcome::NoWorkingRequest(record) = &outcome

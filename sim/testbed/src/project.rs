@@ -11,8 +11,8 @@ use squall_scenario::file::{
 };
 use squall_scenario::{ProgramRegistry, Scenario, ScenarioPlan, TestHarness};
 
-use crate::Frontend;
 use crate::examples::ProjectExamples;
+use crate::{Frontend, OpenError};
 
 /// A validated scenario with its system and test harness. [`Testbed`](crate::Testbed) runs it.
 #[derive(Clone)]
@@ -126,6 +126,15 @@ impl Project {
             && !has_load
             && !plan.provides_sdk()
             && self.examples.examples.has_entry_points(plan)
+    }
+
+    /// Fails if the system has guests, and the local machine denies their sandbox.
+    pub(crate) fn check_sandbox(&self) -> Result<(), OpenError> {
+        if self.base().inputs.guests.is_empty() {
+            return Ok(());
+        }
+        let result = squall_platform_simulated::check_sandbox();
+        result.map_err(|error| OpenError::Simulator(error.to_string()))
     }
 
     /// Returns a hint if the scenario is generated, sends HTTP and checks no writes.

@@ -32,7 +32,7 @@ pub enum OpenError {
     /// The record of a discovery run in which no request worked.
     #[error("{}: {}", .0.summary.scenario, .0.summary.unsupported.join("; "))]
     NoWorkingRequest(Box<RunRecord>),
-    /// The discovery run has no result.
+    /// The local machine denies the sandbox, or the discovery run has no result.
     #[error("{0}")]
     Simulator(String),
 }
@@ -40,11 +40,19 @@ pub enum OpenError {
 impl Testbed {
     /// Prepares a project for the simulation. Runs discovery if the project has no scenario file,
     /// and the baseline if generated faults depend on it.
-    pub fn open(mut project: Project) -> Result<Self, OpenError> {
+    pub fn open(project: Project) -> Result<Self, OpenError> {
+        project.check_sandbox()?;
+        Self::open_unchecked(project)
+    }
+
+    /// Like [`Self::open`], but tests the sandbox only for discovery and the baseline. Use it if
+    /// other machines simulate the runs.
+    pub fn open_unchecked(mut project: Project) -> Result<Self, OpenError> {
         if let Some(default) = DefaultScenario::discover(&project)? {
             project = project.with_scenario(default.scenario(&project.programs, true)?)?;
         }
         if project.generator.needs_baseline(&project.selection) {
+            project.check_sandbox()?;
             let baseline = baseline::run(&project)?;
             project.generator.set_baseline(baseline);
         }
@@ -59,7 +67,7 @@ impl Testbed {
         }
         let mut project = self.0.clone();
         project.selection.shift_steps = true;
-        Self::open(project).map(Some)
+        Self::open_unchecked(project).map(Some)
     }
 
     /// Runs seed [`BASELINE_SEED`](squall_explore::BASELINE_SEED) without faults, and returns its

@@ -46,7 +46,9 @@ pub(crate) fn is_root() -> bool {
 }
 
 pub(crate) fn allows_guests() -> bool {
-    if is_root() { allows_guests_with("unshare") } else { allows_rootless_guests() }
+    // CAP_SYS_PTRACE is bit 19.
+    let may_trace = || succeeds("grep '^CapEff:.*[89a-f]....$' /proc/self/status");
+    if is_root() { may_trace() && allows_guests_with("unshare") } else { allows_rootless_guests() }
 }
 
 pub(crate) fn allows_rootless_guests() -> bool {

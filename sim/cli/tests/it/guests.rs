@@ -138,6 +138,28 @@ fn guest_gets_container_workdir_memory_and_stop_signal() {
 }
 
 #[test]
+#[needs(GUESTS, ROOT)]
+fn denied_sandbox_is_an_error_before_any_run() {
+    let directory = project("denied", IGNORES_SIGTERM, IGNORES_SIGTERM_SCENARIO);
+    for (dropped, line, status, part) in [
+        (
+            "-sys_admin,-sys_ptrace",
+            "sweep scenario.yaml",
+            255,
+            "`--cap-add SYS_ADMIN --cap-add SYS_PTRACE --",
+        ),
+        ("-sys_ptrace", "run scenario.yaml", 255, "`--cap-add SYS_PTRACE --"),
+        ("-sys_admin", "run scenario.yaml --use job=stub", 2, "25 ok"),
+    ] {
+        let mut command = crate::common::isolated("setpriv", &directory);
+        command.args(["--bounding-set", dropped, env!("CARGO_BIN_EXE_squall")]);
+        let output = command.args(line.split(' ')).output().unwrap();
+        assert_contains(&crate::common::combined(&output), &[part]);
+        assert_eq!((output.status.code(), output.stdout.is_empty()), (Some(status), status == 255));
+    }
+}
+
+#[test]
 #[needs(GUESTS)]
 fn step_finishing_after_last_phase_is_inconclusive() {
     let directory = project("stubborn", IGNORES_SIGTERM, IGNORES_SIGTERM_SCENARIO);

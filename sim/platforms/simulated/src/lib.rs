@@ -88,7 +88,8 @@ pub use request_trace::{trace_requests, trace_values};
 pub use run::{run, run_unmasked};
 pub use shell::ShellSession;
 pub use squall_guest::{
-    GuestInputs, MountCache, become_root, machine_fingerprint, schema as settings_of_real_programs,
+    GuestInputs, MountCache, become_root, check_sandbox, machine_fingerprint,
+    schema as settings_of_real_programs,
 };
 pub use traffic::TrafficLog;
 
