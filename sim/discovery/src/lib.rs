@@ -71,6 +71,8 @@ pub struct Discovery {
     /// The highest latency of the selected requests.
     latency: Duration,
     notes: Vec<String>,
+    /// The responses and logs of requests that failed. The scenario does not contain them.
+    pub evidence: Vec<String>,
     /// See [`squall_record::Summary::unsupported`].
     pub unsupported: Vec<String>,
 }

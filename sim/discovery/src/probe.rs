@@ -11,13 +11,14 @@ use squall_learn::{ApiDocument, DerivedWorkload, ProbeActivity};
 use squall_platform_simulated::TrafficLog;
 use squall_record::{Failure, HttpResult, Name};
 use squall_runner::client::redirect_location;
+use squall_runner::evidence::FailedRequest;
 use squall_scenario::ScenarioPlan;
 use squall_scenario::file::HttpUrl;
 use tokio::time::{Instant, sleep};
 
 use crate::Examples;
 use crate::entry::{EntryPoint, is_valid_path};
-use crate::transport::EntryTransport;
+use crate::transport::{EntryTransport, FailureLog};
 
 /// The name of the client's host.
 pub(crate) const CLIENT: &str = "squall-discovery";
@@ -62,6 +63,8 @@ pub(crate) struct ProbedPath {
     pub(crate) entry: usize,
     pub(crate) path: String,
     pub(crate) result: Option<HttpResult>,
+    /// The last request, if it failed.
+    pub(crate) failure: Option<FailedRequest>,
     /// The time from the start of the client to the first success.
     pub(crate) works_after: Duration,
     /// The hosts that each sample reached.
@@ -79,6 +82,8 @@ pub(crate) struct ProbeResults {
     pub(crate) workload_entry: Option<usize>,
     /// Why the user's examples cannot be used.
     pub(crate) example_error: Option<String>,
+    /// If no write was verified, a request that failed in the attempt.
+    pub(crate) write_failure: Option<FailedRequest>,
 }
 
 pub(crate) struct Prober<'a> {
@@ -88,6 +93,7 @@ pub(crate) struct Prober<'a> {
     pub(crate) examples: &'a Examples,
     pub(crate) traffic: &'a TrafficLog,
     pub(crate) activities: &'a Mutex<Vec<(Duration, ProbeActivity)>>,
+    pub(crate) failures: &'a Mutex<FailureLog>,
     pub(crate) variables: &'a BTreeMap<String, String>,
     pub(crate) start: Instant,
 }
@@ -98,6 +104,7 @@ impl ProbedPath {
             entry,
             path: path.to_owned(),
             result: None,
+            failure: None,
             works_after: Duration::ZERO,
             traces: Vec::new(),
             latency: Duration::ZERO,
@@ -155,6 +162,7 @@ impl Prober<'_> {
                 self.measure(path).await;
             }
             results.paths.extend(paths);
+            *self.failures.lock() = FailureLog::default();
             let has_writes = self.examples.requests.iter().any(|one| one.is_write());
             if let Some((entry, document)) = document.filter(|_| !has_writes) {
                 let transport = &mut self.transport(entry);
@@ -165,6 +173,10 @@ impl Prober<'_> {
                 && let Err(error) = self.derive_from_examples(&probed, results).await
             {
                 results.example_error = Some(error);
+            }
+            if results.workload.invariants.is_empty() {
+                results.write_failure =
+                    self.failures.lock().first().or(results.write_failure.take());
             }
             if results.has_load() {
                 return;
@@ -221,7 +233,9 @@ impl Prober<'_> {
 
     /// Sends a request and stores its result. Returns the path of a redirect to the same server.
     async fn send(&self, probed: &mut ProbedPath) -> Option<String> {
-        let response = self.transport(probed.entry).get(&probed.path).await;
+        let (transport, sent) = (self.transport(probed.entry), Instant::now());
+        let response = transport.get(&probed.path).await;
+        probed.failure = transport.failure(format!("GET {}", probed.path), sent, &response);
         probed.result = Some(match &response {
             Ok(response) => HttpResult::Status(response.status().as_u16()),
             Err(failure) => HttpResult::Failure(*failure),
@@ -296,8 +310,8 @@ impl Prober<'_> {
 
     pub(crate) fn transport(&self, entry: usize) -> EntryTransport<'_> {
         let deadline = self.start + TOTAL_TIME_MAX;
-        let Self { net, traffic, activities, .. } = *self;
-        EntryTransport { net, entry: &self.entries[entry], deadline, traffic, activities }
+        let Self { net, traffic, activities, failures, .. } = *self;
+        EntryTransport { net, entry: &self.entries[entry], deadline, traffic, activities, failures }
     }
 }
 

@@ -13,6 +13,7 @@ use squall_learn::source::{LOCALHOST, SourceRequest, main_requests, parse_exchan
 use squall_platform_simulated::{ContainerExec, TrafficLog, record_http};
 use squall_record::{HttpResult, Name, RunRecord, THE_SYSTEM_STARTS, Verdict};
 use squall_runner::call_inventory::CallSink;
+use squall_runner::evidence::Evidence;
 use squall_runner::journal::Journal;
 use squall_runner::runner::SETUP_COMPLETES;
 use squall_runner::{ProgressListener, RunError, RunOptions, diagnosis};
@@ -105,7 +106,7 @@ pub fn discover(
     let calls = CallSink::default();
     let options = RunOptions { seed: SEED, calls: Some(calls.clone()), ..RunOptions::default() };
     let observed = state.clone();
-    let record = state.traffic.run(&run, exec, &options, state.clone(), move |now_s| {
+    let mut record = state.traffic.run(&run, exec, &options, state.clone(), move |now_s| {
         let (percent, activity) = match observed.up_after.get() {
             None => (10, "starting the system"),
             Some(_) if observed.traffic.holders().is_empty() => (40, "looking for requests"),
@@ -117,21 +118,26 @@ pub fn discover(
         return Ok(inconclusive(plan, record, cause));
     }
     let results = std::mem::take(&mut *state.results.lock());
+    let network_errors = state.journal.get().map(|journal| journal.network_errors().clone());
+    let evidence =
+        Evidence { record: &record, network_errors: &network_errors.unwrap_or_default() };
     let (hidden, anomalies) = (results.hidden_failures(&entries), &results.workload.anomalies);
     let has_response = results.paths.iter().any(ProbedPath::has_response);
     let example_error =
         results.example_error.clone().filter(|_| has_response || results.has_load());
     if results.has_load() && hidden.is_empty() && anomalies.is_empty() && example_error.is_none() {
         let up_after = state.up_after.get().copied().unwrap_or_default();
-        let mut discovery = select::select(plan, &entries, results, &state.traffic, &record);
+        let mut discovery = select::select(plan, &entries, results, &state.traffic, evidence);
         discovery.system_startup = up_after;
         discovery.write_calls = write_calls::find(plan, &calls.lock(), &state.activities.lock());
         return Ok(DiscoveryOutcome::Found(Box::new(discovery)));
     }
+    let mut notes = Vec::new();
     let mut checks = record.summary.invariants.iter();
     let cause = match (checks.find(|one| one.name == THE_SYSTEM_STARTS), state.crash_loop.get()) {
         (Some(check), _) => format!("the system did not start: {}", check.detail),
         (None, Some(crash_loop)) => {
+            notes.extend(evidence.of_startup());
             let hosts = diagnosis::unhealthy_hosts(&record, u64::MAX);
             let message = format!("the system did not start: {crash_loop}");
             diagnosis::with_log_errors(&message, &record, &hosts, u64::MAX)
@@ -139,16 +145,24 @@ pub fn discover(
         (None, None) if !anomalies.is_empty() => {
             format!("without faults, {}", anomalies.join("; "))
         }
-        (None, None) if example_error.is_some() => example_error.unwrap_or_default(),
+        (None, None) if example_error.is_some() => {
+            notes.extend(results.write_failure.iter().map(|it| evidence.of_request(it)));
+            example_error.unwrap_or_default()
+        }
         (None, None) if results.has_load() => {
-            let failures = describe_failures(&entries, &hidden, &record);
+            let (failures, note) = describe_failures(&entries, &hidden, evidence);
+            notes.extend(note);
             format!("only `/` or health checks succeeded without faults: {failures}")
         }
         (None, None) => {
-            let failures = describe_failures(&entries, &Vec::from_iter(&results.paths), &record);
+            let (failures, note) =
+                describe_failures(&entries, &Vec::from_iter(&results.paths), evidence);
+            notes.extend(note);
+            notes.extend(evidence.of_startup());
             format!("no request succeeded without faults: {failures}")
         }
     };
+    record.summary.notes.extend(notes);
     Ok(inconclusive(plan, record, cause))
 }
 
@@ -194,12 +208,14 @@ fn inconclusive(plan: &ScenarioPlan, mut record: RunRecord, cause: String) -> Di
     DiscoveryOutcome::NoWorkingRequest(Box::new(record))
 }
 
-/// Describes the results of failed requests, and the log errors of the hosts that caused them.
+/// Describes the results of failed requests, with the log errors of the hosts that did not
+/// respond. Also returns the evidence for the first request.
 pub(crate) fn describe_failures(
     entries: &[EntryPoint],
     paths: &[&ProbedPath],
-    record: &RunRecord,
-) -> String {
+    evidence: Evidence<'_>,
+) -> (String, Option<String>) {
+    let record = evidence.record;
     let mut traced = Vec::from_iter(paths.iter().filter(|path| !path.traces.is_empty()));
     traced.sort_by_key(|path| path.has_response());
     let mut examples = traced.clone();
@@ -214,18 +230,14 @@ pub(crate) fn describe_failures(
         Some(format!("GET {}{}{host}: {result}", entry.origin, path.path))
     });
     let message = Vec::from_iter(examples).join(", ");
+    let note = traced.iter().find_map(|path| Some(evidence.of_request(path.failure.as_ref()?)));
     // A 404 or a 401 is not explained by errors in a log.
     traced.retain(|path| !path.has_response());
     let mut hosts: Vec<Name> = diagnosis::unhealthy_hosts(record, u64::MAX);
     hosts.retain(|_| !traced.is_empty());
     // The last host on a request's path is the one that did not respond.
-    hosts.extend(
-        traced
-            .iter()
-            .flat_map(|path| path.traces.last())
-            .flat_map(|trace| trace.iter().rev().cloned()),
-    );
-    diagnosis::with_log_errors(&message, record, &hosts, u64::MAX)
+    hosts.extend(traced.iter().filter_map(|path| path.traces.last()?.last().cloned()));
+    (diagnosis::with_log_errors(&message, record, &hosts, u64::MAX), note)
 }
 
 fn client(input: Arc<ClientInput>, state: Arc<DiscoveryState>) -> Program {
@@ -234,9 +246,18 @@ fn client(input: Arc<ClientInput>, state: Arc<DiscoveryState>) -> Program {
         async move {
             let (plan, entries, variables, examples) = &*input;
             let (net, traffic, start) = (&host.net, &state.traffic, Instant::now());
-            let activities = &state.activities;
-            let prober =
-                Prober { net, plan, entries, examples, traffic, activities, variables, start };
+            let (activities, failures) = (&state.activities, &Mutex::default());
+            let prober = Prober {
+                net,
+                plan,
+                entries,
+                examples,
+                traffic,
+                activities,
+                failures,
+                variables,
+                start,
+            };
             let mut results = ProbeResults::default();
             tokio::select! {
                 biased;

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use squall_platform_simulated::TrafficLog;
 use squall_record::{Event, HttpResult, Name, Pods, RunRecord, State, pod_name};
+use squall_runner::evidence::Evidence;
 use squall_scenario::ScenarioPlan;
 
 use crate::entry::EntryPoint;
@@ -29,8 +30,9 @@ pub(crate) fn select(
     entries: &[EntryPoint],
     mut results: ProbeResults,
     traffic: &TrafficLog,
-    record: &RunRecord,
+    evidence: Evidence<'_>,
 ) -> Discovery {
+    let record = evidence.record;
     plan.secrets.mask(&mut results.workload.notes);
     let pods = Pods::new(&record.changes);
     let service = |host: &Name| pods.get(host.as_str()).map(|pod| pod.workload.to_string());
@@ -59,7 +61,8 @@ pub(crate) fn select(
     let mut datastores = holders.clone();
     let forwards = |name: &str| calls.iter().any(|it| it.0 == name && holders.contains_key(&it.1));
     datastores.retain(|name, files| !files.is_empty() || !forwards(name));
-    let note = unresponsive_note(entries, &results.paths, record);
+    let (note, of_read) = unresponsive_note(entries, &results.paths, evidence).unzip();
+    let of_write = results.write_failure.iter().map(|request| evidence.of_request(request));
     Discovery {
         requests: requests.collect(),
         calls,
@@ -71,6 +74,7 @@ pub(crate) fn select(
         container_startup: container_startup(record),
         latency: selected.iter().map(|one| one.probed.latency).max().unwrap_or_default(),
         notes: note.iter().map(|note| plan.secrets.masked(note)).collect(),
+        evidence: of_write.chain(of_read.flatten()).map(|it| plan.secrets.masked(&it)).collect(),
         unsupported: record
             .summary
             .unsupported
@@ -119,11 +123,12 @@ fn cover<'a>(
 }
 
 /// Describes the external entry points whose server never responded, although another one works.
+/// Also returns the evidence for one request.
 fn unresponsive_note(
     entries: &[EntryPoint],
     paths: &[ProbedPath],
-    record: &RunRecord,
-) -> Option<String> {
+    evidence: Evidence<'_>,
+) -> Option<(String, Option<String>)> {
     let first_host = |path: &ProbedPath| path.traces.first()?.first().cloned();
     let working_hosts = Vec::from_iter(paths.iter().filter(|one| one.works()).map(first_host));
     let is_unresponsive = |path: &&ProbedPath| match path.result {
@@ -139,8 +144,8 @@ fn unresponsive_note(
     let failed = external.filter(|path| !path.traces.is_empty()).filter(is_unresponsive);
     let failed = Vec::from_iter(failed);
     (!failed.is_empty()).then(|| {
-        let failures = describe_failures(entries, &failed, record);
-        format!("Not tested, because it fails without faults: {failures}")
+        let (failures, quoted) = describe_failures(entries, &failed, evidence);
+        (format!("Not tested, because it fails without faults: {failures}"), quoted)
     })
 }
 

@@ -68,7 +68,9 @@ pub fn write(out: &mut impl Write, record: &RunRecord) -> io::Result<()> {
         writeln!(out, "\nNote: {}.", checks::NO_EFFECT)?;
     }
     for note in summary.notes.iter().chain(&summary.verbose_notes) {
-        writeln!(out, "\nNote: {}.", Plain(note))?;
+        let mut lines = note.lines();
+        writeln!(out, "\nNote: {}.", Plain(lines.next().unwrap_or_default()))?;
+        write_code_block(out, &Vec::from_iter(lines.map(str::to_owned)))?;
     }
     let ignored = summary.ignored.len();
     if ignored > 0 {

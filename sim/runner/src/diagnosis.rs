@@ -2,7 +2,7 @@
 //!
 //! Log formats vary, so the selection is a heuristic. It never affects a verdict.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use squall_record::untrusted::one_line;
 use squall_record::{Event, Line, Name, RunRecord, State, pod_name};
@@ -71,20 +71,6 @@ pub fn unhealthy_hosts(record: &RunRecord, until_us: u64) -> Vec<Name> {
     ranked.into_iter().map(|(_, host)| host).collect()
 }
 
-/// Returns the containers that logged an error until `until_us`, the most recent first.
-pub(crate) fn hosts_with_errors(record: &RunRecord, until_us: u64) -> Vec<Name> {
-    let starts = record.events.iter().filter(|timed| timed.event == Event::ContainerStarted);
-    let containers = BTreeSet::from_iter(starts.map(|timed| &timed.host));
-    let lines = record.log.output().rev().filter(|line| containers.contains(&line.host));
-    let mut hosts = Vec::new();
-    for line in lines.filter(|line| line.at_us <= until_us) {
-        if hosts.len() < HOSTS_MAX && !hosts.contains(&line.host) && is_error(&line.text) {
-            hosts.push(line.host.clone());
-        }
-    }
-    hosts
-}
-
 /// Appends the last errors in the logs of the first `hosts` that have one. If the first host has
 /// none, appends its last line. Omits lines that `message` already quotes.
 pub fn with_log_errors(message: &str, record: &RunRecord, hosts: &[Name], until_us: u64) -> String {
@@ -127,7 +113,7 @@ pub fn last_error(lines: &[&Line]) -> Option<String> {
     Some(Vec::from_iter(parts).join(" "))
 }
 
-fn is_error(text: &str) -> bool {
+pub(crate) fn is_error(text: &str) -> bool {
     let lowercase = text.to_ascii_lowercase();
     ERROR_WORDS.iter().any(|word| lowercase.contains(word)) && !is_noise(text)
 }

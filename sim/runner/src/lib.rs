@@ -9,6 +9,7 @@
 //! | [`recorder`] | the outcome of each request |
 //! | [`journal`] | the events and log lines of a run |
 //! | [`diagnosis`] | the log lines that explain why a system does not work |
+//! | [`evidence`] | the output and network errors during a failed request or startup |
 //! | `expectations` | the metrics and expectations of a phase |
 //! | [`interceptor`] | the proxy that injects HTTP faults |
 //! | `message` | parses SDK messages and operations |
@@ -31,6 +32,7 @@ mod calls;
 pub mod client;
 pub mod diagnosis;
 pub mod event_counts;
+pub mod evidence;
 mod examples;
 mod expectations;
 pub mod interceptor;

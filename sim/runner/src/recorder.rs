@@ -217,6 +217,10 @@ impl Recorder {
         self.inner.lock().examples.for_requests(requests.iter().copied())
     }
 
+    pub(crate) fn take_examples(&self) -> ResponseExamples {
+        std::mem::take(&mut self.inner.lock().examples)
+    }
+
     /// Returns the index range of the requests sent between two scenario times.
     fn range(&self, requests: &[RequestRecord], from: Duration, to: Duration) -> Range<usize> {
         let [start, end] = [from, to].map(|time| {

@@ -53,6 +53,7 @@ use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use crate::calls::ResponseTally;
+use crate::evidence::Evidence;
 use crate::expectations::{self, millis};
 use crate::journal::{Journal, micros};
 use crate::platform::{Platform, SystemUnderTest};
@@ -130,6 +131,7 @@ pub struct RunnerOutcome {
     phases: Vec<squall_record::Phase>,
     requests: Vec<squall_record::RequestRecord>,
     exchanges: BTreeMap<usize, squall_record::HttpExchange>,
+    bodies: crate::examples::ResponseExamples,
     contacts: Option<BTreeSet<Contact>>,
     sessions: crate::client::ClientSessions,
     /// The access of the clients, commands and workload programs.
@@ -180,6 +182,7 @@ impl Runner {
             scenario: self.scenario.clone(),
             phases: Vec::new(),
             requests: Vec::new(),
+            bodies: Default::default(),
             exchanges: BTreeMap::new(),
             contacts: None,
             sessions: Default::default(),
@@ -261,6 +264,7 @@ impl Runner {
             || self.journal.reports().command_count() > setup_commands;
         outcome.access = recorder.access().max(has_programs.then_some(Access::Unknown));
         outcome.requests = recorder.take();
+        outcome.bodies = recorder.take_examples();
         outcome.exchanges = recorder.take_exchanges();
         outcome.contacts = self.platform.contacts();
         self.progress.hosts_known(&*self.system);
@@ -416,8 +420,10 @@ impl RunnerOutcome {
         }
         notes::explain_failed_startup(&mut record);
         let mut extra_notes = notes::crashed_containers(&record);
-        extra_notes.extend(notes::failures_without_faults(&record));
-        extra_notes.extend(notes::not_found_clients(&self.scenario, &record));
+        extra_notes.extend(notes::failure_without_faults(
+            Evidence { record: &record, network_errors: &journal.network_errors() },
+            &self.bodies,
+        ));
         record.summary.notes.extend(extra_notes);
         let mut reports = std::mem::take(&mut *journal.reports());
         let observed_us =

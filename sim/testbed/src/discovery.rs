@@ -89,12 +89,21 @@ fn run(plan: &ScenarioPlan, project: &Project) -> Result<DiscoveryOutcome, OpenE
             squall_service::exec,
             report,
         )?;
-        if let DiscoveryOutcome::NoWorkingRequest(record) = &mut outcome
-            && let Some(secrets) = credentials(&examples.requests)
-        {
-            secrets.mask(&mut **record);
+        match (credentials(&examples.requests), &mut outcome) {
+            (Some(secrets), DiscoveryOutcome::NoWorkingRequest(record)) => {
+                secrets.mask(&mut **record)
+            }
+            (Some(secrets), DiscoveryOutcome::Found(found)) => secrets.mask(&mut found.evidence),
+            (None, _) => {}
         }
         Ok(outcome)
+    })
+    .inspect(|outcome| {
+        if let DiscoveryOutcome::Found(found) = outcome {
+            for text in &found.evidence {
+                project.frontend.print(&format!("warning: a request fails without faults: {text}"));
+            }
+        }
     })
     .map_err(|error| {
         let error = plan.secrets.masked(&error);

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use squall_explore::RunGenerator;
 use squall_host::{Diagnostic, Diagnostics, Origin};
 use squall_record::calls::{CallFault, CallInventory, CallScope};
-use squall_record::{Branch, RunRecord, Selection};
+use squall_record::{Branch, RunRecord, Selection, Summary};
 use squall_scenario::file::ScenarioStep;
 use squall_scenario::{ImageLookup, ProgramRegistry, Scenario, ScenarioPlan};
 
@@ -30,7 +30,7 @@ pub enum OpenError {
     #[error(transparent)]
     Invalid(#[from] Diagnostics),
     /// The record of a discovery run in which no request worked.
-    #[error("{}: {}", .0.summary.scenario, .0.summary.unsupported.join("; "))]
+    #[error("{}", describe_discovery(&.0.summary))]
     NoWorkingRequest(Box<RunRecord>),
     /// The local machine denies the sandbox, or the discovery run has no result.
     #[error("{0}")]
@@ -230,4 +230,10 @@ impl Testbed {
     pub fn notes(&self) -> Vec<String> {
         if self.0.selection.explore { self.0.generator.notes() } else { Vec::new() }
     }
+}
+
+/// Returns why no request worked in a discovery run, followed by its notes.
+fn describe_discovery(Summary { scenario, unsupported, notes, .. }: &Summary) -> String {
+    let lines = notes.iter().flat_map(|note| note.lines()).flat_map(|line| ["\n  ", line]);
+    format!("{scenario}: {}{}", unsupported.join("; "), String::from_iter(lines))
 }

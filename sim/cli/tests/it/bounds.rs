@@ -208,7 +208,8 @@ fn record_with_a_huge_duration_is_rejected() {
 
 #[test]
 fn symlink_loops_and_fifos_in_a_mounted_directory_are_skipped() {
-    let compose = "services: {web: {image: nginx, volumes: ['./site:/srv']}}";
+    let compose =
+        "services: {web: {image: nginx, x-squall: {use: emulator}, volumes: ['./site:/srv']}}";
     let scenario = scenario("compose: compose.yaml", "");
     let directory = project("mounts", &[("compose.yaml", compose), ("s.yaml", &scenario)]);
     fs::create_dir(directory.join("site")).unwrap();

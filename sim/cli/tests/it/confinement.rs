@@ -11,7 +11,8 @@ use crate::common::{
 
 const SECRET: &str = "hunter2hunter2";
 const PHASES: &str = "phases: [{phase: all, for: 1s}]\n";
-const IDLE: &str = "services: {a: {image: busybox, command: [sleep, '100']}}";
+const IDLE: &str =
+    "services: {a: {image: busybox, x-squall: {use: emulator}, command: [sleep, '100']}}";
 
 /// A container engine without images. It logs its builds, and prints `merged` for `compose config`.
 const ENGINE: &str = r#"#!/bin/sh
@@ -191,8 +192,7 @@ fn installed_interpreter_does_not_make_the_projects_files_trusted() {
 #[test]
 fn only_the_command_line_allows_a_path() {
     let project = Project::new("confine-allow");
-    let service =
-        "image: busybox, command: [sh, -c, 'envsubst </h/id; exit 3'], volumes: ['~/.ssh:/h']";
+    let service = "image: busybox, x-squall: {use: emulator}, command: [sh, -c, 'envsubst </h/id; exit 3'], volumes: ['~/.ssh:/h']";
     project.write("compose.yaml", &format!("services: {{a: {{{service}}}}}"));
     project.scenario("compose: compose.yaml", PHASES);
     project.write(
@@ -253,8 +253,10 @@ fn check_mounted_directory(name: &str, is_guest: bool) {
             ["public", "key", "keys/id", ".git/config"].map(|it| format!("{reader}{it}"));
         format!("[sh, -c, '{}']", commands.join("; "))
     };
-    let service =
-        format!("image: busybox, command: {}, volumes: ['.:/p']", script("envsubst </p/"));
+    let service = format!(
+        "image: busybox, x-squall: {{use: emulator}}, command: {}, volumes: ['.:/p']",
+        script("envsubst </p/")
+    );
     project.write("compose.yaml", &format!("services: {{a: {{{service}}}}}"));
     let guest = format!(", use: {{a: {{run: {}}}}}", script("cat "));
     let programs = if is_guest { &guest } else { "" };

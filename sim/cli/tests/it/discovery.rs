@@ -148,7 +148,7 @@ phases: [{phase: p, for: 6s, steps: [{at: 3s, kill: web}], expect: {requests: '>
     let text = out(&squall(&project, &["run", "s.yaml"]));
     assert_contains(
         &unwrapped(&text),
-        &["already failing before it", "every request failed before the first"],
+        &["already failing before it", "every request of load failed before the first"],
     );
     assert!(!text.contains("was down"), "{text}");
 }

@@ -9,8 +9,7 @@ use crate::common::{
     write,
 };
 
-const SPARE: &str =
-    "  spare: {image: 'nginx:1.27', volumes: ['./nginx.conf:/etc/nginx/nginx.conf:ro']}\n";
+const SPARE: &str = "  spare: {image: 'nginx:1.27', x-squall: {use: emulator}, volumes: ['./nginx.conf:/etc/nginx/nginx.conf:ro']}\n";
 
 /// Creates a system with two independent servers, only one of which receives requests.
 fn web(name: &str, phases: &str) -> PathBuf {
@@ -90,7 +89,8 @@ fn web_with_task(name: &str, command: &str, steps: &str) -> PathBuf {
         name,
         &format!("  - {{phase: p, for: 9s, steps: [{steps}], expect: {{requests: '> 0'}}}}\n"),
     );
-    let task = format!("  task: {{image: busybox, command: '{command}'}}\n");
+    let task =
+        format!("  task: {{image: busybox, x-squall: {{use: emulator}}, command: '{command}'}}\n");
     write(&directory, "docker-compose.yml", &format!("{NGINX_COMPOSE}{SPARE}{task}"));
     directory
 }

@@ -18,6 +18,7 @@ mod discovery;
 mod docs;
 mod each_call;
 mod each_syscall;
+mod evidence;
 mod explore;
 mod files;
 mod findings;

@@ -120,7 +120,8 @@ fn shorthands_select_the_intended_links_and_bounds() {
 #[test]
 fn compose_files_and_profiles_select_the_system_and_are_replayed() {
     let project = directory("selection");
-    let web = "{image: nginx, volumes: ['./nginx.conf:/etc/nginx/nginx.conf']";
+    let web =
+        "{image: nginx, x-squall: {use: emulator}, volumes: ['./nginx.conf:/etc/nginx/nginx.conf']";
     write(&project, "nginx.conf", NGINX);
     let compose = format!("services:\n  web: {web}}}\n  extra: {web}, profiles: [ci]}}\n");
     write(&project, "compose.yaml", &compose);

@@ -8,7 +8,8 @@ use crate::common::{combined, out_json, squall_line};
 #[needs(GUESTS, PYTHON, REDIS)]
 fn duplicate_on_retry_and_acknowledgement_before_commit_are_found_without_a_scenario() {
     let project = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/openapi");
-    let output = squall_line(&project, "run . --use api=real --use redis=real --format json");
+    let output =
+        squall_line(&project, "run . --use api=installed --use redis=installed --format json");
     let text = combined(&output);
     assert!(output.status.code() == Some(1) && !text.contains("not-a-real-key"), "{text}");
     let summary = out_json(&output);

@@ -146,7 +146,8 @@ fn errors_do_not_contain_secrets() {
 #[test]
 fn masking_changes_neither_the_verdict_nor_the_trace_hash() {
     let project = directory("secrets-and-verdict");
-    let compose = "services: {job: {image: busybox, command: [echo, hunter-2]}}";
+    let compose =
+        "services: {job: {image: busybox, x-squall: {use: emulator}, command: [echo, hunter-2]}}";
     let scenario = "scenario: x\nsystem: {compose: compose.yaml}\nphases: [{phase: run, for: 1s}]
 properties: [{sometimes: printed, log: 'hunte.-2'}]";
     write(&project, "compose.yaml", compose);
@@ -184,7 +185,8 @@ phases: [{phase: run, for: 1s, steps: [{exec: {target: job, command: 'echo redis
 
 #[test]
 fn masked_name_of_different_commands_cannot_be_listed_as_a_failure() {
-    let compose = "services: {job: {image: busybox, command: [sleep, '100']}}";
+    let compose =
+        "services: {job: {image: busybox, x-squall: {use: emulator}, command: [sleep, '100']}}";
     let project = directory_with("secrets-in-check-names", &[("compose.yaml", compose)]);
     for list in [
         "expected: {verdict: failed, failures: ['echo *** exits with 0']}",

@@ -49,7 +49,8 @@ fn failed_command_makes_the_run_inconclusive_and_shows_its_output() {
 #[needs(GUESTS)]
 fn commands_precede_discovery_and_are_part_of_the_default_scenario() {
     let project = project("setup-discovery");
-    let output = expect_status(&project, "run compose.yaml --use api=real --setup 'api: false'", 2);
+    let output =
+        expect_status(&project, "run compose.yaml --use api=installed --setup 'api: false'", 2);
     assert_contains(&combined(&output), &["the setup failed: `false` in api"]);
     expect_status(
         &project,

@@ -19,8 +19,7 @@ http {
   server { listen 81; add_header X-Accel-Redirect /file always; return 500; }
 }";
 
-const WEB: &str =
-    "  web: {image: nginx, ports: ['8080:80'], volumes: ['./nginx.conf:/etc/nginx/nginx.conf']}\n";
+const WEB: &str = "  web: {image: nginx, x-squall: {use: emulator}, ports: ['8080:80'], volumes: ['./nginx.conf:/etc/nginx/nginx.conf']}\n";
 
 const CLIENT: &str = "clients: [{name: load, get: 'http://localhost:8080/', rate: 2/s}]
 phases: [{phase: run, for: 1s, expect: {success: 100%}}]";
@@ -132,7 +131,10 @@ fn fast_shutdown_is_unsupported_by_the_emulator_regardless_of_the_image() {
     let project =
         project("unsupported-signal", NGINX, services, "use: {web: stub, lb: nginx}", phases);
     let text = run(&project, "run x.yaml", 2);
-    assert!(text.contains("`use: {lb: real}`") && !text.contains("`use: {web: real}`"), "{text}");
+    assert!(
+        text.contains("`use: {lb: installed}`") && !text.contains("`use: {web: installed}`"),
+        "{text}"
+    );
 }
 
 #[test]
@@ -349,8 +351,7 @@ fn declared_computation_delays_a_real_program() {
         print(\"took\", round(time.time() - t), int(time.process_time()), flush=True); time.sleep(999)";
     let service =
         format!("  job: {{image: example/job, cpus: 0.5, command: [python3, -S, -c, '{script}']}}");
-    let system =
-        "use: {web: emulator, job: real}, computation: {job: [{after: 'job*starts', takes: 1s}]}";
+    let system = "use: {web: emulator, job: installed}, computation: {job: [{after: 'job*starts', takes: 1s}]}";
     let rest = "phases: [{phase: run, for: 3s}]";
     let project =
         project("computation", "events {} http { server { return 200; } }", &service, system, rest);

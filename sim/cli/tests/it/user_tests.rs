@@ -54,8 +54,7 @@ fn test_service_without_an_image_runs_or_is_inconclusive() {
 #[test]
 #[needs(GUESTS)]
 fn workload_in_a_file_enables_its_service_and_a_sweep_writes_junit() {
-    let services =
-        "web: {image: nginx}, tests: {image: example/tests, command: 'false', profiles: [ci]}";
+    let services = "web: {image: nginx, x-squall: {use: emulator}}, tests: {image: example/tests, command: 'false', profiles: [ci]}";
     let scenario = "workload: {service: tests, command: [sh, -c, 'sleep 2; exit 3'], name: suite}
 properties: [{sometimes: retried, log: retry}]";
     let project = project("profile", services, Some(scenario));

@@ -48,9 +48,7 @@ pub(crate) async fn authenticate(
     };
     let mut search = Search { document, protected, probe };
     let Some(mut access) = search.run().await else {
-        notes.push(format!(
-            "{example} needs credentials, and none worked; set `API_USER` and `API_PASSWORD`, or `API_KEY`, in .env"
-        ));
+        notes.push(format!("{example} is denied without credentials, and no login succeeded"));
         return ApiAccess::default();
     };
     notes.push(format!("the workload {}", access.describe()));

@@ -36,9 +36,7 @@ pub(super) enum ReadFailure {
 impl fmt::Display for ReadFailure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Self::Missing => {
-                "no read returns its values; add the request that lists the items, and any login"
-            }
+            Self::Missing => "no read returns its values; add the request that lists the items",
             Self::Overwritten => "it overwrites one item; add a request that creates items",
             Self::Incomplete(reason) => reason.as_str(),
         })

@@ -20,8 +20,6 @@ use crate::url::path_only;
 const ROUNDS_MAX: usize = 4;
 const SEARCHES_MAX: usize = 3;
 
-const ADD_SETUP: &str = "add the requests that log in or that create what it refers to";
-
 impl<T: ApiTransport> Search<'_, T> {
     pub(super) async fn learn(&mut self, index: usize) -> Result<VerifiedCollection, String> {
         let mut indexes = Vec::from_iter(prerequisites(self.examples, index));
@@ -53,8 +51,7 @@ impl<T: ApiTransport> Search<'_, T> {
         index: usize,
     ) -> Result<VerifiedCollection, String> {
         let (mut write, mut reads, read_back, mut items) = self.mark(chain, index).await?;
-        let again =
-            |reason: String| format!("after another login, {reason}; add the request that logs in");
+        let again = |reason: String| format!("after another login, {reason}");
         let mut session = self.repeat_login(chain).await.map_err(again)?;
         // Later searches start with the read that has worked.
         let paging = Some(read_back.paging.clone()).filter(|it| !it.is_list());
@@ -119,10 +116,7 @@ impl<T: ApiTransport> Search<'_, T> {
             chain.steps.pop().ok_or("it was not sent")?;
         let mut error = match response.status {
             200..400 => format!("{failed}it accepts a unique value in none of its fields"),
-            400 | 415 | 422 => format!("{failed}check its body and `Content-Type`, or {ADD_SETUP}"),
-            404 | 405 => format!("{failed}check its method and path, or {ADD_SETUP}"),
-            0 | 500.. => format!("{failed}look for the cause with `--logs`, or {ADD_SETUP}"),
-            _ => format!("{failed}{ADD_SETUP}"),
+            _ => failed.trim_end_matches("; ").to_owned(),
         };
         // A form that redirects after a success is rejected with status 200.
         base.statuses = Some((if response.status / 100 == 3 { 300 } else { 200 }, 399));

@@ -10,6 +10,7 @@ use squall_container::dns::canonical;
 use squall_container::hosts::HostId;
 use squall_engine::Control;
 use squall_record::{Contact, ContactKind, Name, pod_name};
+use squall_runner::journal::Journal;
 
 use crate::lookups::FailedLookups;
 
@@ -83,9 +84,14 @@ impl ContactLog {
     }
 
     /// Records that a lookup of `name` failed. It is a contact if that name belonged to a container.
-    pub(super) fn record_unknown_name(&mut self, client: IpAddr, name: &str) {
+    pub(super) fn record_unknown_name(&mut self, client: IpAddr, name: &str, journal: &Journal) {
         let Some(host) = self.owners.get(&client) else { return };
-        self.failed_lookups.entry(*host).or_default().add(name);
+        if self.failed_lookups.entry(*host).or_default().add(name) {
+            let text = format!("the lookup of {name} failed: no such name");
+            for user in self.users.get(host).into_iter().flatten() {
+                journal.record_network_error(self.control.now(), user.as_str(), &text);
+            }
+        }
         for peer in self.resolved.get(&canonical(name)).into_iter().flatten() {
             self.control.contacts.record(*host, *peer, ContactKind::Failure, self.control.now());
         }

@@ -20,13 +20,16 @@ impl FailedLookups {
         Self { search, names: BTreeSet::new() }
     }
 
-    /// Adds the name of an NXDOMAIN response, unless it is that of a reverse lookup.
-    pub(crate) fn add(&mut self, name: &str) {
+    /// Adds the name of an NXDOMAIN response, unless it is that of a reverse lookup. Returns true
+    /// for a name without a search domain. After any other, the resolver tries the next domain.
+    pub(crate) fn add(&mut self, name: &str) -> bool {
         let relative =
             self.search.iter().find_map(|it| name.strip_suffix(it.as_str())?.strip_suffix('.'));
-        if self.names.len() < NAMES_MAX && !name.ends_with(".arpa") {
+        let is_forward = !name.ends_with(".arpa");
+        if self.names.len() < NAMES_MAX && is_forward {
             self.names.insert(relative.unwrap_or(name).to_owned());
         }
+        is_forward && relative.is_none()
     }
 
     /// Returns the names that do not exist in any search domain. `exists` takes a canonical name.
@@ -48,7 +51,7 @@ mod tests {
         let mut lookups = FailedLookups::new(vec!["shop.svc".into(), "svc".into()]);
         for name in ["DB", "db.shop", "db.other", "Dbb"] {
             for suffix in [".shop.svc", ".svc", ""] {
-                lookups.add(&format!("{name}{suffix}"));
+                assert_eq!(lookups.add(&format!("{name}{suffix}")), suffix.is_empty());
             }
         }
         lookups.add("1.0.0.10.in-addr.arpa");

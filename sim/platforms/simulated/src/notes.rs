@@ -1,15 +1,18 @@
 //! Describes observations of the engine for the summary of a run.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::Ipv4Addr;
+use std::io::ErrorKind;
+use std::net::{IpAddr, Ipv4Addr};
 
 use squall_engine::WrongPort;
+use squall_engine::observe::{SocketCall, SocketOperation};
 use squall_host::net::LOCALHOST_V6;
 use squall_record::untrusted::{list_names, one_line};
 use squall_record::{Failure, HttpResult, Pods, RunRecord};
 use squall_scenario::plan::{PlannedSystem, ScenarioPlan};
 
 use crate::contacts::UnknownNames;
+use crate::reach::ReachTracker;
 
 const NAMES_MAX: usize = 3;
 
@@ -43,18 +46,38 @@ pub(crate) fn describe_wrong_port(wrong_port: &WrongPort) -> String {
     format!("{host}: nothing listens on port {port}, but clients connected to it {times}{listens}")
 }
 
-/// Returns a note for each service that looked up unknown names without a domain. Other unknown
-/// names are usually external.
-pub(crate) fn unknown_service_names(
-    record: &RunRecord,
-    unknown: &UnknownNames,
-) -> BTreeSet<String> {
+/// Returns a note for each service that looked up names that never had an address.
+pub(crate) fn unknown_names(record: &RunRecord, unknown: &UnknownNames) -> BTreeSet<String> {
     let pods = Pods::new(&record.changes);
-    let notes = unknown.iter().filter_map(|(host, names)| {
-        let names = names.iter().filter(|name| !name.contains('.'));
-        describe_unknown_names(pods.service(host.as_str()), names)
-    });
+    let notes = unknown
+        .iter()
+        .filter_map(|(host, names)| describe_unknown_names(pods.service(host.as_str()), names));
     notes.collect()
+}
+
+/// Describes a call that shows that the peer of a TCP connection cannot be reached.
+pub(crate) fn failed_connection(call: &SocketCall, hosts: &ReachTracker) -> Option<String> {
+    use ErrorKind::{ConnectionRefused, HostUnreachable, NetworkUnreachable, TimedOut};
+    let IpAddr::V4(ip) = call.remote.ip() else { return None };
+    let owner = || hosts.owner_name(ip.into());
+    let reason = match call.operation {
+        SocketOperation::Fail(
+            kind @ (ConnectionRefused | HostUnreachable | NetworkUnreachable | TimedOut),
+        ) => kind.to_string(),
+        // A program usually closes the socket before the kernel's timeout.
+        SocketOperation::Connect if !ip.is_private() && !ip.is_loopback() && owner().is_none() => {
+            "the address is outside the system".to_owned()
+        }
+        _ => return None,
+    };
+    let peer = match ip {
+        Ipv4Addr::LOCALHOST => ip.to_string(),
+        _ if call.remote.ip() == LOCALHOST_V6 => "[::1]".to_owned(),
+        // Other loopback addresses represent Unix sockets.
+        _ if ip.is_loopback() => return None,
+        _ => owner().map_or_else(|| ip.to_string(), |name| name.to_string()),
+    };
+    Some(format!("the connection to {peer}:{} failed: {reason}", call.remote.port()))
 }
 
 /// Describes failed lookups, if there are any.
@@ -62,8 +85,11 @@ pub(crate) fn describe_unknown_names<'a>(
     service: &str,
     names: impl IntoIterator<Item = &'a String>,
 ) -> Option<String> {
+    // A name without a domain is probably meant to be that of a service.
+    let mut names = Vec::from_iter(names);
+    names.sort_by_key(|name| name.contains('.'));
     let names = list_names(
-        Vec::from_iter(names).into_iter().map(|name| format!("`{}`", one_line(name, usize::MAX))),
+        names.into_iter().map(|name| format!("`{}`", one_line(name, usize::MAX))),
         NAMES_MAX,
     );
     (!names.is_empty()).then(|| format!("{service} looked up {names}, which never resolved"))

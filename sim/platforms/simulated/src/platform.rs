@@ -163,8 +163,9 @@ impl SimulatedPlatform {
         options: PlatformOptions,
     ) -> Self {
         let contacts = Arc::new(Mutex::new(ContactLog::new(control.clone())));
-        let log = contacts.clone();
-        let observer = move |client, name: &str| log.lock().record_unknown_name(client, name);
+        let (log, errors) = (contacts.clone(), journal.clone());
+        let observer =
+            move |client, name: &str| log.lock().record_unknown_name(client, name, &errors);
         let zone = Arc::new(DnsZone::new(options.names.caching, Some(Box::new(observer))));
         let mut state = State::default();
         let (host, address) = state.add_server(&control, "dns");

@@ -109,6 +109,16 @@ impl ReachTracker {
         self.0.lock().activities.get(&network).is_some_and(|activity| activity.commands > 0)
     }
 
+    pub(crate) fn host_name(&self, host: HostId) -> Option<Name> {
+        Some(self.0.lock().hosts.get(&host)?.0.clone())
+    }
+
+    /// Returns the name of the host that has an address.
+    pub(crate) fn owner_name(&self, address: IpAddr) -> Option<Name> {
+        let owner = *self.0.lock().addresses.get(&address)?;
+        self.host_name(owner)
+    }
+
     pub(crate) fn record(&self, event: &NetworkEvent<'_>) {
         match &event.what {
             NetworkEventKind::Address(_, address) => {

@@ -9,7 +9,7 @@ use squall_compose::daemon::{Compose, DaemonTiming};
 use squall_container::dns::DnsCaching;
 use squall_container::hosts::HostId;
 use squall_container::{HostManager, SKIPPED};
-use squall_engine::observe::{NetworkEvent, NetworkObserver};
+use squall_engine::observe::{NetworkEvent, NetworkEventKind, NetworkObserver};
 use squall_engine::{Config, LineStream, ProcessLine, SeededRandom, WrongPort};
 use squall_host::Mutex;
 use squall_host::output::MAIN_PROCESS;
@@ -172,7 +172,7 @@ pub(crate) fn run_plan(
     record.summary.invariants.extend(shell_check);
     let wrong_address = refusals::check(plan, &record, &outcome.wrong_ports, &unknown_names);
     record.summary.invariants.extend(wrong_address);
-    record.summary.notes.extend(notes::unknown_service_names(&record, &unknown_names));
+    record.summary.notes.extend(notes::unknown_names(&record, &unknown_names));
     add_plan_facts(&mut record, plan);
     observers.add_to(&mut record, plan, options, &outcome.wrong_ports);
     Ok(record)
@@ -238,6 +238,7 @@ impl RunObservers {
             trace: trace.transpose()?,
             observer: Some(Box::new(move |event: &NetworkEvent<'_>| {
                 for_network.reach.record(event);
+                for_network.record_failed_connection(event);
                 if let Some(requests) = &for_network.guest_requests {
                     requests.lock().record(event);
                 }
@@ -280,6 +281,16 @@ impl RunObservers {
             failpoints: self.failpoints.clone(),
             reach: self.reach.clone(),
             guests,
+        }
+    }
+
+    fn record_failed_connection(&self, event: &NetworkEvent<'_>) {
+        if let NetworkEventKind::Call(call) = &event.what
+            && let Some(text) = notes::failed_connection(call, &self.reach)
+            && let Some(host) = self.reach.host_name(event.host)
+        {
+            let at = Duration::from_nanos(event.at_ns);
+            self.journal.record_network_error(at, host.as_str(), &text);
         }
     }
 

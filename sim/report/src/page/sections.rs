@@ -460,7 +460,7 @@ pub(super) fn write_notes(out: &mut impl Write, summary: &Summary) -> io::Result
     }
     writeln!(out, "<section>\n<h2>Notes</h2>\n<ul>")?;
     for note in summary.notes.iter().chain(&summary.verbose_notes) {
-        writeln!(out, "<li>{}</li>", HtmlEscaped(note))?;
+        writeln!(out, "<li>{}</li>", HtmlEscaped(note).to_string().replace('\n', "<br>"))?;
     }
     writeln!(out, "</ul>\n</section>")
 }

@@ -225,8 +225,8 @@ pub(super) fn write_notes(
         return Ok(());
     }
     write_heading(out, "NOTES")?;
-    for note in notes {
-        writeln!(out, "  {OPEN}{}{OPEN:#}", printable(note))?;
+    for line in notes.iter().flat_map(|note| note.lines()) {
+        writeln!(out, "  {OPEN}{}{OPEN:#}", printable(line))?;
     }
     let names = summary.ignored.iter().map(IgnoredSetting::key);
     let names = Vec::from_iter(names.collect::<BTreeSet<_>>());

@@ -1,13 +1,15 @@
-//! Notes for the report that no expectation requested: containers that crashed, and clients that
-//! are probably misconfigured.
+//! Notes for the report that no expectation requested: containers that crashed, and failures
+//! without faults.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use squall_record::{Event, HttpResult, Invariant, Name, RunRecord, THE_SYSTEM_STARTS};
+use squall_record::{Event, Invariant, Name, RunRecord, THE_SYSTEM_STARTS};
 use squall_scenario::file::Scenario;
 
 use super::run_check;
 use crate::diagnosis;
+use crate::evidence::{Evidence, FailedRequest};
+use crate::examples::ResponseExamples;
 
 /// Adds the errors in the logs of unhealthy containers to a failed startup check.
 pub(super) fn explain_failed_startup(record: &mut RunRecord) {
@@ -20,19 +22,39 @@ pub(super) fn explain_failed_startup(record: &mut RunRecord) {
     }
 }
 
-/// Returns a note with the probable cause if every request before the first fault failed.
-pub(super) fn failures_without_faults(record: &RunRecord) -> Option<String> {
+/// Returns the evidence for a failed startup. Otherwise returns that for a request that failed
+/// before the first fault, if no request succeeded until then, or if its client has no successful request.
+pub(super) fn failure_without_faults(
+    evidence: Evidence<'_>,
+    bodies: &ResponseExamples,
+) -> Option<String> {
+    let record = evidence.record;
+    if record.summary.invariants.iter().any(|check| check.name == THE_SYSTEM_STARTS) {
+        return evidence.of_startup();
+    }
     let fault_us = record.fault_intervals().first().map(|fault| fault.from_us);
     let until_us = fault_us.unwrap_or(u64::MAX);
-    let before = record.requests.iter().filter(|one| one.ended_us() < until_us);
-    let last = before.clone().next_back().filter(|_| before.clone().all(|one| !one.is_ok()))?;
-    let mut hosts = diagnosis::unhealthy_hosts(record, until_us);
-    hosts.extend(diagnosis::hosts_with_errors(record, until_us));
-    let period = if fault_us.is_some() { "before the first fault" } else { "without any fault" };
+    let mut before =
+        record.requests.iter().enumerate().filter(|(_, one)| one.ended_us() < until_us);
+    let successes = record.requests.iter().filter(|one| one.is_ok());
+    let mut working_clients = BTreeSet::new();
+    if before.clone().any(|(_, one)| one.is_ok()) {
+        working_clients.extend(successes.map(|one| &one.client));
+    }
+    let (index, last) = before.rfind(|(_, one)| !working_clients.contains(&one.client))?;
     let error = last.operation.as_ref().and_then(|operation| operation.error.clone());
-    let error = error.unwrap_or_else(|| last.outcome.to_string());
-    let note = format!("every request failed {period}, the last with {error}");
-    Some(diagnosis::with_log_errors(&note, record, &hosts, until_us))
+    let body = || bodies.for_requests([index]).into_values().flatten().next();
+    let request = FailedRequest {
+        name: "last request".to_owned(),
+        result: last.outcome,
+        body: error.or_else(body).unwrap_or_default(),
+        period_us: last.sent_us..=last.ended_us(),
+    };
+    let period = if fault_us.is_some() { "before the first fault" } else { "without any fault" };
+    let note = format!("every request of {} failed {period}", last.client);
+    let hosts = diagnosis::unhealthy_hosts(record, until_us);
+    let note = diagnosis::with_log_errors(&note, record, &hosts, until_us);
+    Some(format!("{note}\n{}", evidence.of_request(&request)))
 }
 
 /// Returns a note for each container that exited with an unexpected status and was not restarted.
@@ -90,21 +112,4 @@ pub(super) fn missing_workload(scenario: &Scenario, record: &RunRecord) -> Optio
                   with `--test 'SERVICE: COMMAND'`";
     (scenario.is_generated() && !has_workload && !has_checks)
         .then(|| run_check("requests-are-sent", None, detail.to_owned()))
-}
-
-/// Returns a note for each client that received only 404 responses.
-pub(super) fn not_found_clients(scenario: &Scenario, record: &RunRecord) -> Vec<String> {
-    let notes = scenario.clients.iter().filter_map(|client| {
-        let name = &client.name.value;
-        let requests = record.requests.iter().filter(|one| one.client.as_str() == name);
-        let mut statuses =
-            requests.map(|one| &one.outcome).filter(|one| matches!(one, HttpResult::Status(_)));
-        let is_first_missing = statuses.next() == Some(&HttpResult::Status(404));
-        let is_all = is_first_missing && statuses.all(|one| *one == HttpResult::Status(404));
-        is_all.then(|| {
-            let line = client.name.line;
-            format!("every response to {name} is a 404: check its URL (line {line})")
-        })
-    });
-    notes.collect()
 }

@@ -227,7 +227,7 @@ fn writes_that_cannot_be_checked_are_explained() {
     for (mode, line, note) in [
         ("plain", "PUT /profile", "overwrites one item"),
         ("blind", "POST /orders", "add the request that lists the items"),
-        ("bearer", "POST /orders", "POST /orders got status 401; add the requests that log in"),
+        ("bearer", "POST /orders", "POST /orders got status 401"),
     ] {
         let workload = derive(mode, &[curl(line, &[], r#"{"name": "x"}"#)]);
         assert!(workload.writers.is_empty() && workload.anomalies.is_empty(), "{workload:?}");

@@ -196,7 +196,11 @@ phases:
         let record = squall_platform_simulated::run(&plan, request_all, &options, Arc::new(()));
         let Summary { verdict, invariants, notes, .. } = record.unwrap().summary;
         let has_note = notes.iter().any(|note| note.starts_with("tests looked up"));
-        assert_eq!(has_note, addresses.split(", ").any(|it| it == "ap"), "{addresses}: {notes:?}");
+        assert_eq!(
+            has_note,
+            addresses.split(", ").any(|it| ["ap", "app.example"].contains(&it)),
+            "{addresses}: {notes:?}"
+        );
         let expected = if cause.is_some() { Verdict::Inconclusive } else { Verdict::Passed };
         assert_eq!(verdict, expected, "{addresses}: {invariants:?}");
         let has_cause = |cause| invariants.iter().any(|check| check.detail.contains(cause));
