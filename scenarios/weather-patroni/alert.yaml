@@ -8,7 +8,7 @@ system:
   profiles: [witness]
   startup_timeout: 120s
   preemptions: []   # the monitoring stack is not under test, and preempting it would double the run time
-  use: {"*": emulator}
+  use: {prom*: installed, "*": emulator}
 
 network: {latency: 200us, jitter: 50us}
 

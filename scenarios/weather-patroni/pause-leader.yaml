@@ -8,7 +8,7 @@ system:
   profiles: [witness]
   exclude: [exporter0, exporter1, prometheus, alertmanager, telegram]
   startup_timeout: 120s
-  use: {"*": emulator}
+  use: {prom*: installed, "*": emulator}
 
 network: {latency: 200us, jitter: 50us}
 

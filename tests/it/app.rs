@@ -4,7 +4,7 @@ use squall_record::{Implementation, Verdict};
 use squall_tests::{plan, root, run_seed};
 
 #[test]
-fn unknown_images_run_as_stubs_and_report_inferred_settings() {
+fn stubs_report_their_inferred_settings() {
     let plan = plan(&root().join("tests/fixtures/app/first-try.yaml"));
     let plan = plan.unwrap_or_else(|problems| panic!("{problems}"));
     let cast = &plan.outline.containers;

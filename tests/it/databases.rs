@@ -13,7 +13,7 @@ scenario: databases
 system:
   compose: docker-compose.yml
   environment: {{FSYNC: '{fsync}'}}
-  use: {{squall/users-api: users-api}}
+  use: {{squall/users-api: users-api, db: emulator}}
 clients:
   - {{name: add, post: 'http://localhost:8080/users', body: jane.doe, rate: 10/s, operation: {{f: add, value: 1}}}}
   - {{name: count, get: 'http://localhost:8080/users', rate: 5/s, operation: {{f: read, value: $.users}}}}

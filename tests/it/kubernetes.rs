@@ -57,7 +57,7 @@ fn unknown_workload_and_node_names_are_rejected() {
 #[test]
 fn kubernetes_steps_are_rejected_for_compose() {
     let system = "\
-system: {compose: docker-compose.yml, use: {squall/users-api: users-api}}
+system: {compose: docker-compose.yml, use: {squall/users-api: users-api, '*': emulator}}
 clients: [{name: load, get: 'http://localhost:8080/data', rate: 1/s}]
 ";
     let phases = "phases:

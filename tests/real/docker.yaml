@@ -4,7 +4,7 @@ description: >
 
 system:
   compose: ../../scenarios/postgres-compose/docker-compose.yml
-  use: {squall/users-api: users-api}
+  use: {squall/users-api: users-api, "*": emulator}
   override:
     services: {postgres-slave2: {volumes: ['disk:/var/tmp']}}
     volumes: {disk: {}}

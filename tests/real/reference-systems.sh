@@ -10,7 +10,7 @@ status=0
 while read -r scenario programs; do
     for program in $programs; do
         echo "=== $scenario with the real $program"
-        "$squall" run "scenarios/$scenario.yaml" --use "$program=real" </dev/null || status=1
+        "$squall" run "scenarios/$scenario.yaml" --use "$program=installed" </dev/null || status=1
     done
 done <<END
 postgres-compose/kill-follower nginx haproxy postgres

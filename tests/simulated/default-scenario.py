@@ -73,6 +73,7 @@ def write(directory, project):
     def own(name):
         return {
             "image": "python:3.11-slim",
+            "x-squall": {"use": "installed"},
             "command": f"python3 /app/app.py {name}",
             "volumes": ["./app.py:/app/app.py:ro", f"{name}:/data"],
             "restart": "always",
@@ -84,6 +85,7 @@ def write(directory, project):
     services["api"]["ports"] = ["8000:8000"]
     services["redis"] = {
         "image": "redis:7",
+        "x-squall": {"use": "installed"},
         "command": f"redis-server {project.redis}",
         "restart": "always",
         "volumes": ["redis:/data"] * project.has_volume,
@@ -93,6 +95,7 @@ def write(directory, project):
         services["api2"] = own("api2")
         services["proxy"] = {
             "image": "nginx:1",
+            "x-squall": {"use": "emulator"},
             "ports": services["api"].pop("ports"),
             "volumes": ["./nginx.conf:/etc/nginx/nginx.conf:ro"],
             "restart": "always",

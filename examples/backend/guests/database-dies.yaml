@@ -6,7 +6,7 @@ description: >
 system:
   compose: docker-compose.yml
   start: warm # start with an already initialized database
-  use: {orders: real, prices: real, nginx: real, redis: real, postgres: real}
+  use: {orders: installed, prices: installed, nginx: installed, redis: installed, postgres: installed}
 
 clients:
   - name: buyers

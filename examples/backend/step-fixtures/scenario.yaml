@@ -2,7 +2,6 @@ scenario: step-fixtures
 description: A test saves a note, kills Redis and reads the note again.
 system:
   compose: docker-compose.yml
-  use: {db: real, notes: real, tests: real}
 workload: {service: tests, command: python3 -m pytest -q --tb=line -p no:cacheprovider}
 
 variants:

@@ -1,5 +1,5 @@
 scenario: redis-durability
-system: {compose: compose.yml, use: {'*': real}}
+system: {compose: compose.yml}
 workload: {generate: set, client: python3 /client.py, service: client, nodes: redis}
 explore: {model: [crash, power_loss]}
 variants:

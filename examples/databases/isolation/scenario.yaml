@@ -6,7 +6,7 @@ description: >
 system:
   compose: docker-compose.yml
   start: warm # start with an already initialized database
-  use: {tests: real, postgres: real}
+  use: {tests: installed, postgres: installed}
 
 workload: {service: tests, command: python3 workload.py}
 

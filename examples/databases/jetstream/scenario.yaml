@@ -5,7 +5,7 @@ description: >
 
 system:
   compose: docker-compose.yml
-  use: {tests: real, nats: real}
+  use: {tests: installed, nats: installed}
   environment: {CONFIG: always.conf}
 
 workload: {service: tests, command: python3 /workload.py}

@@ -3,7 +3,7 @@ description: Each of Gunicorn's four workers starts its own scheduler, so the ne
 
 system:
   compose: docker-compose.yml
-  use: {web: real, mail: real}
+  use: {web: installed, mail: installed}
 
 clients:
   - {name: reader, get: http://localhost:8080/newsletters, rate: 1/s, value: $.sent}
@@ -17,5 +17,5 @@ expected: {failures: [values in "a newsletter"]}
 variants:
   fixed:
     description: The scheduler runs as a single separate process.
-    system: {environment: {IN_WEB: "no"}, profiles: [fixed], use: {web: real, scheduler: real, mail: real}}
+    system: {environment: {IN_WEB: "no"}, profiles: [fixed], use: {web: installed, scheduler: installed, mail: installed}}
     expected: {verdict: passed, failures: []}

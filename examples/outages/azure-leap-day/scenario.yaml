@@ -3,7 +3,7 @@ description: On 29 February no VM can start, because its certificate would expir
 
 system:
   compose: docker-compose.yml
-  use: {agent: real}
+  use: {agent: installed}
 
 clients:
   - {name: machines, post: http://localhost:8080/certificates, rate: 2/s}

@@ -3,7 +3,7 @@ description: The event ID is a 32-bit integer. After event 2,147,483,647, every 
 
 system:
   compose: docker-compose.yml
-  use: {app: real, db: real}
+  use: {app: installed, db: installed}
 
 clients:
   - {name: users, post: http://localhost:8080/events, rate: 5/s, timeout: 5s}

@@ -3,7 +3,7 @@ description: Redis is down for 10 s. The Celery worker reconnects, but never con
 
 system:
   compose: docker-compose.yml
-  use: {web: real, worker: real}
+  use: {redis: installed, web: installed, worker: installed}
 
 clients:
   - {name: users, get: http://localhost:8080/, rate: 2/s, timeout: 5s}

@@ -4,7 +4,7 @@ description: >
 
 system:
   compose: docker-compose.yml
-  use: {web: real, worker: real}
+  use: {redis: installed, web: installed, worker: installed}
 
 clients:
   - {name: users, post: http://localhost:8080/reminders, think_time: 1s, operation: {f: add, value: 1}}

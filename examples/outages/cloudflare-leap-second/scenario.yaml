@@ -3,7 +3,7 @@ description: The clock steps back by 1 s, so the resolver measures a negative ro
 
 system:
   compose: docker-compose.yml
-  use: {resolver: real, upstream1: real, upstream2: real}
+  use: {resolver: installed, upstream1: installed, upstream2: installed}
 
 clients:
   - {name: users, get: http://localhost:8080/resolve, rate: 20/s, timeout: 5s}

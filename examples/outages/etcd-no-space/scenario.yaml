@@ -5,7 +5,7 @@ description: >
 
 system:
   compose: docker-compose.yml
-  use: {etcd: real}
+  use: {etcd: installed}
 
 clients:
   - name: writers

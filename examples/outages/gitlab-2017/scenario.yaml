@@ -5,7 +5,7 @@ description: >
 
 system:
   compose: docker-compose.yml
-  use: {example/replica: postgres, app: real, postgres: real}
+  use: {example/replica: postgres, app: installed, postgres: installed}
 
 clients:
   - {name: users, post: http://localhost:8080/issues, rate: 5/s, timeout: 5s, operation: {f: add, value: 1}}

@@ -4,7 +4,7 @@ description: >
 
 system:
   compose: docker-compose.yml
-  use: {app: real, db: real}
+  use: {app: installed, db: installed}
 
 clients:
   - {name: users, get: http://localhost:8080/payments, rate: 5/s, timeout: 5s}

@@ -3,7 +3,7 @@ description: A browser opens a connection and sends nothing. Gunicorn's worker b
 
 system:
   compose: docker-compose.yml
-  use: {web: real, browser: real}
+  use: {web: installed, browser: installed}
 
 clients:
   - {name: users, get: http://localhost:8000/, rate: 2/s, timeout: 5s}

@@ -5,7 +5,7 @@ description: >
 
 system:
   compose: docker-compose.yml
-  use: {dyno1: real, dyno2: real, dyno3: real, "*": emulator}
+  use: {dyno1: installed, dyno2: installed, dyno3: installed, "*": emulator}
 
 clients:
   - {name: users, get: 'http://localhost:8080/', rate: 10/s, timeout: 30s}

@@ -3,7 +3,7 @@ description: The login server's clock is 2 s ahead, so the API rejects every tok
 
 system:
   compose: docker-compose.yml
-  use: {api: real, login: real}
+  use: {api: installed, login: installed}
 
 clients:
   - {name: users, get: http://localhost:8080/, rate: 5/s, timeout: 5s}

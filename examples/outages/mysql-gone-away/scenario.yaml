@@ -3,7 +3,7 @@ description: MySQL closes a pooled connection after 8 idle hours overnight, so t
 
 system:
   compose: docker-compose.yml
-  use: {app: real}
+  use: {mariadb: installed, app: installed}
 
 clients:
   - {name: visitors, get: http://localhost:8080/, think_time: 1s}

@@ -5,7 +5,7 @@ description: >
 
 system:
   compose: docker-compose.yml
-  use: {app: real, pgbouncer: real, db: real}
+  use: {app: installed, pgbouncer: installed, db: installed}
 
 clients:
   - {name: users, get: http://localhost:8080/, rate: 4/s, timeout: 5s}

@@ -5,7 +5,7 @@ description: >
 
 system:
   compose: docker-compose.yml
-  use: {api: real, worker: real}
+  use: {rabbitmq: installed, api: installed, worker: installed}
 
 clients:
   - {name: uploads, post: http://localhost:8080/videos, think_time: 1s, operation: {f: add, value: 1}}

@@ -5,7 +5,7 @@ description: >
 
 system:
   compose: docker-compose.yml
-  use: {example/replica: postgres, app: real, postgres: real}
+  use: {example/replica: postgres, app: installed, postgres: installed}
 
 clients:
   - {name: boss, get: http://localhost:8080/report, think_time: 10s, timeout: 60s}

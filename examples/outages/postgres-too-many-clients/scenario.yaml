@@ -5,7 +5,7 @@ description: >
 
 system:
   compose: docker-compose.yml
-  use: {app: real, db: real}
+  use: {app: installed, db: installed}
 
 clients:
   - {name: users, get: http://localhost:8080/, rate: 2/s, timeout: 5s}

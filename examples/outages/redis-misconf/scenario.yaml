@@ -4,7 +4,7 @@ description: >
 
 system:
   compose: docker-compose.yml
-  use: {app: real}
+  use: {redis: installed, app: installed}
 
 clients:
   - {name: visitors, post: http://localhost:8080/visits, rate: 5/s, timeout: 5s}

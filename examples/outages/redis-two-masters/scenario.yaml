@@ -5,7 +5,7 @@ description: >
 
 system:
   compose: docker-compose.yml
-  use: {shop: real}
+  use: {redis: installed, shop: installed}
 
 clients:
   - {name: buyers, post: http://localhost:8080/orders, rate: 5/s, timeout: 5s, operation: {f: add, value: 1}}

@@ -5,7 +5,7 @@ description: >
 
 system:
   compose: docker-compose.yml
-  use: {editor1: real, editor2: real, storage: real, "*": emulator}
+  use: {redis: installed, editor1: installed, editor2: installed, storage: installed, "*": emulator}
 
 clients:
   - {name: writers, post: http://localhost:8080/lines, rate: 1/s, operation: {f: add, value: 1}}

@@ -5,7 +5,7 @@ description: >
 
 system:
   compose: docker-compose.yml
-  use: {web: real, database: real, memcached: real}
+  use: {web: installed, database: installed, memcached: installed}
 
 clients:
   - name: users

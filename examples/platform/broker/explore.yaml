@@ -3,7 +3,7 @@ description: Random faults are generated from the seed. No confirmed message may
 
 system:
   compose: docker-compose.yml
-  use: {rabbitmq: real, letters: real}
+  use: {rabbitmq: installed, letters: installed}
 
 clients:
   - {name: senders, post: http://localhost:8080/, rate: 5/s, timeout: 3s, operation: {f: add, value: 1}}

@@ -3,7 +3,7 @@ description: Random faults are generated from the seed. No acknowledged visit ma
 
 system:
   compose: docker-compose.yml
-  use: {postgres: real, visits: real}
+  use: {postgres: installed, visits: installed}
 
 clients:
   - {name: visitors, post: http://localhost:8080/, rate: 5/s, timeout: 3s, operation: {f: add, value: 1}}

@@ -6,7 +6,7 @@ description: >
 
 system:
   compose: docker-compose.yml
-  use: {redis: real, visits: real}
+  use: {redis: installed, visits: installed}
 
 clients:
   - {name: visitors, post: http://localhost:8080/, rate: 5/s, timeout: 3s, operation: {f: add, value: 1}}

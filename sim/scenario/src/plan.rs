@@ -461,7 +461,7 @@ mod tests {
         let path = directory.path().join("scenario.yaml");
         let compose = "services: {admin: {image: adminer, ports: ['80:8080']}}";
         std::fs::write(directory.path().join("compose.yaml"), compose).unwrap();
-        let system = "scenario: x\nsystem: {compose: compose.yaml, use: {admin: real}}\n";
+        let system = "scenario: x\nsystem: {compose: compose.yaml, use: {admin: installed}}\n";
         let rest = "clients: [{name: a, get: 'http://localhost/', rate: 1/s}]\nphases: [{phase: all, for: 1s}]\n";
         std::fs::write(&path, format!("{system}{rest}")).unwrap();
         ScenarioPlan::open(&path, &ProgramRegistry::for_real_platform()).unwrap();

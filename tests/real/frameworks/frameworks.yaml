@@ -4,7 +4,7 @@ description: >
 
 system:
   compose: docker-compose.yml
-  use: {guest: real, db: real}
+  use: {guest: installed, db: installed}
 
 clients:
   - {name: user, get: http://localhost:8080/, rate: 4/s, timeout: 3s}
@@ -30,5 +30,5 @@ variants:
   aspnet: {system: {profiles: [aspnet]}}
   elixir: {system: {profiles: [elixir]}}
   jdbc: {system: {profiles: [jdbc]}}
-  php: {system: {profiles: [php], use: {nginx: real}}}
+  php: {system: {profiles: [php], use: {nginx: installed}}}
   rails: {system: {profiles: [rails]}}

@@ -5,7 +5,7 @@ description: >
 
 system:
   compose: docker-compose.yml
-  use: {guest: real}
+  use: {guest: installed}
 
 clients:
   - {name: user, get: http://localhost:8080/, think_time: 1500ms, timeout: 5s}

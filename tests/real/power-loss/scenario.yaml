@@ -4,7 +4,7 @@ description: Real PostgreSQL and etcd lose power twice during writes. Both recov
 system:
   compose: docker-compose.yml
   start: warm
-  use: {tests: real, db: real, etcd: real}
+  use: {tests: installed, db: installed, etcd: installed}
   preemptions: []
 
 workload: {service: tests, command: python3 /workload.py}

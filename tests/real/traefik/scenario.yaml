@@ -1,6 +1,6 @@
 scenario: Traefik follows Docker events
 description: Traefik responds with 404 while it has no route, and with 502 or 504 if its route is stale.
-system: {compose: compose.yaml, use: {proxy: real, app: real}}
+system: {compose: compose.yaml, use: {proxy: installed, app: installed}}
 clients:
   - {name: visitor, get: "http://localhost:18080/hostname", rate: 2/s}
 phases:

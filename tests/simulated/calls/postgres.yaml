@@ -4,6 +4,6 @@ system:
   compose: compose-postgres.yaml
   use:
     shop: {run: [python3, shop.py, over_postgres]}
-    db: real
+    db: installed
     tests: {run: [sleep, infinity]}
 workload: {service: tests, command: python3 suite.py}

@@ -24,7 +24,7 @@ MARGIN_US = 2_000
 NGINX = """events {}
 http { server { listen 80; location = /13 { return 500; } location / { return 200 "ok"; } } }
 """
-WEB = {"image": "nginx:1.27", "volumes": ["./nginx.conf:/etc/nginx/nginx.conf:ro"]}
+WEB = {"image": "nginx:1.27", "x-squall": {"use": "emulator"}, "volumes": ["./nginx.conf:/etc/nginx/nginx.conf:ro"]}
 
 
 def log(pattern):

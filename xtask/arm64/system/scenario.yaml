@@ -3,7 +3,7 @@ description: Redis is killed and later partitioned from the API. Requests fail d
 
 system:
   compose: docker-compose.yml
-  use: {proxy: real, api: real, store: real}
+  use: {proxy: installed, api: installed, store: installed}
 
 clients:
   - {name: writer, post: 'http://localhost:8080/${id}', rate: 3/s, operation: {f: add, value: '${id}'}}
@@ -24,4 +24,4 @@ invariants:
 variants:
   image:
     description: The programs come from the image that ../image.sh builds.
-    system: {images: [../../../target/arm64/image.tar]}
+    system: {images: [../../../target/arm64/image.tar], use: {proxy: image, api: image, store: image}}

@@ -1,7 +1,7 @@
 scenario: postgres-g2-item
 description: Transactions at the isolation level `serializable` have no dependency cycle.
 
-system: {compose: docker-compose.yml, use: {'*': real}, start: warm}
+system: {compose: docker-compose.yml, start: warm}
 
 workload:
   generate: list-append

@@ -1,7 +1,7 @@
 scenario: mongodb-rollback
 description: A replica set retains every acknowledged insert.
 
-system: {compose: docker-compose.yml, use: {'*': real}}
+system: {compose: docker-compose.yml}
 
 workload:
   generate: set

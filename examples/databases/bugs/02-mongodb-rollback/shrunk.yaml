@@ -12,7 +12,6 @@ system:
         entrypoint: [sleep]
         command: [infinity]
         healthcheck: {disable: true}
-  use: {"*": real, client: real}
   preemptions: []
 
 workload: {generate: set, client: [python3, /client.py], service: client, nodes: mongo*}

@@ -1,7 +1,7 @@
 scenario: galera-stale-read
 description: A transaction observes every transaction that committed before it began, on any node.
 
-system: {compose: docker-compose.yml, use: {'*': real}, start: warm}
+system: {compose: docker-compose.yml, start: warm}
 
 workload:
   generate: list-append

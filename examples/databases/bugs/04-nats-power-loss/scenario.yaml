@@ -1,7 +1,7 @@
 scenario: nats-power-loss
 description: A replicated stream retains every acknowledged message when servers lose power.
 
-system: {compose: docker-compose.yml, use: {'*': real}}
+system: {compose: docker-compose.yml}
 
 workload:
   generate: set

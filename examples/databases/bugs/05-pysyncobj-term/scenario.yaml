@@ -1,7 +1,7 @@
 scenario: pysyncobj-term
 description: Every node of a replicated list retains every acknowledged element.
 
-system: {compose: docker-compose.yml, use: {'*': real}}
+system: {compose: docker-compose.yml}
 
 workload:
   generate: set

@@ -1,7 +1,7 @@
 scenario: etcd-lease
 description: A lock has one holder for as long as etcd renews its lease.
 
-system: {compose: docker-compose.yml, use: {'*': real}}
+system: {compose: docker-compose.yml}
 
 workload:
   generate: lock

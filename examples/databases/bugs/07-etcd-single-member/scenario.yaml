@@ -1,7 +1,7 @@
 scenario: etcd-single-member
 description: A cluster of one member retains every acknowledged put.
 
-system: {compose: docker-compose.yml, use: {'*': real}}
+system: {compose: docker-compose.yml}
 
 workload:
   generate: set

@@ -1,7 +1,7 @@
 scenario: nats-bit-flip
 description: Every replica of a stream retains every acknowledged message when the files of a minority are corrupted.
 
-system: {compose: docker-compose.yml, use: {'*': real}}
+system: {compose: docker-compose.yml}
 
 workload:
   generate: set

@@ -1,7 +1,7 @@
 scenario: etcd-watch
 description: A watch on each member delivers every acknowledged put once.
 
-system: {compose: docker-compose.yml, use: {'*': real}}
+system: {compose: docker-compose.yml}
 
 workload:
   generate: set

@@ -1,7 +1,7 @@
 scenario: nats-split-brain
 description: Every replica of a stream retains every acknowledged message if only one server loses unsynced data.
 
-system: {compose: docker-compose.yml, use: {'*': real}}
+system: {compose: docker-compose.yml}
 
 workload:
   generate: set

@@ -1,7 +1,7 @@
 scenario: nats-membership
 description: A stream retains every acknowledged message when its replicas are removed and added again.
 
-system: {compose: docker-compose.yml, use: {'*': real}}
+system: {compose: docker-compose.yml}
 
 workload:
   generate: set

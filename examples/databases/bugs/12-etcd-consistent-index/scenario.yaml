@@ -1,7 +1,7 @@
 scenario: etcd-consistent-index
 description: Every member retains every acknowledged put.
 
-system: {compose: docker-compose.yml, use: {'*': real}}
+system: {compose: docker-compose.yml}
 
 workload:
   generate: set

@@ -1,7 +1,7 @@
 scenario: zookeeper-epoch
 description: Every server retains every acknowledged znode.
 
-system: {compose: docker-compose.yml, use: {'*': real}}
+system: {compose: docker-compose.yml}
 
 workload:
   generate: set

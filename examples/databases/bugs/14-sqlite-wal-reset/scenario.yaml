@@ -1,7 +1,7 @@
 scenario: sqlite-wal-reset
 description: A database in WAL mode retains every committed row while connections write and checkpoint concurrently.
 
-system: {compose: docker-compose.yml, use: {'*': real}}
+system: {compose: docker-compose.yml}
 
 workload:
   generate: set

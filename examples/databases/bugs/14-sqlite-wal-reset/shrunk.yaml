@@ -23,7 +23,6 @@ system:
         entrypoint: [sleep]
         command: [infinity]
         healthcheck: {disable: true}
-  use: {"*": real, client: real}
 
 workload:
   generate: set

@@ -8,7 +8,8 @@ use rustix::fs::{CWD, Mode, mkfifoat};
 
 use crate::common::{combined, directory_with, err, out, read, run, squall, write};
 
-const COMPOSE: &str = "services: {api: {image: acme/api, ports: ['8080:80']}}\n";
+const COMPOSE: &str =
+    "services: {api: {image: acme/api, x-squall: {use: stub}, ports: ['8080:80']}}\n";
 const EXPANDED: &str = "the expanded input exceeds the limit of";
 
 fn project(name: &str, files: &[(&str, &str)]) -> PathBuf {
@@ -44,7 +45,7 @@ fn circular_kustomization_is_rejected() {
 
 #[test]
 fn exponential_includes_are_rejected() {
-    let nginx = "services: {web: {image: nginx, volumes: ['./nginx:/etc/nginx']}}\n";
+    let nginx = "services: {web: {image: nginx, x-squall: {use: emulator}, volumes: ['./nginx:/etc/nginx']}}\n";
     let directory = project("includes", &[("web.yaml", nginx), ("nginx/nginx.conf", "include 0;")]);
     for (level, next) in (0..14).zip(1..) {
         let references = |one: String| vec![one; if next < 14 { 4 } else { 0 }];
@@ -96,9 +97,9 @@ fn exponential_variables_are_rejected() {
             ("large.env", &(doubling("") + &copies(""))),
             ("env.yaml", "services: {a: {image: a, env_file: large.env}}"),
             ("args/Dockerfile", &format!("FROM a\n{}{}", doubling("ARG "), copies("ARG "))),
-            ("args.yaml", "services: {a: {build: args}}"),
+            ("args.yaml", "services: {a: {build: args, x-squall: {use: stub}}}"),
             ("stages/Dockerfile", &stages),
-            ("stages.yaml", "services: {a: {build: stages}}"),
+            ("stages.yaml", "services: {a: {build: stages, x-squall: {use: stub}}}"),
             ("pods.yaml", &deployment("a", "", &env)),
         ],
     );
@@ -222,8 +223,8 @@ fn symlink_loops_and_fifos_in_a_mounted_directory_are_skipped() {
 #[test]
 fn self_referencing_scripts_and_variables_in_emulators_finish() {
     let compose = "services:
-      web: {image: nginx, ports: ['8080:80'], volumes: ['./nginx.conf:/etc/nginx/nginx.conf']}
-      job: {image: alpine, command: [sh, /a.sh], volumes: ['./a.sh:/a.sh']}";
+      web: {image: nginx, x-squall: {use: emulator}, ports: ['8080:80'], volumes: ['./nginx.conf:/etc/nginx/nginx.conf']}
+      job: {image: alpine, x-squall: {use: emulator}, command: [sh, /a.sh], volumes: ['./a.sh:/a.sh']}";
     let sets = "set $a $a$a;".repeat(50);
     let nginx = format!("events {{}} http {{ server {{ set $a a; {sets} return 204; }} }}");
     let scenario = scenario("compose: compose.yaml", "")

@@ -22,10 +22,11 @@ http {
 
 /// A proxy in front of two servers.
 const COMPOSE: &str = "services:
-  a: {image: 'nginx:1.27', volumes: ['./server.conf:/etc/nginx/nginx.conf:ro']}
-  b: {image: 'nginx:1.27', volumes: ['./server.conf:/etc/nginx/nginx.conf:ro']}
+  a: {image: 'nginx:1.27', x-squall: {use: emulator}, volumes: ['./server.conf:/etc/nginx/nginx.conf:ro']}
+  b: {image: 'nginx:1.27', x-squall: {use: emulator}, volumes: ['./server.conf:/etc/nginx/nginx.conf:ro']}
   web:
     image: nginx:1.27
+    x-squall: {use: emulator}
     ports: ['8080:80']
     depends_on: [a, b]
     volumes: ['./proxy.conf:/etc/nginx/nginx.conf:ro']

@@ -57,10 +57,10 @@ services:
     command: [curl, -sSN, --unix-socket, /run/docker.sock, 'http://docker/v1.41/events']
     volumes: ['/var/run/docker.sock:/var/run/docker.sock:ro']
   plain: {image: example/plain, command: [sleep, infinity]}
-  web: {image: nginx, environment: {DB_PASSWORD: s3cr3t-of-web}}
+  web: {image: nginx, x-squall: {use: emulator}, environment: {DB_PASSWORD: s3cr3t-of-web}}
 "#;
     let scenario = r#"scenario: socket
-system: {compose: compose.yaml, use: {agent: real, plain: real}}
+system: {compose: compose.yaml, use: {agent: installed, plain: installed}}
 phases:
   - phase: use
     for: 2s

@@ -389,9 +389,16 @@ fn replay_applies_a_recorded_no_build_but_no_recorded_permission() {
     let project = Project::new("confine-replay").with_build();
     project.write("../outside.env", "A=1");
     project.write("compose.yaml", "services: {a: {build: ., env_file: ../outside.env}}");
-    project.squall("run s.yaml --no-build --allow-path .. --allow-env=TOKEN --record run.json");
+    project.squall(
+        "run s.yaml --use a=stub --no-build --allow-path .. --allow-env=TOKEN --record run.json",
+    );
     project.assert_rejected("replay run.json", "recorded permission");
     let replay = project.squall("replay run.json --allow-path ..");
     assert_contains(&err(&replay), &["\nreproduced: "]);
+    project.write("compose.yaml", "services: {a: {build: .}, b: {build: .}}");
+    assert_contains(
+        &err(&project.squall("replay run.json")),
+        &["`--no-build` forbids building it"],
+    );
     assert_eq!(project.builds(), None);
 }

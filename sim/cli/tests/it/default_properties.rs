@@ -11,7 +11,7 @@ const LOG_PROPERTY: &str = "properties: [{unreachable: a panic, log: panicked}]"
 /// emulator.
 fn run(name: &str, keys: &str, script: &str, scenario: &str) -> Run {
     let services = format!(
-        "  web: {{image: nginx}}
+        "  web: {{image: nginx, x-squall: {{use: emulator}}}}
   tests: {{image: example/worker, restart: always, {keys} {HTTP}, command: [sh, -c, {script:?}]}}\n"
     );
     Run::new(name, &services, scenario, &[])
@@ -142,7 +142,7 @@ fn exit_is_excused_if_a_fault_terminated_the_server() {
     let client = "sleep 2; \
         while http get web 0.3 || [ $$? = 28 ]; do sleep 0.4; done; exit 1";
     let services = format!(
-        "  db: {{image: nginx}}
+        "  db: {{image: nginx, x-squall: {{use: emulator}}}}
   web: {{image: tests, restart: always, {HTTP}, command: [sh, -c, {server:?}]}}
   tests: {{image: tests, restart: always, {HTTP}, command: [sh, -c, {client:?}]}}\n"
     );

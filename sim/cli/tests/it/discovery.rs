@@ -8,7 +8,7 @@ use crate::common::{
 };
 use crate::why::orders;
 
-const WEB: &str = "web: {image: nginx, ports: ['80:80'], depends_on: [api], \
+const WEB: &str = "web: {image: nginx, x-squall: {use: emulator}, ports: ['80:80'], depends_on: [api], \
                    volumes: ['./nginx.conf:/etc/nginx/nginx.conf']}";
 
 /// Creates a project with these services, and these `server` blocks in `nginx.conf`.
@@ -22,8 +22,8 @@ fn project(name: &str, services: &str, servers: &str) -> PathBuf {
 #[test]
 fn init_selects_the_routed_health_check_path_that_reaches_the_most_services() {
     let services = format!(
-        "{WEB}, db: {{image: postgres, environment: {{POSTGRES_PASSWORD: hunter2x}}}}, api: {{
-          image: shop, environment: {{PORT: 3000, DATABASE_URL: 'postgres://postgres:hunter2x@db'}},
+        "{WEB}, db: {{image: postgres, x-squall: {{use: emulator}}, environment: {{POSTGRES_PASSWORD: hunter2x}}}}, api: {{
+          image: shop, x-squall: {{use: stub}}, environment: {{PORT: 3000, DATABASE_URL: 'postgres://postgres:hunter2x@db'}},
           labels: {{traefik.http.routers.api.rule: 'Host(`api.test`)'}},
           healthcheck: {{test: 'curl -f localhost:3000/deep', interval: 1s}}}}"
     );
@@ -84,7 +84,7 @@ fn only_the_service_that_stores_writes_loses_power_and_its_anonymous_volume() {
 
 #[test]
 fn warm_up_covers_a_server_that_starts_slowly() {
-    let services = "api: {image: nginx, ports: ['80:80'], \
+    let services = "api: {image: nginx, x-squall: {use: emulator}, ports: ['80:80'], \
                     command: [sh, -c, \"sleep 20; exec nginx -g 'daemon off;'\"]}";
     let init = squall(&project("slow", services, ""), &["init", "--output", "-"]);
     let text = unwrapped(&out(&init));
@@ -97,8 +97,8 @@ fn warm_up_covers_a_server_that_starts_slowly() {
 #[needs(GUESTS, CURL, NGINX)]
 fn service_that_starts_before_its_dependency_is_delayed_and_reported() {
     let services =
-        "cache: {image: nginx, command: [sh, -c, \"sleep 3; exec nginx -g 'daemon off;'\"]},
-        api: {image: nginx, x-squall: {use: real}, ports: ['80:80'], command: [sh, -c,
+        "cache: {image: nginx, x-squall: {use: emulator}, command: [sh, -c, \"sleep 3; exec nginx -g 'daemon off;'\"]},
+        api: {image: nginx, x-squall: {use: installed}, ports: ['80:80'], command: [sh, -c,
             \"curl -s cache || { echo refused; exit 1; }; exec nginx -g 'daemon off;'\"]}";
     let init = expect_status(&project("race", services, ""), "init --output -", 0);
     assert_contains(&unwrapped(&out(&init)), &["Startup race: api failed", "api: 8s"]);
@@ -129,7 +129,9 @@ fn discovery_run_without_a_working_request_is_checked_like_any_run() {
 
 #[test]
 fn system_without_a_working_request_is_inconclusive_and_gets_no_faults() {
-    let services = format!("{WEB}, api: {{image: shop, environment: {{PORT: 3000}}}}");
+    let services = format!(
+        "{WEB}, api: {{image: shop, x-squall: {{use: stub}}, environment: {{PORT: 3000}}}}"
+    );
     let servers = "server { listen 80; location / { proxy_pass http://api:4000; } }";
     let project = project("wrong-port", &services, servers);
     let cause = ["no request succeeded", "http://localhost:80/: status 502"];
@@ -158,7 +160,7 @@ fn default_scenario_does_not_pass_with_a_dead_service_behind_a_static_page() {
     let servers = "server { listen 80; location / { return 200; } }";
     for (name, script) in [("exits", "sleep 2; exit 1"), ("never-listens", "sleep 1; sleep 9999")] {
         let services = format!(
-            "{WEB}, api: {{image: busybox, expose: [3000], command: [sh, -c, '{script}']}}"
+            "{WEB}, api: {{image: busybox, x-squall: {{use: emulator}}, expose: [3000], command: [sh, -c, '{script}']}}"
         );
         let run = squall(&project(name, &services, servers), &["run", "."]);
         assert!(matches!(run.status.code(), Some(1 | 2)), "{}", out(&run));
@@ -169,8 +171,8 @@ fn default_scenario_does_not_pass_with_a_dead_service_behind_a_static_page() {
 
 #[test]
 fn container_that_never_listens_is_not_reached_through_a_shared_network_stack() {
-    let services = "web: {image: nginx, ports: ['80:80']},
-        api: {image: busybox, network_mode: 'service:web', command: [sh, -c, 'sleep 1; sleep 9999']}";
+    let services = "web: {image: nginx, x-squall: {use: emulator}, ports: ['80:80']},
+        api: {image: busybox, x-squall: {use: emulator}, network_mode: 'service:web', command: [sh, -c, 'sleep 1; sleep 9999']}";
     let project = project("shared-stack", services, "");
     let scenario = "scenario: s\nsystem: {compose: compose.yaml}
 clients: [{name: load, get: 'http://localhost/', rate: 2/s}]
@@ -182,18 +184,18 @@ phases: [{phase: p, for: 2s, expect: {success: 100%}}]";
 
 #[test]
 fn only_completed_jobs_and_idle_containers_need_not_be_reached() {
-    let services = "web: {image: nginx, ports: ['80:80'], depends_on: [migrate]},
-        migrate: {image: busybox, command: 'true'},
-        shell: {image: busybox, command: 'sleep 9999', expose: [22]},
-        exits: {image: busybox, command: [sh, -c, 'sleep 5; true'], restart: always},
-        worker: {image: alpine, command: [sh, -c, 'sleep 1; sleep 9999']}";
+    let services = "web: {image: nginx, x-squall: {use: emulator}, ports: ['80:80'], depends_on: [migrate]},
+        migrate: {image: busybox, x-squall: {use: emulator}, command: 'true'},
+        shell: {image: busybox, x-squall: {use: emulator}, command: 'sleep 9999', expose: [22]},
+        exits: {image: busybox, x-squall: {use: emulator}, command: [sh, -c, 'sleep 5; true'], restart: always},
+        worker: {image: alpine, x-squall: {use: emulator}, command: [sh, -c, 'sleep 1; sleep 9999']}";
     let init = expect_status(&project("required", services, ""), "init --output -", 0);
     assert_contains(&unwrapped(&out(&init)), &["reaches: {all: [exits, web, worker]}"]);
 }
 
 #[test]
 fn proxy_does_not_count_for_the_server_behind_it() {
-    let services = format!("{WEB}, api: {{image: nginx}}");
+    let services = format!("{WEB}, api: {{image: nginx, x-squall: {{use: emulator}}}}");
     let servers = "server { listen 80; location / { proxy_pass http://api; } }";
     let init = expect_status(&project("proxy", &services, servers), "init --output -", 0);
     assert_contains(&unwrapped(&out(&init)), &["reaches: {all: [api, web]}"]);
@@ -201,7 +203,7 @@ fn proxy_does_not_count_for_the_server_behind_it() {
 
 #[test]
 fn crash_loop_is_reported_early_with_its_masked_error() {
-    let services = "api: {image: busybox, ports: ['80:80'], restart: always, \
+    let services = "api: {image: busybox, x-squall: {use: emulator}, ports: ['80:80'], restart: always, \
         environment: {DB_PASSWORD: hunter2x}, command: [sh, -c, \
         'sleep 1; echo KeyError: $$DB_PASSWORD; echo; echo a; echo b; echo c; exit 3']}";
     let run = expect_status(&project("crash", services, ""), "run . --format json", 2);
@@ -241,7 +243,7 @@ spec:
 ";
     let directory = directory("discovery-kubernetes");
     write(&directory, "shop.yaml", manifest);
-    let run = expect_status(&directory, "run shop.yaml", 0);
+    let run = expect_status(&directory, "run shop.yaml --use api=stub", 0);
     let parts = [
         "/v1 (Host: shop.test) reaches ingress-nginx-controller, api.",
         "api-1 killed",

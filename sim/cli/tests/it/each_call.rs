@@ -11,10 +11,11 @@ use crate::common::{
 const COMPOSE: &str = "services:
   front:
     image: nginx:1.27
+    x-squall: {use: emulator}
     ports: ['8080:80']
     depends_on: [back]
     volumes: ['./front.conf:/etc/nginx/nginx.conf:ro']
-  back: {image: 'nginx:1.27', volumes: ['./back.conf:/etc/nginx/nginx.conf:ro']}
+  back: {image: 'nginx:1.27', x-squall: {use: emulator}, volumes: ['./back.conf:/etc/nginx/nginx.conf:ro']}
 ";
 
 const FRONT: &str =
@@ -109,7 +110,7 @@ fn sweep_stops_if_the_run_without_faults_does_not_pass() {
 #[needs(GUESTS)]
 fn container_of_the_workload_is_not_killed_and_a_lost_message_may_outlast_the_workload() {
     let compose = "services:
-  web: {image: 'nginx:1.27', volumes: ['./web.conf:/etc/nginx/nginx.conf:ro']}
+  web: {image: 'nginx:1.27', x-squall: {use: emulator}, volumes: ['./web.conf:/etc/nginx/nginx.conf:ro']}
   app: {image: example/app, expose: [80], depends_on: [web]}
 ";
     let scenario = "scenario: x

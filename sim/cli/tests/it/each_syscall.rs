@@ -43,7 +43,7 @@ volumes: {{data: {{}}}}
     );
     let scenario = format!(
         "scenario: x
-system: {{compose: compose.yaml, use: {{db: real}}}}
+system: {{compose: compose.yaml, use: {{db: installed}}}}
 phases: [{{phase: setup, for: 1s}}, {{phase: faults, for: 5s, explore: {explore}}}]
 invariants: [set: {{lag: 0s}}]
 "

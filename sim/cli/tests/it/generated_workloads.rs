@@ -18,7 +18,7 @@ volumes: {{data: {{}}}}"
     );
     let scenario = format!(
         "scenario: x
-system: {{compose: compose.yaml, discard_unsynced: all}}
+system: {{compose: compose.yaml, use: {{store: installed}}, discard_unsynced: all}}
 workload: {{generate: set, client: {client}, service: store}}
 phases: [{{phase: all, for: 2s, steps: [{{at: 1s, power_off: store, for: 200ms}}]}}]"
     );

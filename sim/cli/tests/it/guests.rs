@@ -32,7 +32,7 @@ const COMPOSE: &str = r#"services:
 "#;
 
 const SCENARIO: &str = "scenario: box
-system: {compose: docker-compose.yml, use: {box: real}}
+system: {compose: docker-compose.yml, use: {box: installed}}
 phases:
   - {phase: it runs, for: 2s}
   - {phase: it stops, for: 5s, steps: [{stop: box, for: 2s}]}
@@ -45,7 +45,7 @@ const IGNORES_SIGTERM: &str = "services:
 ";
 
 const IGNORES_SIGTERM_SCENARIO: &str = "scenario: stubborn
-system: {compose: docker-compose.yml, use: {job: real}}
+system: {compose: docker-compose.yml, use: {job: installed, web: emulator}}
 clients: [{name: visitors, get: 'http://localhost:8080/', rate: 5/s}]
 phases: [{phase: it runs, for: 5s, steps: [restart: job], expect: {success: 100%}}]
 ";
@@ -73,7 +73,7 @@ const GROUP: &str = r#"services:
 const GROUP_SCENARIO: &str = "scenario: group
 system:
   compose: docker-compose.yml
-  use: {example/primary: postgres, example/replica: postgres, postgres: real, client: real}
+  use: {example/primary: postgres, example/replica: postgres, postgres: installed, client: installed}
 phases: [{phase: it runs, for: 20s}]
 ";
 
@@ -101,7 +101,7 @@ fn replica_container_streams_from_an_unmodified_postgresql_primary() {
 fn missing_program_error_has_install_hint() {
     let compose = "services: {cache: {image: example/cache, command: [no-such-program]}, node: {image: squall/x, command: [squall-service, users-api]}}";
     let scenario = "scenario: missing
-system: {compose: docker-compose.yml, use: {cache: real, node: real}}
+system: {compose: docker-compose.yml, use: {cache: installed, node: installed}}
 phases: [{phase: it runs, for: 1s}]
 ";
     let output =
@@ -177,7 +177,7 @@ fn nginx_stream_module_proxies_tcp() {
   api: {image: example/api, environment: {PORT: 80}}
 ";
     let scenario = "scenario: stream
-system: {compose: docker-compose.yml, use: {web: real}}
+system: {compose: docker-compose.yml, use: {web: installed, api: stub}}
 clients: [{name: visitors, get: 'http://localhost:8080/', rate: 5/s}]
 phases: [{phase: it runs, for: 2s, expect: {success: 100%}}]
 ";
@@ -214,7 +214,7 @@ while True:
 #[test]
 #[needs(GUESTS, PYTHON)]
 fn mounted_script_in_a_python_image_runs_in_the_real_interpreter() {
-    let compose = "services: {web: {image: 'python:3', command: python app.py, working_dir: /app, volumes: ['.:/app'], ports: ['8080:8000']}}";
+    let compose = "services: {web: {image: 'python:3', x-squall: {use: installed}, command: python app.py, working_dir: /app, volumes: ['.:/app'], ports: ['8080:8000']}}";
     let directory =
         directory_with("guests-script", &[("app.py", SCRIPT), ("docker-compose.yml", compose)]);
     let run = squall(&directory, &["run", "docker-compose.yml", "--verbose"]);

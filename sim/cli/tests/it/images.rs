@@ -347,7 +347,7 @@ fn warm_start_keeps_volume_data_written_during_the_first_startup() {
 
 #[test]
 #[needs(GUESTS, BUSYBOX)]
-fn image_is_exported_from_docker_or_else_the_report_suggests_pulling_it() {
+fn image_is_exported_from_docker() {
     let directory = project("engine");
     let script = r#"#!/bin/sh
 case "$*" in
@@ -360,19 +360,14 @@ esac
 "#;
     let script = script.replace("ARCH", squall_image::ARCHITECTURE);
     let docker = write_executable(&directory, "docker", &script.replace("ID", &"0".repeat(64)));
-    let compose = "services: {web: {image: 'acme/web:1', ports: ['80:8000'], volumes: ['./note:/srv/note', './note:/srv/index.html']}, api: {build: ., volumes: ['./note:/srv/note']}, mail: {image: 'acme/mail:3'}}";
+    let compose = "services: {web: {image: 'acme/web:1', ports: ['80:8000'], volumes: ['./note:/srv/note', './note:/srv/index.html']}, api: {build: ., volumes: ['./note:/srv/note']}}";
     write(&directory, "compose.yml", compose);
     write(&directory, "Dockerfile", "FROM python\nCMD [\"serve\"]\n");
     let scenario = "scenario: x\nsystem: {compose: compose.yml}\nphases: [{phase: a, for: 1s}]";
     write(&directory, "x.yaml", scenario);
     let (text, log) = run(&directory, &docker, "run x.yaml");
-    for output in [
-        "web, api: unmodified image", // `api` is found under its docker-compose v1 name
-        "mail: stub, replacing your service",
-        "not available locally; run `docker pull acme/mail:3`",
-    ] {
-        assert!(text.contains(output), "no `{output}` in\n{text}");
-    }
+    // `api` is found under its docker-compose v1 name.
+    assert_contains(&text, &["web, api: unmodified image"]);
     assert!(log.contains("saving acme/web:1 (0 MB) from docker, first use only"), "{log}");
     // Discovery finds a working request to the exported image.
     let generated = squall(&directory, &docker, "init compose.yml --output -");
@@ -380,7 +375,7 @@ esac
 }
 
 #[test]
-fn failed_build_or_corrupt_archive_is_an_error_instead_of_a_stub() {
+fn failed_or_forbidden_build_or_corrupt_archive_is_an_error_instead_of_a_stub() {
     let script = "#!/bin/sh
 case \"$*\" in
     *version) ;;
@@ -397,11 +392,15 @@ esac
     ];
     let directory = directory_with("broken", &files);
     let docker = write_executable(&directory, "docker", script);
-    for (file, reason) in [("compose.yml", "exit code 2"), ("x.yaml", "a.tar")] {
+    for (file, reason) in [
+        ("compose.yml", "exit code 2"),
+        ("compose.yml --no-build", "forbids building"),
+        ("x.yaml", "a.tar"),
+    ] {
         let output = squall(&directory, &docker, &format!("run {file}"));
         let text = unwrapped(&err(&output));
         assert_eq!(output.status.code(), Some(254), "{text}");
-        assert!(text.contains("cannot use the image") && text.contains(reason), "{text}");
+        assert!(text.contains("--use api=stub") && text.contains(reason), "{text}");
     }
 }
 

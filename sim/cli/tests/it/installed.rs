@@ -35,7 +35,7 @@ fn bind_mounts_keep_binaries_large_files_modes_and_symlinks() {
     volumes: [./files:/files]
 "#;
     let scenario = r#"scenario: binds
-system: {compose: docker-compose.yml, use: {box: real, tests: real}}
+system: {compose: docker-compose.yml, use: {box: installed, tests: installed}}
 phases:
   - phase: check
     for: 1s
@@ -68,7 +68,7 @@ fn restart_keeps_all_changes_and_recreate_keeps_those_in_bind_mounts() {
     volumes: [./note:/note, ./data:/data]
 "#;
     let scenario = "scenario: restarts
-system: {compose: docker-compose.yml, use: {box: real}}
+system: {compose: docker-compose.yml, use: {box: installed}}
 phases:
   - phase: change
     for: 8s
@@ -121,7 +121,7 @@ fn user_read_only_root_health_check_and_shared_mounts_apply_without_an_image() {
 volumes: {data: {}}
 "#;
     let scenario = "scenario: users
-system: {compose: docker-compose.yml, use: {example/box: real}}
+system: {compose: docker-compose.yml, use: {example/box: installed}}
 phases: [{phase: run, for: 2s}]
 ";
     let files = [
@@ -144,7 +144,7 @@ fn build_context_and_mounts_are_both_in_the_working_directory() {
     volumes: [./data:/app/data]
 ";
     let scenario = "scenario: context
-system: {compose: docker-compose.yml, use: {box: real}}
+system: {compose: docker-compose.yml, use: {box: installed}}
 phases: [{phase: run, for: 1s}]
 ";
     let files = [
@@ -181,7 +181,7 @@ spec:
       readinessProbe: {exec: {command: [sh, -c, 'grep -q " /settings ro," /proc/self/mountinfo']}, periodSeconds: 1}
 "#;
     let scenario = "scenario: pod
-system: {kubernetes: pod.yaml, use: {box: real}}
+system: {kubernetes: pod.yaml, use: {box: installed}}
 phases: [{phase: run, for: 3s, steps: [signal: {box: HUP}]}]
 ";
     let files = [("pod.yaml", manifest), ("scenario.yaml", scenario)];
@@ -228,7 +228,7 @@ fn nginx_reloads_by_signal_and_by_command_without_a_failed_request() {
       - {at: 2s, exec: {target: proxy, command: 'cp /next/three /etc/nginx/nginx.conf && nginx -s reload'}}
       - {at: 3s, exec: {target: proxy, command: 'curl -s localhost | grep three'}}
 ";
-    let text = run(&nginx_project("installed-reload", "use: {proxy: real}", phases), 0);
+    let text = run(&nginx_project("installed-reload", "use: {proxy: installed}", phases), 0);
     assert!(text.contains("received SIGHUP"), "{text}");
 }
 
@@ -243,7 +243,7 @@ fn emulator_reports_a_reload_a_fast_shutdown_or_a_changed_configuration_as_unsup
         let directory = nginx_project("installed-emulated", "use: {proxy: emulator}", &phases);
         let output = squall(&directory, &["run", "scenario.yaml", "--format", "json"]);
         let text = combined(&output);
-        assert!(text.contains("set `use: {proxy: real}`"), "{text}");
+        assert!(text.contains("set `use: {proxy: image}`"), "{text}");
         assert!(text.contains("inconclusive") && !output.status.success(), "{text}");
     }
 }
@@ -258,7 +258,7 @@ fn exit_is_expected_only_after_a_termination_signal() {
     for (step, status) in [("{target: [box, api], signal: TERM}", INCONCLUSIVE), ("{box: 1}", 1)] {
         let scenario = format!(
             "scenario: exits
-system: {{compose: docker-compose.yml, use: {{box: real, api: stub}}}}
+system: {{compose: docker-compose.yml, use: {{box: installed, api: stub}}}}
 clients: [{{name: visitors, get: 'http://localhost:8080/', rate: 5/s}}]
 phases: [{{phase: signal, for: 4s, steps: [{{at: 1s, signal: {step}}}]}}]
 "
@@ -307,7 +307,7 @@ fn init_lets_the_stop_signal_terminate_a_program_without_a_handler() {
   box: {image: example/box, command: [sleep, infinity], init: true}
 ";
     let scenario = "scenario: init
-system: {compose: docker-compose.yml, use: {box: real}}
+system: {compose: docker-compose.yml, use: {box: installed}}
 phases:
   - phase: restart
     for: 4s
@@ -325,7 +325,7 @@ phases:
 fn stop_signal_terminates_the_shell_of_a_simple_command_only_under_an_init_process() {
     let scenario = "
 scenario: stop
-system: {compose: docker-compose.yml, use: {box: real}}
+system: {compose: docker-compose.yml, use: {box: installed}}
 phases: [{phase: stop, for: 4s, steps: [{at: 1s, stop: box}]}]
 ";
     for (init, status) in [(false, 137), (true, 143)] {
@@ -350,7 +350,7 @@ fn nginx_logs_to_stdout_and_stderr() {
     steps:
       - exec: {target: proxy, command: 'test $(readlink /var/log/nginx/error.log) = /dev/stderr'}
 ";
-    let text = run(&nginx_project("installed-logs", "use: {proxy: real}", phases), 0);
+    let text = run(&nginx_project("installed-logs", "use: {proxy: installed}", phases), 0);
     assert!(text.contains("\"GET / HTTP/1.1\" 200"), "{text}");
 }
 
@@ -379,7 +379,7 @@ fn nginx_has_its_own_fastcgi_params_and_php_fpm_stops_gracefully() {
     let site = "server { listen 80; location / { fastcgi_pass php:9000; include fastcgi_params; \
         fastcgi_param SCRIPT_FILENAME /site/index.php; } }";
     let scenario = "scenario: fastcgi
-system: {compose: docker-compose.yml, use: {'*': real}}
+system: {compose: docker-compose.yml, use: {'*': installed}}
 clients: [{name: u, get: 'http://localhost:8080/', rate: 2/s}]
 phases:
   - {phase: warm-up, for: 1s}
@@ -405,7 +405,7 @@ fn active_virtual_environment_precedes_the_system_python() {
   app: {image: 'python:3.11', command: [python3, -c, 'import sys, time; assert sys.prefix != sys.base_prefix; time.sleep(99)']}
   tests: {image: 'python:3.11', command: [sleep, infinity]}";
     let scenario = "scenario: venv
-system: {compose: docker-compose.yml}
+system: {compose: docker-compose.yml, use: {python: installed}}
 workload: {service: tests, command: [python3, -c, 'import sys; assert sys.prefix != sys.base_prefix']}";
     let directory = directory_with(
         "installed-venv",

@@ -243,7 +243,7 @@ fn official_python_client_elects_a_leader() {
 fn numa_policies_are_denied_only_by_the_default_seccomp_profile() {
     let number = if cfg!(target_arch = "x86_64") { 238 } else { 237 }; // `set_mempolicy`
     let scenario = format!(
-        "scenario: x\nsystem: {{kubernetes: pod.yaml, use: {{a: real}}}}
+        "scenario: x\nsystem: {{kubernetes: pod.yaml, use: {{a: installed}}}}
 workload: {{service: a, command: [perl, -e, 'exit -syscall({number}, 0, 0, 0)']}}"
     );
     for (context, status) in [("{}", 0), ("{seccompProfile: {type: RuntimeDefault}}", 1)] {

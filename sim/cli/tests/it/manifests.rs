@@ -59,7 +59,7 @@ impl Project {
     /// Writes `s.yaml`, which requests the Service `web`.
     fn scenario(&self, system: &str) {
         let text = format!(
-            "scenario: s\nsystem: {{forward: {{80: 'svc/web:80'}}, {system}}}
+            "scenario: s\nsystem: {{forward: {{80: 'svc/web:80'}}, use: {{'*': stub}}, {system}}}
 clients: [{{name: load, get: 'http://localhost/', rate: 2/s}}]
 phases: [{{phase: run, for: 1s, expect: {{success: 100%}}}}]\n"
         );
@@ -124,16 +124,23 @@ fn standard_input_is_saved_once_and_privately() {
 }
 
 #[test]
-fn validation_defers_a_container_whose_image_a_run_would_pull() {
-    let project =
-        Project::new("manifests-pull", &[("a.yaml", &WEB.replace("example/web", "traefik"))]);
-    // An installed Traefik would replace the image.
-    let mut validate = command(&project.0, &["validate", ".", "--no-build"]);
-    let output = validate.env("PATH", project.0.join("../bin")).output().unwrap();
-    let text = unwrapped(&combined(&output));
-    assert!(output.status.success() && text.contains("needs the image traefik"), "{text}");
-    project.write("a.yaml", &WEB.replace("example/web", "postgress"));
-    project.check("validate .", 254, "did you mean `postgres`?");
+fn validation_needs_no_images() {
+    let compose = "services:
+  db: {image: mysql, volumes: [./logo.png:/logo.png]}
+  web: {image: nginx, command: ./start, depends_on: {db: {condition: service_healthy}}}";
+    let pod = WEB.replace("example/web", "traefik, securityContext: {runAsNonRoot: true}, livenessProbe: {exec: {command: [traefik]}}");
+    let project = Project::new("manifests-absent", &[("a.yaml", &pod), ("compose.yaml", compose)]);
+    fs::write(project.0.join("logo.png"), b"\x89PNG\xff\0").unwrap();
+    project.check("validate a.yaml compose.yaml", 0, "not inspected: mysql, nginx, traefik");
+    assert_eq!(
+        project.check("run a.yaml", 254, "--use web=installed").matches("error:").count(),
+        1
+    );
+    project.write(
+        "s.yaml",
+        "scenario: s\nsystem: {kubernetes: a.yaml, exclude: web}\nphases: [{phase: a, for: 1s}]",
+    );
+    assert!(!project.check("validate s.yaml", 0, "").contains("traefik"));
 }
 
 #[test]

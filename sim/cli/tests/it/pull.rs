@@ -28,8 +28,6 @@ struct Project(PathBuf);
 impl Project {
     fn new(name: &str) -> Self {
         let project = Self(directory(&format!("pull-{name}")));
-        // The repository's `.squall-no-pull` does not apply to a nested repository.
-        fs::create_dir(project.0.join(".git")).unwrap();
         project.write("s.yaml", SCENARIO);
         project
     }
@@ -100,8 +98,10 @@ fn project_runs_without_an_engine_and_a_moved_tag_is_not_followed_silently() {
     let first = publish_server(&registry, "first");
     let proxy = Proxy::start(&registry.address, |_, _| FORWARD);
     project.use_image(&format!("{}/web:1", proxy.address), "");
-    for args in ["validate s.yaml", "run s.yaml --pull never", "run s.yaml --no-build"] {
-        assert_contains(&project.run(args), &["status Some(0)"]);
+    for (args, status) in
+        [("validate s.yaml", 0), ("run s.yaml --pull never", 254), ("run s.yaml --no-build", 254)]
+    {
+        assert_contains(&project.run(args), &[&format!("status Some({status})")]);
         assert_eq!(proxy.requests(""), [""; 0], "{args}");
     }
 
@@ -282,10 +282,10 @@ fn https_registry_is_reached_through_a_proxy_and_its_certificate_is_verified() {
 fn failed_pull_is_an_error_instead_of_a_stub() {
     let project = Project::new("offline");
     project.use_image("registry.test/web:1", "");
-    let parts = ["cannot pull registry.test/web:1", "cannot reach", "`--pull never`", "Some(254)"];
+    let parts = ["cannot pull registry.test/web:1", "cannot reach", "--use web=stub", "Some(254)"];
     assert_contains(&project.run("run s.yaml"), &parts);
     assert_contains(
-        &project.run("run s.yaml --pull never --record run.json"),
+        &project.run("run s.yaml --use web=stub --record run.json"),
         &["stub", "Some(0)"],
     );
     assert_contains(&project.run("replay run.json"), &["reproduced: passed"]);
@@ -322,29 +322,18 @@ fn engine_pulls_only_what_the_policies_allow() {
         "{scenario: a, system: {kubernetes: pod.yaml}, phases: [{phase: a, for: 1s}]}",
     );
     assert_contains(&pulls(&project, "run s.yaml"), &["team/b:latest"]);
-    project.write(".squall-no-pull", "");
-    assert_eq!(pulls(&project, "run s.yaml"), "");
 }
 
 #[test]
-fn systems_in_this_repository_are_not_pulled() {
+fn tutorial_pulls_no_image() {
     let project = Project::new("repository");
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
-    // Unlike the tutorial, this system selects no substitutes.
-    let file = root.join("examples/platform/sentinel/docker-compose.yml");
-    // The unknown target ends the command after the images are looked up.
-    let phases = "phases: [{phase: a, for: 1s, steps: [kill: absent]}]";
-    project.write("s.yaml", &format!("{{scenario: a, system: {{compose: {file:?}}}, {phases}}}"));
-    let run =
-        |option| pulls(&project, &format!("run s.yaml --allow-path {}{option}", root.display()));
-    assert_contains(&run(" --pull missing"), &["pull --platform"]);
-    assert_eq!(run(""), "");
     for name in ["docker-compose.yml", "nginx.conf"] {
         fs::copy(root.join("examples/tutorial").join(name), project.0.join(name)).unwrap();
     }
     project.write("s.yaml", &SCENARIO.replace("compose.yml", "docker-compose.yml"));
     assert_eq!(pulls(&project, "run s.yaml"), "");
-    assert_contains(&pulls(&project, "run s.yaml --use web=real"), &["nginx:1.27"]);
+    assert_contains(&pulls(&project, "run s.yaml --use web=image"), &["nginx:1.27"]);
 }
 
 #[test]

@@ -12,7 +12,7 @@ use crate::common::{
 use crate::images;
 
 const COMPOSE: &str = "services:
-  web: {image: nginx, ports: ['8080:80'], volumes: ['./nginx.conf:/etc/nginx/nginx.conf', '.:/srv']}
+  web: {image: nginx, x-squall: {use: emulator}, ports: ['8080:80'], volumes: ['./nginx.conf:/etc/nginx/nginx.conf', '.:/srv']}
 ";
 
 const SCENARIO: &str = "scenario: web
@@ -237,7 +237,7 @@ fn sweep_detects_a_nondeterministic_program() {
     let directory = project("replay-random");
     fs::write(directory.join("random"), random_program()).unwrap();
     fs::set_permissions(directory.join("random"), fs::Permissions::from_mode(0o755)).unwrap();
-    let compose = "services: {web: {image: nginx, ports: ['8080:80']}, job: {image: acme/job}}";
+    let compose = "services: {web: {image: nginx, x-squall: {use: emulator}, ports: ['8080:80']}, job: {image: acme/job}}";
     write(&directory, "compose.yaml", compose);
     edit(&directory, "s.yaml", ".yaml}", ".yaml, use: {job: {run: [./random]}}}");
     let output = squall(&directory, "run s.yaml --format json").output().unwrap();

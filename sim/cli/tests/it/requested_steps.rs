@@ -3,8 +3,8 @@
 use crate::common::{add_http_program, assert_contains, directory_with, run_unwrapped};
 use crate::workloads::Run;
 
-const SERVICES: &str = "  web: {image: nginx}
-  tests: {image: example/tests, command: [sleep, infinity], volumes: [./http:/usr/local/bin/http]}
+const SERVICES: &str = "  web: {image: nginx, x-squall: {use: emulator}}
+  tests: {image: example/tests, x-squall: {use: installed}, command: [sleep, infinity], volumes: [./http:/usr/local/bin/http]}
 ";
 
 /// Shell functions. `up` and `down` assert whether `web` responds, and `fails` asserts the exit
@@ -102,7 +102,7 @@ fn test_option_and_power_loss_work_with_requested_steps() {
     let compose = format!("services:\n{SERVICES}");
     let script = format!("{PRELUDE}up; step '{{power_off: web, for: 2s}}'; down; sleep 5; up");
     let scenario = format!(
-        "scenario: x\nsystem: {{compose: compose.yaml, use: {{tests: real}}, track_writes: true}}
+        "scenario: x\nsystem: {{compose: compose.yaml, use: {{tests: installed}}, track_writes: true}}
 workload: {{service: tests, command: [sh, -c, {script:?}]}}"
     );
     let project = directory_with("step-test", &[("compose.yaml", &compose), ("x.yaml", &scenario)]);

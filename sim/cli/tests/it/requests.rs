@@ -46,13 +46,14 @@ fn project(name: &str, ports: &str) -> PathBuf {
     let compose = format!(
         "{NGINX_COMPOSE}  api:
     image: example/api
-    x-squall: {{use: real}}
+    x-squall: {{use: installed}}
     command: [python3, -S, /app/api.py]
     volumes: ['./app:/app']
     expose: [8000]
     ports: [{ports}]
   tests:
     image: example/tests
+    x-squall: {{use: installed}}
     command: [sh, /app/test.sh, api]
     volumes: ['./app:/app']
 "
@@ -74,7 +75,9 @@ fn assert_derives(project: &Path, example: &str, parts: &[&str]) {
 }
 
 fn static_site(name: &str) -> PathBuf {
-    let compose = format!("{NGINX_COMPOSE}  tests: {{image: example/tests, profiles: [ci]}}\n");
+    let compose = format!(
+        "{NGINX_COMPOSE}  tests: {{image: example/tests, x-squall: {{use: installed}}, profiles: [ci]}}\n"
+    );
     let files = [("compose.yaml", compose.as_str()), ("nginx.conf", NGINX)];
     directory_with(&format!("requests-{name}"), &files)
 }

@@ -22,10 +22,12 @@ const COMPOSE: &str = r#"
 services:
   web:
     image: nginx
+    x-squall: {use: emulator}
     ports: ['8080:80']
     configs: [{source: nginx, target: /etc/nginx/nginx.conf}]
   job:
     image: busybox
+    x-squall: {use: emulator}
     env_file: .env
     environment: {FROM_FILE: hunter-4, BASIC: 'Basic YXBwOmh1bnRlci0y'}
     secrets: [key]
@@ -134,7 +136,7 @@ fn no_format_contains_secrets_or_unescaped_program_output() {
 #[test]
 fn errors_do_not_contain_secrets() {
     let project = project("secrets-in-errors");
-    let compose = "services: {web: {image: nginx, ports: ['${API_TOKEN}${OUTPUT}']}}";
+    let compose = "services: {web: {image: nginx, x-squall: {use: emulator}, ports: ['${API_TOKEN}${OUTPUT}']}}";
     write(&project, "compose.yaml", compose);
     for line in
         ["run x.yaml", "run compose.yaml", "validate compose.yaml", "run x.yaml --test web:ls"]
@@ -164,7 +166,7 @@ properties: [{sometimes: printed, log: 'hunte.-2'}]";
 
 #[test]
 fn secrets_of_mounted_files_and_steps_are_masked_and_shrunk_scenario_is_valid() {
-    let compose = "services: {job: {image: busybox, volumes: ['./conf:/conf'], \
+    let compose = "services: {job: {image: busybox, x-squall: {use: emulator}, volumes: ['./conf:/conf'], \
         command: [sh, -c, 'echo hunter-1 hunter-2; sleep 100']}}";
     let scenario = "scenario: x\nsystem: {compose: compose.yaml}
 phases: [{phase: run, for: 1s, steps: [{exec: {target: job, command: 'echo redis-cli -a hunter-3; exit 1'}}]}]";

@@ -18,7 +18,7 @@ fn project(name: &str) -> PathBuf {
     let scenario = "scenario: x
 system:
   compose: compose.yaml
-  use: {api: real}
+  use: {api: installed}
   startup_timeout: 10s
   setup: [{service: api, command: echo one >> /tmp/db/log}, {service: api, command: echo two >> /tmp/db/log}]
 workload: {service: api, command: 'test \"$(xargs < /tmp/db/log)\" = \"one two\"'}";
@@ -54,7 +54,7 @@ fn commands_precede_discovery_and_are_part_of_the_default_scenario() {
     assert_contains(&combined(&output), &["the setup failed: `false` in api"]);
     expect_status(
         &project,
-        "init --use api=real --setup 'api: touch /tmp/db/table /tmp/db/health'",
+        "init --use api=installed --setup 'api: touch /tmp/db/table /tmp/db/health'",
         0,
     );
     assert_contains(&read(&project, "scenario.yaml"), &["setup:", "/tmp/db/table"]);

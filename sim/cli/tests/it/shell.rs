@@ -10,6 +10,7 @@ use crate::common::{
 const COMPOSE: &str = "services:
   web:
     image: nginx:1.27
+    x-squall: {use: emulator}
     ports: ['8080:80']
     volumes: ['./nginx.conf:/etc/nginx/nginx.conf:ro']
   box:

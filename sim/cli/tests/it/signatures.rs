@@ -206,7 +206,7 @@ echo "<testsuite timestamp='$(date +%FT%T)'><testcase name='a'>$failure</testcas
 #[test]
 #[needs(GUESTS)]
 fn test_that_fails_after_healing_precedes_one_that_fails_during_a_fault() {
-    let services = "  web: {image: nginx}\n  spare: {image: nginx}
+    let services = "  web: {image: nginx, x-squall: {use: emulator}}\n  spare: {image: nginx, x-squall: {use: emulator}}
   tests: {image: example/tests, command: [sleep, infinity], volumes: [./http:/usr/local/bin/http]}\n";
     let case = |name: &str, seconds: u32| {
         format!("<testcase name='{name}' time='{seconds}'><failure message='no'/></testcase>")

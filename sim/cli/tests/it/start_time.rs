@@ -8,7 +8,7 @@ use crate::common::{
 #[needs(GUESTS, OPENSSL)]
 fn new_certificate_is_valid_unless_the_scenario_starts_earlier() {
     let compose = "services: {a: {image: a, command: [sleep, infinity], volumes: ['.:/app']}}";
-    let scenario = "scenario: x\nsystem: {compose: compose.yaml, use: {a: real}}
+    let scenario = "scenario: x\nsystem: {compose: compose.yaml, use: {a: installed}}
 workload: {service: a, command: openssl verify -CAfile /app/a.pem /app/a.pem}";
     let project = directory_with("certificate", &[("compose.yaml", compose), ("x.yaml", scenario)]);
     let args = "req -x509 -newkey ed25519 -nodes -subj /CN=a -keyout a.key -out a.pem";
@@ -29,7 +29,7 @@ spec:
   schedule: 0 9 1 3 *
   jobTemplate: {spec: {template: {spec: {restartPolicy: Never, containers: [{name: a, image: a, command: [date, -uIminutes]}]}}}}";
     let scenario = "scenario: x\nphases: [{phase: all, for: 30s}]
-system: {kubernetes: job.yaml, use: {a: real}, start_time: 2027-03-01T09:59:50+01:00}
+system: {kubernetes: job.yaml, use: {a: installed}, start_time: 2027-03-01T09:59:50+01:00}
 properties: [{sometimes: on time, log: '2027-03-01T09:00'}]";
     let project = directory_with("cron-start", &[("job.yaml", job), ("x.yaml", scenario)]);
     assert_contains(&err(&expect_status(&project, "run x.yaml --logs", 0)), &["2027-03-01T09:00"]);

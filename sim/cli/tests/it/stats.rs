@@ -45,7 +45,7 @@ fn haproxy_serves_stats_in_simulation() {
     write(
         &directory,
         "docker-compose.yml",
-        "services:\n  haproxy:\n    image: haproxy:2.9\n    container_name: haproxy\n    ports: ['8404:8404']\n    volumes: ['./haproxy.cfg:/usr/local/etc/haproxy/haproxy.cfg:ro']\n",
+        "services:\n  haproxy:\n    image: haproxy:2.9\n    x-squall: {use: emulator}\n    container_name: haproxy\n    ports: ['8404:8404']\n    volumes: ['./haproxy.cfg:/usr/local/etc/haproxy/haproxy.cfg:ro']\n",
     );
     let run = squall(&directory, &["run", "scenario.yaml", "--record", "run.json"]);
     assert!(matches!(run.status.code(), Some(0..=2)), "{}", err(&run));

@@ -59,7 +59,7 @@ fn antithesis_test_commands_run_after_setup_and_shrink_to_those_that_fail() {
 fn test_flag_overrides_a_service_command_and_appears_in_the_replay_command() {
     let project = directory("test-option");
     add_http_program(&project);
-    let compose = "services:\n  web: {image: nginx}\n  tests: {image: busybox, command: sh -c 'sleep 3; exit 1', \
+    let compose = "services:\n  web: {image: nginx, x-squall: {use: emulator}}\n  tests: {image: busybox, x-squall: {use: installed}, command: sh -c 'sleep 3; exit 1', \
         volumes: [./http:/usr/local/bin/http]}";
     write(&project, "compose.yaml", compose);
     let (status, text) = squall(&project, &["run", "."]);

@@ -42,7 +42,7 @@ fn run(project: &Path, line: &str, status: i32) -> String {
 fn failed_check_is_inconclusive_after_unsupported_behaviour() {
     let project = project("unsupported", ACCEL, "", "use: {web: emulator}", CLIENT);
     let reason = "unsupported-web-1: the nginx emulator does not support the response header X-Accel-Redirect; \
-        set `use: {nginx: real}` under `system`";
+        set `use: {SERVICE: image}` under `system`";
     let text = run(&project, "run x.yaml --quiet --junit run.xml", 2);
     assert_eq!(text, format!("inconclusive: x (web was emulated): {reason} [reads only]"));
     assert!(run(&project, "sweep x.yaml --seeds 1 --junit sweep.xml", 2).contains(reason));
@@ -73,15 +73,15 @@ fn unsupported_behaviour_is_inconclusive_in_every_command_until_the_real_program
     // This exits with 3 if it traces another run.
     run(&project, "why sweep.jsonl --seed 1", 0);
     run(&project, "shrink x.yaml", 2);
-    run(&project, "sweep x.yaml --use web=real --seeds 1 --output sweep.jsonl", 0);
+    run(&project, "sweep x.yaml --use web=installed --seeds 1 --output sweep.jsonl", 0);
     assert!(run(&project, "replay sweep.jsonl --seed 1", 0).contains("reproduced: passed"));
 }
 
 #[test]
 fn each_emulator_reports_unsupported_requests() {
-    let services = "  db: {image: postgres, environment: {POSTGRES_HOST_AUTH_METHOD: trust}}
-  etcd: {image: quay.io/coreos/etcd, command: [etcd]}
-  proxy: {image: haproxy, volumes: ['./haproxy.cfg:/usr/local/etc/haproxy/haproxy.cfg']}";
+    let services = "  db: {image: postgres, x-squall: {use: emulator}, environment: {POSTGRES_HOST_AUTH_METHOD: trust}}
+  etcd: {image: quay.io/coreos/etcd, x-squall: {use: emulator}, command: [etcd]}
+  proxy: {image: haproxy, x-squall: {use: emulator}, volumes: ['./haproxy.cfg:/usr/local/etc/haproxy/haproxy.cfg']}";
     let steps = [
         ("db", "psql -U postgres -c 'CREATE SEQUENCE s AS integer START WITH 1 INCREMENT BY 1'"),
         ("etcd", "curl -X POST http://127.0.0.1:2379/v3/auth/enable"),
@@ -105,11 +105,11 @@ fn each_emulator_reports_unsupported_requests() {
     write(&project, "haproxy.cfg", haproxy);
     let text = run(&project, "run x.yaml", 2);
     let parts = [
-        "cannot parse this statement at or near \"INCREMENT\"; set `use: {postgres: real}`",
-        "/v3/auth/enable; set `use: {etcd: real}`",
-        "statistics as JSON; set `use: {haproxy: real}`",
-        "If-Match for static files; set `use: {nginx: real}`",
-        "option -6; set `use: {SERVICE: real}`",
+        "cannot parse this statement at or near \"INCREMENT\"; set `use: {SERVICE: image}`",
+        "/v3/auth/enable; set `use: {SERVICE: image}`",
+        "statistics as JSON; set `use: {SERVICE: image}`",
+        "If-Match for static files; set `use: {SERVICE: image}`",
+        "option -6; set `use: {SERVICE: image}`",
     ];
     assert_contains(&text, &parts);
 }
@@ -131,15 +131,12 @@ fn fast_shutdown_is_unsupported_by_the_emulator_regardless_of_the_image() {
     let project =
         project("unsupported-signal", NGINX, services, "use: {web: stub, lb: nginx}", phases);
     let text = run(&project, "run x.yaml", 2);
-    assert!(
-        text.contains("`use: {lb: installed}`") && !text.contains("`use: {web: installed}`"),
-        "{text}"
-    );
+    assert!(text.contains("`use: {lb: image}`") && !text.contains("`use: {web: image}`"), "{text}");
 }
 
 #[test]
 fn every_verdict_names_the_substitutes_and_the_scope() {
-    let services = "  api: {image: example/api, expose: [80]}\n  admin: {image: adminer}";
+    let services = "  api: {image: example/api, x-squall: {use: stub}, expose: [80]}\n  admin: {image: adminer, x-squall: {use: skipped}}";
     let project = project("verdict-stubs", NGINX, services, "", CLIENT);
     let replaced = " (web was emulated; api ran as a stub; admin was skipped)";
     let text =
@@ -179,7 +176,7 @@ def on_hangup(handler):
     let service =
         format!("image: example/app, ports: ['8080:80'], command: [python3, -S, -c, {script:?}]");
     write(&project, "compose.yaml", &format!("services:\n  app: {{{service}{settings}}}"));
-    let system = "{compose: compose.yaml, use: {app: real}, startup_timeout: 5s}";
+    let system = "{compose: compose.yaml, use: {app: installed}, startup_timeout: 5s}";
     write(&project, "x.yaml", &format!("scenario: x\nsystem: {system}\n{rest}"));
     let output = squall(&project, &["run", "x.yaml"]);
     (output.status.code().unwrap(), unwrapped(&combined(&output)))
@@ -249,7 +246,8 @@ fn syscall_of_a_command_explains_only_its_own_failed_check() {
     let (unsupported, unrelated) = ("call(449); exit(1)", exec("exit(1)", 0));
     let request = "call(425); import socket; peer = socket.create_connection((b'peer', 80)); \
         peer.send(b'GET / HTTP/1.1\\r\\nHost: peer\\r\\n\\r\\n'); peer.recv(4096); exit(1)";
-    let settings = ", privileged: true}\n  peer: {image: example/peer, expose: [80]";
+    let settings =
+        ", privileged: true}\n  peer: {image: example/peer, x-squall: {use: stub}, expose: [80]";
     let crashes = "time.sleep(2); ctypes.string_at(0)";
     for (name, script, steps, expected) in [
         ("main-crash", crashes, exec(unsupported, 1), 1),
@@ -336,7 +334,7 @@ spec:
       securityContext: {{{container_context}}}"
         );
         write(&project, "pod.yaml", &pod);
-        let system = "{kubernetes: pod.yaml, use: {app: real}, startup_timeout: 5s}";
+        let system = "{kubernetes: pod.yaml, use: {app: installed}, startup_timeout: 5s}";
         let scenario = format!("scenario: x\nsystem: {system}\nphases: [{{phase: run, for: 1s}}]");
         write(&project, "x.yaml", &scenario);
         let output = squall(&project, &["run", "x.yaml"]);

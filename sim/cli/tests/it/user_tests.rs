@@ -5,7 +5,8 @@ use std::path::{Path, PathBuf};
 
 use crate::common::{assert_contains, directory, read, run_unwrapped, write};
 
-const IDLE: &str = "tests: {image: example/tests, command: [sleep, infinity]}";
+const IDLE: &str =
+    "tests: {image: example/tests, x-squall: {use: installed}, command: [sleep, infinity]}";
 const HEAD: &str = "scenario: x\nsystem: {compose: compose.yaml}\n";
 
 fn project(name: &str, services: &str, scenario: Option<&str>) -> PathBuf {
@@ -25,36 +26,8 @@ fn check(project: &Path, line: &str, status: i32, part: &str) {
 
 #[test]
 #[needs(GUESTS)]
-fn workload_runs_against_the_stub_only_if_it_is_selected() {
-    let services = format!("web: {{image: example/web, command: no-such-server}}, {IDLE}");
-    let project = project("stub", &services, None);
-    let line = "run . --test 'tests: true'";
-    check(&project, line, 254, "`use: {SERVICE: stub}`");
-    check(&project, &format!("{line} --use *=stub"), 0, "");
-    check(&project, "validate .", 0, "a Compose file");
-}
-
-#[test]
-#[needs(GUESTS)]
-fn test_service_without_an_image_runs_or_is_inconclusive() {
-    let services = |command| {
-        format!(
-            "web: {{image: nginx, ports: ['80:80']}}, tests: {{image: a/b, command: {command}}}"
-        )
-    };
-    let script = project("script", &services("[sh, -c, 'sleep 3; exit 1']"), None);
-    check(&script, "run .", 1, "no-unexpected-exit");
-    let compact = project("compact", &services("[sh, -c, 'sleep 3;false']"), None);
-    check(&compact, "run .", 1, "no-unexpected-exit");
-    let other = project("other", &services("no-such-runner"), None);
-    check(&other, "run .", 2, "the stub replaced tests");
-    check(&other, "run . --use *=stub", 0, "");
-}
-
-#[test]
-#[needs(GUESTS)]
 fn workload_in_a_file_enables_its_service_and_a_sweep_writes_junit() {
-    let services = "web: {image: nginx, x-squall: {use: emulator}}, tests: {image: example/tests, command: 'false', profiles: [ci]}";
+    let services = "web: {image: nginx, x-squall: {use: emulator}}, tests: {image: example/tests, x-squall: {use: installed}, command: 'false', profiles: [ci]}";
     let scenario = "workload: {service: tests, command: [sh, -c, 'sleep 2; exit 3'], name: suite}
 properties: [{sometimes: retried, log: retry}]";
     let project = project("profile", services, Some(scenario));
@@ -85,7 +58,7 @@ properties: [{{finally: zero, service: tests, command: cat /tmp/n, stdout: '0'}}
         top_level,
     ] {
         let project = project("shrink", IDLE, None);
-        let head = "scenario: x\nsystem: {compose: compose.yaml, use: {tests: real}}\n";
+        let head = "scenario: x\nsystem: {compose: compose.yaml, use: {tests: installed}}\n";
         write(&project, "x.yaml", &format!("{head}{scenario}"));
         check(&project, "shrink x.yaml --max-runs 8 --jobs 1", 1, "fails in the same way");
         let shrunk = read(&project, "x-shrunk.yaml");

@@ -48,13 +48,13 @@ pub(crate) fn orders(test: &str, bug: &str, services: &[&str]) -> PathBuf {
     let is_durable = !["encoded", "snapshots-only"].contains(&bug);
     let options = if is_durable { " --appendonly yes --appendfsync always" } else { "" };
     let mut compose = format!(
-        "volumes: {{data: {{}}}}\nservices:\n  redis: {{image: 'redis:7', \
+        "volumes: {{data: {{}}}}\nservices:\n  redis: {{image: 'redis:7', x-squall: {{use: installed}}, \
          command: redis-server{options}, restart: always, volumes: ['data:/data']}}\n"
     );
     for service in services {
         let ports = if *service == "api" { "'8000:8000'" } else { "" };
         compose += &format!(
-            "  {service}: {{image: 'python:3.11-slim', command: python3 /app/app.py {service}, \
+            "  {service}: {{image: 'python:3.11-slim', x-squall: {{use: installed}}, command: python3 /app/app.py {service}, \
              volumes: ['./app.py:/app/app.py:ro'], restart: always, environment: {{BUG: {bug}}}, \
              depends_on: [redis], ports: [{ports}]}}\n"
         );
@@ -140,10 +140,10 @@ fn loss_behind_an_encoded_hop_is_not_attributed_to_the_last_visible_host() {
 #[test]
 #[needs(GUESTS)]
 fn failed_command_is_explained_with_its_requests_and_the_earlier_fault() {
-    let compose = "services: {web: {image: nginx},
+    let compose = "services: {web: {image: nginx, x-squall: {use: emulator}},
         tests: {image: example/tests, command: [sleep, infinity], volumes: [./http:/usr/local/bin/http]}}";
     let scenario = "scenario: x
-system: {compose: compose.yaml, use: {tests: real}}
+system: {compose: compose.yaml, use: {tests: installed}}
 phases:
   - phase: a
     workload: {service: tests, command: 'http get web/first 1; sleep 2; http get web/second 1'}
@@ -172,7 +172,7 @@ fn crash_is_explained_without_any_request() {
     let compose =
         "services: {app: {image: example/app, command: [sh, -c, 'sleep 2; echo oops; exit 139']}}";
     let scenario = "scenario: x
-system: {compose: compose.yaml, use: {app: real}}
+system: {compose: compose.yaml, use: {app: installed}}
 phases: [{phase: a, for: 4s}]";
     let project = directory_with("why-crash", &[("compose.yaml", compose), ("x.yaml", scenario)]);
     let text = run_unwrapped(&project, "why x.yaml", 0);

@@ -12,7 +12,7 @@ use crate::common::{
 const IDLE: &str = "  tests: {image: example/tests, command: [sleep, infinity], volumes: [./http:/usr/local/bin/http]}\n";
 
 /// An nginx emulator, and a shell command that succeeds if it responds.
-const WEB: &str = "  web: {image: nginx}\n";
+const WEB: &str = "  web: {image: nginx, x-squall: {use: emulator}}\n";
 const GET: &str = "http get web 1";
 
 /// The JSON summary of a run.
@@ -23,7 +23,7 @@ impl Run {
     pub(crate) fn new(name: &str, services: &str, scenario: &str, files: &[(&str, &str)]) -> Self {
         let project = directory_with(&format!("workload-{name}"), files);
         add_http_program(&project);
-        let head = "scenario: x\nsystem: {compose: compose.yaml, use: {tests: real}}\n";
+        let head = "scenario: x\nsystem: {compose: compose.yaml, use: {tests: installed}}\n";
         write(&project, "compose.yaml", &format!("services:\n{services}"));
         write(&project, "x.yaml", &format!("{head}{scenario}"));
         let output = squall(&project, &["run", "x.yaml", "--format", "json"]);
@@ -221,6 +221,7 @@ properties: [{unreachable: a panic, log: panicked}]";
 fn pgbench_fails_the_run_when_its_database_is_killed() {
     let db = "  db:
     image: postgres:15
+    x-squall: {use: emulator}
     environment: {POSTGRES_HOST_AUTH_METHOD: trust}
     healthcheck: {test: pg_isready -h localhost, interval: 1s}\n";
     let bench = shell("echo 'select 1' | pgbench -h db -U postgres -n -f - -R 10 -T 3 postgres");
@@ -300,7 +301,7 @@ fn run_lock(name: &str, holder: &str, step: &str) -> Value {
     };
     let compose = format!("services:\n{}{}", service("tests"), service("rival"));
     let scenario = format!(
-        "scenario: x\nsystem: {{compose: compose.yaml, use: {{tests: real, rival: real}}}}\n\
+        "scenario: x\nsystem: {{compose: compose.yaml, use: {{tests: installed, rival: installed}}}}\n\
          phases: [{{phase: a, for: 6s, steps: [{step}]}}]\ninvariants: [lock]\n"
     );
     let script = |body: &str| format!("{LOCK_OPERATION}{body}\nsleep 99\n");

@@ -1,7 +1,7 @@
 scenario: lease
 system:
   kubernetes: [lease.k8s.yaml]
-  use: {app: {run: [python3, -Su, lease.py]}, no-token: real}
+  use: {app: {run: [python3, -Su, lease.py]}, no-token: installed}
 phases:
   - phase: elect
     for: 3s

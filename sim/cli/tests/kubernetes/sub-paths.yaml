@@ -1,5 +1,5 @@
 scenario: sub-paths
-system: {kubernetes: [sub-paths.k8s.yaml]}
+system: {kubernetes: [sub-paths.k8s.yaml], use: {"*": emulator}}
 phases:
   - phase: run
     for: 10s
@@ -8,4 +8,4 @@ phases:
       - exec: {name: separate directories, target: box, command: cp /two/first /two/third, status: 1}
       - {at: 9s, exec: {name: survives a restart, target: box, command: cp /again/second /one/fourth}}
 variants:
-  guests: {system: {use: {prepare: real, main: real}}}
+  guests: {system: {use: {prepare: installed, main: installed}}}

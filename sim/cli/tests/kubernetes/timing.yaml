@@ -1,7 +1,7 @@
 scenario: timing
 system:
   kubernetes: [timing.k8s.yaml]
-  use: {"*": real}
+  use: {"*": installed}
   startup: {deployment: 1s, set: 2s, job: 3s}
   computation:
     deployment: [{after: begins, takes: 1s}]

@@ -4,9 +4,9 @@ description: Three MongoDB servers form a replica set and replicate a write. Nee
 system:
   compose: docker-compose.yml
   use:
-    a: real
-    b: real
-    c: real
+    a: installed
+    b: installed
+    c: installed
     client: {run: [sleep, infinity]}
 
 workload: {service: client, command: [python3, -u, client.py], within: 30s}

@@ -73,12 +73,7 @@ fn file_errors_report_their_location() {
     assert_contains(&missing, &["tests/files/none.yaml: cannot read the scenario"]);
     assert!(!missing.contains("no service"), "{missing}");
     let unknown = fails(&Test::from_file("tests/files/kill.yaml"));
-    assert_contains(
-        &unknown,
-        &[
-            "tests/files/docker-compose.yml:3: services.shop: cannot determine which program to run for the image example/shop:1",
-        ],
-    );
+    assert_contains(&unknown, &["tests/files/docker-compose.yml:2: shop: "]);
     let mut mixed = Test::from_file("tests/files/kill.yaml");
     mixed.program("shop", shop);
     mixed.service("other", |host, shutdown| web(host, shutdown, String::new()));

@@ -15,6 +15,7 @@ pub(crate) const NGINX: &str = "events {}\nhttp {\n  server {\n    listen 80;\n 
 pub(crate) const NGINX_COMPOSE: &str = "services:
   web:
     image: nginx:1.27
+    x-squall: {use: emulator}
     container_name: web
     ports: ['8080:80']
     volumes: ['./nginx.conf:/etc/nginx/nginx.conf:ro']

@@ -180,10 +180,7 @@ fn unknown_programs_are_rejected() {
         "services:\n  a:\n    image: mine/a\n  b:\n    image: nginx\n    command: [envsubst, a]\n",
         &[("nginx", "emulator")],
         &[
-            (
-                3,
-                "services.a: cannot determine which program to run for the image mine/a\n    help: select its implementation in the scenario file: `use: {a: PROGRAM}`",
-            ),
+            (0, "docker-compose.yml:2: a: mine/a is not on this machine"),
             (6, "the nginx emulator does not support the command"),
         ],
     );
@@ -328,7 +325,7 @@ fn only_root_cause_error_is_reported() {
     let Err(Diagnostics(list)) = common::plan_text(&text, &[]) else { panic!("expected an error") };
     let reported: Vec<String> = list.iter().map(ToString::to_string).collect();
     let expected = "demo/docker-compose.yml:5: services.db: BROKEN is set\n    help: this message is \
-        from the postgres emulator; set `use: {db: real}` under `system` to run the real program";
+        from the postgres emulator; set `use: {db: image}` under `system` to run the real program";
     assert_eq!(reported, [expected]);
 }
 

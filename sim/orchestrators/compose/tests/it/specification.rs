@@ -116,7 +116,9 @@ fn cases() -> Vec<Case> {
 
 fn check(case: &Case) -> Result<(), String> {
     let project = compose::read(&case.file, &ComposeOptions::default());
-    let planned = project.and_then(|it| Ok((common::plan_project(&it, &[("*", "worker")])?, it)));
+    let planned = project.and_then(|it| {
+        Ok((common::plan_project(&it, &[("nginx", "emulator"), ("*", "worker")])?, it))
+    });
     let (plan, project) = match (planned, case.expected("invalid").or(case.expected("unsupported")))
     {
         (Ok(planned), None) => planned,

@@ -3,6 +3,6 @@
 
 #[path = "common/programs.rs"]
 mod common;
-mod order;
 mod resolve;
+mod selection;
 mod system;

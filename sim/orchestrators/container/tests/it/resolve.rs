@@ -25,7 +25,7 @@ fn resolve_image(
     // Strip the source location, which differs between the two.
     let output = |problems: Diagnostics| {
         let text = problems.to_string();
-        text.split_once("Squall has").map(|(_, output)| output.to_owned()).unwrap_or(text)
+        text.split_once(" x: ").map(|(_, output)| output.to_owned()).unwrap_or(text)
     };
     let (by_compose, by_kubernetes) = (by_compose.map_err(output), by_kubernetes.map_err(output));
     assert_eq!(by_compose, by_kubernetes, "{image}");
@@ -33,58 +33,33 @@ fn resolve_image(
 }
 
 #[test]
-fn well_known_image_is_never_replaced_by_a_stub() {
-    for (image, program) in [
-        ("nginx", "nginx -g daemon off;"),
-        ("mine/api", "stub "),
-        ("redis:7", "run redis-server --protected-mode no"),
-        ("adminer", "skipped "),
-    ] {
-        let found = resolve_image(image, &[], &["redis-server"]);
-        assert_eq!(found.as_deref(), Ok(program), "{image}");
+fn pattern_for_all_others_does_not_replace_a_well_known_image_with_the_stub() {
+    assert_eq!(resolve_image("mine/api", &[("*", "stub")], &[]).as_deref(), Ok("stub "));
+    for (image, value) in [("nginx", "emulator"), ("redis", "installed"), ("adminer", "skipped")] {
+        let error = resolve_image(image, &[("*", "stub")], &["redis-server"]).unwrap_err();
+        assert!(error.ends_with(&format!("--use x={value}")), "{error}");
     }
 }
 
 #[test]
-fn base_image_without_command_exits_immediately() {
-    for image in ["python:3.12", "docker.io/library/ubuntu", "busybox"] {
-        assert_eq!(resolve_image(image, &[], &[]).as_deref(), Ok("shell true"), "{image}");
-        assert_eq!(resolve_image(image, &[("x", "worker")], &[]).as_deref(), Ok("worker "));
-    }
-    let interactive = Setup::default().compose("x: {image: ubuntu, tty: true}").unwrap();
+fn shell_emulator_without_command_exits_immediately() {
+    assert_eq!(resolve_image("busybox", &[("x", "emulator")], &[]).as_deref(), Ok("shell true"));
+    let interactive = Setup::emulated().compose("x: {image: busybox, tty: true}").unwrap();
     assert_eq!(interactive.services[0].launch.args, ["sleep", "infinity"]);
 }
 
 #[test]
-fn missing_program_error_lists_alternatives() {
-    for image in ["mysql:8", "traefik", "mongo", "bitnami/kafka", "quay.io/keycloak/keycloak"] {
-        let output = resolve_image(image, &[("*", "stub")], &["redis-server"]).unwrap_err();
-        for part in [
-            image,
-            "this machine has no program",
-            "INSTALL",
-            "`use: {x: {run: [PROGRAM, ARGUMENT]}}`",
-            "`exclude: [x]`",
-        ] {
-            assert!(output.contains(part), "no `{part}` in {output}");
-        }
-        let named = resolve_image(image, &[("x", "worker")], &[]);
-        assert_eq!(named.as_deref(), Ok("worker "));
-    }
-}
-
-#[test]
 fn installed_program_is_found_under_an_alternative_name() {
-    let found = resolve_image("mysql:8", &[], &["mysqld"]);
+    let found = resolve_image("mysql:8", &[("x", "installed")], &["mysqld"]);
     assert_eq!(found.as_deref(), Ok("run mysqld"));
-    let found = resolve_image("httpd:2.4", &[], &["apache2"]);
+    let found = resolve_image("httpd:2.4", &[("x", "installed")], &["apache2"]);
     assert_eq!(found.as_deref(), Ok("run apache2 -DFOREGROUND"));
 }
 
 #[test]
 fn stub_port_is_read_from_a_config_that_only_the_real_program_supports() {
     let setup = Setup {
-        programs: &[("lb", "real")],
+        programs: &[("lb", "installed"), ("api", "stub")],
         installed: &["haproxy"],
         files: &[("lb.cfg", "server a api:3000 check\nonly-real\n")],
         ..Setup::default()
@@ -99,7 +74,9 @@ fn stub_port_is_read_from_a_config_that_only_the_real_program_supports() {
 fn healthcheck_whose_command_is_not_installed_is_replaced_by_a_port_check() {
     let services = "db: {image: mysql, healthcheck: {test: unsupported ping}}, \
         ui: {image: adminer, healthcheck: {test: curl localhost}}";
-    let plan = Setup { installed: &["mysqld"], ..Setup::default() }.compose(services).unwrap();
+    let programs = &[("db", "installed"), ("ui", "skipped")];
+    let plan =
+        Setup { programs, installed: &["mysqld"], ..Setup::default() }.compose(services).unwrap();
     let checks = plan.services.iter().map(|service| {
         let check = service.healthcheck.as_ref();
         check.map(|check| check.value.test.join(" "))
@@ -115,8 +92,8 @@ fn bitnami_replica_is_unsupported_unless_its_image_runs() {
         let service = format!("db: {{image: bitnami/postgresql, {environment}}}");
         setup.compose(&service).unwrap().unsupported
     };
-    let found = unsupported(Setup::default(), "slave");
+    let found = unsupported(Setup::emulated(), "slave");
     assert!(found.iter().any(|it| it.message.contains("configures replication")), "{found:?}");
-    assert_eq!(unsupported(Setup::default(), "master"), []);
+    assert_eq!(unsupported(Setup::emulated(), "master"), []);
     assert_eq!(unsupported(Setup::default().with_images(), "slave"), []);
 }

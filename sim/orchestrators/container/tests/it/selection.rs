@@ -1,4 +1,4 @@
-//! The order of the image and its substitutes, and the settings that override it.
+//! The settings that select a substitute for an image.
 
 use crate::system::Setup;
 
@@ -7,20 +7,29 @@ const FILES: &[(&str, &str)] = &[("bad.conf", "server { listen 8088; }\ntypo\n")
 const BAD: &str = "volumes: ['./bad.conf:/etc/nginx/nginx.conf']";
 
 #[test]
-fn image_precedes_every_substitute() {
+fn one_error_lists_every_unavailable_image_with_the_option_that_replaces_it() {
     let services = "a: {image: nginx}, b: {image: busybox}, c: {image: redis}, \
-        d: {image: mine/api}, e: {image: mailhog/mailhog}";
-    let setup = Setup { installed: &["nginx", "redis-server"], ..Setup::default() };
-    assert_eq!(setup.programs(services), "nginx shell installed stub skipped");
-    assert_eq!(setup.with_images().programs(services), "image image image image image");
-}
-
-#[test]
-fn absent_tool_is_an_error_if_a_service_depends_on_it() {
-    let services = "mail: {image: mailhog/mailhog}, web: {image: nginx, depends_on: [mail]}";
-    assert_eq!(Setup::default().with_images().programs(services), "image image");
-    let error = Setup::default().compose(services).unwrap_err().to_string();
-    assert!(error.contains("services.mail: a service depends on this one"), "{error}");
+        d: {image: mine/api}, e: {image: mailhog/mailhog}, f: {image: python, command: python a}";
+    let programs = &[
+        ("a", "emulator"),
+        ("b", "emulator"),
+        ("c", "installed"),
+        ("d", "stub"),
+        ("e", "skipped"),
+        ("f", "installed"),
+    ];
+    let options = programs.map(|(name, value)| format!("--use {name}={value}")).join(" ");
+    let setup = Setup { installed: &["nginx", "python3", "redis-server"], ..Setup::default() };
+    for (images, reason) in [(None, "f: pull it"), (Some(Err("disk full")), "f: disk full")] {
+        let errors = Setup { images, ..setup }.compose(services).unwrap_err();
+        let text = errors.to_string();
+        assert!(errors.0.len() == 1 && text.contains(reason) && text.ends_with(&options), "{text}");
+    }
+    assert_eq!(setup.with_images().programs(services), ["image"; 6].join(" "));
+    for setup in [setup, setup.with_images()] {
+        let selected = Setup { programs, ..setup }.programs(services);
+        assert_eq!(selected, "nginx shell installed stub skipped installed");
+    }
 }
 
 #[test]
@@ -30,10 +39,11 @@ fn most_specific_entry_selects_the_implementation() {
         c: {image: mine/api}";
     for (programs, expected) in [
         (&[][..], "image nginx image"),
-        (&[("a", "run"), ("c", "stub")], "installed nginx stub"),
-        (&[("nginx", "real"), ("a", "emulator")], "nginx image image"),
+        (&[("a", "installed"), ("c", "stub")], "installed nginx stub"),
+        (&[("a", "real")], "installed nginx image"),
+        (&[("nginx", "image"), ("a", "emulator")], "nginx image image"),
         (&[("*", "emulator")], "nginx nginx image"),
-        (&[("*", "emulator"), ("nginx:1", "real")], "image nginx image"),
+        (&[("*", "emulator"), ("nginx:1", "image")], "image nginx image"),
         (&[("*", "stub")], "image nginx stub"),
     ] {
         assert_eq!(Setup { programs, ..setup }.programs(services), expected, "{programs:?}");
@@ -49,7 +59,7 @@ fn misspelled_implementation_suggests_the_nearest_value() {
 
 #[test]
 fn input_that_an_emulator_rejects_is_an_error_that_names_the_setting() {
-    let setup = Setup { files: FILES, installed: &["nginx"], ..Setup::default() };
+    let setup = Setup { files: FILES, installed: &["nginx"], ..Setup::emulated() };
     for (keys, message) in [
         (BAD, "bad.conf:2: unknown `typo`"),
         ("command: [unsupported]", "does not support the command"),
@@ -57,15 +67,15 @@ fn input_that_an_emulator_rejects_is_an_error_that_names_the_setting() {
     ] {
         let error =
             setup.compose(&format!("web: {{image: nginx, {keys}}}")).unwrap_err().to_string();
-        assert!(error.contains(message) && error.contains("`use: {web: real}`"), "{error}");
+        assert!(error.contains(message) && error.contains("`use: {web: image}`"), "{error}");
     }
 }
 
 #[test]
 fn hook_that_the_shell_emulator_does_not_support_is_inconclusive() {
     for (setup, hook, count) in [
-        (Setup::default(), "[unsupported]", 1),
-        (Setup::default(), "[sleep, '1']", 0),
+        (Setup::emulated(), "[unsupported]", 1),
+        (Setup::emulated(), "[sleep, '1']", 0),
         (Setup::default().with_images(), "[unsupported]", 0),
     ] {
         let web = format!("web: {{image: nginx, post_start: [{{command: {hook}}}]}}");
@@ -103,11 +113,11 @@ fn cluster_with_real_and_emulated_members_is_inconclusive() {
 fn real_program_on_the_host_network_keeps_its_port() {
     let installed = &["nginx", "redis-server"];
     let installed =
-        Setup { files: FILES, installed, programs: &[("a", "real")], ..Setup::default() };
+        Setup { files: FILES, installed, programs: &[("a", "installed")], ..Setup::default() };
     let web = format!("image: nginx, {BAD}");
     for (setup, keys, port) in [
         (installed, &*web, 8088),
-        (installed.with_images(), &web, 8088),
+        (Setup { programs: &[], ..installed.with_images() }, &web, 8088),
         (installed, "image: redis", 6379),
         (installed, "image: redis, command: --port 7000", 7000),
     ] {
@@ -123,6 +133,6 @@ fn run_as_non_root_is_checked_against_the_image() {
     let error = Setup::default().with_images().kubernetes(pod).unwrap_err().to_string();
     assert!(error.contains("runAsNonRoot"), "{error}");
     let root = pod.replace("true", "true, runAsUser: 0");
-    let error = Setup::default().kubernetes(&root).unwrap_err().to_string();
+    let error = Setup::emulated().kubernetes(&root).unwrap_err().to_string();
     assert!(error.contains("runAsNonRoot"), "{error}");
 }

@@ -24,6 +24,10 @@ pub(crate) struct Setup {
 }
 
 impl Setup {
+    pub(crate) fn emulated() -> Self {
+        Self { programs: &[("*", "emulator")], ..Self::default() }
+    }
+
     pub(crate) fn with_images(self) -> Self {
         Self { images: Some(Ok(())), ..self }
     }
@@ -110,22 +114,10 @@ fn find_program(name: &str, installed: &'static [&'static str]) -> Option<Progra
 }
 
 #[test]
-fn broken_image_is_an_error_but_an_absent_one_is_stubbed() {
-    let absent = Setup { files: &[("Dockerfile", "FROM python\nCMD serve\n")], ..Setup::default() };
-    let broken = Setup { images: Some(Err("the store is full")), ..absent };
-    for service in ["a: {build: .}", "a: {image: mine/api}"] {
-        assert_eq!(absent.programs(service), "stub");
-        let error = broken.compose(service).unwrap_err().to_string();
-        assert!(error.contains("the store is full") && error.contains("`--use a=stub`"), "{error}");
-        assert_eq!(error.contains("`--no-build`"), service.contains("build"), "{error}");
-        assert_eq!(Setup { programs: &[("a", "stub")], ..broken }.programs(service), "stub");
-    }
-}
-
-#[test]
 fn unparsable_dockerfile_is_an_error_only_without_the_image() {
     let setup = Setup { files: &[("Dockerfile", "# no instructions\n")], ..Setup::default() };
-    assert!(setup.compose("a: {build: .}").unwrap_err().to_string().contains("no FROM"));
+    let stubbed = Setup { programs: &[("a", "stub")], ..setup };
+    assert!(stubbed.compose("a: {build: .}").unwrap_err().to_string().contains("no FROM"));
     assert_eq!(setup.with_images().programs("a: {build: .}"), "image");
 }
 
@@ -133,6 +125,7 @@ fn unparsable_dockerfile_is_an_error_only_without_the_image() {
 fn options_and_config_files_go_to_the_entrypoint_of_the_image() {
     let setup = Setup {
         installed: &["nats-server", "redis-server", "sh"],
+        programs: &[("a", "installed")],
         files: &[("a.conf", "port: 4222\n")],
         ..Setup::default()
     };
@@ -161,6 +154,6 @@ fn shell_options_are_accepted_in_any_order() {
         let words = squall_container::values::split_args(command).unwrap();
         assert_eq!(normalize_shell(&words).join("|"), expected);
     }
-    let plan = Setup::default().compose("a: {image: busybox, command: [/bin/sh, -c, -e, 'a; b']}");
+    let plan = Setup::emulated().compose("a: {image: busybox, command: [/bin/sh, -c, -e, 'a; b']}");
     assert_eq!(plan.unwrap().services[0].launch.args, ["/bin/sh", "-ec", "a; b"]);
 }

@@ -462,10 +462,7 @@ fn each_image_that_the_scenario_rolls_out_gets_its_own_pod_template() {
     assert_eq!(revisions, [("mine/nginx:2", "worker"), ("nginx:1.28", "nginx")]);
     let unknown = plan_manifests(&manifests, &[], &[("web", "mine/other")]);
     let diagnostic = unknown.unwrap_err().to_string();
-    assert!(
-        diagnostic.contains("cannot determine which program to run for the image mine/other"),
-        "{diagnostic}"
-    );
+    assert!(diagnostic.contains("mine/other is not on this machine"), "{diagnostic}");
 }
 
 #[test]
@@ -525,14 +522,12 @@ fn stubs_of_init_containers_and_jobs_exit_instead_of_serving() {
     };
     let pod = &plan.workloads[0].template;
     let inits: Vec<String> = pod.init.iter().map(describe).collect();
-    assert_eq!(inits, ["shell true", "shell sh -c probe"]);
+    assert_eq!(inits, ["shell true", "shell true"]);
     assert_eq!(pod.containers[0].implementation.program(), "stub");
     assert_eq!(describe(&plan.workloads[1].template.containers[0]), "shell true");
-    let output = plan.ignored.iter().filter(|(what, _)| what.contains("this job is skipped"));
-    assert_eq!(output.count(), 2, "{:?}", plan.ignored);
     assert_eq!(
         squall_record::ReplacedContainers::new(&plan.container_info).verdict_suffix(),
-        " (a/wait was emulated; a/c ran as a stub; a/migrate, j were skipped)"
+        " (a/c ran as a stub; a/migrate, a/wait, j were skipped)"
     );
 }
 

@@ -206,10 +206,7 @@ fn invalid_containers_are_rejected() {
     assert_errors(
         &pod("      containers:\n      - {name: c, image: mine/app}\n      - {name: d}\n"),
         &[
-            (
-                10,
-                "containers[0].image: cannot determine which program to run for the image mine/app\n    help: select its implementation in the scenario file: `use: {a: PROGRAM}`",
-            ),
+            (0, "all.yaml:10: a: mine/app is not on this machine"),
             (11, "containers[1]: an image is required"),
         ],
     );
@@ -341,7 +338,7 @@ fn config_error_reports_its_line_inside_the_config_map() {
     );
     let diagnostic = plan_text(&text, &[]).unwrap_err().to_string();
     let expected = "demo/all.yaml (ConfigMap m, nginx.conf):2: unknown `bad`\n    help: this message \
-        is from the nginx emulator; set `use: {a: real}` under `system` to run the real program";
+        is from the nginx emulator; set `use: {a: image}` under `system` to run the real program";
     assert_eq!(diagnostic, expected);
     let text = text.replace("bad thing", "server apy");
     let diagnostic = plan_text(&text, &[]).unwrap_err().to_string();

@@ -41,7 +41,7 @@ volumes: {{data: {{}}}}
     );
     let scenario = format!(
         "scenario: test
-system: {{compose: compose.yml, use: {{test/web: web, db: real}}}}
+system: {{compose: compose.yml, use: {{test/web: web, db: installed}}}}
 phases: [{{phase: one, for: 4500ms, steps: [{steps}]}}]
 "
     );

@@ -124,7 +124,7 @@ fn steps(
 fn run(orchestrator: &str, manifest: &str, steps: &[String], seed: u64) -> TestCaseResult {
     let scenario = format!(
         "scenario: test
-system: {{{orchestrator}: [system.yaml], use: {{test/web: web, db: real}}}}
+system: {{{orchestrator}: [system.yaml], use: {{test/web: web, db: installed}}}}
 phases: [{{phase: one, for: 5s, steps: [{}]}}]",
         steps.join(", ")
     );
