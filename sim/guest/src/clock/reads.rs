@@ -7,6 +7,9 @@
 //!
 //! A server may read the clock just as often for each request. Steps above [`BASE_MAX_NS`] are
 //! therefore rate-limited.
+//!
+//! Entropy sources that measure CPU jitter, such as that of Go's FIPS mode, reject a clock whose steps
+//! repeat (NIST SP 800-90B, section 4.4). The steps of a long series of reads therefore vary.
 
 use crate::sys::clock_page::READS_PER_STOP;
 
@@ -24,6 +27,9 @@ const LARGE_STEPS: [LargeStep; 3] = [
 ];
 /// The capacity of the token bucket of each large step.
 const TOKENS_MAX: u64 = 16;
+
+/// The number of reads after which steps vary. The large steps can be exhausted by then.
+const JITTER_AFTER_READS: u64 = PERIOD * TOKENS_MAX / 2;
 
 struct LargeStep {
     /// The first of the two reads of each period that take this step.
@@ -52,6 +58,11 @@ impl StepBudget {
                     return large.step_ns;
                 }
             }
+        }
+        if reads >= JITTER_AFTER_READS {
+            // Fibonacci hashing yields 0 to 255 ns. Without the square, the differences would repeat.
+            let hash = reads.wrapping_mul(reads).wrapping_mul(0x9e37_79b9_7f4a_7c15);
+            return BASE_MAX_NS - (hash >> 56);
         }
         (BASE_MIN_NS << (reads / 2).min(16)).min(BASE_MAX_NS)
     }
@@ -96,6 +107,17 @@ pub(super) fn busy_wait_ns(polls: u64) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    /// The cutoffs are those for half a bit of entropy per sample.
+    #[test]
+    fn long_series_passes_the_repetition_count_and_adaptive_proportion_tests() {
+        let mut budget = StepBudget::default();
+        let samples = Vec::from_iter((0..1_024).map(|reads| budget.take_step_ns(reads, 0) as u8));
+        assert!(samples.chunk_by(|a, b| a == b).all(|run| run.len() < 41));
+        for window in samples.windows(512) {
+            assert!(window.iter().filter(|sample| **sample == window[0]).count() < 410);
+        }
+    }
 
     #[test]
     fn used_budget_is_restored_once() {
