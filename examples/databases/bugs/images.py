@@ -85,7 +85,7 @@ def main(images=images):
 
 
 def add_image(name, layers, config):
-    """Hard-links the layers into a store entry, and points the name to it."""
+    """Hard-links the layers into a store entry, points the name to it, and returns its root directory."""
     digest = sha256(repr((name, [layer.name for layer in layers], config)))
     entry = store() / digest
     if not (entry / "image.json").exists():
@@ -100,6 +100,7 @@ def add_image(name, layers, config):
     link = store() / f"name-{sha256(name if '/' in name else f'docker.io/library/{name}')}.is"
     link.unlink(missing_ok=True)
     link.symlink_to(digest)
+    return entry / "root"
 
 
 def build_layer(fill, *arguments):
@@ -140,9 +141,9 @@ def debian_zookeeper(root):
     (root / "usr/local/bin/java").symlink_to("/usr/lib/jvm/java-17-openjdk-amd64/bin/java")
 
 
-def conda(root, package):
+def conda(root, *packages):
     options = ["--yes", "--override-channels", "--channel=conda-forge", "--relocate-prefix=/opt/conda"]
-    run("micromamba", "create", *options, "--prefix", root / "opt/conda", package)
+    run("micromamba", "create", *options, "--prefix", root / "opt/conda", *packages)
 
 
 def pypi(root, *packages):

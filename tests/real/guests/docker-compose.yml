@@ -2,16 +2,16 @@
 services:
   one: &machine
     image: guest
-    command: [sh, -c, ". /programs/${PROGRAM:-memcached}.sh; one"]
+    command: [sh, -c, ". /programs/${PROGRAM:-dnsmasq}.sh; one"]
     volumes: ["./programs:/programs:ro"]
   two:
     <<: *machine
-    command: [sh, -c, ". /programs/${PROGRAM:-memcached}.sh; type two >/dev/null && two; exec sleep infinity"]
+    command: [sh, -c, ". /programs/${PROGRAM:-dnsmasq}.sh; type two >/dev/null && two; exec sleep infinity"]
   three:
     <<: *machine
-    command: [sh, -c, ". /programs/${PROGRAM:-memcached}.sh; type three >/dev/null && three; exec sleep infinity"]
+    command: [sh, -c, ". /programs/${PROGRAM:-dnsmasq}.sh; type three >/dev/null && three; exec sleep infinity"]
   probe:
     <<: *machine
-    command: [python3, -u, /programs/probe.py, "${PROGRAM:-memcached}"]
+    command: [python3, -u, /programs/probe.py, "${PROGRAM:-dnsmasq}"]
     ports: ["8080:80"]
     depends_on: [one, two, three]

@@ -30,24 +30,19 @@ phases:
     expect: {success: 100%}
 
 variants:
-  apache: {system: {environment: {PROGRAM: apache}}}
   bind: {system: {environment: {PROGRAM: bind}}}
-  caddy: {system: {environment: {PROGRAM: caddy}}}
   celery: {system: {environment: {PROGRAM: celery}}}
   django: {system: {environment: {PROGRAM: django}}}
-  dnsmasq: {system: {environment: {PROGRAM: dnsmasq}}}
+  dnsmasq: {}
   etcd: {system: {environment: {PROGRAM: etcd}}}
   galera: {system: {environment: {PROGRAM: galera}}}
   influxdb: {system: {environment: {PROGRAM: influxdb}}}
   lighttpd-php: {system: {environment: {PROGRAM: lighttpd-php}}}
-  mariadb: {system: {environment: {PROGRAM: mariadb}}}
-  memcached: {}
   mosquitto: {system: {environment: {PROGRAM: mosquitto}}}
   nats: {system: {environment: {PROGRAM: nats}}}
   openldap: {system: {environment: {PROGRAM: openldap}}}
   pgbouncer: {system: {environment: {PROGRAM: pgbouncer}}}
   puma: {system: {environment: {PROGRAM: puma}}}
-  rabbitmq: {system: {environment: {PROGRAM: rabbitmq}}}
   redis-cluster: {system: {environment: {PROGRAM: redis-cluster}}}
   tomcat: {system: {environment: {PROGRAM: tomcat}}}
   unbound: {system: {environment: {PROGRAM: unbound}}}

@@ -385,6 +385,14 @@ pub(super) const CHECKS: &[Check] = &[
         command: "tests/simulated/same-trace.sh",
     },
     Check {
+        name: "servers",
+        summary: "Twenty servers with default options have the same results as on Docker after a kill",
+        tier: Tier::Release,
+        needs: &[&[SQUALL, ROOT, PYTHON, MICROMAMBA], DOCKER],
+        timeout: Duration::from_hours(1),
+        command: "/usr/bin/python3 -B tests/real/servers/run.py",
+    },
+    Check {
         name: "tested-programs",
         summary: "The book's tested programs recover from a kill and a partition, deterministically",
         tier: Tier::Release,
@@ -511,6 +519,7 @@ pub(super) const CHECKS: &[Check] = &[
 ];
 
 const ROOT: Need = Condition { what: "root", probe: r#"[ "$(id -u)" = 0 ]"# };
+const MICROMAMBA: Need = Condition { what: "micromamba", probe: "command -v micromamba" };
 const LTP: Need = Condition {
     what: "the Linux Test Project in $LTPROOT or /opt/ltp",
     probe: r#"test -d "${LTPROOT:-/opt/ltp}/testcases/bin""#,
@@ -580,7 +589,7 @@ const CLUSTER: &[Need] = &[
     Debian("containerd", "containerd"),
     Debian("runc", "runc"),
     Condition { what: "the kernel module br_netfilter", probe: "test -d /proc/sys/net/bridge" },
-    Condition { what: "micromamba", probe: "command -v micromamba" },
+    MICROMAMBA,
 ];
 
 /// The compiler and libraries of `xtask/startup/programs/Jetty.java`.
@@ -666,8 +675,6 @@ const TESTED_PROGRAMS: &[Need] = &[
     Debian("/usr/share/doc/ruby-sinatra", "ruby-sinatra"),
     Debian("/usr/share/tomcat10", "tomcat10"),
     Debian("/usr/share/zookeeper", "zookeeper"),
-    Debian("apache2", "apache2"),
-    Debian("caddy", "caddy"),
     Debian("dig", "dnsutils"),
     Debian("dnsmasq", "dnsmasq"),
     Debian("etcdctl", "etcd-client"),
@@ -678,7 +685,6 @@ const TESTED_PROGRAMS: &[Need] = &[
     Debian("mosquitto_pub", "mosquitto-clients"),
     Debian("named", "bind9"),
     Debian("nats-server", "nats-server"),
-    Debian("nc", "netcat-openbsd"),
     Debian("rsync", "rsync"),
     Debian("slapd", "slapd"),
     Debian("unbound", "unbound"),
