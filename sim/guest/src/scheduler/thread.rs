@@ -73,7 +73,8 @@ pub(crate) struct GuestThread<C> {
     pub(crate) written: Option<u64>,
     /// Whether the thread is parked in a detected spin loop.
     pub(super) is_in_loop: bool,
-    /// Length of the thread's last spin loop, in instructions.
+    /// Length of the thread's last spin loop, in instructions. A new thread inherits it from another
+    /// thread of its process, so that its first loop is detected sooner.
     pub(super) loop_length: usize,
     /// One iteration of that loop, if it counts its iterations.
     pub(super) counting_loop: Option<LoopTrace>,
@@ -116,6 +117,11 @@ impl<C> GuestThread<C> {
 
 impl<C> Scheduler<C> {
     pub(crate) fn add_thread(&mut self, tid: i32, process: ProcessId) -> ThreadId {
+        /// A check for a longer loop would slow down the threads that only compute.
+        const INHERITED_LOOP_MAX: usize = 32;
+        // InnoDB starts each of its threads with the same spin loop.
+        let lengths = self.threads_of(process).into_iter().map(|it| self.threads[it].loop_length);
+        let loop_length = lengths.filter(|it| *it <= INHERITED_LOOP_MAX).max().unwrap_or(0);
         let thread = self.threads.len();
         self.threads.push(GuestThread {
             tid,
@@ -140,7 +146,7 @@ impl<C> Scheduler<C> {
             clear_tid: 0,
             written: None,
             is_in_loop: false,
-            loop_length: 0,
+            loop_length,
             counting_loop: None,
             next_search: NextSearch::default(),
         });
