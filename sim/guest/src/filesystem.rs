@@ -131,7 +131,8 @@ impl GuestFiles {
     /// Creates a directory in the overlay's upper layer if needed, and returns its path on the
     /// local machine.
     pub(crate) fn ensure_dir(&self, path: &str) -> io::Result<PathBuf> {
-        fs::create_dir_all(self.layer())?;
+        // Unlike `fs::create_dir`, this does not depend on the local umask.
+        GuestRoot::new(&self.directory)?.ensure_dir("files")?;
         GuestRoot::new(&self.layer())?.ensure_dir(path)
     }
 

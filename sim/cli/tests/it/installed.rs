@@ -418,3 +418,22 @@ workload: {service: tests, command: [python3, -c, 'import sys; assert sys.prefix
     let output = command(&directory, &["run", "scenario.yaml"]).env("PATH", path).output().unwrap();
     assert!(output.status.success(), "{}", combined(&output));
 }
+
+#[test]
+#[needs(GUESTS)]
+fn empty_shared_bind_mount_keeps_the_mode_that_an_earlier_container_set() {
+    let compose = "services:
+  init: {image: box, command: chmod 751 /data, volumes: [./data:/data]}
+  app:
+    image: box
+    command: sh -c 'echo mode $$(stat -c %a /data); sleep 9'
+    volumes: [./data:/data]
+    depends_on: {init: {condition: service_completed_successfully}}";
+    let scenario = "scenario: x
+system: {compose: compose.yaml, use: {box: installed}}
+phases: [{phase: all, for: 1s}]";
+    let files = [("compose.yaml", compose), ("scenario.yaml", scenario)];
+    let directory = directory_with("installed-empty", &files);
+    fs::create_dir(directory.join("data")).unwrap();
+    assert_in_order(&run(&directory, INCONCLUSIVE), &["mode 751"]);
+}

@@ -9,7 +9,7 @@ use std::io::{self, Read};
 use std::os::unix::fs::{MetadataExt, chown};
 use std::path::{Path, PathBuf};
 
-use rustix::process::geteuid;
+use rustix::process::{getegid, geteuid};
 use squall_view::{Entry, EntryKind};
 
 use super::{SandboxSetup, project, set_mode};
@@ -123,13 +123,16 @@ pub(super) fn is_mounted_file(config: &Config, path: &Path) -> bool {
 }
 
 /// Populates an empty shared volume from its bind mount or, as Docker does, from the image's files
-/// at its mount point.
+/// at its mount point. Keeps an owner or mode that an earlier container has set.
 pub(super) fn populate_volume(config: &Config, target: &Path, volume: &Path) -> io::Result<()> {
     if fs::read_dir(volume)?.next().is_some() {
         return Ok(());
     }
+    let before = fs::metadata(volume)?;
+    let new = (geteuid().as_raw(), getegid().as_raw(), 0o755);
+    let is_new = (before.uid(), before.gid(), before.mode() & 0o7777) == new;
     if config.writable_volumes.iter().any(|path| path == target) {
-        return set_mode(volume, 0o777);
+        return if is_new { set_mode(volume, 0o777) } else { Ok(()) };
     }
     let mounts = &config.mounts;
     let is_bind = mounts.binds.contains(target);
@@ -145,6 +148,9 @@ pub(super) fn populate_volume(config: &Config, target: &Path, volume: &Path) -> 
     }
     if is_bind && volume.join(".git").is_dir() {
         remove_all(&volume.join(".git"))?; // its `config` can contain credentials
+    }
+    if !is_new {
+        copy_ownership(&File::open(volume)?, &before)?;
     }
     let is_owner_unknown = if is_bind { !is_real_root() } else { mounts.image.is_none() };
     if is_owner_unknown { give_to_user(volume, config.user) } else { Ok(()) }
