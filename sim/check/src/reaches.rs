@@ -34,8 +34,7 @@ impl InvariantCheck for Reaches {
             return Ok(InvariantResult::pass(format!("reached {}", reached.join(", "))));
         }
         Err(format!(
-            "no request was traced to {}; check the logs for a failed start, or provide requests: \
-             serve an OpenAPI document, pass `--test`, or edit the scenario from `squall init`; \
+            "no request was traced to {}; add one with `--request`, or pass `--test`; \
              a queue consumer is traced only if it reads a written value unencoded",
             missing.join(", ")
         ))

@@ -44,12 +44,11 @@ pub(crate) fn run(args: &RunArgs, context: &Context) -> CommandResult {
     if let Some(trace) = &args.trace {
         files::check(trace, OutputFormat::TRACE)?;
     }
-    let (mut hint, mut base) = (None, None);
+    let mut base = None;
     let testbed = match args.on {
         PlatformKind::Simulation => {
             let project = context.project(file, &args.run.selection);
             let project = project.map_err(reject_project(file, &context.programs))?;
-            hint = project.request_hint().filter(|_| args.run.selection.requests.is_empty());
             base = project.needs_discovery().then(|| project.base().clone());
             Testbed::open(project)
         }
@@ -62,8 +61,7 @@ pub(crate) fn run(args: &RunArgs, context: &Context) -> CommandResult {
     let testbed = match testbed {
         Err(OpenError::NoWorkingRequest(record)) => {
             let fingerprint = base.map(|plan| replay::check_fingerprint(args, &plan));
-            return check_discovery_run(args, context, *record, &fingerprint.unwrap_or_default())
-                .inspect(|_| print_hint(args, hint));
+            return check_discovery_run(args, context, *record, &fingerprint.unwrap_or_default());
         }
         testbed => testbed.map_err(context.reject(file))?,
     };

@@ -118,9 +118,9 @@ pub fn discover(
         return Ok(inconclusive(plan, record, cause));
     }
     let results = std::mem::take(&mut *state.results.lock());
-    let network_errors = state.journal.get().map(|journal| journal.network_errors().clone());
+    let unlogged_errors = state.journal.get().map(|journal| journal.unlogged_errors().clone());
     let evidence =
-        Evidence { record: &record, network_errors: &network_errors.unwrap_or_default() };
+        Evidence { record: &record, unlogged_errors: &unlogged_errors.unwrap_or_default() };
     let (hidden, anomalies) = (results.hidden_failures(&entries), &results.workload.anomalies);
     let has_response = results.paths.iter().any(ProbedPath::has_response);
     let example_error =

@@ -44,14 +44,20 @@ pub(crate) struct FailureLog {
 
 impl FailureLog {
     /// Returns the first server error, or client error of a request that never succeeded. Prefers
-    /// writes to reads. A denial ranks last, because requests are also sent without credentials.
+    /// writes to reads. 401 and 403 have the lowest priority, because requests are also sent without
+    /// credentials.
     pub(crate) fn first(&self) -> Option<FailedRequest> {
         let failed = self
             .failed
             .iter()
             .filter(|(it, _)| is_server_error(it) || !self.succeeded.contains(&it.name));
         let (first, _) = failed.min_by_key(|(it, is_write)| {
-            (!is_write, !is_server_error(it), matches!(it.result, HttpResult::Status(401 | 403)))
+            (
+                self.succeeded.contains(&it.name),
+                !is_write,
+                !is_server_error(it),
+                matches!(it.result, HttpResult::Status(401 | 403)),
+            )
         })?;
         Some(first.clone())
     }

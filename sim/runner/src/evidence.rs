@@ -1,5 +1,5 @@
-//! Quotes what the containers logged, and which of their lookups and connections failed, while a
-//! request or the startup failed.
+//! Quotes what the containers logged, and which of their lookups, connections and health checks
+//! failed, while a request or the startup failed.
 
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
@@ -19,7 +19,7 @@ const HOSTS_MAX: usize = 3;
 /// Maximum number of log lines per host.
 const LINES_MAX: usize = 6;
 
-const NETWORK_ERRORS_MAX: usize = 4;
+const UNLOGGED_ERRORS_MAX: usize = 6;
 const LINE_CHARS_MAX: usize = 240;
 
 /// A request that failed without any fault.
@@ -34,16 +34,16 @@ pub struct FailedRequest {
     pub period_us: RangeInclusive<u64>,
 }
 
-/// The logs and network errors of a run. Each method returns a note of several lines.
+/// The logs and unlogged errors of a run. Each method returns a note of several lines.
 #[derive(Clone, Copy)]
 pub struct Evidence<'a> {
     pub record: &'a RunRecord,
-    /// See [`Journal::network_errors`](crate::journal::Journal::network_errors).
-    pub network_errors: &'a [Line],
+    /// See [`Journal::unlogged_errors`](crate::journal::Journal::unlogged_errors).
+    pub unlogged_errors: &'a [Line],
 }
 
 impl Evidence<'_> {
-    /// Describes the response to a request, with the logs and network errors during it.
+    /// Describes the response to a request, with the logs and unlogged errors during it.
     pub fn of_request(self, request: &FailedRequest) -> String {
         let mut body = Vec::from_iter(request.body.split_whitespace()).join(" ");
         mask_body_credentials([&mut body]);
@@ -62,7 +62,7 @@ impl Evidence<'_> {
         format!("{}{quotation}", head.trim_end())
     }
 
-    /// Returns the logs and network errors of failed or unready containers, if they have any.
+    /// Returns the logs and unlogged errors of failed or unready containers, if they have any.
     pub fn of_startup(self) -> Option<String> {
         let mut hosts = diagnosis::unhealthy_hosts(self.record, u64::MAX);
         hosts.truncate(HOSTS_MAX);
@@ -73,7 +73,7 @@ impl Evidence<'_> {
         (!quotation.is_empty()).then(|| format!("during startup:{quotation}"))
     }
 
-    /// Returns the selected log lines by host, then the network errors. Each starts a new line.
+    /// Returns the selected log lines by host, then the unlogged errors. Each starts a new line.
     fn quote(self, is_selected: impl Fn(&Line) -> bool) -> String {
         let lines = distinct(self.record.log.output().filter(|line| is_selected(line)));
         let mut seen = BTreeSet::<&Name>::new();
@@ -91,9 +91,11 @@ impl Evidence<'_> {
                 text += &format!("\n  {host} | {}", one_line(line.trim_end(), LINE_CHARS_MAX));
             }
         }
-        let errors = distinct(self.network_errors.iter().filter(|line| is_selected(line)));
-        for error in &errors[errors.len().saturating_sub(NETWORK_ERRORS_MAX)..] {
-            text += &format!("\n  {}: {}", error.host, one_line(&error.text, LINE_CHARS_MAX));
+        let errors = distinct(self.unlogged_errors.iter().filter(|line| is_selected(line)));
+        for error in &errors[errors.len().saturating_sub(UNLOGGED_ERRORS_MAX)..] {
+            let mut line = error.text.clone();
+            mask_body_credentials([&mut line]);
+            text += &format!("\n  {}: {}", error.host, one_line(&line, LINE_CHARS_MAX));
         }
         text
     }
@@ -143,7 +145,7 @@ mod tests {
         ];
         record.log.lines.extend(lines.map(|(at_us, text)| Line::new(at_us, "api", text)));
         let errors = [(5, "api", "before"), (12, "api", "refused"), (12, "client", "refused")];
-        let network_errors = &errors.map(|(at_us, host, text)| Line::new(at_us, host, text));
+        let unlogged_errors = &errors.map(|(at_us, host, text)| Line::new(at_us, host, text));
         let request = FailedRequest {
             name: "POST /a".into(),
             result: HttpResult::Status(500),
@@ -151,7 +153,7 @@ mod tests {
             period_us: 10..=20,
         };
         assert_eq!(
-            Evidence { record: &record, network_errors }.of_request(&request),
+            Evidence { record: &record, unlogged_errors }.of_request(&request),
             "POST /a: status 500 { \"token\": \"***\"}\n  api | no table\n  api | /a?token=***\n  api: refused"
         );
     }

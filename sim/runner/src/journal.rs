@@ -36,8 +36,8 @@ pub(crate) const LAST_LINES_WINDOW_US: u64 = 1_000_000;
 /// Maximum number of stored events.
 const EVENTS_MAX: usize = 100_000;
 
-/// Maximum number of stored network errors. Only those before the first fault are reported.
-const NETWORK_ERRORS_MAX: usize = 20_000;
+/// Maximum number of stored unlogged errors. Only those before the first fault are reported.
+const UNLOGGED_ERRORS_MAX: usize = 20_000;
 
 /// Maximum number of stored notes.
 const NOTES_MAX: usize = 30;
@@ -120,17 +120,17 @@ impl Journal {
         push_distinct(&mut self.0.lock().notes, what);
     }
 
-    /// Records a failed lookup or connection of a pod, a Compose container or a client.
-    pub fn record_network_error(&self, at: Duration, host: &str, text: &str) {
+    /// Records a failed lookup, connection, health check, probe or hook.
+    pub fn record_unlogged_error(&self, at: Duration, host: &str, text: &str) {
         let mut errors = self.2.lock();
-        if errors.len() < NETWORK_ERRORS_MAX {
+        if errors.len() < UNLOGGED_ERRORS_MAX {
             errors.push(Line::new(micros(at), host, text));
         }
     }
 
-    /// Returns the first failed lookups and connections, also after the run. Only the simulation
-    /// records them.
-    pub fn network_errors(&self) -> MutexGuard<'_, Vec<Line>> {
+    /// Returns the first errors of [`Self::record_unlogged_error`], also after the run. Only the
+    /// simulation records them.
+    pub fn unlogged_errors(&self) -> MutexGuard<'_, Vec<Line>> {
         self.2.lock()
     }
 

@@ -421,7 +421,7 @@ impl RunnerOutcome {
         notes::explain_failed_startup(&mut record);
         let mut extra_notes = notes::crashed_containers(&record);
         extra_notes.extend(notes::failure_without_faults(
-            Evidence { record: &record, network_errors: &journal.network_errors() },
+            Evidence { record: &record, unlogged_errors: &journal.unlogged_errors() },
             &self.bodies,
         ));
         record.summary.notes.extend(extra_notes);

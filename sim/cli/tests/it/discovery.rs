@@ -164,7 +164,7 @@ fn default_scenario_does_not_pass_with_a_dead_service_behind_a_static_page() {
         );
         let run = squall(&project(name, &services, servers), &["run", "."]);
         assert!(matches!(run.status.code(), Some(1 | 2)), "{}", out(&run));
-        let parts = ["no request was traced to api;", "an OpenAPI document", "[reads only;"];
+        let parts = ["no request was traced to api;", "add one with `--request`", "[reads only;"];
         assert_contains(&unwrapped(&out(&run)), &parts);
     }
 }

@@ -68,3 +68,17 @@ fn failed_startup_has_its_log_lines_lookups_and_connections() {
         assert_contains(&run(&project, line, status), &EVIDENCE);
     }
 }
+
+#[test]
+#[needs(GUESTS, PYTHON)]
+fn unhealthy_container_has_the_output_of_its_health_check() {
+    for (test, part) in
+        [("ls, /ready", "failed with status 2: ls: "), ("sleep, 9s", "did not finish (sleep 9s)")]
+    {
+        let keys = format!("healthcheck: {{test: [CMD, {test}], interval: 1s, timeout: 1s}},");
+        assert_contains(
+            &run_unwrapped(&project("evidence-health", &keys), "run x.yaml", 1),
+            &[part],
+        );
+    }
+}

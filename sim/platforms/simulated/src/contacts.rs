@@ -89,7 +89,7 @@ impl ContactLog {
         if self.failed_lookups.entry(*host).or_default().add(name) {
             let text = format!("the lookup of {name} failed: no such name");
             for user in self.users.get(host).into_iter().flatten() {
-                journal.record_network_error(self.control.now(), user.as_str(), &text);
+                journal.record_unlogged_error(self.control.now(), user.as_str(), &text);
             }
         }
         for peer in self.resolved.get(&canonical(name)).into_iter().flatten() {

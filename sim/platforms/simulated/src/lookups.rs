@@ -21,7 +21,7 @@ impl FailedLookups {
     }
 
     /// Adds the name of an NXDOMAIN response, unless it is that of a reverse lookup. Returns true
-    /// for a name without a search domain. After any other, the resolver tries the next domain.
+    /// for a name without a search domain. Otherwise the resolver tries the next domain.
     pub(crate) fn add(&mut self, name: &str) -> bool {
         let relative =
             self.search.iter().find_map(|it| name.strip_suffix(it.as_str())?.strip_suffix('.'));

@@ -290,7 +290,7 @@ impl RunObservers {
             && let Some(host) = self.reach.host_name(event.host)
         {
             let at = Duration::from_nanos(event.at_ns);
-            self.journal.record_network_error(at, host.as_str(), &text);
+            self.journal.record_unlogged_error(at, host.as_str(), &text);
         }
     }
 

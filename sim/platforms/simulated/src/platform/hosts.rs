@@ -8,6 +8,7 @@ use squall_container::HostManager;
 use squall_container::hosts::{
     ContainerExit, HostConfig, HostId, HostSignal, ResolverOptions, SharedDirectory,
 };
+use squall_container::scripts::display_command;
 use squall_engine::{HostMount, HostSpec, JoinSpec, ProcessExit};
 use squall_fault::ProcessSignal;
 use squall_fault::cpu::CpuModel;
@@ -198,11 +199,14 @@ impl HostManager for SimulatedPlatform {
     }
 
     fn exec(&self, host: HostId, command: Vec<String>) -> BoxFuture<'static, CommandOutput> {
-        self.run_check(host, self.guest(host), command, |_, _| {})
+        self.run_check(host, self.guest(host), display_command(&command), command, |_, _| {})
     }
 
     fn probe(&self, host: HostId, command: Vec<String>) -> BoxFuture<'static, CommandOutput> {
-        self.run_check(host, GuestHandle::default(), command, move_tls_to_network)
+        // The other arguments include headers, which may have credentials.
+        let url = command.iter().rfind(|word| word.starts_with("http") && word.contains("://"));
+        let label = url.map_or("a network probe", String::as_str).to_owned();
+        self.run_check(host, GuestHandle::default(), label, command, move_tls_to_network)
     }
 
     fn plug(&self, host: HostId, plugged: bool) {

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 
 use futures::future::{BoxFuture, TryFutureExt};
 use squall_container::HostManager;
@@ -12,6 +13,8 @@ use squall_guest::{Console, GuestHandle};
 use squall_host::command::CommandOutput;
 use squall_host::launch::{chain, status};
 use squall_host::{Files, Host, ProcessSpec, Program};
+use squall_record::untrusted::one_line;
+use squall_runner::journal::Journal;
 use squall_runner::platform::{CommandError, CommandFuture, ContainerCommand, Platform};
 
 use super::SimulatedPlatform;
@@ -149,23 +152,33 @@ impl SimulatedPlatform {
         self.lock().hosts.get(&host).map(|host| host.guest.clone()).unwrap_or_default()
     }
 
-    /// Runs a health check, probe or hook alongside a host's program. Its output is not logged.
+    /// Runs a health check, probe or hook alongside a host's program. Its output is not logged, but
+    /// the last line of a failure is recorded, with `label`.
     pub(super) fn run_check(
         &self,
         host: HostId,
         guest: GuestHandle,
+        label: String,
         mut command: Vec<String>,
         prepare: fn(&mut Host, &mut [String]),
     ) -> BoxFuture<'static, CommandOutput> {
         let (spec, exec, policies) = (self.last_spec(host), self.exec, self.policies_of(host));
+        let mut report = CheckReport {
+            journal: self.journal.clone(),
+            host: self.name(host),
+            at: self.control.now(),
+            label,
+            failure: Some("did not finish".to_owned()),
+        };
         let status = self.control.exec(host, move |handle| {
             let mut handle = policies(handle).with_spec(&spec);
             prepare(&mut handle, &mut command);
             Box::pin(async move { run_command::check(&handle, &guest, exec, &spec, command).await })
         });
         Box::pin(async move {
-            let output = status.await;
-            output.flatten().unwrap_or_else(|| CommandOutput::status(NOT_RUNNING))
+            let output = status.await.flatten();
+            report.finish(output.as_ref());
+            output.unwrap_or_else(|| CommandOutput::status(NOT_RUNNING))
         })
     }
 
@@ -215,5 +228,36 @@ impl SimulatedPlatform {
                 None => Err(CommandError::NotRunning),
             }
         })
+    }
+}
+
+/// Records the failure of a check when it is dropped, which also happens at the caller's timeout.
+struct CheckReport {
+    journal: Arc<Journal>,
+    host: Arc<str>,
+    at: Duration,
+    label: String,
+    failure: Option<String>,
+}
+
+impl CheckReport {
+    /// `output` is `None` if the container is not running.
+    fn finish(&mut self, output: Option<&CommandOutput>) {
+        self.failure = output.filter(|output| output.status != 0).map(|output| {
+            let last =
+                output.stdout.lines().chain(output.stderr.lines()).rfind(|it| !it.is_empty());
+            format!("failed with status {}: {}", output.status, last.unwrap_or("no output"))
+        });
+    }
+}
+
+impl Drop for CheckReport {
+    fn drop(&mut self) {
+        /// Reports show less than this, after they have masked the text.
+        const CHARS_MAX: usize = 1_000;
+        if let Some(failure) = &self.failure {
+            let text = format!("a health check or hook {failure} ({})", self.label);
+            self.journal.record_unlogged_error(self.at, &self.host, &one_line(&text, CHARS_MAX));
+        }
     }
 }
