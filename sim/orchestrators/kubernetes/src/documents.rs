@@ -402,7 +402,8 @@ impl ManifestReader {
             (other.subject.as_str(), other.namespace.as_str()) == (&subject, namespace)
         });
         if let Some(first) = first {
-            field.report_error(format!("is defined twice; first at {}", first.origin()));
+            let help = "a directory includes its subdirectories; to read only some files, list them in `system.kubernetes`";
+            field.report_error_with(format!("is defined twice; first at {}", first.origin()), help);
         }
         let object = ManifestObject {
             kind,
