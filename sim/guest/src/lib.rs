@@ -114,7 +114,8 @@
 //!   and a socket that is bound to `::1` or an IPv4-mapped address can send to the other family.
 //! - A TCP connection from an emulator or Rust service to `127.0.0.1` also reaches a guest that listens only
 //!   on `::1`. The `disable_ipv6` sysctls apply only in Compose, and only to the service that sets them.
-//! - A pod has no link-local IPv6 address. As on Docker, glibc therefore rejects `::` with `AI_ADDRCONFIG`.
+//! - Unlike on Kubernetes, a pod has no link-local IPv6 address, so glibc's `getaddrinfo` rejects `::` with
+//!   `AI_ADDRCONFIG`.
 //! - A guest's writes to an `O_SYNC` fd that it received over a Unix socket are durable, but take
 //!   no time.
 //! - Without CPUID faulting, code that a guest generates at run time, as the JVM does, reads the

@@ -283,3 +283,13 @@ fn installed_helm_and_kustomize_render_manifests() {
         project.check("run s.yaml", status, part);
     }
 }
+
+#[test]
+fn bind_mount_of_a_subdirectory_is_reported_as_not_shared() {
+    let compose =
+        "services: {a: {image: a, volumes: ['.:/app']}, b: {image: b, volumes: ['./logs:/logs']}}";
+    let project = Project::new("manifests-nested", &[("compose.yaml", compose), ("logs/a", "")]);
+    project.check("validate .", 0, "/logs is not shared with a");
+    project.write("compose.yaml", &compose.replace("/app", "/app:ro"));
+    assert!(!project.check("validate .", 0, "").contains("not shared"));
+}

@@ -216,6 +216,7 @@ pub fn plan(
     let notes = PlanningNotes::with_existing(&project.warnings, &project.ignored);
     let services = services::plan_services(project, context, &notes);
     note_unshared_volumes(&services, &notes);
+    note_nested_binds(&services, &notes);
     // Address and name checks would be misleading if a service failed to plan.
     notes.check()?;
     let services: Vec<Arc<ServicePlan>> = services.into_iter().map(Arc::new).collect();
@@ -292,6 +293,28 @@ fn note_unshared_volumes(services: &[ServicePlan], notes: &PlanningNotes) {
             if emulated_volumes.iter().any(|(_, other)| other == name) {
                 let why = "a volume cannot be shared between a real program and an emulator";
                 let what = format!("{service}.volumes: {name} ({why})", service = service.path());
+                notes.note_ignored(&service.origin, what);
+            }
+        }
+    }
+}
+
+/// Adds a note for each bind-mounted directory whose parent another real program can write to.
+fn note_nested_binds(services: &[ServicePlan], notes: &PlanningNotes) {
+    let real = || services.iter().filter(|service| service.implementation.is_real());
+    for service in real() {
+        for (target, source) in service.launch.binds.iter().filter(|(_, source)| source.is_dir()) {
+            let mounts_parent = |other: &&ServicePlan| {
+                let ProcessSpec { binds, read_only_mounts, .. } = &other.launch;
+                let mut writable = binds.iter().filter(|(at, _)| !read_only_mounts.contains(at));
+                binds.values().all(|path| path != source)
+                    && writable.any(|(_, path)| source.starts_with(path))
+            };
+            if let Some(other) = real().find(mounts_parent) {
+                let what = format!(
+                    "volumes: {target} is not shared with {}, which mounts a parent directory",
+                    other.name
+                );
                 notes.note_ignored(&service.origin, what);
             }
         }
