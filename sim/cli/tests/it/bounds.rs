@@ -8,8 +8,7 @@ use rustix::fs::{CWD, Mode, mkfifoat};
 
 use crate::common::{combined, directory_with, err, out, read, run, squall, write};
 
-const COMPOSE: &str =
-    "services: {api: {image: acme/api, x-squall: {use: stub}, ports: ['8080:80']}}\n";
+const COMPOSE: &str = "services: {api: {image: acme/api, ports: ['8080:80']}}\n";
 const EXPANDED: &str = "the expanded input exceeds the limit of";
 
 fn project(name: &str, files: &[(&str, &str)]) -> PathBuf {
@@ -201,7 +200,7 @@ fn fifos_devices_and_symlink_loops_are_rejected_as_inputs() {
 fn record_with_a_huge_duration_is_rejected() {
     let scenario = scenario("compose: compose.yaml", "");
     let directory = project("record", &[("compose.yaml", COMPOSE), ("s.yaml", &scenario)]);
-    squall(&directory, &["run", "s.yaml", "--record", "run.json"]);
+    squall(&directory, &["run", "s.yaml", "--use", "api=stub", "--record", "run.json"]);
     let record = read(&directory, "run.json");
     write(&directory, "run.json", &record.replace("\"to_ms\":", "\"to_ms\":999999999999"));
     assert_rejected(&directory, "report run.json --html run.html", "limit of 100 years");

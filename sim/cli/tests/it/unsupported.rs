@@ -120,7 +120,7 @@ fn advice_for_a_command_that_cannot_start_names_the_service() {
   - {phase: run, for: 1s, steps: [exec: {target: web, command: [sh, -c, 'exit 127']}]}";
     let project = project("unsupported-command", NGINX, "", "use: {web: emulator}", phases);
     let text = run(&project, "run x.yaml", 2);
-    assert!(text.contains("`use: {web: {run: [sleep, infinity]}}`"), "{text}");
+    assert!(text.contains("`use: {web: image}`"), "{text}");
 }
 
 #[test]

@@ -119,7 +119,8 @@ fn skipped_fields_make_runs_inconclusive_unless_the_workload_is_excluded() {
 fn excluded_workload_needs_no_implementation() {
     let text = pod("", "", "").replace("nginx", "mine/app");
     assert!(plan_text(&text, &[]).is_err());
-    assert!(plan_excluding(&text, "p").workloads.is_empty());
+    let plan = plan_excluding(&text, "p");
+    assert!(plan.workloads[0].template.containers[0].implementation.is_skipped());
 }
 
 #[test]
